@@ -32,6 +32,7 @@ test('reference', find_program('house/test-reference'), suite: 'house', protocol
   args: [meson.project_build_root() / 'quorate', meson.project_source_root()])
 test('torture-methods', find_program('torture/test-methods'), suite: 'house', protocol: 'tap')
 test('alerts', find_program('house/test-alerts'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
+test('newest-copy', find_program('house/test-newest-copy'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('release', find_program('house/test-release'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('guide', find_program('house/test-guide'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('manual', find_program('house/test-manual'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)

@@ -1,0 +1,74 @@
+#!/bin/bash
+# Starts, runs and removals compare the positions of copies: a node that is restored from an image, a lost system disk,
+# configurations that are moved by hand, edits by tools, and a failed start. The disks' content is what counts.
+# shellcheck source=tests/lab/newest-copy-lib.sh
+. "$(dirname "$0")/newest-copy-lib.sh"
+copies_lab_up 3
+disk=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node1/disk
+boot() { lab power on "$1" && within 90 node_has_booted "$1" && caught_up "$1"; }
+edit() { on "$1" qemu-io -f raw -c "write -q -P $3 1M 64k" "$(paths_of "$1" "$2" disk)"; } # NODE VMID NUMBER
+
+for vmid in 100 101 102; do
+    vm_create node1 "$vmid" && on node1 qm start "$vmid" > /dev/null && vm_write node1 "$vmid" 11
+    on node1 pvesr create-local-job "$vmid-0" node2 --schedule yearly && run_job node1 "$vmid-0"
+done
+before=$(on node1 cat /etc/pve/ha/branches/100)
+run_job node1 100-0 && [ -n "$before" ] && [ "$(on node1 cat /etc/pve/ha/branches/100)" = "$before" ]
+ok "an ordinary run does not change the history"
+
+lab shutdown node1 && within 90 node_is_off node1 && cp -a "$disk" "$disk.image" && boot node1
+for vmid in 100 101 102; do
+    on node1 qm start "$vmid" > /dev/null && vm_write node1 "$vmid" 22 && run_job node1 "$vmid-0"
+done
+lab power off node1 && rm -rf "$disk" && mv "$disk.image" "$disk" && boot node1
+soon 30 11 "node1 is restored from an old image" content_of node1 100 disk
+is "$(on node1 qm start 100 2>&1)" "*node 'node2' has a newer copy*accept-copy*" "a start is refused"
+is "$(on node1 qm disk resize 100 virtio0 +1M 2>&1)" "*newer copy*" "and so is a change of the disks"
+soon 30 "*newer copy*" "the job stops" on node1 pvesr run 100-0
+same "$(content_of node2 100 disk)" 22 "the replica is untouched"
+
+vm_move 100 node1 node2 && within 30 on node2 qm start 100 && run_job node2 100-0
+same "$(content_of node1 100 disk)/$(content_of node1 100 diverged)" 22/ "from the newer copy, the job overwrites the older one"
+on node1 pvesr accept-copy 101 && on node1 qm start 101 > /dev/null && run_job node1 101-0
+same "$(content_of node2 101 disk)/$(content_of node2 101 diverged)" 11/22 "after consent to the older copy, the newer one is set aside"
+on node1 sed -i 's/^local: 102-0$/&\n\tremove_job full/' /etc/pve/replication.cfg
+soon 60 22 "the removal of a job sets a newer replica aside" content_of node2 102 diverged
+
+vm_write node2 100 33 && on node2 qm stop 100 > /dev/null && vm_move 100 node2 node1
+is "$(on node1 qm start 100 2>&1)" "*node 'node2' has a newer copy*" "a VM that is moved by hand does not start from its replica"
+vm_move 100 node1 node2 && on node2 qm start 100 > /dev/null && run_job node2 100-0
+same "$(content_of node1 100 disk)" 33 "and continues when it is moved back"
+
+edit node1 100 44 && run_job node2 100-0
+same "$(content_of node1 100 disk)/$(content_of node1 100 diverged)" 33/44 "a replica that a tool has edited is set aside"
+
+on node2 qm stop 100 > /dev/null && run_job node2 100-0
+for node in node1 node2; do on "$node" rm -rf /var/lib/quorate/{replica/100,disks/100.json,replication/100-0.json}; done
+on node2 qm start 100 > /dev/null && vm_write node2 100 55 && run_job node2 100-0
+same "$(content_of node1 100 disk)/$(content_of node1 100 diverged)" 55/44 "volumes keep their positions without the system disk's records"
+
+on node2 qm migrate 100 node3 --online --with-local-disks --force > /dev/null && vm_write node3 100 66 && run_job node3 100-0 &&
+    on node3 qm migrate 100 node1 --online --with-local-disks > /dev/null && vm_write node1 100 77 && run_job node1 100-0
+same "$(content_of node3 100 disk)/$(content_of node3 100 diverged)/$(content_of node1 100 diverged)" 77//44 "migrations leave no diverged data"
+
+on node1 pvesr update 100-0 --sync 1 && within 60 job_in_sync node1 100-0 && on node1 qm stop 100 > /dev/null
+before=$(on node1 cat /etc/pve/ha/sync/100)
+on node1 qm set 100 --args -no-such-option > /dev/null && ! on node1 qm start 100 > /dev/null 2>&1 &&
+    job_in_sync node1 100-0 && [ "$(on node1 cat /etc/pve/ha/sync/100)" = "$before" ]
+ok "a failed start leaves the replica in sync"
+on node1 qm set 100 "${guest_idle[@]}" > /dev/null && edit node1 100 88
+soon 40 88 "an edit of the stopped VM's disk reaches that replica" content_of node3 100 disk
+on node1 qm start 100 > /dev/null && within 60 job_in_sync node1 100-0
+if [ "$storage" = local ]; then
+    on node3 rm "$(paths_of node3 100 disk)"
+    soon 60 88 "a session notices a deleted replica" content_of node3 100 disk
+    on node1 qm stop 101 > /dev/null
+    path=$(paths_of node1 101 disk) && on node1 rm "$path" && on node1 truncate -s 10M "$path"
+    is "$(on node1 qm start 101 2>&1)" "*unknown origin*" "an empty volume does not pass for the VM's disk"
+    ! on node1 pvesr run 101-0 > /dev/null 2>&1 && [ "$(content_of node2 101 disk)" = 11 ]
+    ok "and is not replicated"
+elif [ "$storage" = zfs ]; then
+    on node1 qm snapshot 101 old > /dev/null && vm_write node1 101 99 && run_job node1 101-0 && on node1 qm stop 101 > /dev/null
+    within 20 on node1 zfs rollback -r tank/vm-101-disk-0@old && run_job node1 101-0
+    is "$(content_of node2 101 diverged)" "*99*" "after zfs rollback on the source, the replica is set aside"
+fi
