@@ -69,9 +69,11 @@ static void
 print_replica(JsonObject *row, const char *indent)
 {
     const char *node = q_json_string(row, "replica", NULL);
-    int64_t loss_s = q_json_int(row, "loss", 0);
+    int64_t loss_s = q_json_int(row, "loss", -1);
 
-    if (node != NULL && loss_s > 0) {
+    if (node != NULL && loss_s < 0) {
+        printf("%sthe replica on %s has diverged: its age does not limit the loss\n", indent, node);
+    } else if (node != NULL && loss_s > 0) {
         printf("%sthe replica on %s lacks at most %" G_GINT64_FORMAT " s of writes\n", indent, node,
                loss_s);
     } else if (node != NULL && !json_object_has_member(row, "in-sync")) {

@@ -350,8 +350,15 @@ explain_chosen_copy(Explain *explain, JsonObject *answer)
     if (node == NULL || !g_hash_table_contains(config->copies, node))
         return;
     HaHold hold = round_copy_hold(round, service, node, &loss_s);
+    const HaCopy *copy = g_hash_table_lookup(config->copies, node);
     if (ha_copies_lossless(config->copies, node)) {
         say(explain, "a recovery would use the replica on %s, and lose no write", node);
+    } else if (copy->abandoned) {
+        loss_s = -1;
+        say(explain,
+            "a recovery would use the replica on %s, which has diverged: its age does not limit "
+            "the loss",
+            node);
     } else {
         loss_s = MAX(loss_s, 1);
         say(explain,
@@ -366,7 +373,8 @@ explain_chosen_copy(Explain *explain, JsonObject *answer)
         wait_for(explain, -1, "%s, which may have newer disks, for %d s at most", awaited,
                  HA_COPY_WAIT_S);
     json_object_set_string_member(answer, "replica", node);
-    json_object_set_int_member(answer, "loss", loss_s);
+    if (loss_s >= 0)
+        json_object_set_int_member(answer, "loss", loss_s);
 }
 
 static void

@@ -122,7 +122,8 @@ put_copy(JsonObject *row, GHashTable *copies, const char *node, int64_t now_s)
         return;
     bool lossless = ha_copies_lossless(copies, node);
     json_object_set_string_member(row, "replica", node);
-    json_object_set_int_member(row, "loss", lossless ? 0 : MAX(now_s - copy->time_s, 1));
+    if (lossless || !copy->abandoned)
+        json_object_set_int_member(row, "loss", lossless ? 0 : MAX(now_s - copy->time_s, 1));
     if (copy->sync_version != 0 || copy->out_of_sync != NULL)
         json_object_set_int_member(row, "in-sync", lossless);
 }

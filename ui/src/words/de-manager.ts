@@ -82,6 +82,10 @@ export const deManager: Sayings = {
         'die VM wurde mit ihrem Knoten heruntergefahren, und dem Replikat fehlen ihre letzten Schreibvorgänge',
     'a replica is in sync on an online node that cannot start the VM':
         'ein synchrones Replikat liegt auf einem erreichbaren Knoten, der die VM nicht starten kann',
+    'the replica has diverged from the disks that the VM used last':
+        'das Replikat weicht von den Platten ab, die die VM zuletzt verwendet hat',
+    'a recovery would use the replica on %s, which has diverged: its age does not limit the loss':
+        'eine Wiederherstellung würde das abweichende Replikat auf %1 verwenden: Sein Alter begrenzt den Verlust nicht',
     'the replica is older than max-loss allows': 'das Replikat ist älter, als max-loss erlaubt',
     ', and may be inconsistent: %t': ' und möglicherweise inkonsistent: %1',
     'it is not running on %s, and starts on a node that can run it':

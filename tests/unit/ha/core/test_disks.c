@@ -278,6 +278,20 @@ test_current(Fixture *f, gconstpointer data)
 }
 
 static void
+test_loss_of_abandoned_branch(Fixture *f, gconstpointer data)
+{
+    DataPosition base = { 7, 2, 0, DATA_POINT };
+
+    for (int i = 0; i < 2; i++) {
+        int64_t branch = data_history_reserve(f->history, base, NULL, 0).branch;
+
+        data_history_activate(f->history, branch, "node1", "boot");
+    }
+    publish(f, "node3", data_position_final(8), 999);
+    expect_prediction(f, "node3", -1, true);
+}
+
+static void
 test_maintenance(Fixture *f, gconstpointer data)
 {
     g_hash_table_add(f->world->status->requests, g_strdup("node3"));
@@ -495,6 +509,7 @@ main(int argc, char **argv)
     ADD("without-position", test_without_position, NULL);
     ADD("max-loss", test_max_loss_takes_no_older_copy, NULL);
     ADD("current", test_current, NULL);
+    ADD("loss-of-abandoned-branch", test_loss_of_abandoned_branch, NULL);
     ADD("maintenance", test_maintenance, NULL);
     ADD("obstacle-ends", test_passing_obstacle, "ends");
     ADD("obstacle-lasts", test_passing_obstacle, NULL);
