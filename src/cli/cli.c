@@ -18,6 +18,7 @@
 #include "guest/onboot.h"
 #include "replication/receive.h"
 #include "replication/shutdown.h"
+#include "replication/verify.h"
 #include "sys/service.h"
 #include "sys/version.h"
 #include "task/worker.h"
@@ -247,6 +248,9 @@ run_stream(const char *path, const char *member)
 
     if (g_str_has_prefix(path, replication)) {
         return replication_receive_main(path + strlen(replication), member);
+    }
+    if (g_str_has_prefix(path, VERIFY_STREAM)) {
+        return verify_receive_main(path + strlen(VERIFY_STREAM), member);
     }
     if (g_str_has_prefix(path, memory)) {
         return memory_stream_main(path + strlen(memory), member);

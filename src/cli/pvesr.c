@@ -99,6 +99,16 @@ state_text(JsonObject *row)
                            has_detail ? "; " : "", has_detail ? detail : "");
 }
 
+static char *
+verified_state_text(JsonObject *row)
+{
+    g_autofree char *state = state_text(row);
+    const char *problem = q_json_string(row, "verify-error", NULL);
+
+    return g_strjoin("; ", state,
+                     problem != NULL && strstr(state, problem) == NULL ? problem : NULL, NULL);
+}
+
 static int
 show_status(const CliCall *call, JsonNode *answer)
 {
@@ -123,7 +133,7 @@ show_status(const CliCall *call, JsonNode *answer)
                 : g_strdup("-");
         g_autofree char *fails =
             g_strdup_printf("%" G_GINT64_FORMAT, q_json_int(row, "fail_count", 0));
-        g_autofree char *state = state_text(row);
+        g_autofree char *state = verified_state_text(row);
 
         printf(form, q_json_string(row, "id", ""),
                q_json_bool(row, "disable", false) ? "No" : "Yes", target, last, next, duration,
@@ -213,6 +223,7 @@ static const CliCommand commands[] = {
     { "delete",           &api_replication_delete,       CLI_WORDS("id"),           .show = show_removal },
     { "schedule-now",     &api_replication_schedule_now, CLI_WORDS("id"),           CLI_ON_THIS_NODE, .show = cli_show_nothing },
     { "run",              &api_replication_run,          CLI_WORDS("id") },
+    { "verify",           &api_replication_verify,       CLI_WORDS("id"),           CLI_ON_THIS_NODE },
     { "log",              &api_replication_log,          CLI_WORDS("id"),           CLI_ON_THIS_NODE, .show = show_log },
     { "copies",           &api_replication_copies,       CLI_WORDS("vmid"),         .show = show_copies },
     { "accept-copy",      &api_replication_accept_copy,  CLI_WORDS("vmid") },

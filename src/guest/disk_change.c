@@ -173,6 +173,9 @@ guest_resize(const GuestCall *call, const char *key, const char *size, const cha
     if (q_is_word_of("efidisk0 tpmstate0", key)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "%s has a fixed size", key);
     }
+    /* QEMU refuses to resize a disk while a replica's verification reads it. That yields to this.
+     */
+    g_autoptr(QFileLock) moving = guest_lock_moving(call->vmid, GUEST_LOCK_MS, NULL);
     if (!disk_open(&disk, digest, GUEST_FILE_CHANGED, error)) {
         return false;
     }

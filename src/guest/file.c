@@ -9,6 +9,7 @@
 
 #define LOCK_DIR "/var/lock/qemu-server"
 #define MOVING_DIR "/var/lock/pve-manager"
+#define MOVING_WAITERS MOVING_DIR "/disk-waiters-%u"
 #define HA_RESOURCES "ha/resources.cfg"
 
 void
@@ -246,6 +247,16 @@ guest_lock_shared(uint32_t vmid, int wait_ms, void (*say)(const char *line, gpoi
     return lock_guest(q_file_lock_shared, vmid, wait_ms, say, data, error);
 }
 
+bool
+guest_moving_is_awaited(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(MOVING_WAITERS, vmid);
+    g_autoptr(GError) error = NULL;
+
+    q_file_unlock(q_file_lock(path, 0, &error));
+    return g_error_matches(error, Q_ERROR, Q_ERROR_BUSY);
+}
+
 QFileLock *
 guest_lock_moving(uint32_t vmid, int wait_ms, GError **error)
 {
@@ -255,6 +266,8 @@ guest_lock_moving(uint32_t vmid, int wait_ms, GError **error)
     if (!q_file_make_dir(MOVING_DIR, 0755, error)) {
         return NULL;
     }
+    g_autofree char *waiters = g_strdup_printf(MOVING_WAITERS, vmid);
+    g_autoptr(QFileLock) waiting = q_file_lock_shared(waiters, wait_ms, NULL);
     QFileLock *lock = q_file_lock(path, wait_ms, &cause);
     if (lock == NULL) {
         q_set_error(error, Q_ERROR_BUSY,

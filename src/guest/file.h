@@ -62,6 +62,7 @@ QFileLock *guest_lock_file(uint32_t vmid, int wait_ms, void (*say)(const char *l
 /** guest_lock_moving: what moves or copies a guest's disks, one at a time: migration, replication.
  *  The guest may be started and stopped meanwhile. */
 QFileLock *guest_lock_moving(uint32_t vmid, int wait_ms, GError **error);
+bool guest_moving_is_awaited(uint32_t vmid); /* a process is waiting in guest_lock_moving() */
 
 /* What high availability asks of a guest. */
 typedef struct {

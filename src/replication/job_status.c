@@ -9,6 +9,7 @@
 #include "replication/files.h"
 #include "replication/schedule.h"
 #include "replication/sync_record.h"
+#include "replication/verify_record.h"
 #include "sys/clock.h"
 
 enum { TEXT_MAX = 200 }; /* characters of a message that are published */
@@ -63,8 +64,12 @@ find_problem(JobStatusReader *reader, const ReplicationJob *job, const Replicati
     g_autofree char *vmid = g_strdup_printf("%u", job->vmid);
     JsonObject *rows = copy_reports_live(reader->reports, job->target, REPLICATION_STATUS_KEY);
     g_autoptr(DataHistory) history = guest_branches_read(reader->cfs, job->vmid, NULL, NULL);
+    g_autoptr(Verification) verification = verify_record_read(reader->cfs, job, NULL);
     bool in_sync = sync != NULL && sync->in_sync;
 
+    if (verification != NULL && verification_needs_repair(verification)) {
+        return g_strdup(VERIFY_DIFFERS);
+    }
     return job_health_problem(&(JobEvidence){
         .target = job->target,
         .online = copy_reports_is_online(reader->reports, job->target),

@@ -65,3 +65,24 @@ replication_report_failure(const ReplicationJob *job)
         q_warn("job %s: while reporting failure %d: %s", job->id, state.fail_count, error->message);
     }
 }
+
+void
+replication_report_verification(const ReplicationJob *job, bool differs, const char *detail)
+{
+    g_autoptr(GError) error = NULL;
+    g_autofree char *node = q_node_name();
+    const char *result = differs ? "differs from its source" : "could not be verified";
+    g_autofree char *title =
+        g_strdup_printf("Replication Job: '%s': the replica %s", job->id, result);
+    g_autofree char *message = g_strdup_printf(
+        "The replica of VM %u on node '%s' %s.\n\n%s\n%s", job->vmid, job->target, result, detail,
+        differs ? "\nThe next run repairs it from the source. Check the disks of both nodes.\n"
+                : "");
+    g_autoptr(NotifyEvent) event = notify_event_new(
+        "replication", node, differs ? NOTIFY_ERROR : NOTIFY_WARNING, title, message);
+
+    notify_event_set_field(event, "job-id", job->id);
+    if (!notify_submit(event, &error)) {
+        q_warn("job %s: cannot report its verification: %s", job->id, error->message);
+    }
+}

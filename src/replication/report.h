@@ -4,3 +4,6 @@
 /** replication_report_failure: submits a `replication` notification if @job's last run has failed
  *  and is one that is reported: the first three in a row, then ever fewer. */
 void replication_report_failure(const ReplicationJob *job);
+
+/** replication_report_verification: notifies that the replica @differs, or cannot be verified. */
+void replication_report_verification(const ReplicationJob *job, bool differs, const char *detail);

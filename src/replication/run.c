@@ -350,6 +350,9 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
     bool has_base = agree_on(run, n, REPLICATION_INCREMENT) == REPLICATION_INCREMENT;
     ReplicationImage *image = replication_capture_open(capture, n, has_base, &method, &failed);
 
+    if (failed == NULL && !run_repair_blocks(run, capture, n, image, error)) {
+        return false;
+    }
     if (image == NULL) {
         if (failed != NULL) {
             g_propagate_error(error, g_steal_pointer(&failed));
@@ -606,6 +609,9 @@ work(Run *run, GError **error)
         return false;
     }
     say_start(run);
+    if (!run_repair_begin(run, error)) {
+        return false;
+    }
     if (!run->run->as_blocks) {
         run->chains =
             g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
@@ -614,6 +620,7 @@ work(Run *run, GError **error)
         || !copy(run, error)) {
         return false;
     }
+    run_repair_end(run);
     g_autofree char *sent =
         g_format_size_full(replication_stream_sent(run->stream), G_FORMAT_SIZE_IEC_UNITS);
     g_autofree char *changed =
@@ -641,6 +648,7 @@ run_clear(Run *run)
     g_free(run->generation);
     g_clear_pointer(&run->begun, json_object_unref);
     g_free(run->marks);
+    verification_free(run->verification);
     g_clear_pointer(&run->chains, g_hash_table_unref);
     g_free(run->point);
     if (run->log != NULL) {

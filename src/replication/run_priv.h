@@ -3,6 +3,7 @@
 #include "base/data_position.h"
 #include "guest/file.h"
 #include "replication/capture.h"
+#include "replication/core/verification.h"
 #include "replication/files.h"
 #include "replication/run.h"
 #include "storage/storage.h"
@@ -29,6 +30,7 @@ typedef struct {
     GHashTable *chains; /* volumes that go as snapshots → those that the target has. NULL: all go as
                          * blocks, and the target's snapshots stay as they are */
     char *point;        /* the snapshot that this run makes of them */
+    Verification *verification; /* (nullable): what this run repairs */
     FILE *log;
     int64_t told_ms; /* monotonic: when its progress was noted last; 0: never */
     bool reads_all;  /* of the volume that goes now */
@@ -70,6 +72,14 @@ bool run_advance_position(Run *run, GError **error); /* after the capture */
 bool run_confirm_position(Run *run, GError **error); /* when all is sent */
 bool run_follow_position(Run *run, GError **error);  /* follow.c: in place of the last two */
 void run_put_position(DataPosition position, JsonObject *request);
+
+/* verify_repair.c. A damaged volume that goes as snapshots is sent without a base. */
+bool run_repair_begin(Run *run, GError **error);
+const DamagedVolume *run_damage(const Run *run, guint n); /* (nullable) */
+/** run_repair_blocks: @image: (nullable): as replication_capture_open() has returned it */
+bool run_repair_blocks(Run *run, ReplicationCapture *capture, guint n, ReplicationImage *image,
+                       GError **error);
+void run_repair_end(Run *run); /* when the target has the new generation */
 
 /* run_snapshots.c: volumes that go as the snapshots of their storage, in the order of a run */
 bool run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error);

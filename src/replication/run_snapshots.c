@@ -29,6 +29,9 @@ run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error)
     g_autoptr(GPtrArray) chain = storage_snapshots_and_points(run->set, volid, error);
     /* A disk without any that moves gains nothing, and may have a copy there to go on from. */
     if (chain != NULL && (chain->len > 0 || !run->run->moving)) {
+        if (run_damage(run, n) != NULL) {
+            g_ptr_array_set_size(chain, 0); /* the target then checks its space for a full stream */
+        }
         json_object_set_string_member(row, "kind", kind);
         json_object_set_array_member(row, "snapshots", chain_json(chain));
     }
@@ -208,7 +211,8 @@ run_send_snapshots(Run *run, guint n, ReplicationMethod *method, GError **error)
     if (ours == NULL) {
         return false;
     }
-    int base = chain_base(ours, g_hash_table_lookup(run->chains, volid));
+    int base =
+        run_damage(run, n) != NULL ? -1 : chain_base(ours, g_hash_table_lookup(run->chains, volid));
     run->reads_all = base < 0;
     if (base >= 0) {
         sending.base = ((StorageSnapshot *)ours->pdata[base])->name;

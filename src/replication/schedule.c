@@ -20,6 +20,7 @@
 #include "replication/store.h"
 #include "replication/sync_record.h"
 #include "replication/sync_schedule.h"
+#include "replication/verify_schedule.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -44,6 +45,7 @@ struct ReplicationSchedule {
     int64_t house_ms; /* monotonic: of the last look for what nobody wants any more; likewise */
     int64_t save_ms;  /* monotonic: of the last copy_reports_save(); likewise */
     int64_t sweep_ms; /* monotonic: of the last check for replicas of destroyed VMs; likewise */
+    VerifySchedule verify;
 };
 
 /* What one look has found; made in a thread, since it waits for files and for cfsd. */
@@ -486,6 +488,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
             }
         }
         sync_schedule_orphans(cfs, jobs);
+        verify_schedule(&look->schedule->verify, cfs, jobs);
         add_left(look);
         find_whole(look, jobs);
         look->workers = look->start->len > 0 ? datacenter_max_workers(cfs, WORKERS) : WORKERS;

@@ -1,10 +1,8 @@
 #include "replication/stale.h"
 #include "guest/branches.h"
-#include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/history.h"
 #include "replication/files.h"
-#include "replication/orphan.h"
 #include "replication/store.h"
 #include "storage/volume.h"
 #include "sys/log.h"
@@ -163,42 +161,6 @@ replica_remove_stale_snapshots(Replica *replica, const ReplicaContext *context, 
     /* A snapshot that is taken on this node from now on is the VM's own, whatever its name. */
     replica->snapshots_serial = last->serial;
     return replica_write(replica, error);
-}
-
-bool
-replica_check_not_needed(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volid,
-                         GError **error)
-{
-    g_autoptr(GPtrArray) replicas = replica_list(vmid);
-    g_autofree char *node = replicas->len > 0 ? guest_find_node(cfs, vmid, NULL) : NULL;
-    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
-    g_autofree char *named =
-        file != NULL ? guest_disk_named(set, file->config, volid, false) : NULL;
-    g_auto(ReplicaContext) context = { 0 };
-
-    if (named == NULL) {
-        return true;
-    }
-    if (!replica_context_read(cfs, vmid, file->config, &context, error)) {
-        return false;
-    }
-    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, error);
-    for (guint i = 0; jobs != NULL && i < replicas->len; i++) {
-        const Replica *replica = replicas->pdata[i];
-        bool is_active =
-            replica_is_of_move(replica) || orphan_is_wanted(replica, jobs, context.node);
-
-        if (is_active && replica->state != REPLICA_PROMOTED
-            && (replica_has(replica, named) || replica_is_partial(replica, named))
-            && !replica_is_stale(replica, &context, named)) {
-            return q_set_error(error, Q_ERROR_BUSY,
-                               "'%s' is the replica of a disk of VM %u on node '%s': %s", volid,
-                               vmid, node,
-                               replica_is_of_move(replica) ? "wait until its migration has ended"
-                                                           : "delete the replication job instead");
-        }
-    }
-    return jobs != NULL;
 }
 
 static char *

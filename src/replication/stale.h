@@ -27,11 +27,6 @@ bool replica_check_not_stale(const Replica *replica, const ReplicaContext *conte
 bool replica_remove_stale_snapshots(Replica *replica, const ReplicaContext *context,
                                     StorageSet *set, const GuestConfig *config, GError **error);
 
-/** replica_check_not_needed: before a user deletes @volid of VM @vmid on this node.
- *  Errors: Q_ERROR_BUSY: it is the valid replica of a volume that the VM uses on another node */
-bool replica_check_not_needed(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volid,
-                              GError **error);
-
 /** replica_invalidate_all: VM @vmid is being destroyed. Removes its replication jobs and makes its
  *  replicas invalid on every node, also on those that are offline. */
 bool replica_invalidate_all(CfsClient *cfs, uint32_t vmid, GError **error);

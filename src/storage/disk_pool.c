@@ -40,6 +40,18 @@ has_path_below(const QSection *storage, const char *top)
     return plain != NULL && is_below(plain, top);
 }
 
+/* The device of an inactive volume does not exist, so the names count too. */
+static bool
+resolves_below(const char *path, const char *top)
+{
+    g_autofree char *plain = g_canonicalize_filename(path, "/");
+    g_autofree char *real = realpath(path, NULL), *real_top = realpath(top, NULL);
+
+    return *top == '/'
+           && (is_below(plain, top)
+               || (real != NULL && real_top != NULL && is_below(real, real_top)));
+}
+
 /* ------------------------------------------------------------------ ZFS */
 
 static bool
@@ -153,8 +165,26 @@ zfs_destroy(const DiskPool *pool, GPtrArray *freed, GError **error)
     return run_long(argv, error);
 }
 
+static bool
+zfs_holds_path(const DiskPool *pool, const char *path)
+{
+    g_autofree char *text = NULL;
+
+    storage_command(&text, NULL, "zfs", "list", "-Hr", "-o", "name,mountpoint", pool->name, NULL);
+    g_auto(GStrv) words = g_strsplit_set(text != NULL ? text : "", "\t\n", -1);
+    for (char **row = words; row[0] != NULL && row[1] != NULL; row += 2) {
+        g_autofree char *device = g_strconcat("/dev/zvol/", row[0], NULL);
+
+        if (resolves_below(path, device) || resolves_below(path, row[1])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const DiskPoolKind disk_pool_zfs = {
-    "ZFS pool", "zfspool", zfs_exists, zfs_create, zfs_describe, zfs_holds, zfs_destroy,
+    "ZFS pool",   "zfspool", zfs_exists,  zfs_create,
+    zfs_describe, zfs_holds, zfs_destroy, zfs_holds_path,
 };
 
 /* ------------------------------------------------------------------ LVM */
@@ -254,8 +284,31 @@ lvm_destroy(const DiskPool *pool, GPtrArray *freed, GError **error)
     return check_closed(pool->name, NULL, error) && remove_group(pool->name, freed, error);
 }
 
+static bool
+is_logical_volume(const char *path, const char *group, const char *condition)
+{
+    g_autoptr(JsonArray) rows = group_rows("lvs", "lv_path,lv_dm_path", group, condition, NULL);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        if (resolves_below(path, q_json_string(row, "lv_path", ""))
+            || resolves_below(path, q_json_string(row, "lv_dm_path", ""))) {
+            return true;
+        }
+    }
+    return rows == NULL; /* unknown */
+}
+
+static bool
+lvm_holds_path(const DiskPool *pool, const char *path)
+{
+    return is_logical_volume(path, pool->name, "");
+}
+
 const DiskPoolKind disk_pool_lvm = {
-    "volume group", "lvm", lvm_exists, lvm_create, lvm_describe, lvm_holds, lvm_destroy,
+    "volume group", "lvm",     lvm_exists,  lvm_create,
+    lvm_describe,   lvm_holds, lvm_destroy, lvm_holds_path,
 };
 
 /* A new thin pool has a volume group of its own name. */
@@ -333,8 +386,17 @@ thin_destroy(const DiskPool *pool, GPtrArray *freed, GError **error)
            && (freed == NULL || first_row(left) != NULL || remove_group(pool->group, freed, error));
 }
 
+static bool
+thin_holds_path(const DiskPool *pool, const char *path)
+{
+    g_autofree char *condition = g_strdup_printf("pool_lv=\"%s\"", pool->name);
+
+    return is_logical_volume(path, group_of(pool), condition);
+}
+
 const DiskPoolKind disk_pool_lvmthin = {
-    "thin pool", "lvmthin", thin_exists, thin_create, thin_describe, thin_holds, thin_destroy,
+    "thin pool",   "lvmthin",  thin_exists,  thin_create,
+    thin_describe, thin_holds, thin_destroy, thin_holds_path,
 };
 
 /* @prefix: "vg" or "pv" */
@@ -569,9 +631,17 @@ directory_destroy(const DiskPool *pool, GPtrArray *freed, GError **error)
     return remove_mount(pool, error);
 }
 
+static bool
+directory_holds_path(const DiskPool *pool, const char *path)
+{
+    g_autofree char *point = mount_point(pool);
+
+    return resolves_below(path, point);
+}
+
 const DiskPoolKind disk_pool_directory = {
     "directory",        "dir",           directory_exists,  directory_create,
-    directory_describe, directory_holds, directory_destroy,
+    directory_describe, directory_holds, directory_destroy, directory_holds_path,
 };
 
 /* ------------------------------------------------------------------ from a disk to its storages */

@@ -29,6 +29,8 @@ struct DiskPoolKind {
     bool (*holds)(const DiskPool *pool, const QSection *storage);
     /** destroy: @freed (nullable) (element-type utf8): gets the devices that are to be wiped. */
     bool (*destroy)(const DiskPool *pool, GPtrArray *freed, GError **error);
+    /** holds_path: as holds(), for a file or device. @path may be a link. */
+    bool (*holds_path)(const DiskPool *pool, const char *path);
 };
 
 extern const DiskPoolKind disk_pool_zfs, disk_pool_lvm, disk_pool_lvmthin, disk_pool_directory;

@@ -23,7 +23,7 @@ more_lab_tests = [
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process', 'guest-cpu',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
-  'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
+  'recover', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]

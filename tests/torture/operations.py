@@ -335,6 +335,11 @@ def replicate(act):
     act.ask({"id": replication_job(act)})
 
 
+@operation(2, "POST /nodes/{node}/replication/{id}/verify", allowed="always", after=("replication", "replicate"))
+def verify_replica(act):
+    act.ask({"id": replication_job(act)})
+
+
 @operation(3, "PUT /cluster/replication/{id}", "POST /cluster/replication", "DELETE /cluster/replication/{id}",
            allowed="always", after=("replication", "move_disk"))
 def change_replication(act):

@@ -1,16 +1,26 @@
 #include "api/cluster/config_priv.h"
+#include "api/replication/removal.h"
 
 /* Taking nodes out of the cluster. */
+
+typedef struct {
+    bool force;
+} LeaveArgs;
+
+static const ApiParam leave_params[] = { API_PARAM_FORCE_REMOVAL(LeaveArgs), { 0 } };
 
 static JsonNode *
 leave_run(ApiCall *call, const void *data, GError **error)
 {
-    return cluster_leave(api_ops(call), error) ? q_json_node_null() : NULL;
+    const LeaveArgs *args = data;
+
+    return cluster_leave(api_ops(call), args->force, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_pvecm_leave = {
     .name = "pvecm_leave",
     .doc = "Leave the cluster. This node must have no VMs; its /etc/pve is kept as a backup.",
+    .params = leave_params,
     .access = "root",
     .talks = true,
     .run = leave_run,
@@ -19,7 +29,8 @@ const ApiMethod api_pvecm_leave = {
 static const ApiParam delete_params[] = {
     API_PARAM(ClusterDelete, node, API_STRING, .doc = "Name of the node, or one of its addresses."),
     API_PARAM(ClusterDelete, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Remove it even if VMs, HA rules or replication jobs still refer to it."),
+              .doc = "Remove it even if VMs, HA rules or replication jobs still refer to it, or "
+                     "if it has the newest copy of a VM's disks."),
     { 0 },
 };
 

@@ -1,6 +1,7 @@
 #include "api/nodes/disk_setup.h"
 #include <string.h>
 #include "api/nodes/disk_users.h"
+#include "api/replication/removal.h"
 #include "storage/core/disk_layout.h"
 #include "storage/disk_pool.h"
 #include "sys/file.h"
@@ -18,7 +19,7 @@ typedef struct {
     char *node, *name, *disk, *uuid, *group, *filesystem, *raidlevel, *draid, *compression;
     char **devices;
     int64_t ashift;
-    bool add_storage, cleanup_config, cleanup_disks;
+    bool add_storage, cleanup_config, cleanup_disks, force;
 } SetupArgs;
 
 static DiskPool
@@ -73,12 +74,13 @@ name_task(ApiCall *call, const Disk *disk)
 static bool
 wipe_prepare(ApiCall *call, const void *data, GError **error)
 {
-    g_autoptr(Disk) disk = find_unused(call, ((const SetupArgs *)data)->disk, error);
+    const SetupArgs *args = data;
+    g_autoptr(Disk) disk = find_unused(call, args->disk, error);
 
-    if (disk != NULL) {
+    if (disk != NULL && !call->is_task) {
         name_task(call, disk);
     }
-    return disk != NULL;
+    return disk != NULL && disk_users_check_wipe(call, disk, args->force, error);
 }
 
 static JsonNode *
@@ -86,8 +88,10 @@ wipe_run(ApiCall *call, const void *data, GError **error)
 {
     g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, LOCK_WAIT_MS, error);
 
-    return lock != NULL && wipe(call, ((const SetupArgs *)data)->disk, error) ? q_json_node_null()
-                                                                              : NULL;
+    return lock != NULL && wipe_prepare(call, data, error)
+                   && wipe(call, ((const SetupArgs *)data)->disk, error)
+               ? q_json_node_null()
+               : NULL;
 }
 
 static Disk *
@@ -236,7 +240,7 @@ destroy_prepare(ApiCall *call, const void *data, GError **error)
         return q_set_error(error, Q_ERROR_NOT_FOUND, "%s '%s' does not exist on node '%s'",
                            pool.kind->noun, pool.name, call->node);
     }
-    return disk_users_check_pool(call, &pool, error);
+    return disk_users_check_pool(call, &pool, args->force, error);
 }
 
 static JsonNode *
@@ -305,10 +309,11 @@ directories_run(ApiCall *call, const void *data, GError **error)
     API_PARAM(SetupArgs, cleanup_config, API_BOOLEAN, API_NAME("cleanup-config"), .optional = true, .def = "0", \
               .doc = "Remove this node from its storages, and a storage that has no other node. Needs Datastore.Allocate on /storage."), \
     API_PARAM(SetupArgs, cleanup_disks, API_BOOLEAN, API_NAME("cleanup-disks"), .optional = true, .def = "0", \
-              .doc = "Also wipe its disks.")
+              .doc = "Also wipe its disks."), \
+    API_PARAM_FORCE_REMOVAL(SetupArgs)
 
 static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
-static const ApiParam wipe_params[] = { PARAM_NODE, PARAM_DISK("disk"), { 0 } };
+static const ApiParam wipe_params[] = { PARAM_NODE, PARAM_DISK("disk"), API_PARAM_FORCE_REMOVAL(SetupArgs), { 0 } };
 static const ApiParam gpt_params[] = {
     PARAM_NODE, PARAM_DISK("disk"),
     API_PARAM(SetupArgs, uuid, API_STRING, .optional = true, .max_length = 36,

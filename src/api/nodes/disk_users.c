@@ -1,7 +1,9 @@
 #include "api/nodes/disk_users.h"
 #include <string.h>
+#include "api/replication/removal.h"
 #include "cfs/queries.h"
 #include "guest/core/references.h"
+#include "guest/lifecycle.h"
 #include "storage/storage.h"
 
 static StorageSet *
@@ -40,6 +42,8 @@ struct Search {
     bool (*matches)(const Search *search, const char *volume, bool is_here);
     const Disk *disk;
     GPtrArray *storages;
+    const DiskPool *pool;
+    bool force; /* a stopped VM counts as if it were on another node */
 };
 
 static bool
@@ -63,10 +67,13 @@ check_directory(const Search *search, const char *node, const char *kind, GError
             return false;
         }
         g_autoptr(GPtrArray) references = guest_references(text, NULL);
+        bool is_here =
+            strcmp(node, search->call->node) == 0
+            && (!search->force || guest_running((uint32_t)g_ascii_strtoull(name, NULL, 10)));
         for (guint n = 0; n < references->len; n++) {
             const VolumeReference *reference = references->pdata[n];
 
-            if (search->matches(search, reference->volume, strcmp(node, search->call->node) == 0)) {
+            if (search->matches(search, reference->volume, is_here)) {
                 return q_set_error(error, Q_ERROR_BUSY, "%s is in use: '%s' is %s of VM %.*s",
                                    search->what, reference->volume, reference->key,
                                    (int)strcspn(name, "."), name);
@@ -133,7 +140,7 @@ is_on_storages(const Search *search, const char *volume, bool is_here)
             return true;
         }
     }
-    return false;
+    return is_here && volume[0] == '/' && search->pool->kind->holds_path(search->pool, volume);
 }
 
 static GPtrArray *
@@ -149,15 +156,54 @@ storages_on_pool(StorageSet *set, const char *node, const DiskPool *pool)
     return storages;
 }
 
+/* Whatever the storage's option `nodes` says: a replica stays when its node is taken out. */
+static bool
+takes_volume(const char *node, const char *volid, gconstpointer data)
+{
+    const Search *search = data;
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const QSection *storage = storage_set_section(search->set, id, NULL);
+
+    if (storage == NULL || search->pool != NULL) {
+        return storage != NULL && search->pool->kind->holds(search->pool, storage);
+    }
+    for (guint i = 0; i < search->disk->parts->len; i++) {
+        if (disk_pool_backs(search->disk->parts->pdata[i], storage)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+check_copies(const Search *search, const char *verb, GError **error)
+{
+    g_autofree char *action = g_strjoin(" ", verb, search->what, NULL);
+    Removal removal = { action, search->force, .node = search->call->node, .takes = takes_volume,
+                        .data = search };
+
+    return api_check_removal(search->call, &removal, error);
+}
+
 bool
-disk_users_check_pool(ApiCall *call, const DiskPool *pool, GError **error)
+disk_users_check_pool(ApiCall *call, const DiskPool *pool, bool force, GError **error)
 {
     g_autoptr(StorageSet) set = read_storages(call, error);
     g_autoptr(GPtrArray) storages = set != NULL ? storages_on_pool(set, call->node, pool) : NULL;
     g_autofree char *what = g_strdup_printf("%s '%s'", pool->kind->noun, pool->name);
+    Search search = { call,         set,           what, is_on_storages, .storages = storages,
+                      .pool = pool, .force = force };
 
-    return set != NULL
-           && check_vms(&(Search){ call, set, what, is_on_storages, .storages = storages }, error);
+    return set != NULL && check_vms(&search, error) && check_copies(&search, "destroy", error);
+}
+
+bool
+disk_users_check_wipe(ApiCall *call, const Disk *disk, bool force, GError **error)
+{
+    g_autoptr(StorageSet) set = read_storages(call, error);
+    Search search = { call, set, disk->path, .disk = disk, .force = force };
+
+    return set != NULL && check_copies(&search, "wipe", error);
 }
 
 /* ------------------------------------------------------------------ storage.cfg */
@@ -225,10 +271,11 @@ change_nodes(ApiCall *call, const char *id, bool add, GError **error)
     if (add) {
         g_string_append_printf(nodes, ",%s", call->node);
     }
+    g_autoptr(JsonObject) parameters =
+        q_json_with_string("force", "1"); /* the pool is gone, or new */
     if (nodes->len == 0) {
-        return request(call, API_DELETE, id, NULL, error);
+        return request(call, API_DELETE, id, parameters, error);
     }
-    g_autoptr(JsonObject) parameters = json_object_new();
     json_object_set_string_member(parameters, "nodes", nodes->str + 1);
     json_object_set_string_member(parameters, "digest", q_json_string(storage, "digest", ""));
     return request(call, API_PUT, id, parameters, error);

@@ -6,7 +6,11 @@
 
 /* Errors: Q_ERROR_BUSY, which names the VM or storage. */
 bool disk_users_check_disk(ApiCall *call, const Disk *disk, GError **error);
-bool disk_users_check_pool(ApiCall *call, const DiskPool *pool, GError **error);
+/** disk_users_check_pool: @force: ignores replicas, and the local disks of stopped VMs */
+bool disk_users_check_pool(ApiCall *call, const DiskPool *pool, bool force, GError **error);
+
+/** disk_users_check_wipe: for replicas on a storage that this node was taken out of. */
+bool disk_users_check_wipe(ApiCall *call, const Disk *disk, bool force, GError **error);
 
 /** disk_users_check_storage: whether the caller can add a storage for @pool, or this node to it. */
 bool disk_users_check_storage(ApiCall *call, const DiskPool *pool, GError **error);

@@ -7,6 +7,7 @@
 #include "replication/capture.h"
 #include "replication/files.h"
 #include "replication/job_status.h"
+#include "replication/verify_record.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
 
@@ -88,6 +89,7 @@ status_json(CfsClient *cfs, JobStatusReader *reader, const ReplicationJob *job, 
     replication_read_state(job->id, &state);
     bool running = replication_is_running(&state);
     put_settings(row, job);
+    verify_put_status(cfs, job, row);
     json_object_set_int_member(
         row, "next_sync", job->disabled ? 0 : replication_next(job, &state, target_online, zone));
     json_object_set_int_member(row, "last_sync", state.last_sync_s);
@@ -204,6 +206,14 @@ static const ApiParam status_params[] = {
         { "sync-since", API_INTEGER, .optional = true, .renderer = "timestamp",                    \
           .doc = "When in-sync last changed." },                                                   \
         { "sync-reason", API_STRING, .optional = true, .doc = "Why the replica is not in sync." }, \
+        { "verify-state", API_STRING, .optional = true,                                            \
+          .doc = "Last verification: running, ok, differs, repaired or failed." },                 \
+        { "last-verify", API_INTEGER, .optional = true, .renderer = "timestamp",                   \
+          .doc = "Start of the last verification." },                                              \
+        { "verify-differing", API_INTEGER, .optional = true, .renderer = "bytes",                  \
+          .doc = "Bytes in the blocks that it found to differ." },                                 \
+        { "verify-error", API_STRING, .optional = true,                                            \
+          .doc = "Explains the states differs and failed." },                                      \
         { "pid", API_INTEGER, .optional = true, .doc = "Process ID of the current run." },         \
     {                                                                                              \
         0                                                                                          \
@@ -410,6 +420,7 @@ const ApiMethod *const api_replication_methods[] = {
     &api_replication_log,
     &api_replication_job_status,
     &api_replication_schedule_now,
+    &api_replication_verify,
     &api_replication_run,
     &api_replication_copies,
     &api_replication_diverged,

@@ -2,11 +2,13 @@
 #include <string.h>
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
+#include "api/replication/removal.h"
 #include "guest/file.h"
 #include "replication/core/calendar.h"
 #include "replication/files.h"
 #include "replication/points.h"
 #include "replication/sync_record.h"
+#include "replication/verify_record.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
 
@@ -17,13 +19,14 @@ static const char *const number_keys[] = { "rate", "sync-timeout", NULL };
 static const char *const boolean_keys[] = { "disable", "sync", NULL };
 static const char *const optional_keys[] = { "comment",  "disable",      "rate",
                                              "schedule", "source",       "remove_job",
-                                             "sync",     "sync-timeout", NULL };
+                                             "sync",     "sync-timeout", "verify-schedule",
+                                             NULL };
 
 typedef struct {
     char *id;
     char *type;
     char *target;
-    char *schedule;
+    char *schedule, *verify_schedule;
     char *comment;
     char *source;
     char *remove_job;
@@ -81,6 +84,10 @@ check_schedule(const char *name, const char *value, GError **error)
                   .def = G_STRINGIFY(REPLICATION_SYNC_TIMEOUT_S), API_MIN(1),                      \
                   API_MAX(REPLICATION_SYNC_TIMEOUT_MAX_S),                                         \
                   .doc = "Seconds that a write waits for the target before the VM leaves sync."),  \
+        API_PARAM(JobArgs, verify_schedule, API_TEXT, API_NAME("verify-schedule"),                 \
+                  .optional = true, .max_length = 128, .format = "pve-calendar-event",             \
+                  .check = check_schedule,                                                         \
+                  .doc = "When to compare the replica with its source: a calendar event."),        \
         API_PARAM(JobArgs, source, API_NODE, .optional = true,                                     \
                   .doc = "Source node; set automatically."),                                       \
         API_PARAM(JobArgs, remove_job, API_ENUM, .optional = true, API_VALUES("local", "full"),    \
@@ -192,6 +199,7 @@ static const ApiColumn job_columns[] = {
     { "disable", API_BOOLEAN, .optional = true, .doc = "The job is disabled." },
     { "sync", API_BOOLEAN, .optional = true, .doc = "The job is synchronous." },
     { "sync-timeout", API_INTEGER, .optional = true, .doc = "In seconds; 5 if not given." },
+    { "verify-schedule", API_STRING, .optional = true, .doc = "When the replica is verified." },
     { "remove_job", API_STRING, .optional = true, .doc = "It is being removed." },
     { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { 0 },
@@ -242,6 +250,10 @@ apply_settings(ApiCall *call, const JobArgs *args, QSection *section)
     if (api_given(call, "schedule")) {
         g_autofree char *schedule = g_strstrip(g_strdup(args->schedule));
         q_section_set(section, "schedule", schedule);
+    }
+    if (api_given(call, "verify-schedule")) {
+        g_autofree char *schedule = g_strstrip(g_strdup(args->verify_schedule));
+        q_section_set(section, "verify-schedule", schedule);
     }
     if (api_given(call, "rate")) {
         char text[G_ASCII_DTOSTR_BUF_SIZE];
@@ -384,6 +396,7 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
     q_section_arrange(section, "target");
     /* The scheduler does so, too, but not between a deletion by force and this. */
     replication_forget_ended(id);
+    verify_record_remove(cfs, id);
     return ha_sections_commit(jobs, cfs, error);
 }
 
@@ -424,6 +437,20 @@ const ApiMethod api_replication_create = {
     .run = create_run,
 };
 
+static bool
+check_removal(ApiCall *call, const QSection *section, bool force, GError **error)
+{
+    g_autofree char *action = g_strdup_printf("delete job '%s'", q_section_id(section));
+    Removal removal = { .action = action,
+                        .force = force,
+                        .vmid = guest_of(q_section_id(section)),
+                        .node = q_section_get(section, "target", ""),
+                        .spares_own = true,
+                        .spares_diverged = true };
+
+    return api_check_removal(call, &removal, error);
+}
+
 static const ApiParam update_params[] = {
     PARAM_ID,
     PARAMS_SETTINGS,
@@ -447,6 +474,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
     if (section == NULL || !ha_sections_check_digest(jobs, args->digest, error)
         || !check_sync(cfs, jobs, args, error)
+        || (args->remove_job != NULL && !check_removal(call, section, false, error))
         || !ha_delete_keys(call, section, args->delete, optional_keys, error)) {
         return NULL;
     }
@@ -471,7 +499,8 @@ static const ApiParam delete_params[] = {
     API_PARAM(JobArgs, keep, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Keep the replica on the target."),
     API_PARAM(JobArgs, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Delete the job immediately, without cleaning up."),
+              .doc = "Delete the job immediately, without cleaning up, even if its replica is the "
+                     "newest copy."),
     { 0 },
 };
 
@@ -490,7 +519,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
     }
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
     QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
-    if (section == NULL) {
+    if (section == NULL || !check_removal(call, section, args->force, error)) {
         return NULL;
     }
     /* No node has a guest that is gone, to end its jobs; copies that nobody wants go by themselves.

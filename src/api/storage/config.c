@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/nodes/disk_users.h"
+#include "api/replication/removal.h"
 #include "api/storage/storage_priv.h"
 #include "cfs/queries.h"
 #include "guest/core/references.h"
@@ -166,6 +167,7 @@ typedef struct {
     GHashTable *keys;
     char **delete;
     char *digest;
+    bool force;
 } ConfigArgs;
 
 #define PARAM_STORAGE API_PARAM(ConfigArgs, storage, API_STORAGE, .doc = "Storage id.")
@@ -391,6 +393,38 @@ const ApiMethod api_storage_create = {
     .run = create_run,
 };
 
+typedef struct {
+    const QSection *storage;
+    char **nodes; /* that keep it */
+} Restriction;
+
+static bool
+loses_storage(const char *node, const char *volid, gconstpointer data)
+{
+    const Restriction *restriction = data;
+    g_autofree char *prefix = g_strconcat(q_section_id(restriction->storage), ":", NULL);
+
+    return g_str_has_prefix(volid, prefix) && storage_section_is_on(restriction->storage, node)
+           && !g_strv_contains((const char *const *)restriction->nodes, node);
+}
+
+/* @nodes: that keep the storage; empty: it is removed */
+static bool
+check_copies(ApiCall *call, const ConfigArgs *args, const char *nodes, GError **error)
+{
+    g_auto(StorageFile) file = { 0 };
+    g_auto(GStrv) names = q_split_list(nodes);
+    g_autofree char *action =
+        g_strdup_printf("%s storage '%s'", *nodes != '\0' ? "restrict" : "remove", args->storage);
+
+    if (!read_file(api_cfs(call, NULL), &file, error)) {
+        return false;
+    }
+    Restriction restriction = { storage_config_find(file.config, args->storage, NULL), names };
+    Removal removal = { action, args->force, .takes = loses_storage, .data = &restriction };
+    return restriction.storage == NULL || api_check_removal(call, &removal, error);
+}
+
 static const ApiParam update_params[] = {
     PARAM_STORAGE,
     API_PARAM(ConfigArgs, keys, API_SPLICE, .splice = &storage_splice),
@@ -398,6 +432,7 @@ static const ApiParam update_params[] = {
               .doc = "Keys to remove."),
     API_PARAM(ConfigArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
               .doc = "Refuse the change if the file has a different digest."),
+    API_PARAM_FORCE_REMOVAL(ConfigArgs),
     { 0 },
 };
 
@@ -406,9 +441,13 @@ update_run(ApiCall *call, const void *data, GError **error)
 {
     const ConfigArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
+    const char *nodes = g_hash_table_lookup(args->keys, "nodes");
 
-    return cfs != NULL && change_file(cfs, args, &to_set, error) ? change_answer(args, cfs, error)
-                                                                 : NULL;
+    if (cfs == NULL
+        || (nodes != NULL && *nodes != '\0' && !check_copies(call, args, nodes, error))) {
+        return NULL;
+    }
+    return change_file(cfs, args, &to_set, error) ? change_answer(args, cfs, error) : NULL;
 }
 
 const ApiMethod api_storage_update = {
@@ -462,13 +501,20 @@ warn_of_guests(ApiCall *call, CfsClient *cfs, const char *storage)
     }
 }
 
+static const ApiParam delete_params[] = {
+    PARAM_STORAGE,
+    API_PARAM_FORCE_REMOVAL(ConfigArgs),
+    { 0 },
+};
+
 static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
 {
     const ConfigArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
 
-    if (cfs == NULL || !change_file(cfs, args, &to_remove, error)) {
+    if (cfs == NULL || !check_copies(call, args, "", error)
+        || !change_file(cfs, args, &to_remove, error)) {
         return NULL;
     }
     warn_of_guests(call, cfs, args->storage);
@@ -479,7 +525,7 @@ const ApiMethod api_storage_delete = {
     .verb = API_DELETE,
     .path = "/storage/{storage}",
     .doc = "Remove the definition of a storage. Its data stays.",
-    .params = one_params,
+    .params = delete_params,
     .returns = API_NULL,
     .access = "perm(/storage, Datastore.Allocate)",
     .as_root = true,

@@ -1,10 +1,10 @@
 #include <string.h>
 #include "api/await.h"
 #include "api/files.h"
+#include "api/replication/removal.h"
 #include "api/storage/storage_priv.h"
 #include "guest/file.h"
 #include "guest/release.h"
-#include "replication/stale.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"
@@ -426,6 +426,7 @@ typedef struct {
     char *storage;
     char *volume;
     int64_t delay;
+    bool force;
 } VolumeArgs;
 
 static const ApiParam volume_params[] = {
@@ -529,18 +530,27 @@ static const ApiParam free_params[] = {
     API_PARAM(VolumeArgs, volume, API_STRING, .doc = "Volume id, STORAGE:VOLUME."),
     API_PARAM(VolumeArgs, delay, API_INTEGER, .optional = true, API_MIN(1), API_MAX(30),
               .doc = "Seconds to wait for the end of the task."),
+    API_PARAM_FORCE_REMOVAL(VolumeArgs),
     { 0 },
 };
 
 static bool
-check_unused(CfsClient *cfs, StorageSet *set, const char *volid, GError **error)
+check_unused(ApiCall *call, const VolumeArgs *args, StorageSet *set, const char *volid,
+             GError **error)
 {
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autofree char *warning = NULL;
     uint32_t vmid = 0;
     g_autofree char *path = storage_path(set, volid, NULL, &vmid, NULL, error);
+    bool unused =
+        path != NULL
+        && volume_release_check_one(&(VolumeRelease){ .set = set, .cfs = cfs }, volid, error)
+        && (vmid == 0 || removal_check_volume(cfs, set, vmid, volid, args->force, &warning, error));
 
-    return path != NULL
-           && volume_release_check_one(&(VolumeRelease){ .set = set, .cfs = cfs }, volid, error)
-           && (vmid == 0 || replica_check_not_needed(cfs, set, vmid, volid, error));
+    if (unused && warning != NULL && call->is_task) {
+        api_caution(call, warning);
+    }
+    return unused;
 }
 
 static bool
@@ -551,7 +561,7 @@ free_prepare(ApiCall *call, const void *data, GError **error)
     g_autoptr(StorageSet) set = volid != NULL ? storage_set_read(cfs, error) : NULL;
 
     if (set == NULL || !api_storage_may(call, volid, "Datastore.Allocate", error)
-        || !check_unused(cfs, set, volid, error)) {
+        || !check_unused(call, data, set, volid, error)) {
         return false;
     }
     g_autoptr(VolumeId) id = volume_id_parse(volid, NULL);
@@ -591,7 +601,8 @@ free_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(QFileLock) lock = NULL;
 
     if (set == NULL || !lock_owner(call, set, volid, &lock, error)
-        || !check_unused(cfs, set, volid, error) || !guest_free_volume(set, cfs, 0, volid, error)) {
+        || !check_unused(call, data, set, volid, error)
+        || !guest_free_volume(set, cfs, 0, volid, error)) {
         return NULL;
     }
     api_log(call, "Removed volume '%s'", volid);

@@ -9,6 +9,7 @@
 #include "cluster/quorum_status.h"
 #include "guest/record.h"
 #include "ha/core/status.h"
+#include "replication/removal_guard.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 
@@ -233,6 +234,21 @@ delete_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GE
 }
 
 bool
+cluster_check_copies(Ops *ops, const char *node, bool force, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+    g_autofree char *action = g_strdup_printf("take node '%s' out of the cluster", node);
+    g_autofree char *warning = NULL;
+
+    if (cfs == NULL
+        || !removal_check(cfs, &(Removal){ action, force, .node = node }, &warning, error))
+        return false;
+    if (warning != NULL)
+        ops_warn(ops, "%s", warning);
+    return true;
+}
+
+bool
 cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error)
 {
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
@@ -258,6 +274,8 @@ cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error)
         return q_set_error(error, Q_ERROR_BUSY,
                            "node '%s' still has guests: move their configurations, or --force%s%s",
                            node.name, users != NULL ? ". Also, " : "", users != NULL ? users : "");
+    if (!cluster_check_copies(ops, node.name, args->force, error))
+        return false;
     if (blocks && !args->force)
         return q_set_error(error, Q_ERROR_BUSY,
                            "cannot delete node '%s': %s. Change that first, or use --force",

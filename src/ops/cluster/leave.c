@@ -116,7 +116,7 @@ check_heard(CfsClient *cfs, GError **error)
 }
 
 bool
-cluster_leave(Ops *ops, GError **error)
+cluster_leave(Ops *ops, bool force, GError **error)
 {
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
     CfsClient *cfs = lock != NULL ? ops_cfs(ops, error) : NULL;
@@ -126,6 +126,7 @@ cluster_leave(Ops *ops, GError **error)
     g_autoptr(GError) why = NULL;
 
     if (conf == NULL || !check_heard(cfs, error) || !check_empty(cfs, ops->node, error)
+        || !cluster_check_copies(ops, ops->node, force, error)
         || !find_member(cfs, conf, ops->node, &state, error)
         || !cluster_tree_change(cfs, leave_change, &leaving, NULL, error))
         return false;

@@ -54,7 +54,10 @@ bool cluster_add_link(Ops *ops, const ClusterAddLink *args, GError **error);
 void cluster_warn_single_link(Ops *ops);
 
 /** cluster_leave: takes this node, which must have no VMs, out of the cluster. */
-bool cluster_leave(Ops *ops, GError **error);
+bool cluster_leave(Ops *ops, bool force, GError **error);
+
+/** cluster_check_copies: before @node goes, with its replicas (replication/removal_guard.h). */
+bool cluster_check_copies(Ops *ops, const char *node, bool force, GError **error);
 
 typedef struct {
     char *node;

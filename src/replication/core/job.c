@@ -10,6 +10,7 @@ replication_job_free(ReplicationJob *job)
         g_free(job->id);
         g_free(job->target);
         g_free(job->schedule);
+        g_free(job->verify_schedule);
         g_free(job->comment);
         g_free(job->source);
         g_free(job->remove_job);
@@ -108,6 +109,20 @@ read_sync(ReplicationJob *job, const QSection *section, GPtrArray *warnings)
     job->sync_timeout_s = (int)seconds;
 }
 
+static void
+read_verify_schedule(ReplicationJob *job, const QSection *section, GPtrArray *warnings)
+{
+    const char *text = q_section_get(section, "verify-schedule", NULL);
+    g_autoptr(Calendar) calendar = text != NULL ? calendar_parse(text, NULL) : NULL;
+
+    if (calendar != NULL && calendar_has_date(calendar)) {
+        job->verify_schedule = g_strdup(text);
+    } else if (text != NULL) {
+        complain(warnings, section,
+                 "its verify-schedule is not a valid calendar event; ignoring it");
+    }
+}
+
 static ReplicationJob *
 job_of(const QSection *section, GPtrArray *warnings)
 {
@@ -121,10 +136,12 @@ job_of(const QSection *section, GPtrArray *warnings)
                  "is ignored: a job is 'local: VMID-NUMBER', with a line 'target NODE'");
         return NULL;
     }
-    q_section_check_keys(section, "target schedule rate comment source remove_job sync-timeout",
-                         "disable sync", warnings);
+    q_section_check_keys(
+        section, "target schedule rate comment source remove_job sync-timeout verify-schedule",
+        "disable sync", warnings);
     read_times(job, section, warnings);
     read_sync(job, section, warnings);
+    read_verify_schedule(job, section, warnings);
     job->comment = comment != NULL ? g_uri_unescape_string(comment, NULL) : NULL;
     if (comment != NULL && job->comment == NULL) {
         job->comment = g_strdup(comment);

@@ -23,6 +23,7 @@ typedef struct {
     bool disabled;
     bool sync; /* writes wait for the target, for at most sync_timeout_s */
     int sync_timeout_s;
+    char *verify_schedule; /* (nullable) */
 } ReplicationJob;
 void replication_job_free(ReplicationJob *job);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationJob, replication_job_free)

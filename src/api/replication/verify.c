@@ -1,0 +1,89 @@
+#include "replication/verify.h"
+#include "api/replication/methods.h"
+#include "cfs/datacenter.h"
+#include "ops/stream_network.h"
+#include "replication/files.h"
+
+typedef struct {
+    char *node, *id;
+} VerifyArgs;
+
+static const ApiParam verify_params[] = {
+    API_PARAM(VerifyArgs, node, API_NODE, .doc = "Node that has the VM."),
+    API_PARAM(VerifyArgs, id, API_TEXT, .format = "pve-replication-job-id", .doc = "Job ID."),
+    { 0 },
+};
+
+/* Returns: (transfer full) */
+static ReplicationJob *
+find_job(ApiCall *call, const VerifyArgs *args, GError **error)
+{
+    uint32_t vmid = 0;
+    g_autofree char *id = replication_id_parse(args->id, &vmid, NULL);
+    guint index = 0;
+
+    if (id == NULL) {
+        api_blame(error, "id", "expected VMID-NUMBER, like 100-0");
+        return NULL;
+    }
+    CfsClient *cfs =
+        api_require(call, "VM.Replicate", error, "/vms/%u", vmid) ? api_cfs(call, error) : NULL;
+    g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, error) : NULL;
+    if (jobs == NULL) {
+        return NULL;
+    }
+    if (!g_ptr_array_find(jobs, replication_jobs_find(jobs, id), &index)) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'", id);
+        return NULL;
+    }
+    g_autoptr(ReplicationJob) job = g_ptr_array_steal_index(jobs, index);
+    if (job->disabled || job->remove_job != NULL) {
+        q_set_error(error, Q_ERROR_CONFLICT, "job '%s' is %s", id,
+                    job->disabled ? "disabled: enable it first" : "being removed");
+        return NULL;
+    }
+    return replication_check_here(cfs, job, error) ? g_steal_pointer(&job) : NULL;
+}
+
+static bool
+verify_prepare(ApiCall *call, const void *data, GError **error)
+{
+    g_autoptr(ReplicationJob) job = find_job(call, data, error);
+
+    return job != NULL;
+}
+
+static JsonNode *
+verify_run(ApiCall *call, const void *data, GError **error)
+{
+    g_autoptr(ReplicationJob) job = find_job(call, data, error);
+
+    if (job == NULL) {
+        return NULL;
+    }
+    g_autofree char *network = datacenter_network(api_cfs(call, NULL), "replication");
+    ReplicationRun run = { .cfs = api_cfs(call, NULL),
+                           .job = job,
+                           .open = stream_open,
+                           .network = network,
+                           .data = api_ops(call),
+                           .say = ops_say };
+    return verify_job(&run, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_replication_verify = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/replication/{id}/verify",
+    .doc =
+        "Compare the replica with its source. Fails on a difference, which the next run repairs.",
+    .params = verify_params,
+    .returns = API_UPID,
+    .task = "replverify",
+    .task_id = "id",
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .prepare = verify_prepare,
+    .run = verify_run,
+};

@@ -1,0 +1,17 @@
+#pragma once
+#include "replication/run.h"
+
+/* Comparing a replica with its source: docs/guide/replica-verification.md. */
+
+#define VERIFY_STREAM "/replica-verification/"
+
+/** verify_job: on the VM's node. Records and notifies its result. Fails if the replica differs. */
+bool verify_job(const ReplicationRun *run, GError **error);
+
+/** verify_clean_up: removes from QEMU what killed verifications have left.
+ *  Returns: whether a verification is running on this node */
+bool verify_clean_up(CfsClient *cfs);
+
+/** verify_receive_main: the target's process, on its standard streams. It only reads, and takes no
+ *  lock, so it delays neither a synchronous session nor a recovery. */
+int verify_receive_main(const char *job, const char *source);

@@ -1,0 +1,115 @@
+#include "replication/verify_record.h"
+#include "cfs/queries.h"
+
+enum { MARKER_MAX_BYTES = 64 };
+
+static char *
+record_path(const char *job)
+{
+    return g_strconcat(VERIFY_RECORD_DIR "/", job, NULL);
+}
+
+Verification *
+verify_record_read(CfsClient *cfs, const ReplicationJob *job, GError **error)
+{
+    g_autofree char *path = record_path(job->id);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, error);
+
+    return text != NULL ? verification_parse(text, job->target) : NULL;
+}
+
+typedef struct {
+    const char *target;
+    VerifyEdit edit;
+    gpointer data;
+} Update;
+
+static char *
+apply_update(const char *text, gpointer data, GError **error)
+{
+    const Update *update = data;
+    g_autoptr(Verification) record = verification_parse(text, update->target);
+
+    update->edit(record, update->data);
+    return verification_text(record);
+}
+
+bool
+verify_record_update(CfsClient *cfs, const ReplicationJob *job, VerifyEdit edit, gpointer data,
+                     GError **error)
+{
+    g_autofree char *path = record_path(job->id);
+
+    cfs_try_mkdir(cfs, VERIFY_RECORD_DIR);
+    return cfs_modify(cfs, path, apply_update, &(Update){ job->target, edit, data }, error);
+}
+
+void
+verify_record_remove(CfsClient *cfs, const char *job)
+{
+    g_autofree char *path = record_path(job);
+    uint64_t version = CFS_ABSENT;
+    g_autofree char *text = cfs_read_or_empty(cfs, path, &version, NULL);
+
+    if (text != NULL && version != CFS_ABSENT) {
+        CfsTxn *txn = cfs_txn_new();
+
+        cfs_txn_remove(txn, path);
+        cfs_txn_commit(cfs, txn, NULL, NULL);
+    }
+}
+
+QFileLock *
+verify_lock(uint32_t vmid, int wait_ms, GError **error)
+{
+    g_autofree char *path = g_strdup_printf(VERIFY_RUN_DIR "/verify-%u.lock", vmid);
+
+    if (!q_file_make_dir(VERIFY_RUN_DIR, 0700, error)) {
+        return NULL;
+    }
+    QFileLock *lock = q_file_lock(path, wait_ms, NULL);
+    if (lock == NULL) {
+        q_set_error(error, Q_ERROR_BUSY, "a replica of VM %u is already being verified", vmid);
+    }
+    return lock;
+}
+
+char *
+verify_marker_path(uint32_t vmid)
+{
+    return g_strdup_printf(VERIFY_RUN_DIR "/%u" VERIFY_MARKER, vmid);
+}
+
+static bool
+is_running(const ReplicationJob *job)
+{
+    g_autofree char *path = verify_marker_path(job->vmid);
+    g_autofree char *id = q_file_read(path, MARKER_MAX_BYTES, NULL, NULL);
+
+    if (g_strcmp0(id, job->id) != 0) {
+        return false;
+    }
+    g_autoptr(QFileLock) lock = verify_lock(job->vmid, 0, NULL);
+    return lock == NULL;
+}
+
+void
+verify_put_status(CfsClient *cfs, const ReplicationJob *job, JsonObject *row)
+{
+    bool running = is_running(job);
+    g_autoptr(Verification) record = verify_record_read(cfs, job, NULL);
+
+    q_json_set_optional(row, "verify-schedule", job->verify_schedule);
+    if (record == NULL || verification_state(record) == NULL) {
+        return;
+    }
+    bool differs = verification_needs_repair(record);
+    json_object_set_string_member(row, "verify-state",
+                                  running && !differs ? "running" : verification_state(record));
+    json_object_set_int_member(row, "last-verify", record->started_s);
+    json_object_set_int_member(row, "verify-differing", (int64_t)record->differing_bytes);
+    q_json_set_optional(row, "verify-error",
+                        differs   ? VERIFY_DIFFERS
+                        : running ? NULL
+                                  : record->error);
+}

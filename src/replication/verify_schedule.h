@@ -1,0 +1,13 @@
+#pragma once
+#include <gio/gio.h>
+#include "cfs/client.h"
+
+/* Starts the verifications of `verify-schedule`, one at a time on each node. They take none of the
+ * slots of replication runs. */
+typedef struct {
+    GSubprocess *process; /* (nullable): the last one that was started */
+    int64_t swept_ms;     /* monotonic: when the records of deleted jobs were last removed */
+} VerifySchedule;
+
+/** verify_schedule: call it every second while quorate. @jobs: all of the cluster */
+void verify_schedule(VerifySchedule *schedule, CfsClient *cfs, GPtrArray *jobs);

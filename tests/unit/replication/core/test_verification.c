@@ -1,0 +1,99 @@
+#include "replication/core/verification.h"
+
+enum { SPACE = 20000 };
+
+static void
+test_ranges(void)
+{
+    for (int count = 1; count < 3000; count *= 3) {
+        g_autoptr(Verification) record = verification_parse(NULL, "b");
+        bool added[SPACE + 8] = { 0 }, covered[SPACE + 8] = { 0 };
+
+        for (int i = 0; i < count; i++) {
+            ByteRange range = { g_test_rand_int_range(0, SPACE), g_test_rand_int_range(1, 8) };
+
+            memset(added + range.offset, true, range.length);
+            verification_add(record, "v", range);
+        }
+        g_autofree char *text = verification_text(record);
+        g_autoptr(Verification) stored = verification_parse(text, "b");
+        GArray *ranges = verification_find(stored, "v")->ranges;
+        g_assert_cmpuint(ranges->len, <=, VERIFICATION_RANGES_MAX);
+        for (guint i = 0; i < ranges->len; i++) {
+            const ByteRange *range = &g_array_index(ranges, ByteRange, i);
+
+            g_assert_true(i == 0 || range[-1].offset + range[-1].length < range->offset);
+            memset(covered + range->offset, true, range->length);
+        }
+        for (size_t i = 0; i < sizeof added; i++) {
+            g_assert_true(count <= VERIFICATION_RANGES_MAX ? covered[i] == added[i]
+                                                           : covered[i] || !added[i]);
+        }
+    }
+}
+
+static void
+test_states(void)
+{
+    static const char *const cases[][2] = {
+        { "damaged", NULL },
+        { "{'target':'b','damaged':{'v':[1,{'offset':-1,'length':1}],'w':3}}", NULL },
+        { "{'target':'c','started':1,'damaged':{'v':[{'offset':0,'length':1}]}}", NULL },
+        { "{'target':'b','started':1}", "ok" },
+        { "{'target':'b','started':1,'error':'x'}", "failed" },
+        { "{'target':'b','error':'x','damaged':{'v':[{'offset':8796093022208,'length':1}]}}",
+          "differs" },
+        { "{'target':'b','started':1,'differing':1,'damaged':{'v':[]}}", "repaired" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autofree char *text = g_strdelimit(g_strdup(cases[i][0]), "'", '"');
+        g_autoptr(Verification) record = verification_parse(text, "b");
+
+        g_test_message("%s", text);
+        g_assert_cmpstr(verification_state(record), ==, cases[i][1]);
+    }
+}
+
+static void
+test_due(void)
+{
+    static const int64_t cases[][3] = {
+        { 0, 7200, VERIFICATION_RESTART_SCHEDULE }, { 9000, 7200, VERIFICATION_RESTART_SCHEDULE },
+        { 100, 7199, VERIFICATION_NOT_DUE },        { 100, 7200, VERIFICATION_DUE },
+        { 100, 900000, VERIFICATION_DUE },          { 7200, 7201, VERIFICATION_NOT_DUE },
+    };
+    g_autoptr(GTimeZone) zone = g_time_zone_new_utc();
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Verification record = { .scheduled_s = cases[i][0] };
+
+        g_test_message("case %zu", i);
+        g_assert_cmpint(verification_due(&record, "02:00", cases[i][1], zone), ==, cases[i][2]);
+    }
+}
+
+static void
+test_option(void)
+{
+    g_autoptr(QSectionConfig) config =
+        q_section_config_parse("local: 100-0\n\ttarget b\n\tverify-schedule sat 02:00\n\n"
+                               "local: 101-0\n\ttarget b\n\tverify-schedule often\n");
+    g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GPtrArray) jobs = replication_jobs(config, warnings);
+
+    g_assert_cmpstr(replication_jobs_find(jobs, "100-0")->verify_schedule, ==, "sat 02:00");
+    g_assert_null(replication_jobs_find(jobs, "101-0")->verify_schedule);
+    g_assert_cmpuint(warnings->len, ==, 1);
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_test_add_func("/verification/ranges", test_ranges);
+    g_test_add_func("/verification/states", test_states);
+    g_test_add_func("/verification/due", test_due);
+    g_test_add_func("/verification/option", test_option);
+    return g_test_run();
+}
