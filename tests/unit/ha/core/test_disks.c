@@ -357,6 +357,20 @@ test_lost_disks(Fixture *f, gconstpointer return_late)
     g_assert_cmpstr(f->history->approved_node, ==, return_late != NULL ? NULL : "node3");
 }
 
+/* The VM has gone back from branch 7, of which both replicas are, to the disks before it. */
+static void
+test_abandoned(Fixture *f, gconstpointer data)
+{
+    data_history_free(f->history);
+    f->history = data_history_parse("{\"branches\":[{\"id\":5},{\"id\":7,\"from\":\"5.1.0.p\"},"
+                                    "{\"id\":9,\"from\":\"5.1.0.w\"}],\"owner\":\"node1\"}");
+    ha_disks_apply(f->config, f->history, VERSION, NULL);
+    lose_node1(f);
+    expect(f, "held", "node1");
+    f->config->max_loss_s = HA_LOSS_UNLIMITED;
+    expect(f, "started", "node3");
+}
+
 static void
 test_restored_image(Fixture *f, gconstpointer data)
 {
@@ -518,6 +532,7 @@ main(int argc, char **argv)
     ADD("in-sync-needs-consent", test_in_sync_needs_consent, NULL);
     ADD("lost-disks", test_lost_disks, NULL);
     ADD("late-disks", test_lost_disks, "late");
+    ADD("abandoned", test_abandoned, NULL);
     ADD("restored-image", test_restored_image, NULL);
     ADD("stopped", test_stopped, NULL);
     ADD("moved-by-hand", test_moved_by_hand, NULL);
