@@ -17,6 +17,7 @@ typedef enum {
     CLI_HIDDEN = 1 << 1,       /* not in help and completion */
     CLI_ANY_USER = 1 << 2,     /* does not need root */
     CLI_NO_DIGEST = 1 << 3,    /* the file's digest is not shown, in no format */
+    CLI_FINDS_NODE = 1 << 4,   /* .prepare sets the method's .on_node parameter unless given */
 } CliFlags;
 
 typedef struct {

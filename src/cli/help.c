@@ -14,7 +14,7 @@ cli_is_fixed(const CliCommand *command, const char *name)
             return true;
         }
     }
-    return (command->flags & CLI_ON_THIS_NODE) != 0
+    return (command->flags & (CLI_ON_THIS_NODE | CLI_FINDS_NODE)) != 0
            && g_strcmp0(command->method->on_node, name) == 0;
 }
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "api/replication/methods.h"
+#include "replication/copy_list.h"
 #include "replication/diverged.h"
 #include "replication/files.h"
 #include "sys/clock.h"
@@ -66,7 +67,7 @@ tell_diverged(const CliCall *call)
 
         fprintf(stderr,
                 "WARN: data of VM %" G_GINT64_FORMAT " that only this node had was set aside at %s "
-                "as %s: pvesr diverged list|export|discard\n",
+                "as %s: pvesr diverged list|export|restore|discard\n",
                 q_json_int(set, "vmid", 0), time, q_json_string(set, "name", ""));
     }
 }
@@ -211,6 +212,43 @@ show_removal(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
+static bool
+find_diverged(JsonObject *raw, GError **error)
+{
+    const char *name = q_json_string(raw, "name", "");
+    const char *node = NULL;
+
+    if (json_object_has_member(raw, "node")) {
+        return true;
+    }
+    if (diverged_vmid(name) == 0) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "expected the name of a set, as pvesr copies shows it");
+    }
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate", error);
+    g_autoptr(GPtrArray) copies =
+        cfs != NULL ? copy_list_read(cfs, diverged_vmid(name), error) : NULL;
+    if (copies == NULL) {
+        return false;
+    }
+    for (guint i = 0; i < copies->len; i++) {
+        const Copy *copy = copies->pdata[i];
+
+        if (g_strcmp0(copy->name, name) != 0) {
+            continue;
+        }
+        if (node != NULL) {
+            return q_set_error(error, Q_ERROR_CONFLICT,
+                               "nodes '%s' and '%s' both have '%s': choose one with --node", node,
+                               copy->node, name);
+        }
+        node = copy->node;
+    }
+    q_json_set_optional(raw, "node", node);
+    return node != NULL
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "no node reports diverged data '%s'", name);
+}
+
 /* clang-format off */
 static const CliCommand commands[] = {
     { "status",           &api_replication_status,       CLI_WORDS(NULL),           CLI_ON_THIS_NODE, .prepare = tell_wrong, .show = show_status },
@@ -229,6 +267,7 @@ static const CliCommand commands[] = {
     { "accept-copy",      &api_replication_accept_copy,  CLI_WORDS("vmid") },
     { "diverged list",    &api_replication_diverged },
     { "diverged export",  &api_replication_diverged_export,  CLI_WORDS("name", "directory") },
+    { "diverged restore", &api_replication_diverged_restore, CLI_WORDS("name"), CLI_FINDS_NODE, .prepare = find_diverged },
     { "diverged discard", &api_replication_diverged_discard, CLI_WORDS("name") },
     { 0 },
 };

@@ -50,9 +50,10 @@ add_lock(NotifyFindings *findings, const char *node, const char *vmid, const cha
     g_autofree char *end = g_strdup_printf("VM %s is no longer locked", vmid);
     g_autofree char *body =
         strcmp(lock, "rollback") == 0
-            ? g_strdup_printf("%s.\nIts disks may be partly rolled back. Repeat: qm rollback %s "
-                              "SNAPSHOT\n",
-                              title, vmid)
+            ? g_strdup_printf(
+                "%s.\nIts disks may be partly rolled back. Repeat: qm rollback %s "
+                "SNAPSHOT\nIf its last task restored diverged data, repeat that instead.\n",
+                title, vmid)
             : g_strdup_printf("%s.\nCheck its last task, then run: qm unlock %s\n", title, vmid);
     NotifyEvent *event = notify_event_new("vm-locked", node, NOTIFY_WARNING, title, body);
 

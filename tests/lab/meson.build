@@ -24,7 +24,7 @@ more_lab_tests = [
   'watchdog-close', 'guest-process', 'guest-cpu',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
-  'manual-samples', 'options', 'maintenance',
+  'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]
 foreach name : more_lab_tests

@@ -14,7 +14,7 @@ import {
 } from '../../ui/src/core/properties.ts';
 import { guestState, isMissing, isStuck, parseFilter, searchKey, type Resource } from '../../ui/src/core/resource.ts';
 import { consentText, secondFactor, storedConsent } from '../../ui/src/core/login.ts';
-import { isLate, isOutOfSync } from '../../ui/src/core/replication.ts';
+import { isLate, isOutOfSync, isUnusable } from '../../ui/src/core/replication.ts';
 import { progressOf } from '../../ui/src/core/progress.ts';
 import { parseFields, ruleText } from '../../ui/src/core/rule.ts';
 import { breaks, reach, type LinkEnd } from '../../ui/src/core/links.ts';
@@ -144,6 +144,7 @@ const calm: Facts = {
     replicationsFailing: [],
     replicationsLate: [],
     replicationsOutOfSync: [],
+    replicationsUnusable: [],
 };
 
 /** Nodes a, b and c on two links. @down: "a1b": a does not hear b on link 1. */
@@ -482,6 +483,15 @@ test('a synchronous job is in sync or not, and max-loss 0 makes no scheduled job
     }
     assert.equal(isOutOfSync({ ...copy, 'in-sync': 0, disable: 1 }), false);
     const { level, causes } = judge({ ...calm, replicationsOutOfSync: ['100-0'] });
+    assert.deepEqual([level, causes[0]?.to], ['warn', '/guest/100/replication']);
+});
+
+test('a job without a usable replica is a warning, unless it is reported for another reason', () => {
+    const copy = { last_sync: 1000, max_loss: 60, 'replica-problem': 'no replica' };
+    assert.deepEqual([isUnusable(copy, 1010), isUnusable(copy, 1061)], [true, false]);
+    for (const other of [{ disable: 1 }, { fail_count: 1 }, { 'in-sync': 0 }, { 'replica-problem': undefined }])
+        assert.equal(isUnusable({ ...copy, ...other }, 1010), false);
+    const { level, causes } = judge({ ...calm, replicationsUnusable: ['100-0'] });
     assert.deepEqual([level, causes[0]?.to], ['warn', '/guest/100/replication']);
 });
 

@@ -11,6 +11,7 @@ if node.found() and npm.found()
     'ui-admin': ['admin.browser.ts', '3', '--no-cluster', '--storage', 'zfs'],
     'ui-updates': ['updates.browser.ts'],
     'ui-stale': ['stale.browser.ts', '2', '--profile', 'steady'],
+    'ui-copies': ['copies.browser.ts', '2', '--profile', 'steady'],
   }
   foreach name, words : ui_more
     test(name, find_program('journeys'), args: words, suite: 'lab-more', env: ui_env, is_parallel: false, timeout: 900)

@@ -1,6 +1,7 @@
 #include "api/replication/methods.h"
 #include "api/files.h"
 #include "replication/diverged.h"
+#include "replication/diverged_restore.h"
 
 /* Disks that this node had written to before it was lost, and that were set aside when it came
  * back: of pvesr. */
@@ -8,6 +9,8 @@
 typedef struct {
     char *name;
     char *directory;
+    char *node;
+    bool force;
 } DivergedArgs;
 
 #define PARAM_NAME                                                                                 \
@@ -73,7 +76,10 @@ discard_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
 
-    return set != NULL && diverged_discard(set, cfs, args->name, error) ? q_json_node_null() : NULL;
+    return set != NULL && diverged_restore_check_idle(cfs, args->name, error)
+                   && diverged_discard(set, cfs, args->name, error)
+               ? q_json_node_null()
+               : NULL;
 }
 
 const ApiMethod api_replication_diverged_discard = {
@@ -83,4 +89,58 @@ const ApiMethod api_replication_diverged_discard = {
     .access = "root",
     .as_root = true,
     .run = discard_run,
+};
+
+static const ApiParam restore_params[] = {
+    API_PARAM(DivergedArgs, node, API_NODE, .doc = "Node that has the set."),
+    PARAM_NAME,
+    API_PARAM(DivergedArgs, force, API_BOOLEAN, .optional = true,
+              .doc = "Also restore a set that is not known to be of this VM. Only root may."),
+    { 0 },
+};
+
+static bool
+restore_prepare(ApiCall *call, const void *data, GError **error)
+{
+    const DivergedArgs *args = data;
+    g_autofree char *vmid = g_strdup_printf("%u", diverged_vmid(args->name));
+
+    if (!api_require(call, "VM.Config.Disk", error, "/vms/%s", vmid)
+        || !api_require(call, "VM.Replicate", error, "/vms/%s", vmid)) {
+        return false;
+    }
+    if (args->force && !api_is_root(call)) {
+        return q_set_error(error, Q_ERROR_DENIED, "only root may use the option 'force'");
+    }
+    api_set_task(call, NULL, vmid);
+    g_autoptr(JsonObject) record = diverged_read(args->name, error);
+    return record != NULL;
+}
+
+static JsonNode *
+restore_run(ApiCall *call, const void *data, GError **error)
+{
+    const DivergedArgs *args = data;
+    GuestCall guest = { api_cfs(call, error), diverged_vmid(args->name), .say = api_say,
+                        .data = call };
+    g_autofree char *path = g_strdup_printf("/vms/%u", guest.vmid);
+    DivergedRestore options = { args->name, api_may(call, path, "VM.Migrate"), args->force };
+
+    return guest.cfs != NULL && diverged_restore(&guest, &options, error) ? q_json_node_null()
+                                                                          : NULL;
+}
+
+const ApiMethod api_replication_diverged_restore = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/restore-diverged",
+    .doc = "Switch a stopped VM to a set of diverged disks, and set its present disks aside.",
+    .params = restore_params,
+    .returns = API_UPID,
+    .task = "replrestore",
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .prepare = restore_prepare,
+    .run = restore_run,
 };

@@ -8,6 +8,7 @@ extern const ApiMethod api_replication_read;
 extern const ApiMethod api_replication_update;
 extern const ApiMethod api_replication_delete;
 extern const ApiMethod api_replication_copies;
+extern const ApiMethod api_replication_diverged_restore;
 extern const ApiMethod api_replication_status;       /* of a node */
 extern const ApiMethod api_replication_job;          /* folder of one job */
 extern const ApiMethod api_replication_job_status;   /* of one job */

@@ -426,5 +426,6 @@ const ApiMethod *const api_replication_methods[] = {
     &api_replication_diverged,
     &api_replication_diverged_export,
     &api_replication_diverged_discard,
+    &api_replication_diverged_restore,
     NULL,
 };

@@ -153,6 +153,8 @@ static const struct {
     { "DELETE /access/ticket", NULL, "logs the console out" },
     { "GET /nodes/{node}/scan/zfs", NULL, "pools of the node" },
     { "POST /cluster/config/join-token", NULL, "ours: joining without root's password" },
+    { "GET /cluster/copies", NULL, "ours: all copies of a VM's disks" },
+    { "POST /nodes/{node}/restore-diverged", NULL, "ours: switching a VM to its diverged data" },
     { "PUT /access/domains/{realm}", "username-claim", "may be changed as well" },
     { "PUT /access/users/{userid}/token/{tokenid}", "regenerate", "came with 9.2" },
     { "GET /nodes/{node}/journal", "identifier", "came with 9.2" },

@@ -6,6 +6,9 @@ export interface Copy {
     /** `max-loss` of its guest in HA: seconds, "auto", "unlimited" */
     allowed?: string;
     disable?: number;
+    /** why HA would not use the replica */
+    'replica-problem'?: string;
+    fail_count?: number;
     /** of a synchronous job */
     'in-sync'?: number;
 }
@@ -26,3 +29,7 @@ export const isOutOfSync = (copy: Copy): boolean => !copy.disable && copy['in-sy
 /** Only a scheduled job can be late. */
 export const isLate = (copy: Copy, now: number): boolean =>
     !copy.disable && copy['in-sync'] === undefined && !!copy.last_sync && now - copy.last_sync > budgetOf(copy);
+
+/** A job without a usable replica that is not already reported as failing, late or out of sync. */
+export const isUnusable = (copy: Copy, now: number): boolean =>
+    !copy.disable && !!copy['replica-problem'] && !copy.fail_count && !isOutOfSync(copy) && !isLate(copy, now);

@@ -48,6 +48,7 @@ export interface Facts {
     replicationsFailing: string[];
     replicationsLate: string[];
     replicationsOutOfSync: string[];
+    replicationsUnusable: string[];
 }
 
 export interface Verdict {
@@ -179,6 +180,12 @@ export function judge(facts: Facts): Verdict {
         facts.replicationsOutOfSync,
         later('Replication {id} is not in sync: a failover would lose writes'),
         later('{n} replication jobs are not in sync: a failover would lose writes'),
+        add,
+    );
+    judgeJobs(
+        facts.replicationsUnusable,
+        later('Replication {id} has no usable replica'),
+        later('{n} replication jobs have no usable replica'),
         add,
     );
     causes.sort((a, b) => RANK[a.level] - RANK[b.level]);

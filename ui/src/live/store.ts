@@ -2,7 +2,7 @@ import { batch, computed, signal } from '@preact/signals';
 import { ApiError, attempt, call, clusterTime, loginNeeded, may, session } from '../api/call.ts';
 import { applyRows, type StreamEvent } from '../core/events.ts';
 import type { LinkEnd } from '../core/links.ts';
-import { isLate, isOutOfSync } from '../core/replication.ts';
+import { isLate, isOutOfSync, isUnusable } from '../core/replication.ts';
 import { isGuest, isMissing, isStuck, type Resource } from '../core/resource.ts';
 import { judge, type Finding, type Verdict } from '../core/safety.ts';
 import { compare } from '../core/text.ts';
@@ -151,6 +151,9 @@ export const verdict = computed((): Verdict =>
             .filter((job) => (job.error || job.fail_count > 0) && !isOutOfSync(job))
             .map((job) => String(job.id)),
         replicationsOutOfSync: replications.value.filter(isOutOfSync).map((job) => String(job.id)),
+        replicationsUnusable: replications.value
+            .filter((job) => isUnusable(job, now.peek()))
+            .map((job) => String(job.id)),
         replicationsLate: lateJobs.value.split(',').filter((id) => id !== ''),
     }),
 );

@@ -2,7 +2,7 @@ import { useEffect } from 'preact/hooks';
 import { ApiError, attempt, call } from '../api/call.ts';
 import { budgetOf, isLate, isOutOfSync, type Copy } from '../core/replication.ts';
 import type { Schemas } from '../core/schema.ts';
-import { bytes, duration, shortTime } from '../core/text.ts';
+import { bytes, duration, later, shortTime } from '../core/text.ts';
 import {
     guestOf,
     guests,
@@ -15,11 +15,15 @@ import {
 } from '../live/store.ts';
 import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { asValues, changes, entered, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
+import { lazy } from '../parts/lazy.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
 import { fieldsOf, schemasOf } from '../parts/schema-form.ts';
 import { Ago, State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
+import { followThen } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+
+const Copies = lazy(async () => (await import('./copies.tsx')).Copies);
 
 interface Job {
     id: string;
@@ -37,12 +41,14 @@ interface JobState extends Copy {
     sent?: number;
     next_sync?: number;
     duration?: number;
-    fail_count?: number;
     error?: string;
     pid?: number;
     progress?: string;
     'sync-since'?: number;
     'sync-reason'?: string;
+    'verify-state'?: string;
+    'verify-error'?: string;
+    'last-verify'?: number;
 }
 
 const EVERY = '*/15';
@@ -66,6 +72,12 @@ const fields = (schemas: Schemas): Field[] => [
         placeholder: t('every 15 minutes'),
         help: '*/15, 2:30, mon..fri 22:00, *:*:0/10',
         when: (values) => values.sync !== '1',
+    },
+    {
+        name: 'verify-schedule',
+        label: t('Verification times'),
+        placeholder: t('never'),
+        help: t('When to compare the replica with its source, for example: sun 3:00'),
     },
     { name: 'rate', label: t('Limit (MB/s)'), kind: 'number', min: 1, placeholder: t('none') },
     { name: 'comment', label: t('Comment') },
@@ -128,12 +140,34 @@ function Condition({ job, state = {} }: { job: Job; state?: JobState }) {
     if (isAway(job)) return <State of="warn" text={t('{node} is down', { node: job.target })} />;
     if (isLate(state, now.value))
         return <State of="warn" text={t('late: over {time}', { time: duration(budgetOf(state)) })} />;
+    if (state['replica-problem'] && state.last_sync && !state.pid)
+        return (
+            <>
+                <State of="warn" text={t('no usable replica')} />
+                <small class="condition">{state['replica-problem']}</small>
+            </>
+        );
     return (
         <>
             <State of={state.pid ? 'busy' : state.last_sync ? 'ok' : 'queued'} />
             {state.progress && <small class="condition">{state.progress}</small>}
         </>
     );
+}
+
+const VERIFICATIONS: Record<string, string> = {
+    running: later('verifying since {time}'),
+    ok: later('verified {time}'),
+    differs: later('differences found {time}'),
+    repaired: later('differences found {time}, repaired'),
+    failed: later('verification of {time} failed: {error}'),
+};
+
+function Verification({ state = {} }: { state?: JobState }) {
+    const text = VERIFICATIONS[state['verify-state'] ?? ''];
+    if (!text) return null;
+    const time = shortTime(state['last-verify'] ?? 0, now.value);
+    return <small class="condition">{t(text, { time, error: state['verify-error'] ?? '' })}</small>;
 }
 
 function NextRuns({ schedule }: { schedule: string }) {
@@ -282,6 +316,22 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
         await call('POST /nodes/{node}/replication/{id}/schedule_now', { node: guestOf(job.guest)!.node, id: job.id });
         openDialog(() => <Log job={job} />);
     };
+    const verify = (job: Job) =>
+        confirm({
+            title: t('Verify replication {id}', { id: job.id }),
+            text: t(
+                'Both nodes read all replicated disks while the VM keeps running. The next run repairs any difference.',
+            ),
+            action: t('Verify'),
+            run: async () =>
+                followThen(
+                    await call('POST /nodes/{node}/replication/{id}/verify', {
+                        node: guestOf(job.guest)!.node,
+                        id: job.id,
+                    }),
+                    () => void loadReplications(),
+                ),
+        });
     return (
         <>
             <div class="toolbar">
@@ -309,7 +359,12 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                                 title: t('State'),
                                 width: '16rem',
                                 value: (job) => stateOf(job.id)?.error ?? '',
-                                cell: (job) => <Condition job={job} state={stateOf(job.id)} />,
+                                cell: (job) => (
+                                    <>
+                                        <Condition job={job} state={stateOf(job.id)} />
+                                        <Verification state={stateOf(job.id)} />
+                                    </>
+                                ),
                             },
                             { key: 'id', title: t('Job'), width: '7rem', value: (job) => job.id },
                             {
@@ -379,11 +434,14 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                             },
                             {
                                 ...ACTIONS_COLUMN,
-                                width: '12rem',
+                                width: '17rem',
                                 cell: (job) => (
                                     <span class="row-actions">
                                         <Button writes onClick={() => void run(job)}>
                                             {t('Run now')}
+                                        </Button>
+                                        <Button writes onClick={() => verify(job)}>
+                                            {t('Verify')}
                                         </Button>
                                         <Button
                                             kind="quiet"
@@ -412,6 +470,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                     />
                 )}
             </Show>
+            {guest !== undefined && <Copies vmid={guest} />}
         </>
     );
 }

@@ -34,6 +34,8 @@ const TYPES: Record<string, string> = {
     qmconfig: later('Configure'),
     resize: later('Resize disk'),
     qmsnapshot: later('Snapshot'),
+    replrestore: later('Restore diverged data'),
+    replverify: later('Verify replica'),
     qmrollback: later('Rollback'),
     qmdelsnapshot: later('Delete snapshot'),
     hastart: later('HA start'),
