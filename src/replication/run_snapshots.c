@@ -224,6 +224,10 @@ run_send_snapshots(Run *run, guint n, ReplicationMethod *method, GError **error)
     for (guint i = (guint)(base + 1); i < ours->len && g_strcmp0(sending.base, run->point) != 0;
          i++) {
         sending.snapshot = ((StorageSnapshot *)ours->pdata[i])->name;
+        if (run_damage(run, n) != NULL && strcmp(sending.snapshot, run->point) != 0
+            && may_remove(run, sending.snapshot)) {
+            continue;
+        }
         if (!send_snapshot(&sending, error)) {
             return false;
         }

@@ -236,6 +236,25 @@ stage_begin(const QSection *section, const char *name, const char *base, GError 
            && (base == NULL || show_base(&stage, base, error));
 }
 
+/* The next stream finds its base by UUID, and would find the volume's earlier copy of @staged. That
+ * may be the damaged one for whose repair it was sent again. */
+static bool
+replace_earlier_copy(const Stage *stage, const StorageSnapshot *staged, GError **error)
+{
+    g_autofree char *from = g_build_filename(stage->folder, staged->name, NULL);
+    g_autofree char *to = btrfs_snapshot_path(&stage->volume, short_name(staged));
+    StorageSnapshot *earlier = btrfs_read_snapshot(to, "");
+
+    if (earlier == NULL) {
+        return true;
+    }
+    bool is_same = strcmp(earlier->id, staged->id) == 0;
+    storage_snapshot_free(earlier);
+    return !is_same
+           || (btrfs_delete(to, error)
+               && btrfs_run(error, "subvolume", "snapshot", "-r", from, to));
+}
+
 static bool
 stage_receive(const QSection *section, const char *name, const char *snapshot, int fd,
               GError **error)
@@ -253,7 +272,8 @@ stage_receive(const QSection *section, const char *name, const char *snapshot, i
     if (staged->len == 0 || strcmp(short_name(staged->pdata[staged->len - 1]), snapshot) != 0) {
         return q_set_error(error, Q_ERROR_IO, "the stream ended before the snapshot was complete");
     }
-    return stage_sync(&stage, error);
+    return replace_earlier_copy(&stage, staged->pdata[staged->len - 1], error)
+           && stage_sync(&stage, error);
 }
 
 static bool

@@ -69,7 +69,8 @@ for disk in local:0.02,format=raw,discard=on local:0.02,format=qcow2,iothread=1 
 done
 within 30 history_has node1 '.title | test("100-0.*differs")';  ok "a difference is notified"
 
-create 104 btrfs:0.02 && on node2 sync -f /mnt/btrfs && lab power off node2 &&
+create 104 btrfs:0.02 && on node1 qm snapshot 104 one > /dev/null && on node1 pvesr run 104-0 &&
+    on node2 sync -f /mnt/btrfs && lab power off node2 &&
     python3 -c "$flip" 104 "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node2/disk/btrfs.img"
 lab power on node2 && within 120 lab_is_whole && within 60 node_has_booted node2 && caught_up node2
 finds_and_repairs 104 "a checksum error in a btrfs snapshot"
