@@ -550,6 +550,69 @@ log_result(const Restore *restore)
     }
 }
 
+/* ------------------------------------------------------------------ after an interruption */
+
+static bool
+is_half_placed(JsonObject *record)
+{
+    JsonObject *journal = q_json_object(record, "restore");
+
+    return journal != NULL && q_json_int(journal, "step", -1) == STEP_PLACE;
+}
+
+static bool
+revert_set(const VolumeRelease *release, JsonObject *record, GError **error)
+{
+    JsonArray *rows = q_json_array(record, "volumes");
+    g_autoptr(JsonObject) members = json_object_new();
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        const char *volid = q_json_string(row, "volid", ""), *kept = q_json_string(row, "kept", "");
+        bool is_kept = false, is_placed = false;
+
+        if (!replica_find(release->set, kept, &is_kept, error)
+            || !replica_find(release->set, volid, &is_placed, error)) {
+            return false;
+        }
+        if (is_kept || !is_placed) {
+            continue;
+        }
+        g_autofree char *renamed =
+            volume_release_rename(release, volid, release->vmid, volume_own_name(kept), error);
+        if (renamed == NULL) {
+            return false;
+        }
+    }
+    json_object_set_null_member(members, "restore");
+    return diverged_update(q_json_string(record, "name", ""), members, error);
+}
+
+bool
+diverged_restore_revert(CfsClient *cfs, StorageSet *set, uint32_t vmid, GError **error)
+{
+    g_autoptr(JsonArray) records = diverged_list();
+
+    for (guint i = 0; i < json_array_get_length(records); i++) {
+        JsonObject *record = json_array_get_object_element(records, i);
+
+        if (q_json_int(record, "vmid", 0) != vmid || !is_half_placed(record)) {
+            continue;
+        }
+        /* The restore has removed these records, so a new one means that the volumes were used. */
+        g_autoptr(GPtrArray) replicas = replica_list(vmid);
+        g_autoptr(Replica) own = own_record_read(vmid);
+        g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+        bool has_left = node != NULL && strcmp(node, cfs_client_node(cfs)) != 0;
+        if (has_left && replicas->len == 0 && own == NULL
+            && !revert_set(&(VolumeRelease){ set, cfs, vmid }, record, error)) {
+            return q_prefix_error(error, "cannot revert the interrupted restore of '%s': ",
+                                  q_json_string(record, "name", ""));
+        }
+    }
+    return true;
+}
+
 static bool
 begin(Restore *restore, GError **error)
 {
@@ -565,6 +628,15 @@ begin(Restore *restore, GError **error)
         restore->journal = json_object_ref(journal);
         return check_disks(restore, error);
     }
+    if (is_half_placed(restore->record)) {
+        g_autoptr(QFileLock) lock = replica_lock(restore->call.vmid, LOCK_WAIT_MS, error);
+
+        if (lock == NULL
+            || !diverged_restore_revert(restore->call.cfs, restore->set, restore->call.vmid,
+                                        error)) {
+            return false;
+        }
+    }
     restore->journal = q_json_with_string("from", restore->file->node);
     return check_new(restore, history, error) && write_journal(restore, STEP_PLAN, error);
 }
@@ -578,7 +650,9 @@ diverged_restore(const GuestCall *call, const DivergedRestore *options, GError *
         moving != NULL ? guest_lock_file(call->vmid, LOCK_WAIT_MS, call->say, call->data, error)
                        : NULL;
 
+    /* No branch may begin before the disks are in place. */
     restore.call.replaces_disks = true;
+    restore.call.begin_writes = NULL;
     if (lock == NULL || !read_all(&restore, error) || !begin(&restore, error)) {
         return false;
     }
@@ -599,7 +673,7 @@ bool
 diverged_restore_check_idle(CfsClient *cfs, const char *name, GError **error)
 {
     g_autoptr(JsonObject) record = diverged_read(name, error);
-    bool has_begun = record != NULL && json_object_has_member(record, "restore");
+    bool has_begun = record != NULL && q_json_object(record, "restore") != NULL;
     g_autoptr(GuestFile) file =
         has_begun ? guest_file_read(cfs, NULL, diverged_vmid(name), NULL) : NULL;
 

@@ -1,5 +1,6 @@
 #pragma once
 #include "guest/lifecycle.h"
+#include "storage/storage.h"
 
 /*
  * Switches a stopped VM to a set of diverged data on this node, by renaming volumes.
@@ -20,3 +21,7 @@ bool diverged_restore(const GuestCall *call, const DivergedRestore *options, GEr
 
 /** diverged_restore_check_idle: Errors: Q_ERROR_BUSY: a restore of @name is unfinished */
 bool diverged_restore_check_idle(CfsClient *cfs, const char *name, GError **error);
+
+/** diverged_restore_revert: if VM @vmid has left this node in the middle of a restore, returns the
+ *  volumes that were already renamed to their set. The caller holds replica_lock(). */
+bool diverged_restore_revert(CfsClient *cfs, StorageSet *set, uint32_t vmid, GError **error);

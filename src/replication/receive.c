@@ -10,6 +10,7 @@
 #include "guest/history.h"
 #include "guest/lifecycle.h"
 #include "replication/diverged.h"
+#include "replication/diverged_restore.h"
 #include "replication/files.h"
 #include "replication/live.h"
 #include "replication/orphan.h"
@@ -634,7 +635,8 @@ open_store(Receiver *receiver, GError **error)
     }
     receiver->set = storage_set_read(receiver->cfs, error);
     receiver->lock = receiver->set != NULL ? replica_lock(receiver->vmid, LOCK_MS, error) : NULL;
-    if (receiver->lock == NULL || !replica_receiver(receiver->vmid, error)) {
+    if (receiver->lock == NULL || !replica_receiver(receiver->vmid, error)
+        || !diverged_restore_revert(receiver->cfs, receiver->set, receiver->vmid, error)) {
         return false;
     }
     zfs_cache_enable(receiver->number != REPLICATION_MOVING);

@@ -43,7 +43,7 @@ soon 30 "node1 disks current, node2 replica older*" "the replica of a running VM
 lab power off node1
 within 180 ha_has_started node2 100 && label node2 two
 soon 30 "*node 'node1' is offline" "a job whose target is dead is not OK" status node2
-is "$(on node3 quorate doctor 2>&1)" "*job 100-0 has no usable replica*" "the doctor reports it"
+is "$(on node3 pvecm doctor 2>&1)" "*job 100-0 has no usable replica*" "the doctor reports it"
 soon 30 "node2 disks current, node1 replica * offline*" "the failed node's disks are listed" summary
 daemons restart cfsd node3
 soon 60 "node2 disks current, node1 replica * offline*" "also when the status keys are lost" summary
@@ -73,17 +73,24 @@ quiet node2 qm disk unlink 100 --idlist virtio2 --force 1
 within 60 on node2 pvesr run 100-0
 
 # --- a restore that fails halfway through each of its two rounds of renames
-for image in vm-100-disk-1.raw "vm-100-diverged-${name##*-}-1.raw"; do
-    on node1 mount --bind "$images/$image" "$images/$image"
-    is "$(restore "$name")" "*incomplete, repeat it*" "a restore fails at $image"
-    on node1 umount "$images/$image"
+fail_at() {
+    on node1 mount --bind "$images/$1" "$images/$1"
+    is "$(restore "$name")" "*incomplete, repeat it*" "a restore fails at $1"
+    on node1 umount "$images/$1"
     is "$(on node1 qm config 100)" "*lock: rollback*" "the VM stays locked"
     ! labels node1 > /dev/null 2>&1
     ok "and has no full set of mixed disks"
-done
+}
+fail_at vm-100-disk-1.raw
+fail_at "vm-100-diverged-${name##*-}-1.raw"
 is "$(on node1 pvesr diverged discard "$name" 2>&1)" "*is being restored*" "the rest of the set is not discarded"
+soon 60 "*vm:100 (node1, stopped)*" "HA leaves the locked VM alone" on node2 ha-manager status
 quiet node1 qm unlock 100
-is "$(restore "$name")" "*continuing*is on node 'node1'*" "a repeated restore completes, even after an unlock"
+soon 90 "*vm:100 (node2, stopped)*" "and returns the unlocked one to its previous disks" on node2 ha-manager status
+within 60 on node2 pvesr run 100-0
+same "$(on node1 head -qc 3 "$images/vm-100-diverged-${name##*-}"-{0,1}.raw)" oneone "the next run completes the set again"
+fail_at "vm-100-diverged-${name##*-}-1.raw"
+is "$(restore "$name")" "*continuing*is on node 'node1'*" "a repeated restore completes"
 same "$(labels node1)" oneone "the VM has the diverged data"
 isnt "$(on node1 qm config 100)" "*size=32M*" "and its size"
 soon 90 oneone "which is replicated" labels node2
