@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "guest/branches.h"
 #include "guest/sync.h"
+#include "replication/diverged_restore.h"
 #include "replication/files.h"
 #include "replication/labels.h"
 #include "replication/left.h"
@@ -205,6 +206,7 @@ inspect_replicas(Step *step, StorageSet *set, const char *owner, uint32_t vmid)
     bool done = true;
 
     if (migs == NULL || migs->len > 0 || left_is_noted(vmid)
+        || !diverged_restore_revert(step->cfs, set, vmid, NULL)
         || (job != NULL && !inspection_record_found(step->cfs, owner, vmid, job, NULL))) {
         return false;
     }

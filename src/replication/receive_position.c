@@ -149,8 +149,9 @@ source_was_rolled_back(const Receiver *receiver, const Volume *volume)
     return g_strcmp0(job, receiver->job) == 0 && !chain_has(volume->offered, last);
 }
 
+/* @extras: a greater size and snapshots count too, although they leave the position true */
 static bool
-is_doubtful(const Receiver *receiver)
+is_doubtful(const Receiver *receiver, bool extras)
 {
     const Replica *replica = receiver->replica;
 
@@ -163,7 +164,8 @@ is_doubtful(const Receiver *receiver)
              && (image == REPLICA_IMAGE_OLDER || image == REPLICA_IMAGE_CHANGED
                  || strcmp(fault, REPLICA_FAULT_FOREIGN) == 0
                  || source_was_rolled_back(receiver, volume)))
-            || (replica->found && has_more_than_position(receiver, volume))) {
+            || (replica->found && (extras || !volume->known)
+                && has_more_than_position(receiver, volume))) {
             return true;
         }
     }
@@ -214,7 +216,8 @@ receive_weigh_copy(Receiver *receiver)
     if (replica->state != REPLICA_IDLE) {
         return;
     }
-    bool doubtful = is_doubtful(receiver), overwrites = may_overwrite(receiver, doubtful);
+    bool doubtful = is_doubtful(receiver, true), overwrites = may_overwrite(receiver, doubtful);
+    bool keeps_position = !doubtful || !is_doubtful(receiver, false);
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
@@ -222,7 +225,7 @@ receive_weigh_copy(Receiver *receiver)
         g_ptr_array_add(known, volume->volid);
     }
     if (!overwrites) {
-        receiver->aside_position = doubtful ? (DataPosition){ 0 } : replica->now.position;
+        receiver->aside_position = keeps_position ? replica->now.position : (DataPosition){ 0 };
         receiver->aside_time_s = replica->now.time_s;
         replica_yield(replica);
     } else if (replica->found) {
