@@ -35,7 +35,10 @@ remote_lines(const Upid *upid, const char *text, int64_t seen, int fd, GError **
     for (guint i = 0; i < json_array_get_length(array); i++) {
         JsonObject *line = json_array_get_object_element(array, i);
         const char *content = q_json_string(line, "t", "");
-        if (!g_str_has_prefix(content, "TASK ") && strcmp(content, "no content") != 0) {
+        if (strcmp(content, "no content") == 0) {
+            continue; /* the placeholder of an empty log has the number of the first line */
+        }
+        if (!g_str_has_prefix(content, "TASK ")) {
             dprintf(fd, "%s\n", content);
         }
         seen = MAX(seen, q_json_int(line, "n", 0));
