@@ -240,7 +240,8 @@ guest_hold_take(const GuestCall *call, GError **error)
         return NULL;
     }
     hold->start_id = g_steal_pointer(&start_id);
-    if (call->begin_writes != NULL && !call->begin_writes(&hold->call, hold->start_id, error)) {
+    if (call->begin_writes != NULL && !call->replaces_disks
+        && !call->begin_writes(&hold->call, hold->start_id, error)) {
         return NULL;
     }
     return !nfs_writes_apply() || record_volumes(call, file, error) ? g_steal_pointer(&hold) : NULL;

@@ -6,11 +6,9 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
-#include "guest/lifecycle.h"
 #include "guest/sync.h"
 #include "replication/image.h"
 #include "replication/labels.h"
-#include "replication/own_disks.h"
 #include "replication/points.h"
 #include "replication/stale.h"
 #include "replication/store.h"
@@ -394,9 +392,6 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
     g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, NULL, vmid, error) : NULL;
     g_auto(ReplicaContext) context = { 0 };
     if (file == NULL || !replica_context_read(cfs, vmid, file->config, &context, error)) {
-        return false;
-    }
-    if (!guest_running(vmid) && !own_disks_settle(cfs, vmid, error)) {
         return false;
     }
     for (guint i = 0; i < replicas->len; i++) {

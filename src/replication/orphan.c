@@ -7,6 +7,7 @@
 #include "replication/core/newest.h"
 #include "replication/core/validity.h"
 #include "replication/diverged.h"
+#include "replication/labels.h"
 #include "replication/status.h"
 #include "replication/store.h"
 #include "sys/clock.h"
@@ -76,13 +77,31 @@ is_orphan(CfsClient *cfs, const Replica *replica, GPtrArray *jobs, bool over)
     return replica_is_nobodys(replica, &world);
 }
 
-static bool
-set_aside(CfsClient *cfs, StorageSet *set, const Replica *replica, bool *kept, GError **error)
+GPtrArray *
+orphan_volumes(const Replica *replica)
 {
-    g_autofree char *name = diverged_name(replica->vmid, q_clock_wall_s());
+    GPtrArray *lists[] = { replica->now.volumes, replica->partial };
+    GPtrArray *volids = g_ptr_array_new_with_free_func(g_free);
 
-    for (guint i = 0; i < replica->now.volumes->len; i++) {
-        const char *volid = replica->now.volumes->pdata[i];
+    for (size_t k = 0; k < G_N_ELEMENTS(lists); k++) {
+        for (guint i = 0; lists[k] != NULL && i < lists[k]->len; i++) {
+            const char *volid = lists[k]->pdata[i];
+
+            if (copy_label_is_listed(replica, volid)
+                || (!replica->found && replica_has(replica, volid))) {
+                g_ptr_array_add(volids, g_strdup(volid));
+            }
+        }
+    }
+    return volids;
+}
+
+bool
+orphan_set_aside(CfsClient *cfs, StorageSet *set, const char *name, GPtrArray *volids, bool *kept,
+                 GError **error)
+{
+    for (guint i = 0; i < volids->len; i++) {
+        const char *volid = volids->pdata[i];
         g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
         Storage *storage = storage_get(set, id, NULL);
         bool exists = false;
@@ -91,15 +110,25 @@ set_aside(CfsClient *cfs, StorageSet *set, const Replica *replica, bool *kept, G
             continue;
         }
         if (!replica_find(set, volid, &exists, error)
-            || (exists
-                && (!diverged_keep(set, cfs, name, volid, error)
-                    || !diverged_set_position(name, replica->now.position, replica->now.time_s,
-                                              error)))) {
+            || (exists && !diverged_keep(set, cfs, name, volid, error))) {
             return false;
         }
         *kept = *kept || exists;
     }
     return true;
+}
+
+static bool
+set_aside(CfsClient *cfs, StorageSet *set, const Replica *replica, bool *kept, GError **error)
+{
+    g_autofree char *name = diverged_name(replica->vmid, q_clock_wall_s());
+    g_autoptr(GPtrArray) volids = orphan_volumes(replica);
+
+    return orphan_set_aside(cfs, set, name, replica->now.volumes, kept, error)
+           && orphan_set_aside(cfs, set, name, replica->found ? replica->partial : volids, kept,
+                               error)
+           && (!*kept
+               || diverged_set_position(name, replica->now.position, replica->now.time_s, error));
 }
 
 /* A replica without a position is taken as older, unless the VM's own disks are lost. */

@@ -27,3 +27,12 @@ void orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool ov
  */
 bool orphan_dispose(CfsClient *cfs, StorageSet *set, Replica *replica, const char *source,
                     bool *kept, GError **error);
+
+/** orphan_volumes: (transfer full) (element-type utf8): the volumes that the position of @replica
+ * is known to describe, also those that the VM has replaced since. */
+GPtrArray *orphan_volumes(const Replica *replica);
+
+/** orphan_set_aside: adds those of @volids that exist on this node to the diverged data @name.
+ *  @kept: (inout): set if there was one */
+bool orphan_set_aside(CfsClient *cfs, StorageSet *set, const char *name, GPtrArray *volids,
+                      bool *kept, GError **error);

@@ -292,13 +292,23 @@ check_start(const GuestCall *call, OwnUse use, GError **error)
     if (own == NULL || !own_copy_check(own, published, use, error)) {
         return false;
     }
-    if (!own->is_unclaimed
+    /* The claim of a replica reports its age. */
+    if (*own->record->job == '\0'
         && newest_judge(own->history, &own->disks, NULL, 0, NULL) == OWN_BEHIND) {
         call->say("WARN: the disks on this node lack later writes of the VM; a node that still has "
                   "them keeps them as diverged data",
                   call->data);
     }
     return true;
+}
+
+OwnUse
+own_use_of_task(CfsClient *cfs, uint32_t vmid)
+{
+    g_auto(GuestHa) ha = { 0 };
+
+    return guest_ha_read(cfs, vmid, &ha, NULL) && !ha.managed ? OWN_USE_MANUAL_START
+                                                              : OWN_USE_HA_START;
 }
 
 bool
@@ -308,7 +318,8 @@ own_disks_check_start(const GuestCall *call, GError **error)
     g_autoptr(GError) cause = NULL;
 
     if (!own_disks_are_tracked(call->cfs, call->vmid)
-        || check_start(call, by_ha ? OWN_USE_HA_START : OWN_USE_MANUAL_START, &cause)) {
+        || check_start(call, by_ha ? OWN_USE_HA_START : own_use_of_task(call->cfs, call->vmid),
+                       &cause)) {
         return true;
     }
     if (by_ha && g_error_matches(cause, Q_ERROR, Q_ERROR_CONFLICT)) {

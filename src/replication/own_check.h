@@ -13,6 +13,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(PublishedCopies, published_copies_free)
 
 typedef enum { OWN_USE_RUN, OWN_USE_MANUAL_START, OWN_USE_HA_START } OwnUse;
 
+/** own_use_of_task: a task makes the disks the head, which for an HA VM would bypass max-loss. */
+OwnUse own_use_of_task(CfsClient *cfs, uint32_t vmid);
+
 /** own_copy_objection: @published: read before @own, so that no replica seems ahead of its source.
  *  @remedy: (out) (optional) (transfer full)
  *  Returns: (transfer full): why the disks of the stopped VM are not fit for @use; NULL: they are

@@ -331,14 +331,6 @@ own_copy_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
     return g_steal_pointer(&own);
 }
 
-bool
-own_disks_settle(CfsClient *cfs, uint32_t vmid, GError **error)
-{
-    g_autoptr(OwnCopy) own = NULL;
-
-    return !replica_is_unclaimed(vmid) || (own = own_copy_read(cfs, NULL, vmid, error)) != NULL;
-}
-
 /* ------------------------------------------------------------------ storing */
 
 static bool

@@ -34,9 +34,6 @@ OwnCopy *own_copy_read(CfsClient *cfs, const char *node, uint32_t vmid, GError *
 void own_copy_free(OwnCopy *own);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(OwnCopy, own_copy_free)
 
-/** own_disks_settle: brings the record of an unclaimed replica up to date, as reading does. */
-bool own_disks_settle(CfsClient *cfs, uint32_t vmid, GError **error);
-
 /** own_copy_lose: sets disks.lost, and `fault` unless there is one. */
 void own_copy_lose(OwnCopy *own, const char *format, ...) G_GNUC_PRINTF(2, 3);
 

@@ -5,6 +5,7 @@
 #include "guest/release.h"
 #include "replication/diverged.h"
 #include "replication/files.h"
+#include "replication/orphan.h"
 #include "replication/points.h"
 #include "replication/receive_priv.h"
 #include "storage/core/chain.h"
@@ -144,13 +145,31 @@ adopt(Receiver *receiver, const GPtrArray *volids, GError **error)
     return replica_write(receiver->replica, error);
 }
 
+/* Disks that the VM has moved, replaced or removed since the copies diverged. */
+static bool
+set_unsent_aside(Receiver *receiver, GPtrArray *volids, GError **error)
+{
+    g_autofree char *name = diverged_name(receiver->vmid, q_clock_wall_s());
+
+    if (!orphan_set_aside(receiver->cfs, receiver->set, name, volids, &receiver->aside_is_more,
+                          error)) {
+        return false;
+    }
+    if (!receiver->aside_is_more) {
+        return true;
+    }
+    receiver->aside = g_steal_pointer(&name);
+    return diverged_set_position(receiver->aside, receiver->aside_position, receiver->aside_time_s,
+                                 error);
+}
+
 /* All are looked at before any is touched. */
 bool
 receive_set_aside(Receiver *receiver, GError **error)
 {
     g_autoptr(GPtrArray) found = g_ptr_array_new(), volids = g_ptr_array_new();
 
-    receive_weigh_copy(receiver);
+    g_autoptr(GPtrArray) unsent = receive_weigh_copy(receiver);
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
         bool ours = volume->known || replica_is_partial(receiver->replica, volume->volid);
@@ -166,10 +185,12 @@ receive_set_aside(Receiver *receiver, GError **error)
             g_ptr_array_add(volids, volume->volid);
         }
     }
-    if (can_adopt(receiver, found)) {
+    bool has_unsent = unsent != NULL && unsent->len > 0;
+    if (!has_unsent && can_adopt(receiver, found)) {
         return adopt(receiver, volids, error);
     }
-    bool done = diverged_check_room(receiver->set, volids, error);
+    bool done = diverged_check_room(receiver->set, volids, error)
+                && (!has_unsent || set_unsent_aside(receiver, unsent, error));
     for (guint i = 0; done && i < found->len; i++) {
         done = set_volume_aside(receiver, found->pdata[i], error);
     }

@@ -2,6 +2,7 @@
 #include "guest/branches.h"
 #include "replication/inspect.h"
 #include "replication/labels.h"
+#include "replication/orphan.h"
 #include "replication/own_disks.h"
 #include "replication/receive_priv.h"
 #include "storage/core/chain.h"
@@ -207,30 +208,38 @@ may_overwrite(const Receiver *receiver, bool doubtful)
                && is_known_ancestor(receiver));
 }
 
-void
+GPtrArray *
 receive_weigh_copy(Receiver *receiver)
 {
     Replica *replica = receiver->replica;
-    g_autoptr(GPtrArray) known = g_ptr_array_new();
+    g_autoptr(GPtrArray) volids = orphan_volumes(replica);
 
     if (replica->state != REPLICA_IDLE) {
-        return;
+        return NULL;
     }
     bool doubtful = is_doubtful(receiver, true), overwrites = may_overwrite(receiver, doubtful);
     bool keeps_position = !doubtful || !is_doubtful(receiver, false);
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
+        guint index = 0;
 
         volume->known = volume->known && overwrites;
-        g_ptr_array_add(known, volume->volid);
+        if (overwrites) {
+            g_ptr_array_add(volids, g_strdup(volume->volid));
+        } else if (g_ptr_array_find_with_equal_func(volids, volume->volid, g_str_equal, &index)) {
+            g_ptr_array_remove_index(volids, index);
+        }
     }
-    if (!overwrites) {
-        receiver->aside_position = keeps_position ? replica->now.position : (DataPosition){ 0 };
-        receiver->aside_time_s = replica->now.time_s;
-        replica_yield(replica);
-    } else if (replica->found) {
-        replica_keep_only(replica, known);
+    if (overwrites) {
+        if (replica->found) {
+            replica_keep_only(replica, volids);
+        }
+        return NULL;
     }
+    receiver->aside_position = keeps_position ? replica->now.position : (DataPosition){ 0 };
+    receiver->aside_time_s = replica->now.time_s;
+    replica_yield(replica);
+    return g_steal_pointer(&volids);
 }
 
 void

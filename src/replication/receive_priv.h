@@ -69,8 +69,10 @@ ReplicationImage *receive_open_image(const Receiver *receiver, Volume *volume, G
 /** receive_check_position: before anything is changed. Errors: Q_ERROR_CONFLICT: the copy on this
  *  node is newer than the source */
 bool receive_check_position(Receiver *receiver, GError **error);
-/** receive_weigh_copy: the record gives up a copy that may not be overwritten. */
-void receive_weigh_copy(Receiver *receiver);
+/** receive_weigh_copy: the record gives up a copy that may not be overwritten.
+ *  Returns: (transfer full) (nullable) (element-type utf8): its volumes that this run does not send
+ */
+GPtrArray *receive_weigh_copy(Receiver *receiver);
 void receive_note_arrival(Receiver *receiver); /* the VM has migrated to this node */
 
 /* receive_snapshots.c, in the order of a run */

@@ -56,7 +56,7 @@ read_position(Run *run, bool accepted, GError **error)
     if (own == NULL || !guest_record_read(cfs, vmid, &record, error)) {
         return false;
     }
-    OwnUse use = run->run->moving ? OWN_USE_HA_START : OWN_USE_RUN;
+    OwnUse use = run->run->moving ? own_use_of_task(cfs, vmid) : OWN_USE_RUN;
     if (published != NULL && !own_copy_check(own, published, use, error)) {
         return false;
     }

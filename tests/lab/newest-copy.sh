@@ -8,7 +8,7 @@ disk=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node1/disk
 boot() { lab power on "$1" && within 90 node_has_booted "$1" && caught_up "$1"; }
 edit() { on "$1" qemu-io -f raw -c "write -q -P $3 1M 64k" "$(paths_of "$1" "$2" disk)"; } # NODE VMID NUMBER
 
-for vmid in 100 101 102; do
+for vmid in 100 101 102 103; do
     vm_create node1 "$vmid" && on node1 qm start "$vmid" > /dev/null && vm_write node1 "$vmid" 11
     on node1 pvesr create-local-job "$vmid-0" node2 --schedule yearly && run_job node1 "$vmid-0"
 done
@@ -17,7 +17,7 @@ run_job node1 100-0 && [ -n "$before" ] && [ "$(on node1 cat /etc/pve/ha/branche
 ok "an ordinary run does not change the history"
 
 lab shutdown node1 && within 90 node_is_off node1 && cp -a "$disk" "$disk.image" && boot node1
-for vmid in 100 101 102; do
+for vmid in 100 101 102 103; do
     on node1 qm start "$vmid" > /dev/null && vm_write node1 "$vmid" 22 && run_job node1 "$vmid-0"
 done
 lab power off node1 && rm -rf "$disk" && mv "$disk.image" "$disk" && boot node1
@@ -31,6 +31,13 @@ vm_move 100 node1 node2 && within 30 on node2 qm start 100 && run_job node2 100-
 same "$(content_of node1 100 disk)/$(content_of node1 100 diverged)" 22/ "from the newer copy, the job overwrites the older one"
 on node1 pvesr accept-copy 101 && on node1 qm start 101 > /dev/null && run_job node1 101-0
 same "$(content_of node2 101 disk)/$(content_of node2 101 diverged)" 11/22 "after consent to the older copy, the newer one is set aside"
+on node1 pvesm set shared --content images,backup && on node1 vzdump 101 --storage shared --compress 0 > /dev/null
+archive=$(on node1 find /mnt/shared/dump -name '*.vma') && on node1 cp "$archive" "${archive/101/103}" && on node1 truncate -s -1000 "${archive/101/103}"
+! on node1 qmrestore "${archive/101/103}" 103 --force 1 --storage "$storage" > /dev/null 2>&1
+ok "a restore from a damaged archive fails"
+is "$(on node1 qm start 103 2>&1)" "*newer copy*" "and does not make the old disks the newest"
+on node1 qmrestore "$archive" 103 --force 1 --storage "$storage" > /dev/null && run_job node1 103-0
+same "$(content_of node2 103 disk)/$(content_of node2 103 diverged)" 11/22 "a restore needs no consent, and the replaced disk's newer copy is set aside"
 on node1 sed -i 's/^local: 102-0$/&\n\tremove_job full/' /etc/pve/replication.cfg
 soon 60 22 "the removal of a job sets a newer replica aside" content_of node2 102 diverged
 

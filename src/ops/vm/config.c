@@ -12,6 +12,7 @@
 #include "guest/hook.h"
 #include "replication/claim.h"
 #include "replication/own_check.h"
+#include "replication/store.h"
 
 bool
 qemu_imports(GHashTable *keys)
@@ -182,7 +183,10 @@ qemu_check_section(Ops *ops, const GuestSection *section, GHashTable *changed, G
 bool
 qemu_claim_disks(const GuestCall *call, GError **error)
 {
-    return replica_claim(call->cfs, call->vmid, call->say, call->data, error);
+    /* A replica that may not be used must stay a replica. */
+    return (guest_running(call->vmid) || !replica_is_unclaimed(call->vmid)
+            || own_disks_check_start(call, error))
+           && replica_claim(call->cfs, call->vmid, call->say, call->data, error);
 }
 
 bool

@@ -18,6 +18,7 @@
 #include "ops/vm/create.h"
 #include "replication/claim.h"
 #include "replication/files.h"
+#include "replication/own_disks.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/stop.h"
@@ -355,7 +356,19 @@ switch_volumes(Restore *restore, const GuestFile *file, GError **error)
     for (guint i = 0; i < restore->obsolete->len; i++) {
         guest_making(&restore->guest, restore->obsolete->pdata[i]);
     }
-    return commit(restore, file->path, file->version, error);
+    CfsClient *cfs = restore->guest.cfs;
+    bool is_tracked = own_disks_are_tracked(cfs, file->vmid);
+    DataPosition from = is_tracked ? own_disks_position(cfs, file->vmid) : (DataPosition){ 0 };
+    g_autoptr(GError) cause = NULL;
+    if (!commit(restore, file->path, file->version, error)) {
+        return false;
+    }
+    /* Only now: a restore that fails must not make the old disks count as the newest. */
+    if (is_tracked && !own_disks_replace(cfs, file->vmid, from, &cause)) {
+        ops_warn(restore->ops, "%s; if the VM does not start, run: pvesr accept-copy %u",
+                 cause->message, file->vmid);
+    }
+    return true;
 }
 
 /* The permissions were checked against the configuration in the plan. */

@@ -320,7 +320,6 @@ replica_lose(Replica *replica, const char *volid)
     g_autofree char *name = g_strdup(volid); /* which may be of a list that loses it */
 
     take_out(replica->now.volumes, name);
-    json_object_remove_member(replica->labels, name);
     json_object_remove_member(replica->faults, name);
     if (replica->state == REPLICA_APPLY) {
         take_out(replica->next.volumes, name);
