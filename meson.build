@@ -10,7 +10,7 @@ fs = import('fs')
 cc = meson.get_compiler('c')
 
 # -iquote: "sys/file.h" is ours, <sys/file.h> the system's.
-add_project_arguments(
+project_args = [
   '-iquote', meson.project_source_root() / 'src',
   '-D_GNU_SOURCE', '-DG_LOG_DOMAIN="quorate"',
   # The API is GLib 2.74 (Debian 12): newer calls fail to compile, older ones do not warn.
@@ -21,15 +21,16 @@ add_project_arguments(
     '-Wformat=2', '-Wno-format-nonliteral', '-Wpointer-arith', '-Wwrite-strings',
     '-Werror=implicit-function-declaration', '-Werror=return-type', '-Werror=incompatible-pointer-types',
     '-fno-strict-aliasing', '-fstack-protector-strong'),
-  language: 'c')
+]
+add_project_arguments(project_args, language: 'c')
 
 glib_dep = [dependency('glib-2.0', version: '>= 2.74'), dependency('gobject-2.0')]
 gio_dep = [dependency('gio-2.0'), dependency('gio-unix-2.0')]
 json_dep = dependency('json-glib-1.0')
 
-# For a library in which ten or more files include GIO.
-pch = meson.project_source_root() / 'tools/pch/libraries.h'
-add_project_arguments('-idirafter', fs.parent(pch), language: 'c') # for clang-tidy and clangd
+subdir('tools/pch')
+glib_dep += pch_dep
+pch = [] # no target needs a precompiled header of its own
 
 check_pure = find_program('tools/check-pure')
 check_floors = find_program('tools/check-floors')
@@ -42,7 +43,8 @@ subdir('src')
 
 # The lab runs the programs that lie beside it, and reads its scripts from lab-data there.
 lab_data = custom_target('lab-data', output: 'lab-data',
-  input: ['src/lab/leftovers.sh', 'packaging/pam/proxmox-ve-auth', 'tools/demo', 'tools/guest/mkguest', 'tools/guest/beat.c', 'tools/guest/init'],
+  input: ['src/lab/leftovers.sh', 'packaging/pam/proxmox-ve-auth', 'tools/demo', 'tools/probe',
+    'tools/guest/mkguest', 'tools/guest/beat.c', 'tools/guest/init'],
   command: ['sh', '-ec', 'rm -rf "$0"; mkdir "$0"; cp "$@" "$0"', '@OUTPUT@', '@INPUT@'])
 lab_clock = shared_module('lab-clock', 'src/lab/clock_preload.c', name_prefix: '',
   include_directories: 'src', override_options: ['b_sanitize=none'])
@@ -53,9 +55,13 @@ foreach name, parts : programs
     install: not name.endswith('lab'),
     install_dir: name in ['quorate', 'quorate-sim'] ? get_option('bindir') : get_option('libexecdir') / 'quorate') }
 endforeach
+lab_targets = []
+foreach name, program : built
+  lab_targets += name == 'quorate-sim' ? [] : [program]
+endforeach
 if 'quorate' in programs
   foreach link : command_links
-    custom_target('link-' + link, output: link, command: ['ln', '-sfn', 'quorate', '@OUTPUT@'],
+    lab_targets += custom_target('link-' + link, output: link, command: ['ln', '-sfn', 'quorate', '@OUTPUT@'],
       build_by_default: true)
     install_symlink(link, pointing_to: 'quorate', install_dir: get_option('bindir'))
   endforeach
@@ -71,6 +77,9 @@ if 'quorate' in programs
   custom_target('man', output: pages, command: [built['quorate'], 'docs', '--man', '@OUTDIR@'],
     install: true, install_dir: get_option('mandir') / 'man1')
 endif
+
+# What `make demo` builds.
+alias_target('lab-programs', lab_targets)
 
 # The web console, served by quorate-proxyd from beside it. Without Node everything else is built.
 node = find_program('node', required: false)

@@ -4,5 +4,5 @@ backup = static_library('backup',
   'helper_call.c', 'helper_main.c', 'hook.c', 'jobs.c', 'log.c', 'options.c', 'queue.c',
   'read_ahead.c', 'report.c', 'schedule.c', 'sha256.c',
   'target.c', 'task.c', 'task_note.c', 'vm.c', 'vm_config.c', 'write.c',
-  c_pch: pch, dependencies: backup_deps + [dependency('libzstd'), dependency('gnutls')])
+  dependencies: backup_deps + [dependency('libzstd'), dependency('gnutls')])
 backup_dep = declare_dependency(link_with: backup, dependencies: backup_deps)

@@ -17,6 +17,6 @@ if is_variable('cfs_core_dep')
     'mount.c', 'mount_attr.c', 'mount_change.c', 'mount_create.c', 'mount_file.c', 'ops.c', 'ops_witness.c', 'propagate.c',
     'relay.c', 'secret.c', 'serve.c', 'status.c', 'status_backlog.c', 'store.c', 'store_file.c', 'store_reserve.c', 'store_vfs.c', 'timekeeper.c', 'update_json.c', 'virtual.c', 'watch.c',
     'writing.c',
-    c_pch: pch, dependencies: cfs_host_deps)
+    dependencies: cfs_host_deps)
   cfs_host_dep = declare_dependency(link_with: cfs_host, dependencies: cfs_host_deps)
 endif

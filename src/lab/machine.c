@@ -3,19 +3,18 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/loop.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include "lab/disk.h"
 #include "sys/file.h"
+#include "sys/process.h"
 
-enum { FILE_MAX_BYTES = 4 * 1024 * 1024, DIRECT_BYTES = 4096 };
+enum { FILE_MAX_BYTES = 4 * 1024 * 1024, DIRECT_BYTES = 4096, PROBE_WAIT_MS = 60000 };
 #define REGISTRY "/run/quorate-lab"
 
 static const char *const programs[][2] = {
@@ -37,26 +36,17 @@ static const char *const covered[] = { "/proc",
                                        "/var/lib/pve-cluster" };
 
 static bool
-namespaces_work(GError **error)
+probe_allows_lab(GError **error)
 {
-    pid_t pid = fork();
-    int status = 0;
+    g_autofree char *probe = lab_data_path("probe"), *reason = NULL;
+    const char *argv[] = { probe, "lab", NULL };
+    const QRunOptions options = { .input = "", .timeout_ms = PROBE_WAIT_MS };
+    int status = q_run(argv, &options, &reason, NULL, error);
 
-    if (pid == 0) {
-        _exit(unshare(CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET | CLONE_NEWCGROUP
-                      | CLONE_NEWPID)
-                      == 0
-                  ? 0
-                  : errno);
+    if (status > 0) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED, "cannot run a lab: %s", g_strchomp(reason));
     }
-    if (pid < 0 || waitpid(pid, &status, 0) != pid || status != 0) {
-        return q_set_error(
-            error, Q_ERROR_UNSUPPORTED,
-            "this machine gives no namespaces (%s): a lab needs a virtual machine or "
-            "a container with CAP_SYS_ADMIN",
-            g_strerror(WEXITSTATUS(status)));
-    }
-    return true;
+    return status == 0;
 }
 
 /* The lab's disks must take O_DIRECT: guests' disks on shared storage are opened with it. */
@@ -109,8 +99,8 @@ folder_is_usable(const Lab *lab, GError **error)
 bool
 lab_machine_check(const Lab *lab, GError **error)
 {
-    if (geteuid() != 0) {
-        return q_set_error(error, Q_ERROR_DENIED, "a lab is made of namespaces: run it as root");
+    if (!probe_allows_lab(error)) {
+        return false;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(programs); i++) {
         g_autofree char *path = g_find_program_in_path(programs[i][0]);
@@ -120,19 +110,7 @@ lab_machine_check(const Lab *lab, GError **error)
                                programs[i][0], programs[i][1]);
         }
     }
-    if (lab->cgroup == NULL) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "cgroup2 is not mounted on this machine (cgroup v1 alone will not do): "
-                           "mount -t cgroup2 cgroup2 /sys/fs/cgroup/unified");
-    }
-    int fuse = open("/dev/fuse", O_RDWR | O_CLOEXEC);
-    if (fuse < 0) {
-        return q_set_error_errno(error, errno,
-                                 "no FUSE on this machine (/dev/fuse; modprobe fuse, or give the "
-                                 "container the device)");
-    }
-    close(fuse);
-    return namespaces_work(error) && folder_is_usable(lab, error);
+    return folder_is_usable(lab, error);
 }
 
 /* The registry's files, under its lock: "made" lists paths that we made, "labs" folders of labs. */

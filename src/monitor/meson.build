@@ -3,5 +3,5 @@ monitor_deps = [notify_dep, view_dep, ha_dep, replication_dep, storage_dep, back
 monitor = static_library('monitor',
   'checks.c', 'checks_ha.c', 'checks_lock.c', 'checks_node.c', 'doctor.c', 'exposition.c', 'facts.c', 'host_conditions.c', 'metrics.c', 'observer.c', 'samples.c',
   'upgrade_checks.c',
-  c_pch: pch, dependencies: monitor_deps)
+  dependencies: monitor_deps)
 monitor_dep = declare_dependency(link_with: monitor, dependencies: monitor_deps)

@@ -1,4 +1,4 @@
-/* Precompiled for the larger libraries, whose files then compile a third faster. clang-tidy does
+/* Precompiled, because parsing them takes as long as compiling an average file. clang-tidy does
  * not get these headers, so it still finds a missing include. */
 #ifndef __clang_analyzer__
 #include <gio/gio.h>
