@@ -4,6 +4,12 @@ test_env = environment()
 test_env.set('G_DEBUG', 'fatal-criticals')
 test_env.set('QUORATE_SOURCE', meson.project_source_root())
 
+# A test's own code takes longer to optimize and link than to run. The libraries under test are the product's.
+test_build = {
+  'c_args': get_option('optimization') == '2' ? ['-Og'] : [],
+  'link_args': get_option('b_sanitize') == 'none' ? cc.get_supported_link_arguments('-fuse-ld=gold') : [],
+}
+
 unit_folders = [
   'witness', 'witness/core',
   'backup/core', 'backup',

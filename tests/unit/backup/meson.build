@@ -1,4 +1,4 @@
-test('backup-archive', executable('test-backup-archive', 'test_archive.c', dependencies: backup_dep),
+test('backup-archive', executable('test-backup-archive', 'test_archive.c', kwargs: test_build, dependencies: backup_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
-test('backup-config', executable('test-backup-config', 'test_config.c', dependencies: backup_dep),
+test('backup-config', executable('test-backup-config', 'test_config.c', kwargs: test_build, dependencies: backup_dep),
   suite: 'unit', env: test_env, protocol: 'tap')

@@ -15,6 +15,6 @@ cluster_tests = {
   'spin_guard': cluster_corosync_dep,
 }
 foreach name, dep : cluster_tests
-  test('cluster-' + name, executable('test-cluster-' + name, 'test_' + name + '.c', dependencies: dep),
+  test('cluster-' + name, executable('test-cluster-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach

@@ -1,12 +1,12 @@
 foreach name : ['balloon', 'block_address', 'cloudinit', 'compat', 'config', 'cpu_features', 'machine', 'mapping', 'migration', 'pending', 'plug', 'references', 'round_trip', 'schema', 'snapshot', 'tags']
-  test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', dependencies: guest_core_dep),
+  test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: guest_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
 foreach name : ['disks', 'faults', 'migrate_check', 'pci']
-  test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', dependencies: guest_dep),
+  test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: guest_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
 foreach name : ['gate', 'qemu'] # real cgroups, a real QEMU
-  test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', dependencies: guest_dep),
+  test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: guest_dep),
     suite: 'unit', env: test_env, protocol: 'tap', is_parallel: false, timeout: 120)
 endforeach

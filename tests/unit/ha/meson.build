@@ -1,18 +1,18 @@
 if is_variable('ha_dep')
 test('ha-watchdog', executable('test-ha-watchdog', 'test_watchdog.c',
-    dependencies: [ha_dep, ha_watchdog_dep]), suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
-test('ha-keeper', executable('test-ha-keeper', 'test_keeper.c', dependencies: ha_dep),
+    kwargs: test_build, dependencies: [ha_dep, ha_watchdog_dep]), suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
+test('ha-keeper', executable('test-ha-keeper', 'test_keeper.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
-test('ha-decisions', executable('test-ha-decisions', 'test_decisions.c', dependencies: ha_dep),
+test('ha-decisions', executable('test-ha-decisions', 'test_decisions.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
-test('ha-world', executable('test-ha-world', 'test_world.c', dependencies: ha_dep),
+test('ha-world', executable('test-ha-world', 'test_world.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
-test('ha-fence-run', executable('test-ha-fence-run', 'test_fence_run.c', dependencies: ha_dep),
+test('ha-fence-run', executable('test-ha-fence-run', 'test_fence_run.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
-test('ha-storage-block', executable('test-ha-storage-block', 'test_storage_block.c', dependencies: ha_dep),
+test('ha-storage-block', executable('test-ha-storage-block', 'test_storage_block.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
-test('ha-vm-block', executable('test-ha-vm-block', 'test_vm_block.c', dependencies: ha_dep),
+test('ha-vm-block', executable('test-ha-vm-block', 'test_vm_block.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120, is_parallel: false)
-test('ha-local-end', executable('test-ha-local-end', 'test_local_end.c', dependencies: ha_dep),
+test('ha-local-end', executable('test-ha-local-end', 'test_local_end.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60, is_parallel: false)
 endif

@@ -1,4 +1,4 @@
 foreach name : ['http', 'server', 'websocket', 'multipart', 'settings']
-  test('http-' + name, executable('test-http-' + name, 'test_' + name + '.c', dependencies: http_dep),
+  test('http-' + name, executable('test-http-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: http_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach

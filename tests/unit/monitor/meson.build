@@ -1,2 +1,2 @@
-test('monitor-upgrade-checks', executable('test-monitor-upgrade-checks', 'test_upgrade_checks.c', dependencies: monitor_dep),
+test('monitor-upgrade-checks', executable('test-monitor-upgrade-checks', 'test_upgrade_checks.c', kwargs: test_build, dependencies: monitor_dep),
   suite: 'unit', env: test_env, protocol: 'tap')

@@ -1,2 +1,2 @@
-test('ops', executable('test-ops', 'test_ops.c', dependencies: ops_dep),
+test('ops', executable('test-ops', 'test_ops.c', kwargs: test_build, dependencies: ops_dep),
   args: [lone_cfsd], suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)

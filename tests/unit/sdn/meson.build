@@ -1,3 +1,3 @@
-test('sdn-core', executable('test-sdn-core', 'test_core.c', dependencies: sdn_core_dep),
+test('sdn-core', executable('test-sdn-core', 'test_core.c', kwargs: test_build, dependencies: sdn_core_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
-executable('frr-text', 'frr_text.c', dependencies: sdn_core_dep)
+executable('frr-text', 'frr_text.c', kwargs: test_build, dependencies: sdn_core_dep)

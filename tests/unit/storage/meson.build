@@ -1,13 +1,13 @@
 foreach name : ['ability', 'block_name', 'chain', 'disk_health', 'disk_layout', 'endpoints', 'file_name', 'health', 'iscsi_text', 'mount_command', 'prune', 'secret', 'snapshot', 'storage_cfg', 'storage_key', 'type', 'volume_id']
-  test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', dependencies: storage_core_dep),
+  test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
 foreach name : ['btrfs', 'dir', 'identity', 'image', 'state', 'transfer', 'upload', 'volume']
-  test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', dependencies: storage_dep),
+  test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
 if is_variable('socket_world')
   test('storage-lock',
-    executable('test-storage-lock', 'test_lock.c', dependencies: [storage_dep, cfs_host_dep], link_with: socket_world),
+    executable('test-storage-lock', 'test_lock.c', kwargs: test_build, dependencies: [storage_dep, cfs_host_dep], link_with: socket_world),
     suite: 'unit', env: test_env, protocol: 'tap')
 endif

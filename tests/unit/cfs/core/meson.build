@@ -1,8 +1,8 @@
 foreach name : ['alone', 'config', 'lease', 'records', 'sender', 'tree', 'updates', 'version', 'wake', 'wire']
   test('cfs-core-' + name,
     executable('test-cfs-core-' + name, 'test_' + name + '.c', 'bench.c',
-      dependencies: cfs_core_dep),
+      kwargs: test_build, dependencies: cfs_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 endforeach
 # Several replicas, in the simulator's network.
-test('cfs-core-vote', executable('test-cfs-core-vote', 'test_vote.c', dependencies: sim_dep), suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('cfs-core-vote', executable('test-cfs-core-vote', 'test_vote.c', kwargs: test_build, dependencies: sim_dep), suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)

@@ -1,3 +1,3 @@
 test('witness-core-register',
-  executable('test-witness-core-register', 'test_register.c', dependencies: witness_core_dep),
+  executable('test-witness-core-register', 'test_register.c', kwargs: test_build, dependencies: witness_core_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
