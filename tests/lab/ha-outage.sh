@@ -263,7 +263,7 @@ late_migration() { # SECONDS
     on node1 nft 'add table inet test; add chain inet test out { type filter hook output priority 0; }'
     for port in $ports; do on node1 nft "add rule inet test out tcp sport $port drop"; done
     heal; is_writing node1 101 && within 120 on node1 qm migrate 101 node2 --online && is_writing node2 101 && on node2 qm suspend 101
-    ok "migration after $1 s, with $(wc -w <<< "$ports") closed sockets that hold data: it writes on another node"
+    lab_result $? "migration after $1 s, with $(wc -w <<< "$ports") closed sockets that hold data: it writes on another node"
     same "$(orphan_ports)" "" "no closed socket of the source holds a write"
     sleep 1; before=$(counters 101)
     on node1 nft delete table inet test
