@@ -69,6 +69,9 @@ run_up(Lab *lab, char **args, GError **error)
             lab->system_disk_mib = (int)value;
         } else if (strcmp(word, "--storage") == 0 && next != NULL) {
             options.storages = next;
+        } else if (strcmp(word, "--keys") == 0 && next != NULL
+                   && g_file_test(next, G_FILE_TEST_IS_DIR)) {
+            options.keys = next;
         } else {
             takes = false;
             if (strcmp(word, "--no-cluster") == 0) {
@@ -464,7 +467,7 @@ typedef struct {
 
 static const Word words[] = {
     { "up", 0, -1, true, run_up, "[--nodes N] [--no-cluster] [--profile fast|steady|classic]\n"
-      "             [--watchdog-only|--power-fencing] [--storage LIST] [--system-disk MIB] [--boot-delay S] [--clocks] [--keep]",
+      "             [--watchdog-only|--power-fencing] [--storage LIST] [--system-disk MIB] [--boot-delay S] [--clocks] [--keys DIR] [--keep]",
       "bring a lab up; ends when the cluster is quorate and its API answers on every node" },
     { "demo",        0,  0, true,  run_demo,        "",                       "form a cluster, cut a node's power, and show the failover" },
     { "down",        0,  0, true,  run_down,        "",                       "remove everything of it" },

@@ -31,8 +31,10 @@ typedef struct {
 } Unit;
 
 /* quorate-apid takes seconds of CPU time to create a CA, which a node discards when it joins. So
- * the hosts other than node1 begin with a cheaper one. */
+ * the hosts other than node1 begin with a cheaper one. Keys from `up --keys` are installed once. */
 static const char provide_ca[] =
+    "keys=/var/lib/quorate/lab-keys; if [ -d $keys ]; then"
+    " [ ! -e /etc/pve/.version ] || cp -R $keys/. /etc/pve; rm -r $keys; fi;"
     "[ $(uname -n) != node1 ] && [ ! -e /etc/corosync/corosync.conf ] && cd /etc/pve"
     " && [ ! -e pve-root-ca.pem ] && mkdir -p priv && openssl req -x509 -nodes -days 3650"
     " -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -subj /CN=$(uname -n)-ca"

@@ -179,8 +179,20 @@ add_pam_services(const char *disk, GError **error)
     return text != NULL && put(disk, "etc-pam.d/" PAM_SERVICE, text, 0644, error);
 }
 
+/* A host that has no directory in @keys creates its own. */
+static bool
+copy_keys(const char *keys, int node, const char *disk, GError **error)
+{
+    g_autofree char *from = g_strdup_printf("%s/node%d/.", keys, node);
+    g_autofree char *to = g_build_filename(disk, "var-lib-quorate", NULL);
+    const char *copy[] = { "cp", "-R", "--", from, to, NULL };
+
+    return !g_file_test(from, G_FILE_TEST_IS_DIR)
+           || q_run_ok(copy, &(QRunOptions){ .timeout_ms = COPY_TIMEOUT_MS }, NULL, error);
+}
+
 bool
-lab_disk_make(const Lab *lab, int node, GError **error)
+lab_disk_make(const Lab *lab, int node, const char *keys, GError **error)
 {
     g_autofree char *disk = lab_node_path(lab, node, "disk");
     g_autofree char *devices = lab_node_path(lab, node, "lab");
@@ -201,7 +213,7 @@ lab_disk_make(const Lab *lab, int node, GError **error)
             return false;
         }
     }
-    if (!add_pam_services(disk, error)) {
+    if (!add_pam_services(disk, error) || (keys != NULL && !copy_keys(keys, node, disk, error))) {
         return false;
     }
     for (int i = 0; folders[i] != NULL; i++) {

@@ -6,6 +6,7 @@ typedef struct {
     bool keep;            /* leave the lab standing if it cannot be brought up */
     bool clocks;          /* each host gets a clock that can be set */
     const char *storages; /* --storage LIST, or NULL */
+    const char *keys;     /* --keys DIRECTORY, or NULL */
 } LabUpOptions;
 
 /** lab_up: a lab with lab->nodes hosts. Says on standard output what it does. What it made is
