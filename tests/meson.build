@@ -10,6 +10,9 @@ test_build = {
   'link_args': get_option('b_sanitize') == 'none' ? cc.get_supported_link_arguments('-fuse-ld=gold') : [],
 }
 
+# test(NAME, if_allowed, args: [NEED, EXECUTABLE]) is skipped where tools/probe does not find NEED.
+if_allowed = find_program('needs')
+
 unit_folders = [
   'witness', 'witness/core',
   'backup/core', 'backup',

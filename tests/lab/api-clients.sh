@@ -25,7 +25,7 @@ mkdir -p "$packages" && cp "$clients"/package*.json "$packages"
 if (cd "$packages" && timeout 120 npm ci --ignore-scripts --prefer-offline --no-audit --no-fund) > "$packages/log" 2>&1; then
     tap "proxmox-api of npm" node "$clients/with_npm.mjs" "$packages" 127.0.0.1 8006 "$(lab password)" node1
 else
-    echo "# proxmox-api cannot be had from npm: left out"
+    lab_result 0 "proxmox-api of npm # SKIP cannot install proxmox-api from npm"
 fi
 
 # The fence agent of existing clusters, which switches a guest off as if it were a host.

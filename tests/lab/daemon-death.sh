@@ -2,6 +2,7 @@
 # kill -9 of each daemon in turn, then each stopped for a while, while every node writes files and a
 # guest under HA beats: nothing acknowledged is lost, the guest's process stays, service is back.
 . "$(dirname "$0")/lib.sh"
+lab_needs guest
 lab_up 3
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"; lab_end' EXIT

@@ -6,7 +6,7 @@ export QUORATE_LAB_DIR=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}
 helper=$(cd "$(dirname "$0")" && pwd)/lab-helper.py
 
 # --- refusals -----------------------------------------------------------------------------------
-[ "$(id -u)" = 0 ] || lab_skip "a lab needs root"
+lab_needs lab
 is "$(setpriv --reuid 65534 --clear-groups "$QUORATE_LAB" --lab refused up 2>&1; echo " $?")" "*run it as root* 1" "refuses another user than root"
 is "$(unshare -m sh -c "mount -t tmpfs none /dev; $QUORATE_LAB --lab refused up --no-cluster" 2>&1; echo " $?")" "*/dev/fuse* 1" "refuses without FUSE"
 tools=$(mktemp -d); ln -s "$(command -v ip)" "$(command -v nft)" "$tools"

@@ -39,6 +39,15 @@ on() { local node=$1; shift; lab exec "$node" -- "$@" < /dev/null; }
 # lab_skip WHY: the machine cannot do it.
 lab_skip() { echo "1..0 # SKIP $1"; exit 77; }
 
+# lab_needs NEED…: skips the test unless tools/probe finds that the machine allows these.
+lab_probe=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tools" && pwd)/probe
+lab_needs() {
+    local reason
+    reason=$("$lab_probe" "$@") && return
+    [ -n "$reason" ] || exit 2
+    lab_skip "$reason"
+}
+
 lab_result() { # STATUS NAME
     lab_tests=$((lab_tests + 1))
     if [ "$1" = 0 ]; then
@@ -122,14 +131,17 @@ during() {
 lab_up() { # NODES [options of up]
     local node
     lab_size=$1; shift
-    [ "$(id -u)" = 0 ] || lab_skip "a lab needs root"
+    lab_needs lab
     [ -x "$QUORATE_LAB" ] || { echo "Bail out! there is no $QUORATE_LAB: make"; exit 1; }
     trap lab_end EXIT
     trap 'exit 130' INT TERM HUP
+    trap 'lab_needs guest' USR1
     lab_is_up=1
     # A test that is killed cannot take its lab down, and would leave guests that take others' time.
     [ -n "${KEEP:-}" ] || (setsid sh -c 'while kill -0 "$1"; do sleep 2; done; exec "$2" --lab "$3" down' \
         sh $$ "$QUORATE_LAB" "$LAB_NAME" < /dev/null > /dev/null 2>&1 &)
+    # A test that forms its own cluster, or changes clocks, also creates its own keys.
+    [[ -z ${QUORATE_TEST_KEYS:-} || " $* " =~ \ --(no-cluster|clocks)\  ]] || set -- "$@" --keys "$QUORATE_TEST_KEYS"
     if ! lab up --nodes "$lab_size" "$@" > "/tmp/lab-$LAB_NAME.up" 2>&1; then
         sed 's/^/# /' "/tmp/lab-$LAB_NAME.up"
         lab_result 1 "the lab is up"
@@ -166,7 +178,8 @@ lab_end() {
             rm -f "/tmp/lab-$LAB_NAME.down"
         fi
     fi
-    [ "$status" = 77 ] && exit 77
+    [ "$status" = 77 ] && [ "$lab_failed" = 0 ] && exit 77
+    [ "$status" != 77 ] || status=1
     echo "1..$lab_tests"
     # 1 is the status of a last test that failed, or of nothing at all.
     [ "$status" -le 1 ] || { echo "# the test itself ended with status $status"; exit "$status"; }
@@ -277,8 +290,10 @@ guest_address() { echo "10.77.0.$((100 + $1))"; } # guests 100 to 153: .200 to .
 # One CPU, whatever the VM has: on two CPUs that QEMU 7.2 emulates, Linux may hang when it patches its own code.
 guest_boot() {
     local vmid=${1:-100} folder; [ $# = 0 ] || shift
+    # This runs in a subshell, so the signal makes the test itself skip the rest.
+    "$lab_probe" guest > /dev/null || { kill -USR1 $$; return 1; }
     folder=$(lab guest-image) || return
-    echo "-kernel $folder/vmlinuz -initrd $folder/initrd.img -append \"console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr maxcpus=1 hb=/dev/vda ip=$(guest_address "$vmid")/24${*:+ $*}\" -m 134225920B"
+    echo "-kernel $folder/vmlinuz -initrd $folder/initrd.img -append \"console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr noreplace-smp initcall_blacklist=trace_eval_init,tracer_init_tracefs,slab_sysfs_init maxcpus=1 hb=/dev/vda ip=$(guest_address "$vmid")/24${*:+ $*}\" -m 134225920B"
 }
 
 # guest_create NODE VMID [more options of qm create]: one that beats, on shared storage

@@ -3,7 +3,7 @@
 . "$(dirname "$0")/lib.sh"
 source=$(realpath "$(dirname "$0")/../..")
 QUORATE_BUILD=$(realpath "$QUORATE_BUILD")
-[ "$(id -u)" = 0 ] || lab_skip "a lab needs root"
+lab_needs lab
 for program in dh lintian; do command -v $program > /dev/null || lab_skip "there is no $program: tools/deps package"; done
 unpacked=$(mktemp -d)
 chmod 755 "$unpacked"

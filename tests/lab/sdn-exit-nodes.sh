@@ -5,7 +5,7 @@
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 [ -x /usr/lib/frr/bgpd ] || lab_skip "FRR is not installed"
-[ "$(id -u)" = 0 ] || lab_skip "namespaces need root"
+lab_needs root namespaces network
 [ -n "${IN_NAMESPACES:-}" ] || IN_NAMESPACES=1 exec unshare --mount --net --pid --fork --kill-child --mount-proc "$0" "$@"
 
 mount -t tmpfs none /run

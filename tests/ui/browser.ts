@@ -30,7 +30,7 @@ export const on = (node: string, ...words: string[]) => lab('exec', node, '--', 
 /** What `args:` says of the small guest, with more @words of its kernel's line, as tests/lab/lib.sh does it (the odd size of its memory, too). */
 export function guestBoot(words = ''): string {
     const folder = lab('guest-image');
-    const line = `console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr hb=/dev/vda ${words}`;
+    const line = `console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr noreplace-smp initcall_blacklist=trace_eval_init,tracer_init_tracefs,slab_sysfs_init hb=/dev/vda ${words}`;
     return `-kernel ${folder}/vmlinuz -initrd ${folder}/initrd.img -append "${line}" -m 134225920B`;
 }
 

@@ -176,7 +176,7 @@ test_sample(void)
     g_autoptr(GError) error = NULL;
 
     if (path == NULL || !g_file_test(path, G_FILE_TEST_EXISTS)) {
-        g_test_skip("QUORATE_VMA_SAMPLE does not name the sample archive");
+        g_test_skip("optional: QUORATE_VMA_SAMPLE does not name the sample archive");
         return;
     }
     g_autofree char *absolute = g_canonicalize_filename(path, NULL);

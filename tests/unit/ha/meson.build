@@ -1,11 +1,13 @@
 if is_variable('ha_dep')
 test('ha-watchdog', executable('test-ha-watchdog', 'test_watchdog.c',
     kwargs: test_build, dependencies: [ha_dep, ha_watchdog_dep]), suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
-test('ha-keeper', executable('test-ha-keeper', 'test_keeper.c', kwargs: test_build, dependencies: ha_dep),
+test('ha-keeper', if_allowed,
+    args: ['root', executable('test-ha-keeper', 'test_keeper.c', kwargs: test_build, dependencies: ha_dep)],
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-decisions', executable('test-ha-decisions', 'test_decisions.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
-test('ha-world', executable('test-ha-world', 'test_world.c', kwargs: test_build, dependencies: ha_dep),
+test('ha-world', if_allowed,
+    args: ['root', executable('test-ha-world', 'test_world.c', kwargs: test_build, dependencies: ha_dep)],
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-fence-run', executable('test-ha-fence-run', 'test_fence_run.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)

@@ -7,7 +7,7 @@ foreach name : ['btrfs', 'dir', 'identity', 'image', 'state', 'transfer', 'uploa
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
 if is_variable('socket_world')
-  test('storage-lock',
-    executable('test-storage-lock', 'test_lock.c', kwargs: test_build, dependencies: [storage_dep, cfs_host_dep], link_with: socket_world),
+  test('storage-lock', if_allowed,
+    args: ['root', executable('test-storage-lock', 'test_lock.c', kwargs: test_build, dependencies: [storage_dep, cfs_host_dep], link_with: socket_world)],
     suite: 'unit', env: test_env, protocol: 'tap')
 endif

@@ -1,4 +1,7 @@
-foreach name : ['file', 'library', 'log_queue', 'memory', 'process', 'realtime', 'sandbox', 'service', 'space', 'stop', 'tcp']
+foreach name : ['file', 'library', 'log_queue', 'memory', 'process', 'sandbox', 'service', 'space', 'stop', 'tcp']
   test('sys-' + name, executable('test-sys-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: sys_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
+test('sys-realtime', if_allowed,
+  args: ['memlock', executable('test-sys-realtime', 'test_realtime.c', kwargs: test_build, dependencies: sys_dep)],
+  suite: 'unit', env: test_env, protocol: 'tap')
