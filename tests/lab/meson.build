@@ -6,16 +6,17 @@ shared_lab_tests = [
   'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'api-rights', 'api-clients', 'api-cluster',
   'api-edges', 'api-compat', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'firewall-packets', 'firewall-api',
   'backup', 'sdn', 'privileges', 'volumes-in-use',
+  'replication-sync-short', 'witness-short', 'rolling-update-short', 'import-short',
 ]
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death', 'notify']
 foreach name : shared_lab_tests + lab_tests
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()],
     suite: ['lab'] + (name == 'guest-life' ? ['lab-smoke'] : []), is_parallel: name in shared_lab_tests,
-    priority: name in shared_lab_tests ? 0 : -1, timeout: 900)
+    priority: name in shared_lab_tests ? 1 : -1, timeout: 900)
 endforeach
 test('migrate-faults', find_program('migrate-faults'), args: [meson.project_build_root(), 'short'],
-  suite: 'lab', timeout: 600)
+  suite: 'lab', priority: 2, timeout: 600)
 # Tests of the same kind that do not fit into the 30 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease',

@@ -1,0 +1,29 @@
+#!/bin/bash
+# pvecm import of a Proxmox VE database: the report, the way back, the hold and the confirmation. import.sh has the other cases.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+lab_up 1 --no-cluster
+
+old=/mnt/shared/old
+import() { on node1 pvecm import "$@" 2>&1; }
+has_no_vms() { on node1 cat /etc/pve/.vmlist | holds '.ids | length == 0'; }
+
+lab exec node1 -- python3 - $old "${guest_idle[@]}" < "$(dirname "$0")/old-cluster.py"
+ok "the database of an old cluster" || exit
+report=$(import $old/config.db --dry-run)
+is "$(sed -n '/^Stops working:/,/^$/p' <<< "$report")" "*container 200: Quorate does not run*" "a dry run reports what stops working"
+has_no_vms; ok "and imports nothing"
+is "$(import $old/config.db)" "*Imported * files*" "an import"
+import --abort > /dev/null && has_no_vms; ok "is undone by --abort"
+
+is "$(import $old/config.db)" "*Imported * files*" "a second import"
+for file in user.cfg storage.cfg replication.cfg nodes/node1/qemu-server/100.conf; do
+    on node1 cmp $old/pve/$file /etc/pve/$file; ok "has $file"
+done
+soon 30 '*"ticket":*' "a user logs in with the old password" \
+    on node1 curl -sk --noproxy '*' https://127.0.0.1:8006/api2/json/access/ticket -d username=ann@pve -d password=lab-only-word
+is "$(on node1 ha-manager crm-command arm-ha 2>&1)" "*cannot arm HA: the import is not confirmed*" "HA is held"
+during 2 guest_is_nowhere 100; ok "and so is the VM with onboot"
+import --confirm > /dev/null; ok "the confirmation"
+within 60 guest_runs_on 100 node1; ok "starts that VM"
+is "$(import --abort)" "*already confirmed*" "a confirmed import stays"
