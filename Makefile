@@ -4,24 +4,40 @@ ASAN ?= build-asan
 NINJA_FLAGS ?=
 MESON_FLAGS ?= -Dwerror=true
 
-.PHONY: all demo check check-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps install clean
+.PHONY: all demo demo-lab demo-sim check check-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps install clean
+# Packages are installed before the build; Ninja runs its own jobs in parallel.
+.NOTPARALLEL:
 
-all: $(BUILD)/build.ninja
+# `make demo` may have configured the build before Node was installed.
+all: deps-build $(BUILD)/build.ninja
+	@grep -q '^build www' $(BUILD)/build.ninja || meson setup --reconfigure $(BUILD)
 	@ninja -C $(BUILD) $(NINJA_FLAGS)
 
-$(BUILD)/build.ninja: | deps
+$(BUILD)/build.ninja: | deps-programs
 	@meson setup $(MESON_FLAGS) $(BUILD)
 
-deps:
-	@tools/deps
+deps: deps-check
+
+deps-%:
+	@tools/deps $*
 
 # A three-node cluster, a guest, a power cut: what Quorate is for. KEEP=1 leaves the lab.
-demo: deps all
+demo:
+	@if reason=$$(tools/probe lab guest); then $(MAKE) --no-print-directory demo-lab; else \
+	    echo "The lab cannot run here: $$reason. Building the simulator instead."; \
+	    $(MAKE) --no-print-directory demo-sim REASON="$$reason"; fi
+
+demo-lab: deps-demo $(BUILD)/build.ninja
+	@ninja -C $(BUILD) $(NINJA_FLAGS) lab-programs
 	@$(BUILD)/quorate-lab demo
 
-# Unit, golden, simulator and lab tests; ends with "N passed, N failed".
+demo-sim: $(BUILD)/build.ninja
+	@ninja -C $(BUILD) $(NINJA_FLAGS) quorate-sim
+	@tools/demo-sim $(BUILD) "$(REASON)"
+
+# Unit, golden, simulator and lab tests; ends with "N passed, N failed". STRICT=1 fails what this machine cannot run.
 check: deps all
-	@tools/check $(BUILD)
+	@tools/check $(if $(filter 1,$(STRICT)),--strict) $(BUILD)
 
 # The lab tests and simulated histories that do not fit into `make check`.
 check-more: deps all
@@ -58,11 +74,12 @@ mutants: deps
 	@tests/sim/ha-mutants; ha=$$?; tests/sim/cfs-mutants && exit $$ha
 
 # Files that are newer than the first release; part of `make check`.
-lint: deps $(BUILD)/build.ninja
+lint: deps-lint $(BUILD)/build.ninja
 	@tools/lint $(BUILD)
 
+# Other versions lay out some macros and conditions differently.
 fmt:
-	@git ls-files -z '*.c' '*.h' | xargs -0 clang-format -i
+	@git ls-files -z '*.c' '*.h' | xargs -0 clang-format-14 -i
 
 install: all
 	@meson install -C $(BUILD)
