@@ -2,7 +2,8 @@
 BUILD ?= build
 ASAN ?= build-asan
 NINJA_FLAGS ?=
-MESON_FLAGS ?= -Dwerror=true
+# Warnings are errors with CI's compiler, GCC 12. Those of another version must not stop a user's build.
+MESON_FLAGS ?= $(if $(filter 12,$(shell $(CC) -dumpversion 2> /dev/null))$(filter 1,$(STRICT)),-Dwerror=true)
 
 .PHONY: all demo demo-lab demo-sim check check-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps install clean
 # Packages are installed before the build; Ninja runs its own jobs in parallel.
