@@ -30,7 +30,6 @@ json_dep = dependency('json-glib-1.0')
 
 subdir('tools/pch')
 glib_dep += pch_dep
-pch = [] # no target needs a precompiled header of its own
 
 check_pure = find_program('tools/check-pure')
 check_floors = find_program('tools/check-floors')

@@ -30,5 +30,5 @@ api = static_library('api',
   'sdn/cluster.c', 'sdn/common.c', 'sdn/ipam.c', 'sdn/node.c', 'sdn/object_rows.c', 'sdn/objects.c',
   'storage/backups.c', 'storage/config.c', 'storage/content.c', 'storage/files.c', 'storage/scan.c',
   'storage/secrets.c', 'storage/transfer.c', 'storage/types.c', 'storage/upload.c',
-  c_pch: pch, dependencies: [api_deps, cc.find_library('crypt')])
+  dependencies: [api_deps, cc.find_library('crypt')])
 api_dep = declare_dependency(link_with: api, dependencies: [api_deps, cc.find_library('crypt')])

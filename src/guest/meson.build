@@ -20,5 +20,5 @@ guest = static_library('guest',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
   'migrate/stream.c', 'migrate/target.c',
-  guest_needs_io, c_pch: pch, dependencies: guest_deps)
+  guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

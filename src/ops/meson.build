@@ -13,5 +13,5 @@ ops = static_library('ops',
   'sdn/apply.c', 'sdn/apply_nodes.c', 'sdn/check.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
   'vm/recover.c', 'vm/restore.c', 'vm/restore_plan.c',
-  c_pch: pch, dependencies: ops_deps)
+  dependencies: ops_deps)
 ops_dep = declare_dependency(link_with: ops, dependencies: ops_deps)

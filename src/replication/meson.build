@@ -8,5 +8,5 @@ replication = static_library('replication',
   'inspect.c', 'labels.c', 'own_check.c', 'own_disks.c', 'receive_position.c', 'run_position.c',
   'transfer.c', 'volumes.c',
   'receive_verify.c', 'removal_guard.c', 'verify.c', 'verify_pass.c', 'verify_record.c', 'verify_repair.c', 'verify_schedule.c',
-  c_pch: pch, dependencies: replication_deps + [dependency('libnbd').partial_dependency(compile_args: true), dependency('gnutls')])
+  dependencies: replication_deps + [dependency('libnbd').partial_dependency(compile_args: true), dependency('gnutls')])
 replication_dep = declare_dependency(link_with: replication, dependencies: replication_deps)
