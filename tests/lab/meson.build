@@ -6,7 +6,7 @@ shared_lab_tests = [
   'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'api-rights', 'api-clients', 'api-cluster',
   'api-edges', 'api-compat', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'firewall-packets', 'firewall-api',
   'backup', 'sdn', 'privileges', 'volumes-in-use',
-  'replication-sync-short', 'witness-short', 'rolling-update-short', 'import-short',
+  'newest-copy', 'replication-sync-short', 'witness-short', 'rolling-update-short', 'import-short',
 ]
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death', 'notify']
@@ -43,7 +43,7 @@ soak_tests = [
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
   'ha-protection.sh', 'partial-return.sh', 'firewall-host.sh', 'backup-faults.sh', 'backup-storages.sh', 'sdn-guests.sh',
   'sdn-services.sh', 'sdn-options.sh', 'network-rights.sh', 'network-faults.sh', 'sdn-packets.sh', 'sdn-exit-nodes.sh',
-  'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'pvecm-rejoin.sh', 'packages.sh',
+  'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'newest-copy-upgrade.sh', 'pvecm-rejoin.sh', 'packages.sh',
 ]
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],
@@ -88,3 +88,7 @@ endforeach
 # Random histories of a whole cluster, each time others; it prints the seed that repeats the choice of faults.
 test('soak-chaos', find_program('chaos'), args: [meson.project_build_root(), '--runs', '100', '--seed', '0'],
   suite: 'soak', is_parallel: false, timeout: 3 * 3600)
+foreach storage : ['btrfs', 'zfs']
+  test('newest-copy-' + storage, find_program('newest-copy.sh'), args: [meson.project_build_root()],
+    env: { 'STORAGE': storage }, suite: 'lab-more', timeout: 900)
+endforeach
