@@ -14,6 +14,7 @@
 #include "guest/unfinished.h"
 #include "replication/claim.h"
 #include "replication/live.h"
+#include "replication/own_check.h"
 #include "storage/activation.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -339,6 +340,7 @@ capture_stopped(BackupCapture *capture, const BackupCaptureOptions *options, GEr
         && !guest_record_void(options->call->cfs, capture->vmid, error)) {
         return false;
     }
+    own_disks_warn(options->call);
     return replica_settle_own(options->call->cfs, capture->vmid, error)
            && add_sources(capture, options, error);
 }

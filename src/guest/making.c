@@ -97,13 +97,23 @@ add_note(const GuestCall *call, const char *what)
     }
 }
 
+/* A new volume can get the name of a disk that is missing. That disk's replicas stay valid. */
+static bool
+is_attached(const GuestCall *call, const char *volume)
+{
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
+    g_autofree char *use = file != NULL ? guest_volume_use(file->config, volume) : NULL;
+
+    return use != NULL && !g_str_has_prefix(use, "snapshot ");
+}
+
 void
 guest_making(const GuestCall *call, const char *volume)
 {
     g_autoptr(GError) error = NULL;
 
     add_note(call, volume != NULL ? volume : ITSELF);
-    if (volume != NULL
+    if (volume != NULL && !is_attached(call, volume)
         && !guest_history_record(call->cfs, call->vmid, DISK_EVENT_VOLUME_REPLACED, volume,
                                  &error)) {
         guest_say(call, "WARN: %s", error->message);

@@ -121,9 +121,12 @@ keep_present(OwnCopy *own, GError **error)
     for (guint i = 0; i < record->now.volumes->len; i++) {
         const char *volid = record->now.volumes->pdata[i];
         g_autofree char *path = storage_path(own->set, volid, NULL, NULL, NULL, NULL);
+        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+        const Storage *storage = storage_get(own->set, id, NULL);
         bool exists = false;
 
-        if (path != NULL && !replica_find(own->set, volid, &exists, error)) {
+        if (path != NULL && storage != NULL && !storage_is_shared(storage)
+            && !replica_find(own->set, volid, &exists, error)) {
             return false;
         }
         if (exists) {
@@ -171,28 +174,27 @@ inspection_record_found(CfsClient *cfs, const char *owner, uint32_t vmid, const 
     return true;
 }
 
-/* The job that replicates to this node. Disks that the VM has left behind without a migration count
- * under any of its jobs while they are current. */
-static const char *
+/* (transfer full) (nullable): the job that replicates to this node. Disks that the VM has left
+ * behind get a record without one too, unless they are known to be older. */
+static char *
 job_for_found(const Step *step, uint32_t vmid)
 {
-    const char *any = NULL;
-
     for (guint i = 0; i < step->jobs->len; i++) {
         const ReplicationJob *job = step->jobs->pdata[i];
 
-        if (job->vmid == vmid && job->remove_job == NULL) {
-            if (strcmp(job->target, cfs_client_node(step->cfs)) == 0) {
-                return job->id;
-            }
-            any = job->id;
+        if (job->vmid == vmid && job->remove_job == NULL
+            && strcmp(job->target, cfs_client_node(step->cfs)) == 0) {
+            return g_strdup(job->id);
         }
     }
     g_autoptr(Replica) record = own_record_read(vmid);
     g_autoptr(DataHistory) history = guest_branches_read(step->cfs, vmid, NULL, NULL);
-    return record != NULL && history != NULL && data_is_current(history, record->now.position)
-               ? any
-               : NULL;
+    if (record == NULL || history == NULL) {
+        return NULL;
+    }
+    DataPosition head = { .branch = data_history_head(history) };
+    return data_is_contained(history, record->now.position, head) ? NULL
+                                                                  : g_strdup_printf("%u-0", vmid);
 }
 
 /* ------------------------------------------------------------------ one VM */
@@ -201,7 +203,7 @@ job_for_found(const Step *step, uint32_t vmid)
 static bool
 inspect_replicas(Step *step, StorageSet *set, const char *owner, uint32_t vmid)
 {
-    const char *job = job_for_found(step, vmid);
+    g_autofree char *job = job_for_found(step, vmid);
     g_autoptr(GPtrArray) migs = cfs_migs(step->cfs, vmid, NULL, NULL);
     bool done = true;
 

@@ -124,9 +124,7 @@ set_aside(CfsClient *cfs, StorageSet *set, const Replica *replica, bool *kept, G
     g_autofree char *name = diverged_name(replica->vmid, q_clock_wall_s());
     g_autoptr(GPtrArray) volids = orphan_volumes(replica);
 
-    return orphan_set_aside(cfs, set, name, replica->now.volumes, kept, error)
-           && orphan_set_aside(cfs, set, name, replica->found ? replica->partial : volids, kept,
-                               error)
+    return orphan_set_aside(cfs, set, name, volids, kept, error)
            && (!*kept
                || diverged_set_position(name, replica->now.position, replica->now.time_s, error));
 }
@@ -139,10 +137,28 @@ action_for(const DataHistory *history, const Replica *replica, const char *sourc
     bool has_none = replica->now.position.branch == 0
                     && (position.branch != 0 || data_history_head(history) == 0);
 
-    if (replica->state != REPLICA_IDLE || (!replica->found && (source == NULL || has_none))) {
+    if (replica->state != REPLICA_IDLE || source == NULL || has_none) {
         return TARGET_OVERWRITE;
     }
-    return newest_target_action(history, replica->now.position, replica->found, position);
+    return newest_target_action(history, replica->now.position, false, position);
+}
+
+/* Found images stay as they are, and are listed until they are freed. */
+static bool
+keep_found(Replica *replica, StorageSet *set)
+{
+    bool exists = false;
+
+    for (guint i = 0; replica->now.volumes != NULL && i < replica->now.volumes->len && !exists;
+         i++) {
+        if (!replica_find(set, replica->now.volumes->pdata[i], &exists, NULL)) {
+            exists = true;
+        }
+    }
+    if (!exists || replica_is_of_move(replica)) {
+        replica_forget(replica->vmid, replica->job);
+    }
+    return exists;
 }
 
 bool
@@ -151,9 +167,15 @@ orphan_dispose(CfsClient *cfs, StorageSet *set, Replica *replica, const char *so
 {
     g_autoptr(DataHistory) history = guest_branches_read(cfs, replica->vmid, NULL, error);
 
-    return history != NULL && replica_settle(replica, set, error)
-           && (action_for(history, replica, source) == TARGET_OVERWRITE
-               || set_aside(cfs, set, replica, kept, error))
+    if (history == NULL || !replica_settle(replica, set, error)) {
+        return false;
+    }
+    if (replica->found) {
+        *kept = keep_found(replica, set);
+        return true;
+    }
+    return (action_for(history, replica, source) == TARGET_OVERWRITE
+            || set_aside(cfs, set, replica, kept, error))
            && replica_remove(replica, set, cfs, error);
 }
 
@@ -170,7 +192,7 @@ may_dispose(CfsClient *cfs, const Replica *replica, char **source)
     *source = replication_status_own_position(cfs, owner, replica->vmid);
     return replica->state == REPLICA_EMPTY
            || (*source == NULL
-                   ? g_strcmp0(history->owner, owner) != 0 && !replica->found
+                   ? g_strcmp0(history->owner, owner) != 0
                    : **source != '\0' && action_for(history, replica, *source) != TARGET_REFUSE);
 }
 
@@ -190,11 +212,13 @@ orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
         is_orphan(cfs, replica, jobs, over) ? storage_set_read(cfs, &error) : NULL;
     g_autofree char *source = NULL;
     bool kept = false;
-    if (set != NULL
-        && (orphan_is_destroyed(cfs, replica)
-                ? replica_remove(replica, set, cfs, &error)
-                : may_dispose(cfs, replica, &source)
-                      && orphan_dispose(cfs, set, replica, source, &kept, &error))) {
+    if (set != NULL && replica->found && !orphan_is_destroyed(cfs, replica)) {
+        keep_found(replica, set);
+    } else if (set != NULL
+               && (orphan_is_destroyed(cfs, replica)
+                       ? replica_remove(replica, set, cfs, &error)
+                       : may_dispose(cfs, replica, &source)
+                             && orphan_dispose(cfs, set, replica, source, &kept, &error))) {
         q_notice("job %s no longer exists: %s its replica of VM %u", replica->job,
                  kept ? "set aside" : "removed", replica->vmid);
     } else if (error != NULL) {

@@ -20,7 +20,7 @@ void orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool ov
 /**
  * orphan_dispose:
  * @source: (nullable): the position of the VM's disks, as text; NULL: its node records none
- * @kept: (out): it was set aside
+ * @kept: (out): it was set aside, or it was found and stays in place
  *
  * G4: deletes a replica that no job needs if it is equal to or older than the VM's disks, and
  * otherwise sets it aside as diverged data. The caller has the replica lock.

@@ -240,6 +240,23 @@ own_disks_check_source(CfsClient *cfs, uint32_t vmid, GError **error)
     return own != NULL && own_copy_check(own, published, OWN_USE_RUN, error);
 }
 
+void
+own_disks_warn(const GuestCall *call)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (call->say != NULL && !guest_running(call->vmid)
+        && own_disks_are_tracked(call->cfs, call->vmid)
+        && !own_disks_check_source(call->cfs, call->vmid, &error)
+        && g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)) {
+        g_autofree char *line = g_strdup_printf(
+            "WARN: these disks are not the newest copy of VM %u: see 'pvesr copies %u'", call->vmid,
+            call->vmid);
+
+        call->say(line, call->data);
+    }
+}
+
 /* ------------------------------------------------------------------ a start */
 
 /* HA has waited before its approval, and no copy is newer than the writer of this boot. */

@@ -28,6 +28,9 @@ bool own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use, 
 /** own_disks_check_source: for a run of a stopped VM. Takes the replica lock. */
 bool own_disks_check_source(CfsClient *cfs, uint32_t vmid, GError **error);
 
+/** own_disks_warn: for a task that only reads the disks, if that check fails. */
+void own_disks_warn(const GuestCall *call);
+
 /* The callbacks of a GuestCall. */
 bool own_disks_check_start(const GuestCall *call, GError **error);
 bool own_disks_begin_writes(const GuestCall *call, const char *start_id, GError **error);

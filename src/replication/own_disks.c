@@ -293,6 +293,24 @@ read_labels(OwnCopy *own, GError **error)
 }
 
 static bool
+has_only_new_disks(const OwnCopy *own)
+{
+    g_autoptr(GPtrArray) volids =
+        replication_data_disks(own->set, own->file->config, own->file->vmid);
+
+    for (guint i = 0; i < volids->len; i++) {
+        const DiskEvent *made =
+            disk_history_find(own->context.history, DISK_EVENT_VOLUME_REPLACED, volids->pdata[i]);
+
+        if (made == NULL || made->serial <= own->record->serial
+            || strcmp(made->node, own->disks.node) != 0) {
+            return false;
+        }
+    }
+    return volids->len > 0 && g_strcmp0(own->history->owner, own->disks.node) != 0;
+}
+
+static bool
 read_record(OwnCopy *own, GError **error)
 {
     own->record = find_unclaimed(own);
@@ -303,6 +321,11 @@ read_record(OwnCopy *own, GError **error)
     own->record = own_record_read(own->file->vmid);
     own->is_recorded =
         own->record != NULL && replica_origin(own->record, &own->context) == REPLICA_OF_THIS_VM;
+    /* A VM without local disks leaves its record behind, and may get new ones when it is back. */
+    if (own->is_recorded && has_only_new_disks(own)
+        && !data_is_current(own->history, own->record->now.position)) {
+        own->is_recorded = false;
+    }
     if (!own->is_recorded) {
         replica_record_free(own->record);
         own->record = new_record(own);

@@ -175,9 +175,9 @@ receive_set_aside(Receiver *receiver, GError **error)
         bool ours = volume->known || replica_is_partial(receiver->replica, volume->volid);
         bool there = false;
 
-        if (!ours
-            && (!replica_find(receiver->set, volume->volid, &there, error)
-                || (there && !check_is_another(receiver, volume, error)))) {
+        if ((!ours && !replica_find(receiver->set, volume->volid, &there, error))
+            || ((there || receiver->replica->found)
+                && !check_is_another(receiver, volume, error))) {
             return false;
         }
         if (there) {

@@ -546,10 +546,8 @@ end_on_target(Run *run, const char *how, GError **error)
     }
     run->begun = replication_answer_json(run->stream, error);
     if (run->begun != NULL && q_json_bool(run->begun, "kept", false)) {
-        run_sayf(
-            run,
-            "WARN: the copy on node '%s' may have writes that the VM lacks: kept as diverged data",
-            run->job->target);
+        run_sayf(run, "WARN: the copy on node '%s' is kept: see 'pvesr copies %u'",
+                 run->job->target, run->job->vmid);
     }
     return run->begun != NULL;
 }

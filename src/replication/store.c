@@ -507,7 +507,8 @@ replica_remove(Replica *replica, StorageSet *set, CfsClient *cfs, GError **error
     if (!replica_settle(replica, set, error)) {
         return false;
     }
-    if (replica->state != REPLICA_PROMOTED
+    /* Only a run proves that found images are not the VM's own, in a directory that nodes share. */
+    if (replica->state != REPLICA_PROMOTED && !replica->found
         && (!free_volumes(replica, replica->now.volumes, set, cfs, error)
             || !free_volumes(replica, replica->partial, set, cfs, error))) {
         return false;

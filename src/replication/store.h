@@ -67,7 +67,7 @@ bool replica_abandon(CfsClient *cfs, uint32_t vmid, GError **error);
 bool replica_shed(Replica *replica, StorageSet *set, CfsClient *cfs, GPtrArray *named,
                   GError **error);
 
-/** replica_remove: images, record and all. */
+/** replica_remove: the record, and the images that runs have made. */
 bool replica_remove(Replica *replica, StorageSet *set, CfsClient *cfs, GError **error);
 
 bool replica_is_of_move(const Replica *replica); /* made by a migration, not by a job */

@@ -74,6 +74,16 @@ if [ "$storage" = local ]; then
     is "$(on node1 qm start 101 2>&1)" "*unknown origin*" "an empty volume does not pass for the VM's disk"
     ! on node1 pvesr run 101-0 > /dev/null 2>&1 && [ "$(content_of node2 101 disk)" = 11 ]
     ok "and is not replicated"
+    on node1 rm "$path" && on node1 qm set 101 --virtio1 local:0.01,format=raw > /dev/null 2>&1
+    ! on node1 pvesr run 101-0 > /dev/null 2>&1 && [ "$(content_of node2 101 disk)" = 11 ]
+    ok "nor is a new disk that gets the name of the missing one"
+
+    on node1 pvesm add dir same --path /mnt/shared/same --content images > /dev/null && storage=same vm_create node1 104 &&
+        on node1 pvesr create-local-job 104-0 node2 --schedule yearly && on node1 qm start 104 > /dev/null && vm_write node1 104 11
+    soon 30 "*same directory*" "a labelled disk in a directory that both nodes see is not taken for a replica" on node1 pvesr run 104-0
+    on node1 qm stop 104 > /dev/null && ! on node1 qm migrate 104 node3 --force > /dev/null 2>&1 && on node1 pvesr delete 104-0 > /dev/null &&
+        within 60 on node1 sh -c '! grep -q 104-0 /etc/pve/replication.cfg' && [ "$(storage=same content_of node1 104 disk)" = 11 ]
+    ok "it survives a migration, which fails, and the removal of the job"
 elif [ "$storage" = zfs ]; then
     on node1 qm snapshot 101 old > /dev/null && vm_write node1 101 99 && run_job node1 101-0 && on node1 qm stop 101 > /dev/null
     within 20 on node1 zfs rollback -r tank/vm-101-disk-0@old && run_job node1 101-0

@@ -5,6 +5,7 @@
 #include "guest/core/drive.h"
 #include "guest/import.h"
 #include "replication/claim.h"
+#include "replication/own_check.h"
 #include "replication/store.h"
 #include "storage/volume.h"
 
@@ -192,6 +193,7 @@ clone_run(ApiCall *call, const void *data, GError **error)
         .kib_s = clone_limit(call, file, args),
         .identity = { args->name, args->description, uuid, generation, new_mac, call },
     };
+    own_disks_warn(&guest);
     if (!replica_settle_own(guest.cfs, args->vmid, error)
         || !replica_abandon(guest.cfs, args->newid, error) || !guest_clone(&guest, &clone, error)) {
         return NULL;

@@ -350,7 +350,9 @@ has_written_over(const Replica *replica, const Replica *old)
 void
 replica_inherit(Replica *replica, const Replica *old)
 {
-    if (old->state == REPLICA_PROMOTED) {
+    /* Found images must not become parts, which are overwritten without a comparison. */
+    if (old->state == REPLICA_PROMOTED
+        || (old->found && (replica->state != REPLICA_EMPTY || replica->partial->len > 0))) {
         return;
     }
     if (replica->state == REPLICA_EMPTY && old->state == REPLICA_IDLE
@@ -521,6 +523,7 @@ void
 replica_open(Replica *replica)
 {
     g_assert(replica->state == REPLICA_IDLE || replica->state == REPLICA_EMPTY);
+    replica->found = false;
     generation_clear(&replica->now);
     replica->state = REPLICA_EMPTY;
 }
