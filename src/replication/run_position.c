@@ -10,7 +10,7 @@
 /* The position of the source during a run, and the one that its replica gets (G1). */
 
 static bool
-take_steps(Run *run, OwnCopy *own, const GuestRecord *record, GError **error)
+take_steps(Run *run, OwnCopy *own, const GuestRecord *record, bool only_check, GError **error)
 {
     uint32_t vmid = run->job->vmid;
 
@@ -30,6 +30,9 @@ take_steps(Run *run, OwnCopy *own, const GuestRecord *record, GError **error)
                            "the disks of VM %u on this node lack later writes; to use them as they "
                            "are, start the VM, or run: pvesr accept-copy %u",
                            vmid, vmid);
+    }
+    if (only_check) {
+        return true;
     }
     if (step == SOURCE_BRANCH) {
         if (!own_copy_branch(own, record->start_id, false, error)) {
@@ -68,7 +71,7 @@ read_position(Run *run, bool accepted, GError **error)
         guest_running(vmid)
         || (record.kind == GUEST_RECORD_OURS && own->disks.position.extent == DATA_WRITER
             && newest_is_writer(own->history, &own->disks));
-    if ((accepted || run->is_written) && !take_steps(run, own, &record, error)) {
+    if (!take_steps(run, own, &record, !accepted && !run->is_written, error)) {
         return false;
     }
     run->position = own->disks.position;

@@ -197,7 +197,12 @@ service_leaves_faulty_disks(HaRound *round, HaService *service)
         service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, 0);
         return true;
     }
-    if (round_request(round, service->sid) != HA_REQUEST_STARTED && !has_newer) {
+    /* Disks that are missing or replaced may be under repair, and a stopped VM can wait for that.
+     */
+    bool gains = has_newer
+                 && (g_hash_table_contains(config->copies, service->node)
+                     || ha_copies_lossless(config->copies, newest));
+    if (round_request(round, service->sid) != HA_REQUEST_STARTED && !gains) {
         return false;
     }
     round_report(round, service->sid, "cannot use its disks on %s: %s", service->node,

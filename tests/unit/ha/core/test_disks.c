@@ -395,6 +395,17 @@ test_stopped(Fixture *f, gconstpointer data)
 }
 
 static void
+test_stopped_without_disks(Fixture *f, gconstpointer data)
+{
+    f->config->state = HA_REQUEST_STOPPED;
+    service(f)->state = HA_STATE_STOPPED;
+    fault(f);
+    expect(f, "stopped", "node1");
+    publish(f, "node2", data_position_final(7), 995);
+    expect(f, "request_stop", "node2");
+}
+
+static void
 test_moved_by_hand(Fixture *f, gconstpointer data)
 {
     f->config->max_loss_s = 5;
@@ -535,6 +546,7 @@ main(int argc, char **argv)
     ADD("abandoned", test_abandoned, NULL);
     ADD("restored-image", test_restored_image, NULL);
     ADD("stopped", test_stopped, NULL);
+    ADD("stopped-without-disks", test_stopped_without_disks, NULL);
     ADD("moved-by-hand", test_moved_by_hand, NULL);
     ADD("lost-storage", test_lost_storage, NULL);
     ADD("failed-starts", test_failed_starts, NULL);
