@@ -320,8 +320,10 @@ end_job(Receiver *receiver, const char *how, GError **error)
     if (keeps) {
         points_forget(receiver->set, receiver->replica->now.volumes, receiver->job);
         replica_forget(receiver->vmid, receiver->job);
-    } else if (!orphan_dispose(receiver->cfs, receiver->set, receiver->replica,
-                               q_json_string(receiver->request, "position", NULL), &kept, error)) {
+    } else if (!receive_keep_absent(receiver, &kept, error)
+               || !orphan_dispose(receiver->cfs, receiver->set, receiver->replica,
+                                  q_json_string(receiver->request, "position", NULL), &kept,
+                                  error)) {
         return false;
     }
     json_object_set_boolean_member(answer, "kept", kept);

@@ -172,7 +172,7 @@ receive_set_aside(Receiver *receiver, GError **error)
     g_autoptr(GPtrArray) unsent = receive_weigh_copy(receiver);
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
-        bool ours = volume->known || replica_is_partial(receiver->replica, volume->volid);
+        bool ours = receive_owns(receiver, volume);
         bool there = false;
 
         if ((!ours && !replica_find(receiver->set, volume->volid, &there, error))

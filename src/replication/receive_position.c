@@ -1,5 +1,6 @@
 #include <string.h>
 #include "guest/branches.h"
+#include "replication/diverged.h"
 #include "replication/inspect.h"
 #include "replication/labels.h"
 #include "replication/orphan.h"
@@ -240,6 +241,48 @@ receive_weigh_copy(Receiver *receiver)
     receiver->aside_time_s = replica->now.time_s;
     replica_yield(replica);
     return g_steal_pointer(&volids);
+}
+
+bool
+receive_owns(const Receiver *receiver, const Volume *volume)
+{
+    const Replica *replica = receiver->replica;
+    g_auto(CopyLabel) label = { 0 };
+
+    if (volume->known || !replica_is_partial(replica, volume->volid)) {
+        return volume->known;
+    }
+    if (!has_position(receiver)) {
+        return true;
+    }
+    /* A file system that was mounted late may have put a whole disk in the place of a part. */
+    return copy_label_read(receiver->set, receiver->vmid, volume->volid, &label, NULL)
+           && (label.position.branch == 0
+               || (copy_label_is_listed(replica, volume->volid)
+                   && copy_label_is_expected(replica, volume->volid, &label))
+               || data_is_contained(receiver->history, label.position, source_position(receiver)));
+}
+
+bool
+receive_keep_absent(Receiver *receiver, bool *kept, GError **error)
+{
+    JsonArray *absent = q_json_array(receiver->request, "absent");
+    g_autoptr(GPtrArray) volids = g_ptr_array_new();
+    g_autofree char *name = diverged_name(receiver->vmid, q_clock_wall_s());
+
+    for (guint i = 0; absent != NULL && i < json_array_get_length(absent); i++) {
+        const char *volid = q_json_string_at(absent, i);
+
+        if (volid != NULL
+            && (replica_has(receiver->replica, volid)
+                || replica_is_partial(receiver->replica, volid))) {
+            g_ptr_array_add(volids, (gpointer)volid);
+        }
+    }
+    /* Without a position of the source, the whole replica is set aside as one set. */
+    return source_position(receiver).branch == 0 || receiver->replica->found
+           || receiver->replica->state == REPLICA_PROMOTED
+           || orphan_set_aside(receiver->cfs, receiver->set, name, volids, kept, error);
 }
 
 void

@@ -73,6 +73,10 @@ bool receive_check_position(Receiver *receiver, GError **error);
  *  Returns: (transfer full) (nullable) (element-type utf8): its volumes that this run does not send
  */
 GPtrArray *receive_weigh_copy(Receiver *receiver);
+/** receive_owns: whether the image of @volume belongs to the replica, and may be written. */
+bool receive_owns(const Receiver *receiver, const Volume *volume);
+/** receive_keep_absent: when a job is removed: sets aside the volumes that the source has lost. */
+bool receive_keep_absent(Receiver *receiver, bool *kept, GError **error);
 void receive_note_arrival(Receiver *receiver); /* the VM has migrated to this node */
 
 /* receive_snapshots.c, in the order of a run */

@@ -1,6 +1,5 @@
 #include "replication/run_priv.h"
 #include "guest/history.h"
-#include "replication/own_disks.h"
 #include "replication/target_watch.h"
 #include <errno.h>
 #include <glib/gstdio.h>
@@ -538,9 +537,7 @@ end_on_target(Run *run, const char *how, GError **error)
     }
     run->stream = replication_stream_of(stream);
     json_object_set_string_member(request, "remove", how);
-    if (own_disks_are_tracked(run->run->cfs, run->job->vmid)) {
-        run_put_position(own_disks_position(run->run->cfs, run->job->vmid), request);
-    }
+    run_describe_source(run, request);
     if (!replication_send_json(run->stream, REPLICATION_BEGIN, request, error)) {
         return false;
     }

@@ -5,6 +5,7 @@
 #include "replication/own_check.h"
 #include "replication/run_priv.h"
 #include "replication/store.h"
+#include "replication/volumes.h"
 #include "sys/clock.h"
 
 /* The position of the source during a run, and the one that its replica gets (G1). */
@@ -189,4 +190,28 @@ run_follow_position(Run *run, GError **error)
     }
     run->position = reservation.position;
     return true;
+}
+
+void
+run_describe_source(const Run *run, JsonObject *request)
+{
+    CfsClient *cfs = run->run->cfs;
+    uint32_t vmid = run->job->vmid;
+
+    if (!own_disks_are_tracked(cfs, vmid)) {
+        return;
+    }
+    run_put_position(own_disks_position(cfs, vmid), request);
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(GPtrArray) volids =
+        set != NULL ? replication_volumes(set, run->file->config, vmid, true, NULL) : NULL;
+    JsonArray *absent = json_array_new();
+    for (guint i = 0; volids != NULL && i < volids->len; i++) {
+        g_autoptr(StorageVolume) volume = storage_volume_stat(set, volids->pdata[i], NULL);
+
+        if (volume == NULL) {
+            json_array_add_string_element(absent, volids->pdata[i]);
+        }
+    }
+    json_object_set_array_member(request, "absent", absent);
 }

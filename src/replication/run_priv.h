@@ -72,6 +72,8 @@ bool run_advance_position(Run *run, GError **error); /* after the capture */
 bool run_confirm_position(Run *run, GError **error); /* when all is sent */
 bool run_follow_position(Run *run, GError **error);  /* follow.c: in place of the last two */
 void run_put_position(DataPosition position, JsonObject *request);
+/** run_describe_source: for the removal of a job: its position, and the volumes that it lacks. */
+void run_describe_source(const Run *run, JsonObject *request);
 
 /* verify_repair.c. A damaged volume that goes as snapshots is sent without a base. */
 bool run_repair_begin(Run *run, GError **error);

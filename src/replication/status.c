@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/status.h"
+#include "guest/lifecycle.h"
 #include "needs/needs.h"
 #include "guest/file.h"
 #include "replication/claim.h"
@@ -252,8 +253,20 @@ replicas_text(CfsClient *cfs, GPtrArray *jobs, GHashTable *faults)
 static void
 watch_stopped(const Replica *own, StorageSet *set)
 {
-    if (own->now.position.extent != DATA_FINAL
-        || replication_storage_is_lost(set, own->now.volumes)) {
+    if (replication_storage_is_lost(set, own->now.volumes) || guest_running(own->vmid)) {
+        return;
+    }
+    for (guint i = 0; i < own->now.volumes->len; i++) {
+        const char *volid = own->now.volumes->pdata[i];
+        g_autofree char *path = json_object_has_member(own->labels, volid)
+                                    ? storage_path(set, volid, NULL, NULL, NULL, NULL)
+                                    : NULL;
+
+        if (path != NULL && access(path, F_OK) != 0) {
+            inspection_request(own->vmid, false);
+        }
+    }
+    if (own->now.position.extent != DATA_FINAL) {
         return;
     }
     g_autofree char *change = replica_doubt(own, set, own->now.volumes);

@@ -6,7 +6,7 @@
 copies_lab_up 3
 disk=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node1/disk
 boot() { lab power on "$1" && within 90 node_has_booted "$1" && caught_up "$1"; }
-edit() { on "$1" qemu-io -f raw -c "write -q -P $3 1M 64k" "$(paths_of "$1" "$2" disk)"; } # NODE VMID NUMBER
+edit() { on "$1" qemu-io -f raw -c "write -q -P $3 1M 64k" "$(paths_of "$1" "$2" disk | head -n 1)"; } # NODE VMID NUMBER
 
 for vmid in 100 101 102 103; do
     vm_create node1 "$vmid" && on node1 qm start "$vmid" > /dev/null && vm_write node1 "$vmid" 11
@@ -77,6 +77,11 @@ if [ "$storage" = local ]; then
     on node1 rm "$path" && on node1 qm set 101 --virtio1 local:0.01,format=raw > /dev/null 2>&1
     ! on node1 pvesr run 101-0 > /dev/null 2>&1 && [ "$(content_of node2 101 disk)" = 11 ]
     ok "nor is a new disk that gets the name of the missing one"
+
+    vm_create node1 105 --virtio1 local:0.01 && edit node1 105 11 && on node1 pvesr create-local-job 105-0 node2 --schedule yearly && run_job node1 105-0
+    on node1 rm /var/lib/vz/images/105/vm-105-disk-0.raw && on node1 qm set 105 --delete virtio0 > /dev/null && run_job node1 105-0
+    on node1 pvesr delete 105-0 > /dev/null
+    soon 60 11 "the removal of a job keeps the replica of a lost disk that was detached" content_of node2 105 diverged
 
     on node1 pvesm add dir same --path /mnt/shared/same --content images > /dev/null && storage=same vm_create node1 104 &&
         on node1 pvesr create-local-job 104-0 node2 --schedule yearly && on node1 qm start 104 > /dev/null && vm_write node1 104 11
