@@ -602,7 +602,7 @@ replication_capture_open(ReplicationCapture *capture, guint n, bool has_base,
     g_clear_pointer(&capture->image, replication_image_close);
     g_assert(!is_by_point(capture, volid));
     if (g_ptr_array_find(capture->served, disk, &place)) {
-        const char *bitmap = capture->bitmaps->pdata[place];
+        const char *bitmap = has_base ? capture->bitmaps->pdata[place] : NULL;
         *method = bitmap != NULL ? REPLICATION_INCREMENT : REPLICATION_COMPARE;
         capture->image =
             live_open(capture->ask.vmid, disk, !capture->ask.live, capture->socket, bitmap, error);

@@ -127,6 +127,9 @@ check_images(Receiver *receiver, const Target *targets, GError **error)
                 || (strcmp(volume->format, "raw") == 0
                     && now.st_size < targets[i].image.st_size))) {
             replica_lose(receiver->replica, volume->volid);
+            /* With a generation to build on, release 0.3.0 would refill it from its bitmap alone.
+             */
+            g_clear_pointer(&receiver->replica->now.id, g_free);
             replica_set_mark(receiver->replica, volume->volid, NULL);
             replica_write(receiver->replica, NULL);
             return q_set_error(error, Q_ERROR_IO, "the replica of '%s' was deleted or replaced",

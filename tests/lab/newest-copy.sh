@@ -67,6 +67,12 @@ on node1 qm set 100 "${guest_idle[@]}" > /dev/null && edit node1 100 88
 soon 40 88 "an edit of the stopped VM's disk reaches that replica" content_of node3 100 disk
 on node1 qm start 100 > /dev/null && within 60 job_in_sync node1 100-0
 if [ "$storage" = local ]; then
+    on node1 qm monitor 101 'qemu-io -d virtio0/virtio-backend "write -q -f -P 5 2M 6M"' > /dev/null && run_job node1 101-0
+    path=$(paths_of node2 101 disk) && on node1 pvesr update 101-0 --rate 1 && on node2 rm "$path"
+    within 60 on node2 test -e "$path" && on node1 pkill -KILL -f 'pvesr run 101-0'
+    ok "a deleted replica starts a run, which is then killed"
+    on node1 pvesr update 101-0 --delete rate && run_job node1 101-0
+    same "$(on node2 cksum "$path")" "$(on node1 cksum "$path")" "the next run sends all that is missing, not only the dirty blocks"
     on node3 rm "$(paths_of node3 100 disk)"
     soon 60 88 "a session notices a deleted replica" content_of node3 100 disk
     on node1 qm stop 101 > /dev/null
