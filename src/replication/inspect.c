@@ -343,9 +343,9 @@ is_not_in(gpointer vmid, gpointer value, gpointer set)
 static void
 end_old_session(uint32_t vmid)
 {
-    g_autoptr(Replica) record = NULL;
+    g_autoptr(Replica) record = own_record_read(vmid);
 
-    if (guest_sync_is_mirrored(vmid) && (record = own_record_read(vmid)) == NULL) {
+    if (record == NULL && guest_sync_is_mirrored(vmid)) {
         q_file_unlock(guest_sync_suspend(vmid, "an upgrade", NULL));
     }
 }
