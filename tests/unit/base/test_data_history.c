@@ -1,4 +1,5 @@
 #include "base/data_history.h"
+#include "base/data_position.h"
 
 #define AT data_position_parse
 
