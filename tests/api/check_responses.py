@@ -30,6 +30,7 @@ QUERIES = {
     "*/schedule-analyze": ["schedule=daily"],
     "*/cloudinit/dump": ["type=user"],
     "/cluster/sdn/dry-run": ["node=node1"],
+    "/cluster/copies": ["vmid=503"],
     "*/vzdump/defaults": ["", "storage=more"],
     "*/feature": ["feature=snapshot"],
     "*/disks/list": ["include-partitions=1"],
