@@ -269,12 +269,6 @@ run_heal(Lab *lab, char **args, GError **error)
 }
 
 static int
-run_disk(Lab *lab, char **args, GError **error)
-{
-    return lab_system_disk_do(lab, args[0], args[1], error) ? 0 : -1;
-}
-
-static int
 run_daemon(Lab *lab, char **args, GError **error)
 {
     static const char *const names[] = { "corosync", "cfsd", "crmd",   "lrmd", "watchdogd",
@@ -481,11 +475,12 @@ static const Word words[] = {
     { "link",        2,  3, false, run_link,        "down|up NODE [0|1]",     "pull a cable, plug it in" },
     { "mtu",         2,  3, false, lab_run_mtu,     "NODE BYTES [0|1]",       "its switch port drops larger IPv4 packets" },
     { "loss",        2,  4, false, lab_run_loss,    "[--in|--out] NODE PERCENT [0|1]", "its switch port drops packets at random" },
+    { "delay",       2,  2, false, lab_run_delay,   "NODE MS",                "each round trip to it takes MS longer; 0 ends that" },
     { "uplink",      2,  2, false, lab_run_uplink,  "down|up NODE",           "pull the cable of vmbr0's port, plug it in" },
     { "clock",       2,  2, false, lab_run_clock,   "NODE SECONDS",           "set its clock ahead of the true time, or behind; needs up --clocks" },
     { "partition",   1, -1, false, run_partition,   "[--one-way] GROUP GROUP…", "cut groups (node1,node2) off from each other" },
     { "heal",        0,  0, false, run_heal,        "",                       "end all cuts and link faults" },
-    { "disk",        2,  2, false, run_disk,        "full|read-only|hang|heal NODE", "a fault of the host's system disk; needs up --system-disk" },
+    { "disk",        2,  3, false, lab_run_disk,    "full|read-only|hang|heal NODE | slow NODE MS", "a fault of the host's system disk; all but slow need up --system-disk" },
     { "daemon",      3,  3, false, run_daemon,      "kill|stop|start|restart NODE NAME", "SIGKILL, SIGSTOP, SIGCONT or start, SIGTERM and start" },
     { "server",      2,  2, false, run_server,      "kill|stop|cont|start NAME", "the server of a storage: it dies, hangs, goes on, starts" },
     { "status",      0,  1, false, run_status,      "[--json]",               "hosts and guests" },

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "lab/cgroup.h"
+#include "lab/faults.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -167,6 +168,9 @@ become(const LabDaemon *daemon)
 
         g_spawn_sync(NULL, (char **)shell, NULL, G_SPAWN_DEFAULT, NULL, NULL, NULL, NULL, NULL,
                      NULL);
+    }
+    if (g_str_has_prefix(daemon->unit->name, "quorate-")) {
+        lab_slow_disk_preload();
     }
     execv(daemon->program, (char **)argv);
     _exit(127);

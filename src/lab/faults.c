@@ -4,11 +4,15 @@
 #include <string.h>
 #include <unistd.h>
 #include "lab/clock_paths.h"
+#include "lab/delay.h"
 #include "lab/net.h"
+#include "lab/slow_disk_paths.h"
+#include "lab/system_disk.h"
 #include "sys/file.h"
 
 enum {
     OFFSET_MAX_S = 1000 * 1000 * 1000,
+    DELAY_MAX_MS = 60000,
     MTU_MIN = 68,
     MTU_MAX = 65535,
     LIBRARY_MAX_BYTES = 16 * 1024 * 1024
@@ -87,7 +91,78 @@ lab_run_clock(Lab *lab, char **args, GError **error)
     return written ? 0 : -1;
 }
 
+/* ------------------------------------------------------------------ disks */
+
+bool
+lab_slow_disk_prepare(const Lab *lab, int node, GError **error)
+{
+    g_autofree char *source = lab_data_path(LAB_SLOW_DISK_LIBRARY);
+    g_autofree char *copy = lab_node_path(lab, node, "lab/" LAB_SLOW_DISK_LIBRARY);
+    gsize length = 0;
+    g_autofree char *library = q_file_read(source, LIBRARY_MAX_BYTES, &length, error);
+
+    return library != NULL && q_file_write_atomic(copy, library, length, 0644, error);
+}
+
+/* By the environment, which leaves /etc/ld.so.preload to the clock and to tests. */
+void
+lab_slow_disk_preload(void)
+{
+    g_setenv("LD_PRELOAD", LAB_SLOW_DISK_DIR "/" LAB_SLOW_DISK_LIBRARY, TRUE);
+#ifdef __SANITIZE_ADDRESS__
+    g_autofree char *options =
+        g_strconcat("verify_asan_link_order=0:", g_getenv("ASAN_OPTIONS"), NULL);
+    g_setenv("ASAN_OPTIONS", options, TRUE);
+#endif
+}
+
+static bool
+set_slow(const char *path, const char *delay, GError **error)
+{
+    int64_t delay_ms = 0;
+
+    return parse_number(delay, "the delay in milliseconds", 0, DELAY_MAX_MS, &delay_ms, error)
+           && q_file_write_atomic(path, (const char *)&delay_ms, sizeof delay_ms, 0644, error);
+}
+
+int
+lab_run_disk(Lab *lab, char **args, GError **error)
+{
+    bool slow = strcmp(args[0], "slow") == 0;
+    int node = lab_node_index(lab, args[1], error);
+
+    if (node == 0) {
+        return -1;
+    }
+    if (slow != (args[2] != NULL)) {
+        q_set_error(error, Q_ERROR_INVALID,
+                    "disk full|read-only|hang|heal NODE, or disk slow NODE MS");
+        return -1;
+    }
+    g_autofree char *path = lab_node_path(lab, node, "lab/" LAB_SLOW_DISK_DELAY);
+    if (slow) {
+        return set_slow(path, args[2], error) ? 0 : -1;
+    }
+    if (strcmp(args[0], "heal") == 0 && unlink(path) == 0 && !lab_system_disk_exists(lab, node)) {
+        return 0;
+    }
+    return lab_system_disk_do(lab, args[0], args[1], error) ? 0 : -1;
+}
+
 /* ------------------------------------------------------------------ switch ports */
+
+int
+lab_run_delay(Lab *lab, char **args, GError **error)
+{
+    int node = lab_node_index(lab, args[0], error);
+    int64_t delay_ms = 0;
+    bool ok =
+        node != 0
+        && parse_number(args[1], "the delay in milliseconds", 0, DELAY_MAX_MS, &delay_ms, error)
+        && lab_delay_set(lab, node, delay_ms, error);
+
+    return ok ? 0 : -1;
+}
 
 /* @link: (nullable): the link's number; else both */
 static int

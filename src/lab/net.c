@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "lab/cgroup.h"
+#include "lab/delay.h"
 #include "sys/process.h"
 
 enum { COMMAND_TIMEOUT_MS = 10000 };
@@ -201,7 +202,8 @@ lab_net_plug(const Lab *lab, int node, GError **error)
     }
     bool ok =
         q_run_ok(ip_batch, &(QRunOptions){ .input = ip->str, .timeout_ms = COMMAND_TIMEOUT_MS },
-                 NULL, error);
+                 NULL, error)
+        && lab_delay_attach(node, error);
     lab_net_scope_leave(&scope);
     return ok;
 }
@@ -360,6 +362,9 @@ bool
 lab_net_heal(const Lab *lab, GError **error)
 {
     for (int node = 1; node <= lab->nodes; node++) {
+        if (!lab_delay_set(lab, node, 0, error)) {
+            return false;
+        }
         for (int link = 0; link < LAB_LINKS; link++) {
             if (!lab_net_link_is_up(lab, node, link)
                 && !lab_net_set_link(lab, node, link, true, error)) {

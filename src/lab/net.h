@@ -37,7 +37,7 @@ typedef enum { LAB_BOTH_WAYS, LAB_TO_HOST, LAB_FROM_HOST } LabDirection;
  */
 bool lab_net_drop(const Lab *lab, int node, int link, LabDirection direction, const char *match,
                   GError **error);
-bool lab_net_heal(const Lab *lab, GError **error); /* all cuts, drops and pulled cables */
+bool lab_net_heal(const Lab *lab, GError **error); /* all cuts, drops, delays and pulled cables */
 
 /**
  * lab_net_control: Returns: a descriptor for lab_net_ports_down(), bound to the bridges' namespace;

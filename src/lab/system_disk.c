@@ -62,6 +62,14 @@ lab_system_disk_make(const Lab *lab, int node, GError **error)
 }
 
 bool
+lab_system_disk_exists(const Lab *lab, int node)
+{
+    g_autofree char *image = lab_node_path(lab, node, "system-disk");
+
+    return access(image, F_OK) == 0;
+}
+
+bool
 lab_system_disk_mount(const Lab *lab, int node, GError **error)
 {
     g_autofree char *image = lab_node_path(lab, node, "system-disk");
@@ -149,8 +157,7 @@ lab_system_disk_do(const Lab *lab, const char *fault, const char *name, GError *
     if (init == 0) {
         return false;
     }
-    g_autofree char *image = lab_node_path(lab, node, "system-disk");
-    if (access(image, F_OK) != 0) {
+    if (!lab_system_disk_exists(lab, node)) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "%s has no disk of its own: start the lab with --system-disk MIB", name);
     }

@@ -8,6 +8,7 @@
  */
 
 bool lab_system_disk_make(const Lab *lab, int node, GError **error);
+bool lab_system_disk_exists(const Lab *lab, int node);
 
 /** lab_system_disk_mount: in a booting host's mount namespace; does nothing without an image */
 bool lab_system_disk_mount(const Lab *lab, int node, GError **error);

@@ -135,7 +135,7 @@ build(Lab *lab, const LabUpOptions *options, GError **error)
         return false;
     }
     for (int i = 1; i <= lab->nodes; i++) {
-        if (!lab_disk_make(lab, i, options->keys, error)) {
+        if (!lab_disk_make(lab, i, options->keys, error) || !lab_slow_disk_prepare(lab, i, error)) {
             return false;
         }
     }

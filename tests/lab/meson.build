@@ -22,7 +22,7 @@ more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight',
-  'watchdog-close', 'guest-process', 'guest-cpu',
+  'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
