@@ -9,7 +9,7 @@
  * Asks the witness's register for the core (S3), in a thread: nothing here waits for it. Address
  * and certificates come from the committed tree; cfsd must not need its own mount for them.
  */
-enum { STEP_S = 1 }; /* the core waits 4 s for connection, handshake and answer */
+enum { STEP_S = 5 }; /* for each of connection, handshake and response */
 
 typedef struct {
     uint64_t serial;

@@ -237,17 +237,39 @@ voters_json(const Replica *replica)
     return rows;
 }
 
+static void
+set_grace(JsonObject *ok, const Replica *replica)
+{
+    Clocks now = cfs_host_clocks();
+    ReplicaGrace grace = replica_grace(replica, &now);
+    g_autoptr(GPtrArray) nodes = grace.nodes;
+
+    json_object_set_boolean_member(ok, "grace", grace.is_recent || nodes->len > 0);
+    json_object_set_boolean_member(ok, "recent_outage", grace.is_recent);
+    if (nodes->len == 0) {
+        return;
+    }
+    g_autofree char *id = g_strdup_printf("%016" G_GINT64_MODIFIER "x", grace.id);
+    JsonObject *wait = q_json_with_string("id", id);
+    JsonArray *names = json_array_new();
+    for (guint i = 0; i < nodes->len; i++) {
+        json_array_add_string_element(names, nodes->pdata[i]);
+    }
+    json_object_set_array_member(wait, "nodes", names);
+    json_object_set_int_member(wait, "left_ms", grace.left_ms);
+    json_object_set_object_member(ok, "grace_wait", wait);
+}
+
 JsonObject *
 cfs_quorum_json(CfsDaemon *daemon, bool relayed)
 {
     const Replica *replica = cfs_host_replica(daemon->host);
     ReplicaQuorum quorum = replica_quorum(replica);
     g_autofree char *disk = cfs_host_disk_error(daemon->host);
-    Clocks now = cfs_host_clocks();
     JsonObject *ok = json_object_new();
 
     json_object_set_boolean_member(ok, "quorate", quorum.state == QUORUM_YES || relayed);
-    json_object_set_boolean_member(ok, "grace", replica_in_grace(replica, &now));
+    set_grace(ok, replica);
     json_object_set_boolean_member(ok, "forming", quorum.state == QUORUM_FORMING);
     json_object_set_int_member(ok, "epoch", quorum.epoch.number);
     json_object_set_int_member(ok, "sequence", quorum.sequence);

@@ -173,6 +173,17 @@ ha_mirror_grace(const HaMirror *mirror)
     return mirror->grace;
 }
 
+bool
+ha_mirror_awaits(const HaMirror *mirror, const char *node)
+{
+    for (guint i = 0; mirror->awaited != NULL && i < json_array_get_length(mirror->awaited); i++) {
+        if (g_strcmp0(q_json_string_at(mirror->awaited, i), node) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int
 ha_mirror_cfsd_level(const HaMirror *mirror)
 {

@@ -62,7 +62,8 @@ JsonArray *ha_mirror_offs(const HaMirror *mirror);
 const char *ha_mirror_boot(const HaMirror *mirror, const char *node); /* that it acted under last */
 bool ha_mirror_online(const HaMirror *mirror, const char *node);
 bool ha_mirror_quorate(const HaMirror *mirror);
-bool ha_mirror_grace(const HaMirror *mirror); /* S59 */
+bool ha_mirror_grace(const HaMirror *mirror);                    /* S59 */
+bool ha_mirror_awaits(const HaMirror *mirror, const char *node); /* since an outage */
 int ha_mirror_cfsd_level(const HaMirror *mirror);
 uint64_t ha_mirror_lineage(const HaMirror *mirror);
 bool ha_mirror_witness(const HaMirror *mirror); /* one is in force */

@@ -51,6 +51,7 @@ struct HaMirror {
     bool quorate;
     bool witness;
     bool grace;
+    JsonArray *awaited; /* the nodes that are missing since an outage; NULL: none */
     int cfsd_level;
     uint64_t lineage;
     uint64_t epoch;

@@ -190,6 +190,23 @@ take_figures(HaMirror *mirror, const char *name, JsonObject *ok)
     }
 }
 
+static void
+take_grace(HaMirror *mirror, JsonObject *ok)
+{
+    /* An earlier cfsd has only "grace", which covers all nodes. */
+    bool grace = ok != NULL && q_json_bool(ok, "recent_outage", q_json_bool(ok, "grace", false));
+    JsonObject *wait = ok != NULL ? q_json_object(ok, "grace_wait") : NULL;
+    JsonArray *awaited = wait != NULL ? q_json_array(wait, "nodes") : NULL;
+    bool is_same = awaited == NULL || mirror->awaited == NULL
+                       ? awaited == mirror->awaited
+                       : json_array_equal(awaited, mirror->awaited);
+
+    mirror->changed |= grace != mirror->grace || !is_same;
+    mirror->grace = grace;
+    g_clear_pointer(&mirror->awaited, json_array_unref);
+    mirror->awaited = awaited != NULL ? json_array_ref(awaited) : NULL;
+}
+
 void
 mirror_take(HaMirror *mirror, const Ask *ask, JsonObject *ok)
 {
@@ -222,10 +239,9 @@ mirror_take(HaMirror *mirror, const Ask *ask, JsonObject *ok)
         /* One that does not answer is none when a node is lost. */
         bool witness = answer != NULL && q_json_bool(answer, "in_force", false)
                        && *q_json_string(answer, "why", "") == '\0';
-        bool grace = ok != NULL && q_json_bool(ok, "grace", false);
-        mirror->changed |= quorate != mirror->quorate || epoch != mirror->epoch
-                           || witness != mirror->witness || grace != mirror->grace;
-        mirror->grace = grace;
+        take_grace(mirror, ok);
+        mirror->changed |=
+            quorate != mirror->quorate || epoch != mirror->epoch || witness != mirror->witness;
         mirror->quorate = quorate;
         mirror->witness = witness;
         mirror->epoch = epoch;

@@ -2,11 +2,11 @@ sim_deps = [cfs_core_dep, cluster_core_dep, witness_core_dep, ha_core_dep, repli
 sim = static_library('sim',
   'command.c', 'differences.c', 'ha.c', 'outcome.c', 'partial.c', 'plan.c', 'replay.c', 'rules_check.c', 'story.c', 'sync.c',
   'cfs/adoption.c', 'cfs/cfs.c', 'cfs/change.c', 'cfs/check.c', 'cfs/check_config.c', 'cfs/check_heard.c', 'cfs/disk.c',
-  'cfs/faults.c', 'cfs/hash.c', 'cfs/load.c', 'cfs/network.c', 'cfs/point.c', 'cfs/recovery.c', 'cfs/run.c',
+  'cfs/failover.c', 'cfs/faults.c', 'cfs/hash.c', 'cfs/load.c', 'cfs/network.c', 'cfs/point.c', 'cfs/recovery.c', 'cfs/run.c',
   'cfs/witness.c', 'cfs/world.c',
   'copies/check.c', 'copies/events.c', 'copies/jobs.c', 'copies/main.c', 'copies/recovery.c', 'copies/vm.c',
   'fast/apply.c', 'fast/cfs.c', 'fast/check.c', 'fast/combined.c', 'fast/config.c', 'fast/copies.c', 'fast/env.c', 'fast/exhaustive.c',
-  'fast/fast.c', 'fast/faults.c', 'fast/files.c', 'fast/guest.c', 'fast/host.c', 'fast/lease.c', 'fast/liveness.c', 'fast/main.c',
+  'fast/fast.c', 'fast/faults.c', 'fast/files.c', 'fast/grace.c', 'fast/guest.c', 'fast/host.c', 'fast/lease.c', 'fast/liveness.c', 'fast/main.c',
   'fast/migrate.c', 'fast/net.c', 'fast/plan.c', 'fast/power.c', 'fast/rules.c', 'fast/storage.c', 'fast/story.c',
   'fast/suspend.c', 'fast/times.c', 'fast/uplink.c', 'fast/watchdog.c',
   dependencies: sim_deps)

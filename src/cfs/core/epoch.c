@@ -90,8 +90,10 @@ drop_plan(Replica *r)
 {
     if (r->plan == NULL)
         return;
-    if (r->plan->open)
+    if (r->plan->open) {
         replica_notice(r, NOTICE_EPOCH_CLOSED, 0, r->plan->epoch.number, "%s", "");
+        r->forming_ms = r->now.mono_ms;
+    }
     sync_end(r);
     g_clear_pointer(&r->plan, plan_free); /* S11: the unconfirmed is forgotten */
     g_ptr_array_set_size(r->partials, 0);
@@ -124,14 +126,20 @@ send_state(Replica *r)
     }
     replica_multicast(r, message);
     r->state_ms = r->now.mono_ms;
+    r->state_due_ms = r->now.mono_ms + STATE_AGAIN_MS;
 }
 
 /* Under a new nonce: whoever has us in a plan that we are not in sees that we are late (S8). */
 static void
 send_state_again(Replica *r)
 {
+    bool is_back = replica_member(r, r->node_id)->nonce == r->nonce;
+    int64_t waited_ms = r->now.mono_ms - r->state_ms;
+
     r->nonce = q_random_id(&r->random);
     send_state(r);
+    if (!is_back) /* the ring is slow, and a new nonce voids every plan that is under way */
+        r->state_due_ms += MIN(waited_ms, STALL_MAX_MS);
 }
 
 /* Stops accepting and says where we stand: at each confchg, and at each REFORM (S7). */
@@ -147,8 +155,10 @@ begin_round(Replica *r)
     r->config_asked = r->hello_said = false;
     r->joined_said = 0;
     witness_round(r);
-    if (r->in_view)
+    if (r->in_view) {
+        grace_send_report(r);
         send_state(r);
+    }
     lease_view(r);
     epoch_quorum(r);
 }
@@ -187,8 +197,10 @@ compare_ids(gconstpointer a, gconstpointer b)
 void
 epoch_view(Replica *r, const uint32_t *members, size_t n)
 {
-    grace_leave_view(r);
+    grace_leave_view(r, members, n);
     drop_plan(r);
+    r->forming_ms = r->now.mono_ms;
+    r->stall_ms = STALL_MS;
     g_array_set_size(r->members, 0);
     g_array_set_clear_func(r->members, member_clear);
     r->in_view = false;
@@ -397,6 +409,8 @@ read_state(Replica *r, const MessageHeader *header, QReader *reader)
         r->late_ms = r->now.mono_ms;
     config_unref(member->config);
     *member = said;
+    if (said.node_id == r->node_id && said.nonce == r->nonce) /* a plan takes two more such trips */
+        r->state_due_ms = MAX(r->state_due_ms, r->state_ms + 4 * (r->now.mono_ms - r->state_ms));
     if (adopt_take_vote(r))
         epoch_again(r);
     epoch_consider(r);
@@ -467,7 +481,7 @@ read_plan(Replica *r, const MessageHeader *header, QReader *reader)
     if (winner == NULL || winner->node_id != winner_id
         || !may_stand(r, winner->config, epoch, by_witness)) {
         /* The others go on without us, and may believe that we are with them. */
-        r->state_ms = MIN(r->state_ms, r->now.mono_ms - STATE_AGAIN_MS + LEFT_OUT_MS);
+        r->state_due_ms = MIN(r->state_due_ms, r->now.mono_ms + LEFT_OUT_MS);
         return;
     }
 
@@ -494,6 +508,17 @@ read_plan(Replica *r, const MessageHeader *header, QReader *reader)
 
 /* ------------------------------------------------------------------ forming again */
 
+/* Since when the plan waits for something, without progress; INT64_MAX: it does not. */
+static int64_t
+waiting_since_ms(const Plan *plan)
+{
+    const Item *first = g_queue_peek_head((GQueue *)&plan->items);
+
+    if (!plan->open)
+        return plan->progress_ms;
+    return first != NULL && plan->installed ? MAX(first->since_ms, plan->progress_ms) : INT64_MAX;
+}
+
 static void
 read_reform(Replica *r, QReader *reader)
 {
@@ -504,6 +529,9 @@ read_reform(Replica *r, QReader *reader)
     if (!q_reader_done(reader) || !r->in_view
         || (r->plan != NULL && r->plan->epoch.number > plan.number))
         return;
+    /* What it waited for may only be slow, so the next plan gets longer. */
+    if (r->plan != NULL && waiting_since_ms(r->plan) <= r->now.mono_ms - r->stall_ms / 2)
+        r->stall_ms = MIN(2 * r->stall_ms, STALL_MAX_MS);
     for (guint i = 0; i < r->members->len; i++) {
         Member *member = &g_array_index(r->members, Member, i);
         member->has_state = false;
@@ -525,23 +553,40 @@ epoch_reform(Replica *r)
     r->reform_ms = r->now.mono_ms;
 }
 
+/* Another plan would need another write, so a plan that waits for a disk is kept longer. It is not
+ * kept for ever: that disk may hang, and a lost message may be what the others wait for. */
+static int64_t
+stalled_ms(const Replica *r)
+{
+    const Plan *plan = r->plan;
+    int64_t since_ms = waiting_since_ms(plan);
+
+    if (since_ms == INT64_MAX)
+        return INT64_MAX;
+    int64_t busy_until_ms = plan->open || plan->busy_ms == 0 ? 0 : plan->busy_ms + STALL_MS;
+    return CLAMP(busy_until_ms, since_ms + r->stall_ms, since_ms + BUSY_STALLS * r->stall_ms);
+}
+
 /* When something should be said about a plan that does not go on, by whom: lowest id first. */
 static int64_t
 reform_due(const Replica *r)
 {
-    int64_t due = INT64_MAX;
-
-    if (r->plan == NULL || (r->late_ms == 0 && r->plan->open && g_queue_is_empty(&r->plan->items)))
+    if (r->plan == NULL)
         return INT64_MAX;
-    int64_t patience = PLAN_WAIT_MS * (int64_t)replica_rank(r);
-    if (r->late_ms != 0)
-        due = r->late_ms + patience;
-    if (!r->plan->open)
-        due = MIN(due, r->plan->progress_ms + STALL_MS + patience);
-    else if (!g_queue_is_empty(&r->plan->items) && r->plan->installed)
-        due = MIN(due, MAX(((Item *)r->plan->items.head->data)->since_ms, r->plan->progress_ms)
-                           + STALL_MS + patience);
-    return MAX(due, r->reform_ms + STALL_MS / 2);
+    int64_t due = MIN(r->late_ms != 0 ? r->late_ms : INT64_MAX, stalled_ms(r));
+    if (due == INT64_MAX)
+        return INT64_MAX;
+    return MAX(due + PLAN_WAIT_MS * (int64_t)replica_rank(r), r->reform_ms + STALL_MS / 2);
+}
+
+/* When to report that the plan waits for this node's disk. The report is an empty DATA, which
+ * earlier releases ignore. */
+static int64_t
+busy_report_due(const Replica *r)
+{
+    if (r->plan == NULL || r->plan->open || r->plan->said_installed || r->token == 0 || r->alone)
+        return INT64_MAX;
+    return MAX(r->writing_ms, r->plan->busy_sent_ms) + BUSY_REPORT_MS;
 }
 
 static void
@@ -559,8 +604,12 @@ epoch_tick(Replica *r)
         return;
     }
     epoch_consider(r);
-    if (r->plan == NULL && r->now.mono_ms - r->state_ms >= STATE_AGAIN_MS)
+    if (r->plan == NULL && r->now.mono_ms >= r->state_due_ms)
         send_state_again(r);
+    if (r->now.mono_ms >= busy_report_due(r)) {
+        replica_multicast(r, order_message(r));
+        r->plan->busy_sent_ms = r->now.mono_ms;
+    }
     if (r->now.mono_ms >= reform_due(r))
         epoch_reform(r);
     witness_tick(r);
@@ -571,7 +620,7 @@ epoch_tick(Replica *r)
 int64_t
 epoch_wake(const Replica *r)
 {
-    int64_t wake = MIN(reform_due(r), witness_wake(r));
+    int64_t wake = MIN(MIN(reform_due(r), busy_report_due(r)), witness_wake(r));
     int64_t give_up =
         r->no_majority_ms != 0 && sender_asked(r) ? r->no_majority_ms + GIVE_UP_MS : INT64_MAX;
 
@@ -579,10 +628,10 @@ epoch_wake(const Replica *r)
         return give_up;
     if (r->plan == NULL) {
         int64_t plan = r->round_ms + PLAN_WAIT_MS * (int64_t)(replica_rank(r) + 1);
-        wake = MIN(r->state_ms + STATE_AGAIN_MS, plan > r->now.mono_ms ? plan : INT64_MAX);
+        wake = MIN(wake, MIN(r->state_due_ms, plan > r->now.mono_ms ? plan : INT64_MAX));
     }
     if (r->quorum == QUORUM_FORMING)
-        wake = MIN(wake, r->round_ms + FORMING_MS);
+        wake = MIN(wake, epoch_forming_end_ms(r));
     return MIN(wake, give_up);
 }
 

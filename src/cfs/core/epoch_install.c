@@ -62,10 +62,23 @@ install_own(Replica *r, bool missed_one)
     lease_learn_all(r, missed_one);
 }
 
+/* S21: a node that only lacks the last updates of the winner's epoch has seen its renewals. */
+static bool
+has_missed_renewals(const Replica *r, const State *state)
+{
+    g_autoptr(Config) config = config_of(state->records);
+
+    return !epoch_equal(r->installed, replica_member(r, r->plan->winner)->installed)
+           || r->config == NULL || config == NULL || r->config->number != config->number
+           || r->config->n_old != config->n_old || r->stale;
+}
+
 /* S10: another state, complete and begun, takes the place of ours, in one transaction. */
 void
 epoch_install(Replica *r, State *state, GPtrArray *deltas, bool keep_aside)
 {
+    bool missed = has_missed_renewals(r, state);
+
     disk_dirty_states(r, r->accepted, state);
     state_free(r->accepted);
     r->accepted = state;
@@ -81,7 +94,7 @@ epoch_install(Replica *r, State *state, GPtrArray *deltas, bool keep_aside)
     r->adopt = true;
     r->visible_known = false; /* until the epoch opens */
     after_install(r);
-    lease_learn_all(r, true);
+    lease_learn_all(r, missed);
     lock_seen_all(r);
     if (r->plan->open)
         order_opened(r);

@@ -86,14 +86,25 @@ lease_learn_all(Replica *r, bool anew)
 }
 
 void
-lease_restart_clocks(Replica *r)
+lease_restart_clocks(Replica *r, uint32_t node_id, int64_t age_ms)
 {
+    Clocks since = r->now;
     GHashTableIter iter;
-    gpointer clock;
+    gpointer name, value;
 
+    since.mono_ms -= age_ms;
+    since.raw_ms -= age_ms;
     g_hash_table_iter_init(&iter, r->clocks); /* the same to all: their order does not matter */
-    while (g_hash_table_iter_next(&iter, NULL, &clock))
-        ((LeaseClock *)clock)->since = r->now;
+    while (g_hash_table_iter_next(&iter, &name, &value)) {
+        LeaseClock *clock = value;
+        LeaseRecord lease;
+
+        if (node_id != 0
+            && !(record_lease(r->accepted->records, name, &lease) && lease.node_id == node_id))
+            continue;
+        clock->since.mono_ms = MAX(clock->since.mono_ms, since.mono_ms);
+        clock->since.raw_ms = MAX(clock->since.raw_ms, since.raw_ms);
+    }
 }
 
 /* Until now a crash would have brought back what the install has undone, and it might have won. */
@@ -116,7 +127,7 @@ lease_left(const Replica *r, const char *name, const LeaseRecord *lease)
     if (clock == NULL)
         return lease->lapse_ms;
     return MAX(lease->lapse_ms - clocks_elapsed_voter(&clock->since, &r->now),
-               grace_left_ms(r, name, &r->now));
+               grace_left_ms(r, name, lease, &r->now));
 }
 
 static uint64_t
@@ -221,7 +232,6 @@ hear_renewal(Replica *r, const MessageHeader *header, QReader *reader)
     if (generation_compare(generation, clock->generation) == 0) {
         clock->since = r->now;
         clock->renewed_mono_ms = r->now.mono_ms;
-        grace_note_renewal(r, name, clock);
     }
     HeardNote note = { header->node_id, serial, generation, clock };
     g_array_append_val(r->heard, note);
@@ -285,12 +295,14 @@ count_heard(Replica *r, guint index, uint64_t database)
 }
 
 static void
-read_heard(Replica *r, QReader *reader)
+read_heard(Replica *r, const MessageHeader *header, QReader *reader)
 {
     uint64_t database = q_get_u64(reader);
     uint64_t number = q_get_var(reader);
     size_t n = q_get_count(reader, 2);
 
+    if (n == 0)
+        grace_read_report(r, header->node_id, reader);
     /* S4: who knows newer voters than we do may have let them decide without us. */
     if (replica_config(r) == NULL || number > replica_config(r)->number)
         return;
@@ -341,8 +353,11 @@ send_query(Replica *r, Take *take)
 {
     GByteArray *message = replica_message(r, MESSAGE_QUERY, true);
 
+    /* A new query voids the votes on the last one, which a slow ring may still deliver. */
+    take->wait_ms = take->query != 0 && !take->has_vote ? 2 * take->wait_ms : QUERY_WAIT_MS;
+    take->again_ms = r->now.mono_ms + take->wait_ms;
+    take->has_vote = false;
     take->query = ++r->serial;
-    take->query_ms = r->now.mono_ms;
     take->no = 0;
     q_put_var(message, take->query);
     q_put_text(message, take->name);
@@ -377,7 +392,7 @@ pursue_take(Replica *r, Take *take)
             end_take(r, take, UPDATE_HELD); /* our own voice would be a no already */
         else
             send_query(r, take);
-    } else if (r->now.mono_ms - take->query_ms >= QUERY_WAIT_MS) {
+    } else if (r->now.mono_ms >= take->again_ms) {
         if (r->now.mono_ms >= take->until_ms)
             end_take(r, take, UPDATE_HELD);
         else
@@ -507,6 +522,9 @@ read_vote(Replica *r, QReader *reader)
         Take *take = r->takes->pdata[i];
         if (take->query != id || take->requested)
             continue;
+        take->has_vote = true;
+        if (!yes && left_ms > 0) /* voters' clocks differ by a few ms: that one agrees by then */
+            take->again_ms = MIN(take->again_ms, r->now.mono_ms + MAX(left_ms, QUERY_AGAIN_MS));
         if (yes && !query->spoiled && lease_votes_suffice(r, query->yes)) {
             send_take(r, take, id);
         } else if (!yes) {
@@ -590,7 +608,7 @@ lease_message(Replica *r, const MessageHeader *header, QReader *reader)
         hear_renewal(r, header, reader);
         break;
     case MESSAGE_HEARD:
-        read_heard(r, reader);
+        read_heard(r, header, reader);
         break;
     case MESSAGE_QUERY:
         read_query(r, header, reader);
@@ -675,7 +693,7 @@ lease_wake(const Replica *r)
     for (guint i = 0; replica_is_ready(r) && i < r->takes->len; i++) {
         const Take *take = r->takes->pdata[i];
         if (!take->requested && take->query != 0)
-            wake = MIN(wake, take->query_ms + QUERY_WAIT_MS);
+            wake = MIN(wake, take->again_ms);
     }
     return wake;
 }

@@ -329,6 +329,7 @@ order_accept(Replica *r)
         g_queue_pop_head(&plan->items);
         plan->confirmed = item->position;
         epoch_progress(r);
+        r->stall_ms = STALL_MS;
         for (guint i = 0; i < item->parts->len; i++) {
             ItemPart *part = &g_array_index(item->parts, ItemPart, i);
             plan->held_bytes -= g_bytes_get_size(part->bytes);
@@ -527,6 +528,8 @@ order_data(Replica *r, const MessageHeader *header, QReader *reader)
         r->plan->trip_ms = r->now.mono_ms - r->plan->sent_ms;
         r->plan->sent_ms = 0;
     }
+    if (!r->plan->open)
+        r->plan->busy_ms = r->now.mono_ms; /* its sender is still writing */
     take_said(r, header, reader);
     if (reader->offset < reader->length)
         add_item(r, header, reader);

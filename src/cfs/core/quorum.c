@@ -37,11 +37,26 @@ sees_other_cluster(const Replica *r, const Config *config)
     return false;
 }
 
+static bool
+waits_for_disks(const Replica *r)
+{
+    return r->plan != NULL && !r->disk_bad
+           && (!r->plan->open || (r->plan->installed && !r->disk_hangs));
+}
+
+int64_t
+epoch_forming_end_ms(const Replica *r)
+{
+    bool is_slow = !replica_is_ready(r) && (waits_for_disks(r) || witness_is_awaited(r));
+
+    return MAX(r->round_ms + FORMING_MS, is_slow ? r->forming_ms + FORMING_SLOW_MS : 0);
+}
+
 static QuorumState
 judge_quorum(Replica *r, char **why)
 {
     const Config *config = replica_config(r);
-    bool patient = r->now.mono_ms - r->round_ms < FORMING_MS;
+    bool patient = r->now.mono_ms < epoch_forming_end_ms(r);
 
     if (!r->in_view) {
         *why = g_strdup("not connected to the cluster (corosync)");
@@ -78,6 +93,8 @@ judge_quorum(Replica *r, char **why)
     else if (sees_other_cluster(r, config))
         *why = g_strdup("other nodes have the database of another cluster (see 'Merge nodes' in "
                         "the upgrade notes)");
+    else if (!patient && r->plan != NULL && r->plan->busy_ms != 0)
+        *why = g_strdup("the new membership waits for a slow system disk of one of the nodes");
     else
         *why = g_strdup("the membership is changing");
     return patient ? QUORUM_FORMING : QUORUM_NO;

@@ -126,7 +126,7 @@ replica_lease(const Replica *r, const char *name, const Clocks *now, LeaseView *
                          .left_ms = lease.lapse_ms };
     if (clock != NULL && generation_compare(clock->generation, lease.generation) == 0) {
         view->left_ms = MAX(lease.lapse_ms - clocks_elapsed_voter(&clock->since, now),
-                            grace_left_ms(r, name, now));
+                            grace_left_ms(r, name, &lease, now));
         view->renewed_mono_ms = clock->renewed_mono_ms;
         view->heard_sent_ms = strcmp(lease.node, r->node) == 0 ? clock->heard_sent_ms : 0;
     }

@@ -26,6 +26,7 @@ free_lists(Replica *r)
     g_ptr_array_unref(r->takes);
     g_ptr_array_unref(r->renewals);
     g_array_unref(r->heard);
+    g_array_unref(r->grace.reports);
     g_hash_table_unref(r->clocks);
     g_hash_table_unref(r->lock_ages);
     g_array_unref(r->wanted);
@@ -88,6 +89,7 @@ make_lists(Replica *r)
     r->takes = g_ptr_array_new_with_free_func(take_free);
     r->renewals = g_ptr_array_new_with_free_func(renewal_free);
     r->heard = g_array_new(FALSE, FALSE, sizeof(HeardNote));
+    r->grace.reports = g_array_new(FALSE, FALSE, sizeof(GraceReport));
     r->clocks = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     r->lock_ages = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     r->wanted = g_array_new(FALSE, TRUE, sizeof(ConfigVoter));

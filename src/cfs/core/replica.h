@@ -225,8 +225,19 @@ typedef struct {
     const char *why;   /* "" if QUORUM_YES; borrowed until the next step */
 } ReplicaQuorum;
 ReplicaQuorum replica_quorum(const Replica *replica);
-/** replica_in_grace: less than L has passed since a time without a majority ended (S59). */
-bool replica_in_grace(const Replica *replica, const Clocks *now);
+
+/** The grace after a time without a majority (S59). */
+typedef struct {
+    bool is_recent;   /* less than L has passed since that time: no node is powered off */
+    uint64_t id;      /* of the wait for missing nodes; 0: there is none */
+    int64_t left_ms;  /* of that wait */
+    GPtrArray *nodes; /* const char *, borrowed: the missing nodes that hold an agent lease */
+} ReplicaGrace;
+/** replica_grace: the caller frees the container `nodes`. */
+ReplicaGrace replica_grace(const Replica *replica, const Clocks *now);
+/* The wait ends when this file holds its id, as 16 hex digits. */
+#define REPLICA_GRACE_ENDED_FILE "ha/grace_ended"
+
 /** replica_follows: this node has the state of an open epoch and sees its commits, if only in
  *  memory. Without its disk it still has no quorum, and acknowledges nothing (S12). */
 bool replica_follows(const Replica *replica);

@@ -28,18 +28,23 @@
 #define STATE_AGAIN_MS 1000 /* without a plan: the STATE may have been lost */
 #define LEFT_OUT_MS 50      /* a plan was made without us: so long until we say so */
 #define STALL_MS 1000       /* an epoch that does not open, an update that nobody confirms */
-#define FORMING_MS 3000     /* so long calls wait for an epoch that a majority could form */
-#define GIVE_UP_MS 500      /* without a majority: then sent updates are answered UNKNOWN */
-#define RESEND_MS 1500      /* an update of ours that is not accepted */
-#define HEARD_BATCH_MS 30   /* S19: at most 100 */
-#define RENEW_AGAIN_MS 400  /* a renewal that is not heard */
-#define TAKE_WAIT_MS 2000   /* a take that waits for votes */
-#define QUERY_WAIT_MS 300   /* for the votes of one query */
+#define STALL_MAX_MS (1024 * STALL_MS) /* STALL_MS doubles with each plan that stalls */
+#define BUSY_REPORT_MS 300    /* a member reports this often that a plan waits for its disk, */
+#define BUSY_STALLS 8         /* which gives that plan up to this many times as long */
+#define FORMING_MS 3000       /* so long calls wait for an epoch that a majority could form */
+#define FORMING_SLOW_MS 10000 /* or this long, while it waits for a disk or the witness */
+#define GIVE_UP_MS 500        /* without a majority: then sent updates are answered UNKNOWN */
+#define RESEND_MS 1500        /* an update of ours that is not accepted */
+#define HEARD_BATCH_MS 30     /* S19: at most 100 */
+#define RENEW_AGAIN_MS 400    /* a renewal that is not heard */
+#define TAKE_WAIT_MS 2000     /* a take that waits for votes */
+#define QUERY_WAIT_MS 300     /* for the votes of one query */
+#define QUERY_AGAIN_MS 20     /* at the earliest, after a vote against */
 #define FETCH_AGAIN_MS 300
 #define FETCH_STALL_MS 3000
 #define LOOK_MS 50           /* for the end of a renewal by the clock that counts */
 #define LOOK_AGAIN_MS 1000   /* whether a node may go by now (S4) */
-#define WITNESS_WAIT_MS 4000 /* for an answer of the register (S3) */
+#define WITNESS_WAIT_MS 4000 /* at least, for an answer of the register (S3) */
 #define WITNESS_AGAIN_MS 1000
 #define WITNESS_LOOK_MS 30000 /* how often it is told of an epoch, and */
 #define WITNESS_TELL_MS 10000 /* of one that exists by its word */
@@ -149,14 +154,16 @@ typedef struct {
     uint64_t confirm_said; /* last position confirmed by us */
     uint64_t durable_said; /* last sequence announced */
     uint64_t changed_position, changed_sequence; /* of the last change of voters */
-    int64_t news_ms;     /* since when we hold back what we could say; 0: nothing */
-    int64_t sent_ms;     /* our last DATA, until it comes back; else 0 */
-    int64_t trip_ms;     /* how long that took last time */
-    int64_t progress_ms; /* when something last went forward */
-    size_t held_bytes;   /* of items */
-    GQueue items;        /* Item */
-    GPtrArray *queries;  /* Query */
-    State *snapshot;     /* the winner's: its state as of the begin, for who still fetches */
+    int64_t news_ms;      /* since when we hold back what we could say; 0: nothing */
+    int64_t sent_ms;      /* our last DATA, until it comes back; else 0 */
+    int64_t trip_ms;      /* how long that took last time */
+    int64_t progress_ms;  /* when something last went forward */
+    int64_t busy_ms;      /* when a member last reported that it is still writing; 0: never */
+    int64_t busy_sent_ms; /* when this node did */
+    size_t held_bytes;    /* of items */
+    GQueue items;         /* Item */
+    GPtrArray *queries;   /* Query */
+    State *snapshot;      /* the winner's: its state as of the begin, for who still fetches */
 } Plan;
 
 typedef enum { REQUEST_WAITING, REQUEST_FLIGHT } RequestStage;
@@ -186,7 +193,9 @@ typedef struct {
     int64_t until_ms; /* then it is answered HELD */
     uint64_t query;   /* under way; 0: none */
     Generation from;
-    int64_t query_ms;
+    int64_t again_ms; /* when the query is repeated */
+    int64_t wait_ms;  /* for its votes */
+    bool has_vote;
     int64_t left_ms; /* longest that a voter named */
     bool requested;  /* the update is sent */
     size_t no;       /* votes against */
@@ -238,11 +247,14 @@ typedef struct {
 
 /** What we ask of the witness's register, and what we know of it (S3). */
 typedef struct {
-    uint64_t serial; /* of the question under way; 0: none */
-    bool is_note;    /* it only tells of an open epoch */
+    uint64_t serial;       /* of the question under way; 0: none */
+    uint64_t first_serial; /* of the first one about this plan: a late grant counts; 0: none */
+    bool is_note;          /* it only tells of an open epoch */
+    bool granted;
     Epoch plan;
     GArray *members; /* uint64_t: databases, rising */
-    int64_t asked_ms, again_ms;
+    int64_t first_ms, asked_ms, again_ms;
+    int64_t took_ms;            /* until the last response, from the first question */
     uint64_t epoch;             /* highest that it is known to hold */
     uint64_t others, others_of; /* newest that it said to hold for others; which register */
     char *why;                  /* what it said last; NULL: nothing in this round */
@@ -255,16 +267,30 @@ typedef struct {
     Digest history;
 } Durable;
 
-/* S59: the grace after a time without a majority. */
+/* S59: the wait for the nodes that are missing since an outage. */
 typedef struct {
-    bool has_opened;  /* an epoch has opened since this process started */
-    bool view_opened; /* an epoch has opened in this view */
-    bool is_due;      /* a view without a majority was left since the last OPEN */
-    Clocks renewed;   /* the last renewal of an HA lease in the open epoch */
-    int64_t hold_ms;  /* K of that lease; 0: there was none */
-    Clocks began;     /* the OPEN of the last grace */
-    bool has_begun;
-    int64_t wait_ms; /* from then, for the nodes that are missing; 0: all were back */
+    uint64_t id;      /* the plan that opened after the outage; 0: there is no wait */
+    int64_t began_ms; /* at that OPEN */
+    size_t n_nodes;
+    uint32_t nodes[CONFIG_VOTERS_MAX];
+} GraceWait;
+
+/* What one process knows of outages. The members of a view exchange it. */
+typedef struct {
+    uint32_t node_id;
+    uint64_t epoch;  /* the last that opened in this process; 0: none has */
+    int64_t lost_ms; /* for how long it has been without a majority since */
+    GraceWait wait;
+} GraceReport;
+
+typedef struct {
+    GraceReport own;
+    GArray *reports;   /* GraceReport: of this view */
+    int64_t opened_ms; /* the last OPEN */
+    int64_t view_ms;   /* when this view began */
+    bool view_opened;  /* an epoch has opened in it */
+    bool has_restarted;
+    Clocks restarted; /* when L last began again for all leases */
 } Grace;
 
 struct Replica {
@@ -311,7 +337,10 @@ struct Replica {
     uint64_t nonce;
     bool in_view;
     int64_t round_ms;     /* when the view, or its last new round, began */
+    int64_t forming_ms;   /* when the view began, or its last open epoch ended */
+    int64_t stall_ms;     /* how long a plan may make no progress */
     int64_t state_ms;     /* when our STATE was last sent */
+    int64_t state_due_ms; /* when it is repeated, if there is no plan */
     int64_t plan_sent_ms; /* when we last proposed; 0: not in this round */
     int64_t late_ms;      /* since when a member is left out; 0: none is */
     int64_t reform_ms;    /* when we last asked for another plan */
@@ -468,7 +497,8 @@ void lease_message(Replica *r, const MessageHeader *header, QReader *reader);
 void lease_view(Replica *r);
 void lease_learned(Replica *r, const char *name);
 void lease_learn_all(Replica *r, bool anew);
-void lease_restart_clocks(Replica *r); /* L counts from now for every lease */
+/* L counts from @age_ms ago at the earliest, for the leases of @node_id; 0: for all */
+void lease_restart_clocks(Replica *r, uint32_t node_id, int64_t age_ms);
 void lease_install_durable(Replica *r);
 GArray *lease_take_votes(const Replica *r, uint32_t taker, uint64_t query);
 bool lease_votes_suffice(const Replica *r, const GArray *yes);
@@ -499,6 +529,7 @@ void lock_seen_all(Replica *r);
 
 /* quorum.c */
 void epoch_quorum(Replica *r);
+int64_t epoch_forming_end_ms(const Replica *r); /* calls wait for an epoch until then */
 
 /* witness.c */
 bool witness_majority(const Replica *r, const Config *config, ConfigCounts counts,
@@ -509,6 +540,7 @@ GArray *witness_members(const Replica *r, const Config *config,
 void witness_ask(Replica *r, const Member *winner, GArray *members, uint64_t number);
 void witness_answer(Replica *r, const ReplicaInput *input);
 bool witness_granted(Replica *r, const GArray *members, uint64_t number, Epoch *plan);
+bool witness_is_awaited(const Replica *r); /* for a plan, and it has not failed in this round */
 void witness_round(Replica *r);
 void witness_idle(Replica *r);
 void witness_tick(Replica *r);
@@ -529,7 +561,10 @@ char *adopt_waits_for(const Replica *r);     /* (transfer full) (nullable): why 
 char *adopt_split_refusal(Replica *r);       /* (transfer full) (nullable): why it must not count */
 
 /* grace.c */
-void grace_leave_view(Replica *r);
-void grace_note_renewal(Replica *r, const char *name, const LeaseClock *clock);
+void grace_leave_view(Replica *r, const uint32_t *members, size_t n); /* of the next view */
+void grace_witness_failed(Replica *r);
+void grace_send_report(Replica *r);
+void grace_read_report(Replica *r, uint32_t node_id, QReader *reader);
 void grace_open(Replica *r);
-int64_t grace_left_ms(const Replica *r, const char *name, const Clocks *now); /* of that lease */
+int64_t grace_left_ms(const Replica *r, const char *name, const LeaseRecord *lease,
+                      const Clocks *now); /* of that lease */

@@ -13,6 +13,7 @@ struct Fetch {
     uint32_t total; /* 0: not known yet */
     bool whole;     /* asked without digests: the other way did not fit together */
     int64_t asked_ms, progress_ms;
+    int64_t again_ms, stall_ms; /* each doubles when it has passed without a chunk */
 };
 
 enum { FOLDERS_MAX = WIRE_PAYLOAD_MAX / 32 };
@@ -72,8 +73,13 @@ ask(Replica *r)
 static void
 begin(Replica *r, bool whole)
 {
+    int64_t stall_ms =
+        r->fetch != NULL ? MIN(2 * r->fetch->stall_ms, STALL_MAX_MS) : FETCH_STALL_MS;
+
     fetch_free(r->fetch);
     r->fetch = g_new0(Fetch, 1);
+    r->fetch->again_ms = FETCH_AGAIN_MS;
+    r->fetch->stall_ms = stall_ms;
     r->fetch->from = r->plan->winner;
     r->fetch->serial = q_random_id(&r->random);
     r->fetch->got = g_byte_array_new();
@@ -431,6 +437,7 @@ read_chunk(Replica *r, const MessageHeader *header, QReader *reader)
     g_byte_array_append(fetch->got, data, (guint)length);
     fetch->total = (uint32_t)total;
     fetch->progress_ms = r->now.mono_ms;
+    fetch->again_ms = FETCH_AGAIN_MS;
     epoch_progress(r);
     if (fetch->got->len >= fetch->total)
         complete(r);
@@ -452,15 +459,17 @@ sync_tick(Replica *r)
 {
     if (r->fetch == NULL || r->plan == NULL)
         return;
-    if (r->now.mono_ms - r->fetch->progress_ms >= FETCH_STALL_MS)
+    if (r->now.mono_ms - r->fetch->progress_ms >= r->fetch->stall_ms) {
         begin(r, r->fetch->whole);
-    else if (r->now.mono_ms - MAX(r->fetch->asked_ms, r->fetch->progress_ms) >= FETCH_AGAIN_MS)
+    } else if (r->now.mono_ms >= sync_wake(r)) {
+        r->fetch->again_ms = MIN(2 * r->fetch->again_ms, r->fetch->stall_ms / 2);
         ask(r);
+    }
 }
 
 int64_t
 sync_wake(const Replica *r)
 {
     return r->fetch == NULL ? INT64_MAX
-                            : MAX(r->fetch->asked_ms, r->fetch->progress_ms) + FETCH_AGAIN_MS;
+                            : MAX(r->fetch->asked_ms, r->fetch->progress_ms) + r->fetch->again_ms;
 }

@@ -129,12 +129,17 @@ send_question(Replica *r, const Config *config, Epoch plan, uint64_t installed, 
     WitnessAsk *ask = &r->witness;
     ReplicaEffect effect = { .kind = EFFECT_WITNESS };
 
+    ask->serial = ++r->serial;
+    if (ask->first_serial == 0 || ask->is_note != is_note || !epoch_equal(ask->plan, plan)) {
+        ask->first_serial = ask->serial;
+        ask->first_ms = r->now.mono_ms;
+    }
     g_clear_pointer(&ask->members, g_array_unref);
     ask->members = members;
     ask->plan = plan;
     ask->is_note = is_note;
+    ask->granted = false;
     ask->asked_ms = r->now.mono_ms;
-    ask->serial = ++r->serial;
     effect.witness.serial = ask->serial;
     effect.witness.witness = config->witness;
     effect.witness.cluster = config->cluster;
@@ -151,10 +156,23 @@ send_question(Replica *r, const Config *config, Epoch plan, uint64_t installed, 
     g_array_append_val(r->effects, effect);
 }
 
+/* A witness that was slow last time is not reported as unresponsive for being slow again. */
+static int64_t
+wait_end_ms(const WitnessAsk *ask)
+{
+    return ask->asked_ms + MAX(WITNESS_WAIT_MS, 2 * ask->took_ms);
+}
+
 static bool
 waits(const Replica *r)
 {
-    return r->witness.serial != 0 && r->now.mono_ms - r->witness.asked_ms < WITNESS_WAIT_MS;
+    return r->witness.serial != 0 && r->now.mono_ms < wait_end_ms(&r->witness);
+}
+
+bool
+witness_is_awaited(const Replica *r)
+{
+    return r->plan == NULL && r->witness.first_serial != 0 && r->witness.why == NULL;
 }
 
 /* The newest epoch that a database which counts has installed, on its disk: what is only in memory
@@ -180,12 +198,13 @@ void
 witness_ask(Replica *r, const Member *winner, GArray *members, uint64_t number)
 {
     g_autoptr(GArray) mine = members;
+    bool is_same = same_members(r->witness.members, mine) && r->witness.plan.number >= number;
 
-    if (waits(r) && same_members(r->witness.members, mine) && r->witness.plan.number >= number)
+    if (waits(r) ? is_same : r->now.mono_ms < r->witness.again_ms)
         return;
-    if (!waits(r) && r->now.mono_ms < r->witness.again_ms)
-        return;
-    Epoch plan = { MAX(number, r->witness.epoch + 1), q_random_id(&r->random) };
+    /* An unanswered question is repeated with its plan, so that a late grant still counts. */
+    Epoch plan = is_same ? r->witness.plan
+                         : (Epoch){ MAX(number, r->witness.epoch + 1), q_random_id(&r->random) };
     uint64_t installed = newest_installed(r, winner->config, mine);
     send_question(r, winner->config, plan, installed, g_steal_pointer(&mine), false);
 }
@@ -196,8 +215,7 @@ witness_granted(Replica *r, const GArray *members, uint64_t number, Epoch *plan)
 {
     WitnessAsk *ask = &r->witness;
 
-    if (ask->serial != 0 || ask->is_note || ask->plan.number < number
-        || !same_members(ask->members, members))
+    if (!ask->granted || ask->plan.number < number || !same_members(ask->members, members))
         return false;
     *plan = ask->plan;
     return true;
@@ -225,9 +243,17 @@ witness_answer(Replica *r, const ReplicaInput *input)
     WitnessAsk *ask = &r->witness;
 
     ask->epoch = MAX(ask->epoch, input->witness.epoch);
-    if (input->witness.serial != ask->serial || ask->serial == 0)
+    if (ask->first_serial == 0 || input->witness.serial < ask->first_serial)
         return;
-    ask->serial = 0;
+    bool is_response = input->witness.granted || input->witness.epoch != 0;
+    if (!is_response && ask->serial != 0 && input->witness.serial != ask->serial) {
+        say(r, input->witness.text); /* a later question is still under way */
+        grace_witness_failed(r);
+        return;
+    }
+    if (is_response)
+        ask->took_ms = MIN(r->now.mono_ms - ask->first_ms, WITNESS_LOOK_MS / 2);
+    ask->serial = ask->first_serial = 0;
     if (input->witness.others)
         ask->others = MAX(ask->others, input->witness.epoch);
     if (ask->is_note) {
@@ -240,21 +266,30 @@ witness_answer(Replica *r, const ReplicaInput *input)
         say(r, input->witness.text[0] != '\0' ? input->witness.text : NULL);
         if (r->witness.why == NULL) /* only too low a number: the next one is higher */
             ask->again_ms = r->now.mono_ms;
+        else
+            grace_witness_failed(r);
         epoch_quorum(r);
     } else {
+        ask->granted = true;
         say(r, NULL);
     }
     epoch_consider(r);
 }
 
-/* Another view, or another round in it: what was asked was for this one. */
+/* Another view, or another round in it: a grant was for this one. An unanswered question keeps its
+ * plan, because it may still reach the register, which would refuse another of that number. */
 void
 witness_round(Replica *r)
 {
-    r->witness.serial = 0;
-    r->witness.again_ms = 0;
-    r->witness.is_note = false;
-    g_clear_pointer(&r->witness.members, g_array_unref);
+    WitnessAsk *ask = &r->witness;
+
+    if (ask->is_note || ask->first_serial == 0) {
+        ask->first_serial = 0;
+        g_clear_pointer(&ask->members, g_array_unref);
+    }
+    ask->serial = 0;
+    ask->again_ms = 0;
+    ask->is_note = ask->granted = false;
     say(r, NULL);
 }
 
@@ -282,23 +317,25 @@ witness_idle(Replica *r)
                   true);
 }
 
-/* The host always answers; should it not, the question is asked again. */
+/* The witness may be slow or the connection dead: it is asked again, and the first response counts.
+ */
 void
 witness_tick(Replica *r)
 {
     if (r->witness.serial == 0 || waits(r))
         return;
     r->witness.serial = 0;
-    r->witness.again_ms = r->now.mono_ms + WITNESS_AGAIN_MS;
-    g_clear_pointer(&r->witness.members, g_array_unref);
-    say(r, "does not respond");
+    r->witness.again_ms = r->now.mono_ms + (r->witness.is_note ? WITNESS_TELL_MS : 0);
+    if (r->witness.why == NULL)
+        say(r, "does not respond");
+    epoch_consider(r);
 }
 
 int64_t
 witness_wake(const Replica *r)
 {
     if (r->witness.serial != 0)
-        return r->witness.asked_ms + WITNESS_WAIT_MS;
+        return wait_end_ms(&r->witness);
     return r->witness.again_ms > r->now.mono_ms ? r->witness.again_ms : INT64_MAX;
 }
 

@@ -132,6 +132,7 @@ typedef struct {
     double mem;
     bool has_capacity, has_usage;
     bool restarting; /* offline for a few seconds, since its cfsd or Corosync has ended */
+    bool in_grace;   /* missing since an outage, and still waited for (S59) */
     bool link_flaps; /* one of its links comes and goes, while another keeps it a member */
     char *refusal; /* why it takes no lease, so that nothing can be started there; NULL: it does */
     char *cannot_write; /* why its system disk takes no writes; NULL: it does */

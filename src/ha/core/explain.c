@@ -79,6 +79,7 @@ wait_for_fence(Explain *explain, const char *node)
     const HaLeaseView *lease = ha_world_agent_lease(explain->world, node);
     g_autofree char *name = ha_agent_lease(node);
     int64_t left_ms = lease_left_ms(explain, name);
+    const HaNode *info = ha_world_node(explain->world, node);
 
     if (ha_world_online(explain->world, node)) {
         wait_for(explain, -1, "%s is back: it is not fenced, and its services continue there",
@@ -87,6 +88,11 @@ wait_for_fence(Explain *explain, const char *node)
         wait_for(explain, -1, "fence of %s: it holds no lease, so the CRM takes it over", node);
     } else if (lease->state == HA_LEASE_FENCED) {
         wait_for(explain, -1, "recovery: %s is fenced", node);
+    } else if (info != NULL && info->in_grace) {
+        wait_for(explain, left_ms,
+                 "the grace after an outage, %" G_GINT64_FORMAT " s left: %s may still return and "
+                 "resume it. To recover it now: ha-manager end-grace",
+                 (MAX(left_ms, 0) + 999) / 1000, node);
     } else if (round_power_only(ha_view_round(explain->view), node)) {
         wait_for_power(explain, node);
     } else if (left_ms > 0) {

@@ -133,7 +133,8 @@ begin(Crm *crm, HaEnv *env, const HaWorld *world, const char *lease_name, const 
     int64_t now_ms = env->now(env).boot_ms;
     g_autoptr(GString) names = g_string_new(NULL);
 
-    if (world->grace) /* S59: the node may be about to return from the same outage */
+    /* S59: the node may be about to return from the same outage. */
+    if (world->grace || (node != NULL && node->in_grace))
         return false;
     if (node != NULL && node->restarting) /* a device is faster than a restart of cfsd */
         return false;

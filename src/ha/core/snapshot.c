@@ -48,6 +48,7 @@ write_node(const HaNode *node)
     ha_put_int(out, "capacity", node->has_capacity, 0);
     ha_put_int(out, "usage", node->has_usage, 0);
     ha_put_int(out, "restarting", node->restarting, 0);
+    ha_put_int(out, "in_grace", node->in_grace, 0);
     ha_put_int(out, "link_flaps", node->link_flaps, 0);
     ha_put_string(out, "refusal", node->refusal);
     ha_put_string(out, "cannot_write", node->cannot_write);
@@ -422,6 +423,7 @@ read_node(HaWorld *world, const char *name, JsonObject *row)
     node->has_capacity = q_json_bool(row, "capacity", false);
     node->has_usage = q_json_bool(row, "usage", false);
     node->restarting = q_json_bool(row, "restarting", false);
+    node->in_grace = q_json_bool(row, "in_grace", false);
     node->link_flaps = q_json_bool(row, "link_flaps", false);
     node->refusal = get_string(row, "refusal");
     node->cannot_write = get_string(row, "cannot_write");

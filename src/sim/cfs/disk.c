@@ -96,7 +96,7 @@ duration_us(SimNode *node)
     QRandom *random = &node->world->random;
 
     return node->disk.slow ? q_random_between(random, 50 * SIM_MS, 1500 * SIM_MS)
-                           : q_random_between(random, 300, 4 * SIM_MS);
+                           : q_random_between(random, 300, 4 * SIM_MS) + node->disk.delay_us;
 }
 
 static void on_done(SimWorld *world, gpointer data, uint64_t token);

@@ -317,11 +317,13 @@ sim_faults_heal(SimWorld *world)
         SimWitness *witness = world->witness;
         witness->off = witness->slow = false;
         witness->cut = 0;
+        witness->delay_us = 0;
     }
     for (uint32_t n = 0; n < world->n_nodes; n++) {
         SimNode *node = &world->nodes[n];
 
         node->disk.slow = node->disk.hanging = node->disk.failing = false;
+        node->disk.delay_us = 0;
         node->skips_bytes = node->refuses_bytes = 0;
         sim_thaw(node);
         sim_power_on(node);

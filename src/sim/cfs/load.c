@@ -50,7 +50,7 @@ typedef struct {
 
 typedef struct {
     SimLoadOptions options;
-    bool quiet;
+    bool quiet, steady;
     GHashTable *calls; /* uint64_t * → Call */
     uint64_t next_id;
     uint64_t probes_done[SIM_NODES_MAX];
@@ -347,7 +347,7 @@ keep_lease(SimNode *node, Holder *holder)
         holder->held = false;
     }
     if (holder->held) {
-        if (q_random_chance(&node->world->random, 0.002)) {
+        if (q_random_chance(&node->world->random, 0.002) && !((Load *)node->world->load)->steady) {
             release(node, holder);
         } else {
             renew(node, holder);
@@ -359,11 +359,10 @@ keep_lease(SimNode *node, Holder *holder)
 
 /* The master takes the agent lease of a node that is not seen, and gives it back when it is. */
 static void
-fence_others(SimNode *node)
+fence_other(SimNode *node, uint32_t other)
 {
     Load *load = node->world->load;
     g_autoptr(GArray) members = replica_members(node->replica);
-    uint32_t other = q_random_below(&node->world->random, node->world->n_nodes);
     bool seen = other == node->number;
     LeaseView view;
 
@@ -403,9 +402,15 @@ on_lease_round(SimWorld *world, gpointer data, uint64_t number)
         keep_lease(node, &load->holders[node->number][1]);
     }
     Holder *manager = &load->holders[node->number][1];
-    if (sim_serves(node) && manager->held && manager->process == node->process
-        && lease_hold_alive(&manager->hold, &now)) {
-        fence_others(node);
+    if (!sim_serves(node) || !manager->held || manager->process != node->process
+        || !lease_hold_alive(&manager->hold, &now)) {
+        return;
+    }
+    if (!load->steady) {
+        fence_other(node, q_random_below(&world->random, world->n_nodes));
+    }
+    for (uint32_t n = 0; load->steady && n < world->n_nodes && sim_serves(node); n++) {
+        fence_other(node, n);
     }
 }
 
@@ -532,6 +537,12 @@ sim_load_started(SimNode *node)
     lose_calls(node->world, node);
     load->holders[node->number][0].asking = false;
     load->holders[node->number][1].asking = false;
+}
+
+void
+sim_load_steady(SimWorld *world)
+{
+    ((Load *)world->load)->steady = true;
 }
 
 void

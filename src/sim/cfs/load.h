@@ -20,6 +20,9 @@ void sim_load_weight(SimWorld *world, uint32_t node, uint32_t votes);
 /** sim_corosync_conf: (transfer full): of all nodes but those of @without */
 char *sim_corosync_conf(uint32_t n_nodes, const uint32_t *votes, SimMask without);
 
+/** sim_load_steady: from now on no lease is released, and the master checks every node each round.
+ */
+void sim_load_steady(SimWorld *world);
 void sim_load_quiet(SimWorld *world); /* no new calls from now on */
 
 /** sim_load_probe: one write on @node; its number. sim_load_probed: was it acknowledged? */

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "sim/cfs/adoption.h"
 #include "sim/cfs/check.h"
+#include "sim/cfs/failover.h"
 #include "sim/cfs/load.h"
 #include "sim/cfs/recovery.h"
 #include "sim/cfs/witness.h"
@@ -12,6 +13,7 @@ enum {
     CALM_US = 4 * SIM_S,   /* at the begin: all nodes come up */
     PEACE_US = 30 * SIM_S, /* at the end: healed, caught up, leases settled */
     PROBE_US = 1 * SIM_S,  /* invariant 30 */
+    RETURN_US = 5 * SIM_S, /* for the node that invariant 31 has switched off */
 };
 
 /* ------------------------------------------------------------------ a formed cluster, made once */
@@ -149,6 +151,12 @@ judge(SimWorld *world)
             sim_violate(world, 30, "all is well, and %s cannot write: %s", world->nodes[n].name,
                         replica_quorum(world->nodes[n].replica).why);
         }
+    }
+    bool can_lose_one = world->n_nodes > 2 || (world->n_nodes == 2 && world->witness != NULL);
+    if (world->violation == NULL && can_lose_one && !world->changes) {
+        sim_failover(world);
+        sim_faults_heal(world);
+        sim_run_until(world, world->now_us + RETURN_US);
     }
     sim_load_quiet(world);
     sim_run_until(world, world->now_us + 12 * SIM_S);

@@ -170,11 +170,12 @@ on_question(SimWorld *world, gpointer data, uint64_t number)
     }
     if (witness != NULL && reaches(world, question->node)) {
         set_register(world, question);
+        way_us += witness->delay_us / 6;
     } else {
         question->answer.witness.text = "does not respond";
         way_us = q_random_between(random, 1 * SIM_MS, 3 * SIM_S);
     }
-    if (question->answer.witness.granted && q_random_chance(random, 0.05)) {
+    if (question->answer.witness.granted && q_random_chance(random, 0.05) && world->loss > 0) {
         /* It is set, and the asker is never told so. */
         question->answer.witness.granted = false;
         question->answer.witness.epoch = 0;
@@ -237,7 +238,7 @@ sim_witness_asked(SimNode *node, const ReplicaEffect *effect)
     question->answer =
         (ReplicaInput){ .kind = REPLICA_WITNESS, .witness = { .serial = effect->witness.serial } };
     sim_at(world,
-           world->now_us
+           world->now_us + (witness != NULL ? witness->delay_us * 5 / 6 : 0)
                + (slow ? q_random_between(&world->random, 300 * SIM_MS, 6 * SIM_S)
                        : q_random_between(&world->random, 300, 15 * SIM_MS)),
            on_question, question, 0);

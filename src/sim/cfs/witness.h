@@ -11,6 +11,7 @@ typedef struct {
     bool off;             /* no power, or its daemon does not run */
     SimMask cut;          /* nodes that do not reach it */
     bool slow;
+    int64_t delay_us;    /* what each call takes longer */
     GHashTable *granted; /* char * "number/plan": what it ever held */
 } SimWitness;
 

@@ -36,6 +36,7 @@ typedef struct {
     TreeFigures figures;
     GQueue writes; /* in flight, oldest first (private) */
     bool slow, hanging, failing;
+    int64_t delay_us;  /* what each write takes longer */
     bool poisoned;     /* a write failed and its data are gone, although later ones succeed (S16) */
     bool broken;       /* written to since: what is there fits together no more */
     uint64_t wiped_at; /* sequence that it held when it was reinstalled; 0: it never was */

@@ -50,6 +50,20 @@ host_reset_nodes(Host *host)
     }
 }
 
+static void
+show_grace(Host *host)
+{
+    const Fast *fast = host->fast;
+
+    for (guint i = 0; i < fast->count; i++) {
+        const Host *other = fast->hosts[i];
+        HaNode *node = fast->has_power ? g_hash_table_lookup(host->nodes, other->name) : NULL;
+
+        if (node != NULL)
+            node->in_grace = !host->outdated && fast->now_ms < other->awaited_ms;
+    }
+}
+
 /*
  * Leases as committed, but for those that this node has heard no renewal of for as long as they
  * live: looked at with each change of them, and each second. No proof: others may have heard one.
@@ -117,7 +131,8 @@ env_read(HaEnv *env)
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
     seen->boot = host->boot;
     seen->cfsd_level = host->outdated ? 0 : 1;
-    seen->grace = host->fast->now_ms < MAX(host->grace_ms, host->wait_ms);
+    seen->grace = host->fast->now_ms < host->grace_ms;
+    show_grace(host);
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;
     seen->local = &host->local;
     if (seat->proc == PROC_LRMD) {

@@ -312,6 +312,22 @@ fast_begin(Fast *fast, uint64_t seed)
     fast->failures = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 }
 
+/* In one history of six, some disks or the witness are slow throughout. */
+static void
+draw_delays(Fast *fast, guint seed)
+{
+    if (fault_mix(seed, 4, 4) % 6 != 0)
+        return;
+    fast->witness_ms = fast->witness ? fault_mix(seed, 5, 5) % 3000 : 0;
+    for (guint i = 0; i < fast->count; i++) {
+        Host *host = fast->hosts[i];
+
+        if (fault_bit(fault_mix(seed, 6, 6), i))
+            host->disk_ms = host->usual_disk_ms = fault_bit(seed, 1) ? 200 : 1500;
+        fast->slowest_disk_ms = MAX(fast->slowest_disk_ms, host->disk_ms);
+    }
+}
+
 static void
 set_up(Fast *fast, uint64_t seed, const GArray *faults)
 {
@@ -320,6 +336,7 @@ set_up(Fast *fast, uint64_t seed, const GArray *faults)
     fast->witness = fast->count % 2 == 0 && seed % 2 == 1; /* without one, two can lose none */
     for (guint i = 0; i < fast->count; i++)
         host_new(fast, i, NULL);
+    draw_delays(fast, (guint)seed);
     fast->disk_dice = fault_mix((guint)seed, 1, 1) | 1;
     fast->drain_hangs = fault_mix((guint)seed, 2, 2) % 3 == 0 ? 1 : 0.15;
     fast->hosts[0]->outdated = fault_mix((guint)seed, 3, 3) % 10 == 0;

@@ -156,8 +156,9 @@ struct Host {
     double boot_ms, raw_ms;
     int64_t wall_offset_s;
     /* the disk of its cfsd */
-    int64_t disk_ms;  /* what each write takes longer than elsewhere */
-    int cannot_write; /* it has that condition; its reserve or other nodes take its commits */
+    int64_t disk_ms;       /* what each write takes longer than elsewhere */
+    int64_t usual_disk_ms; /* that, without a fault */
+    int cannot_write;      /* it has that condition; its reserve or other nodes take its commits */
     int64_t cannot_write_ms;
     int disk_stuck;           /* none ends */
     int lacks[FAST_STORAGES]; /* how many faults keep it from each */
@@ -223,11 +224,11 @@ struct Host {
     bool blocked, has_blocked;
     bool blocks_all; /* also its kernel clients */
     bool boosted;
-    guint steps;      /* of the suspension, under way and in order */
-    int64_t steps_ms; /* when the last of them ends */
-    bool outdated;    /* it runs the release before suspension */
-    int64_t grace_ms; /* S59: until then */
-    int64_t wait_ms;  /* and until then for the missing hosts */
+    guint steps;        /* of the suspension, under way and in order */
+    int64_t steps_ms;   /* when the last of them ends */
+    bool outdated;      /* it runs the release before suspension */
+    int64_t grace_ms;   /* S59: until then */
+    int64_t awaited_ms; /* until then the others wait for it, missing since an outage */
     bool was_minority;
     bool is_new_voter; /* its cfsd has opened no epoch yet */
 };
@@ -362,6 +363,8 @@ struct Fast {
     bool contested;                      /* who belongs to whose ring is not settled (partial) */
     int losing;                          /* how many faults lose frames */
     bool witness;                        /* there is one: it decides even splits (S3) */
+    int64_t witness_ms;                  /* what it takes to respond */
+    int64_t slowest_disk_ms;             /* of usual_disk_ms */
     uint64_t word_epoch;                 /* to which it gave its word last; 0: none */
     guint word_members;                  /* and to whom: a bit mask */
     State *state;                        /* accepted */
@@ -506,6 +509,10 @@ guint net_members(const State *state); /* how many */
 bool net_decides(Fast *fast, const Ring *ring, guint count);
 Ring *net_open(Fast *fast); /* in which updates flow now, with a majority at work; NULL: none */
 void ring_unref(Ring *ring);
+
+/* grace.c */
+void grace_open_ring(Fast *fast, const Ring *ring);
+int64_t grace_wait_left_ms(const Host *voter, const char *node); /* 0: it does not wait for @node */
 
 /* cfs.c: one history */
 State *state_ref(State *state);

@@ -283,7 +283,7 @@ begin_slow_disk(Fast *fast, Host *host, const FaultPlan *plan)
 static void
 end_slow_disk(Fast *fast, Host *host, const FaultPlan *plan)
 {
-    host->disk_ms = 0;
+    host->disk_ms = host->usual_disk_ms;
 }
 
 /* Faults of these kinds may overlap: each counts. */

@@ -48,10 +48,10 @@ lease_left_for(const Host *voter, const LeaseMemory *memory, HaGeneration genera
     }
     const HaLeaseView *lease = lease_accepted(voter->fast, memory->name);
     int64_t lapse_ms = lease != NULL ? lease->times.lapse_ms : voter->fast->timing.lapse_ms;
-    bool waits =
-        g_str_has_prefix(memory->name, "ha_agent_") && voter->wait_ms > voter->fast->now_ms;
-    int64_t left_ms = lapse_ms - since;
-    return waits ? MAX(left_ms, voter->wait_ms - voter->fast->now_ms) : left_ms;
+    int64_t wait_ms = lease != NULL && g_str_has_prefix(memory->name, "ha_agent_")
+                          ? grace_wait_left_ms(voter, lease->node)
+                          : 0;
+    return wait_ms > 0 ? MAX(lapse_ms - since, wait_ms) : lapse_ms - since;
 }
 
 static void

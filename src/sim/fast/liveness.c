@@ -19,6 +19,14 @@ check_unquiet(Fast *fast, int more)
     check_disturbed(fast, FAST_HOSTS);
 }
 
+/* What the slow disks and the slow witness of this history may add to a failover: two writes form
+ * the epoch, and five commits follow, each of which may wait for the disk of its sender too. */
+static int64_t
+injected_ms(const Fast *fast)
+{
+    return 12 * fast->slowest_disk_ms + fast->witness_ms;
+}
+
 static bool
 is_alone(Fast *fast, const Host *host)
 {
@@ -45,7 +53,8 @@ can_lose_one(Fast *fast)
     for (guint i = 0; i < fast->count; i++)
         left +=
             i != fast->disturbed_host && fast->hosts[i]->power && net_is_member(fast->committed, i);
-    return 2 * left > members || (2 * left == members && fast->witness);
+    /* No renewal counts while half of the votes form their epoch, so delays suspend their VMs. */
+    return 2 * left > members || (2 * left == members && fast->witness && injected_ms(fast) == 0);
 }
 
 /* 32: of a surviving node, after one membership change and nothing else for a while before. */
@@ -148,9 +157,10 @@ check_created(Qemu *qemu)
         || any_is_silent(fast) || has_start_order(fast, qemu->sid) || room_was_made(fast, lost))
         return;
     int64_t took_ms = fast->now_ms - lost->powered_ms;
-    g_array_append_val(fast->result->failovers, took_ms);
+    if (injected_ms(fast) == 0)
+        g_array_append_val(fast->result->failovers, took_ms);
     /* L counts on the voters' slowest clock, which NTP may slow by 8.3 % (S24). */
-    if (took_ms > (int64_t)fast->timing.lapse_ms * 1000 / 917 + 900)
+    if (took_ms > (int64_t)fast->timing.lapse_ms * 1000 / 917 + 900 + injected_ms(fast))
         fast_violate(fast, 31, "%s is back %d ms after %s lost its power", qemu->sid, (int)took_ms,
                      lost->name);
 }
@@ -427,7 +437,7 @@ wait_end_ms(const Fast *fast)
     int64_t end_ms = 0;
 
     for (guint i = 0; i < fast->count; i++)
-        end_ms = MAX(end_ms, fast->hosts[i]->wait_ms);
+        end_ms = MAX(end_ms, fast->hosts[i]->awaited_ms);
     return end_ms;
 }
 
@@ -493,7 +503,8 @@ master_awaits_fencing(Fast *fast)
             && (host->power || !g_str_equal(host->seen_boot, lease->boot)))
             return false;
         candidates +=
-            can_work(fast, i) && fast->now_ms >= MAX(host->grace_ms, host->wait_ms)
+            can_work(fast, i) && fast->now_ms >= host->grace_ms
+            && grace_wait_left_ms(host, lease->node) == 0
             && lease_left_for(host, lease_memory(fast, HA_MANAGER_LEASE), lease->generation) > 0;
     }
     return absent == 1 && candidates > 0 && net_members(fast->committed) > 2;
@@ -503,7 +514,7 @@ master_awaits_fencing(Fast *fast)
 void
 check_recovery(Fast *fast)
 {
-    int64_t bound_ms = 2 * (int64_t)fast->timing.lapse_ms + 12000;
+    int64_t bound_ms = 2 * (int64_t)fast->timing.lapse_ms + 12000 + 2 * injected_ms(fast);
     Ring *ring = net_open(fast);
     /* Who has no part in HA still has a vote: one node that works is enough. */
     bool possible = fast->unquiet == 0 && ring != NULL && any_works(fast)
@@ -536,7 +547,7 @@ check_recovery(Fast *fast)
             fast_violate(fast, 31, "%s is being switched off for ever", node);
     }
     int64_t since_ms = late_since(fast, "master", master_awaits_fencing(fast));
-    if (since_ms > 0 && fast->now_ms - since_ms > 2000)
+    if (since_ms > 0 && fast->now_ms - since_ms > 2000 + injected_ms(fast))
         fast_violate(fast, 31, "no node begins to fence the lost master");
     since_ms = late_since(fast, "disarm", is_disarming(fast));
     if (since_ms > 0 && fast->now_ms - since_ms > bound_ms)

@@ -183,26 +183,11 @@ open_ring(Fast *fast, Host *host, uint64_t id, gpointer data)
         || !(is_majority(fast, net_answering(fast, ring)) || ask_witness(fast, ring)))
         return; /* another one will come */
     ring->epoch = ++fast->epoch;
+    grace_open_ring(fast, ring);
     for (guint i = 0; i < fast->count; i++) {
         Host *member = fast->hosts[i];
         if (!ring->member[i] || !proc_runs(member, PROC_CFSD))
             continue;
-        bool may_have_missed = member->is_new_voter && ring->size < net_members(fast->state);
-        bool is_due = member->was_minority || may_have_missed;
-        bool has_grace = is_due && member->last_epoch > 0 && !member->outdated;
-        member->was_minority = member->is_new_voter = false;
-        if (has_grace) /* S59 */
-            member->grace_ms = fast->now_ms + member->lrm_seat.timing.lapse_ms;
-        bool was_waiting = fast->now_ms < member->wait_ms;
-        if (has_grace)
-            member->wait_ms = fast->now_ms + FAST_GRACE_MS;
-        if (ring->size >= net_members(fast->state))
-            member->wait_ms = 0;
-        if (has_grace || was_waiting
-            || member->last_epoch + 1 != ring->epoch) { /* it missed one (S21) */
-            member->voter_mono_ms = host_mono(member);
-            member->voter_raw_ms = host_now(member).raw_ms;
-        }
         member->last_epoch = ring->epoch;
         g_free(member->seen_boot);
         member->seen_boot = g_strdup(member->boot);
@@ -263,6 +248,18 @@ is_old(Fast *fast, const Ring *ring)
            && memcmp(old->member, ring->member, sizeof ring->member) == 0;
 }
 
+/* Two writes on the members' disks, after the witness has responded to half of the votes. */
+static int64_t
+forming_ms(Fast *fast, const Ring *ring)
+{
+    int64_t disk_ms = 0;
+
+    for (guint i = 0; i < fast->count; i++)
+        disk_ms = ring->member[i] ? MAX(disk_ms, fast->hosts[i]->disk_ms) : disk_ms;
+    return fast_dice(fast, 30, 150) + 2 * disk_ms
+           + (is_majority(fast, ring->size) ? 0 : fast->witness_ms);
+}
+
 static void
 install_ring(Fast *fast, Ring *ring)
 {
@@ -286,7 +283,7 @@ install_ring(Fast *fast, Ring *ring)
         host_step_soon(host, PROC_CRMD);
     }
     if (may_open)
-        fast_at(fast, fast->now_ms + fast_dice(fast, 30, 150), NULL, -1, open_ring, ring->id, NULL,
+        fast_at(fast, fast->now_ms + forming_ms(fast, ring), NULL, -1, open_ring, ring->id, NULL,
                 NULL);
 }
 

@@ -72,10 +72,10 @@ take(SimNode *node, int lease)
 }
 
 static SimWorld *
-form(void)
+form_of(uint32_t n_nodes)
 {
-    static const uint32_t votes[] = { 1, 1, 1 };
-    SimWorld *world = sim_world_new(1, G_N_ELEMENTS(votes));
+    static const uint32_t votes[] = { 1, 1, 1, 1, 1 };
+    SimWorld *world = sim_world_new(1, n_nodes);
     g_autofree char *text = sim_corosync_conf(world->n_nodes, votes, 0);
     uint64_t inode = 1;
 
@@ -89,6 +89,12 @@ form(void)
     sim_run_until(world, 20 * SIM_S);
     g_assert_null(world->violation);
     return world;
+}
+
+static SimWorld *
+form(void)
+{
+    return form_of(3);
 }
 
 static void
@@ -127,6 +133,16 @@ connect_groups(SimWorld *world, const SimMask groups[3], bool lost, int64_t for_
     g_assert_null(world->violation);
 }
 
+static bool
+is_in_grace(SimNode *node)
+{
+    Clocks now = sim_clocks(node);
+    ReplicaGrace grace = replica_grace(node->replica, &now);
+    g_autoptr(GPtrArray) nodes = grace.nodes;
+
+    return grace.is_recent || nodes->len > 0;
+}
+
 static int64_t
 left_ms(SimNode *node, bool *in_grace)
 {
@@ -135,7 +151,7 @@ left_ms(SimNode *node, bool *in_grace)
 
     g_assert_cmpint(replica_quorum(node->replica).state, ==, QUORUM_YES);
     g_assert_true(replica_lease(node->replica, "ha_manager_lock", &now, &view));
-    *in_grace = replica_in_grace(node->replica, &now);
+    *in_grace = is_in_grace(node);
     return view.left_ms;
 }
 
@@ -205,8 +221,7 @@ test_long_grace(void)
 
     connect_groups(world, alone, true, 30);
     connect_groups(world, two_of_three, false, 40);
-    Clocks now = sim_clocks(voter);
-    g_assert_true(replica_in_grace(voter->replica, &now));
+    g_assert_true(is_in_grace(voter));
     g_assert_cmpint(agent_left_ms(voter), >, 15000);
     connect_groups(world, two_of_three, false, 30);
     g_assert_cmpint(agent_left_ms(voter), ==, 0);
@@ -238,10 +253,163 @@ test_grace_after_restart(void)
     connect_groups(world, two_of_three, false, 10);
     sim_cfsd_start(voter);
     sim_run_until(world, world->now_us + 20 * SIM_S);
-    Clocks now = sim_clocks(voter);
-    g_assert_true(replica_in_grace(voter->replica, &now));
+    g_assert_true(is_in_grace(voter));
     g_assert_cmpint(agent_left_ms(voter), >, 30000);
     sim_world_free(world);
+}
+
+static void
+run_s(SimWorld *world, double seconds)
+{
+    sim_run_until(world, world->now_us + (int64_t)(seconds * SIM_S));
+    g_assert_null(world->violation);
+}
+
+/* Five nodes that hold their agent leases, and do not renew them. */
+static SimWorld *
+form_agents(void)
+{
+    SimWorld *world = form_of(5);
+
+    for (uint32_t n = 0; n < world->n_nodes; n++) {
+        g_autofree char *name = g_strdup_printf("ha_agent_%s_lock", world->nodes[n].name);
+        sim_lease(
+            &world->nodes[n], n,
+            &(LeaseOp){
+                .kind = LEASE_TAKE, .name = name, .hold_ms = 4000, .lapse_ms = SIM_LAPSE_MS });
+    }
+    run_s(world, 20);
+    return world;
+}
+
+/* The nodes of @group reach each other; each of the others is alone. */
+static void
+connect_only(SimWorld *world, SimMask group, double for_s)
+{
+    for (uint32_t n = 0; n < world->n_nodes; n++)
+        world->reach[n] = group & 1u << n ? group : 1u << n;
+    sim_links_changed(world, true);
+    run_s(world, for_s);
+}
+
+/* Each node of @group waits for @expected, and for between @least_s and @most_s. */
+static void
+assert_awaited(SimWorld *world, SimMask group, const char *expected, int least_s, int most_s)
+{
+    for (uint32_t n = 0; n < world->n_nodes; n++) {
+        if (!(group & 1u << n))
+            continue;
+        Clocks now = sim_clocks(&world->nodes[n]);
+        ReplicaGrace grace = replica_grace(world->nodes[n].replica, &now);
+        g_autoptr(GPtrArray) nodes = grace.nodes;
+
+        g_ptr_array_add(nodes, NULL);
+        g_autofree char *names = g_strjoinv(" ", (char **)nodes->pdata);
+        g_test_message("%s", world->nodes[n].name);
+        g_assert_cmpint(replica_quorum(world->nodes[n].replica).state, ==, QUORUM_YES);
+        g_assert_cmpstr(names, ==, expected);
+        g_assert_cmpint(grace.left_ms, >=, least_s * 1000L);
+        g_assert_cmpint(grace.left_ms, <=, most_s * 1000L);
+    }
+}
+
+static void
+restart(SimWorld *world, uint32_t node)
+{
+    sim_cfsd_kill(&world->nodes[node]);
+    run_s(world, 0.3);
+    sim_cfsd_start(&world->nodes[node]);
+    run_s(world, 2);
+}
+
+/* The absence of one node is no outage, nor is a restart that interrupts the smallest majority. */
+static void
+test_no_grace_without_outage(void)
+{
+    SimWorld *world = form_agents();
+
+    connect_only(world, 0x0f, 5);
+    restart(world, 1);
+    assert_awaited(world, 0x0f, "", 0, 0);
+    connect_only(world, 0x07, 10);
+    connect_only(world, 0x0f, 5);
+    assert_awaited(world, 0x0f, "", 0, 0);
+    connect_only(world, 0x07, 5);
+    restart(world, 1);
+    assert_awaited(world, 0x07, "", 0, 0);
+    sim_world_free(world);
+}
+
+/* All members wait equally long, and only for those that have not been back. */
+static void
+test_grace_is_shared(void)
+{
+    SimWorld *world = form_agents();
+
+    connect_only(world, 0, 20);
+    connect_only(world, 0x07, 10);
+    assert_awaited(world, 0x07, "node4 node5", 48, 55);
+    connect_only(world, 0x0f, 10);
+    restart(world, 0);
+    assert_awaited(world, 0x0f, "node5", 35, 43);
+    connect_only(world, 0x07, 5);
+    assert_awaited(world, 0x07, "node5", 30, 38);
+    sim_world_free(world);
+}
+
+static void
+write_file(SimWorld *world, const char *path, const char *text)
+{
+    Update *update = update_new();
+    g_autoptr(GBytes) bytes = g_bytes_new(text, strlen(text));
+
+    if (tree_lookup(replica_tree(world->nodes[0].replica), "ha") == NULL)
+        update_mkdir(update, "ha");
+    update_write(update, path, bytes);
+    sim_request(&world->nodes[0], 0, update);
+    run_s(world, 1);
+}
+
+/* The option counts at once. An end applies to one grace, not to the next. */
+static void
+test_grace_is_ended(void)
+{
+    SimWorld *world = form_agents();
+
+    connect_only(world, 0, 20);
+    connect_only(world, 0x0f, 15);
+    write_file(world, "datacenter.cfg", "ha: grace=120\n");
+    assert_awaited(world, 0x0f, "node5", 100, 110);
+    Clocks now = sim_clocks(&world->nodes[0]);
+    ReplicaGrace grace = replica_grace(world->nodes[0].replica, &now);
+    g_autofree char *id = g_strdup_printf("%016" G_GINT64_MODIFIER "x\n", grace.id);
+    g_ptr_array_unref(grace.nodes);
+    write_file(world, REPLICA_GRACE_ENDED_FILE, id);
+    assert_awaited(world, 0x0f, "", 0, 0);
+
+    connect_only(world, 0, 20);
+    connect_only(world, 0x0f, 15);
+    assert_awaited(world, 0x0f, "node5", 100, 110);
+    sim_world_free(world);
+}
+
+/* The smallest majority opens its epoch with any delay, and does not need many writes for that. */
+static void
+test_slow_disk(void)
+{
+    static const double delays_s[] = { 0.9, 1.5, 6, 20, 100 };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(delays_s); i++) {
+        SimWorld *world = form();
+
+        g_test_message("%.1f s", delays_s[i]);
+        world->nodes[1].disk.delay_us = (int64_t)(delays_s[i] * SIM_S);
+        sim_power_off(&world->nodes[2]);
+        run_s(world, 3 + (delays_s[i] < 7 ? 2 : 5) * delays_s[i]);
+        g_assert_cmpint(replica_quorum(world->nodes[0].replica).state, ==, QUORUM_YES);
+        g_assert_cmpint(replica_quorum(world->nodes[1].replica).state, ==, QUORUM_YES);
+        sim_world_free(world);
+    }
 }
 
 int
@@ -252,5 +420,9 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/core/vote/grace", test_grace);
     g_test_add_func("/cfs/core/vote/long-grace", test_long_grace);
     g_test_add_func("/cfs/core/vote/grace-after-restart", test_grace_after_restart);
+    g_test_add_func("/cfs/core/vote/no-grace-without-outage", test_no_grace_without_outage);
+    g_test_add_func("/cfs/core/vote/grace-is-shared", test_grace_is_shared);
+    g_test_add_func("/cfs/core/vote/grace-is-ended", test_grace_is_ended);
+    g_test_add_func("/cfs/core/vote/slow-disk", test_slow_disk);
     return g_test_run();
 }
