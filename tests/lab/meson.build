@@ -24,7 +24,7 @@ more_lab_tests = [
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
-  'recover', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
+  'recover', 'ha-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]

@@ -34,6 +34,9 @@ JsonObject *ha_section_json(const QSection *section, const char *const *numbers,
 bool ha_delete_keys(ApiCall *call, QSection *section, char **keys, const char *const *known,
                     GError **error);
 
+/** ha_grace_row: adds the grace after an outage to the rows of the status, while there is one. */
+void ha_grace_row(CfsClient *cfs, JsonArray *rows);
+
 /** ha_suspension_rows: adds the suspended VMs and recent self-fences of this node, @node. */
 void ha_suspension_rows(const char *node, JsonArray *rows);
 /** ha_outage_rows: adds the VMs of @node that a network outage would kill. */

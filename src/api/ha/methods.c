@@ -28,6 +28,8 @@ const ApiMethod *const api_ha_methods[] = {
     &api_ha_accept_loss,
     &api_ha_arm,
     &api_ha_disarm,
+    &api_ha_grace,
+    &api_ha_end_grace,
     &api_ha_fence_test,
     &api_ha_times,
     &api_ha_self_fencing,

@@ -36,6 +36,7 @@ extern const ApiMethod api_ha_disarm;
 
 extern const ApiMethod api_ha_fence_test;
 extern const ApiMethod api_ha_self_fencing;
+extern const ApiMethod api_ha_grace, api_ha_end_grace;
 extern const ApiMethod api_ha_times, api_ha_watchdog_test, api_nodes_watchdog_test;
 
 extern const ApiMethod *const api_ha_methods[];

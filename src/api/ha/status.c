@@ -507,6 +507,7 @@ all_rows(ApiCall *call, bool for_people, GError **error)
     add_fencing(&view, rows, lease);
     if (for_people) {
         view.ended = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        ha_grace_row(view.cfs, rows);
         add_admission(&view, rows);
         ha_fence_rows(view.cfs, view.nodes, rows);
     }

@@ -198,6 +198,8 @@ static const struct {
     { NULL, "storage-loss", "whether a service leaves a node that has lost its storage" },
     { NULL, "network-loss", "whether a service leaves a node whose bridge has lost its uplink" },
     { "POST /cluster/ha/resources/{sid}/accept-loss", NULL, "lets it, whatever is lost" },
+    { "GET /cluster/ha/status/grace", NULL, "the wait for missing nodes after an outage" },
+    { "POST /cluster/ha/status/end-grace", NULL, "ends that wait" },
     { "GET /nodes/{node}/qemu/{vmid}/placement", NULL, "where a guest can go, for the console" },
     { "POST /cluster/ha/rules", "rule", "always needed" },
     { "POST /cluster/ha/rules", "dry-run", "tells the moves that it would cause" },

@@ -14,6 +14,7 @@ import { Notices } from '../parts/task.tsx';
 import { chooseLanguage, LANGUAGES, language, t } from '../words/words.ts';
 import { openCreate } from './create.tsx';
 import { Datacenter } from './datacenter.tsx';
+import { Grace } from './grace.tsx';
 import { GuestPage } from './guest.tsx';
 import { NodePage } from './node.tsx';
 import { openPalette } from './palette.tsx';
@@ -151,7 +152,7 @@ function Bars() {
     const silent = liveness.value === 'silent';
     return (
         <div class="bars">
-            {quorate.value === false && <Suspended />}
+            {quorate.value === false ? <Suspended /> : <Grace />}
             {quorate.value === false && (
                 <p class="banner bad" role="alert">
                     <Icon name="error" />
