@@ -1,11 +1,13 @@
 #include "sys/file_shared.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include "base/sorted.h"
 #include "base/text_lines.h"
@@ -30,6 +32,17 @@ fsync_dir(const char *path)
     return ok;
 }
 
+/* Such as /run. It has nothing to flush, and its writers include daemons that never wait for a
+ * disk.
+ */
+static bool
+is_in_memory(int fd)
+{
+    struct statfs info;
+
+    return fstatfs(fd, &info) == 0 && info.f_type == TMPFS_MAGIC;
+}
+
 static bool
 write_atomic(const char *path, const void *data, size_t length, mode_t mode, GError **error)
 {
@@ -42,15 +55,16 @@ write_atomic(const char *path, const void *data, size_t length, mode_t mode, GEr
     if (fd < 0) {
         return q_set_error_errno(error, errno, "cannot write '%s'", path);
     }
+    bool syncs = !is_in_memory(fd);
     /* The mode is meant as said, whatever the umask. */
-    if (!q_write_all(fd, data, length) || fchmod(fd, mode) != 0 || fsync(fd) != 0) {
+    if (!q_write_all(fd, data, length) || fchmod(fd, mode) != 0 || (syncs && fsync(fd) != 0)) {
         q_set_error_errno(error, errno, "cannot write '%s'", path);
         close(fd);
         unlink(temp);
         return false;
     }
     close(fd);
-    if (rename(temp, path) != 0 || !fsync_dir(folder)) {
+    if (rename(temp, path) != 0 || (syncs && !fsync_dir(folder))) {
         q_set_error_errno(error, errno, "cannot write '%s'", path);
         unlink(temp);
         return false;
