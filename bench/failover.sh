@@ -1,5 +1,4 @@
 #!/usr/bin/env bash
-# Power loss to guest process on another node: by watchdogs alone (10 s at most), or with --power by a
-# power device whose off and status together take 1 s (5 s at most).
-# Repeat: bench/failover.sh BUILD [RUNS] [--power] [--svg FILE]     (default 6 runs; 20 for the figures)
-exec "$(dirname "$0")/failover.py" "${1:-build}" "${2:-6}" "${@:3}"
+# From a node's power loss until its VM's process runs on another node. `--help` lists the cases and their limits.
+# Repeat: bench/failover.sh BUILD [RUNS] [CASE…|all] [--power] [--timeline] [--svg FILE]     (default: 5 runs of three-nodes)
+exec "$(dirname "$0")/failover.py" "$@"
