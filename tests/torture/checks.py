@@ -6,9 +6,11 @@ import re
 import time
 
 import copies
+import predictions
 import settle
 from cluster import Refused, Unknown
 from model import SCRATCH_VMID
+from observers import seconds_after
 from setup import until_done
 
 NOTIFIED_WITHIN_S = 45
@@ -42,7 +44,7 @@ class Checks:
             problems += [(2, f"VM {vmid} cannot be repaired after {kind}") for vmid, kind in stuck.items()]
         world.log("settled" if not problems else "not settled")
         found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *self.failures(), *problems,
-                 *unnotified]
+                 *unnotified, *predictions.check(world)]
         if not problems:
             for check in (self.files, self.survivors, self.restores, self.leftovers, self.growth):
                 found += check()
@@ -117,8 +119,7 @@ class Checks:
                 yield 4, f"{event.name} of VM {event.vmid} failed without a cause: {event.problem}"
 
     def judge_loss(self, vm, reports, last, kept):
-        lost = itertools.takewhile(lambda report: report.newest > kept, reversed(reports[:reports.index(last) + 1]))
-        lost_s = last.time - min(report.time for report in lost)
+        lost_s = seconds_after(reports, last, kept)
         self.world.log(text := f"VM {vm.vmid} has lost the completed records {kept + 1} to {last.newest} ({lost_s:.0f} s)")
         try:
             yield from ((1, f"{text}; {why}") for why in copies.objections(self.world, vm, last, kept, lost_s))

@@ -1,17 +1,20 @@
 """Every fault that the lab can make. Each is a generator that injects it, yields, and heals it.
 
 `restarts` says whether the product may stop or restart the VMs of the fault's nodes. A `planned` one must lose no write.
-One that comes `alone` has a round without other steps. copy_faults.py adds more.
+One that comes `alone` has a round without other steps. copy_faults.py and damage.py add more.
 """
 import contextlib
 import os
 import signal
 import subprocess
 
+import predictions
+
 FAULTS = {}
 DAEMONS = ("corosync", "cfsd", "crmd", "lrmd", "watchdogd", "apid", "proxyd", "schedd", "netd")
 LEASE_DAEMONS = ("corosync", "cfsd", "lrmd", "watchdogd")
 SERVERS = ("nfs", "iscsi", "rbd")
+FSYNC_DELAYS_MS = (50, 200, 600, 1500)
 
 
 def fault(weight, seconds=(1, 14), restarts=False, planned=False, alone=False):
@@ -30,10 +33,9 @@ def lab(world, *words):
 
 
 @fault(6, (1, 18), restarts=True)
-def power(world, node, _dice, _event):
-    lab(world, "power", "off", node)
-    yield
-    lab(world, "power", "on", node)
+def power(world, node, dice, event):
+    with predictions.power_cut(world, predictions.Cut(node, event), dice):
+        yield
 
 
 @fault(2, (1, 2), restarts=True, planned=True)
@@ -167,6 +169,17 @@ def hung_disk(world, node, _dice, event):
     lab(world, "disk", "hang", node)
     yield
     lab(world, "disk", "heal", node)
+
+
+@fault(4, (5, 18))
+def slow_disk(world, node, dice, event):
+    event.nodes = dice.choice([(node,), (node,), tuple(world.cluster.nodes)])
+    delay_ms = dice.choice(FSYNC_DELAYS_MS)
+    for slow in event.nodes:
+        lab(world, "disk", "slow", slow, delay_ms)
+    yield
+    for slow in event.nodes:
+        lab(world, "disk", "slow", slow, 0)
 
 
 @fault(1, (5, 18), restarts=True)

@@ -5,7 +5,8 @@ import time
 
 FIRST_VMID, CLONE_VMIDS, SCRATCH_VMID = 101, (151, 152), 199
 HOOK = "shared:snippets/hook"
-SCHEDULE = "*:*:0/15"
+SCHEDULE_S = 15
+SCHEDULE = f"*:*:0/{SCHEDULE_S}"
 FILE_STORAGES = ("shared", "local", "nfs")
 
 
@@ -24,6 +25,7 @@ class Event:
     planned: bool = False
     images: list = dataclasses.field(default_factory=list)  # on the other nodes, just after a fault has begun
     erased: dict = dataclasses.field(default_factory=dict)  # VM ID: when a fault destroyed its data on those nodes
+    damage: dict = dataclasses.field(default_factory=dict)  # before a predicted power cut: where each kind is done
     outcome: str = ""  # of an operation: "ok", "refused", "failed" (its task) or "unknown"
     problem: str = ""
     snapshot: str | None = None  # of a rollback

@@ -1,5 +1,6 @@
 """What is seen from outside the product: QEMU processes, the guests' reports, and the probes' lines."""
 import dataclasses
+import itertools
 import os
 import pathlib
 import re
@@ -34,12 +35,26 @@ def parse_report(line, node):
     return None
 
 
+def seconds_after(reports, last, kept):
+    """How long the guest took for the records after KEPT, up to the report LAST."""
+    lost = itertools.takewhile(lambda report: report.newest > kept, reversed(reports[:reports.index(last) + 1]))
+    return last.time - min(report.time for report in lost)
+
+
+def machine_load():
+    """Runnable threads for each CPU, without this one."""
+    runnable = int(re.search(r"procs_running (\d+)", pathlib.Path("/proc/stat").read_text())[1])
+    return (runnable - 1) / os.cpu_count()
+
+
 class Observers:
     def __init__(self, cluster):
         self.cluster = cluster
         self.processes = []  # the lab's history
         self.reports = {}  # VM ID: [Report]
         self.files = {}  # name: the newest acknowledged number
+        self.wrote = 0  # when the last one was acknowledged
+        self.loads = []  # (time, machine_load())
         self.packets = {}  # (VM ID, port): when it was last seen
         self.selector = selectors.DefaultSelector()
         self.serials = set()  # PIDs of the QEMUs that are connected
@@ -78,6 +93,7 @@ class Observers:
                 if node not in self.probes or self.probes[node].poll() is not None:
                     self.start_probe(node)
             time.sleep(0.5)
+            self.loads.append((time.monotonic(), machine_load()))
 
     def connect_serial(self, process):
         serial = socket.socket(socket.AF_UNIX)
@@ -105,6 +121,7 @@ class Observers:
         fact, subject, number = line.decode().split()
         if fact == "wrote":
             self.files[subject] = int(number)
+            self.wrote = time.monotonic()
         else:
             self.packets[int(subject), int(number)] = time.monotonic()
 

@@ -70,12 +70,22 @@ class Act:
         if self.dice.random() < 0.8:
             self.world.operate(self.step | {"operation": name, "vm": self.event.vmid})
 
+    def find(self, search, name):
+        """The sorted result of SEARCH. If that is empty, the operation NAME makes something to work on."""
+        if not (found := search()) and is_entitled(self.world, self.step):
+            self.world.operate(self.step | {"operation": name})
+            self.event.began = time.monotonic()  # or the two would count as overlapping
+            found = search()
+        if not found:
+            raise NotPossible
+        return sorted(found)
+
     def stop_first(self):
         def is_stopped():
             path = f"/nodes/{self.world.node_of(self.event.vmid)}/qemu/{self.event.vmid}/status/current"
             return self.world.cluster.get(path)["status"] == "stopped"
 
-        if is_entitled(self) and not is_stopped():
+        if is_entitled(self.world, self.step) and not is_stopped():
             self.first("stop")
             deadline = time.monotonic() + 4  # HA stops it after the request has returned
             while not is_stopped() and time.monotonic() < deadline:
@@ -91,10 +101,16 @@ class Act:
         return self.dice.choice(others)
 
     def archive(self, vmid):
-        archives = self.get("/nodes/{node}/storage/backups/content", vmid=vmid)
-        if not archives:
-            raise NotPossible
-        return self.dice.choice(sorted(row["volid"] for row in archives))
+        def search():
+            return [row["volid"] for row in self.get("/nodes/{node}/storage/backups/content", vmid=vmid)]
+
+        return self.dice.choice(self.find(search, "back_up"))
+
+    def clone(self):
+        """Turns the event to a VM that is not of the set-up, and returns the names for its path."""
+        vmid = self.dice.choice(self.find(lambda: list(filter(self.world.node_of, CLONE_VMIDS)), "create"))
+        self.event.vmid = vmid
+        return {"node": self.world.places.get(vmid, self.node), "vmid": vmid}
 
     def new_vm(self):
         """Turns the event to a VM that does not exist."""
@@ -155,7 +171,7 @@ def migrate(act):
     act.ask(target=act.target, online=1, with__local__disks=1, **options)
 
 
-@operation(6, f"POST {VM}/snapshot")
+@operation(6, f"POST {VM}/snapshot", after=("can_snapshot",))
 def snapshot(act):
     name = act.dice.choice(SNAPSHOTS)
     act.expect(**{f"snapshot:{name}": True})
@@ -163,20 +179,20 @@ def snapshot(act):
 
 
 def existing_snapshot(act):
-    names = sorted(row["name"] for row in act.get(f"{VM}/snapshot") if row["name"] != "current")
-    if not names:
-        raise NotPossible
-    return act.dice.choice(names)
+    def search():
+        return [row["name"] for row in act.get(f"{VM}/snapshot") if row["name"] != "current"]
+
+    return act.dice.choice(act.find(search, "snapshot"))
 
 
-@operation(5, f"DELETE {VM}/snapshot/{{snapname}}", after=("snapshot",))
+@operation(5, f"DELETE {VM}/snapshot/{{snapname}}", after=("snapshot", "can_snapshot"))
 def delete_snapshot(act):
     name = existing_snapshot(act)
     act.expect(**{f"snapshot:{name.removeprefix('snap')}": False})
     act.ask({"snapname": name})
 
 
-@operation(4, f"POST {VM}/snapshot/{{snapname}}/rollback", after=("snapshot",))
+@operation(4, f"POST {VM}/snapshot/{{snapname}}/rollback", after=("snapshot", "can_snapshot"))
 def roll_back(act):
     name = existing_snapshot(act)
     if act.vm.seen.get("ha"):
@@ -205,27 +221,19 @@ def create(act):
 
 @operation(4, f"DELETE {VM}", allowed="never")
 def destroy(act):
-    vmid = act.dice.choice(CLONE_VMIDS)
-    node = act.world.node_of(vmid)
-    if node is None:
-        raise NotPossible
-    act.event.vmid = vmid
+    names = act.clone()
     act.stop_first()
     act.expect(exists=False, ha=False, node=..., power="stopped", **ANY_CONFIG, **ANY_SNAPSHOTS)
-    upid = act.ask({"node": node, "vmid": vmid}, purge=1)
+    upid = act.ask(names, purge=1)
     if upid in act.world.cluster.warned:
-        act.world.undeleted.add((node, vmid))
+        act.world.undeleted.add((names["node"], names["vmid"]))
 
 
 @operation(1, f"POST {VM}/template", allowed="never")
 def make_template(act):
-    vmid = act.dice.choice(CLONE_VMIDS)
-    node = act.world.node_of(vmid)
-    if node is None:
-        raise NotPossible
-    act.event.vmid = vmid
+    names = act.clone()
     act.stop_first()
-    act.ask({"node": node, "vmid": vmid})
+    act.ask(names)
 
 
 @operation(3, f"PUT {VM}/resize")
@@ -289,7 +297,7 @@ def back_up(act):
     shuts_down = act.vm.setup.get("agent", False)  # the other guests ignore the power button
     task = act.ask(vmid=act.vm.vmid, storage="backups", mode=mode, compress=act.dice.choice(["0", "zstd"]),
                    stopwait=int(shuts_down))
-    if task == "OK" and act.world.node_of(act.vm.vmid) != act.node and is_entitled(act):
+    if task == "OK" and act.world.node_of(act.vm.vmid) != act.node and is_entitled(act.world, act.step):
         raise NotPossible  # a node skips the VMs of other nodes, and starts no task
 
 
@@ -416,7 +424,7 @@ def rolling_update(act):
         act.change(route)
 
 
-@operation(3, "POST /cluster/ha/rules", "DELETE /cluster/ha/rules/{rule}", allowed="never")
+@operation(3, "POST /cluster/ha/rules", "DELETE /cluster/ha/rules/{rule}", allowed="never", after=("ha",))
 def change_rule(act):
     name, resources = f"rule{act.vm.vmid}", f"vm:{act.vm.vmid}"
     if any(row["rule"] == name for row in act.get("/cluster/ha/rules")):
@@ -514,9 +522,9 @@ def browse(act):
             break
 
 
-def is_entitled(act):
-    allowed = act.function.allowed
-    return act.user == "root" or allowed == "always" or (allowed == "owner" and act.vm.setup.get("owned", False))
+def is_entitled(world, step):
+    allowed, is_owner = OPERATIONS[step["operation"]].allowed, world.vms[step["vm"]].setup.get("owned", False)
+    return step["user"] == "root" or allowed == "always" or (allowed == "owner" and is_owner)
 
 
 def says_outcome_is_open(error):

@@ -2,11 +2,12 @@
 import collections
 import random
 
-from copy_faults import FAULTS
+from damage import DAMAGE, FAULTS
 from model import CLONE_VMIDS, FILE_STORAGES, FIRST_VMID
 from operations import OPERATIONS
 
 OPERATIONS_WITHIN_S = 10
+PREDICT_EVERY = 4  # rounds
 LIMITED_SHARE = {"take_foreign_data": 1, "browse": 0.7}
 LOCAL_STORAGES = ("local", "btrfs", "zfs")
 MAKES_VM = ("clone", "create", "restore_as_new")
@@ -91,12 +92,25 @@ def draw_round(dice, setup, past):
     return sorted(operations + faults, key=lambda step: step["at"])
 
 
+def draw_predicted_cut(dice, setup):
+    kinds = [name for name in sorted(DAMAGE) if name != "no_witness" or setup["nodes"] == 2]
+    damage = {name: dice.choice(["target", "target", "survivor", "survivors"])
+              for name in dice.sample(kinds, dice.choice([0, 1, 1, 1, 2]))}
+    vms = [vm for vm in setup["vms"] if vm["replication"] or "removed_replica" not in damage] or setup["vms"]
+    return [{"at": 0, "fault": "predicted_power_cut", "vm": dice.choice(vms)["vmid"], "pick": dice.randrange(10000),
+             "where": "vm", "seconds": 0, "damage": damage}]
+
+
 def draw(seed, rounds):
     dice = random.Random(seed)
     setup = draw_setup(dice)
     past = collections.defaultdict(list, {option: [vm["vmid"] for vm in setup["vms"] if vm[option]]
                                           for option in ("ha", "replication", "owned")})
-    return {"seed": seed, "setup": setup, "rounds": [draw_round(dice, setup, past) for _ in range(rounds)]}
+    past["can_snapshot"] = [vm["vmid"] for vm in setup["vms"]
+                            if vm["format"] == "qcow2" or vm["storage"] in ("btrfs", "zfs", "rbd")]
+    drawn = [draw_predicted_cut(dice, setup) if number % PREDICT_EVERY == 1 else draw_round(dice, setup, past)
+             for number in range(rounds)]
+    return {"seed": seed, "setup": setup, "rounds": drawn}
 
 
 def shorten(plan, still_fails):

@@ -57,12 +57,13 @@ def linux_options(cluster):
             "args": f'-kernel {image}/vmlinuz -initrd {image}/initrd-qga.img -append "{line}" {memory_args(128)}'}
 
 
+def witness_command(cluster, *words):
+    return cluster.in_switch(cluster.build / "quorate-witnessd", "--state", cluster.directory / "witness", *words)
+
+
 def start_witness(cluster):
-    witness = cluster.in_switch(cluster.build / "quorate-witnessd", "--state", cluster.directory / "witness")
-    token = subprocess.run([*witness, "setup", "10.77.0.254"], text=True, capture_output=True, check=True).stdout.strip()
-    with (cluster.directory / "witness.log").open("w") as log:
-        process = subprocess.Popen(witness, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-    return process, token
+    with (cluster.directory / "witness.log").open("a") as log:
+        return subprocess.Popen(witness_command(cluster), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 
 def create_vm(world, root, vm):
@@ -107,7 +108,9 @@ def build(world):
         return until_done(cluster.change, "node1", method, path, **parameters)
 
     if setup["nodes"] == 2:
-        world.witness, token = start_witness(cluster)
+        token = subprocess.check_output(witness_command(cluster, "setup", "10.77.0.254"), text=True,
+                                        stderr=subprocess.DEVNULL).strip()
+        world.witness = start_witness(cluster)
         until_done(cluster.on, "node1", "pvecm", "qdevice", "setup", token)
     build_boot_sector(cluster.directory / "shared/records.raw")
     cluster.on("node1", "mkdir", "-p", "/etc/pve/torture", "/mnt/shared/backups", "/mnt/shared/snippets")

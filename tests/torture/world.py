@@ -1,4 +1,6 @@
 """Runs the steps of a round, and keeps the model up to date."""
+import collections
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -9,7 +11,7 @@ import time
 import setup
 from cluster import Cluster, Refused, Unknown
 from copies import census
-from copy_faults import FAULTS
+from damage import FAULTS
 from model import CLONE_VMIDS, Event, Vm
 from observers import Observers
 from operations import Act, NotPossible, is_entitled, says_outcome_is_open
@@ -18,7 +20,7 @@ GIVEN_MIB = 8
 
 
 class World:
-    def __init__(self, build, lab, plan, verbose):
+    def __init__(self, build, lab, plan, verbose, summary):
         self.setup = plan["setup"]
         self.cluster = Cluster(build, lab, self.setup["nodes"])
         self.vms = {vm["vmid"]: Vm(vm["vmid"], vm) for vm in self.setup["vms"]}
@@ -28,6 +30,9 @@ class World:
         self.timeline = []
         self.events = []  # of this round
         self.violations = []  # (check, text)
+        self.cuts = []  # of this round, with their predictions
+        self.unfinished = []  # this round's operations that should have succeeded, and have not
+        self.summary = summary
         self.in_maintenance = set()
         self.undeleted = set()  # (node, VM ID): its destruction has reported disks that remain
         self.updating = self.disarmed = False
@@ -76,12 +81,28 @@ class World:
                 break
         return self.places.get(vmid)
 
+    def with_existing_vm(self, step):
+        """A clone may not exist at the time. A fault has the pick of its operation, and so gets the same VM instead."""
+        vms = self.setup["vms"]
+        return step if step["vm"] in self.places else step | {"vm": vms[step["pick"] % len(vms)]["vmid"]}
+
+    def attempt(self, step):
+        outcome = self.operate(step)
+        if not is_entitled(self, step):
+            return
+        with self.lock:
+            self.summary.operations += 1
+            self.summary.succeeded += outcome == "ok"
+            self.unfinished += [] if outcome == "ok" else [step]
+
     def operate(self, step):
+        """Returns the outcome of its event, or None if it has nothing to work on."""
         event = Event(step["operation"], vmid=step["vm"])
         try:
             act = Act(self, step, random.Random(step["pick"]), event)
         except NotPossible:
-            return
+            self.log(f"{event.name} {event.vmid}: nothing to work on")
+            return None
         event.nodes = (act.node,)
         self.events.append(event)
         try:
@@ -89,16 +110,18 @@ class World:
             event.outcome = "ok"
         except NotPossible:
             self.events.remove(event)
-            return
+            self.log(f"{event.name} {event.vmid}: nothing to work on")
+            return None
         except (Refused, Unknown) as error:
             event.problem = str(error)
             event.outcome = "unknown" if says_outcome_is_open(error) else "refused" if error.status else "failed"
         event.ended = time.monotonic()
         self.log(f"{event.name} {event.vmid}: {event.outcome} {event.problem}")
-        if event.outcome == "ok" and not is_entitled(act):
+        if event.outcome == "ok" and not is_entitled(self, step):
             self.violations.append((6, f"the limited user was allowed to {event.name} with VM {act.vm.vmid}"))
         with self.lock:
             self.record(event, act.partial)
+        return event.outcome
 
     def record(self, event, partial):
         vm = self.vms[event.vmid]
@@ -129,7 +152,7 @@ class World:
             node = self.master or node
         fault = FAULTS[step["fault"]]
         event = Event(step["fault"], near_vmid=step["vm"], nodes=(node,), restarts=fault.restarts,
-                      planned=fault.planned, outcome="fault")
+                      planned=fault.planned, outcome="fault", damage=step.get("damage", {}))
         self.events.append(event)
         with fault(self, node, dice, event):
             end = time.monotonic() + step["seconds"]
@@ -145,15 +168,29 @@ class World:
                 if node["power"] == "off":
                     self.cluster.lab("power", "on", node["node"], check=False)
 
-    def play(self, steps):
-        self.events = []
+    def begin_round(self):
+        self.events, self.unfinished = [], []
         self.master = next((node["node"] for node in self.cluster.status()["nodes"] if node["master"]), None)
         self.round_began = time.monotonic()
+
+    def repeat_unfinished(self):
+        """Once, without faults, and one after the other on each VM. The first attempts have been checked by now."""
+        by_vm = collections.defaultdict(list)
+        for step in sorted(self.unfinished, key=lambda step: step["at"]):
+            by_vm[step["vm"]].append(step)
+        self.log(f"repeating {len(self.unfinished)} operations")
+        self.begin_round()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            for outcomes in pool.map(lambda steps: [self.operate(step) for step in steps], by_vm.values()):
+                self.summary.repeated += outcomes.count("ok")
+
+    def play(self, steps):
+        self.begin_round()
         errors = []
 
         def run(step):
             try:
-                (self.disturb if "fault" in step else self.operate)(step)
+                (self.disturb if "fault" in step else self.attempt)(self.with_existing_vm(step))
             except Exception as error:  # of this test
                 errors.append(error)
 

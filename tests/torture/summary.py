@@ -1,0 +1,29 @@
+"""What a run has exercised. One whose operations mostly fail, or that compares no prediction, has tested too little."""
+import collections
+
+ENOUGH_OPERATIONS, ENOUGH_PREDICTIONS = 80, 4
+
+
+class Summary:
+    def __init__(self):
+        self.operations = self.succeeded = self.repeated = 0  # without those that the limited user must be refused
+        self.predicted_cuts = 0
+        self.predictions = collections.Counter()  # by the reason why they are void; None: compared
+
+    @property
+    def done(self):
+        return self.succeeded + self.repeated
+
+    def lines(self):
+        if self.operations:
+            yield (f"{self.done} of {self.operations} operations succeeded ({self.done / self.operations:.0%}), "
+                   f"{self.repeated} of them when repeated")
+        void = {why: count for why, count in self.predictions.items() if why}
+        reasons = "; ".join(f"{why}: {count}" for why, count in sorted(void.items()))
+        yield f"{self.predictions[None]} predictions compared, {sum(void.values())} void" + (f" ({reasons})" if void else "")
+
+    def shortcomings(self):
+        if self.operations >= ENOUGH_OPERATIONS and 2 * self.done <= self.operations:
+            yield "most operations did not succeed"
+        if self.predicted_cuts >= ENOUGH_PREDICTIONS and not self.predictions[None]:
+            yield "no prediction was compared"
