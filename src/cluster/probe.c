@@ -7,10 +7,15 @@
 #include <sys/socket.h>
 #include <netinet/in.h>
 #include <unistd.h>
+#include "cluster/packet_priority.h"
 
 #define MAGIC "quorate-probe-1 "
 #define MAGIC_BYTES 16
 #define SMALL_BYTES 64
+#define IPV4_HEADER_BYTES 28 /* with UDP's */
+#define IPV6_HEADER_BYTES 48
+#define BUSY_TRIES 40 /* a full queue passes small packets more often than large ones */
+#define BUSY_WAIT_MS 75
 #define ECHOES_MAX 8
 #define ECHO_POLL_MS 100
 
@@ -30,10 +35,12 @@ open_udp(const char *local, uint16_t local_port, const char *remote, uint16_t re
     if (remote == NULL || getaddrinfo(remote, to_port, &hints, &to) == 0) {
         fd = socket(from->ai_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
         int discover = from->ai_family == AF_INET6 ? IPV6_PMTUDISC_DO : IP_PMTUDISC_DO;
-        /* Whole packets only: fragments would hide a link with a small MTU. */
-        if (fd >= 0 && from->ai_family == AF_INET6)
+        if (fd >= 0)
+            packet_priority_as_corosync(fd);
+        /* A probe is sent whole, as Corosync's packets are. An echo has no say in its size. */
+        if (fd >= 0 && to != NULL && from->ai_family == AF_INET6)
             setsockopt(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, &discover, sizeof discover);
-        else if (fd >= 0)
+        else if (fd >= 0 && to != NULL)
             setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &discover, sizeof discover);
         if (fd >= 0
             && (bind(fd, from->ai_addr, from->ai_addrlen) != 0
@@ -48,18 +55,33 @@ open_udp(const char *local, uint16_t local_port, const char *remote, uint16_t re
     return fd;
 }
 
+/* The kernel knows the MTU of the interface and the route, and learns a smaller one from ICMP. */
+static size_t
+large_bytes(int fd)
+{
+    int mtu = 0;
+    socklen_t length = sizeof mtu;
+    bool is_six = getsockopt(fd, IPPROTO_IPV6, IPV6_MTU, &mtu, &length) == 0;
+
+    if (!is_six && getsockopt(fd, IPPROTO_IP, IP_MTU, &mtu, &length) != 0)
+        return PROBE_BYTES;
+    mtu -= is_six ? IPV6_HEADER_BYTES : IPV4_HEADER_BYTES;
+    return (size_t)CLAMP(mtu, SMALL_BYTES, PROBE_BYTES);
+}
+
 static bool
-echoed(int fd, size_t length)
+echoed(int fd, bool large, int tries, int wait_ms)
 {
     char packet[PROBE_BYTES] = MAGIC, answer[PROBE_BYTES + 1];
 
     if (getrandom(packet + MAGIC_BYTES, SMALL_BYTES - MAGIC_BYTES, 0) < 0)
         return false;
-    for (int try = 0; try < PROBE_TRIES; try++) {
+    for (int try = 0; try < tries; try++) {
         struct pollfd poll_fd = { .fd = fd, .events = POLLIN };
-        if (send(fd, packet, length, MSG_NOSIGNAL) != (ssize_t)length && errno == EMSGSIZE)
-            return false;
-        while (poll(&poll_fd, 1, PROBE_WAIT_MS) == 1) {
+        size_t length = large ? large_bytes(fd) : SMALL_BYTES;
+
+        send(fd, packet, length, MSG_NOSIGNAL);
+        while (poll(&poll_fd, 1, wait_ms) == 1) {
             ssize_t n = recv(fd, answer, sizeof answer, 0);
             if (n == (ssize_t)length && memcmp(answer, packet, length) == 0)
                 return true;
@@ -77,17 +99,19 @@ probe_send(const char *from, const char *to, uint16_t port, GError **error)
 
     if (fd < 0)
         return q_set_error_errno(error, errno, "no UDP connectivity from %s to %s", from, to);
-    bool large = echoed(fd, PROBE_BYTES);
-    bool small = large || echoed(fd, SMALL_BYTES);
+    bool large = echoed(fd, true, PROBE_TRIES, PROBE_WAIT_MS);
+    bool small = large || echoed(fd, false, PROBE_TRIES, PROBE_WAIT_MS);
+    large = large || (small && echoed(fd, true, BUSY_TRIES, BUSY_WAIT_MS));
+    size_t bytes = large_bytes(fd);
     close(fd);
     if (large)
         return true;
     if (small)
         return q_set_error(
             error, Q_ERROR_UNREACHABLE,
-            "UDP packets of %d bytes do not pass between %s and %s, small ones do; check "
-            "the MTU of the network",
-            PROBE_BYTES, from, to);
+            "UDP packets of %zu bytes do not pass between %s and %s, small ones do; check "
+            "the MTU of the network, and set the same MTU on the interfaces of all nodes",
+            bytes, from, to);
     return q_set_error(error, Q_ERROR_UNREACHABLE,
                        "UDP port %u of %s is unreachable from %s, or its replies are lost; check "
                        "addresses, cables and firewalls",

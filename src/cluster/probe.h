@@ -6,7 +6,7 @@
  * ports that Corosync will use; a member sends. Nothing but echoing what carries the right nonce.
  */
 #define PROBE_PORT 5405  /* link n: + n */
-#define PROBE_BYTES 1400 /* of UDP payload: an Ethernet packet less 72 bytes */
+#define PROBE_BYTES 1400 /* of UDP payload, or less if the route has a smaller MTU */
 #define PROBE_WAIT_MS 400
 #define PROBE_TRIES 3
 
