@@ -64,6 +64,10 @@ GArray *corosync_conf_nodes(const CorosyncConf *conf);
 bool corosync_conf_node(const CorosyncConf *conf, const char *name, CorosyncNode *node);
 
 int corosync_conf_link_count(const CorosyncConf *conf);
+/** corosync_conf_link_mode: "active": each packet takes all links; "passive" (also if absent): the
+ *  working link with the highest priority; "rr": the links in turn */
+const char *corosync_conf_link_mode(const CorosyncConf *conf);
+bool corosync_conf_has_priorities(const CorosyncConf *conf); /* of any link */
 
 #define COROSYNC_SINGLE_LINK_WARNING                                                               \
     "Corosync has only one link, so an outage of that network interrupts all HA VMs; add a "       \
@@ -138,7 +142,8 @@ typedef struct {
     const CorosyncLink *links; /* COROSYNC_LINKS of them */
 } CorosyncConfNew;
 
-/** corosync_conf_new: a cluster of one, config_version 1. */
+/** corosync_conf_new: a cluster of one, config_version 1. Its link mode is active, or passive if
+ *  a link has a priority. */
 CorosyncConf *corosync_conf_new(const CorosyncConfNew *options);
 
 void corosync_conf_bump(CorosyncConf *conf); /* config_version + 1: once for each write */
@@ -161,7 +166,8 @@ bool corosync_conf_add_node(CorosyncConf *conf, const CorosyncNode *node, bool f
  *  @nodes_before (1000 to 8 nodes, 62.5 more for each beyond, coefficient 0) gets that for the
  *  present number; another one is the administrator's and stays. */
 void corosync_conf_fit_token(CorosyncConf *conf, guint nodes_before);
-/** corosync_conf_add_link: @addresses: node name -> its address on the new @link, for every node */
+/** corosync_conf_add_link: @addresses: node name -> its address on the new @link, for every node.
+ *  A second link, or one with a @priority, sets the link mode as corosync_conf_new() does. */
 void corosync_conf_add_link(CorosyncConf *conf, int link, int priority, GHashTable *addresses);
 bool corosync_conf_remove_node(CorosyncConf *conf, const char *name); /* false: it was not there */
 bool corosync_conf_set_votes(CorosyncConf *conf, const char *name, uint32_t votes);

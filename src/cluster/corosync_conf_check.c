@@ -59,6 +59,8 @@ check_totem(const CorosyncConf *conf, GPtrArray *errors, GPtrArray *warnings)
     const char *version = corosync_conf_get(conf, "totem", "version");
     const char *transport = corosync_conf_get(conf, "totem", "transport");
     const char *provider = corosync_conf_get(conf, "quorum", "provider");
+    const char *link_mode = corosync_conf_link_mode(conf);
+    static const char *const link_modes[] = { "active", "passive", "rr", NULL };
 
     if (!corosync_conf_has_block(conf, "totem")) {
         complain(errors, "no totem block");
@@ -70,6 +72,11 @@ check_totem(const CorosyncConf *conf, GPtrArray *errors, GPtrArray *warnings)
         complain(errors, "totem: cluster_name is missing");
     if (corosync_conf_version(conf) == 0)
         complain(errors, "totem: config_version must be a number of at least 1");
+    if (!g_strv_contains(link_modes, link_mode))
+        complain(errors, "totem: link_mode '%s' is not active, passive or rr", link_mode);
+    else if (strcmp(link_mode, "passive") != 0 && corosync_conf_has_priorities(conf))
+        complain(warnings, "totem: knet_link_priority has no effect with link_mode '%s'",
+                 link_mode);
     check_number(conf, "token", 1, G_MAXINT32, errors);
     check_number(conf, "token_coefficient", 0, G_MAXINT32, errors);
     if (transport != NULL && strcmp(transport, "knet") != 0)
@@ -295,7 +302,9 @@ check_identities(const CorosyncConf *old, const CorosyncConf *fresh, GError **er
 static char *
 fixed_setting_changed(const CorosyncConf *old, const CorosyncConf *fresh)
 {
-    static const char *const fixed[][2] = { { "transport", "knet" }, { "ip_version", "ipv6-4" } };
+    static const char *const fixed[][2] = { { "transport", "knet" },
+                                            { "ip_version", "ipv6-4" },
+                                            { "link_mode", "passive" } };
     g_autoptr(GArray) before = corosync_conf_nodes(old);
 
     for (guint i = 0; i < MIN(before->len, NODES_MAX); i++) {

@@ -240,6 +240,33 @@ corosync_conf_link_count(const CorosyncConf *conf)
     return nodes->len > 0 ? count_links(&g_array_index(nodes, CorosyncNode, 0)) : 0;
 }
 
+const char *
+corosync_conf_link_mode(const CorosyncConf *conf)
+{
+    const char *mode = corosync_conf_get(conf, "totem", "link_mode");
+
+    return mode != NULL ? mode : "passive";
+}
+
+bool
+corosync_conf_has_priorities(const CorosyncConf *conf)
+{
+    int priority = 0;
+
+    for (int link = 0; link < COROSYNC_LINKS && priority == 0; link++)
+        corosync_conf_interface(conf, link, &priority);
+    return priority > 0;
+}
+
+/* In passive mode, a link that fails twice within seconds loses the token although another link
+ * works. But only that mode has priorities. */
+static void
+choose_link_mode(CorosyncConf *conf)
+{
+    corosync_conf_set(conf, "totem", "link_mode",
+                      corosync_conf_has_priorities(conf) ? "passive" : "active");
+}
+
 void
 corosync_conf_add_link(CorosyncConf *conf, int link, int priority, GHashTable *addresses)
 {
@@ -262,6 +289,8 @@ corosync_conf_add_link(CorosyncConf *conf, int link, int priority, GHashTable *a
         const char *name = g_array_index(nodes, CorosyncNode, i).name;
         conf_block_set(find_node(conf, name, NULL), key, g_hash_table_lookup(addresses, name));
     }
+    if (priority > 0 || corosync_conf_link_count(conf) == 2)
+        choose_link_mode(conf);
 }
 
 bool
@@ -304,7 +333,6 @@ corosync_conf_new(const CorosyncConfNew *options)
     conf_block_set(totem, "cluster_name", options->cluster_name);
     set_number(totem, "config_version", 1);
     conf_block_set(totem, "ip_version", "ipv4-6");
-    conf_block_set(totem, "link_mode", "passive");
     conf_block_set(totem, "secauth", "on");
     /* So many empty rounds of the ring before it rests (Corosync: 30). They cost more than all our
      * messages; to wake it costs a message 0.1 ms. */
@@ -325,5 +353,6 @@ corosync_conf_new(const CorosyncConfNew *options)
         node.addr[i] = link->addr;
     }
     append_node(conf, &node);
+    choose_link_mode(conf);
     return conf;
 }

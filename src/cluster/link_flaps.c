@@ -1,6 +1,7 @@
 #include "cluster/link_flaps.h"
 #include <corosync/cmap.h>
 #include "cluster/connect.h"
+#include "cluster/link_mode.h"
 
 enum { FLAPS = 3, WINDOW_MS = 10 * 60 * 1000 };
 
@@ -38,6 +39,8 @@ static void
 read_peers(cmap_handle_t map, cmap_handle_t stats, GArray *peers)
 {
     uint32_t own = 0, id;
+    bool is_active = false;
+    bool is_passive = link_mode_read(map, &is_active) == CS_OK && !is_active;
 
     cmap_get_uint32(map, "runtime.votequorum.this_node_id", &own);
     for (unsigned i = 0;; i++) {
@@ -47,6 +50,7 @@ read_peers(cmap_handle_t map, cmap_handle_t stats, GArray *peers)
         }
         if (id != own) {
             LinkPeer peer = read_peer(stats, id);
+            peer.is_passive = is_passive;
             g_array_append_val(peers, peer);
         }
     }

@@ -15,6 +15,7 @@ typedef struct {
     bool connected[COROSYNC_LINKS];
     uint32_t losses[COROSYNC_LINKS]; /* since Corosync was started */
     uint32_t links;                  /* a bit for each that there is */
+    bool is_passive;                 /* Corosync sends to it over one link at a time */
 } LinkPeer;
 
 /** link_peers_read: waits for Corosync: not for the main loop.

@@ -23,6 +23,9 @@ link_report_text(const char *node, const GArray *peers, int flapping, int64_t no
         if (peer->links != 0) { /* else Corosync has no word on it */
             json_object_set_int_member(up, id, links_up(peer));
         }
+        if (peer->is_passive) {
+            json_object_set_boolean_member(state, "passive", TRUE);
+        }
     }
     json_object_set_string_member(state, "node", node);
     json_object_set_object_member(state, "up", up);
@@ -56,6 +59,12 @@ link_report_link(JsonObject *state, uint32_t peer_id, int link)
     int64_t bits = up != NULL ? q_json_int(up, id, -1) : -1;
 
     return bits < 0 ? LINK_UNKNOWN : bits >> link & 1 ? LINK_UP : LINK_DOWN;
+}
+
+bool
+link_report_is_passive(JsonObject *state)
+{
+    return state != NULL && q_json_bool(state, "passive", false);
 }
 
 bool

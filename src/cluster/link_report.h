@@ -5,7 +5,8 @@
 /*
  * What a node tells the others of its links, as a status key:
  * {"time":1790000000,"state":{"node":"node1","up":{"2":3,"3":1},"flapping":1}}; "up" has a bit for
- * each link that carries, by the id of the node at its other end.
+ * each link that carries, by the id of the node at its other end. "passive":true is added
+ * if the running Corosync uses one link at a time.
  */
 #define LINK_REPORT_KEY "links"
 enum { LINK_REPORT_GOOD_S = 35 }; /* three samples: who has stopped telling is not believed */
@@ -23,3 +24,4 @@ JsonObject *link_report_parse(const char *text, int64_t now_s);
 /* @state: (nullable): of link_report_parse() */
 LinkState link_report_link(JsonObject *state, uint32_t peer_id, int link);
 bool link_report_flaps(JsonObject *state, int link);
+bool link_report_is_passive(JsonObject *state);

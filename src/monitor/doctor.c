@@ -3,6 +3,7 @@
 #include "backup/core/selection.h"
 #include "base/node_condition.h"
 #include "cluster/corosync_conf.h"
+#include "cluster/link_report.h"
 #include "ha/core/admission.h"
 #include "ha/core/fence.h"
 #include "ha/crm_socket.h"
@@ -123,6 +124,35 @@ check_conditions(Doctor *doctor)
 /* ------------------------------------------------------------------ the cluster */
 
 static void
+check_link_mode(Doctor *doctor, const CorosyncConf *conf)
+{
+    const MonitorCluster *cluster = doctor->cluster;
+    const char *mode = corosync_conf_link_mode(conf);
+
+    if (strcmp(mode, "active") != 0) {
+        add_finding(doctor, WARNING, "link-mode",
+                    "Set 'link_mode: active' in corosync.conf, which ignores link priorities, and "
+                    "restart Corosync: see 'Link mode' in the guide to faulty links.",
+                    "Corosync uses one link at a time (link_mode: %s): a link that fails twice "
+                    "within seconds can get a healthy node fenced",
+                    mode);
+        return;
+    }
+    for (guint i = 0; i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        g_autofree char *text = cfs_status_get(cluster->cfs, node->name, LINK_REPORT_KEY, NULL);
+        g_autoptr(JsonObject) report = link_report_parse(text, cluster->now_s);
+
+        if (node->online && link_report_is_passive(report)) {
+            set_node(add_finding(doctor, WARNING, "link-mode",
+                                 "To apply 'link_mode: active', " COROSYNC_RESTART_ADVICE ".",
+                                 "Corosync on node '%s' still uses one link at a time", node->name),
+                     node->name);
+        }
+    }
+}
+
+static void
 check_membership(Doctor *doctor)
 {
     CfsClient *cfs = doctor->cluster->cfs;
@@ -139,6 +169,8 @@ check_membership(Doctor *doctor)
     if (conf != NULL && doctor->cluster->nodes->len > 1 && corosync_conf_link_count(conf) == 1) {
         add_finding(doctor, WARNING, "single-link", "Add a second one with: pvecm addlink NETWORK",
                     "Corosync has only one link");
+    } else if (conf != NULL && doctor->cluster->nodes->len > 1) {
+        check_link_mode(doctor, conf);
     }
 }
 

@@ -162,7 +162,9 @@ static const ApiParam add_link_params[] = {
     API_PARAM(ClusterAddLink, link, API_INTEGER, .optional = true, API_MIN(0),
               API_MAX(COROSYNC_LINKS - 1), .doc = "Number of the link; else the lowest free one."),
     API_PARAM(ClusterAddLink, priority, API_INTEGER, .optional = true, API_MIN(0), API_MAX(255),
-              .def = "0", .doc = "Corosync uses the working link with the highest priority."),
+              .def = "0",
+              .doc = "Corosync uses the working link with the highest priority. Above 0, it sets "
+                     "link_mode to passive, which needs a restart of Corosync if it was active."),
     { 0 },
 };
 

@@ -305,5 +305,12 @@ cluster_add_link(Ops *ops, const ClusterAddLink *args, GError **error)
         const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
         ops_log(ops, "link %d: %s has %s", link.link, node->name, node->addr[link.link]);
     }
+    if (strcmp(corosync_conf_link_mode(conf), corosync_conf_link_mode(fresh)) != 0) {
+        ops_log(ops,
+                "WARNING: link_mode is now '%s', so that %s. To apply it, " COROSYNC_RESTART_ADVICE,
+                corosync_conf_link_mode(fresh),
+                corosync_conf_has_priorities(fresh) ? "the priority has an effect"
+                                                    : "Corosync uses all links at once");
+    }
     return await_link(ops, fresh, link.link, error);
 }

@@ -392,6 +392,54 @@ test_restart_advice(void)
 }
 
 static void
+test_link_mode(void)
+{
+    static const struct {
+        const char *totem;
+        int priority;
+        const char *mode;
+    } second_links[] = {
+        { "", 0, "active" },
+        { "link_mode: passive", 0, "active" },
+        { "link_mode: active", 5, "passive" },
+        { "interface {\nlinknumber: 0\nknet_link_priority: 5\n}", 0, "passive" },
+    };
+    g_autoptr(GHashTable) addresses = g_hash_table_new(g_str_hash, g_str_equal);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(second_links); i++) {
+        g_autofree char *text = conf_with("10.0.0.1", second_links[i].totem);
+        g_autoptr(CorosyncConf) conf = parse(text);
+
+        g_test_message("case %zu", i);
+        g_hash_table_insert(addresses, (gpointer) "a", (gpointer) "10.0.1.1");
+        corosync_conf_add_link(conf, 1, second_links[i].priority, addresses);
+        g_assert_cmpstr(corosync_conf_link_mode(conf), ==, second_links[i].mode);
+        corosync_conf_set(conf, "totem", "link_mode", "rr");
+        g_hash_table_insert(addresses, (gpointer) "a", (gpointer) "10.0.2.1");
+        corosync_conf_add_link(conf, 2, 0, addresses);
+        g_assert_cmpstr(corosync_conf_link_mode(conf), ==, "rr");
+    }
+}
+
+static void
+test_link_mode_edited(void)
+{
+    g_autofree char *old = conf_with("10.0.0.1", "");
+    g_autofree char *typo = conf_with("10.0.0.1", "link_mode: activ");
+    g_autofree char *active = conf_with(
+        "10.0.0.1", "link_mode: active\ninterface {\nlinknumber: 0\nknet_link_priority: 5\n}");
+    g_autofree char *advice = corosync_conf_restart_advice(old, active);
+    g_autoptr(CorosyncConf) conf = parse(active);
+    g_autoptr(GPtrArray) warnings = NULL;
+
+    g_assert_false(corosync_conf_check_change(NULL, typo, NULL, NULL, NULL));
+    g_assert_nonnull(strstr(advice, "'link_mode'"));
+    g_assert_true(corosync_conf_check(conf, &warnings, NULL));
+    g_assert_cmpuint(warnings->len, ==, 1);
+    g_assert_nonnull(strstr(warnings->pdata[0], "knet_link_priority has no effect"));
+}
+
+static void
 test_misspelt(void)
 {
     g_autofree char *remark = conf_with("10.0.0.1 # old", "");
@@ -422,5 +470,7 @@ main(int argc, char **argv)
     g_test_add_func("/cluster/corosync_conf/names", test_names);
     g_test_add_func("/cluster/corosync_conf/restart-advice", test_restart_advice);
     g_test_add_func("/cluster/corosync_conf/misspelt", test_misspelt);
+    g_test_add_func("/cluster/corosync_conf/link-mode", test_link_mode);
+    g_test_add_func("/cluster/corosync_conf/link-mode-edited", test_link_mode_edited);
     return g_test_run();
 }

@@ -6,7 +6,7 @@ static char *
 report(void)
 {
     static const LinkPeer peers[] = { { .id = 2, .connected = { true, false }, .links = 3 },
-                                      { .id = 3, .links = 3 },
+                                      { .id = 3, .links = 3, .is_passive = true },
                                       { .id = 4 } };
     g_autoptr(GArray) all = g_array_new(FALSE, FALSE, sizeof(LinkPeer));
 
@@ -27,6 +27,8 @@ test_told(void)
     g_assert_cmpint(link_report_link(state, 5, 0), ==, LINK_UNKNOWN);
     g_assert_false(link_report_flaps(state, 0));
     g_assert_true(link_report_flaps(state, 1));
+    g_assert_true(link_report_is_passive(state));
+    g_assert_false(link_report_is_passive(NULL));
 }
 
 static void

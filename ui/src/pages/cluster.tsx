@@ -147,7 +147,7 @@ async function addLink(done: () => void): Promise<void> {
                 min: 0,
                 max: 255,
                 placeholder: '0',
-                help: t('The working link with the highest priority is used.'),
+                help: t('Above 0, Corosync uses only the working link with the highest priority, once restarted.'),
             },
         ],
         submit: async (values) => {

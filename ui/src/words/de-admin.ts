@@ -8,8 +8,8 @@ export const deAdmin: Record<string, string> = {
     'Every node must be online, and have an address in the new network: add it under Network first.':
         'Jeder Knoten muss online sein und eine Adresse im neuen Netz haben: Legen Sie sie zuerst unter Netzwerk an.',
     Priority: 'Priorität',
-    'The working link with the highest priority is used.':
-        'Der funktionierende Link mit der höchsten Priorität wird benutzt.',
+    'Above 0, Corosync uses only the working link with the highest priority, once restarted.':
+        'Über 0 nutzt Corosync nach einem Neustart nur den funktionierenden Link mit der höchsten Priorität.',
     'Set up a witness': 'Witness einrichten',
     'Set up': 'Einrichten',
     'Remove the witness': 'Witness entfernen',
