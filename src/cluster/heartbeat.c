@@ -3,22 +3,16 @@
 
 enum { LINKS = 8 };
 
-int
-cluster_heartbeat_link(cmap_handle_t stats, uint32_t node_id)
+bool
+cluster_heartbeat_arrives(cmap_handle_t stats, uint32_t node_id)
 {
     for (int link = 0; link < LINKS; link++) {
         g_autofree char *key = g_strdup_printf("stats.knet.node%u.link%d.connected", node_id, link);
         uint8_t connected = 0;
 
         if (cmap_get_uint8(stats, key, &connected) == CS_OK && connected) {
-            return link;
+            return true;
         }
     }
-    return -1;
-}
-
-bool
-cluster_heartbeat_arrives(cmap_handle_t stats, uint32_t node_id)
-{
-    return cluster_heartbeat_link(stats, node_id) >= 0;
+    return false;
 }

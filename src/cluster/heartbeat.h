@@ -13,6 +13,3 @@
  * Returns: whether any link to the node is up
  */
 bool cluster_heartbeat_arrives(cmap_handle_t stats, uint32_t node_id);
-
-/** cluster_heartbeat_link: Returns: the lowest link to the node that is up; -1: none is */
-int cluster_heartbeat_link(cmap_handle_t stats, uint32_t node_id);

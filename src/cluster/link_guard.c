@@ -31,6 +31,7 @@ struct LinkGuard {
     GArray *peers; /* GuardPeer */
     uint16_t ports[SIGHT_LINKS];
     uint32_t heartbeat_bytes;
+    bool uses_all_links; /* then a faulty link does no harm, and may be the last one later */
     LinkConditionsFunc changed;
     gpointer data;
     guint source;
@@ -87,7 +88,7 @@ block_script(const LinkGuard *guard)
 
     for (guint i = 0; i < guard->peers->len; i++) {
         const GuardPeer *peer = &g_array_index(guard->peers, GuardPeer, i);
-        unsigned blocked = link_health_blocked(guard->health, peer->id);
+        unsigned blocked = guard->uses_all_links ? 0 : link_health_blocked(guard->health, peer->id);
 
         for (int link = 0; link < SIGHT_LINKS; link++) {
             if (peer->addresses[link] != NULL && (guard->is_out || (blocked >> link & 1) != 0)) {
@@ -165,6 +166,10 @@ fault_text(const LinkFault *fault, const GuardPeer *peer)
 
     switch (fault->kind) {
     case LINK_FAULT_MTU:
+        if (peer->full_bytes[fault->link] <= fault->passing_bytes) {
+            return g_strdup_printf("has an MTU of %u bytes instead of %u",
+                                   fault->passing_bytes + header, fault->full_bytes + header);
+        }
         return g_strdup_printf("has an MTU of %u bytes, but Corosync sends up to %u",
                                fault->passing_bytes + header, fault->full_bytes + header);
     case LINK_FAULT_LOSS:
@@ -302,10 +307,14 @@ peer_of(const SightPeer *seen, const GuardPeer *before)
 }
 
 void
-link_guard_see(LinkGuard *guard, const Sight *sight, PingSocket *socket)
+link_guard_see(LinkGuard *guard, const Sight *sight, bool stalled, PingSocket *socket)
 {
     LinkHealthPeer facts[RING_PEERS_MAX];
+    const RingSample sample = { .token_ms = sight->is_complete ? sight->view.token_ms : 0,
+                                .token_losses = sight->token_losses,
+                                .stalled = stalled };
 
+    link_health_note_ring(guard->health, &sample, q_clock_mono_ms());
     guard->socket = socket;
     if (!sight->is_complete) {
         return; /* Corosync is restarting or busy */
@@ -323,9 +332,11 @@ link_guard_see(LinkGuard *guard, const Sight *sight, PingSocket *socket)
     guard->peers = peers;
     memcpy(guard->ports, sight->ports, sizeof guard->ports);
     guard->heartbeat_bytes = sight->heartbeat_bytes;
+    guard->uses_all_links = sight->uses_all_links;
     link_health_configure(guard->health, sight->view.own, sight->view.own_votes, facts,
                           sight->view.count);
-    if (guard->source == 0 && sight->view.count > 0) {
+    if (sight->view.count > 0 && (guard->source == 0 || stalled)) {
+        g_clear_handle_id(&guard->source, g_source_remove);
         poll_links(guard);
     }
 }

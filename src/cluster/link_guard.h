@@ -3,9 +3,9 @@
 #include "cluster/sight.h"
 
 /*
- * Runs cluster/core/link_health.h in quorate-cfsd: sends its probes, drops Corosync's heartbeats on
- * faulty links with nftables, and describes the faults as node conditions. The kernel lifts a block
- * that is not renewed, so none outlives cfsd for long.
+ * Runs cluster/core/link_health.h in quorate-cfsd: sends its probes, drops Corosync's packets with
+ * nftables, and describes the faults as node conditions. The kernel lifts a block that is not
+ * renewed, so none outlives cfsd for long.
  */
 typedef struct LinkGuard LinkGuard;
 
@@ -16,6 +16,6 @@ LinkGuard *link_guard_new(LinkConditionsFunc changed, gpointer data);
 void link_guard_free(LinkGuard *guard); /* NULL is fine */
 const LinkHealth *link_guard_health(const LinkGuard *guard);
 
-/** link_guard_see: @socket: (nullable): borrowed until the next call */
-void link_guard_see(LinkGuard *guard, const Sight *sight, PingSocket *socket);
+/** link_guard_see: @stalled: see RingSample. @socket: (nullable): borrowed until the next call */
+void link_guard_see(LinkGuard *guard, const Sight *sight, bool stalled, PingSocket *socket);
 void link_guard_receive(LinkGuard *guard, const LinkProbe *probe);

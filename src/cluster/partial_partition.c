@@ -8,7 +8,14 @@
 #include "sys/process.h"
 #include "sys/realtime.h"
 
-enum { LOOK_MS = STEP_BACK_POLL_MS, RETRY_MS = 1000, STALL_MS = 300, NFT_MS = 2000, PRIORITY = 1 };
+enum {
+    LOOK_MS = STEP_BACK_POLL_MS,
+    RETRY_MS = 1000,
+    STALL_MS = RING_STALL_MS,
+    PEER_STALL_MS = 150, /* a stalled node reports it with each of its polls */
+    NFT_MS = 2000,
+    PRIORITY = 1,
+};
 
 struct PartialPartition {
     StepBack *step_back;
@@ -24,6 +31,8 @@ struct PartialPartition {
     GCancellable *looking; /* NULL: no look is under way */
     guint stall_source;
     int64_t sent_ms; /* the first message since the last delivery; 0: none */
+    int64_t peer_stalled_until_ms;
+    bool polls_for_links; /* at least every RETRY_MS, because probes are being lost */
 };
 
 /* ------------------------------------------------------------------ leaving */
@@ -94,7 +103,7 @@ carry_out(PartialPartition *partition, StepBackDecision decision)
 
 static void hurry(PartialPartition *partition);
 
-/* Over the link that Corosync uses, else over all. */
+/* Over all links: one that is up may still lose packets. */
 static void
 send_ping(uint32_t next, const Ping *ping, gpointer data)
 {
@@ -102,7 +111,7 @@ send_ping(uint32_t next, const Ping *ping, gpointer data)
     const SightPeer *peer = sight_peer(partition->sight, next);
 
     for (int link = 0; partition->socket != NULL && peer != NULL && link < SIGHT_LINKS; link++) {
-        if (peer->addresses[link] != NULL && (peer->link < 0 || peer->link == link)) {
+        if (peer->addresses[link] != NULL) {
             ping_socket_send(partition->socket, ping, peer->addresses[link]);
         }
     }
@@ -113,6 +122,9 @@ on_ping(const Ping *ping, gpointer data)
 {
     PartialPartition *partition = data;
 
+    if (ping->kind == PING_WAKE || (ping->kind == PING_QUESTION && ping->stalled)) {
+        partition->peer_stalled_until_ms = q_clock_mono_ms() + PEER_STALL_MS;
+    }
     if (step_back_receive(partition->step_back, ping, q_clock_mono_ms())) {
         hurry(partition);
     }
@@ -121,7 +133,14 @@ on_ping(const Ping *ping, gpointer data)
 static void
 on_probe(const LinkProbe *probe, gpointer data)
 {
-    link_guard_receive(((PartialPartition *)data)->links, probe);
+    PartialPartition *partition = data;
+
+    link_guard_receive(partition->links, probe);
+    if (!partition->polls_for_links
+        && link_health_has_trouble(link_guard_health(partition->links))) {
+        partition->polls_for_links = true;
+        hurry(partition);
+    }
 }
 
 /* A node that joins another cluster gets that one's key. */
@@ -205,14 +224,18 @@ on_looked(GObject *source, GAsyncResult *result, gpointer data)
     partition->sight = sight;
     sight->view.quorate = partition->quorate;
     follow_corosync(partition, sight);
-    link_guard_see(partition->links, sight, partition->socket);
-    excuse_faulty_members(link_guard_health(partition->links), &sight->view);
     bool stalled = partition->sent_ms != 0 && now_ms - partition->sent_ms >= STALL_MS;
+    link_guard_see(partition->links, sight, stalled || now_ms < partition->peer_stalled_until_ms,
+                   partition->socket);
+    excuse_faulty_members(link_guard_health(partition->links), &sight->view);
     StepBackDecision decision = step_back_poll(partition->step_back, &sight->view, stalled, now_ms);
     carry_out(partition, decision);
+    partition->polls_for_links = link_health_has_trouble(link_guard_health(partition->links));
     if (partition->look_source == 0) {
-        look_in(partition, (guint)(sight->is_complete ? decision.next_poll_ms
-                                                      : MIN(decision.next_poll_ms, RETRY_MS)));
+        bool is_calm = sight->is_complete && !partition->polls_for_links;
+
+        look_in(partition,
+                (guint)(is_calm ? decision.next_poll_ms : MIN(decision.next_poll_ms, RETRY_MS)));
     }
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include "base/wire.h"
+#include "cluster/packet_priority.h"
 #include "sys/loop.h"
 
 /* Corosync signs its own packets with the same key: neither can be taken for the other. */
@@ -150,6 +151,7 @@ ping_decode_probe(LinkProbe *probe, const void *data, size_t length, GBytes *key
     probe->hears = q_get_u8(&reader);
     probe->own_faults = q_get_u8(&reader);
     probe->troubled = q_get_u8(&reader);
+    probe->link_works = false;
     return probe->bytes == length;
 }
 
@@ -203,6 +205,7 @@ listen_on(PingSocket *pings, GSocketFamily family, GError **error)
         return true; /* then Corosync has no link of this family either */
     }
     g_socket_set_blocking(socket, FALSE);
+    packet_priority_as_corosync(g_socket_get_fd(socket));
     enlarge_buffer(socket, SO_RCVBUFFORCE, SO_RCVBUF);
     enlarge_buffer(socket, SO_SNDBUFFORCE, SO_SNDBUF);
     if ((is_six && !g_socket_set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, 1, error))
@@ -246,14 +249,14 @@ ping_socket_free(PingSocket *pings)
 }
 
 static void
-send_datagram(PingSocket *pings, GBytes *datagram, GInetAddress *address)
+send_datagram(PingSocket *pings, GBytes *datagram, GInetAddress *address, int flags)
 {
     GSocket *socket = pings->sockets[g_inet_address_get_family(address) == G_SOCKET_FAMILY_IPV6];
     g_autoptr(GSocketAddress) to = g_inet_socket_address_new(address, pings->port);
+    GOutputVector vector = { g_bytes_get_data(datagram, NULL), g_bytes_get_size(datagram) };
 
     if (socket != NULL) {
-        g_socket_send_to(socket, to, g_bytes_get_data(datagram, NULL), g_bytes_get_size(datagram),
-                         NULL, NULL);
+        g_socket_send_message(socket, to, &vector, 1, NULL, 0, flags, NULL, NULL);
     }
 }
 
@@ -262,7 +265,7 @@ ping_socket_send(PingSocket *pings, const Ping *ping, GInetAddress *address)
 {
     g_autoptr(GBytes) datagram = ping_encode(ping, pings->key);
 
-    send_datagram(pings, datagram, address);
+    send_datagram(pings, datagram, address, 0);
 }
 
 void
@@ -270,5 +273,7 @@ ping_socket_send_probe(PingSocket *pings, const LinkProbe *probe, GInetAddress *
 {
     g_autoptr(GBytes) datagram = ping_encode_probe(probe, pings->key);
 
-    send_datagram(pings, datagram, address);
+    /* Keeps the neighbour entry valid. ARP has no priority, and its loss on a busy port would cut
+     * Corosync's link. */
+    send_datagram(pings, datagram, address, probe->link_works ? MSG_CONFIRM : 0);
 }

@@ -3,6 +3,7 @@
 #include "cluster/cluster_paths.h"
 #include "cluster/connect.h"
 #include "cluster/heartbeat.h"
+#include "cluster/link_mode.h"
 
 enum {
     PORT = 5405, /* of link 0; the others follow (corosync.conf(5), mcastport) */
@@ -115,9 +116,7 @@ measured_bytes(const Sight *sight, Reader *reader, uint32_t id, int link)
 static void
 see_peer(Sight *sight, Reader *reader, unsigned index, RingPeer seen)
 {
-    SightPeer peer = { .id = seen.id,
-                       .name = listed_name(reader, index, seen.id),
-                       .link = cluster_heartbeat_link(reader->stats, seen.id) };
+    SightPeer peer = { .id = seen.id, .name = listed_name(reader, index, seen.id) };
 
     for (int link = 0; link < SIGHT_LINKS; link++) {
         if ((sight->links >> link & 1) != 0) {
@@ -128,7 +127,7 @@ see_peer(Sight *sight, Reader *reader, unsigned index, RingPeer seen)
     }
     g_array_append_val(sight->peers, peer);
     seen.member = is_member(reader, seen.id);
-    seen.heard = peer.link >= 0;
+    seen.heard = cluster_heartbeat_arrives(reader->stats, seen.id);
     sight->view.peers[sight->view.count++] = seen;
 }
 
@@ -152,6 +151,24 @@ see_nodes(Sight *sight, Reader *reader)
     }
 }
 
+static uint64_t
+count_token_losses(Reader *reader)
+{
+    static const char *const keys[] = { "stats.srp.operational_token_lost",
+                                        "stats.srp.commit_token_lost",
+                                        "stats.srp.recovery_token_lost",
+                                        "stats.srp.consensus_timeouts" };
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
+        uint64_t count = 0;
+
+        has_read(reader, cmap_get_uint64(reader->stats, keys[i], &count));
+        sum += count;
+    }
+    return sum;
+}
+
 static GBytes *
 read_key(void)
 {
@@ -166,6 +183,7 @@ static void
 see_settings(Sight *sight, Reader *reader)
 {
     sight->key = read_key();
+    has_read(reader, link_mode_read(reader->map, &sight->uses_all_links));
     sight->overhead_bytes = overhead_bytes(reader);
     sight->heartbeat_bytes = sight->overhead_bytes + KNET_PADDING_BYTES; /* it has no data */
     cmap_get_uint32(reader->map, "runtime.votequorum.this_node_id", &sight->view.own);
@@ -204,6 +222,7 @@ sight_take(void)
         if (CLUSTER_CONNECT(cmap_initialize_map(&reader.stats, CMAP_MAP_STATS)) == CS_OK) {
             see_settings(sight, &reader);
             see_nodes(sight, &reader);
+            sight->token_losses = count_token_losses(&reader);
             sight->is_complete = sight->view.own != 0 && !reader.failed;
             cmap_finalize(reader.stats);
         }

@@ -13,7 +13,6 @@ typedef struct {
     char *name;
     /* The largest UDP payload that Corosync sends on each link; 0: it has not measured it. */
     uint32_t full_bytes[SIGHT_LINKS];
-    int link;                             /* the lowest that is up; -1: none */
     GInetAddress *addresses[SIGHT_LINKS]; /* NULL: no such link, or only a name is known */
 } SightPeer;
 
@@ -23,6 +22,8 @@ typedef struct {
     unsigned links;              /* a bit for each that is configured */
     uint32_t overhead_bytes;     /* that knet adds to a packet */
     uint32_t heartbeat_bytes;    /* upper bound of a ping or pong; below a token's size */
+    bool uses_all_links;         /* it runs with `link_mode: active` */
+    uint64_t token_losses;       /* see RingSample */
     GBytes *key;      /* that it signs its packets with; NULL: it has none in the usual file */
     GArray *peers;    /* SightPeer */
     bool is_complete; /* Corosync has responded to every request */

@@ -20,6 +20,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 # Tests of the same kind that do not fit into the 30 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease',
+  'link-faults-passive', 'link-mode', 'link-busy', 'join-mtu',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',

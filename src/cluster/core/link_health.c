@@ -13,18 +13,21 @@ enum {
     ALIVE_MS = 3000, /* a peer without an echo for so long is dead, or of an earlier release */
     LEAVE_MS = 300,
     LEAVE_ON_TIE_MS = 2000, /* time for the peer to find that it has more trouble than we do */
+    VANISHED_MS = 600,      /* nothing from a peer for so long: it may have died */
+    VANISHED_TOKENS = 8,    /* until the ring has recovered from that, and has forgotten it */
     REPORT_MS = 2000,       /* time for the peer to find that the fault is its own */
 };
 
 typedef struct {
     int64_t sent_ms;
     uint8_t sent[LINK_PROBE_KINDS], echoed[LINK_PROBE_KINDS]; /* a bit for each link */
-    uint32_t search_bytes[LINKS];
+    uint32_t search_bytes[LINKS];                             /* 0 once the result is noted */
 } Round;
 
 typedef struct {
     LinkHealthPeer facts;
-    Round rounds[HISTORY]; /* by number */
+    uint32_t probe_bytes[LINKS]; /* of a full-size probe */
+    Round rounds[HISTORY];       /* by number */
     uint32_t next_round;
     int64_t sent_ms, echo_ms; /* 0: never */
     bool alive;
@@ -42,6 +45,8 @@ struct LinkHealth {
     uint32_t own, own_votes;
     GPtrArray *peers; /* Peer */
     unsigned troubled, own_faults;
+    RingTrouble ring;
+    uint32_t token_ms;
     int64_t leaves_since_ms; /* 0: there is no reason */
     bool is_out;
     bool compares; /* trouble with a peer has begun, so all are probed quickly to find its cause */
@@ -80,6 +85,10 @@ update_facts(Peer *peer, const LinkHealthPeer *facts)
         } else {
             *bytes = CLAMP(*bytes, LINK_PROBE_SMALL_BYTES, LINK_PROBE_MAX_BYTES);
         }
+        /* Corosync adapts to a small MTU after a while, but TCP connections still hang on it. */
+        if (peer->paths[link].fails_bytes == 0) {
+            peer->probe_bytes[link] = *bytes;
+        }
     }
 }
 
@@ -100,6 +109,13 @@ link_health_configure(LinkHealth *health, uint32_t own, uint32_t own_votes,
     health->peers = next;
     health->own = own;
     health->own_votes = own_votes;
+}
+
+void
+link_health_note_ring(LinkHealth *health, const RingSample *sample, int64_t now_ms)
+{
+    ring_trouble_note(&health->ring, sample, now_ms);
+    health->token_ms = sample->token_ms != 0 ? sample->token_ms : health->token_ms;
 }
 
 /* ------------------------------------------------------------------ probes */
@@ -184,7 +200,7 @@ interval_ms(const LinkHealth *health, const Peer *peer, int64_t now_ms, bool *al
                 || (is_lost(round, LINK_PROBE_FULL, link) && now_ms - round->sent_ms >= ECHO_MS);
         }
         *all_well = *all_well && !overdue && path->fault == LINK_FAULT_NONE;
-        if (path->fault != LINK_FAULT_NONE && path->is_heavy && link_path_search_bytes(path) == 0) {
+        if (path->fault != LINK_FAULT_NONE && path->is_heavy && !link_path_is_searching(path)) {
             interval = MIN(interval, FAULTY_MS);
         } else if (overdue && !path->is_silent) {
             interval = suspect;
@@ -207,10 +223,14 @@ send_round(const LinkHealth *health, Peer *peer, bool all_well, int64_t now_ms)
     for (probe.link = 0; probe.link < LINKS; probe.link++) {
         const uint32_t sizes[LINK_PROBE_KINDS] = {
             [LINK_PROBE_SMALL] = all_well ? 0 : LINK_PROBE_SMALL_BYTES,
-            [LINK_PROBE_FULL] = peer->facts.full_bytes[probe.link],
-            [LINK_PROBE_SEARCH] = link_path_search_bytes(&peer->paths[probe.link]),
+            [LINK_PROBE_FULL] = peer->probe_bytes[probe.link],
+            [LINK_PROBE_SEARCH] = link_path_search_bytes(&peer->paths[probe.link], probe.round),
         };
+        const Round *last = round_at(peer, 1);
 
+        probe.link_works =
+            ((last->echoed[LINK_PROBE_SMALL] | last->echoed[LINK_PROBE_FULL]) >> probe.link & 1)
+            != 0;
         round->search_bytes[probe.link] = sizes[LINK_PROBE_SEARCH];
         for (probe.kind = 0; probe.kind < LINK_PROBE_KINDS && has_link(peer, probe.link);
              probe.kind++) {
@@ -237,7 +257,7 @@ judge_path(Peer *peer, int link, int64_t now_ms)
     int count = 0;
 
     for (uint32_t age = 0; age < HISTORY && count < LINK_PATH_ROUNDS; age++) {
-        const Round *round = round_at(peer, age);
+        Round *round = &peer->rounds[(peer->next_round - 1 - age) % HISTORY];
         bool answered = (round->echoed[LINK_PROBE_SMALL] | round->echoed[LINK_PROBE_FULL]) != 0;
 
         if ((answered || next_answered) && later_answered && now_ms - round->sent_ms >= ECHO_MS) {
@@ -249,12 +269,13 @@ judge_path(Peer *peer, int link, int64_t now_ms)
             if (!small_lost && count <= LINK_PATH_ROUNDS / 4) {
                 link_path_note_search(path, round->search_bytes[link],
                                       !is_lost(round, LINK_PROBE_SEARCH, link));
+                round->search_bytes[link] = 0;
             }
         }
         later_answered = later_answered || answered;
         next_answered = answered;
     }
-    link_path_judge(path, rounds, count, peer->facts.full_bytes[link], now_ms);
+    link_path_judge(path, rounds, count, peer->probe_bytes[link], now_ms);
 }
 
 static LinkFaultKind
@@ -306,13 +327,15 @@ link_sets(const Peer *peer)
         const LinkPath *path = &peer->paths[link];
         unsigned bit = has_link(peer, link) ? 1U << link : 0;
         bool faulty = path->fault != LINK_FAULT_NONE;
+        bool has_adapted =
+            path->fault == LINK_FAULT_MTU && peer->facts.full_bytes[link] <= path->passes_bytes;
 
         sets.faulty |= faulty ? bit : 0;
         sets.losing |= faulty && path->is_losing ? bit : 0;
         sets.silent |= path->is_silent ? bit : 0;
         sets.sound |= !faulty && !path->is_silent ? bit : 0;
         sets.clean |= !faulty && link_path_is_clean(path) ? bit : 0;
-        sets.bearable |= !path->is_heavy && !path->is_silent ? bit : 0;
+        sets.bearable |= (!path->is_heavy || has_adapted) && !path->is_silent ? bit : 0;
     }
     return sets;
 }
@@ -401,6 +424,25 @@ leave_after_ms(const LinkHealth *health)
     return 2 * staying_votes > all_votes ? after_ms : -1;
 }
 
+/* The death of a node stalls the ring too. That is no evidence against our links. */
+static bool
+has_peer_vanished(const LinkHealth *health, int64_t now_ms)
+{
+    for (guint i = 0; i < health->peers->len; i++) {
+        const Peer *peer = health->peers->pdata[i];
+        int64_t last_ms = peer->echo_ms;
+
+        for (int link = 0; link < LINKS; link++) {
+            last_ms = MAX(last_ms, peer->heard_ms[link]);
+        }
+        if (last_ms != 0 && round_at(peer, 1)->sent_ms > last_ms && now_ms - last_ms >= VANISHED_MS
+            && now_ms - last_ms < (int64_t)health->token_ms * VANISHED_TOKENS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int
 link_health_poll(LinkHealth *health, int64_t now_ms)
 {
@@ -424,9 +466,17 @@ link_health_poll(LinkHealth *health, int64_t now_ms)
     if (after_ms < 0 || health->leaves_since_ms == 0) {
         health->leaves_since_ms = after_ms < 0 ? 0 : now_ms;
     }
-    health->is_out =
-        after_ms >= 0 && (health->is_out || now_ms - health->leaves_since_ms >= after_ms);
+    bool leaves = now_ms - health->leaves_since_ms >= after_ms
+                  && ring_trouble_suffers(&health->ring, now_ms)
+                  && !has_peer_vanished(health, now_ms);
+    health->is_out = after_ms >= 0 && (health->is_out || leaves);
     return (int)MAX(next_ms - now_ms, 1);
+}
+
+bool
+link_health_has_trouble(const LinkHealth *health)
+{
+    return health->troubled > 0;
 }
 
 bool
@@ -443,7 +493,7 @@ is_reported_here(const LinkHealth *health, const Peer *peer, int link, int64_t n
     bool is_theirs = (peer->view.own_faults >> link & 1) != 0 && peer->facts.member;
 
     return peer->faults[link] != LINK_FAULT_NONE && (is_own || !is_theirs)
-           && link_path_search_bytes(&peer->paths[link]) == 0
+           && (!link_path_is_searching(&peer->paths[link]) || peer->paths[link].search_failed)
            && now_ms - peer->fault_since_ms[link] >= REPORT_MS;
 }
 
@@ -460,7 +510,7 @@ link_health_faults(const LinkHealth *health, int64_t now_ms)
                                 .peer = peer->facts.id,
                                 .is_own = (health->own_faults >> link & 1) != 0,
                                 .passing_bytes = peer->paths[link].passes_bytes,
-                                .full_bytes = peer->facts.full_bytes[link],
+                                .full_bytes = peer->probe_bytes[link],
                                 .loss_percent = peer->paths[link].loss_percent };
 
             if (is_reported_here(health, peer, link, now_ms)) {

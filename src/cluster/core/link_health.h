@@ -1,15 +1,17 @@
 #pragma once
 #include <glib.h>
 #include "cluster/core/inquiry.h"
+#include "cluster/core/ring_trouble.h"
 
 /*
  * Finds links that Corosync considers up, but that lose large or many packets. Its heartbeats are
  * small and one in two suffices, so it keeps using such a link, and the ring stalls for all nodes.
  *
  * Each node sends every other one a small and a full-size probe on each link, and gets them echoed.
- * A faulty link to a peer is blocked while another link to that peer is sound. A node that has no
- * sound link to its peers leaves the ring if the rest has quorum without it. Probes are never
- * blocked, so they also show when the fault ends. No safety rule depends on this.
+ * Where Corosync uses one link at a time, a faulty link to a peer is blocked while another link to
+ * that peer is sound. A node that has no sound link to its peers leaves the ring if the ring
+ * suffers and the rest has quorum without it. Probes are never blocked, so they also show when the
+ * fault ends. No safety rule depends on this.
  */
 typedef struct LinkHealth LinkHealth;
 
@@ -33,7 +35,8 @@ typedef struct {
     LinkProbeKind kind;
     uint64_t nonce; /* of the probing process */
     uint32_t round;
-    uint32_t bytes; /* of the UDP payload */
+    uint32_t bytes;  /* of the UDP payload */
+    bool link_works; /* not sent: the last probe on this link was echoed */
     /* In an echo, the view of its sender: */
     uint8_t hears;      /* a bit for each link on which probes of @to arrive */
     uint8_t own_faults; /* a bit for each link whose fault it has found to be its own */
@@ -61,7 +64,7 @@ typedef struct {
     uint32_t peer;
     bool is_own;            /* it affects most peers, so this node's end is at fault */
     uint32_t passing_bytes; /* MTU: the largest UDP payload that passes */
-    uint32_t full_bytes;    /* MTU: what Corosync needs */
+    uint32_t full_bytes;    /* MTU: what Corosync sent when the fault began */
     int loss_percent;       /* LOSS: of round trips, rounded to tens */
 } LinkFault;
 
@@ -74,6 +77,10 @@ void link_health_free(LinkHealth *health); /* NULL is fine */
 void link_health_configure(LinkHealth *health, uint32_t own, uint32_t own_votes,
                            const LinkHealthPeer *peers, size_t count);
 
+/** link_health_note_ring: what Corosync reports; about once a second while a link is faulty, and
+ *  more often while the ring is stalled */
+void link_health_note_ring(LinkHealth *health, const RingSample *sample, int64_t now_ms);
+
 void link_health_receive(LinkHealth *health, const LinkProbe *probe, int64_t now_ms);
 
 /** link_health_poll: @now_ms: monotonic, above 0. Returns: the time until the next call, in ms */
@@ -81,14 +88,16 @@ int link_health_poll(LinkHealth *health, int64_t now_ms);
 
 /* The results of the last poll. */
 
-/** link_health_blocked: a bit for each link on which Corosync must not hear @peer */
+/** link_health_blocked: a bit for each faulty link to @peer, which Corosync must not depend on; 0
+ *  unless another link is sound */
 unsigned link_health_blocked(const LinkHealth *health, uint32_t peer);
 /** link_health_unusable: those, and the links that are down; 0 unless another link is sound */
 unsigned link_health_unusable(const LinkHealth *health, uint32_t peer);
 /** link_health_blames: a link to @peer is faulty, and @peer has trouble with more nodes than we do
  */
 bool link_health_blames(const LinkHealth *health, uint32_t peer);
-bool link_health_is_out(const LinkHealth *health); /* this node must stay out of the ring */
+bool link_health_has_trouble(const LinkHealth *health); /* all links to some peer lose probes */
+bool link_health_is_out(const LinkHealth *health);      /* this node must stay out of the ring */
 
 /** link_health_faults: at most one for each link; none that the peer reports as its own.
  *  Returns: (transfer full) (element-type LinkFault) */

@@ -2,6 +2,7 @@
 
 enum {
     MTU_ROUNDS = 8,
+    MTU_CONFIRMATIONS = 24,
     NEWEST_ROUNDS = 8,
     SILENT_ROUNDS = 12,
     /* Of 2 * LINK_PATH_ROUNDS probes: */
@@ -58,6 +59,27 @@ link_path_is_clean(const LinkPath *path)
     return path->lost <= CLEAN_LOST;
 }
 
+static void
+give_up_search(LinkPath *path)
+{
+    path->passes_bytes = path->fails_bytes = 0;
+    path->confirmations = 0;
+    path->search_failed = true;
+}
+
+static void
+note_loss(LinkPath *path, int count)
+{
+    int percent = MAX((path->lost * 50 / count + 5) / 10 * 10, 10);
+
+    /* The figure is reported to all nodes, so it does not follow every fluctuation. */
+    if (count == LINK_PATH_ROUNDS || path->fault == LINK_FAULT_NONE) {
+        path->loss_percent = MAX(path->loss_percent, percent);
+    }
+    path->fault = LINK_FAULT_LOSS;
+    path->is_heavy = path->is_heavy || path->lost >= HEAVY_LOST;
+}
+
 void
 link_path_judge(LinkPath *path, const LinkPathRound *rounds, int count, uint32_t full_bytes,
                 int64_t now_ms)
@@ -68,20 +90,16 @@ link_path_judge(LinkPath *path, const LinkPathRound *rounds, int count, uint32_t
     count_losses(rounds, MIN(count, NEWEST_ROUNDS), &newest_lost);
     path->is_losing = newest_lost > 0;
     path->is_silent = count_silent(rounds, count) >= SILENT_ROUNDS;
-    if (drops_full_size(rounds, count) && path->fault != LINK_FAULT_MTU) {
-        path->fault = LINK_FAULT_MTU;
+    if (link_path_is_searching(path) && count > 0 && !rounds[0].full_lost) {
+        give_up_search(path);
+    }
+    if (path->fails_bytes == 0 && drops_full_size(rounds, count)) {
+        note_loss(path, count);
         path->is_heavy = true;
         path->passes_bytes = LINK_PROBE_SMALL_BYTES;
         path->fails_bytes = full_bytes;
     } else if (path->fault != LINK_FAULT_MTU && path->lost >= FAULTY_LOST && gaps >= GAPS_MIN) {
-        int percent = MAX((path->lost * 50 / count + 5) / 10 * 10, 10);
-
-        /* The figure is reported to all nodes, so it does not follow every fluctuation. */
-        if (count == LINK_PATH_ROUNDS || path->fault == LINK_FAULT_NONE) {
-            path->loss_percent = MAX(path->loss_percent, percent);
-        }
-        path->fault = LINK_FAULT_LOSS;
-        path->is_heavy = path->is_heavy || path->lost >= HEAVY_LOST;
+        note_loss(path, count);
     }
     if (!link_path_is_clean(path) || count == 0) {
         path->clean_since_ms = 0;
@@ -92,18 +110,36 @@ link_path_judge(LinkPath *path, const LinkPathRound *rounds, int count, uint32_t
     }
 }
 
-uint32_t
-link_path_search_bytes(const LinkPath *path)
+bool
+link_path_is_searching(const LinkPath *path)
 {
-    return path->fault == LINK_FAULT_MTU && path->fails_bytes > path->passes_bytes + 1
-               ? (path->passes_bytes + path->fails_bytes) / 2
-               : 0;
+    return path->fault == LINK_FAULT_LOSS && path->fails_bytes != 0;
+}
+
+uint32_t
+link_path_search_bytes(const LinkPath *path, uint32_t round)
+{
+    if (!link_path_is_searching(path)) {
+        return 0;
+    }
+    if (path->fails_bytes > path->passes_bytes + 1) {
+        return (path->passes_bytes + path->fails_bytes) / 2;
+    }
+    return round % 2 == 0 ? path->passes_bytes : path->fails_bytes;
 }
 
 void
 link_path_note_search(LinkPath *path, uint32_t bytes, bool passed)
 {
-    if (bytes != 0 && bytes == link_path_search_bytes(path)) {
+    if (bytes == 0 || !link_path_is_searching(path)) {
+        return;
+    }
+    if (passed ? bytes >= path->fails_bytes : bytes <= path->passes_bytes) {
+        give_up_search(path);
+    } else if (bytes > path->passes_bytes && bytes < path->fails_bytes) {
         *(passed ? &path->passes_bytes : &path->fails_bytes) = bytes;
+    } else if (path->fails_bytes <= path->passes_bytes + 1
+               && ++path->confirmations >= MTU_CONFIRMATIONS) {
+        path->fault = LINK_FAULT_MTU;
     }
 }

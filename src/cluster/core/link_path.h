@@ -17,8 +17,12 @@ typedef struct {
     bool is_silent;      /* nothing is echoed: Corosync sees that too */
     int lost;            /* probes, of the last rounds */
     int loss_percent;
-    int64_t clean_since_ms;             /* 0: it is not */
-    uint32_t passes_bytes, fails_bytes; /* MTU: the bounds of the search */
+    int64_t clean_since_ms; /* 0: it is not */
+    /* A full queue also drops large packets first. The fault is a loss until a search has found a
+     * size that always passes, while one byte more never does. */
+    uint32_t passes_bytes, fails_bytes; /* the bounds of the search; 0: there is none */
+    int confirmations;                  /* probes of these two sizes that went as expected */
+    bool search_failed;
 } LinkPath;
 
 /** link_path_judge: @rounds: newest first, at most LINK_PATH_ROUNDS */
@@ -27,6 +31,8 @@ void link_path_judge(LinkPath *path, const LinkPathRound *rounds, int count, uin
 
 bool link_path_is_clean(const LinkPath *path);
 
-/** link_path_search_bytes: the size to try next; 0: the MTU is known, or not at fault */
-uint32_t link_path_search_bytes(const LinkPath *path);
+/** link_path_search_bytes: the size to try in the round @round; 0: there is no search */
+uint32_t link_path_search_bytes(const LinkPath *path, uint32_t round);
+bool link_path_is_searching(const LinkPath *path);
+/** link_path_note_search: once for each probe, and only if the small one of its round passed */
 void link_path_note_search(LinkPath *path, uint32_t bytes, bool passed);

@@ -7,6 +7,9 @@ enum { NODES_MAX = 5, LINKS = 2, FULL_BYTES = 1472, STEP_MS = 10, SEEDS = 4, DET
 typedef struct {
     uint32_t mtu_bytes; /* of the UDP payload; 0: sound */
     int in_percent, out_percent;
+    /* A full queue towards the node: it has room for any packet so often, else for about 400 bytes
+     */
+    int room_percent;
 } Port;
 
 typedef struct World World;
@@ -25,6 +28,7 @@ struct World {
     int count;
     int64_t now_ms;
     QRandom random;
+    bool ring_copes;           /* else it is stalled all the time */
     uint32_t lossy_pair;       /* a bit for each of two node ids: half of their packets are lost */
     Node nodes[NODES_MAX + 1]; /* by id */
 };
@@ -46,6 +50,10 @@ transmit(const LinkProbe *probe, void *data)
     const Port *in = &to->ports[probe->link];
     int pair_percent = world->lossy_pair == (1U << probe->from | 1U << probe->to) ? 50 : 0;
 
+    if (in->room_percent > 0 && q_random_between(&world->random, 1, 100) > in->room_percent
+        && probe->bytes > q_random_between(&world->random, 400, 403)) {
+        return;
+    }
     if (!drops(world, out, MAX(out->out_percent, pair_percent), probe->bytes)
         && !drops(world, in, in->in_percent, probe->bytes)) {
         g_array_append_vals(to->inbox, probe, 1);
@@ -80,6 +88,9 @@ step_node(World *world, Node *node)
         link_health_receive(node->health, &g_array_index(node->inbox, LinkProbe, i), world->now_ms);
     }
     g_array_set_size(node->inbox, 0);
+    link_health_note_ring(node->health,
+                          &(RingSample){ .token_ms = 1000, .stalled = !world->ring_copes },
+                          world->now_ms);
     if (world->now_ms >= node->poll_ms) {
         node->poll_ms = world->now_ms + link_health_poll(node->health, world->now_ms);
         node->was_out = node->was_out || link_health_is_out(node->health);
@@ -327,6 +338,90 @@ test_no_false_alarm(void)
     }
 }
 
+static void
+test_stays_while_ring_copes(void)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(bad_ports); i++) {
+        g_autoptr(World) world = world_new(3, 1, 0);
+
+        g_test_message("case %zu", i);
+        world->ring_copes = true;
+        run(world, 5000);
+        world->nodes[3].ports[0] = bad_ports[i].port;
+        run(world, 20000);
+        g_assert_cmpint(fault_of(world, 3).kind, ==, bad_ports[i].kind);
+        assert_only_left(world, 0);
+        world->ring_copes = false;
+        run(world, 700);
+        g_assert_true(link_health_is_out(world->nodes[3].health));
+        world->ring_copes = true; /* without the node */
+        run(world, 20000);
+        g_assert_true(link_health_is_out(world->nodes[3].health));
+        assert_only_left(world, 3);
+    }
+}
+
+static void
+test_congestion_is_no_mtu(void)
+{
+    static const int room_percents[] = { 2, 10, 30, 50 };
+
+    for (size_t i = 0; i < SEEDS * G_N_ELEMENTS(room_percents); i++) {
+        g_autoptr(World) world = world_new(3, 1, (int)(i % SEEDS));
+        bool reported = false;
+
+        g_test_message("case %zu", i);
+        world->nodes[3].ports[0].room_percent = room_percents[i / SEEDS];
+        for (int step = 0; step < 600; step++) {
+            run(world, 100);
+            for (int id = 1; id <= world->count; id++) {
+                g_assert_cmpint(fault_of(world, id).kind, !=, LINK_FAULT_MTU);
+            }
+            reported = reported || fault_of(world, 3).kind == LINK_FAULT_LOSS;
+        }
+        g_assert_true(reported);
+    }
+}
+
+static void
+test_stall_by_dead_node(void)
+{
+    for (int seed = 0; seed < SEEDS; seed++) {
+        g_autoptr(World) world = world_new(5, 1, seed);
+
+        world->ring_copes = true;
+        run(world, 5000);
+        world->nodes[3].ports[0].room_percent = 10;
+        run(world, 10000);
+        world->nodes[1].stalled = true;
+        run(world, RING_STALL_MS);
+        world->ring_copes = false;
+        run(world, 2200);
+        world->ring_copes = true;
+        run(world, 20000);
+        assert_only_left(world, 0);
+    }
+}
+
+static void
+test_corosync_adapts(void)
+{
+    g_autoptr(World) world = world_new(3, 1, 0);
+    const LinkHealthPeer peers[] = { { .id = 1, .votes = 1, .full_bytes = { 990 } },
+                                     { .id = 2, .votes = 1, .full_bytes = { 990 } } };
+
+    world->ring_copes = true;
+    run(world, 5000);
+    world->nodes[3].ports[0].mtu_bytes = 1000;
+    run(world, 15000);
+    link_health_configure(world->nodes[3].health, 3, 1, peers, G_N_ELEMENTS(peers));
+    world->ring_copes = false;
+    run(world, 30000);
+    g_assert_cmpint(fault_of(world, 3).kind, ==, LINK_FAULT_MTU);
+    assert_only_left(world, 0);
+    assert_recovers(world);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -339,5 +434,9 @@ main(int argc, char **argv)
     g_test_add_func("/link-health/nobody-leaves", test_nobody_leaves);
     g_test_add_func("/link-health/one-direction", test_one_direction);
     g_test_add_func("/link-health/no-false-alarm", test_no_false_alarm);
+    g_test_add_func("/link-health/stays-while-ring-copes", test_stays_while_ring_copes);
+    g_test_add_func("/link-health/congestion-is-no-mtu", test_congestion_is_no_mtu);
+    g_test_add_func("/link-health/stall-by-dead-node", test_stall_by_dead_node);
+    g_test_add_func("/link-health/corosync-adapts", test_corosync_adapts);
     return g_test_run();
 }
