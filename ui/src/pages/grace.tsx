@@ -11,7 +11,9 @@ const EVERY_MS = 2000;
 const endGrace = () =>
     confirm({
         title: t('End the grace'),
-        text: t('The HA VMs of the missing nodes start on other nodes. Any that are only suspended there lose their memory.'),
+        text: t(
+            'The HA VMs of the missing nodes start on other nodes. Any that are only suspended there lose their memory.',
+        ),
         action: t('Recover now'),
         run: () => call('POST /cluster/ha/status/end-grace'),
     });
@@ -23,10 +25,13 @@ function GraceBanner() {
         <p class="banner warn" role="status">
             <Icon name="paused" />
             <span class="space">
-                {t('The cluster had lost quorum, and waits for {nodes} before it recovers VMs from there: {time} left.', {
-                    nodes: grace.nodes.join(', '),
-                    time: duration(grace.left),
-                })}
+                {t(
+                    'The cluster had lost quorum, and waits for {nodes} before it recovers VMs from there: {time} left.',
+                    {
+                        nodes: grace.nodes.join(', '),
+                        time: duration(grace.left),
+                    },
+                )}
             </span>
             {may('Sys.Console') && (
                 <Button writes onClick={endGrace}>
