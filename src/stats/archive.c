@@ -292,20 +292,44 @@ static const struct {
     { "month", 1800, 1440 }, { "year", 21600, 1440 }, { "decade", 604800, 570 },
 };
 
+static int
+find_timeframe(const char *name)
+{
+    int frame = 0;
+
+    while (frame + 1 < (int)G_N_ELEMENTS(timeframes) && strcmp(timeframes[frame].name, name) != 0) {
+        frame++;
+    }
+    return frame;
+}
+
+/* As of an archive without samples: clients divide by the number of rows. */
+static JsonArray *
+rows_without_samples(const char *timeframe, int64_t now_s)
+{
+    int frame = find_timeframe(timeframe);
+    int64_t step_s = timeframes[frame].step_s;
+    JsonArray *rows = json_array_new();
+
+    for (int age = timeframes[frame].rows - 1; age >= 0; age--) {
+        JsonObject *row = json_object_new();
+
+        json_object_set_int_member(row, "time", (now_s / step_s - age) * step_s);
+        json_array_add_object_element(rows, row);
+    }
+    return rows;
+}
+
 static JsonArray *
 fetch(const Rrd *rrd, const char *file, const char *timeframe, const char *function, int64_t now_s,
       GError **error)
 {
     StatsTimeline timeline = timeline_at(now_s);
-    int frame = 0;
+    int frame = find_timeframe(timeframe);
     unsigned long columns, step;
     char **names;
     double *values;
 
-    while (frame + 1 < (int)G_N_ELEMENTS(timeframes)
-           && strcmp(timeframes[frame].name, timeframe) != 0) {
-        frame++;
-    }
     step = (unsigned long)timeframes[frame].step_s;
     time_t end = (time_t)(timeline.last_s / (int64_t)step * (int64_t)step);
     time_t start = end - (time_t)step * timeframes[frame].rows;
@@ -374,7 +398,7 @@ stats_archive_read(const char *key, const char *timeframe, const char *function,
     const GPtrArray *samples = g_hash_table_lookup(waiting, key);
     if (copy_file(key, copy, error) && (samples == NULL || apply(rrd, copy, key, samples, error))) {
         rows = access(copy, F_OK) == 0 ? fetch(rrd, copy, timeframe, function, now_s, error)
-                                       : json_array_new();
+                                       : rows_without_samples(timeframe, now_s);
     }
     unlink(copy);
     return rows;

@@ -23,7 +23,7 @@ bool stats_archive_write(GError **error);
  * @timeframe: "hour", "day", "week", "month", "year", "decade"
  * @function: "AVERAGE" or "MAX"
  *
- * Returns: (transfer full): rows by time, with what is known; empty for a thing without figures
+ * Returns: (transfer full): rows by time; a row without samples has only its time
  */
 JsonArray *stats_archive_read(const char *key, const char *timeframe, const char *function,
                               int64_t now_s, GError **error);
