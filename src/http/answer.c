@@ -1,7 +1,9 @@
 #include "http/answer.h"
+#include <errno.h>
 #include <string.h>
 #include "http/html.h"
 #include "http/server.h"
+#include "sys/paths.h"
 
 enum { PHRASE_MAX = 500 };
 
@@ -133,13 +135,55 @@ is_code_forwarded(int code)
            || code == Q_ERROR_UNREACHABLE || code == Q_ERROR_UNSUPPORTED;
 }
 
+/* Whether @error reports a fault of a node, a daemon or a storage, and nothing about the object of
+ * the request. Other errors may quote a task or a guest agent, and stay as they are. */
+static bool
+is_outage(const GError *error)
+{
+    bool is_enoent = g_str_has_suffix(error->message, g_strerror(ENOENT));
+    bool names_own_file =
+        strstr(error->message, Q_PVE_DIR) != NULL || strstr(error->message, Q_RUN_DIR) != NULL;
+
+    if (error->domain != Q_ERROR || (is_enoent && names_own_file)) {
+        return true;
+    }
+    switch (error->code) {
+    case Q_ERROR_BUSY:
+    case Q_ERROR_TIMEOUT:
+    case Q_ERROR_UNKNOWN:
+    case Q_ERROR_NO_QUORUM:
+    case Q_ERROR_UNREACHABLE:
+        return true;
+    case Q_ERROR_NOT_FOUND: /* a missing object has a message of its own */
+        return is_enoent;
+    case Q_ERROR_IO:
+        return g_str_has_prefix(error->message, "storage '");
+    default:
+        return false;
+    }
+}
+
+/* Terraform's providers take these words in an error for a deleted object, and create it again. */
+static GString *
+client_message(const GError *error)
+{
+    GString *message = g_string_new(error->message);
+
+    if (is_outage(error)) {
+        g_string_replace(message, "No such file or directory", "file is unavailable (ENOENT)", 0);
+        g_string_replace(message, "does not exist", "is unavailable", 0);
+    }
+    return message;
+}
+
 static HttpAnswer
 answer_error(HttpFormat format, const GError *error, bool with_code)
 {
     const GPtrArray *blames = q_error_blames(error);
     int status = q_error_http_status(error);
     g_autoptr(JsonObject) envelope = json_object_new();
-    g_autoptr(GString) message = g_string_new(error->message);
+    g_autoptr(GString) message = client_message(error);
+    g_autofree char *phrase = phrase_of(message->str);
 
     /* The phrase alone tells too little where only the message is shown. */
     if (blames != NULL && blames->len >= 2) {
@@ -148,7 +192,6 @@ answer_error(HttpFormat format, const GError *error, bool with_code)
     }
     g_string_append_c(message, '\n');
     if (format == HTTP_HTML) {
-        g_autofree char *phrase = phrase_of(error->message);
         return http_html_refusal(status, phrase, message->str);
     }
     json_object_set_null_member(envelope, "data");
@@ -167,7 +210,7 @@ answer_error(HttpFormat format, const GError *error, bool with_code)
         }
     }
     return (HttpAnswer){ .status = is_extjs(format) ? 200 : status,
-                         .phrase = is_extjs(format) ? g_strdup("OK") : phrase_of(error->message),
+                         .phrase = is_extjs(format) ? g_strdup("OK") : g_steal_pointer(&phrase),
                          .body = envelope_text(format, envelope) };
 }
 

@@ -381,6 +381,18 @@ is_nobody(const Call *call, const GError *error)
            && q_error_http_status(error) == 401;
 }
 
+/* If quorate-cfsd has stopped during the call, whatever was read through /etc/pve looked absent. */
+static void
+confirm_missing(GError **error)
+{
+    g_autoptr(GError) outage = NULL;
+
+    if (g_error_matches(*error, Q_ERROR, Q_ERROR_NOT_FOUND) && !keys_are_readable(&outage)) {
+        g_clear_error(error);
+        q_propagate_error(error, &outage);
+    }
+}
+
 void
 http_call_work(gpointer data, gpointer unused)
 {
@@ -396,6 +408,7 @@ http_call_work(gpointer data, gpointer unused)
     g_autoptr(JsonObject) raw = authenticate(call, &error) ? read_parameters(call, &error) : NULL;
     g_autoptr(JsonNode) answer = raw != NULL ? run_method(call, raw, &extra, &error) : NULL;
 
+    confirm_missing(&error);
     audit(call, raw, &extra, error);
     if (call->is_login) {
         audit_login(call, raw, answer, error);

@@ -430,6 +430,40 @@ test_pages(void)
     http_answer_clear(&login);
 }
 
+#define ENOENT_TEXT ": No such file or directory"
+
+static void
+test_outages(void)
+{
+    static const struct {
+        const char *message;
+        QError code;
+        bool reads_as_deleted;
+    } cases[] = {
+        { "cannot open '/etc/pve/priv/authkey.key'" ENOENT_TEXT, Q_ERROR_NOT_FOUND, false },
+        { "cannot be checked: /etc/pve/authkey.pub" ENOENT_TEXT, Q_ERROR_INTERNAL, false },
+        { "cannot connect" ENOENT_TEXT, Q_ERROR_UNREACHABLE, false },
+        { "storage 'a' is offline: '/mnt/a' does not exist", Q_ERROR_BUSY, false },
+        { "storage 'a': dataset 'b' does not exist, or is not imported", Q_ERROR_IO, false },
+        { "storage 'a' does not exist", Q_ERROR_NOT_FOUND, true },
+        { "volume 'a:b' does not exist", Q_ERROR_IO, true },          /* of a task */
+        { "pool 'a' does not exist", Q_ERROR_INTERNAL, true },        /* of an older node */
+        { "failed to open file '/a'" ENOENT_TEXT, Q_ERROR_IO, true }, /* of a guest agent */
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(GError) error = g_error_new_literal(Q_ERROR, cases[i].code, cases[i].message);
+        HttpAnswer answer = http_answer_error(HTTP_JSON, error);
+        g_autofree char *all = g_strconcat(answer.phrase, answer.body, NULL);
+
+        g_test_message("%s", all);
+        g_assert_cmpint(answer.status, ==, 500);
+        g_assert_true(g_regex_match_simple("does not exist|No such file", all, 0, 0)
+                      == cases[i].reads_as_deleted);
+        http_answer_clear(&answer);
+    }
+}
+
 /* Nothing that a message contains may end the status line. */
 static void
 test_phrase(void)
@@ -499,6 +533,7 @@ main(int argc, char **argv)
     g_test_add_func("/http/json-key-limit", test_json_key_limit);
     g_test_add_func("/answer/envelopes", test_answers);
     g_test_add_func("/answer/phrase", test_phrase);
+    g_test_add_func("/answer/outages", test_outages);
     g_test_add_func("/credentials", test_credentials);
     return g_test_run();
 }
