@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/core/drive.h"
+#include "guest/core/node_config.h"
 #include "guest/backup_lock.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
@@ -19,6 +20,7 @@
  * the middle goes on there. */
 #define MARK Q_RUN_DIR "/onboot"
 #define DONE "done"
+#define DELAYED "delayed" /* the node's initial delay has passed */
 #define MARK_MAX (1 << 20)
 #define DELAY_S 3
 #define DOWN_S 180
@@ -273,6 +275,23 @@ read_mark_since_import(CfsClient *cfs)
     return mark(lines, state) ? g_steal_pointer(&lines) : NULL;
 }
 
+/* Once in a boot. Returns: false if that cannot be recorded */
+static bool
+wait_initial_delay(CfsClient *cfs, GString *lines)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s/config", cfs_client_node(cfs));
+    g_autofree char *config = cfs_read(cfs, path, NULL, NULL, NULL);
+    int delay_s =
+        node_config_number(config, NODE_CONFIG_ONBOOT_DELAY, NODE_CONFIG_ONBOOT_DELAY_MAX_S);
+
+    if (delay_s <= 0 || strstr(lines->str, DELAYED) != NULL) {
+        return true;
+    }
+    q_info("VMs to start at boot: waiting for %d s (" NODE_CONFIG_ONBOOT_DELAY ")", delay_s);
+    g_usleep((gulong)delay_s * G_USEC_PER_SEC);
+    return mark(lines, DELAYED);
+}
+
 void
 guest_onboot(CfsClient *cfs)
 {
@@ -281,6 +300,9 @@ guest_onboot(CfsClient *cfs)
         lines != NULL && cfs_quorate(cfs, NULL) ? entries_to_start(cfs, lines) : NULL;
     int64_t waited_s = 0;
 
+    if (entries != NULL && entries->len > 0 && !wait_initial_delay(cfs, lines)) {
+        return;
+    }
     while (entries != NULL && entries->len > 0) {
         /* An import may have arrived between the first check and the listing of the VMs. */
         if (!cfs_quorate(cfs, NULL) || !guest_import_check(cfs, NULL)) {

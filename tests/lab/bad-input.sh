@@ -90,7 +90,7 @@ refused node1 "*scsi0: storage 'nostore' does not exist*" qm create 100 --scsi0 
 refused node1 "*scsi1: storage 'nostore' does not exist*" qm create 100 --scsi0 shared:1 --scsi1 nostore:1
 refused node1 "*scsi0: invalid size of*must be more than 0*" qm create 100 --scsi0 shared:99999999999
 refused node1 "*unable to parse directory volume name*" qm create 100 --scsi0 shared:../../etc/passwd
-refused node1 "*device 'scsi9' does not exist*" qm create 100 --boot order=scsi9
+refused node1 "*device 'scsi99' does not exist*" qm create 100 --boot order=scsi99
 refused node1 "*4242.conf' does not exist*" qm start 4242
 refused node1 "*unknown command 'bogus'*" qm bogus
 on node2 qm create 100 --name there > /dev/null

@@ -1,15 +1,55 @@
 #include "api/nodes/methods.h"
+#include <string.h>
 #include "base/round_trip.h"
 #include "base/text_lines.h"
 #include "cfs/queries.h"
 #include "guest/core/balloon.h"
+#include "guest/core/node_config.h"
 
 /* Options of one node, in the file nodes/NODE/config. Lines of other keys stay as they are. */
 
+#define DELAY_DOC "Seconds that the node waits before it starts the first VM that has onboot set."
+
+enum { DESCRIPTION_MAX_LENGTH = 65536 };
+
 typedef struct {
-    char *node, *delete, *digest;
-    int64_t target;
+    const char *key;
+    int max; /* of a number; 0: the description */
+} NodeOption;
+
+static const NodeOption options[] = {
+    { "description" },
+    { GUEST_BALLOON_TARGET, 100 },
+    { NODE_CONFIG_ONBOOT_DELAY, NODE_CONFIG_ONBOOT_DELAY_MAX_S },
+};
+
+typedef struct {
+    char *node, *description, *digest;
+    char **delete;
+    int64_t target, delay_s;
 } ConfigArgs;
+
+static const NodeOption *
+find_option(const char *key)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
+        if (q_text_key_equal(options[i].key, key)) {
+            return &options[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns: (transfer full) (nullable): NULL if it is not set, or invalid */
+static char *
+read_option(const char *text, const NodeOption *option)
+{
+    if (option->max == 0) {
+        return node_config_description(text);
+    }
+    int number = node_config_number(text, option->key, option->max);
+    return number >= 0 ? g_strdup_printf("%d", number) : NULL;
+}
 
 static const ApiParam read_params[] = {
     API_PARAM(ConfigArgs, node, API_NODE, .doc = "Name of the node."),
@@ -19,9 +59,29 @@ static const ApiParam read_params[] = {
 static const ApiColumn read_columns[] = {
     { GUEST_BALLOON_TARGET, API_INTEGER, .optional = true,
       .doc = "Memory usage of the node that automatic ballooning aims for, in percent." },
+    { NODE_CONFIG_ONBOOT_DELAY, API_INTEGER, .optional = true, .doc = DELAY_DOC },
+    { "description", API_STRING, .optional = true, .doc = "Free-form description." },
     { "digest", API_STRING, .optional = true, .doc = "Digest of the file." },
     { 0 },
 };
+
+/* Returns: (transfer full) (nullable): why @line is ignored */
+static char *
+line_problem(const char *line)
+{
+    g_autofree char *key = g_strdup(line);
+
+    if (q_text_option_split(key) == NULL) {
+        return *key == '\0' || *key == '#' ? NULL : g_strdup("expected 'KEY: VALUE'");
+    }
+    const NodeOption *option = find_option(key);
+    if (option == NULL || option->max == 0) {
+        return g_strdup("the option is not supported");
+    }
+    return node_config_number(line, key, option->max) < 0
+               ? g_strdup_printf("expected a number from 0 to %d", option->max)
+               : NULL;
+}
 
 static void
 warn_about_lines(ApiCall *call, const char *path, const char *text)
@@ -30,16 +90,11 @@ warn_about_lines(ApiCall *call, const char *path, const char *text)
 
     for (int i = 0; lines[i] != NULL; i++) {
         g_autofree char *excerpt = q_text_excerpt(g_strchug(lines[i]));
-        bool is_valid = guest_balloon_target(lines[i], -1) >= 0;
+        g_autofree char *problem = line_problem(lines[i]);
 
-        if (*excerpt == '\0' || *excerpt == '#' || is_valid) {
-            continue;
+        if (problem != NULL) {
+            api_warn(call, "%s: line %d: '%s' is ignored: %s", path, i + 1, excerpt, problem);
         }
-        const char *problem = q_text_option_split(lines[i]) == NULL ? "expected 'KEY: VALUE'"
-                              : q_text_key_equal(lines[i], GUEST_BALLOON_TARGET)
-                                  ? "expected a number from 0 to 100"
-                                  : "the option is not supported";
-        api_warn(call, "%s: line %d: '%s' is ignored: %s", path, i + 1, excerpt, problem);
     }
 }
 
@@ -55,11 +110,12 @@ read_run(ApiCall *call, const void *data, GError **error)
     }
     g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
     warn_about_lines(call, path, text);
-    int target = guest_balloon_target(text, -1);
     JsonObject *answer = json_object_new();
     json_object_set_string_member(answer, "digest", digest);
-    if (target >= 0) {
-        json_object_set_int_member(answer, GUEST_BALLOON_TARGET, target);
+    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
+        g_autofree char *value = read_option(text, &options[i]);
+
+        q_json_set_optional(answer, options[i].key, value); /* the columns set its type */
     }
     return q_json_node_object(answer);
 }
@@ -82,42 +138,73 @@ static const ApiParam set_params[] = {
     API_PARAM(ConfigArgs, target, API_INTEGER, API_NAME(GUEST_BALLOON_TARGET), .optional = true,
               .def = G_STRINGIFY(GUEST_BALLOON_TARGET_PERCENT), API_MIN(0), API_MAX(100),
               .doc = "Memory usage of the node that automatic ballooning aims for, in percent."),
-    API_PARAM(ConfigArgs, delete, API_STRING, .optional = true, .pattern = GUEST_BALLOON_TARGET,
-              .doc = "Option to reset to its default."),
+    API_PARAM(ConfigArgs, delay_s, API_INTEGER, API_NAME(NODE_CONFIG_ONBOOT_DELAY),
+              .optional = true, .def = "0", API_MIN(0), API_MAX(NODE_CONFIG_ONBOOT_DELAY_MAX_S),
+              .doc = DELAY_DOC),
+    API_PARAM(ConfigArgs, description, API_STRING, .optional = true,
+              .max_length = DESCRIPTION_MAX_LENGTH, .doc = "Free-form description."),
+    API_PARAM(ConfigArgs, delete, API_LIST, .optional = true,
+              .doc = "Options to reset to their defaults."),
     API_PARAM(ConfigArgs, digest, API_STRING, .optional = true, .max_length = 40,
               .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
 
+typedef struct {
+    const char *digest;
+    const char *values[G_N_ELEMENTS(options)]; /* NULL: unchanged; "": deleted */
+} Update;
+
 static char *
 change(const char *text, gpointer data, GError **error)
 {
-    const ConfigArgs *args = data;
+    const Update *update = data;
     g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
+    g_autofree char *changed = g_strdup(text);
 
-    if (!api_check_digest(args->digest, digest, error)) {
+    if (!api_check_digest(update->digest, digest, error)) {
         return NULL;
     }
-    int target = args->delete != NULL ? -1 : (int)args->target;
-    g_autofree char *changed = guest_balloon_with_target(text, target);
-    return guest_balloon_target(changed, -1) == target
-                   || q_round_trip_refuse(error, GUEST_BALLOON_TARGET, NULL)
-               ? g_steal_pointer(&changed)
-               : NULL;
+    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
+        if (update->values[i] == NULL) {
+            continue;
+        }
+        g_autofree char *before = changed;
+        changed = node_config_with(before, options[i].key, update->values[i]);
+        g_autofree char *read = read_option(changed, &options[i]);
+        if (strcmp(read != NULL ? read : "", update->values[i]) != 0) {
+            q_round_trip_refuse(error, options[i].key, NULL);
+            return NULL;
+        }
+    }
+    return g_steal_pointer(&changed);
 }
 
 static JsonNode *
 set_run(ApiCall *call, const void *data, GError **error)
 {
-    ConfigArgs args = *(const ConfigArgs *)data;
+    const ConfigArgs *args = data;
     g_autofree char *path = g_strdup_printf("nodes/%s/config", call->node);
+    Update update = { .digest = args->digest };
 
-    if (api_given(call, GUEST_BALLOON_TARGET) == (args.delete != NULL)) {
-        api_blame(error, GUEST_BALLOON_TARGET, "cannot be set and deleted at the same time");
-        return NULL;
+    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
+        update.values[i] = api_given_text(call, options[i].key);
+    }
+    for (char **key = args->delete; key != NULL && *key != NULL; key++) {
+        const NodeOption *option = find_option(*key);
+
+        if (option == NULL) {
+            api_blame(error, "delete", "no such option '%s'", *key);
+            return NULL;
+        }
+        if (api_given(call, option->key)) {
+            api_blame(error, option->key, "cannot be set and deleted at the same time");
+            return NULL;
+        }
+        update.values[option - options] = "";
     }
     CfsClient *cfs = api_cfs(call, error);
-    return cfs != NULL && cfs_modify(cfs, path, change, &args, error) ? q_json_node_null() : NULL;
+    return cfs != NULL && cfs_modify(cfs, path, change, &update, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_nodes_set_config = {

@@ -5,6 +5,7 @@
 #include "api/sdn/methods.h"
 #include "base/round_trip.h"
 #include "cfs/datacenter.h"
+#include "guest/core/empty_value.h"
 #include "guest/core/mapping.h"
 #include "guest/core/drive.h"
 #include "guest/core/cpu_model.h"
@@ -52,6 +53,11 @@ describe(size_t n, ApiParam *param)
         .properties = key->properties,
         .secret = strcmp(key->name, "cipassword") == 0,
     };
+    if (key->pattern != NULL && guest_key_unset_by_empty(key)) {
+        g_autofree char *or_empty = g_strdup_printf("(%s)?", key->pattern);
+
+        param->pattern = g_intern_string(or_empty);
+    }
     if (key->count > 0) {
         param->has_max = true;
         param->max = key->count - 1;
@@ -90,6 +96,9 @@ check_cpu(const char *value, GError **error)
 static bool
 check_key(const char *name, const char *value, GError **error)
 {
+    if (guest_value_unsets(name, value)) {
+        return true;
+    }
     const GuestKey *key = guest_key_find(name, NULL);
     g_autofree char *checked =
         key != NULL ? guest_key_check(key, value, Q_PROPERTY_STRICT, error) : NULL;

@@ -5,6 +5,7 @@
 #include "base/sorted.h"
 #include "guest/attach.h"
 #include "guest/core/cloudinit.h"
+#include "guest/core/empty_value.h"
 #include "guest/core/machine.h"
 #include "guest/core/no_effect.h"
 #include "guest/core/snapshot.h"
@@ -247,36 +248,40 @@ note_cloudinit(const Setting *setting, const char *name, const char *before, con
 }
 
 static bool
+delete_key(Setting *setting, const char *name, GError **error)
+{
+    const char *present = guest_get(guest_config_main(setting->file->config), name);
+
+    if (!qemu_check_key(setting->call, setting->args->vmid, NULL, name, NULL, present, error)
+        || is_removal_protected(setting, name, error)
+        || is_needed_by_snapshot(setting, guest_key_find(name, NULL), name, error)) {
+        return false;
+    }
+    note_cloudinit(setting, name, present, NULL);
+    guest_change_delete(setting->file->config, name, setting->args->force, &setting->change);
+    return true;
+}
+
+static bool
 delete_keys(Setting *setting, GError **error)
 {
     char **names = setting->args->delete;
 
     for (int i = 0; names != NULL && names[i] != NULL; i++) {
-        const char *present = guest_get(guest_config_main(setting->file->config), names[i]);
-        const GuestKey *key = guest_key_find(names[i], NULL);
+        const char *value = g_hash_table_lookup(setting->args->keys, names[i]);
 
-        if (g_hash_table_contains(setting->args->keys, names[i])) {
+        if (value != NULL && !guest_value_unsets(names[i], value)) {
             return api_blame(error, "delete", "cannot set and delete '%s' at the same time",
                              names[i]);
         }
         if (!is_there(setting, names[i])) {
-            if (key == NULL) {
+            if (guest_key_find(names[i], NULL) == NULL) {
                 return api_blame(error, "delete", "unknown option '%s'", names[i]);
             }
             api_warn(setting->call, "'%s' is not set", names[i]);
-            continue;
-        }
-        if (!qemu_check_key(setting->call, setting->args->vmid, NULL, names[i], NULL, present,
-                            error)
-            || is_removal_protected(setting, names[i], error)) {
+        } else if (!delete_key(setting, names[i], error)) {
             return false;
         }
-        if (is_needed_by_snapshot(setting, key, names[i], error)) {
-            return false;
-        }
-        note_cloudinit(setting, names[i], present, NULL);
-        guest_change_delete(setting->file->config, names[i], setting->args->force,
-                            &setting->change);
     }
     return true;
 }
@@ -308,6 +313,12 @@ set_keys(Setting *setting, GError **error)
         const char *value = g_hash_table_lookup(setting->args->keys, name);
         const char *present = guest_get(guest_config_main(setting->file->config), name);
 
+        if (guest_value_unsets(name, value)) {
+            if (is_there(setting, name) && !delete_key(setting, name, error)) {
+                return false;
+            }
+            continue;
+        }
         /* A pending value is replaced too: a CD must not displace a disk that waits there. */
         const char *pending = guest_get(guest_config_pending(setting->file->config), name);
         bool replaces_drive = pending != NULL && guest_key_is_disk(guest_key_find(name, NULL));
@@ -431,6 +442,16 @@ check_replicated(const Setting *setting, const GuestSection *wanted, GError **er
 }
 
 static bool
+check_boot_devices(const Setting *setting, const GuestSection *wanted, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    return !g_hash_table_contains(setting->args->keys, "boot")
+           || guest_check_boot(wanted, false, &cause)
+           || qemu_blame(setting->call, error, "boot", cause->message);
+}
+
+static bool
 write_config(const Setting *setting, GError **error)
 {
     g_autofree char *text = guest_config_text(setting->file->config);
@@ -477,6 +498,7 @@ change_config(Setting *setting, GError **error)
     g_autoptr(GuestConfig) effective = guest_config_effective(setting->file->config);
     return qemu_check_section(api_ops(setting->call), guest_config_main(effective), args->keys,
                               error)
+           && check_boot_devices(setting, guest_config_main(effective), error)
            && check_replicated(setting, guest_config_main(effective), error)
            && (args->delete == NULL
                || guest_disks_check_drop(setting->set, setting->cfs, args->vmid,

@@ -3,6 +3,8 @@
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
+#include "guest/core/empty_value.h"
+#include "guest/core/pending.h"
 #include "ops/ha/files.h"
 #include "ops/vm/create.h"
 #include "ops/vm/destroy.h"
@@ -130,6 +132,9 @@ create_prepare(ApiCall *call, const void *data, GError **error)
         const char *name = names->pdata[i];
         const char *value = g_hash_table_lookup(args->keys, name);
 
+        if (guest_value_unsets(name, value)) {
+            continue;
+        }
         if (!qemu_check_key(call, args->vmid, args->pool, name, value, NULL, error)
             || !qemu_check_value(call, set, name, value, error)) {
             return false;
@@ -176,6 +181,15 @@ put_under_ha(ApiCall *call, const CreateArgs *args)
     }
 }
 
+/* Not a warning, because Terraform fails on a task that ends with one. */
+static void
+report_missing_boot_device(ApiCall *call, const CreateArgs *args, const GuestSection *section)
+{
+    if (g_hash_table_contains(args->keys, "boot") && !guest_check_boot(section, false, NULL)) {
+        api_log(call, "boot: the order names a device that the VM does not have yet");
+    }
+}
+
 static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
@@ -193,6 +207,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(GuestFile) file = guest_file_read(api_cfs(call, NULL), NULL, args->vmid, NULL);
     if (file != NULL) {
         qemu_report_no_effect(call, NULL, guest_config_main(file->config), args->keys);
+        report_missing_boot_device(call, args, guest_config_main(file->config));
     }
     if (args->replicate_to != NULL) {
         add_replication_job(call, args);

@@ -1,5 +1,5 @@
 #include "guest/core/balloon.h"
-#include "base/text_lines.h"
+#include "guest/core/node_config.h"
 
 enum {
     STEP_MIB = 100, /* at a time: a guest needs a while to give memory up, or to use it */
@@ -72,31 +72,7 @@ guest_balloon_plan(GuestBalloon *balloons, size_t count, int64_t spare_mib)
 int
 guest_balloon_target(const char *text, int fallback)
 {
-    g_autofree char *value = q_text_option(text, GUEST_BALLOON_TARGET);
-    guint64 percent;
+    int percent = node_config_number(text, GUEST_BALLOON_TARGET, 100);
 
-    return value != NULL && g_ascii_string_to_unsigned(value, 10, 0, 100, &percent, NULL)
-               ? (int)percent
-               : fallback;
-}
-
-char *
-guest_balloon_with_target(const char *text, int percent)
-{
-    g_auto(GStrv) lines = q_text_lines(text);
-    GString *out = g_string_new(NULL);
-
-    for (char **line = lines; *line != NULL; line++) {
-        g_autofree char *key = g_strdup(*line);
-        bool is_target =
-            q_text_option_split(key) != NULL && q_text_key_equal(key, GUEST_BALLOON_TARGET);
-
-        if (**line != '\0' && !is_target) {
-            g_string_append_printf(out, "%s\n", *line);
-        }
-    }
-    if (percent >= 0) {
-        g_string_append_printf(out, GUEST_BALLOON_TARGET ": %d\n", percent);
-    }
-    return g_string_free(out, FALSE);
+    return percent >= 0 ? percent : fallback;
 }

@@ -26,6 +26,3 @@ void guest_balloon_plan(GuestBalloon *balloons, size_t count, int64_t spare_mib)
 
 /** guest_balloon_target: @text: (nullable): of that file. Returns: @fallback if it says none */
 int guest_balloon_target(const char *text, int fallback);
-
-/** guest_balloon_with_target: (transfer full): @text with @percent, or with none if that is -1 */
-char *guest_balloon_with_target(const char *text, int percent);

@@ -280,7 +280,7 @@ follow_boot_order(GuestConfig *config, const char *key, bool add, const GuestCha
 }
 
 bool
-guest_check_boot(const GuestSection *section, GError **error)
+guest_check_boot(const GuestSection *section, bool allow_missing, GError **error)
 {
     g_autoptr(QPropertyString) boot = guest_get_properties(section, "boot", NULL);
     g_auto(GStrv) devices =
@@ -293,7 +293,8 @@ guest_check_boot(const GuestSection *section, GError **error)
             && (guest_key_is_disk(key) || key->properties == guest_net_rows
                 || key->properties == guest_hostpci_rows || key->properties == guest_usb_rows);
 
-        if (devices[i][0] != '\0' && (!bootable || guest_get(section, devices[i]) == NULL)) {
+        if (devices[i][0] != '\0'
+            && (!bootable || (!allow_missing && guest_get(section, devices[i]) == NULL))) {
             return q_set_error(error, Q_ERROR_INVALID,
                                "device '%s' does not exist, so it cannot be in the boot order",
                                devices[i]);

@@ -169,7 +169,8 @@ qemu_check_section(Ops *ops, const GuestSection *section, GHashTable *changed, G
     bool memory =
         g_hash_table_contains(changed, "balloon") || g_hash_table_contains(changed, "memory");
 
-    if (g_hash_table_contains(changed, "boot") && !guest_check_boot(section, &bad_boot)) {
+    /* A new VM may get its boot disk later. */
+    if (g_hash_table_contains(changed, "boot") && !guest_check_boot(section, true, &bad_boot)) {
         return ops_blame(ops, error, "boot", bad_boot->message);
     }
     if (!check_disks(ops, section, changed, error) || !check_cpus(ops, section, changed, error)) {

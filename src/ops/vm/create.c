@@ -4,6 +4,7 @@
 #include "guest/addresses.h"
 #include "guest/attach.h"
 #include "guest/core/drive.h"
+#include "guest/core/empty_value.h"
 #include "guest/core/machine.h"
 #include "guest/core/round_trip.h"
 #include "guest/disks.h"
@@ -102,6 +103,10 @@ set_keys(Creating *creating, GuestSection *section, GError **error)
     for (guint i = 0; i < names->len; i++) {
         const char *name = names->pdata[i];
         const char *value = g_hash_table_lookup(creating->args->keys, name);
+
+        if (guest_value_unsets(name, value)) {
+            continue;
+        }
         g_autofree char *prepared =
             qemu_prepare_value(creating->ops, creating->set, creating->args->vmid,
                                guest_get(section, "arch"), name, value, creating->made, error);

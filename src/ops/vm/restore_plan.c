@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/sorted.h"
+#include "guest/core/empty_value.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/volumes.h"
 #include "guest/lifecycle.h"
@@ -202,7 +203,8 @@ apply_overrides(VmRestorePlan *plan, GError **error)
         if (backup_key_is_drive(name) || g_str_has_prefix(name, "unused")) {
             return q_error_blame(error, name, "option conflicts with option 'archive'");
         }
-        guest_set(plan->section, name, g_hash_table_lookup(plan->args.keys, name));
+        const char *value = g_hash_table_lookup(plan->args.keys, name);
+        guest_set(plan->section, name, guest_value_unsets(name, value) ? NULL : value);
     }
     return true;
 }

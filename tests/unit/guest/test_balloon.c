@@ -1,4 +1,5 @@
 #include "guest/core/balloon.h"
+#include "guest/core/node_config.h"
 
 /* Two guests between 1000 and 2000 MiB; the first has three times the shares of the second. */
 static void
@@ -58,8 +59,9 @@ test_bounds(void)
 static void
 test_target(void)
 {
-    g_autofree char *set = guest_balloon_with_target("#rack 4\nballooning-target: 5\nother: 1", 0);
-    g_autofree char *deleted = guest_balloon_with_target(set, -1);
+    g_autofree char *set =
+        node_config_with("#rack 4\nballooning-target: 5\nother: 1", GUEST_BALLOON_TARGET, "0");
+    g_autofree char *deleted = node_config_with(set, GUEST_BALLOON_TARGET, NULL);
 
     g_assert_cmpint(guest_balloon_target(NULL, 80), ==, 80);
     g_assert_cmpint(guest_balloon_target("ballooning-target: 101\n", 80), ==, 80);

@@ -161,16 +161,19 @@ test_boot(void)
 
     static const struct {
         const char *text;
-        bool right;
-    } cases[] = { { "boot: order=net9\n", false },
-                  { "boot: order=net0\nnet0: virtio=02:00:00:00:00:01\n", true },
-                  { "boot: order=serial0\nserial0: socket\n", false },
-                  { "boot: \n", true },
-                  { "boot: cdn\n", true } };
+        bool right, right_if_new;
+    } cases[] = { { "boot: order=net9\n", false, true },
+                  { "boot: order=net0\nnet0: virtio=02:00:00:00:00:01\n", true, true },
+                  { "boot: order=serial0\nserial0: socket\n", false, false },
+                  { "boot: order=scsi99\n", false, false },
+                  { "boot: \n", true, true },
+                  { "boot: cdn\n", true, true } };
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_autoptr(GuestConfig) config = guest_config_parse(cases[i].text);
         g_test_message("%s", cases[i].text);
-        g_assert_true(guest_check_boot(guest_config_main(config), NULL) == cases[i].right);
+        g_assert_true(guest_check_boot(guest_config_main(config), false, NULL) == cases[i].right);
+        g_assert_true(guest_check_boot(guest_config_main(config), true, NULL)
+                      == cases[i].right_if_new);
     }
 }
 

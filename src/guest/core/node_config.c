@@ -1,0 +1,81 @@
+#include "guest/core/node_config.h"
+#include <string.h>
+#include "base/text_lines.h"
+#include "guest/core/config.h"
+
+int
+node_config_number(const char *text, const char *key, int max)
+{
+    g_autofree char *value = q_text_option(text, key);
+    guint64 number;
+
+    return value != NULL && g_ascii_string_to_unsigned(value, 10, 0, max, &number, NULL)
+               ? (int)number
+               : -1;
+}
+
+char *
+node_config_description(const char *text)
+{
+    g_auto(GStrv) lines = q_text_lines(text);
+    g_autoptr(GString) encoded = g_string_new(NULL);
+
+    for (char **line = lines; *line != NULL; line++) {
+        if (**line == '#') {
+            g_string_append_printf(encoded, "%s\n", *line + 1);
+        }
+    }
+    if (encoded->len <= 1) {
+        return NULL;
+    }
+    g_autofree char *decoded = guest_decode_text(g_string_truncate(encoded, encoded->len - 1)->str);
+    return q_text_utf8(decoded);
+}
+
+static void
+append_description(GString *out, const char *description)
+{
+    g_auto(GStrv) lines = g_strsplit(description, "\n", -1);
+
+    for (char **line = lines; *line != NULL; line++) {
+        g_autofree char *encoded = guest_encode_text(*line);
+        /* The parser drops blanks at the end of a line. */
+        bool ends_in_blank = g_str_has_suffix(encoded, " ");
+
+        g_string_append_printf(out, "#%.*s%s\n", (int)strlen(encoded) - ends_in_blank, encoded,
+                               ends_in_blank ? "%20" : "");
+    }
+}
+
+static bool
+is_line_of(const char *line, const char *key)
+{
+    g_autofree char *name = g_strdup(line);
+
+    if (*line == '#') {
+        return strcmp(key, "description") == 0;
+    }
+    return q_text_option_split(name) != NULL && q_text_key_equal(name, key);
+}
+
+char *
+node_config_with(const char *text, const char *key, const char *value)
+{
+    g_auto(GStrv) lines = q_text_lines(text);
+    GString *out = g_string_new(NULL);
+    bool is_set = value != NULL && *value != '\0';
+    bool is_description = strcmp(key, "description") == 0;
+
+    if (is_set && is_description) {
+        append_description(out, value);
+    }
+    for (char **line = lines; *line != NULL; line++) {
+        if (**line != '\0' && !is_line_of(*line, key)) {
+            g_string_append_printf(out, "%s\n", *line);
+        }
+    }
+    if (is_set && !is_description) {
+        g_string_append_printf(out, "%s: %s\n", key, value);
+    }
+    return g_string_free(out, FALSE);
+}

@@ -1,0 +1,18 @@
+#pragma once
+#include <stdbool.h>
+#include <glib.h>
+
+/* The file nodes/NODE/config: the description in '#' lines, and options as "KEY: VALUE" lines.
+ * @text is that file, and may be NULL. */
+
+#define NODE_CONFIG_ONBOOT_DELAY "startall-onboot-delay"
+#define NODE_CONFIG_ONBOOT_DELAY_MAX_S 300
+
+/** node_config_number: Returns: -1 if @key is not set to a number from 0 to @max */
+int node_config_number(const char *text, const char *key, int max);
+
+char *node_config_description(const char *text); /* (transfer full) (nullable) */
+
+/** node_config_with: (transfer full): @text with @key, an option or "description", set to @value.
+ *  NULL or "" removes it. All other lines stay. */
+char *node_config_with(const char *text, const char *key, const char *value);
