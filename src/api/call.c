@@ -4,6 +4,7 @@
 #include "access/users.h"
 #include "api/answer.h"
 #include "api/await.h"
+#include "api/compat.h"
 #include "api/permission.h"
 #include "api/protection.h"
 #include "cfs/conditions.h"
@@ -602,6 +603,9 @@ run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     if (complaint != NULL) {
         g_autofree char *id = api_method_id(call->method);
         q_warn("%s: %s", id, complaint);
+    }
+    if (api_compat_affects(call->method) && api_compat_is_on(call)) {
+        api_compat_adjust(call->method, answer);
     }
     return answer;
 }

@@ -4,6 +4,7 @@
 #include "base/round_trip.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
+#include "cfs/datacenter_merge.h"
 #include "cfs/queries.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -307,16 +308,13 @@ typedef struct {
 } Update;
 
 static bool
-is_replaced(const Update *args, const char *line)
+is_replaced(GHashTable *changes, const char *line)
 {
     g_autofree char *copy = g_strdup(line);
     bool has_key = datacenter_split_line(copy) != NULL;
     const char *key = copy[0] == '#' ? "description" : copy;
 
-    return (has_key || copy[0] == '#')
-           && (g_hash_table_contains(args->options, key)
-               || (args->delete != NULL
-                   && g_strv_contains((const char *const *)args->delete, key)));
+    return (has_key || copy[0] == '#') && g_hash_table_contains(changes, key);
 }
 
 /* The round-trip guard. The lines that stay are copied, so only new values can differ. */
@@ -347,31 +345,32 @@ static char *
 change(const char *text, gpointer data, GError **error)
 {
     const Update *args = data;
+    g_autoptr(GHashTable) changes = datacenter_merge(text, args->options, args->delete, NULL);
     g_auto(GStrv) lines = lines_of(text);
     GString *fresh = g_string_new(NULL);
-    const char *description = g_hash_table_lookup(args->options, "description");
+    const char *description = g_hash_table_lookup(changes, "description");
 
     if (description != NULL) {
         append_description(fresh, description);
     }
     for (int i = 0; lines[i] != NULL; i++) {
-        if (lines[i][0] != '\0' && !is_replaced(args, lines[i])) {
+        if (lines[i][0] != '\0' && !is_replaced(changes, lines[i])) {
             g_string_append_printf(fresh, "%s\n", lines[i]);
         }
     }
-    g_autoptr(GPtrArray) keys = q_sorted_keys(args->options);
+    g_autoptr(GPtrArray) keys = q_sorted_keys(changes);
     for (guint i = 0; i < keys->len; i++) {
         const char *key = keys->pdata[i];
-        const char *value = g_hash_table_lookup(args->options, key);
-        if (strcmp(key, "description") != 0) {
+        const char *value = g_hash_table_lookup(changes, key);
+        if (value != NULL && strcmp(key, "description") != 0) {
             g_string_append_printf(fresh, "%s: %s\n", key, value);
         }
     }
     g_string_replace(fresh, "\r\n", "\n", 0);
     bool same = true;
     for (guint i = 0; same && i < keys->len; i++) {
-        same = is_read_back(fresh->str, keys->pdata[i],
-                            g_hash_table_lookup(args->options, keys->pdata[i]), error);
+        const char *value = g_hash_table_lookup(changes, keys->pdata[i]);
+        same = value == NULL || is_read_back(fresh->str, keys->pdata[i], value, error);
     }
     return g_string_free(fresh, !same);
 }

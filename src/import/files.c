@@ -28,7 +28,8 @@ static const FileNote dropped[] = {
     { "priv/lock/* nodes/*/lrm_status ha/manager_status ha/crm_commands sdn/.lock* *.tmp.*" },
     /* The runtime state of a Quorate cluster */
     { IMPORT_DIR "/* priv/join-* priv/removed-nodes/* priv/witness* priv/notify-* ha/fence_status "
-                 "ha/history* priv/backup-state/* firewall/.good/* nodes/*/moved-*" },
+                 "ha/history* priv/backup-state/* firewall/.good/* nodes/*/moved-* "
+                 "retained-settings/*" },
 };
 
 /* They have an effect only if a line of them is neither empty, a comment nor an assignment. */

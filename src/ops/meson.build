@@ -12,6 +12,6 @@ ops = static_library('ops',
   'update/service.c', 'update/state.c',
   'sdn/apply.c', 'sdn/apply_nodes.c', 'sdn/check.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
-  'vm/recover.c', 'vm/restore.c', 'vm/restore_plan.c',
+  'vm/recover.c', 'vm/restore.c', 'vm/restore_plan.c', 'vm/retained.c',
   dependencies: ops_deps)
 ops_dep = declare_dependency(link_with: ops, dependencies: ops_deps)

@@ -8,6 +8,7 @@
 #include "base/property_string.h"
 #include "storage/core/file_name.h"
 #include "storage/core/volume_id.h"
+#include "storage/dir_priv.h"
 #include "storage/files.h"
 #include "storage/image.h"
 #include "storage/plugin.h"
@@ -205,4 +206,29 @@ storage_upload_finish(StorageSet *set, const StorageUpload *upload, const char *
 
     unlink(path); /* there only after an error, or where it was copied */
     return ok ? g_strdup_printf("%s:%s", upload->storage, name) : NULL;
+}
+
+bool
+storage_upload_size(StorageSet *set, const char *volid, uint64_t *size_bytes, GError **error)
+{
+    g_autoptr(VolumeId) id = volume_id_parse(volid, error);
+    const QSection *section =
+        id != NULL ? storage_set_section(set, volume_id_storage(id), error) : NULL;
+    g_auto(FileVolume) parsed = { 0 };
+
+    if (section == NULL || !file_volume_parse(volume_id_name(id), &parsed, error)) {
+        return false;
+    }
+    g_autoptr(Files) files = files_open(section, error);
+    if (files == NULL) {
+        return false;
+    }
+    g_autofree char *path = dir_volume_path(section, &parsed);
+    FileInfo info;
+    int failed = files_stat(files, path, &info);
+    if (failed != 0) {
+        return q_set_error_errno(error, failed, "volume '%s'", volid);
+    }
+    *size_bytes = info.size_bytes;
+    return true;
 }

@@ -21,6 +21,9 @@ typedef struct {
 /** storage_upload_is_there: a file of that name with that checksum; without one: no. */
 bool storage_upload_is_there(StorageSet *set, const StorageUpload *upload);
 
+/** storage_upload_size: of the file that holds @volid, whose virtual size may differ */
+bool storage_upload_size(StorageSet *set, const char *volid, uint64_t *size_bytes, GError **error);
+
 /** storage_upload_check_sum: of the file at @path; true if none is asked for */
 bool storage_upload_check_sum(const StorageUpload *upload, const char *path, GError **error);
 

@@ -21,7 +21,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease',
   'link-faults-passive', 'link-mode', 'link-busy', 'join-mtu',
-  'backup-jobs', 'data-rights', 'storage-servers', 'node-disks',
+  'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',

@@ -8,6 +8,7 @@ import {
     formatNet,
     formatProperties,
     fromStored,
+    namingRemovedKeys,
     parseNet,
     parseProperties,
     toStored,
@@ -75,6 +76,14 @@ test('property strings survive a round trip', () => {
     assert.equal(parseNet(net).model, 'virtio');
     assert.equal(formatNet(parseNet(net)), net);
     assert.equal(formatNet({ bridge: 'vmbr0', tag: '' }), 'virtio,bridge=vmbr0');
+});
+
+test('a change of cluster options names the keys that it removes', () => {
+    const before = { ha: { tolerance: 9, grace: 5 }, migration: { type: 'secure', postcopy: 1 }, keyboard: 'de' };
+    assert.deepEqual(namingRemovedKeys({ keyboard: 'fr' }, before), { keyboard: 'fr' });
+    assert.deepEqual(namingRemovedKeys({ ha: 'grace=6' }, before), { ha: 'grace=6', delete: 'ha.tolerance' });
+    assert.deepEqual(namingRemovedKeys({ delete: 'ha' }, before), { delete: 'ha,ha.tolerance,ha.grace' });
+    assert.equal(namingRemovedKeys({ migration: 'insecure' }, before).delete, 'migration.postcopy');
 });
 
 test('filters: words, fields, and what is not wanted', () => {

@@ -71,7 +71,7 @@ set_pve_compat(CfsClient *cfs, ImportSource *source, ImportReport *report)
     g_string_append(text, "pve-compat: 1\n");
     import_source_set(source, DATACENTER_FILE, text->str);
     import_report_add(report, IMPORT_CHANGES, DATACENTER_FILE,
-                      "gets 'pve-compat: 1', so that the firewall API behaves as on Proxmox VE");
+                      "gets 'pve-compat: 1', so that the API behaves as on Proxmox VE");
 }
 
 static char *

@@ -310,7 +310,7 @@ static const ApiParam update_pci_params[] = { PARAM_ID, PARAM_MAP(true), PARAM_D
 /* A single mapping has the same members, except for the first. */
 static const ApiColumn columns[] = {
     { "id",          API_STRING,  .doc = "Name of the mapping." },
-    { "description", API_STRING,  .doc = "Free-form description." },
+    { "description", API_STRING,  .optional = true, .doc = "Free-form description." },
     { "map",         API_STRINGS, .doc = "Entries, as property strings." },
     { "digest",      API_STRING,  .doc = "SHA-1 of the file." },
     { "mdev",        API_BOOLEAN, .optional = true, .doc = "PCI only." },

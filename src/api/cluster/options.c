@@ -3,6 +3,7 @@
 #include "base/property_string.h"
 #include "base/text_lines.h"
 #include "cfs/datacenter.h"
+#include "cfs/datacenter_merge.h"
 
 enum { TEXT_MAX = 65536 };
 
@@ -22,13 +23,13 @@ static const ApiParam options[] = {
       API_VALUES("de", "de-ch", "da", "en-gb", "en-us", "es", "fi", "fr", "fr-be", "fr-ca", "fr-ch", "hu", "is", "it", "ja", "lt", "mk", "nl", "no", "pl", "pt", "pt-br", "sv", "sl", "tr") },
     { .field = "language", .kind = API_ENUM, .optional = true, .doc = "Default language of the web console. It supports en and de; other values are only stored.",
       API_VALUES("ar", "ca", "da", "de", "en", "es", "eu", "fa", "fr", "hr", "he", "it", "ja", "ka", "kr", "nb", "nl", "nn", "pl", "pt_BR", "ru", "sl", "sv", "tr", "ukr", "zh_CN", "zh_TW") },
-    { .field = "mac_prefix", .kind = API_STRING, .optional = true, .def = "BC:24:11", .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Prefix of generated MAC addresses." },
+    { .field = "mac_prefix", .kind = API_STRING, .optional = true, .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Prefix of generated MAC addresses. Without it they are random and locally administered." },
     { .field = "max_workers", .kind = API_INTEGER, .optional = true, .has_min = true, .min = 1, .doc = "Maximum number of VMs that a node starts, stops or migrates in parallel." },
     TEXT("migration", "[type=]secure|insecure,network=CIDR,postcopy=0|1"),
     { .field = "migration_unsecure", .kind = API_BOOLEAN, .optional = true, .doc = "Deprecated form of migration type=insecure." },
     TEXT("next-id", "lower=N,upper=N"),
     TEXT("notify", "Deprecated notification settings; only stored."),
-    { .field = "pve-compat", .kind = API_BOOLEAN, .optional = true, .def = "0", .doc = "Firewall rules as in Proxmox VE: a new rule comes first whatever its pos, and rules have no field line." },
+    { .field = "pve-compat", .kind = API_BOOLEAN, .optional = true, .def = "0", .doc = "Respond as Proxmox VE does where its clients depend on it, and keep the settings that they do not know." },
     { .field = "registered-tags", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
     TEXT("replication", "[type=]secure|insecure,network=CIDR"),
     { .field = "tag-style", .kind = API_TEXT, .optional = true, .max_length = TEXT_MAX, .doc = "Appearance of tags." },
@@ -176,8 +177,8 @@ typedef struct {
 static const ApiParam set_params[] = {
     API_PARAM(OptionArgs, options, API_SPLICE, .optional = true, .splice = &option_splice,
               .doc = "Options."),
-    API_PARAM(OptionArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
-              .doc = "Options to reset to their defaults."),
+    API_PARAM(OptionArgs, delete, API_LIST, .optional = true,
+              .doc = "Options to reset to their defaults, or single keys such as ha.tolerance."),
     { 0 },
 };
 
@@ -203,6 +204,39 @@ report_no_effect(ApiCall *call, GHashTable *changed)
     }
 }
 
+/* @name: an option or "OPTION.KEY" */
+static bool
+is_set(GHashTable *changed, const char *name)
+{
+    g_auto(GStrv) parts = g_strsplit(name, ".", 2);
+    const char *value = g_hash_table_lookup(changed, parts[0]);
+
+    if (value == NULL || parts[1] == NULL) {
+        return value != NULL;
+    }
+    g_autoptr(QPropertyString) parsed =
+        q_property_string_parse(datacenter_properties(parts[0]), value, Q_PROPERTY_LENIENT, NULL);
+    return parsed != NULL && q_property_get(parsed, parts[1], NULL) != NULL;
+}
+
+/* @before: (nullable): the file before the change */
+static void
+report_kept(ApiCall *call, const OptionArgs *args, const char *before)
+{
+    g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(g_free);
+
+    g_hash_table_unref(datacenter_merge(before, args->options, args->delete, kept));
+    if (kept->len > 0) {
+        g_ptr_array_add(kept, NULL);
+        g_autofree char *names = g_strjoinv(",", (char **)kept->pdata);
+        g_autofree char *text = g_strdup_printf(
+            "pve-compat has kept the keys that the request does not name; reset them with "
+            "--delete %s",
+            names);
+        api_caution(call, text);
+    }
+}
+
 static JsonNode *
 set_run(ApiCall *call, const void *data, GError **error)
 {
@@ -210,20 +244,22 @@ set_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
 
     for (int i = 0; args->delete != NULL && args->delete[i] != NULL; i++) {
-        if (option_of(args->delete[i]) == NULL) {
+        if (option_of(args->delete[i]) == NULL && !datacenter_is_key(args->delete[i])) {
             api_blame(error, "delete", "no such option '%s'", args->delete[i]);
             return NULL;
         }
-        if (g_hash_table_contains(args->options, args->delete[i])) {
+        if (is_set(args->options, args->delete[i])) {
             api_blame(error, "delete", "cannot set and delete option '%s' at the same time",
                       args->delete[i]);
             return NULL;
         }
     }
+    g_autofree char *before = datacenter_text(cfs);
     if (cfs == NULL || !datacenter_update(cfs, args->options, args->delete, error)) {
         return NULL;
     }
     report_no_effect(call, args->options);
+    report_kept(call, args, before);
     return q_json_node_null();
 }
 

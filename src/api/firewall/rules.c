@@ -1,8 +1,8 @@
 /* The rules of the cluster, a security group, a node, a VM or a vnet. */
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
+#include "api/compat.h"
 #include "base/property_string.h"
-#include "cfs/datacenter.h"
 #include "firewall/core/names.h"
 #include "firewall/core/resolve.h"
 
@@ -38,16 +38,6 @@ find_rule(const FwSection *rules, int64_t position, GError **error)
         return NULL;
     }
     return rules != NULL ? fw_section_item(rules, position) : NULL;
-}
-
-/* The cluster option for clients that depend on Proxmox VE's handling of rules. */
-static bool
-is_pve_compatible(const FirewallFile *file)
-{
-    g_autofree char *value = datacenter_get(file->cfs, "pve-compat");
-    bool on = false;
-
-    return value != NULL && q_parse_bool(value, &on) && on;
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -122,10 +112,6 @@ list_run(ApiCall *call, const void *data, GError **error)
     if (args->counters) {
         firewall_add_counters(file, rows);
     }
-    bool without_lines = is_pve_compatible(file); /* after the counters, which need them */
-    for (guint i = 0; without_lines && i < json_array_get_length(rows); i++) {
-        json_object_remove_member(json_array_get_object_element(rows, i), "line");
-    }
     return q_json_node_array(rows);
 }
 
@@ -140,11 +126,7 @@ read_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autofree char *digest = firewall_digest(file->file, rules);
-    JsonObject *row = rule_row(file, rules, args->pos, digest);
-    if (is_pve_compatible(file)) {
-        json_object_remove_member(row, "line");
-    }
-    return q_json_node_object(row);
+    return q_json_node_object(rule_row(file, rules, args->pos, digest));
 }
 
 /* ------------------------------------------------------------------ changing */
@@ -286,7 +268,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     if (line == NULL) {
         return NULL;
     }
-    insert_rule(file, rules, is_pve_compatible(file) ? 0 : args->pos, line);
+    insert_rule(file, rules, api_compat_is_on(call) ? 0 : args->pos, line);
     return commit_rules(file, error);
 }
 
@@ -345,7 +327,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 
 /* clang-format off */
 static const ApiColumn rule_columns[] = {
-    { "pos", API_INTEGER, false, "Position, from 0." },
+    { "pos", API_INTEGER, false, "Position, from 0. With the cluster option pve-compat, a string if one rule is read." },
     { "enable", API_INTEGER, true, "0 if the rule is disabled." },
     { "type", API_STRING, false, "in, out, forward or group." },
     { "action", API_STRING, false, "ACCEPT, DROP, REJECT, or the name of a security group." },

@@ -2,6 +2,7 @@
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
+#include "api/inherit.h"
 #include "guest/disks.h"
 #include "ha/core/env.h"
 #include "ha/core/order.h"
@@ -50,6 +51,7 @@ typedef struct {
     char **delete;
     char *digest;
     bool purge;
+    bool inherit;
 } ResourceArgs;
 
 #define PARAM_SID                                                                                  \
@@ -159,23 +161,32 @@ depends_of(const QSection *section)
     return config;
 }
 
+/* Returns: (transfer full): sid to HaConfig, with only the dependencies */
+static GHashTable *
+all_depends(const HaSections *resources)
+{
+    GHashTable *configs =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)ha_config_free);
+    GPtrArray *sections = q_section_config_sections(resources->config);
+
+    for (guint i = 0; i < sections->len; i++) {
+        HaConfig *config = depends_of(sections->pdata[i]);
+        g_hash_table_replace(configs, config->sid, config);
+    }
+    return configs;
+}
+
 /* What it depends on is under HA too, and does not wait for it in turn. */
 static bool
 check_depends(ApiCall *call, const HaSections *resources, const ResourceArgs *args, const char *sid,
               GError **error)
 {
-    g_autoptr(GHashTable) configs =
-        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)ha_config_free);
-    GPtrArray *sections = q_section_config_sections(resources->config);
-    g_autoptr(GError) cause = NULL;
-
     if (!api_given(call, "depends")) {
         return true;
     }
-    for (guint i = 0; i < sections->len; i++) {
-        HaConfig *config = depends_of(sections->pdata[i]);
-        g_hash_table_replace(configs, config->sid, config);
-    }
+    g_autoptr(GHashTable) configs = all_depends(resources);
+    g_autoptr(GError) cause = NULL;
+
     for (int i = 0; args->depends[i] != NULL; i++) {
         g_autofree char *full = ha_sid_parse(args->depends[i], NULL, error);
         if (full == NULL) {
@@ -189,6 +200,22 @@ check_depends(ApiCall *call, const HaSections *resources, const ResourceArgs *ar
     }
     return ha_order_check_depends(configs, sid, args->depends, &cause)
            || api_blame(error, "depends", "%s", cause->message);
+}
+
+/* A resource that it depends on may be replaced at the same time, so only a cycle is refused. */
+static bool
+check_inherited_depends(const HaSections *resources, const QSection *section, GError **error)
+{
+    if (q_section_get(section, "depends", NULL) == NULL) {
+        return true;
+    }
+    g_autoptr(GHashTable) configs = all_depends(resources);
+    g_autofree char *sid = g_strdup_printf("%s:%s", q_section_type(section), q_section_id(section));
+    const HaConfig *config = g_hash_table_lookup(configs, sid);
+    g_autoptr(GError) cause = NULL;
+
+    return ha_order_check_depends(configs, sid, config->depends, &cause)
+           || api_blame(error, "inherit", "depends of the deleted resource: %s", cause->message);
 }
 
 /* One line, as a value in a section file has to be. */
@@ -300,6 +327,7 @@ static const ApiParam create_params[] = {
     API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
               .doc = "Resource type."),
     PARAMS_SETTINGS,
+    API_PARAM_INHERIT(ResourceArgs),
     { 0 },
 };
 
@@ -391,12 +419,21 @@ create_run(ApiCall *call, const void *data, GError **error)
     if (section == NULL || !check_depends(call, resources, args, sid, error)) {
         return NULL;
     }
+    g_auto(ApiInherited) inherited = { 0 };
+    if (!api_inherit(call, vmid, resources->config, section, &inherited, error)
+        || !check_inherited_depends(resources, section, error)) {
+        return NULL;
+    }
     apply_settings(call, args, section);
     warn_of_deaf_probe(call, cfs, args, sid);
     if (is_to_run(section)) {
         ha_warn_admission(call, sid);
     }
-    return ha_sections_write(resources, cfs, error) ? q_json_node_null() : NULL;
+    if (!ha_sections_write(resources, cfs, error)) {
+        return NULL;
+    }
+    api_inherit_end(call, vmid, section, &inherited);
+    return q_json_node_null();
 }
 
 const ApiMethod api_ha_resource_create = {
@@ -491,6 +528,15 @@ static const ApiParam delete_params[] = {
     { 0 },
 };
 
+static bool
+retain_settings(ApiCall *call, CfsClient *cfs, const char *sid, GError **error)
+{
+    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, error);
+    const QSection *section = resources != NULL ? ha_find_resource(resources, sid, error) : NULL;
+
+    return section != NULL && api_inherit_retain(call, ha_sid_vmid(sid), section, error);
+}
+
 static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
 {
@@ -501,7 +547,8 @@ delete_run(ApiCall *call, const void *data, GError **error)
     if (cfs == NULL) {
         return NULL;
     }
-    if (!ha_forget_resource(cfs, sid, args->purge, error)) {
+    if (!retain_settings(call, cfs, sid, error)
+        || !ha_forget_resource(cfs, sid, args->purge, error)) {
         q_prefix_error(error, "cannot delete service '%s': ", sid); /* clients match on it */
         return NULL;
     }

@@ -1,6 +1,7 @@
 #include "api/replication/methods.h"
 #include <string.h>
 #include "api/ha/ha_priv.h"
+#include "api/inherit.h"
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/removal.h"
 #include "guest/file.h"
@@ -35,7 +36,7 @@ typedef struct {
     int64_t sync_timeout;
     char **delete;
     char *digest;
-    bool keep, force;
+    bool keep, force, inherit;
 } JobArgs;
 
 static bool
@@ -303,6 +304,34 @@ check_sync(CfsClient *cfs, const HaSections *jobs, const JobArgs *args, GError *
            || api_blame(error, "sync", "%s", cause->message);
 }
 
+/* A VM has one synchronous job. If another job has taken that role since, it keeps it. */
+static bool
+check_inherited_sync(CfsClient *cfs, const HaSections *jobs, QSection *section, GError **error)
+{
+    if (!q_section_get_bool(section, "sync", false)) {
+        return true;
+    }
+    g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
+    const char *id = q_section_id(section);
+    g_autoptr(GError) cause = NULL;
+
+    for (guint i = 0; i < present->len; i++) {
+        const ReplicationJob *job = present->pdata[i];
+
+        if (job->vmid != guest_of(id) || !job->sync || strcmp(job->id, id) == 0) {
+            continue;
+        }
+        q_section_set(section, "sync", NULL);
+        return job->remove_job == NULL
+               || q_set_error(error, Q_ERROR_BUSY,
+                              "job '%s' replaces the synchronous job '%s', which is still being "
+                              "removed: try again later",
+                              id, job->id);
+    }
+    return sync_check_nodes(cfs, &cause)
+           || api_blame(error, "inherit", "sync of the deleted job: %s", cause->message);
+}
+
 /* A copy must be possible: a disk that is here alone, on storages that the target has as well. */
 static bool
 check_volumes(ApiCall *call, CfsClient *cfs, const char *node, const char *target, uint32_t vmid,
@@ -390,14 +419,23 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
         return false;
     }
     QSection *section = q_section_config_add(jobs->config, "local", id, error);
+    g_auto(ApiInherited) inherited = { 0 };
     q_section_set(section, "target", args->target);
+    if (!api_inherit(call, vmid, jobs->config, section, &inherited, error)
+        || !check_inherited_sync(cfs, jobs, section, error)) {
+        return false;
+    }
     apply_settings(call, args, section);
     q_section_set(section, "source", node);
     q_section_arrange(section, "target");
     /* The scheduler does so, too, but not between a deletion by force and this. */
     replication_forget_ended(id);
     verify_record_remove(cfs, id);
-    return ha_sections_commit(jobs, cfs, error);
+    if (!ha_sections_commit(jobs, cfs, error)) {
+        return false;
+    }
+    api_inherit_end(call, vmid, section, &inherited);
+    return true;
 }
 
 static JsonNode *
@@ -422,6 +460,7 @@ static const ApiParam create_params[] = {
               .doc = "Between nodes of this cluster."),
     API_PARAM(JobArgs, target, API_NODE, .optional = true, .doc = "Target node."),
     PARAMS_SETTINGS,
+    API_PARAM_INHERIT(JobArgs),
     { 0 },
 };
 
@@ -479,6 +518,9 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(call, args, section);
+    if (args->remove_job != NULL && !api_inherit_retain(call, guest_of(args->id), section, error)) {
+        return NULL;
+    }
     return ha_sections_commit(jobs, cfs, error) ? q_json_node_null() : NULL;
 }
 
@@ -527,6 +569,9 @@ delete_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(GError) unknown = NULL;
     g_autofree char *node = guest_find_node(cfs, guest_of(args->id), &unknown);
     bool is_gone = node == NULL && unknown == NULL;
+    if (!is_gone && !api_inherit_retain(call, guest_of(args->id), section, error)) {
+        return NULL;
+    }
     if (args->force || (is_gone && !args->keep)) {
         q_section_config_remove(jobs->config, q_section_id(section));
     } else {

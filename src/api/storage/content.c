@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/await.h"
+#include "api/compat.h"
 #include "api/files.h"
 #include "api/replication/removal.h"
 #include "api/storage/storage_priv.h"
@@ -9,6 +10,7 @@
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"
 #include "storage/storage.h"
+#include "storage/upload.h"
 
 /* Storages on a node: state, volumes. */
 
@@ -254,6 +256,14 @@ static const ApiColumn content_columns[] = {
     { 0 },
 };
 
+/* Clients of Proxmox VE compare the size of an image to import with that of its download. */
+static bool
+adjust_size(ApiCall *call, StorageSet *set, StorageVolume *volume, GError **error)
+{
+    return strcmp(volume->content, "import") != 0 || !api_compat_is_on(call)
+           || storage_upload_size(set, volume->volid, &volume->size_bytes, error);
+}
+
 static JsonObject *
 volume_json(const StorageVolume *volume)
 {
@@ -310,6 +320,18 @@ content_run(ApiCall *call, const void *data, GError **error)
         storage != NULL ? storage_list(storage, args->content, args->vmid, error) : NULL;
     if (volumes == NULL) {
         return NULL;
+    }
+    for (guint i = volumes->len; i-- > 0;) {
+        g_autoptr(GError) cause = NULL;
+
+        if (adjust_size(call, set, volumes->pdata[i], &cause)) {
+            continue;
+        }
+        if (!g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+            q_propagate_error(error, &cause);
+            return NULL;
+        }
+        g_ptr_array_remove_index(volumes, i); /* deleted since it was listed */
     }
     JsonArray *rows = json_array_new();
     bool all =
@@ -471,6 +493,25 @@ api_storage_may(ApiCall *call, const char *volid, const char *privilege, GError 
     return id != NULL && (api_may(call, path, privilege) || api_denied(error, path, privilege));
 }
 
+/* A storage that is not mounted has no files, but its volumes must not be reported as deleted. */
+static StorageVolume *
+find_volume(StorageSet *set, const char *volid, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    StorageVolume *volume = storage_volume_stat(set, volid, &cause);
+
+    if (volume != NULL) {
+        return volume;
+    }
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    Storage *storage = storage_get(set, id, NULL);
+    if (storage == NULL || !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
+    return storage_activate(storage, error) ? storage_volume_stat(set, volid, error) : NULL;
+}
+
 static JsonNode *
 volume_run(ApiCall *call, const void *data, GError **error)
 {
@@ -481,7 +522,7 @@ volume_run(ApiCall *call, const void *data, GError **error)
     if (set == NULL || !api_storage_may(call, volid, "Datastore.Audit", error)) {
         return NULL;
     }
-    g_autoptr(StorageVolume) volume = storage_volume_stat(set, volid, error);
+    g_autoptr(StorageVolume) volume = find_volume(set, volid, error);
     if (volume != NULL && !api_storage_may_see_all(call, volid)
         && !api_storage_may_see(call, volume)) {
         q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/vms/%u, VM.Audit)",
@@ -490,7 +531,7 @@ volume_run(ApiCall *call, const void *data, GError **error)
     }
     g_autofree char *path =
         volume != NULL ? storage_path(set, volid, NULL, NULL, NULL, error) : NULL;
-    if (path == NULL) {
+    if (path == NULL || !adjust_size(call, set, volume, error)) {
         return NULL;
     }
     JsonObject *answer = volume_json(volume);

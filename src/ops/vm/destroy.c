@@ -8,6 +8,7 @@
 #include "guest/release.h"
 #include "ops/ha/files.h"
 #include "ops/vm/config.h"
+#include "ops/vm/retained.h"
 #include "replication/files.h"
 #include "replication/stale.h"
 
@@ -166,6 +167,6 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_remove(txn, file->path);
-    return fw_store_remove_guest(cfs, txn, vmid, error)
+    return fw_store_remove_guest(cfs, txn, vmid, error) && retained_remove_vm(cfs, txn, vmid, error)
            && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }

@@ -19,6 +19,23 @@ export function formatProperties(properties: Record<string, string | undefined>,
     return [...(begin ? [begin] : []), ...named.map(([key, value]) => `${key}=${value}`)].join(',');
 }
 
+/**
+ * `changes` of the cluster's options, with each key that a property string loses in `delete`, as OPTION.KEY.
+ * With pve-compat, a key that the request does not name may be kept.
+ */
+export function namingRemovedKeys(changes: Properties, before: Record<string, unknown>): Properties {
+    const deleted = changes.delete?.split(',') ?? [];
+    const removed = [...Object.keys(changes), ...deleted].flatMap((name) => {
+        const old = before[name];
+        if (typeof old !== 'object' || old === null || Array.isArray(old)) return [];
+        const wanted = parseProperties(changes[name], 'type');
+        return Object.keys(old)
+            .filter((key) => !(key in wanted))
+            .map((key) => `${name}.${key}`);
+    });
+    return removed.length > 0 ? { ...changes, delete: [...deleted, ...removed].join(',') } : changes;
+}
+
 /** A network card: its model is a key whose value is the address: "virtio=BC:24:11:00:00:01,bridge=vmbr0". */
 export const MODELS = ['virtio', 'e1000', 'e1000e', 'rtl8139', 'vmxnet3'];
 

@@ -1,5 +1,6 @@
 import { call } from '../api/call.ts';
 import { consentText, storedConsent } from '../core/login.ts';
+import { namingRemovedKeys } from '../core/properties.ts';
 import { nodeState } from '../core/resource.ts';
 import { bytes, duration, percent } from '../core/text.ts';
 import { cluster, guests, ha, nodes, status } from '../live/store.ts';
@@ -124,7 +125,7 @@ function Options() {
     };
     const save = (values: Record<string, string>) =>
         call('PUT /cluster/options', {
-            ...values,
+            ...namingRemovedKeys(values, data.data?.[0] ?? {}),
             'consent-text': values['consent-text'] && storedConsent(values['consent-text']),
         }).then(data.reload);
     /* The method takes no digest, so the option is read again and compared. */

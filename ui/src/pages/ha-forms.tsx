@@ -78,7 +78,7 @@ export function protect(guest?: Resource): void {
             state: guest && guest.status !== 'running' ? 'stopped' : 'started',
             failback: '1',
         },
-        submit: (values) => call('POST /cluster/ha/resources', entered(values)),
+        submit: (values) => call('POST /cluster/ha/resources', { ...entered(values), inherit: 0 }),
     });
 }
 

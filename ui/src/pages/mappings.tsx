@@ -12,7 +12,7 @@ import { hostDevices, type HostDevice } from './devices.ts';
 type Kind = 'pci' | 'usb' | 'dir';
 interface Mapping {
     id: string;
-    description: string;
+    description?: string;
     map: string[];
     digest: string;
 }

@@ -1,0 +1,87 @@
+#include "api/compat.h"
+#include "cfs/datacenter.h"
+
+typedef enum {
+    AS_STRING,
+    OMIT,
+    OMIT_IF_UNSET, /* "" or 0 */
+} Adjustment;
+
+typedef struct {
+    const char *path; /* of a GET method; '*' matches any text */
+    const char *field;
+    Adjustment adjustment;
+} Difference;
+
+/* clang-format off */
+static const Difference differences[] = {
+    { "*/firewall/*/{pos}",               "pos",                    AS_STRING },
+    { "*/firewall/*/{pos}",               "line",                   OMIT },
+    { "*/firewall/rules",                 "line",                   OMIT },
+    { "/cluster/firewall/groups/{group}", "line",                   OMIT },
+    { "/cluster/mapping/*",               "description",            OMIT_IF_UNSET },
+    { "/cluster/mapping/pci*",            "mdev",                   OMIT_IF_UNSET },
+    { "/cluster/mapping/pci*",            "live-migration-capable", OMIT_IF_UNSET },
+    { "/access/domains",                  "comment",                OMIT_IF_UNSET },
+};
+/* clang-format on */
+
+bool
+api_compat_is_on(ApiCall *call)
+{
+    g_autofree char *value = datacenter_get(api_cfs(call, NULL), "pve-compat");
+    bool on = false;
+
+    return value != NULL && q_parse_bool(value, &on) && on;
+}
+
+static bool
+applies(const Difference *difference, const ApiMethod *method)
+{
+    return method->verb == API_GET && method->path != NULL
+           && g_pattern_match_simple(difference->path, method->path);
+}
+
+bool
+api_compat_affects(const ApiMethod *method)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(differences); i++) {
+        if (applies(&differences[i], method)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+adjust_row(const Difference *difference, JsonNode *node)
+{
+    JsonObject *row = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+    JsonNode *member = row != NULL ? json_object_get_member(row, difference->field) : NULL;
+
+    if (member == NULL) {
+        return;
+    }
+    g_autofree char *json = q_json_text(member, Q_JSON_COMPACT);
+    if (difference->adjustment == AS_STRING) {
+        json_object_set_string_member(row, difference->field, json);
+    } else if (difference->adjustment == OMIT || q_is_word_of("\"\" 0", json)) {
+        json_object_remove_member(row, difference->field);
+    }
+}
+
+void
+api_compat_adjust(const ApiMethod *method, JsonNode *answer)
+{
+    JsonArray *rows = JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(differences); i++) {
+        if (!applies(&differences[i], method)) {
+            continue;
+        }
+        adjust_row(&differences[i], answer);
+        for (guint n = 0; rows != NULL && n < json_array_get_length(rows); n++) {
+            adjust_row(&differences[i], json_array_get_element(rows, n));
+        }
+    }
+}

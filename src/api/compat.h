@@ -1,0 +1,14 @@
+#pragma once
+#include "api/method.h"
+
+/* The cluster option pve-compat: docs/reference/clients.md lists what it changes. */
+
+/** api_compat_is_on: false also if the option cannot be read */
+bool api_compat_is_on(ApiCall *call);
+
+/** api_compat_affects: whether the option changes the fields of @method's response */
+bool api_compat_affects(const ApiMethod *method);
+
+/** api_compat_adjust: gives the fields of @answer the form that they have in Proxmox VE. That may
+ *  contradict the published schema, so it follows the check of the response. */
+void api_compat_adjust(const ApiMethod *method, JsonNode *answer);
