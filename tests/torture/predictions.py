@@ -10,7 +10,8 @@ from observers import seconds_after
 
 FRESH_S = 2  # the product may not know of a more recent change
 STAYS_DOWN_S = 40  # longer than HA waits for a node with a replica
-SLACK_S, FSYNCS, START_CPU_S = 1, 12, 0.5  # see time_limit_s()
+SLACK_S, START_CPU_S = 1, 0.5
+DECISION_FSYNCS, START_FSYNCS, REPLICA_START_FSYNCS = 10, 2, 14  # in a row; measured with a delay of 1.5 s
 MIRROR_LAG = 10  # records; a census does not read all nodes at the same instant
 
 
@@ -45,9 +46,10 @@ class Run:
 
 
 def time_limit_s(cut):
-    starts = sum(cut.recovery(vmid) is not None for vmid in cut.vms)
-    return (cut.what_if["time"]["seconds"] + SLACK_S + FSYNCS * cut.fsync_delay_s
-            + max(starts, 1) * START_CPU_S * max(cut.load - 1, 0))
+    starts = [row for vmid in cut.vms if (row := cut.recovery(vmid))]
+    fsyncs = DECISION_FSYNCS + sum(REPLICA_START_FSYNCS if "replica" in row else START_FSYNCS for row in starts)
+    return (cut.what_if["time"]["seconds"] + SLACK_S + fsyncs * cut.fsync_delay_s
+            + len(starts) * START_CPU_S * max(cut.load - 1, 0))
 
 
 def first_run(cut, vmid, processes, reports):
