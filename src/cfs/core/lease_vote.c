@@ -71,6 +71,26 @@ lease_learned(Replica *r, const char *name)
     clock->hold.hold_ms = lease.hold_ms; /* S61 */
 }
 
+/* Its holder can renew a grant only once that is committed, which on slow disks takes longer than
+ * L. Until then it must not lapse, or the nodes would take it from each other for ever. */
+void
+lease_committed(Replica *r, const char *name)
+{
+    LeaseClock *clock = clock_of(r, name);
+
+    if (clock->renewed_mono_ms == 0)
+        clock->since = r->now;
+}
+
+static bool
+is_committed(const Replica *r, const char *name, Generation generation)
+{
+    LeaseRecord visible;
+
+    return record_lease(r->visible->records, name, &visible)
+           && generation_compare(visible.generation, generation) == 0;
+}
+
 void
 lease_learn_all(Replica *r, bool anew)
 {
@@ -124,7 +144,7 @@ lease_left(const Replica *r, const char *name, const LeaseRecord *lease)
 {
     const LeaseClock *clock = g_hash_table_lookup(r->clocks, name);
 
-    if (clock == NULL)
+    if (clock == NULL || !is_committed(r, name, lease->generation))
         return lease->lapse_ms;
     return MAX(lease->lapse_ms - clocks_elapsed_voter(&clock->since, &r->now),
                grace_left_ms(r, name, lease, &r->now));

@@ -374,6 +374,7 @@ see_after(Replica *r, const Delta *delta)
                 see_entry(r, r->visible->tree, change->entry_after, change->entry_after->version);
         } else if (g_str_has_prefix(change->key, "lease/")) {
             g_ptr_array_add(r->visible_leases, g_strdup(change->key + strlen("lease/")));
+            lease_committed(r, change->key + strlen("lease/"));
         } else if (g_str_has_prefix(change->key, "run/") || g_str_has_prefix(change->key, "mig/")
                    || g_str_has_prefix(change->key, "dead/")) {
             uint32_t vmid = (uint32_t)g_ascii_strtoull(strchr(change->key, '/') + 1, NULL, 10);

@@ -30,7 +30,7 @@
 #define STALL_MS 1000       /* an epoch that does not open, an update that nobody confirms */
 #define STALL_MAX_MS (1024 * STALL_MS) /* STALL_MS doubles with each plan that stalls */
 #define BUSY_REPORT_MS 300    /* a member reports this often that a plan waits for its disk, */
-#define BUSY_STALLS 8         /* which gives that plan up to this many times as long */
+#define BUSY_STALLS 12        /* which gives that plan up to this many times as long */
 #define FORMING_MS 3000       /* so long calls wait for an epoch that a majority could form */
 #define FORMING_SLOW_MS 10000 /* or this long, while it waits for a disk or the witness */
 #define GIVE_UP_MS 500        /* without a majority: then sent updates are answered UNKNOWN */
@@ -496,6 +496,7 @@ void lease_request(Replica *r, uint64_t client, uint64_t id, const LeaseOp *op);
 void lease_message(Replica *r, const MessageHeader *header, QReader *reader);
 void lease_view(Replica *r);
 void lease_learned(Replica *r, const char *name);
+void lease_committed(Replica *r, const char *name);
 void lease_learn_all(Replica *r, bool anew);
 /* L counts from @age_ms ago at the earliest, for the leases of @node_id; 0: for all */
 void lease_restart_clocks(Replica *r, uint32_t node_id, int64_t age_ms);
