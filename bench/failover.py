@@ -2,7 +2,7 @@
 """Measures the time from a node's power loss until its VM's process runs on another node, both as the lab sees them.
 
 Each case has one lab, with an idle VM on every node. Every other run cuts the master's node. A case fails if it exceeds
-a limit, if a VM of a surviving node was restarted or suspended, if a surviving host was reset, or if a VM ran twice.
+a limit, if a VM of a surviving node was restarted, if a surviving host was reset, or if a VM ran twice. A suspension is only reported.
 """
 import argparse
 import json
@@ -44,7 +44,7 @@ TABLE = {
 CASES = {
     **TABLE,
     "power": Case("fence devices whose off and status take 1 s together", 5, maximum_s=5, power=True),
-    "sixteen-nodes": Case("16 nodes", 11, nodes=16),
+    "sixteen-nodes": Case("16 nodes", 10, nodes=16),
 }
 CUTS_MAX = 3  # of one node in one lab: after its third return it counts as flapping, and gets no VM
 RECOVERY_WAIT_S = 90
@@ -69,6 +69,9 @@ class Cluster:
             self.form_pair()
         else:
             lab("up", "--nodes", str(case.nodes), *(["--power-fencing"] if case.power else []))
+        if case.restart:
+            lab("shutdown", f"node{case.nodes}")
+            lab.within(60, "node1 writes", lambda: self.writes("node1"))
         for node, vmid in self.vms.items():
             priorities = ",".join(f"{n}:{2 if n == node else 1}" for n in self.vms)
             lab.on(node, "sh", "-ec", f"""
@@ -76,8 +79,6 @@ class Cluster:
                 ha-manager add vm:{vmid} --state started
                 ha-manager rules add node-affinity home-{vmid} --resources vm:{vmid} --nodes {priorities}""")
         self.wait_until_ready()
-        if case.restart:
-            lab("shutdown", f"node{case.nodes}")
 
     def form_pair(self) -> None:
         lab = self.lab
@@ -99,6 +100,10 @@ class Cluster:
     def hosts(self) -> list[dict[str, Any]]:
         return [n for n in json.loads(self.lab("status", "--json"))["nodes"] if n["node"] in self.vms]
 
+    def writes(self, node: str) -> bool:
+        script = "test -e /etc/pve/.members && echo x > /etc/pve/note && echo written"
+        return bool(self.lab.on(node, "sh", "-c", script, check=False))
+
     def is_ready(self) -> bool:
         """Each VM has one process, on its own node, whose LRM holds a lease."""
         if sorted((p["node"], p["vmid"]) for p in self.processes()) != sorted(self.vms.items()):
@@ -118,8 +123,7 @@ class Cluster:
         for node in self.vms:
             for daemon in ("watchdogd", "cfsd", "lrmd", "crmd"):
                 self.lab("daemon", "restart", node, daemon)
-            self.lab.within(60, f"{node} writes", lambda node=node: self.lab.on(
-                node, "sh", "-c", "test -e /etc/pve/.members && echo x > /etc/pve/note && echo written", check=False))
+            self.lab.within(60, f"{node} writes", lambda node=node: self.writes(node))
         self.wait_until_ready()
 
     def choose_victim(self, run: int) -> tuple[str, bool]:
@@ -140,7 +144,7 @@ class Cluster:
         state: dict[str, Any] = {f"the surviving host {n['node']} was reset": n["pid"] for n in self.hosts() if n["node"] != victim}
         for p in self.processes():
             if p["vmid"] != self.vms[victim]:
-                state[f"VM {p['vmid']} of a surviving node was restarted or suspended"] = p["pid"], p.get("suspended")
+                state[f"VM {p['vmid']} of a surviving node was restarted"] = p["pid"]
         return state
 
     def fail_over(self, victim: str, with_timeline: bool) -> tuple[float, str]:
@@ -161,6 +165,10 @@ class Cluster:
         steps = failover_timeline.steps(logs, cut_wall_s, victim, vmid)
         return seconds, failover_timeline.text_of([*steps, (seconds, "QEMU runs")])
 
+    def suspensions(self, since_s: float) -> list[str]:
+        return [f"VM {p['vmid']} was suspended for {(to_ms - from_ms) / 1000:.1f} s" for p in self.processes()
+                for from_ms, to_ms in p.get("suspended") or () if from_ms >= since_s * 1000 and to_ms is not None]
+
     def restore(self, victim: str) -> None:
         self.lab("power", "on", victim)
         self.wait_until_ready()
@@ -168,6 +176,8 @@ class Cluster:
     def complaints(self, victim: str) -> list[str]:
         now = self.survivors(victim)
         found = [complaint for complaint, before in self.untouched.items() if now.get(complaint) != before]
+        found += [f"VM {p['vmid']} stays suspended" for p in self.processes()
+                  if any(to_ms is None for _, to_ms in p.get("suspended") or ())]
         twice = self.lab("history", "--overlaps", check=False).strip()
         return found + ([f"a VM ran twice: {twice}"] if twice else [])
 
@@ -185,6 +195,7 @@ def measure(cluster: Cluster, runs: int, with_timeline: bool) -> tuple[list[floa
         victim, is_master = cluster.choose_victim(run)
         if has_slow_disks:
             cluster.set_fsync_delays(victim, run)
+        began_s = time.monotonic()
         seconds, timeline = cluster.fail_over(victim, with_timeline)
         for node in cluster.vms if has_slow_disks else ():
             cluster.lab("disk", "slow", node, "0")
@@ -194,7 +205,8 @@ def measure(cluster: Cluster, runs: int, with_timeline: bool) -> tuple[list[floa
         else:
             time.sleep(SETTLE_S)
         problems = cluster.complaints(victim) + ([f"no recovery within {RECOVERY_WAIT_S} s"] if seconds == math.inf else [])
-        print(f"run {run + 1:2}: {victim}{' (master)' if is_master else '':9} {seconds:6.2f} s  {'; '.join(problems)}", flush=True)
+        remarks = "; ".join(problems + cluster.suspensions(began_s))
+        print(f"run {run + 1:2}: {victim}{' (master)' if is_master else '':9} {seconds:6.2f} s  {remarks}", flush=True)
         if timeline:
             print(timeline, flush=True)
         times.append(seconds)

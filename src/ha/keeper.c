@@ -30,6 +30,7 @@ struct HaKeeper {
     KeeperState state;
     HaGeneration generation;
     HaGeneration released; /* the last one given back */
+    HaGeneration expired;  /* the last one of another node whose expiry was logged */
     bool any_heard;
     HaTime heard;          /* s */
     HaTime last_sent;      /* renewal, or take of another's lease */
@@ -222,6 +223,20 @@ is_anothers(CfsClient *client, JsonObject *lease)
 }
 
 static void
+log_expiry(HaKeeper *keeper, JsonObject *lease)
+{
+    HaGeneration generation = ha_generation_from_json(lease, "generation");
+    const char *holder = q_json_string(lease, "node", "");
+
+    if (strcmp(q_json_string(lease, "state", ""), "lapsed") == 0
+        && strcmp(holder, cfs_client_node(keeper->client)) != 0
+        && ha_generation_compare(generation, keeper->expired) != 0) {
+        keeper->expired = generation;
+        q_info("lease %s has expired: %s has not renewed it", keeper->name, holder);
+    }
+}
+
+static void
 on_looked(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 {
     HaKeeper *keeper = data;
@@ -235,6 +250,7 @@ on_looked(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
         refuse_for(keeper, ok != NULL ? q_json_int(ok, "left_ms", -1) : -1);
         return;
     }
+    log_expiry(keeper, ok);
     JsonObject *arguments = json_object_new();
     json_object_set_string_member(arguments, "name", keeper->name);
     if (keeper->process != NULL) {
