@@ -180,7 +180,9 @@ fence(HaHost *host, const char *name, HaLease *lease)
         ha_keeper_forget(keeper);
         outcome = ha_keeper_fence(keeper, &host->timing, lease);
     }
-    return outcome;
+    /* A recovery needs the fenced lease in the snapshot, which follows in a moment. Acting before
+     * that would cost one more commit. */
+    return outcome == HA_DONE ? HA_PENDING : outcome;
 }
 
 HaOutcome
