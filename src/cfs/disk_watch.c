@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+#include "base/disk_stall.h"
 #include "base/node_condition.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -140,7 +141,7 @@ cause_of(const CfsDiskWatch *watch, int database_errno, int records_errno)
     g_autofree char *write_error = cfs_host_disk_error(watch->host);
 
     if (watch->hung) {
-        return g_strdup("the system disk does not respond");
+        return g_strdup(DISK_STALL_TEXT);
     }
     if (code != 0) {
         return g_strdup_printf("the file system of %s %s",

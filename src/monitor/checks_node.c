@@ -1,5 +1,6 @@
 #include "monitor/checks.h"
 #include <string.h>
+#include "base/disk_stall.h"
 #include "cfs/conditions.h"
 #include "guest/paused.h"
 #include "storage/core/storage_cfg.h"
@@ -41,8 +42,10 @@ add_condition(const MonitorCluster *cluster, NotifyFindings *findings, GHashTabl
 {
     const NodeConditionType *type = node_condition_type(condition->kind);
     bool shared = is_shared_storage(cluster, condition);
+    /* Stalls have their own key, so that waiting for the next one hides no other cause. */
+    bool is_stall = condition->kind == NODE_CANNOT_WRITE && disk_stall_is_cause(condition->text);
     char *key = g_strdup_printf("node/%s/condition/%s/%s", shared ? "" : node, type->name,
-                                condition->subject);
+                                is_stall ? "stall" : condition->subject);
 
     if (!g_hash_table_add(seen, key) || type->notify_ms < 0) {
         return;
@@ -62,6 +65,9 @@ add_condition(const MonitorCluster *cluster, NotifyFindings *findings, GHashTabl
     notify_event_set_field(event, "subject",
                            condition->subject[0] != '\0' ? condition->subject : NULL);
     notify_findings_add(findings, key, type->notify_ms, 0, event, end);
+    if (is_stall) {
+        notify_findings_delay_end(findings, DISK_STALL_QUIET_MS);
+    }
 }
 
 bool

@@ -532,6 +532,7 @@ crm_step(Crm *crm, HaEnv *env)
     crm->wake_ms = now_ms + MIN(env->timing->round_ms, env->timing->renew_ms);
     if (crm->state == CRM_MASTER)
         resign_if_unable(crm, env, world);
+    crm_note_stalls(crm, env, world);
     if (crm->state != CRM_MASTER)
         crm_power_notice(crm, env, world);
     if (crm->commit_pending) {

@@ -21,6 +21,12 @@ typedef struct {
     bool last_resort;  /* no other node took the lease, so it is master although it cannot write */
 } CrmResign;
 
+/* Times on the boot clock; 0: never. */
+typedef struct {
+    int64_t seen_ms; /* when the disk of any node was last seen stalled */
+    int64_t own_ms;  /* since when this master sits out a stall of its own disk */
+} CrmStalls;
+
 struct Crm {
     CrmState state;
     bool shutdown_requested;
@@ -37,6 +43,7 @@ struct Crm {
     uint64_t power_runs;
     int64_t master_lost_ms; /* since when the master is seen offline; 0: it is not */
     CrmResign resign;
+    CrmStalls stalls;
     bool predicts; /* in a trial, where no obstacle passes: it does not wait for a copy */
 
     /* while master */
@@ -130,6 +137,8 @@ HaOutcome round_take_lease(HaRound *round, const char *node); /* its agent lease
 void crm_note_progress(Crm *crm, HaEnv *env, bool works);
 const char *crm_must_resign(Crm *crm, HaEnv *env, const HaWorld *world); /* why, or NULL */
 bool crm_stands_by(Crm *crm, HaEnv *env, const HaWorld *world); /* it must not take the lease */
+/* Call it in each step, after crm_must_resign(). */
+void crm_note_stalls(Crm *crm, HaEnv *env, const HaWorld *world);
 void crm_resign_put(const Crm *crm, GString *out);
 void crm_resign_restore(Crm *crm, JsonObject *memory);
 

@@ -1,15 +1,20 @@
 #include "ha/core/crm_priv.h"
+#include "base/disk_stall.h"
 #include "ha/core/json_out.h"
 
 /*
  * A master that keeps its lease and decides nothing stops HA for the whole cluster. So it resigns
  * when it cannot commit, and when its node cannot write: its record of decisions would be lost, and
  * a node with a failed disk is likely to fail altogether.
+ *
+ * Disks that stall again and again would pass the role around. So a master resigns at once only for
+ * the cluster's first stall in a while. It sits out those that follow, unless one lasts.
  */
 enum {
     STUCK_MS = 8000,    /* of renewals that were heard while nothing could be committed */
     HEARD_MS = 2000,    /* a renewal that takes longer shows an outage */
     STAND_BY_MS = 5000, /* the lease is left to the other nodes for this long */
+    STALL_MS = 30000,   /* a stall that lasts this long counts as a failed disk */
 };
 
 static const char *
@@ -21,6 +26,58 @@ own_disk_fault(const HaEnv *env, const HaWorld *world)
     return self != NULL && (!world->quorate || ha_world_has_other_writable(world, env->node))
                ? self->cannot_write
                : NULL;
+}
+
+static bool
+is_stalled(const HaWorld *world, const char *name)
+{
+    const HaNode *node = ha_world_node(world, name);
+
+    return node != NULL && disk_stall_is_cause(node->cannot_write);
+}
+
+static bool
+is_any_stalled(const HaWorld *world)
+{
+    GHashTableIter iter;
+    gpointer name;
+
+    g_hash_table_iter_init(&iter, world->nodes); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, &name, NULL)) {
+        if (is_stalled(world, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* For the master. Returns: whether its disk is stalled, and it stays in office all the same */
+static bool
+sits_out_stall(Crm *crm, HaEnv *env, const HaWorld *world)
+{
+    CrmStalls *stalls = &crm->stalls;
+    int64_t now_ms = env->now(env).boot_ms;
+
+    if (!is_stalled(world, env->node)) {
+        stalls->own_ms = 0;
+        return false;
+    }
+    if (stalls->own_ms == 0 && stalls->seen_ms != 0
+        && now_ms - stalls->seen_ms < (int64_t)DISK_STALL_QUIET_MS) {
+        stalls->own_ms = now_ms;
+    }
+    return stalls->own_ms != 0 && now_ms - stalls->own_ms < STALL_MS;
+}
+
+void
+crm_note_stalls(Crm *crm, HaEnv *env, const HaWorld *world)
+{
+    if (crm->state != CRM_MASTER) {
+        crm->stalls.own_ms = 0;
+    }
+    if (is_any_stalled(world)) {
+        crm->stalls.seen_ms = env->now(env).boot_ms;
+    }
 }
 
 void
@@ -37,9 +94,10 @@ const char *
 crm_must_resign(Crm *crm, HaEnv *env, const HaWorld *world)
 {
     const char *disk = own_disk_fault(env, world);
+    bool waits = sits_out_stall(crm, env, world);
 
     crm->resign.last_resort = crm->resign.last_resort && disk != NULL;
-    if (disk != NULL && !crm->resign.last_resort) {
+    if (disk != NULL && !waits && !crm->resign.last_resort) {
         return disk;
     }
     /* A network outage does not count: no renewal is heard, and the lease expires by itself. */
@@ -48,7 +106,9 @@ crm_must_resign(Crm *crm, HaEnv *env, const HaWorld *world)
         && now_ms - crm->lease.heard.boot_ms > (int64_t)env->timing->renew_ms + HEARD_MS) {
         crm->resign.stuck_ms = now_ms;
     }
-    if (crm->resign.stuck_ms != 0 && crm->lease.heard.boot_ms - crm->resign.stuck_ms >= STUCK_MS
+    /* No other master could commit either while the majority waits for a stalled disk. */
+    int64_t limit_ms = is_any_stalled(world) ? STALL_MS : STUCK_MS;
+    if (crm->resign.stuck_ms != 0 && crm->lease.heard.boot_ms - crm->resign.stuck_ms >= limit_ms
         && g_hash_table_size(world->nodes) > 1) {
         crm->resign.resigned = true;
         return "it cannot commit its decisions";
@@ -91,6 +151,8 @@ crm_resign_put(const Crm *crm, GString *out)
     ha_put_int(out, "vacant_ms", crm->resign.vacant_ms, 0);
     ha_put_int(out, "resigned", crm->resign.resigned, 0);
     ha_put_int(out, "last_resort", crm->resign.last_resort, 0);
+    ha_put_int(out, "stall_seen_ms", crm->stalls.seen_ms, 0);
+    ha_put_int(out, "own_stall_ms", crm->stalls.own_ms, 0);
 }
 
 void
@@ -100,4 +162,6 @@ crm_resign_restore(Crm *crm, JsonObject *memory)
                                .vacant_ms = q_json_int(memory, "vacant_ms", 0),
                                .resigned = q_json_bool(memory, "resigned", false),
                                .last_resort = q_json_bool(memory, "last_resort", false) };
+    crm->stalls = (CrmStalls){ .seen_ms = q_json_int(memory, "stall_seen_ms", 0),
+                               .own_ms = q_json_int(memory, "own_stall_ms", 0) };
 }

@@ -11,6 +11,7 @@ typedef struct {
     int stage;
     NotifyEvent *event;
     char *end_title;
+    int quiet_ms;
 } Condition;
 
 static void
@@ -56,6 +57,12 @@ notify_findings_add(NotifyFindings *findings, const char *key, int delay_ms, int
     g_ptr_array_add(findings->present, condition);
 }
 
+void
+notify_findings_delay_end(NotifyFindings *findings, int quiet_ms)
+{
+    ((Condition *)findings->present->pdata[findings->present->len - 1])->quiet_ms = quiet_ms;
+}
+
 const NotifyEvent *
 notify_findings_event(const NotifyFindings *findings, guint index)
 {
@@ -83,13 +90,20 @@ is_unknown(const GPtrArray *all, const char *key)
     return false;
 }
 
+/* Starts the timer @key if it does not run. */
+static int64_t
+timer_ms(GHashTable *since, const char *key, int64_t now_ms)
+{
+    if (!g_hash_table_contains(since, key)) {
+        g_hash_table_insert(since, g_strdup(key), g_memdup2(&now_ms, sizeof now_ms));
+    }
+    return now_ms - *(int64_t *)g_hash_table_lookup(since, key);
+}
+
 static bool
 has_lasted(GHashTable *since, const Condition *condition, int64_t now_ms)
 {
-    if (!g_hash_table_contains(since, condition->key)) {
-        g_hash_table_insert(since, g_strdup(condition->key), g_memdup2(&now_ms, sizeof now_ms));
-    }
-    return now_ms - *(int64_t *)g_hash_table_lookup(since, condition->key) >= condition->delay_ms;
+    return timer_ms(since, condition->key, now_ms) >= condition->delay_ms;
 }
 
 static bool
@@ -125,6 +139,9 @@ report_begin(JsonObject *reported, const Condition *condition, GPtrArray *events
     JsonObject *record = json_object_new();
     json_object_set_int_member(record, "stage", condition->stage);
     json_object_set_string_member(record, "end", condition->end_title);
+    if (condition->quiet_ms > 0) {
+        json_object_set_int_member(record, "quiet_ms", condition->quiet_ms);
+    }
     json_object_set_object_member(record, "fields", q_json_object_copy(condition->event->fields));
     json_object_set_object_member(reported, condition->key, record);
 
@@ -151,6 +168,21 @@ report_end(JsonObject *reported, const char *key, GPtrArray *events)
     json_object_remove_member(reported, key);
 }
 
+/* For a reported condition that is absent now. @timers: gets the key of a timer that runs on */
+static bool
+has_ended(JsonObject *reported, GHashTable *since, const char *key, int64_t now_ms,
+          GHashTable *timers)
+{
+    JsonObject *record = q_json_object(reported, key);
+    g_autofree char *timer = g_strconcat("absent:", key, NULL);
+
+    if (record == NULL || timer_ms(since, timer, now_ms) >= q_json_int(record, "quiet_ms", 0)) {
+        return true;
+    }
+    g_hash_table_add(timers, g_steal_pointer(&timer));
+    return false;
+}
+
 static gboolean
 is_absent(gpointer key, gpointer value, gpointer present)
 {
@@ -162,7 +194,7 @@ notify_conditions_step(JsonObject *reported, GHashTable *since, const GPtrArray 
                        int64_t now_ms)
 {
     GPtrArray *events = notify_events_new();
-    g_autoptr(GHashTable) present = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GHashTable) present = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 
     for (guint i = 0; i < findings->len; i++) {
         const GPtrArray *conditions = ((const NotifyFindings *)findings->pdata[i])->present;
@@ -170,21 +202,21 @@ notify_conditions_step(JsonObject *reported, GHashTable *since, const GPtrArray 
         for (guint k = 0; k < conditions->len; k++) {
             const Condition *condition = conditions->pdata[k];
 
-            g_hash_table_add(present, condition->key);
+            g_hash_table_add(present, g_strdup(condition->key));
             if (has_lasted(since, condition, now_ms) && events->len < STEP_MAX_EVENTS) {
                 report_begin(reported, condition, events);
             }
         }
     }
-    g_hash_table_foreach_remove(since, is_absent, present);
-
     g_autoptr(GList) keys = json_object_get_members(reported);
     for (GList *item = keys; item != NULL && events->len < STEP_MAX_EVENTS; item = item->next) {
         g_autofree char *key = g_strdup(item->data);
 
-        if (!g_hash_table_contains(present, key) && !is_unknown(findings, key)) {
+        if (!g_hash_table_contains(present, key) && !is_unknown(findings, key)
+            && has_ended(reported, since, key, now_ms, present)) {
             report_end(reported, key, events);
         }
     }
+    g_hash_table_foreach_remove(since, is_absent, present);
     return events;
 }

@@ -27,6 +27,10 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(NotifyFindings, notify_findings_free)
 void notify_findings_add(NotifyFindings *findings, const char *key, int delay_ms, int stage,
                          NotifyEvent *event, const char *end_title);
 
+/** notify_findings_delay_end: the condition that was added last ends only when it has been absent
+ *  for @quiet_ms. If it returns earlier, nothing is reported. */
+void notify_findings_delay_end(NotifyFindings *findings, int quiet_ms);
+
 /** notify_findings_event: borrowed. @index: below the length of `present` */
 const NotifyEvent *notify_findings_event(const NotifyFindings *findings, guint index);
 
@@ -42,7 +46,8 @@ bool notify_findings_are_due(const NotifyFindings *findings, JsonObject *reporte
 /**
  * notify_conditions_step:
  * @reported: (inout): the conditions whose begin was reported; the caller stores it
- * @since: (inout): key -> int64_t *, since when a condition is present; both are g_free()d
+ * @since: (inout): key -> int64_t *, since when a condition is present, or absent; both are
+ * g_free()d
  * @findings: (element-type NotifyFindings): of all checks
  * @now_ms: monotonic
  *

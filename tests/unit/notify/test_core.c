@@ -506,6 +506,35 @@ test_conditions(void)
     }
 }
 
+/* A condition that returns before its quiet time has passed begins once and ends once. */
+static void
+test_delayed_end(void)
+{
+    /* clang-format off */
+    static const struct { int64_t now_ms; bool present; const char *state; } steps[] = {
+        { 0, true, "begin" }, { 10, false }, { 109, false }, { 110, true }, { 120, false }, { 219, false },
+        { 220, false, "end" }, { 230, true, "begin" }, { 240, false },
+    };
+    /* clang-format on */
+    g_autoptr(JsonObject) reported = json_object_new();
+    g_autoptr(GHashTable) since = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(steps); i++) {
+        g_autoptr(NotifyFindings) findings = notify_findings_new();
+        g_autoptr(GPtrArray) all = g_ptr_array_new();
+
+        g_test_message("step %zu", i);
+        if (steps[i].present) {
+            notify_findings_add(findings, "k", 0, 0, event_of("e", "disk", NOTIFY_ERROR), "back");
+            notify_findings_delay_end(findings, 100);
+        }
+        g_ptr_array_add(all, findings);
+        g_autoptr(GPtrArray) events = notify_conditions_step(reported, since, all, steps[i].now_ms);
+        g_assert_cmpstr(events->len > 0 ? notify_event_field(events->pdata[0], "state") : NULL, ==,
+                        steps[i].state);
+    }
+}
+
 static void
 test_findings_due(void)
 {
@@ -562,5 +591,6 @@ main(int argc, char **argv)
     g_test_add_func("/notify/conditions", test_conditions);
     g_test_add_func("/notify/findings-due", test_findings_due);
     g_test_add_func("/notify/notice", test_notice);
+    g_test_add_func("/notify/core/delayed-end", test_delayed_end);
     return g_test_run();
 }
