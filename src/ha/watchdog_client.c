@@ -32,6 +32,7 @@ struct WatchdogClient {
 
     bool armed;
     uint32_t timeout_ms, granularity_ms;
+    int feed_check_ms;
     uint32_t wish_ms;   /* for the timeout; 0: none */
     HaGeneration owner; /* of the newest promise that was kept */
     HaTime deadline;
@@ -131,6 +132,7 @@ take_answer(WatchdogClient *client, const WatchdogAnswer *answer)
 {
     client->timeout_ms = answer->timeout_ms;
     client->granularity_ms = answer->granularity_ms;
+    client->feed_check_ms = (int)answer->feed_check_ms;
     client->armed = answer->timeout_ms > 0;
     client->wants_reset = client->wants_reset && client->asked.verb != WATCHDOG_RESET;
     /* A watchdogd of the first release refuses these. */
@@ -166,13 +168,14 @@ static gboolean
 on_readable(gint fd, GIOCondition condition, gpointer data)
 {
     WatchdogClient *client = data;
-    WatchdogAnswer answer;
+    WatchdogAnswer answer = { 0 };
     ssize_t got = recv(fd, &answer, sizeof answer, MSG_DONTWAIT);
 
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
         return G_SOURCE_CONTINUE;
     }
-    if (got == sizeof answer && answer.magic == WATCHDOG_MAGIC && client->asked.verb != 0) {
+    if (got >= WATCHDOG_ANSWER_MIN_BYTES && answer.magic == WATCHDOG_MAGIC
+        && client->asked.verb != 0) {
         take_answer(client, &answer);
         client->news(client->data);
         return G_SOURCE_CONTINUE;
@@ -341,6 +344,12 @@ watchdog_client_granularity_ms(const WatchdogClient *client)
     return client->granularity_ms;
 }
 
+int
+watchdog_client_feed_check_ms(const WatchdogClient *client)
+{
+    return client->feed_check_ms;
+}
+
 const char *
 watchdog_client_why(const WatchdogClient *client)
 {
@@ -372,7 +381,7 @@ watchdog_client_test(const char *socket_path, GError **error)
     bool answered = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) == 0
                     && connect(fd, (struct sockaddr *)&address, sizeof address) == 0
                     && send(fd, &request, sizeof request, MSG_NOSIGNAL) == sizeof request
-                    && recv(fd, &answer, sizeof answer, 0) == sizeof answer;
+                    && recv(fd, &answer, sizeof answer, 0) >= WATCHDOG_ANSWER_MIN_BYTES;
     int saved = errno;
     if (fd >= 0) {
         close(fd);
@@ -399,6 +408,7 @@ watchdog_client_new(const char *socket_path, const char *deadlines_path, Watchdo
     client->news = news;
     client->data = data;
     client->context = g_main_context_ref_thread_default();
+    client->feed_check_ms = WATCHDOG_CHECK_MS; /* until watchdogd has responded */
     client->fd = -1;
     if (!open_socket(client)) {
         client->retry = attach(client, g_timeout_source_new(RETRY_MS), on_retry);

@@ -20,7 +20,6 @@
 #include "sys/service.h"
 
 enum {
-    FEED_MS = 250,
     CLIENTS_MAX = 16,
     FIRST_CLIENT = 3,
     FILE_MAX_BYTES = 64 * 1024,
@@ -47,6 +46,7 @@ typedef struct {
     WatchdogMeasure *test;   /* under way: nothing is fed or promised */
     char *said;              /* the refusal that is in the log already */
     bool holding;            /* a deadline has come too near: not fed any more */
+    int64_t check_ms;        /* of the next check, on CLOCK_BOOTTIME */
     struct pollfd poll[FIRST_CLIENT + CLIENTS_MAX]; /* stop, timer, listen, clients */
     int clients;
 } Server;
@@ -97,6 +97,7 @@ write_report(const Server *server)
                                MAX(server->shortest_ms, base_timeout_ms(server)));
     json_object_set_int_member(report, "late_ms", real_ms);
     json_object_set_string_member(report, "source", source);
+    json_object_set_int_member(report, "check_ms", WATCHDOG_CHECK_MS);
     json_object_set_int_member(report, "assumed_ms", server->assumed_ms);
     if (server->measurement != NULL) {
         json_object_set_object_member(report, "test", json_object_ref(server->measurement));
@@ -231,7 +232,8 @@ enforce_deadline(Server *server)
     g_autoptr(GError) error = NULL;
 
     if (server->device != NULL || server->reset_tried
-        || !watchdog_is_due(server->rule, FEED_MS, now()) || watchdog_holder_runs(s->holder_path)) {
+        || !watchdog_is_due(server->rule, WATCHDOG_FEED_MS, now())
+        || watchdog_holder_runs(s->holder_path)) {
         return;
     }
     server->reset_tried = true;
@@ -550,7 +552,7 @@ say_once(Server *server, const char *why)
 static void
 answer(Server *server, int client, const WatchdogRequest *request)
 {
-    WatchdogAnswer reply = { .magic = WATCHDOG_MAGIC };
+    WatchdogAnswer reply = { .magic = WATCHDOG_MAGIC, .feed_check_ms = WATCHDOG_CHECK_MS };
     g_autoptr(GError) error = NULL;
     HaTime deadline;
 
@@ -625,11 +627,32 @@ serve_client(Server *server, int index)
     }
 }
 
+static bool
+is_check_due(Server *server)
+{
+    bool due = q_clock_boot_ms() >= server->check_ms;
+
+    server->check_ms = due ? INT64_MAX : server->check_ms;
+    return due;
+}
+
+/* A request may bring the next check forward, but never delays it. */
+static void
+schedule_check(Server *server)
+{
+    HaTime time = now();
+    int64_t check_ms = time.boot_ms + watchdog_next_check_ms(server->rule, time);
+    struct itimerspec once = { .it_value = { check_ms / 1000, check_ms % 1000 * 1000 * 1000 } };
+
+    if (check_ms < server->check_ms) {
+        server->check_ms = check_ms;
+        timerfd_settime(server->poll[1].fd, TFD_TIMER_ABSTIME, &once, NULL); /* clears its expiry */
+    }
+}
+
 static void
 serve(Server *server)
 {
-    uint64_t ticks;
-
     while (server->poll[0].revents == 0) {
         int wait_ms = server->test != NULL ? WATCHDOG_MEASURE_STEP_MS : -1;
 
@@ -645,12 +668,13 @@ serve(Server *server)
         if (server->poll[2].revents != 0) {
             take_client(server);
         }
-        if (server->poll[1].revents != 0 && read(server->poll[1].fd, &ticks, sizeof ticks) > 0) {
+        if (is_check_due(server)) {
             feed(server);
             keep_holder(server);
             enforce_deadline(server);
             q_notify("WATCHDOG=1");
         }
+        schedule_check(server);
     }
 }
 
@@ -658,12 +682,12 @@ bool
 watchdog_server_run(const WatchdogSettings *settings, int stop_fd, GError **error)
 {
     Server server = { .settings = settings };
-    struct itimerspec every = { { 0, FEED_MS * 1000000L }, { 0, 1 } };
+    struct itimerspec at_once = { .it_value.tv_nsec = 1 };
 
     load(&server);
     int listening = listen_on(settings->socket_path, error);
     int timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
-    if (listening < 0 || timer < 0 || timerfd_settime(timer, 0, &every, NULL) != 0) {
+    if (listening < 0 || timer < 0 || timerfd_settime(timer, 0, &at_once, NULL) != 0) {
         return listening < 0 ? false : q_set_error_errno(error, errno, "no timer");
     }
     server.poll[0] = (struct pollfd){ stop_fd, POLLIN };

@@ -17,8 +17,9 @@ typedef struct {
  * watchdog_server_run:
  * @stop_fd: readable when the daemon shall end (a signalfd)
  *
- * The whole of quorate-watchdogd: serves owners and feeds the device as far as they promised, every
- * 250 ms. Knows nothing of the cluster and waits for nothing but its sockets and the device.
+ * The whole of quorate-watchdogd: serves owners and feeds the device as far as they promised, four
+ * times a second. Knows nothing of the cluster and waits for nothing but its sockets and the
+ * device.
  *
  * At its end the device is closed in order only if nobody's promise is open; else it goes on,
  * unfed, until a new watchdogd has read the deadlines. If closing the device would feed it beyond a

@@ -8,7 +8,12 @@
 #include "lab/socket.h"
 #include "sys/clock.h"
 
-enum { DEFAULT_TIMEOUT_S = 60, TIMEOUT_MAX_S = 65535, MESSAGE_MAX_BYTES = 64 };
+enum {
+    DEFAULT_TIMEOUT_S = 60,
+    TIMEOUT_MAX_S = 65535,
+    MESSAGE_MAX_BYTES = 64,
+    LATE_MS = 800, /* real devices fire after their timeout; the product allows for 1 s */
+};
 
 struct LabWatchdog {
     int listener, client; /* -1: none */
@@ -33,8 +38,8 @@ feed(LabWatchdog *watchdog)
 {
     stop(watchdog);
     watchdog->deadline_ms = q_clock_mono_ms() + watchdog->timeout_s * 1000;
-    watchdog->timer = g_timeout_add_full(G_PRIORITY_HIGH, watchdog->timeout_s * 1000, on_deadline,
-                                         watchdog, NULL);
+    watchdog->timer = g_timeout_add_full(G_PRIORITY_HIGH, (watchdog->timeout_s * 1000) + LATE_MS,
+                                         on_deadline, watchdog, NULL);
 }
 
 static gboolean

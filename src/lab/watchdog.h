@@ -6,7 +6,8 @@
  * Connecting opens it and starts it if it does not run; "T SECONDS" sets the timeout and feeds, "K"
  * feeds, "V" closes it in order, "R" resets the host now, "?" asks. Each is answered "T SECONDS
  * LEFT_MS"; LEFT_MS is -1 when it does not run. A client that goes away without "V" leaves it
- * running and feeds it, as in Linux.
+ * running and feeds it, as in Linux. Like a real device, it resets the host a little after its
+ * timeout.
  */
 typedef struct LabWatchdog LabWatchdog;
 

@@ -28,7 +28,7 @@ with_master node2 on node2 ha-manager add vm:102 && on node1 ha-manager add vm:1
     within 60 ha_has_started node1 101 && within 60 ha_has_started node2 102
 ok "two HA VMs run" || exit
 before=$(pids)
-is "$(on node1 ha-manager status)" "*times node2: tolerance 4 s*failover 8.9 s*warning Corosync has only one link*" \
+is "$(on node1 ha-manager status)" "*times node2: tolerance 4 s*failover 8.3 s*warning Corosync has only one link*" \
     "the status has the times and the warning"
 
 is "$(on node1 pvecm addlink 10.77.9.0/24 2>&1)" "*no interface of node 'node1'*" "a network without addresses is refused"
@@ -38,9 +38,9 @@ is "$(on node3 pvecm addlink 10.77.1.0/24 2>&1)" "*node2 has 10.77.1.2*link 1 is
 within 60 eval '! ha_says node1 "only one link"';                       ok "the warning is gone"
 
 on node1 pvesh set /cluster/options --ha tolerance=30
-within 60 times_are '.tolerance == 30 and .failover == 37.4';           ok "a tolerance reaches every lease"
+within 60 times_are '.tolerance == 30 and .failover == 37.1';           ok "a tolerance reaches every lease"
 within 60 times_are '.node == "node3" or .watchdog.timeout_ms == 30000'; ok "and the timeout of each open watchdog"
-is "$(on node1 ha-manager status)" "*'ha: tolerance=4'*failover to 8.9 s*" "the status says what would shorten the failover"
+is "$(on node1 ha-manager status)" "*'ha: tolerance=4'*failover to 8.3 s*" "the status says what would shorten the failover"
 losses="$(lease_losses node1) $(lease_losses node2)" # a busy machine may have caused some under the short tolerance
 lab daemon kill node1 lrmd; lab daemon kill node2 watchdogd
 lab partition node1 node2 node3 > /dev/null
@@ -52,11 +52,11 @@ same "$(lease_losses node1) $(lease_losses node2)" "$losses"            "no leas
 set_token 3000;                                                         ok "Corosync's default token is accepted"
 on node1 pvesh set /cluster/options --delete ha
 within 60 times_are '.tolerance == 8.5';                                ok "the tolerance follows from the token"
-is "$(on node1 ha-manager status)" "*failover 13.4 s will be in force*'token: 1000'*" "the lease shrinks later, as the status says"
+is "$(on node1 ha-manager status)" "*failover 12.85 s will be in force*'token: 1000'*" "the lease shrinks later, as the status says"
 same "$(pids)" "$before"                                                "the VMs have run throughout"
 [ "${2:-}" = long ] || exit 0
 
-within 60 times_are '.failover == 13.4';                                ok "every lease has shrunk ($took_ms ms)"
+within 60 times_are '.failover == 12.85';                                ok "every lease has shrunk ($took_ms ms)"
 lab power off node2
 within 16 guest_runs_on 102 node1 node3;                                ok "the master's VM fails over in that time ($took_ms ms)"
 same "$(guest_processes 101) $(lease_losses node1)" "${before%%$'\n'*} ${losses% *}" "the long membership change costs no other lease"
@@ -73,13 +73,13 @@ is "$(on node1 ha-manager watchdog-test node3 2>&1)" "*would have no quorum*" "t
 
 lab power on node2; within 60 lab_is_whole && within 60 node_has_booted node2
 is "$(on node2 ha-manager watchdog-test node1 2>&1)" "*these guests run: 101*" "it refuses a node with a VM"
-is "$(on node1 ha-manager watchdog-test node2 2>&1)" "*timeout of 4 s, the watchdog reset the node within 4.*" \
+is "$(on node1 ha-manager watchdog-test node2 2>&1)" "*timeout of 4 s, the watchdog reset the node within [45]*" \
     "it measures the watchdog of an empty node"
 on node1 pvesh get /cluster/ha/times --output-format json | holds '.nodes[1].watchdog.source == "measured"'
 ok "whose times use the result"
 
 on node2 sh -c 'echo granularity_ms=4000 >> /etc/quorate/quorate.conf'; lab daemon restart node2 watchdogd
 on node1 ha-manager relocate vm:101 node2 > /dev/null; within 60 ha_has_started node2 101
-soon 10 "*node2: tolerance 12 s, watchdog reset by 17.5 s, lease 19.5 s*node3: tolerance 12 s, watchdog reset by 14.5 s*may fire 4 s late*" \
+soon 10 "*node2: tolerance 12 s, watchdog reset by 17.3 s, lease 19 s*node3: tolerance 12 s, watchdog reset by 14.3 s*may fire 4 s late*" \
     "a late watchdog lengthens the lease of its node alone" on node1 ha-manager status
 same "$(lab history --overlaps 101)$(lab history --overlaps 102)" ""    "no VM ran twice"

@@ -19,7 +19,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
   suite: 'lab', priority: 2, timeout: 600)
 # Tests of the same kind that do not fit into the 30 minutes of `make check`: `make check-more`.
 more_lab_tests = [
-  'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease',
+  'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'join-mtu',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight',
@@ -44,7 +44,7 @@ soak_tests = [
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
   'ha-protection.sh', 'partial-return.sh', 'firewall-host.sh', 'backup-faults.sh', 'backup-storages.sh', 'sdn-guests.sh',
   'sdn-services.sh', 'sdn-options.sh', 'network-rights.sh', 'network-faults.sh', 'sdn-packets.sh', 'sdn-exit-nodes.sh',
-  'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'newest-copy-upgrade.sh', 'pvecm-rejoin.sh', 'packages.sh',
+  'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'newest-copy-upgrade.sh', 'ha-times-upgrade.sh', 'pvecm-rejoin.sh', 'packages.sh',
 ]
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],

@@ -8,8 +8,8 @@ journey('the HA times, and what would shorten them', async (it) => {
     const times = it.getByRole('region', { name: 'Times', exact: true });
     await times.getByText('No setting would shorten the failover').waitFor();
     on('node1', 'pvesh', 'set', '/cluster/options', '--ha', 'tolerance=30');
-    await times.getByRole('row', { name: /node2 30 s 34\.5 s 37\.4 s/ }).waitFor();
-    await times.getByText('“ha: tolerance=4” would shorten the failover to 8.9 s').waitFor();
+    await times.getByRole('row', { name: /node2 30 s 34\.3 s 37\.1 s/ }).waitFor();
+    await times.getByText('“ha: tolerance=4” would shorten the failover to 8.3 s').waitFor();
 });
 
 journey('a single link is a warning', async (it) => {

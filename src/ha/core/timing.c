@@ -1,4 +1,5 @@
 #include "ha/core/timing.h"
+#include "ha/core/watchdog.h"
 
 enum {
     TOKEN_MAX_MS = 3600000,
@@ -82,10 +83,11 @@ latest_fires_ms(const HaTiming *t, int lapse_ms)
     return (int)(room / (1000 + t->rate_permille));
 }
 
+/* With the f of earlier releases, L is rounded as they did, so that their grants are recognized. */
 static int
 lapse_for_ms(const HaTiming *t, int fires_ms)
 {
-    return round_up(least_lapse_ms(t, fires_ms), 500);
+    return round_up(least_lapse_ms(t, fires_ms), t->feed_check_ms >= WATCHDOG_FEED_MS ? 500 : 50);
 }
 
 int
@@ -130,7 +132,7 @@ constants(const HaTimingFacts *facts)
         .heard_ms = 100,
         .reaction_ms = 50,
         .kill_ms = 750,
-        .feed_check_ms = 250,
+        .feed_check_ms = WATCHDOG_CHECK_MS,
         .under_way_ms = 500,
         .slack_ms = LEAST_SLACK_MS,
         .granularity_ms = facts->granularity_ms >= 0 ? facts->granularity_ms : 1000,
@@ -161,6 +163,7 @@ set_profile(HaTiming *t, const char *profile, GError **error)
         t->local_end_ms = round_up(change_ms(t) + STEADY_SLACK_MS, 250);
     } else if (g_str_equal(profile, "classic")) {
         t->profile = "classic"; /* the times of Proxmox VE */
+        t->feed_check_ms = t->tolerance_ms > 0 ? t->feed_check_ms : WATCHDOG_FEED_MS;
         t->local_end_ms = (CLASSIC_FIRES_MS - fires_after_end_ms(t, 0)) / 250 * 250;
         t->lapse_ms = CLASSIC_LAPSE_MS;
     } else {
@@ -203,6 +206,13 @@ ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing, GEr
 }
 
 void
+ha_timing_fit_feed_check(HaTiming *timing, int check_ms)
+{
+    timing->feed_check_ms = MAX(timing->feed_check_ms, check_ms > 0 ? check_ms : WATCHDOG_FEED_MS);
+    ha_timing_fit_device(timing, 0, 0);
+}
+
+void
 ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms)
 {
     HaTiming *t = timing;
@@ -214,12 +224,18 @@ ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms)
     t->lapse_ms = MAX(t->lapse_ms, lapse_for_ms(t, t->fires_ms));
 }
 
-/* A grant records K and L. An L above what K needs was chosen for a late watchdog, or by `classic`.
+/*
+ * A grant records K and L. An L above what K needs was chosen by `classic`, for a late watchdog, or
+ * for the f of an earlier release. In the last two cases, W counts as the latest that L covers.
  */
 static int
 fires_of_grant_ms(const HaTiming *t, const HaLeaseTimes *times)
 {
     int usual_ms = fires_after_end_ms(t, times->hold_ms) + drain_bonus_ms(t, times->hold_ms);
+
+    if (times->lapse_ms == CLASSIC_LAPSE_MS) {
+        usual_ms += WATCHDOG_FEED_MS - t->feed_check_ms;
+    }
     bool is_usual =
         times->lapse_ms == lapse_for_ms(t, usual_ms) || times->lapse_ms == CLASSIC_LAPSE_MS;
     int latest_ms = latest_fires_ms(t, times->lapse_ms);

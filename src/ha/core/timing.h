@@ -16,7 +16,7 @@ typedef struct {
     int heard_ms;       /* a: until a majority heard a renewal */
     int reaction_ms;    /* j */
     int kill_ms;        /* t: kill and proof */
-    int feed_check_ms;  /* f: how often watchdogd looks */
+    int feed_check_ms;  /* f: the last feed is at most this long before the latest allowed one */
     int under_way_ms;   /* X: what may still be on its way to a disk */
     int slack_ms;       /* S */
     int local_end_ms;   /* K */
@@ -58,6 +58,10 @@ bool ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing
 /** ha_timing_fit_device: raises W and L as far as a node's watchdog needs it. @timeout_ms: H as
  *  read back, 0 if the device is closed. @late_ms: g. */
 void ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms);
+
+/** ha_timing_fit_feed_check: raises W and L as far as a node's watchdogd needs it. @check_ms: the f
+ *  that it reports; 0 from an earlier release, which reports none. */
+void ha_timing_fit_feed_check(HaTiming *timing, int check_ms);
 
 /** ha_timing_device_ms: the longest H that costs no failover time when K is @local_end_ms. */
 int ha_timing_device_ms(const HaTiming *timing, int local_end_ms);

@@ -148,6 +148,22 @@ watchdog_may_feed(const Watchdog *watchdog, HaTime now)
     return watchdog_may_set_device(watchdog, watchdog->device_ms, watchdog->granularity_ms, now);
 }
 
+int
+watchdog_next_check_ms(const Watchdog *watchdog, HaTime now)
+{
+    HaTime fires = ha_time_after(now, watchdog->device_ms + watchdog->granularity_ms);
+    int64_t wait_ms = WATCHDOG_FEED_MS;
+
+    for (guint i = 0; i < watchdog->promises->len; i++) {
+        HaTime deadline = g_array_index(watchdog->promises, Promise, i).deadline;
+        int64_t allowed_for_ms = -ha_elapsed_ms(deadline, fires);
+
+        /* Two intervals early, so that a timer that is late still leaves one feed. */
+        wait_ms = MIN(wait_ms, allowed_for_ms - (2L * WATCHDOG_CHECK_MS));
+    }
+    return (int)MAX(wait_ms, WATCHDOG_CHECK_MS);
+}
+
 bool
 watchdog_needs_holder(const Watchdog *watchdog)
 {

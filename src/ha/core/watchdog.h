@@ -8,6 +8,9 @@
  */
 typedef struct Watchdog Watchdog;
 
+#define WATCHDOG_FEED_MS 250 /* between two feeds; also the f of releases that report none */
+#define WATCHDOG_CHECK_MS 50 /* f of S38: the interval when the latest allowed feed is near */
+
 /**
  * watchdog_new:
  * @device_ms: H as read back from the device
@@ -37,6 +40,10 @@ bool watchdog_close(Watchdog *watchdog, HaGeneration owner, bool *device_too, GE
 bool watchdog_expire(Watchdog *watchdog, HaTime now);
 
 bool watchdog_may_feed(const Watchdog *watchdog, HaTime now);
+
+/** watchdog_next_check_ms: when to ask watchdog_may_feed() again. The short interval applies only
+ *  while a promise is overdue, so that it costs an idle node no wake-ups. */
+int watchdog_next_check_ms(const Watchdog *watchdog, HaTime now);
 
 /** watchdog_needs_holder: closing the device feeds it, so a second process must keep it open in
  *  case watchdogd dies. */

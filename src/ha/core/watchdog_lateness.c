@@ -16,11 +16,8 @@ scaled_ms(int late_ms, int at_timeout_ms, int timeout_ms)
 static int
 driver_lateness_ms(const char *driver, int timeout_ms)
 {
-    if (g_str_equal(driver, WATCHDOG_LAB_DRIVER)) {
-        return 0;
-    }
-    if (g_str_equal(driver, "Software Watchdog")) {
-        return USUAL_MS; /* a kernel timer */
+    if (g_str_equal(driver, "Software Watchdog") || g_str_equal(driver, WATCHDOG_LAB_DRIVER)) {
+        return USUAL_MS; /* a timer, whose lateness does not grow with its timeout */
     }
     /* Without TCO SMIs the timer must run out twice (Linux commit cb011044e34c, since reverted). */
     if (g_str_equal(driver, "iTCO_wdt")) {

@@ -209,6 +209,7 @@ struct Host {
     int device_wish_ms;            /* the H that lrmd asks for with each promise */
     int64_t device_fires_ms;
     uint64_t device_feeds;
+    int64_t feed_check_ms;         /* when watchdogd checks next */
     int device_taken, device_deaf; /* how many faults keep it from being opened, from being fed */
     int64_t device_back_ms;
     const char *refusal; /* why lrmd takes no lease, or NULL */

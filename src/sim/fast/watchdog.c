@@ -45,14 +45,28 @@ device_off(Host *host)
 
 /* ------------------------------------------------------------------ watchdogd */
 
+static void look(Fast *fast, Host *host, uint64_t due_ms, gpointer data);
+
 static void
-look(Fast *fast, Host *host, uint64_t number, gpointer data)
+schedule_look(Host *host, int wait_ms)
 {
-    if (host->watchdog != NULL && host->device_deaf == 0
-        && watchdog_may_feed(host->watchdog, host_now(host)))
+    int64_t due_ms = host->fast->now_ms + wait_ms;
+
+    if (due_ms < host->feed_check_ms) {
+        host->feed_check_ms = due_ms;
+        fast_at(host->fast, due_ms, host, PROC_WATCHDOGD, look, (uint64_t)due_ms, NULL, NULL);
+    }
+}
+
+static void
+look(Fast *fast, Host *host, uint64_t due_ms, gpointer data)
+{
+    if ((int64_t)due_ms != host->feed_check_ms)
+        return;
+    if (host->device_deaf == 0 && watchdog_may_feed(host->watchdog, host_now(host)))
         device_feed(host);
-    fast_at(fast, fast->now_ms + fast->timing.feed_check_ms, host, PROC_WATCHDOGD, look, 0, NULL,
-            NULL);
+    host->feed_check_ms = INT64_MAX;
+    schedule_look(host, watchdog_next_check_ms(host->watchdog, host_now(host)));
 }
 
 void
@@ -64,7 +78,8 @@ watchdogd_begin(Host *host)
         host->device_ms = timing->device_ms;
     host->watchdog =
         watchdog_new(host->device_ms, timing->granularity_ms, host->deadlines, host->device_armed);
-    fast_at(host->fast, host->fast->now_ms + 1, host, PROC_WATCHDOGD, look, 0, NULL, NULL);
+    host->feed_check_ms = INT64_MAX;
+    schedule_look(host, 1);
     if (host->procs[PROC_LRMD].alive)
         client_ask(host);
 }
@@ -221,6 +236,7 @@ received(Fast *fast, Host *host, uint64_t number, gpointer data)
 
     if (!message->asks)
         carry_out(host, message);
+    schedule_look(host, watchdog_next_check_ms(host->watchdog, host_now(host)));
     message->armed = watchdog_armed(host->watchdog);
     host->client.back_ms = MAX(host->client.back_ms, fast->now_ms + fast_dice(fast, 0, 3));
     fast_at(fast, host->client.back_ms, host, PROC_LRMD, answered, 0, message, g_free);

@@ -226,7 +226,8 @@ test_closed_until_armed(Bench *bench, gconstpointer data)
     answer = ask(bench, WATCHDOG_ARM, 0, 0);
     g_assert_cmpuint(answer.status, ==, 0);
     g_assert_cmpuint(answer.timeout_ms, ==, 2000);
-    g_assert_cmpuint(answer.granularity_ms, ==, 0);
+    g_assert_cmpuint(answer.granularity_ms, ==, 1000);
+    g_assert_cmpint(answer.feed_check_ms, ==, 50);
     g_assert_cmpint(fed_within(bench, 800), >=, 2); /* nobody has promised: it is kept alive */
 
     g_assert_cmpuint(ask(bench, WATCHDOG_CLOSE, 0, 0).status, ==, 0);

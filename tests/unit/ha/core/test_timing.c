@@ -11,13 +11,13 @@ test_table(void)
         const char *profile; int nodes, g, r;
         int t, m, a, k, w, h, l;
     } rows[] = {
-        { "fast",   2,  -1,   -1, 1000, 2250, 100, 4000, 6000, 4000,  8000 },
-        { "fast",   8,  -1,   -1, 1000, 2250, 100, 4000, 6000, 4000,  8000 },
-        { "steady", 3,  -1,   -1, 1000, 2250, 100, 5000, 7000, 5000,  9000 },
+        { "fast",   2,  -1,   -1, 1000, 2250, 100, 4000, 5800, 4000,  7400 },
+        { "fast",   8,  -1,   -1, 1000, 2250, 100, 4000, 5800, 4000,  7400 },
+        { "steady", 3,  -1,   -1, 1000, 2250, 100, 5000, 6800, 5000,  8400 },
         { "classic", 3, -1,   -1, 1000, 2250, 100, 58000, 60000, 58000, 120000 },
-        { "fast",   3,   0,  200, 1000, 2250, 100, 4000, 5000, 4000,  6000 },
-        { "fast",  16,  -1,   -1, 1500, 3350, 150, 5250, 7250, 5000,  9000 },
-        { "fast",  32,  -1,   -1, 2500, 5550, 200, 7500, 9500, 7000, 11500 },
+        { "fast",   3,   0,  200, 1000, 2250, 100, 4000, 4800, 4000,  5600 },
+        { "fast",  16,  -1,   -1, 1500, 3350, 150, 5250, 7050, 5000,  8650 },
+        { "fast",  32,  -1,   -1, 2500, 5550, 200, 7500, 9300, 7000, 10950 },
     };
     /* clang-format on */
 
@@ -44,7 +44,7 @@ test_refused(void)
     g_assert_true(ha_timing("fast", NULL, &good, NULL));
     for (size_t i = 0; i < G_N_ELEMENTS(bad); i++)
         bad[i] = good;
-    bad[0].lapse_ms = 7500;
+    bad[0].lapse_ms = 7350;
     bad[1].slack_ms = 900;
     bad[2].local_end_ms = 4250;
     bad[3].device_ms = 5000;
@@ -83,7 +83,7 @@ test_profiles(void)
     g_assert_false(ha_timing("quick", NULL, &timing, &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
     g_assert_true(ha_timing("fast", &coarse, &timing, NULL));
-    g_assert_cmpint(timing.lapse_ms, ==, 9000);
+    g_assert_cmpint(timing.lapse_ms, ==, 8400);
     g_assert_false(ha_timing("fast", &qdevice, &timing, NULL));
 }
 
@@ -94,15 +94,15 @@ test_tolerance_and_token(void)
         const char *profile;
         int tolerance_ms, token_ms, k, w, h, l;
     } rows[] = {
-        { "fast", 1000, 0, 4000, 6000, 4000, 8000 },
-        { "fast", 0, 300, 4000, 6000, 4000, 8000 },
-        { "fast", 30000, 0, 30000, 34500, 30000, 36500 },
-        { "classic", 10000, 0, 10000, 12500, 10000, 14500 },
-        { "fast", 0, 3000, 8500, 10500, 8000, 12500 },
-        { "steady", 0, 3000, 8500, 10500, 8000, 12500 },
+        { "fast", 1000, 0, 4000, 5800, 4000, 7400 },
+        { "fast", 0, 300, 4000, 5800, 4000, 7400 },
+        { "fast", 30000, 0, 30000, 34300, 30000, 36200 },
+        { "classic", 10000, 0, 10000, 12300, 10000, 13950 },
+        { "fast", 0, 3000, 8500, 10300, 8000, 11950 },
+        { "steady", 0, 3000, 8500, 10300, 8000, 11950 },
         { "classic", 0, 3000, 58000, 60000, 58000, 120000 },
         { "classic", 0, 60000, 134000, 136000, 60000, 139000 },
-        { "fast", 3600000, 0, 3600000, 3607000, 60000, 3645000 },
+        { "fast", 3600000, 0, 3600000, 3606800, 60000, 3644600 },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
@@ -154,6 +154,7 @@ test_lateness(void)
         { { "IPMI", -1, 4000, 80, true }, 680, 20000 },
         { { "IPMI", 0, 4000, 2000, false }, 2600, 4000 },
         { { "Software Watchdog", -1 }, 1000, 58000 },
+        { { WATCHDOG_LAB_DRIVER, -1 }, 1000, 58000 },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
@@ -196,7 +197,7 @@ static void
 test_change_while_held(void)
 {
     Holder holder = { .record = { HA_LEASE_HELD, .generation = { 1, 1 },
-                                  .times = { 4000, 0, 8000 } } };
+                                  .times = { 4000, 0, 7400 } } };
 
     g_assert_true(ha_timing("fast", NULL, &holder.timing, NULL));
     g_assert_true(ha_timing("classic", NULL, &holder.wanted, NULL));
@@ -204,7 +205,7 @@ test_change_while_held(void)
     g_assert_cmpint(holder.record.times.lapse_ms, ==, 120000);
     holder_step(&holder, 100);
     holder_step(&holder, 600); /* sent before the commit was seen */
-    g_assert_cmpint(holder.timing.fires_ms, ==, 6000);
+    g_assert_cmpint(holder.timing.fires_ms, ==, 5800);
     g_assert_cmpint(ha_retime_device_ms(&holder.timing, &holder.wanted), ==, 4000);
     holder_step(&holder, 100);
     g_assert_cmpint(holder.timing.fires_ms, ==, 60000);
@@ -217,10 +218,69 @@ test_change_while_held(void)
     }
     g_assert_cmpint(holder.timing.local_end_ms, ==, 4000);
     int64_t shortened_ms = holder.now_ms;
-    while (holder.record.times.lapse_ms != 8000 && holder.now_ms < 1000000) {
+    while (holder.record.times.lapse_ms != 7400 && holder.now_ms < 1000000) {
         holder_step(&holder, 100);
     }
     g_assert_cmpint(holder.now_ms - shortened_ms, ==, 60000);
+}
+
+/* Beside a watchdogd that checks every 250 ms, the times are those of its release. */
+static void
+test_earlier_watchdogd(void)
+{
+    static const struct {
+        int check_ms, w, l;
+    } rows[] = { { 0, 6000, 8000 }, { 50, 5800, 7400 } };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
+        HaTiming timing;
+
+        g_assert_true(ha_timing("fast", NULL, &timing, NULL));
+        ha_timing_fit_feed_check(&timing, rows[i].check_ms);
+        g_assert_true(ha_timing_check(&timing, NULL));
+        g_assert_cmpint(timing.local_end_ms, ==, 4000);
+        g_assert_cmpint(timing.fires_ms, ==, rows[i].w);
+        g_assert_cmpint(timing.lapse_ms, ==, rows[i].l);
+    }
+}
+
+/* S18: an LRM continues a grant of the other f, which is an upgrade or a downgrade. It must not
+ * take the last renewal for later than it was, and it ends with its own times. */
+static void
+test_adopt_other_release(void)
+{
+    static const struct {
+        const char *granted, *wanted;
+        int granted_check_ms, wanted_check_ms;
+    } rows[] = {
+        { "fast", "fast", 0, 50 },     { "fast", "fast", 50, 0 },    { "steady", "steady", 0, 50 },
+        { "steady", "steady", 50, 0 }, { "classic", "fast", 0, 50 }, { "fast", "classic", 50, 50 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
+        Holder holder = { .record = { HA_LEASE_HELD, .generation = { 1, 1 } }, .now_ms = 100000 };
+        HaTime renewed = { 98000, 98000 }, now = { 100000, 100000 };
+        HaTiming granted;
+
+        g_test_message("row %zu", i);
+        g_assert_true(ha_timing(rows[i].granted, NULL, &granted, NULL));
+        ha_timing_fit_feed_check(&granted, rows[i].granted_check_ms);
+        g_assert_true(ha_timing(rows[i].wanted, NULL, &holder.wanted, NULL));
+        ha_timing_fit_feed_check(&holder.wanted, rows[i].wanted_check_ms);
+        holder.record.times = (HaLeaseTimes){ granted.local_end_ms, .lapse_ms = granted.lapse_ms };
+        holder.timing = holder.wanted;
+        HaTime heard = ha_retime_adopt(&holder.retime, &holder.timing, &holder.record,
+                                       ha_time_after(renewed, granted.fires_ms), now);
+        g_assert_cmpint(heard.boot_ms, <=, renewed.boot_ms);
+        g_assert_cmpint(heard.boot_ms, >, renewed.boot_ms - 500);
+        for (int step = 0; step < 300; step++) {
+            holder_step(&holder, 100);
+            g_assert_cmpint((holder.timing.fires_ms * 1005) + (1500 * 1000), <=,
+                            holder.record.times.lapse_ms * 995);
+        }
+        g_assert_cmpint(holder.timing.fires_ms, ==, holder.wanted.fires_ms);
+        g_assert_cmpint(holder.record.times.lapse_ms, ==, holder.wanted.lapse_ms);
+    }
 }
 
 /* S24: elapsed is what the faster clock says. */
@@ -245,5 +305,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/timing/any-token-and-device", test_any_token_and_device);
     g_test_add_func("/ha/core/timing/lateness", test_lateness);
     g_test_add_func("/ha/core/timing/change-while-held", test_change_while_held);
+    g_test_add_func("/ha/core/timing/earlier-watchdogd", test_earlier_watchdogd);
+    g_test_add_func("/ha/core/timing/adopt-other-release", test_adopt_other_release);
     return g_test_run();
 }

@@ -76,6 +76,29 @@ test_restart(void)
     g_assert_error(error, Q_ERROR, Q_ERROR_TIMEOUT);
 }
 
+/* S38: whenever the promise arrives, the last feed is at most f before the latest allowed one.
+ * While renewals are heard, the checks stay a quarter of a second apart. */
+static void
+test_next_check(void)
+{
+    const HaGeneration owner = { 1, 1 };
+
+    for (int64_t first_ms = 0; first_ms <= 800; first_ms++) {
+        g_autoptr(Watchdog) watchdog = watchdog_new(4000, 1000, NULL, false);
+        int64_t fed_ms = -1;
+
+        g_assert_true(watchdog_arm(watchdog, NULL));
+        g_assert_true(watchdog_promise(watchdog, owner, at(5800), at(0), NULL));
+        g_assert_cmpint(watchdog_next_check_ms(watchdog, at(first_ms % 450)), ==, WATCHDOG_FEED_MS);
+        for (int64_t ms = first_ms; watchdog_may_feed(watchdog, at(ms));
+             ms += watchdog_next_check_ms(watchdog, at(ms))) {
+            fed_ms = ms;
+        }
+        g_assert_cmpint(fed_ms, >, 800 - WATCHDOG_CHECK_MS);
+        g_assert_cmpint(watchdog_next_check_ms(watchdog, at(2000)), ==, WATCHDOG_CHECK_MS);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -83,5 +106,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/watchdog/feeding", test_feeding);
     g_test_add_func("/ha/core/watchdog/owners", test_owners);
     g_test_add_func("/ha/core/watchdog/restart", test_restart);
+    g_test_add_func("/ha/core/watchdog/next-check", test_next_check);
     return g_test_run();
 }
