@@ -19,8 +19,9 @@ QUORATE_LAB=$programs/quorate-lab
 lab_up 3 --profile steady
 
 times_are() { on node1 pvesh get /cluster/ha/times --output-format json | holds ".nodes[0] | .tolerance == 5 and .reset == $1 and .lease == $2"; }
-upgrade() { on node1 touch "/var/lib/quorate/new-$1" && lab daemon restart node1 "$1"; }
-downgrade() { on node1 rm "/var/lib/quorate/new-$1" && lab daemon restart node1 "$1"; }
+# After a kill, the next LRM continues the lease generation. A restart would take a new one.
+upgrade() { on node1 touch "/var/lib/quorate/new-$1" && lab daemon kill node1 "$1"; }
+downgrade() { on node1 rm "/var/lib/quorate/new-$1" && lab daemon kill node1 "$1"; }
 
 guest_create_idle node1 100 > /dev/null && on node1 ha-manager add vm:100 && within 60 ha_has_started node1 100
 ok "an HA VM runs"
@@ -32,4 +33,5 @@ downgrade lrmd && within 60 times_are 7 9;                            ok "an old
 upgrade lrmd && within 60 times_are 6.8 8.4;                          ok "a new LRM shortens them again"
 downgrade watchdogd && within 60 times_are 7 9;                       ok "and restores them for an old watchdogd"
 same "$(guest_pid 100)" "$pid"                                        "the VM has run throughout"
+same "$(on node1 grep -c 'going on with lease' /var/log/quorate/quorate-lrmd.log)" 3 "each LRM has continued the generation"
 same "$(on node1 grep -c 'lost_agent_lock' /var/log/quorate/quorate-lrmd.log)" 0 "and no lease was lost"
