@@ -34,6 +34,9 @@ class Cut:
     load: float = 0  # runnable threads for each CPU in between
 
     def recovery(self, vmid):
+        """The move after which the VM is predicted to run. HA may also give a VM to a node that cannot start it."""
+        if any(row["sid"] == f"vm:{vmid}" for row in self.what_if["unplaced"]):
+            return None
         return next((row for row in self.what_if["moves"] if (row["sid"], row["action"]) == (f"vm:{vmid}", "recover")), None)
 
 
