@@ -1,6 +1,7 @@
 #include "cli/ha_insight.h"
 #include <stdio.h>
 #include <time.h>
+#include "ha/core/outcome.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 
@@ -11,8 +12,14 @@ print_verdicts(JsonObject *row, const char *indent)
 
     for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
         JsonObject *node = json_array_get_object_element(nodes, i);
-        printf("%s%-12s %-12s %s", indent, q_json_string(node, "node", ""),
-               q_json_string(node, "verdict", ""), q_json_string(node, "text", ""));
+        const char *verdict = q_json_string(node, "verdict", "");
+        const char *text = q_json_string(node, "text", "");
+
+        if (g_str_has_prefix(text, verdict)) {
+            printf("%s%-12s %s", indent, q_json_string(node, "node", ""), text);
+        } else {
+            printf("%s%-12s %-12s %s", indent, q_json_string(node, "node", ""), verdict, text);
+        }
         if (json_object_has_member(node, "score")) {
             printf(" (score %.4g)", json_object_get_double_member(node, "score"));
         }
@@ -155,6 +162,32 @@ print_loads(JsonObject *answer)
 }
 
 static void
+print_overcommitted(JsonObject *answer)
+{
+    JsonArray *rows = q_json_array(answer, "overcommitted");
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        JsonArray *lost = q_json_array(row, "nodes");
+        g_autofree char *text = ha_outcome_overcommit_text(row);
+
+        printf("%s", lost != NULL ? "without" : "WARN");
+        for (guint k = 0; lost != NULL && k < json_array_get_length(lost); k++) {
+            printf(" %s", json_array_get_string_element(lost, k));
+        }
+        printf(": memory is overcommitted: %s\n", text);
+    }
+}
+
+static void
+print_unknown(JsonArray *texts)
+{
+    for (guint i = 0; texts != NULL && i < json_array_get_length(texts); i++) {
+        printf("UNKNOWN: %s\n", json_array_get_string_element(texts, i));
+    }
+}
+
+static void
 print_time(JsonObject *answer)
 {
     JsonObject *time = q_json_object(answer, "time");
@@ -196,6 +229,8 @@ ha_show_what_if(const CliCall *call, JsonNode *node)
     print_unplaced(answer);
     print_staying(answer);
     print_loads(answer);
+    print_overcommitted(answer);
+    print_unknown(q_json_array(answer, "unknown"));
     print_time(answer);
     if (!q_json_bool(answer, "settled", true)) {
         printf("Resources were still migrating when the prediction ended: check for rules that "
@@ -253,6 +288,16 @@ ha_show_safety(const CliCall *call, JsonNode *node)
         for (guint n = 0; losses != NULL && n < json_array_get_length(losses); n++) {
             print_loss(json_array_get_object_element(losses, n));
         }
+        if (group != NULL) {
+            print_overcommitted(group);
+        }
     }
+    JsonArray *faults = q_json_array(answer, "faults");
+    for (guint i = 0; faults != NULL && i < json_array_get_length(faults); i++) {
+        JsonObject *fault = json_array_get_object_element(faults, i);
+        printf("WARN: %s: %s\n", q_json_string(fault, "node", ""),
+               q_json_string(fault, "text", ""));
+    }
+    print_unknown(q_json_array(answer, "doubts"));
     return 0;
 }

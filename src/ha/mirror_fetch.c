@@ -238,6 +238,9 @@ ha_mirror_catch_up(HaMirror *mirror)
         poll_status(mirror, GUEST_FIREWALL_KEY);
         poll_status(mirror, HA_COPIES_KEY);
         poll_status(mirror, NODE_CONDITIONS_KEY);
+        poll_status(mirror, HA_REFUSAL_KEY);
+        poll_status(mirror, STORAGE_STATUS_KEY);
+        poll_status(mirror, "node-capacity");
         mirror->told = true;
         pump(mirror);
     }

@@ -415,6 +415,16 @@ note_conditions(HaNode *node, const HaMirror *mirror)
     node->cannot_write = disk != NULL ? g_strdup(disk->text) : NULL;
 }
 
+/* For the kernel, the daemons and QEMU's own needs, and for ZFS's ARC. */
+static double
+reserved_bytes(double total_bytes, JsonObject *capacity)
+{
+    enum { HOST_SHARE = 8, HOST_MAX_MIB = 2048 };
+    int64_t host_bytes = MIN((int64_t)total_bytes / HOST_SHARE, (int64_t)HOST_MAX_MIB << 20);
+
+    return (double)host_bytes + (capacity != NULL ? (double)q_json_int(capacity, "arc", 0) : 0);
+}
+
 static void
 add_figures(HaWorld *world, const HaMirror *mirror)
 {
@@ -433,6 +443,7 @@ add_figures(HaWorld *world, const HaMirror *mirror)
         node->version = most != NULL ? g_strdup(q_json_string(most, "level", NULL)) : NULL;
         node->max_cpu = number_at(most, "max", 0);
         node->max_mem = number_at(most, "max", 1);
+        node->reserved_mem = reserved_bytes(node->max_mem, most);
         node->has_capacity = node->max_cpu > 0 && node->max_mem > 0;
         node->link_flaps = most != NULL && json_object_has_member(most, "flapping-link");
         const char *refusal = ha_mirror_figures(mirror, node->name, HA_REFUSAL_KEY);

@@ -7,11 +7,14 @@
 #include "ha/core/explain.h"
 #include "ha/crm_socket.h"
 #include "notify/store.h"
+#include "sys/clock.h"
 
 enum {
     HELD_MS = 1000,       /* seen twice: the CRM passes through `recovery` when it places a group */
     POWER_MS = 30 * 1000, /* a fence device has had its time */
     REDUNDANCY_MS = 5 * 60 * 1000,
+    REUSE_FACTOR = 30, /* times as long as an admission check took */
+    REUSE_MAX_MS = 60 * 1000,
     EXPLAINED_MAX = 20, /* each explanation costs a trial placement */
 };
 
@@ -141,12 +144,21 @@ monitor_check_ha(const MonitorCluster *cluster, NotifyFindings *findings)
     return true;
 }
 
-static bool
-absorbs(JsonObject *admission, const char *count)
+/* (transfer full). With thousands of VMs the trials take seconds, so their result is reused. */
+static JsonObject *
+recent_admission(const HaWorld *world, const HaTiming *timing)
 {
-    JsonObject *losses = q_json_object(admission, count);
+    static JsonObject *admission;
+    static int64_t valid_until_ms;
+    int64_t began_ms = q_clock_mono_ms();
 
-    return losses != NULL && q_json_bool(losses, "ok", false);
+    if (admission == NULL || began_ms >= valid_until_ms) {
+        g_clear_pointer(&admission, json_object_unref);
+        admission = ha_admission(world, timing);
+        valid_until_ms =
+            began_ms + MIN((q_clock_mono_ms() - began_ms) * REUSE_FACTOR, REUSE_MAX_MS);
+    }
+    return json_object_ref(admission);
 }
 
 bool
@@ -161,13 +173,18 @@ monitor_check_redundancy(const MonitorCluster *cluster, NotifyFindings *findings
     if (world == NULL || world->error != NULL || !world->quorate) {
         return false;
     }
-    g_autoptr(JsonObject) admission = ha_admission(world, &timing);
-    int failures = !absorbs(admission, "one") ? 0 : !absorbs(admission, "two") ? 1 : 2;
+    g_autoptr(JsonObject) admission = recent_admission(world, &timing);
+    int failures = ha_admission_tolerates(admission, true);
     g_autofree char *status =
         g_strdup_printf("{\"failures\":%d,\"time\":%" PRId64 "}", failures, cluster->now_s);
     cfs_status_set(cluster->cfs, MONITOR_TOLERANCE_KEY, status, NULL); /* else it is left out */
     if (failures > 0 || g_hash_table_size(world->status->services) == 0) {
         return true;
+    }
+    if (json_array_get_length(q_json_array(q_json_object(admission, "one"), "losses")) == 0
+        && json_array_get_length(q_json_array(admission, "doubts")) > 0
+        && world->status->disarm_mode == NULL) {
+        return false; /* not known, as during a rolling upgrade: neither raised nor cleared */
     }
     g_autofree char *body =
         g_strdup_printf("For 5 minutes, HA has been unable to absorb the loss of one node:\n"

@@ -6,6 +6,7 @@
 #include "cluster/link_report.h"
 #include "ha/core/admission.h"
 #include "ha/core/fence.h"
+#include "ha/core/outcome.h"
 #include "ha/crm_socket.h"
 #include "ha/mirror.h"
 #include "ha/watchdog_report.h"
@@ -288,6 +289,45 @@ add_losses(Doctor *doctor, JsonArray *losses)
 }
 
 static void
+add_overcommitted(Doctor *doctor, JsonArray *rows)
+{
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        g_autofree char *text = ha_outcome_overcommit_text(row);
+
+        add_finding(
+            doctor, WARNING, "recovery",
+            "Free some memory, or let VMs wait for it: 'ha: overcommit=0' in datacenter.cfg",
+            "If node '%s' fails, memory is overcommitted: %s",
+            json_array_get_string_element(q_json_array(row, "nodes"), 0), text);
+    }
+}
+
+static void
+add_readiness(Doctor *doctor, JsonObject *admission)
+{
+    JsonArray *faults = q_json_array(admission, "faults");
+    JsonArray *doubts = q_json_array(admission, "doubts");
+
+    for (guint i = 0; i < json_array_get_length(faults); i++) {
+        JsonObject *fault = json_array_get_object_element(faults, i);
+        const char *node = q_json_string(fault, "node", "");
+
+        set_node(add_finding(doctor, WARNING, "recovery",
+                             "Check that node with: journalctl -u 'quorate-*'",
+                             "A failover cannot count on node '%s': %s", node,
+                             q_json_string(fault, "text", "")),
+                 node);
+    }
+    for (guint i = 0; i < json_array_get_length(doubts); i++) {
+        add_finding(doctor, WARNING, "recovery",
+                    "Start that node's daemons, or complete its upgrade.",
+                    "It is unknown whether a failover would work: %s",
+                    json_array_get_string_element(doubts, i));
+    }
+}
+
+static void
 check_recovery(Doctor *doctor)
 {
     Recovery *recovery = g_new0(Recovery, 1);
@@ -301,7 +341,11 @@ check_recovery(Doctor *doctor)
         add_finding(doctor, WARNING, "recovery", "Arm it with: ha-manager crm-command arm-ha",
                     "HA is disarmed: no VM is recovered");
     } else if (doctor->cluster->cluster != NULL) {
-        add_losses(doctor, q_json_array(q_json_object(recovery->admission, "one"), "losses"));
+        JsonObject *one = q_json_object(recovery->admission, "one");
+
+        add_readiness(doctor, recovery->admission);
+        add_losses(doctor, q_json_array(one, "losses"));
+        add_overcommitted(doctor, q_json_array(one, "overcommitted"));
     }
     if (responded) {
         recovery_free(recovery);

@@ -153,3 +153,18 @@ stats_net_bytes(const char *text, int64_t *received, int64_t *sent)
         add_bytes(colon + 1, received, sent);
     }
 }
+
+int64_t
+stats_arc_reserve(const char *arcstats, const char *limit, int64_t total_bytes)
+{
+    const char *line = strstr(arcstats, "\nc_max ");
+    char *value = NULL;
+
+    if (line == NULL) {
+        return 0;
+    }
+    g_ascii_strtoll(line + strlen("\nc_max "), &value, 10); /* the column "type" */
+    int64_t bytes = g_ascii_strtoll(value, NULL, 10);
+    int64_t most_bytes = g_ascii_strtoll(limit, NULL, 10) > 0 ? total_bytes : total_bytes / 2;
+    return CLAMP(bytes, 0, most_bytes);
+}

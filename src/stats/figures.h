@@ -33,3 +33,13 @@ void stats_net_bytes(const char *text, int64_t *received, int64_t *sent);
 
 /** stats_guest_net_bytes: the same of one guest's interfaces, as the guest sees it */
 void stats_guest_net_bytes(const char *text, uint32_t vmid, int64_t *received, int64_t *sent);
+
+/**
+ * stats_arc_reserve:
+ * @arcstats: /proc/spl/kstat/zfs/arcstats; "" without ZFS
+ * @limit: the module parameter zfs_arc_max
+ *
+ * Returns: the bytes to keep for ZFS's ARC: c_max. Without a configured limit it is at most half of
+ *   @total_bytes, because OpenZFS 2.3 then allows nearly all memory, and gives it back on demand.
+ */
+int64_t stats_arc_reserve(const char *arcstats, const char *limit, int64_t total_bytes);

@@ -333,6 +333,15 @@ pair(double cores, double bytes)
     return array;
 }
 
+static int64_t
+arc_bytes(int64_t total_bytes)
+{
+    g_autofree char *arcstats = q_file_read_or_empty("/proc/spl/kstat/zfs/arcstats");
+    g_autofree char *limit = q_file_read_or_empty("/sys/module/zfs/parameters/zfs_arc_max");
+
+    return stats_arc_reserve(arcstats, limit, total_bytes);
+}
+
 /* For the HA managers, one key for all guests: they read it of every node. */
 static void
 tell_usage(StatsSampler *sampler, int64_t total, int64_t used)
@@ -344,6 +353,7 @@ tell_usage(StatsSampler *sampler, int64_t total, int64_t used)
     gpointer vmid, value;
 
     json_object_set_array_member(capacity, "max", pair(get_nprocs(), (double)total));
+    json_object_set_int_member(capacity, "arc", arc_bytes(total));
     json_object_set_string_member(capacity, "level", HA_LEVEL);
     if (sampler->flapping_link >= 0) {
         json_object_set_int_member(capacity, "flapping-link", sampler->flapping_link);

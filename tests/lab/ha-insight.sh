@@ -56,10 +56,10 @@ is "$(rows_of /cluster/safety | jq -r '"\(.one.ok) \(.fencing | length)"')" "1 0
 
 # --- a guest that no other node has the memory for; its lock keeps it from being started
 on node1 qm create 102 --memory 4000000 && on node1 qm set 102 --lock backup > /dev/null
-too_large="with vm:102, NOT every single node may fail (node1: 1 would not run, such as vm:102: no node has * GiB of memory left)*"
+too_large="with vm:102, any one node may fail, but memory would be overcommitted (node1: the VMs on node* would have * GiB)*"
 within 60 eval 'rows_of /cluster/safety | holds ".unknown == []"'
 is "$(on node1 ha-manager add 102 2>&1)" "WARN: $too_large" "a service that takes a promise away warns"
-soon 60 "*admission NOT every single node may fail*" "and is added all the same" on node1 ha-manager status
+soon 60 "*admission *memory would be overcommitted*" "and is added all the same" on node1 ha-manager status
 is "$(on node1 ha-manager set 102 --state stopped 2>&1)" "" "stopped, it takes nothing away"
 is "$(on node1 ha-manager set 102 --state started 2>&1)" "WARN: $too_large" "started, it does"
 on node1 sh -c 'ha-manager rules add resource-affinity apart --resources 100,101 --affinity negative &&

@@ -17,7 +17,7 @@ static const ApiParam options[] = {
     { .field = "description", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "Free-form description." },
     { .field = "email_from", .kind = API_STRING, .optional = true, .doc = "Sender of notification mails whose target has no from-address." },
     { .field = "fencing", .kind = API_ENUM, .optional = true, .def = "watchdog", API_VALUES("watchdog", "hardware", "both"), .doc = "Fencing method. The default acts as both; a fence device is used only after it has been tested." },
-    TEXT("ha", "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic,tolerance=SECONDS,grace=SECONDS"),
+    TEXT("ha", "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic,tolerance=SECONDS,grace=SECONDS,overcommit=0|1"),
     { .field = "http_proxy", .kind = API_STRING, .optional = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },
     { .field = "keyboard", .kind = API_ENUM, .optional = true, .doc = "Default keyboard layout of VMs, from their next start.",
       API_VALUES("de", "de-ch", "da", "en-gb", "en-us", "es", "fi", "fr", "fr-be", "fr-ca", "fr-ch", "hu", "is", "it", "ja", "lt", "mk", "nl", "no", "pl", "pt", "pt-br", "sv", "sl", "tr") },

@@ -302,6 +302,11 @@ static const ApiColumn what_if_columns[] = {
              "node." },
     { "rules", API_ANY, .doc = "Rules that would not be in force, and why." },
     { "nodes", API_ANY, .doc = "Load of each node, before and after." },
+    { "overcommitted", API_ANY,
+      .doc = "Nodes whose VMs would have more memory than the node has for them: node, "
+             "memory_after, max_memory." },
+    { "unknown", API_STRINGS,
+      .doc = "Facts that are missing or stale, and were assumed to be good." },
     { "time", API_ANY,
       .doc = "Seconds until all resources that can be placed run again, by phase." },
     { 0 },
@@ -455,9 +460,13 @@ ha_preview_rules(const char *rules_text, GError **error)
 static const ApiColumn safety_columns[] = {
     { "text", API_STRING, .doc = "Summary in one sentence." },
     { "one", API_ANY,
-      .doc = "Whether any one node can fail, and the failures that cannot be tolerated." },
+      .doc = "Whether any one node can fail, the failures that cannot be tolerated, and those that "
+             "overcommit memory." },
     { "two", API_ANY, .optional = true, .doc = "The same for any two." },
     { "unknown", API_STRINGS, .doc = "Nodes whose memory size is unknown, and so is not a limit." },
+    { "doubts", API_STRINGS,
+      .doc = "Facts that are missing or stale. With any, nothing is promised." },
+    { "faults", API_ANY, .doc = "Daemons, votes and witnesses that do not work: node, text." },
     { "fencing", API_ANY,
       .doc = "Each node's fence devices, tested or not; none configured: empty." },
     { 0 },
@@ -500,26 +509,17 @@ const ApiMethod api_ha_safety = {
     .run = safety_run,
 };
 
-/* How many nodes may fail, whichever they are: 0, 1 or 2. */
-static int
-may_fail(JsonObject *admission)
-{
-    JsonObject *two = q_json_object(admission, "two");
-
-    if (!q_json_bool(q_json_object(admission, "one"), "ok", true)) {
-        return 0;
-    }
-    return two != NULL && q_json_bool(two, "ok", false) ? 2 : 1;
-}
-
 /* @world: as it is with @what */
 static void
 warn_if_less(ApiCall *call, JsonObject *before, const HaWorld *world, const HaTiming *timing,
              const char *what)
 {
-    g_autoptr(JsonObject) after = may_fail(before) > 0 ? ha_admission(world, timing) : NULL;
+    g_autoptr(JsonObject) after =
+        ha_admission_tolerates(before, true) > 0 ? ha_admission(world, timing) : NULL;
 
-    if (after != NULL && may_fail(after) < may_fail(before)) {
+    if (after != NULL
+        && (ha_admission_tolerates(after, true) < ha_admission_tolerates(before, true)
+            || ha_admission_tolerates(after, false) < ha_admission_tolerates(before, false))) {
         g_autofree char *text =
             g_strdup_printf("with %s, %s", what, q_json_string(after, "text", ""));
         api_caution(call, text);
@@ -554,12 +554,19 @@ ha_warn_admission(ApiCall *call, const char *sid)
         return;
     }
     g_hash_table_remove(world->status->services, sid); /* stopped, or removed a moment ago */
+    config->unmanaged = true;
+    config->runs = config->run != NULL;
     g_autoptr(JsonObject) before = ha_admission(world, &timing);
     /* It is not this service that breaks it; but there it runs on longer without HA. */
-    if (may_fail(before) == 0 && g_hash_table_size(world->nodes) == 2 && !world->witness) {
+    if (ha_admission_tolerates(before, true) == 0 && g_hash_table_size(world->nodes) == 2
+        && !world->witness) {
         api_caution(call, q_json_string(before, "text", ""));
     }
     add_fitness(call, config);
+    /* Its LRM will protect it in a moment, if it can. */
+    if (ha_world_refusal(world, config->node) == NULL) {
+        g_clear_pointer(&config->run, ha_run_free);
+    }
     config->unmanaged = false;
     config->state = HA_REQUEST_STARTED;
     g_hash_table_insert(world->status->services, g_strdup(sid),

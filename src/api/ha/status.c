@@ -475,16 +475,21 @@ all_sids(View *view, GHashTable *set)
     return q_sorted_keys(set);
 }
 
-/* Left out where nobody can be asked: the rest of the status needs no manager. */
 static void
 add_admission(View *view, JsonArray *rows)
 {
-    g_autoptr(JsonObject) answer = view->quorate ? ha_admission_now(NULL) : NULL;
+    g_autoptr(GError) error = NULL;
 
-    if (answer != NULL) {
-        JsonObject *row = new_row(rows, "admission", "admission", view->call->node);
-        json_object_set_string_member(row, "status", q_json_string(answer, "text", ""));
+    if (!view->quorate) {
+        return;
     }
+    g_autoptr(JsonObject) answer = ha_admission_now(&error);
+    g_autofree char *text =
+        answer != NULL
+            ? g_strdup(q_json_string(answer, "text", ""))
+            : g_strdup_printf("it is UNKNOWN whether a failure is tolerated (%s)", error->message);
+    json_object_set_string_member(new_row(rows, "admission", "admission", view->call->node),
+                                  "status", text);
 }
 
 /* @for_people: rows too that clients of the published method do not know; they have

@@ -1,609 +1,302 @@
 #include "ha/core/admission.h"
-#include <string.h>
-#include "ha/core/fence.h"
-#include "ha/core/group_plan.h"
-#include "ha/core/view.h"
+#include "base/sorted.h"
+#include "ha/core/outcome.h"
 
-#define GIB (1024.0 * 1024 * 1024)
-
-typedef struct {
-    const HaConfig *config;
-    int node;         /* where it counts now */
-    bool *allowed;    /* by node; NULL: everywhere */
-    GArray *together; /* int: indices of partners */
-    GArray *apart;
-} Item;
+/* A trial's cost grows with the VMs and nodes in it. This many take about half a second. */
+enum { PAIRS_WORK_MAX = 25000 };
 
 typedef struct {
-    HaView *view;
-    GPtrArray *names; /* nodes, sorted */
-    int *weights;
-    bool *present; /* its vote counts */
-    bool *online;  /* the manager would put a service there */
-    bool *proven;  /* that it is off, if it fails */
-    double *left;  /* bytes; negative: not known */
-    GPtrArray *items;
-    GHashTable *index; /* sid -> item + 1 */
-} Table;
+    const HaWorld *world;
+    HaTrial *settled;  /* what is in progress has ended */
+    GHashTable *loads; /* of that */
+    GPtrArray *online; /* names, sorted */
+    JsonArray *doubts;
+} Admission;
 
-static void
-item_free(gpointer data)
+static guint
+length_of(JsonObject *object, const char *name)
 {
-    Item *item = data;
-
-    g_free(item->allowed);
-    g_array_unref(item->together);
-    g_array_unref(item->apart);
-    g_free(item);
+    return json_array_get_length(q_json_array(object, name));
 }
 
-static int
-node_index(const Table *table, const char *name)
+static JsonObject *
+first_of(JsonObject *object, const char *name)
 {
-    for (guint i = 0; name != NULL && i < table->names->len; i++) {
-        if (g_str_equal(table->names->pdata[i], name))
-            return (int)i;
-    }
-    return -1;
-}
-
-static void
-add_nodes(Table *table, const HaWorld *world)
-{
-    table->names = q_sorted_keys(world->nodes);
-    table->weights = g_new0(int, table->names->len);
-    table->present = g_new0(bool, table->names->len);
-    table->online = g_new0(bool, table->names->len);
-    table->proven = g_new0(bool, table->names->len);
-    table->left = g_new0(double, table->names->len);
-    for (guint i = 0; i < table->names->len; i++) {
-        const HaNode *node = ha_world_node(world, table->names->pdata[i]);
-        table->weights[i] = node->weight;
-        table->present[i] = node->online;
-        table->proven[i] =
-            world->datacenter->fencing != HA_FENCING_HARDWARE
-            || ha_fence_any_trusted(world->fence_text, world->fence_status_text, node->name);
-        table->online[i] = round_online(ha_view_round(table->view), node->name)
-                           && round_refusal(ha_view_round(table->view), node->name) == NULL
-                           && node->cannot_write == NULL;
-        table->left[i] = ha_view_free_memory(table->view, node->name);
-    }
-}
-
-static void
-add_item(Table *table, const HaService *service, const HaConfig *config)
-{
-    const HaAffinity *affinity = ha_view_round(table->view)->crm->affinity;
-    GHashTable *priorities = ha_affinity_nodes(affinity, service->sid);
-    Item *item = g_new0(Item, 1);
-
-    item->config = config;
-    item->node = node_index(table, service->target != NULL ? service->target : service->node);
-    item->together = g_array_new(FALSE, FALSE, sizeof(int));
-    item->apart = g_array_new(FALSE, FALSE, sizeof(int));
-    if (priorities != NULL || config->copies != NULL || config->unfit != NULL) {
-        item->allowed = g_new0(bool, table->names->len);
-        for (guint i = 0; i < table->names->len; i++) {
-            const char *node = table->names->pdata[i];
-            item->allowed[i] = (priorities == NULL || g_hash_table_contains(priorities, node))
-                               && ha_copies_allow(config->copies, service->node, node)
-                               && ha_config_fits(config, node);
-        }
-    }
-    g_ptr_array_add(table->items, item);
-    g_hash_table_insert(table->index, config->sid, GUINT_TO_POINTER(table->items->len));
-}
-
-static void
-add_partners(const Table *table, GArray *into, GPtrArray *sids)
-{
-    for (guint i = 0; sids != NULL && i < sids->len; i++) {
-        int index = (int)GPOINTER_TO_UINT(g_hash_table_lookup(table->index, sids->pdata[i])) - 1;
-        if (index >= 0)
-            g_array_append_val(into, index);
-    }
-}
-
-static void
-add_items(Table *table, const HaWorld *world)
-{
-    const HaAffinity *affinity = ha_view_round(table->view)->crm->affinity;
-    g_autoptr(GPtrArray) sids = q_sorted_keys(world->status->services);
-
-    table->items = g_ptr_array_new_with_free_func(item_free);
-    table->index = g_hash_table_new(g_str_hash, g_str_equal);
-    for (guint i = 0; i < sids->len; i++) {
-        const HaConfig *config = ha_world_config(world, sids->pdata[i]);
-        const HaService *service = ha_status_service(world->status, sids->pdata[i]);
-        if (config != NULL && config->state == HA_REQUEST_STARTED
-            && service->state != HA_STATE_ERROR)
-            add_item(table, service, config);
-    }
-    for (guint i = 0; i < table->items->len; i++) {
-        Item *item = table->items->pdata[i];
-        add_partners(table, item->together, ha_affinity_together(affinity, item->config->sid));
-        add_partners(table, item->apart, ha_affinity_apart(affinity, item->config->sid));
-    }
+    return json_array_get_object_element(q_json_array(object, name), 0);
 }
 
 /* ------------------------------------------------------------------ one loss */
 
-typedef struct {
-    const Table *table;
-    const bool *lost;
-    int *at; /* item -> node; -1: not placed */
-    double *left;
-    HaRound
-        *round; /* the CRM's tables after the loss, whose plans decide; NULL: they are not asked */
-    bool needs_plans; /* the nodes of a service are taken by its partners */
-} Loss;
-
-typedef enum { FITS, NO_NODE, NO_MEMORY, NO_PROOF } Fit;
-
+/* A VM that is down, or in state error, without the loss is not a consequence of it. */
 static bool
-on(const Loss *loss, GArray *partners, int node)
+is_lost(const Admission *admission, HaTrial *trial, const HaService *service)
 {
-    for (guint i = 0; i < partners->len; i++) {
-        if (loss->at[g_array_index(partners, int, i)] == node)
-            return true;
+    const HaService *before =
+        ha_status_service(ha_trial_world(admission->settled)->status, service->sid);
+
+    return ha_outcome_is_down(trial, service) && service->state != HA_STATE_ERROR
+           && (before == NULL || ha_trial_has_failed(trial, before->node)
+               || !ha_outcome_is_down(admission->settled, before));
+}
+
+static JsonArray *
+unplaced_rows(const Admission *admission, HaTrial *trial)
+{
+    const HaWorld *world = ha_trial_world(trial);
+    g_autofree const HaService **services = q_sorted_values(world->status->services);
+    g_autoptr(HaView) view = NULL;
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; world->quorate && services[i] != NULL; i++) {
+        if (!is_lost(admission, trial, services[i]))
+            continue;
+        if (view == NULL)
+            view = ha_trial_view(trial);
+        g_autofree char *why = ha_outcome_why_down(trial, view, services[i], false);
+        JsonObject *row = q_json_with_string("sid", services[i]->sid);
+        json_object_set_string_member(row, "why", why);
+        json_array_add_object_element(rows, row);
     }
-    return false;
+    return rows;
 }
 
-static bool
-is_placed(const Loss *loss, GArray *partners)
-{
-    for (guint i = 0; i < partners->len; i++) {
-        if (loss->at[g_array_index(partners, int, i)] >= 0)
-            return true;
-    }
-    return false;
-}
-
-/* (nullable): its group, if the CRM's plan for that counts */
-static const HaGroup *
-planned_group(const Loss *loss, const Item *item)
-{
-    bool tied = item->together->len > 0 || item->apart->len > 0;
-
-    return loss->round != NULL && tied
-               ? ha_affinity_group(loss->round->crm->affinity, item->config->sid)
-               : NULL;
-}
-
-/* Running services that the plans migrate to make room. */
+/* @unplaced: (transfer full) */
 static void
-follow_plans(Loss *loss)
-{
-    const Table *table = loss->table;
-
-    for (guint i = 0; i < table->items->len; i++) {
-        const Item *item = table->items->pdata[i];
-        const HaGroup *group = loss->at[i] >= 0 ? planned_group(loss, item) : NULL;
-        int to = group != NULL ? node_index(table, group_plan_node(loss->round, group)) : -1;
-        if (to < 0 || to == loss->at[i])
-            continue;
-        if (table->left[to] >= 0)
-            loss->left[to] -= item->config->max_mem;
-        if (table->left[loss->at[i]] >= 0)
-            loss->left[loss->at[i]] += item->config->max_mem;
-        loss->at[i] = to;
-    }
-}
-
-static bool
-plan_objects(const Loss *loss, const Item *item, int node)
-{
-    const HaGroup *group = planned_group(loss, item);
-    const char *name = loss->table->names->pdata[node];
-
-    return group != NULL && g_strcmp0(group_plan_node(loss->round, group), name) != 0
-           && !group_plan_permits(loss->round, group, name, false);
-}
-
-typedef struct {
-    const Loss *loss;
-    const Item *item;
-} Recovery;
-
-static HaAccess
-access_after_loss(const char *name, gconstpointer data)
-{
-    const Recovery *recovery = data;
-    const Table *table = recovery->loss->table;
-    const HaRound *round = ha_view_round(table->view);
-    int node = node_index(table, name);
-
-    if (node < 0 || recovery->loss->lost[node] || !table->present[node])
-        return HA_ACCESS_OFFLINE;
-    if (!recovery->item->allowed[node] || round_refusal(round, name) != NULL
-        || ha_world_cannot_write(round->world, name))
-        return HA_ACCESS_BLOCKED;
-    return table->online[node] ? HA_ACCESS_READY : HA_ACCESS_AVOIDED;
-}
-
-static HaDisksQuery
-query_of(const Recovery *recovery)
-{
-    const HaConfig *config = recovery->item->config;
-
-    return (HaDisksQuery){ .config = config,
-                           .home = ha_disks_home(config, config->node),
-                           .now_s = ha_view_round(recovery->loss->table->view)->world->wall_s,
-                           .access = access_after_loss,
-                           .data = recovery };
-}
-
-/* G5: a replicated VM needs room at its newest copy, unless a partner may keep it from there. */
-static bool
-may_take(const Loss *loss, const Item *item, int node)
-{
-    const char *name = loss->table->names->pdata[node];
-    Recovery recovery = { loss, item };
-
-    if (loss->lost[node] || (item->allowed != NULL && !item->allowed[node]))
-        return false;
-    if (item->config->copies == NULL)
-        return loss->table->online[node];
-    HaDisksQuery query = query_of(&recovery);
-    const char *newest = ha_disks_choose(&query);
-    if (newest == NULL || access_after_loss(name, &recovery) < HA_ACCESS_AVOIDED)
-        return false;
-    return ha_disks_hold(&query, name, NULL) == HA_HOLD_NONE
-           && (ha_copies_compare(item->config->copies, query.home, name, newest) >= 0
-               || item->together->len > 0
-               || on(loss, item->apart, node_index(loss->table, newest)));
-}
-
-/* The node with most memory left of those that may take it; unknown memory comes last. */
-static Fit
-place(Loss *loss, int index)
-{
-    const Table *table = loss->table;
-    const Item *item = table->items->pdata[index];
-    bool bound = is_placed(loss, item->together);
-    bool taken = false;
-    int best = -1;
-    Fit fit = NO_NODE;
-
-    if (!table->proven[item->node])
-        return NO_PROOF;
-    for (int node = 0; node < (int)table->names->len; node++) {
-        if (!may_take(loss, item, node))
-            continue;
-        if (on(loss, item->apart, node) || (bound && !on(loss, item->together, node))) {
-            taken = true;
-            continue;
-        }
-        if (table->online[node] && plan_objects(loss, item, node))
-            continue;
-        if (table->left[node] >= 0 && loss->left[node] < item->config->max_mem) {
-            fit = NO_MEMORY;
-            continue;
-        }
-        if (best < 0 || loss->left[node] > loss->left[best])
-            best = node;
-    }
-    loss->needs_plans = loss->needs_plans || (fit == NO_NODE && best < 0 && taken);
-    if (best < 0)
-        return fit;
-    const HaGroup *group = planned_group(loss, item);
-    if (group != NULL && table->online[best] && !plan_objects(loss, item, best))
-        group_plan_keep(loss->round, group);
-    loss->at[index] = best;
-    if (table->left[best] >= 0)
-        loss->left[best] -= item->config->max_mem;
-    return FITS;
-}
-
-static int
-compare_items(gconstpointer a, gconstpointer b, gpointer data)
-{
-    const Table *table = data;
-    const Item *x = table->items->pdata[*(const int *)a], *y = table->items->pdata[*(const int *)b];
-    bool bound_x = x->allowed != NULL, bound_y = y->allowed != NULL;
-
-    /* Those with fewest choices first, then the largest. */
-    if (bound_x != bound_y)
-        return bound_x ? -1 : 1;
-    if (x->config->max_mem != y->config->max_mem)
-        return x->config->max_mem > y->config->max_mem ? -1 : 1;
-    return strcmp(x->config->sid, y->config->sid);
-}
-
-/* (transfer full) (nullable): why it cannot start on the first node that would otherwise do */
-static char *
-obstacle_text(const Loss *loss, const Item *item)
-{
-    const Table *table = loss->table;
-    const HaConfig *config = item->config;
-    Recovery recovery = { loss, item };
-    HaDisksQuery query = query_of(&recovery);
-
-    for (guint i = 0; i < table->names->len; i++) {
-        const char *node = table->names->pdata[i];
-        const char *why = ha_obstacles_at(config->obstacles, node)->start;
-        if (loss->lost[i] || !(config->copies != NULL ? table->present[i] : table->online[i]))
-            continue;
-        if (why != NULL)
-            return g_strdup_printf("it cannot start on %s: %s", node, why);
-        HaHold hold = config->copies != NULL ? ha_disks_hold(&query, node, NULL) : HA_HOLD_NONE;
-        if (hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC || hold == HA_HOLD_ABANDONED)
-            return g_strdup(ha_hold_text(hold));
-        if (hold != HA_HOLD_NONE)
-            return g_strdup_printf("its replica on %s is too old or in doubt", node);
-    }
-    return NULL;
-}
-
-/* Not its rules alone: nodes that they allow may be in maintenance, or away. */
-static char *
-away_text(const Loss *loss, const Item *item)
-{
-    const Table *table = loss->table;
-    HaRound *round = ha_view_round(table->view);
-    g_autoptr(GPtrArray) away = g_ptr_array_new_with_free_func(g_free);
-    bool rules = false, maintenance = true;
-
-    for (guint i = 0; i < table->names->len; i++) {
-        const char *node = table->names->pdata[i];
-        if (loss->lost[i])
-            continue;
-        rules = rules || table->online[i];
-        maintenance = maintenance && round_node(round, node) == HA_NODE_MAINTENANCE;
-        if (item->config->copies != NULL && table->present[i]
-            && round_node(round, node) == HA_NODE_MAINTENANCE)
-            continue; /* G5: that is no obstacle */
-        if (!table->online[i] && (item->allowed == NULL || item->allowed[i]))
-            g_ptr_array_add(away,
-                            g_strdup_printf("%s %s", node,
-                                            round_node(round, node) == HA_NODE_MAINTENANCE
-                                                ? "is in maintenance"
-                                            : round_online(round, node) ? "takes no part in HA"
-                                                                        : "is offline"));
-    }
-    const char *disks = item->config->local_disks;
-    bool alone = item->config->copies != NULL && g_hash_table_size(item->config->copies) == 0;
-    char *obstacle = away->len == 0 ? obstacle_text(loss, item) : NULL;
-    if (obstacle != NULL)
-        return obstacle;
-    if (alone)
-        return g_strconcat("its disks are only on that node", disks != NULL ? ": " : NULL, disks,
-                           NULL);
-    if (away->len == 0 && item->config->unfit != NULL && item->config->copies == NULL)
-        return g_strdup("no permitted node has its storages");
-    if (away->len == 0)
-        return g_strdup(item->config->copies != NULL ? "no node with a replica of its disks is left"
-                                                     : "its rules leave no node");
-    if (maintenance && away->len > 1)
-        return g_strdup("all other nodes are in maintenance");
-    g_ptr_array_add(away, NULL);
-    g_autofree char *list = g_strjoinv(", ", (char **)away->pdata);
-    return g_strdup_printf("%s%s", rules ? "its rules leave no other node, and " : "", list);
-}
-
-static void
-add_unplaced(const Loss *loss, JsonArray *rows, const Item *item, Fit fit)
+add_loss(JsonObject *result, GPtrArray *lost, bool quorate, const char *why, JsonArray *unplaced)
 {
     JsonObject *row = json_object_new();
-    g_autofree char *why =
-        fit == NO_MEMORY
-            ? g_strdup_printf("no node has %.1f GiB of memory left", item->config->max_mem / GIB)
-        : fit == NO_PROOF ? g_strdup("no tested fence device could confirm that its node is off, "
-                                     "which 'fencing: hardware' requires")
-                          : away_text(loss, item);
 
-    json_object_set_string_member(row, "sid", item->config->sid);
-    json_object_set_string_member(row, "why", why);
-    json_array_add_object_element(rows, row);
+    json_object_set_array_member(row, "nodes", q_json_strings(lost));
+    json_object_set_int_member(row, "quorate", quorate);
+    q_json_set_optional(row, "why", why);
+    json_object_set_array_member(row, "unplaced", unplaced);
+    json_array_add_object_element(q_json_array(result, "losses"), row);
 }
 
-static bool
-keeps_quorum(const Table *table, const bool *lost)
-{
-    int total = 0, left = 0;
-
-    for (guint i = 0; i < table->names->len; i++) {
-        total += table->weights[i];
-        left += lost[i] || !table->present[i] ? 0 : table->weights[i];
-    }
-    return ha_world_goes_on(ha_view_round(table->view)->world, left, total);
-}
-
-static JsonArray *
-place_all(Loss *loss)
-{
-    const Table *table = loss->table;
-    g_autoptr(GArray) waiting = g_array_new(FALSE, FALSE, sizeof(int));
-    JsonArray *unplaced = json_array_new();
-
-    for (guint i = 0; i < table->items->len; i++) {
-        const Item *item = table->items->pdata[i];
-        loss->at[i] = item->node;
-        if (item->node < 0 || !loss->lost[item->node])
-            continue;
-        loss->at[i] = -1;
-        g_array_append_val(waiting, i);
-    }
-    if (loss->round != NULL)
-        follow_plans(loss);
-    g_array_sort_with_data(waiting, compare_items, (gpointer)table);
-    for (guint i = 0; i < waiting->len; i++) {
-        int index = g_array_index(waiting, int, i);
-        Fit fit = place(loss, index);
-        if (fit != FITS)
-            add_unplaced(loss, unplaced, table->items->pdata[index], fit);
-    }
-    return unplaced;
-}
-
-/* Placing one service after the other is fast, and nearly always enough. Where it is not, the CRM's
- * search may still find a placement. */
-static JsonArray *
-place_or_plan(Loss *loss)
-{
-    const Table *table = loss->table;
-    JsonArray *unplaced = place_all(loss);
-
-    if (!loss->needs_plans)
-        return unplaced;
-    json_array_unref(unplaced);
-    g_autoptr(GHashTable) lost = g_hash_table_new(g_str_hash, g_str_equal);
-    for (guint i = 0; i < table->names->len; i++) {
-        loss->left[i] = table->left[i];
-        if (loss->lost[i])
-            g_hash_table_add(lost, table->names->pdata[i]);
-    }
-    g_autoptr(HaView) view = ha_view_after_loss(table->view, lost);
-    loss->round = ha_view_round(view);
-    unplaced = place_all(loss);
-    loss->round = NULL;
-    return unplaced;
-}
-
-/* Adds the loss of @lost to @losses unless it can be absorbed. */
 static void
-try_loss(const Table *table, const bool *lost, JsonArray *losses)
+add_overcommitted(const Admission *admission, JsonObject *result, GPtrArray *lost, HaTrial *trial)
 {
-    Loss loss = { table, lost, g_new(int, MAX(table->items->len, 1)),
-                  g_memdup2(table->left, table->names->len * sizeof(double)) };
-    bool quorate = keeps_quorum(table, lost);
-    JsonArray *unplaced = quorate ? place_or_plan(&loss) : json_array_new();
+    g_autoptr(GHashTable) after = ha_outcome_loads(ha_trial_world(trial));
+    g_autoptr(JsonArray) rows = ha_outcome_overcommitted(admission->world, admission->loads, after);
 
-    if (!quorate || json_array_get_length(unplaced) > 0) {
-        JsonObject *row = json_object_new();
-        JsonArray *nodes = json_array_new();
-        for (guint i = 0; i < table->names->len; i++) {
-            if (lost[i])
-                json_array_add_string_element(nodes, table->names->pdata[i]);
-        }
-        json_object_set_array_member(row, "nodes", nodes);
-        json_object_set_int_member(row, "quorate", quorate);
-        json_object_set_array_member(row, "unplaced", json_array_ref(unplaced));
-        json_array_add_object_element(losses, row);
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        json_object_set_array_member(row, "nodes", q_json_strings(lost));
+        json_array_add_object_element(q_json_array(result, "overcommitted"), json_object_ref(row));
     }
-    json_array_unref(unplaced);
-    g_free(loss.at);
-    g_free(loss.left);
+}
+
+/* @second: (nullable) */
+static void
+try_loss(const Admission *admission, JsonObject *result, char *first, char *second)
+{
+    g_autoptr(GPtrArray) lost = g_ptr_array_new();
+    const char *const names[] = { first, second, NULL };
+    g_autofree char *fault = NULL;
+
+    g_ptr_array_add(lost, first);
+    if (second != NULL)
+        g_ptr_array_add(lost, second);
+    if (!ha_trial_keeps_quorum(admission->world, names, &fault)) {
+        add_loss(result, lost, false, fault, json_array_new());
+        return;
+    }
+    if (!q_json_bool(result, "complete", true))
+        return;
+    g_autoptr(HaTrial) trial = ha_trial_fork(admission->settled);
+    for (guint i = 0; i < lost->len; i++)
+        ha_trial_fail(trial, lost->pdata[i]);
+    ha_trial_run(trial);
+    g_autoptr(JsonArray) unplaced = unplaced_rows(admission, trial);
+    if (json_array_get_length(unplaced) > 0)
+        add_loss(result, lost, true, NULL, g_steal_pointer(&unplaced));
+    add_overcommitted(admission, result, lost, trial);
 }
 
 /* ------------------------------------------------------------------ all of them */
 
-static JsonObject *
-try_all(const Table *table, bool pairs)
+static bool
+recovers_at_all(const HaWorld *world)
 {
-    guint count = table->names->len;
-    g_autofree bool *lost = g_new0(bool, MAX(count, 1));
-    JsonArray *losses = json_array_new();
-    JsonObject *answer = json_object_new();
-
-    for (guint a = 0; a < count; a++) {
-        lost[a] = true;
-        for (guint b = pairs ? a + 1 : a; b < (pairs ? count : a + 1); b++) {
-            bool was = lost[b];
-            lost[b] = true;
-            /* Who is away already is lost in any case. */
-            if (table->present[a] && table->present[b])
-                try_loss(table, lost, losses);
-            lost[b] = was;
-        }
-        lost[a] = false;
-    }
-    json_object_set_int_member(answer, "ok", json_array_get_length(losses) == 0);
-    json_object_set_array_member(answer, "losses", losses);
-    return answer;
+    return world->quorate && ha_trial_keeps_quorum(world, NULL, NULL)
+           && world->status->disarm_mode == NULL;
 }
 
-static char *
-loss_text(JsonObject *loss)
+static JsonObject *
+try_all(const Admission *admission, bool pairs)
 {
-    JsonArray *nodes = q_json_array(loss, "nodes");
-    JsonArray *unplaced = q_json_array(loss, "unplaced");
-    GString *out = g_string_new(json_array_get_string_element(nodes, 0));
+    const HaWorld *world = admission->world;
+    GPtrArray *online = admission->online;
+    guint64 work = (guint64)online->len * (online->len - 1) / 2
+                   * (g_hash_table_size(world->configs) + g_hash_table_size(world->nodes));
+    bool complete = recovers_at_all(world) && (!pairs || work <= PAIRS_WORK_MAX);
+    JsonObject *result = json_object_new();
 
+    json_object_set_int_member(result, "complete", complete);
+    json_object_set_array_member(result, "losses", json_array_new());
+    json_object_set_array_member(result, "overcommitted", json_array_new());
+    for (guint a = 0; a < online->len; a++) {
+        if (!pairs)
+            try_loss(admission, result, online->pdata[a], NULL);
+        for (guint b = a + 1; pairs && b < online->len; b++)
+            try_loss(admission, result, online->pdata[a], online->pdata[b]);
+    }
+    json_object_set_int_member(result, "ok",
+                               complete && online->len > pairs && length_of(result, "losses") == 0
+                                   && json_array_get_length(admission->doubts) == 0);
+    return result;
+}
+
+/* ------------------------------------------------------------------ the sentence */
+
+static void
+append_nodes(GString *out, JsonObject *row)
+{
+    JsonArray *nodes = q_json_array(row, "nodes");
+
+    g_string_append(out, json_array_get_string_element(nodes, 0));
     if (json_array_get_length(nodes) > 1)
         g_string_append_printf(out, " and %s", json_array_get_string_element(nodes, 1));
-    if (!q_json_bool(loss, "quorate", true)) {
-        /* Who is left has nobody to hear its renewals (S19, S29). */
-        g_string_append(out, ": no majority remains, so no HA VM keeps running");
-    } else {
-        JsonObject *first = json_array_get_object_element(unplaced, 0);
+}
+
+static void
+append_loss(GString *out, const char *verdict, JsonObject *result)
+{
+    JsonObject *loss = first_of(result, "losses");
+
+    g_string_append_printf(out, "%s (", verdict);
+    append_nodes(out, loss);
+    if (q_json_bool(loss, "quorate", true)) {
         g_string_append_printf(out, ": %u would not run, such as %s: %s",
-                               json_array_get_length(unplaced), q_json_string(first, "sid", ""),
-                               q_json_string(first, "why", ""));
+                               length_of(loss, "unplaced"),
+                               q_json_string(first_of(loss, "unplaced"), "sid", ""),
+                               q_json_string(first_of(loss, "unplaced"), "why", ""));
+    } else {
+        /* The remaining nodes have no majority to hear their renewals (S19, S29). */
+        g_string_append(out, ": no majority remains, so no HA VM keeps running");
     }
-    return g_string_free(out, FALSE);
+    g_string_append_c(out, ')');
+}
+
+static void
+append_overcommit(GString *out, const char *verdict, JsonObject *result)
+{
+    JsonObject *row = first_of(result, "overcommitted");
+    g_autofree char *text = ha_outcome_overcommit_text(row);
+
+    g_string_append_printf(out, "%s (", verdict);
+    append_nodes(out, row);
+    g_string_append_printf(out, ": %s)", text);
+}
+
+static void
+append_intolerable(GString *out, const Admission *admission, JsonObject *one)
+{
+    JsonObject *loss = first_of(one, "losses");
+
+    append_loss(out, "NOT every single node may fail", one);
+    if (json_object_has_member(loss, "why"))
+        g_string_append_printf(out, "; %s", q_json_string(loss, "why", ""));
+    else if (g_hash_table_size(admission->world->nodes) == 2 && !q_json_bool(loss, "quorate", true))
+        g_string_append(out, "; two nodes need a witness: pvecm qdevice setup");
 }
 
 static char *
-sentence(JsonObject *answer, guint nodes, guint unknown)
+sentence(const Admission *admission, JsonObject *answer)
 {
     JsonObject *one = q_json_object(answer, "one"), *two = q_json_object(answer, "two");
-    JsonArray *losses = q_json_array(one, "losses");
-    GString *out = g_string_new(NULL);
+    guint unknown = length_of(answer, "unknown");
 
-    if (json_array_get_length(losses) > 0) {
-        g_autofree char *worst = loss_text(json_array_get_object_element(losses, 0));
-        g_string_append_printf(out, "NOT every single node may fail (%s)", worst);
-        if (nodes == 2 && !q_json_bool(json_array_get_object_element(losses, 0), "quorate", true))
-            g_string_append(out, "; two nodes need a witness: pvecm qdevice setup");
-    } else if (two != NULL && q_json_bool(two, "ok", false)) {
-        g_string_append(out, "any two nodes may fail");
-    } else {
-        g_string_append(out, "any one node may fail");
-        losses = two != NULL ? q_json_array(two, "losses") : NULL;
-        if (losses != NULL) {
-            g_autofree char *worst = loss_text(json_array_get_object_element(losses, 0));
-            g_string_append_printf(out, ", not any two (%s)", worst);
-        }
-    }
+    if (!admission->world->quorate || !ha_trial_keeps_quorum(admission->world, NULL, NULL))
+        return g_strdup("there is no quorum: nothing is restarted until enough nodes are back");
+    if (admission->world->status->disarm_mode != NULL)
+        return g_strdup("HA is disarmed: nothing is restarted, whichever node fails, until: "
+                        "ha-manager crm-command arm-ha");
+    GString *out = g_string_new(NULL);
+    if (length_of(one, "losses") > 0)
+        append_intolerable(out, admission, one);
+    else if (json_array_get_length(admission->doubts) > 0)
+        g_string_append_printf(out, "it is UNKNOWN whether a failure is tolerated (%s)",
+                               json_array_get_string_element(admission->doubts, 0));
+    else if (length_of(one, "overcommitted") > 0)
+        append_overcommit(out, "any one node may fail, but memory would be overcommitted", one);
+    else if (two != NULL && length_of(two, "losses") > 0)
+        append_loss(out, "any one node may fail, not any two", two);
+    else if (two != NULL && length_of(two, "overcommitted") > 0)
+        append_overcommit(out, "any one node may fail, any two only with overcommitted memory",
+                          two);
+    else
+        g_string_append(out, two != NULL && q_json_bool(two, "ok", false)
+                                 ? "any two nodes may fail"
+                                 : "any one node may fail");
     if (unknown > 0)
         g_string_append_printf(out, "; memory of %u %s not known and not counted", unknown,
                                unknown == 1 ? "node is" : "nodes is");
     return g_string_free(out, FALSE);
 }
 
+/* ------------------------------------------------------------------ the response */
+
+static void
+add_faults(JsonArray *rows, const HaNode *node)
+{
+    const HaReadiness *readiness = &node->readiness;
+    const char *const faults[] = { readiness->vote_fault, readiness->crm_fault,
+                                   readiness->lrm_fault, readiness->witness_fault };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(faults); i++) {
+        if (faults[i] == NULL || (i > 0 && g_strcmp0(faults[i], faults[0]) == 0))
+            continue;
+        JsonObject *row = q_json_with_string("node", node->name);
+        json_object_set_string_member(row, "text", faults[i]);
+        json_array_add_object_element(rows, row);
+    }
+}
+
 JsonObject *
 ha_admission(const HaWorld *world, const HaTiming *timing)
 {
-    Table table = { .view = ha_view_new(world, timing, "") };
+    g_autoptr(HaTrial) settled = ha_trial_new(world, timing);
+    g_autofree const HaNode **nodes = q_sorted_values(world->nodes);
+    g_autoptr(GPtrArray) online = g_ptr_array_new();
+    JsonArray *unknown = json_array_new(), *faults = json_array_new();
     JsonObject *answer = json_object_new();
-    JsonArray *unknown = json_array_new();
 
-    add_nodes(&table, world);
-    add_items(&table, world);
-    json_object_set_object_member(answer, "one", try_all(&table, false));
-    if (table.names->len >= 3)
-        json_object_set_object_member(answer, "two", try_all(&table, true));
-    for (guint i = 0; i < table.names->len; i++) {
-        if (table.online[i] && table.left[i] < 0)
-            json_array_add_string_element(unknown, table.names->pdata[i]);
+    for (guint i = 0; nodes[i] != NULL; i++) {
+        if (!nodes[i]->online)
+            continue;
+        g_ptr_array_add(online, nodes[i]->name);
+        add_faults(faults, nodes[i]);
+        if (!nodes[i]->has_capacity)
+            json_array_add_string_element(unknown, nodes[i]->name);
     }
-    g_autofree bool *nobody = g_new0(bool, MAX(table.names->len, 1));
-    bool quorate = keeps_quorum(&table, nobody);
-    g_autofree char *text =
-        quorate ? sentence(answer, table.names->len, json_array_get_length(unknown))
-                : g_strdup("there is no quorum: nothing is restarted until enough nodes are back");
-    if (quorate && world->status->disarm_mode != NULL) {
-        g_free(text);
-        text = g_strdup("HA is disarmed: nothing is restarted, whichever node fails, until: "
-                        "ha-manager crm-command arm-ha");
-        if (table.names->len >= 3)
-            json_object_set_int_member(q_json_object(answer, "two"), "ok", 0);
-    }
-    /* A node that sees nobody finds nobody to lose. */
-    if (!quorate || world->status->disarm_mode != NULL)
-        json_object_set_int_member(q_json_object(answer, "one"), "ok", 0);
+    ha_trial_run(settled);
+    g_autoptr(GHashTable) loads = ha_outcome_loads(ha_trial_world(settled));
+    Admission admission = { world, settled, loads, online, ha_outcome_unknown(world) };
+    if (world->error != NULL)
+        json_array_add_string_element(admission.doubts, world->error);
+    json_object_set_object_member(answer, "one", try_all(&admission, false));
+    if (g_hash_table_size(world->nodes) >= 3)
+        json_object_set_object_member(answer, "two", try_all(&admission, true));
     json_object_set_array_member(answer, "unknown", unknown);
+    json_object_set_array_member(answer, "doubts", admission.doubts);
+    json_object_set_array_member(answer, "faults", faults);
+    g_autofree char *text = sentence(&admission, answer);
     json_object_set_string_member(answer, "text", text);
-    g_ptr_array_unref(table.items);
-    g_hash_table_unref(table.index);
-    g_ptr_array_unref(table.names);
-    g_free(table.weights);
-    g_free(table.present);
-    g_free(table.online);
-    g_free(table.proven);
-    g_free(table.left);
-    ha_view_free(table.view);
     return answer;
+}
+
+static bool
+is_tolerated(JsonObject *result, bool with_overcommit)
+{
+    return result != NULL && q_json_bool(result, "ok", false)
+           && (with_overcommit || length_of(result, "overcommitted") == 0);
+}
+
+int
+ha_admission_tolerates(JsonObject *admission, bool with_overcommit)
+{
+    if (!is_tolerated(q_json_object(admission, "one"), with_overcommit))
+        return 0;
+    return is_tolerated(q_json_object(admission, "two"), with_overcommit) ? 2 : 1;
 }

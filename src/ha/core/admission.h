@@ -4,14 +4,22 @@
 /**
  * ha_admission:
  *
- * Whether what runs under HA finds a place when any one node is lost, and when any two are: rules
- * count, memory is the hard limit (by what is configured), and so is the majority of votes. Placed
- * largest first where most is left: a way that is found exists, one that is not found may.
+ * Whether all HA VMs run again after the loss of any one node, and of any two. Each loss is one
+ * trial (trial.h), as for what-if. In a large cluster, pairs are only checked for quorum.
  *
  * Returns: (transfer full):
- *   one, two  {ok, losses: [{nodes, quorate, unplaced: [{sid, why}]}]}: losses that cannot be
- *             absorbed, all of them; two is absent in a cluster of fewer than three nodes
+ *   one, two  two is absent in a cluster of fewer than three nodes
+ *     ok             no such loss leaves a VM down, and no fact is missing
+ *     complete       0: not all of these losses were tried, so ok is 0 too
+ *     losses         [{nodes, quorate, why, unplaced: [{sid, why}]}]: those that leave a VM down
+ *     overcommitted  [{nodes, node, memory_after, max_memory}]: after the loss of `nodes`
  *   unknown   [node]: online nodes whose memory is not known: it does not limit them here
+ *   doubts    [text]: facts that are missing or stale
+ *   faults    [{node, text}]: daemons, votes and witnesses that a failover cannot count on
  *   text      one sentence
  */
 JsonObject *ha_admission(const HaWorld *world, const HaTiming *timing);
+
+/** ha_admission_tolerates: how many nodes may fail, whichever they are: 0, 1 or 2.
+ *  @with_overcommit: also if memory is overcommitted then */
+int ha_admission_tolerates(JsonObject *admission, bool with_overcommit);

@@ -381,7 +381,7 @@ add_status(HaRound *round)
 {
     HaChange *change = ha_commit_add(round->commit, HA_CHANGE_STATUS, NULL);
 
-    change->text = ha_status_text(round->status);
+    change->text = round->crm->predicts ? NULL : ha_status_text(round->status);
     change->version = round->world->status_version;
 }
 

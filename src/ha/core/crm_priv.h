@@ -156,6 +156,7 @@ bool round_link_flaps(const HaRound *round, const char *node); /* likewise */
 void round_settle_flaps(HaRound *round);                       /* says which are quiet again */
 
 /* silent.c */
+enum { HA_LRM_PATIENCE_MS = 10 * 1000 };                      /* for one to take its lease */
 void round_listen(HaRound *round);                            /* which local managers do not run */
 bool round_is_silent(const HaRound *round, const char *node); /* that of @node: it has no lease */
 /** round_refusal: why nothing can be started on @node; NULL: it can */
@@ -249,6 +250,11 @@ const char *round_rank(HaRound *round, const HaService *service, HaPreference pr
 bool round_is_shaky(const HaRound *round, const char *node); /* it is used only as a last resort */
 bool round_is_lost(const HaRound *round,
                    const HaService *service); /* its node is offline, or it is in recovery */
+/** round_memory_needed: bytes for @service and those that it is kept with, on the node with that
+ *  index in the load table */
+double round_memory_needed(HaRound *round, const HaService *service, guint node);
+/** round_lacks_memory: `overcommit=0` forbids HA to recover or move @service to @node (nullable) */
+bool round_lacks_memory(HaRound *round, const HaService *service, const char *node);
 /** round_can_host: @service can run on the online @node, leaving rules aside */
 bool round_can_host(HaRound *round, const HaService *service, const char *node);
 

@@ -192,7 +192,14 @@ ha_node_free(HaNode *node)
     g_free(node->version);
     g_free(node->refusal);
     g_free(node->cannot_write);
+    ha_readiness_clear(&node->readiness);
     g_free(node);
+}
+
+double
+ha_node_vm_memory(const HaNode *node)
+{
+    return MAX(node->max_mem - node->reserved_mem, 0);
 }
 
 void
@@ -462,6 +469,8 @@ ha_datacenter_set(HaDatacenter *datacenter, const char *section, const char *key
         replace(&datacenter->profile, value);
     else if (g_str_equal(section, "ha") && g_str_equal(key, "tolerance"))
         datacenter->tolerance_s = (int)g_ascii_strtoll(value, NULL, 10);
+    else if (g_str_equal(section, "ha") && g_str_equal(key, "overcommit"))
+        datacenter->holds_for_memory = !on;
     else if (g_str_equal(section, "fencing"))
         return fencing_parse(value, &datacenter->fencing);
     else if (!g_str_equal(section, "crs"))

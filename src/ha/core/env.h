@@ -4,6 +4,7 @@
 #include "ha/core/event.h"
 #include "ha/core/obstacles.h"
 #include "ha/core/probe.h"
+#include "ha/core/readiness.h"
 #include "ha/core/status.h"
 #include "ha/core/timing.h"
 
@@ -136,8 +137,12 @@ typedef struct {
     bool link_flaps; /* one of its links comes and goes, while another keeps it a member */
     char *refusal; /* why it takes no lease, so that nothing can be started there; NULL: it does */
     char *cannot_write; /* why its system disk takes no writes; NULL: it does */
+
+    double reserved_mem;   /* of max_mem, for the host and ZFS's ARC */
+    HaReadiness readiness; /* only in predictions */
 } HaNode;
 void ha_node_free(HaNode *node);
+double ha_node_vm_memory(const HaNode *node); /* bytes that its VMs can have */
 
 /* LAPSED: held, and no renewal was heard here for as long as it lives; others may have heard one.
  */
@@ -189,6 +194,7 @@ typedef struct {
     char *profile;         /* "fast", "steady", "classic" */
     int tolerance_s;       /* K, in place of the profile's; 0: not set */
     HaFencing fencing;
+    bool holds_for_memory; /* `overcommit=0`: a recovery waits until a node has the memory */
 } HaDatacenter;
 HaDatacenter *ha_datacenter_new(const char *default_profile); /* all defaults */
 HaDatacenter *ha_datacenter_copy(const HaDatacenter *datacenter);

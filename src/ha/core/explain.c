@@ -5,7 +5,9 @@
 #include "ha/core/group_plan.h"
 #include "ha/core/order.h"
 #include "ha/core/proof.h"
+#include "ha/core/outcome.h"
 #include "ha/core/view.h"
+#include "ha/core/what_if.h"
 
 typedef struct {
     const HaWorld *world;
@@ -223,6 +225,8 @@ explain_not_running(Explain *explain)
     const char *node = explain->service->node;
     const char *refusal = ha_world_refusal(explain->world, node);
 
+    if (refusal == NULL)
+        refusal = ha_world_node(explain->world, node)->readiness.lrm_fault;
     say(explain, "it was assigned to %s to be started", node);
     if (refusal != NULL)
         wait_for(explain, -1, "%s to take part in HA again: %s", node, refusal);
@@ -333,54 +337,124 @@ explain_copies(Explain *explain)
     }
 }
 
-/* The copy that its recovery uses, or would use if its node failed now. */
+/* @row: as in the moves and unplaced of what-if */
 static void
-explain_chosen_copy(Explain *explain, JsonObject *answer)
+explain_replica(Explain *explain, JsonObject *row, JsonObject *answer)
 {
-    const HaConfig *config = explain->config;
-    bool recovers = explain->service->state == HA_STATE_RECOVERY;
-    g_autoptr(GHashTable) lost = g_hash_table_new(g_str_hash, g_str_equal);
-    int64_t loss_s = 0;
+    const char *node = q_json_string(row, "replica", NULL);
+    int64_t loss_s = q_json_int(row, "loss", -1);
 
-    if (config == NULL || config->copies == NULL)
+    if (node == NULL)
         return;
-    if (config->disks.fault != NULL)
-        say(explain, "it cannot use its disks on %s: %s", config->node, config->disks.fault);
-    if (!recovers)
-        g_hash_table_add(lost, explain->service->node);
-    g_autoptr(HaView) view = ha_view_after_loss(explain->view, lost);
-    HaRound *round = ha_view_round(view);
-    HaService *service = ha_status_service(round->status, config->sid);
-    service->state = HA_STATE_RECOVERY;
-    const char *node = round_choose(round, service, HA_PREFER_BEST);
-    if (node == NULL || !g_hash_table_contains(config->copies, node))
-        return;
-    HaHold hold = round_copy_hold(round, service, node, &loss_s);
-    const HaCopy *copy = g_hash_table_lookup(config->copies, node);
-    if (ha_copies_lossless(config->copies, node)) {
+    if (loss_s == 0)
         say(explain, "a recovery would use the replica on %s, and lose no write", node);
-    } else if (copy->abandoned) {
-        loss_s = -1;
+    else if (loss_s < 0)
         say(explain,
             "a recovery would use the replica on %s, which has diverged: its age does not limit "
             "the loss",
             node);
-    } else {
-        loss_s = MAX(loss_s, 1);
+    else
         say(explain,
             "a recovery would use the replica on %s, and lose at most %" G_GINT64_FORMAT
             " s of writes",
             node, loss_s);
-    }
-    if (hold != HA_HOLD_NONE)
-        say(explain, "that needs your confirmation: %s", ha_hold_text(hold));
-    const char *awaited = recovers ? round_awaited_copy(round, service, node) : NULL;
-    if (awaited != NULL && service->loss != HA_LOSS_HELD)
-        wait_for(explain, -1, "%s, which may have newer disks, for %d s at most", awaited,
-                 HA_COPY_WAIT_S);
+    if (json_object_has_member(row, "hold"))
+        say(explain, "that needs your confirmation: %s", q_json_string(row, "hold", ""));
     json_object_set_string_member(answer, "replica", node);
     if (loss_s >= 0)
         json_object_set_int_member(answer, "loss", loss_s);
+}
+
+/* The copy that its recovery in progress uses. */
+static void
+explain_chosen_copy(Explain *explain, JsonObject *answer)
+{
+    HaRound *round = ha_view_round(explain->view);
+    const HaService *service = explain->service;
+    GHashTable *copies = explain->config->copies;
+    const char *node = copies != NULL ? round_choose(round, service, HA_PREFER_BEST) : NULL;
+
+    if (node == NULL || !g_hash_table_contains(copies, node))
+        return;
+    g_autoptr(JsonObject) row = json_object_new();
+    HaHold hold = round_copy_hold(round, service, node, NULL);
+    ha_what_if_put_copy(row, copies, node, explain->world->wall_s);
+    if (hold != HA_HOLD_NONE)
+        json_object_set_string_member(row, "hold", ha_hold_text(hold));
+    explain_replica(explain, row, answer);
+    const char *awaited = round_awaited_copy(round, service, node);
+    if (awaited != NULL && service->loss != HA_LOSS_HELD)
+        wait_for(explain, -1, "%s, which may have newer disks, for %d s at most", awaited,
+                 HA_COPY_WAIT_S);
+}
+
+/* (nullable): the first row of @list in @plan that has @value as its @key */
+static JsonObject *
+find_row(JsonObject *plan, const char *list, const char *key, const char *value)
+{
+    JsonArray *rows = q_json_array(plan, list);
+
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        if (g_str_equal(q_json_string(row, key, ""), value))
+            return row;
+    }
+    return NULL;
+}
+
+static void
+explain_restart(Explain *explain, JsonObject *plan, const char *target)
+{
+    JsonObject *overcommitted = find_row(plan, "overcommitted", "node", target);
+    JsonArray *unknown = q_json_array(plan, "unknown");
+
+    say(explain, "if %s fails, it restarts on %s", explain->service->node, target);
+    if (overcommitted != NULL) {
+        g_autofree char *text = ha_outcome_overcommit_text(overcommitted);
+        say(explain, "that overcommits memory: %s", text);
+    }
+    if (json_array_get_length(unknown) > 0)
+        say(explain, "that is not certain: %s", json_array_get_string_element(unknown, 0));
+}
+
+/* What `what-if --fail` predicts for it. */
+static void
+explain_failure(Explain *explain, JsonObject *answer)
+{
+    const HaService *service = explain->service;
+    HaQuestion question = { .fail = (const char *const[]){ service->node, NULL } };
+    bool online = ha_world_online(explain->world, service->node);
+    bool runs = online && explain->config->state == HA_REQUEST_STARTED;
+
+    if (service->state == HA_STATE_ERROR || (!runs && explain->config->copies == NULL))
+        return;
+    g_autoptr(JsonObject) plan = ha_what_if(explain->world, explain->timing, &question, NULL);
+    if (plan == NULL)
+        return;
+    JsonObject *down = find_row(plan, "unplaced", "sid", service->sid);
+    JsonObject *move = find_row(plan, online ? "moves" : "pending", "sid", service->sid);
+    if (runs && down != NULL)
+        say(explain, "if %s fails, it does not run: %s", service->node,
+            q_json_string(down, "cause", ""));
+    else if (runs && move != NULL)
+        explain_restart(explain, plan, q_json_string(move, "to", ""));
+    if (down != NULL || move != NULL)
+        explain_replica(explain, down != NULL ? down : move, answer);
+}
+
+static void
+explain_failover(Explain *explain, JsonObject *answer)
+{
+    const HaConfig *config = explain->config;
+
+    if (config == NULL)
+        return;
+    if (config->copies != NULL && config->disks.fault != NULL)
+        say(explain, "it cannot use its disks on %s: %s", config->node, config->disks.fault);
+    if (explain->service->state == HA_STATE_RECOVERY)
+        explain_chosen_copy(explain, answer);
+    else
+        explain_failure(explain, answer);
 }
 
 static void
@@ -440,6 +514,14 @@ explain_recovery(Explain *explain, GPtrArray *verdicts)
         const HaVerdict *verdict = verdicts->pdata[i];
         if (verdict->kind == HA_VERDICT_CHOSEN) {
             wait_for(explain, -1, "the CRM's next round, which assigns it to %s", verdict->node);
+            return;
+        }
+    }
+    for (guint i = 0; i < verdicts->len && explain->world->datacenter->holds_for_memory; i++) {
+        if (((const HaVerdict *)verdicts->pdata[i])->kind == HA_VERDICT_CAPACITY) {
+            wait_for(explain, -1,
+                     "memory: stop or migrate other VMs, or set 'ha: overcommit=1' in "
+                     "datacenter.cfg");
             return;
         }
     }
@@ -625,7 +707,7 @@ fill(Explain *explain, JsonObject *answer, const char *sid)
         if (plan != NULL)
             say(explain, "%s", plan);
         explain_copies(explain);
-        explain_chosen_copy(explain, answer);
+        explain_failover(explain, answer);
         explain_warnings(explain);
         json_object_set_array_member(answer, "nodes", nodes_json(verdicts, &next));
     }

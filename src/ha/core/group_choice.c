@@ -374,6 +374,9 @@ choose(HaRound *round, const HaService *service, HaPreference preference, const 
     const char *newer =
         config != NULL && config->copies != NULL ? round_newer_copy(round, service, placed) : NULL;
 
+    /* An older copy is no way around a lack of memory. */
+    if (round_lacks_memory(round, service, newer != NULL ? newer : placed))
+        return NULL;
     if (newer == NULL)
         return placed;
     *cause = "newest-copy";

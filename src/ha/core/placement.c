@@ -91,6 +91,37 @@ disk_excludes(const HaRound *round, const HaService *service, const HaConfig *co
     return service->state == HA_STATE_STARTED && config != NULL && config->run == NULL;
 }
 
+double
+round_memory_needed(HaRound *round, const HaService *service, guint node)
+{
+    HaAffinity *affinity = round->crm->affinity;
+    GPtrArray *together = affinity != NULL ? ha_affinity_together(affinity, service->sid) : NULL;
+    double bytes = ha_usage_needs(round->usage, node, round_config(round, service->sid));
+
+    for (guint i = 0; together != NULL && i < together->len; i++) {
+        if (round_request(round, together->pdata[i]) == HA_REQUEST_STARTED)
+            bytes += ha_usage_needs(round->usage, node, round_config(round, together->pdata[i]));
+    }
+    return bytes;
+}
+
+bool
+round_lacks_memory(HaRound *round, const HaService *service, const char *node)
+{
+    if (!round->world->datacenter->holds_for_memory
+        || round_request(round, service->sid) != HA_REQUEST_STARTED)
+        return false;
+    /* Else a failback would overcommit the node that the recovery has just avoided. */
+    bool may_stay = service->state == HA_STATE_STARTED && service->running
+                    && round_online(round, service->node);
+    if (service->state != HA_STATE_RECOVERY && !(may_stay && g_strcmp0(service->node, node) != 0))
+        return false;
+    int index = ha_usage_find(round->usage, node);
+    return index >= 0
+           && !ha_usage_fits(round->usage, (guint)index,
+                             round_memory_needed(round, service, (guint)index));
+}
+
 /* A node that is on record as switched off is refused by all (S35); one that takes no lease starts
  * nothing. @service: NULL if it is not managed yet */
 static bool
@@ -103,7 +134,8 @@ can_host(HaRound *round, const HaService *service, const HaConfig *config, const
         return false;
     if (config == NULL || service == NULL)
         return true;
-    if (round_seeks_uplink(round, service) && ha_config_lacks_uplink(config, node))
+    if ((round_seeks_uplink(round, service) && ha_config_lacks_uplink(config, node))
+        || round_lacks_memory(round, service, node))
         return false;
     const char *home =
         service->state == HA_STATE_RECOVERY ? ha_disks_home(config, service->node) : service->node;
@@ -288,19 +320,6 @@ compare_scored(const void *a, const void *b)
     return strcmp(x->node, y->node);
 }
 
-/* For it, and for all that are to run with it: they will follow. */
-static bool
-has_room(HaRound *round, const HaConfig *config, GPtrArray *together, guint node)
-{
-    double bytes = ha_usage_needs(round->usage, node, config);
-
-    for (guint i = 0; together != NULL && i < together->len; i++) {
-        if (round_request(round, together->pdata[i]) == HA_REQUEST_STARTED)
-            bytes += ha_usage_needs(round->usage, node, round_config(round, together->pdata[i]));
-    }
-    return ha_usage_fits(round->usage, node, bytes);
-}
-
 /* Step 8. @preferred is not empty. */
 static const char *
 choose_by_score(HaRound *round, const HaService *service, HaPreference preference,
@@ -309,14 +328,13 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
     g_autofree double *scores = g_new(double, ha_usage_nodes(round->usage));
     g_autofree Scored *sorted = g_new(Scored, preferred->len);
     const HaConfig *config = round_config(round, service->sid);
-    HaAffinity *affinity = round->crm->affinity;
-    GPtrArray *together = affinity != NULL ? ha_affinity_together(affinity, service->sid) : NULL;
 
     ha_usage_score(round->usage, config, scores);
     for (guint i = 0; i < preferred->len; i++) {
         const char *node = preferred->pdata[i];
         int index = ha_usage_find(round->usage, node);
-        bool full = !has_room(round, config, together, (guint)index);
+        double needed = round_memory_needed(round, service, (guint)index);
+        bool full = !ha_usage_fits(round->usage, (guint)index, needed);
         sorted[i] = (Scored){ node, full, scores[index] };
     }
     qsort(sorted, preferred->len, sizeof *sorted, compare_scored);

@@ -215,9 +215,25 @@ memory_of(HaRound *round, const HaService *service)
     return config != NULL && config->has_static ? config->max_mem : 0;
 }
 
+/* The start order is also the priority for memory. A VM without one comes last. */
+static int
+rank_of(HaRound *round, const HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    return round->world->datacenter->holds_for_memory && config != NULL && config->order > 0
+               ? config->order
+               : G_MAXINT;
+}
+
 static gint
 compare_largest_first(gconstpointer a, gconstpointer b, gpointer round)
 {
+    int rank_a = rank_of(round, *(HaService *const *)a);
+    int rank_b = rank_of(round, *(HaService *const *)b);
+
+    if (rank_a != rank_b)
+        return rank_a < rank_b ? -1 : 1;
     double x = memory_of(round, *(HaService *const *)a),
            y = memory_of(round, *(HaService *const *)b);
 

@@ -10,7 +10,7 @@
  * that has not after ten gets nothing more until it is heard of, or for ten minutes. What is frozen
  * waits longer for its local manager: a node that boots starts that last.
  */
-enum { PATIENCE_MS = 10 * 1000, BOOT_PATIENCE_MS = 20 * 1000, FORGET_MS = 10 * 60 * 1000 };
+enum { BOOT_PATIENCE_MS = 20 * 1000, FORGET_MS = 10 * 60 * 1000 };
 
 typedef struct {
     int64_t since_ms;
@@ -97,16 +97,16 @@ patience_ms(HaRound *round, const char *node)
         || (state != HA_NODE_ONLINE && state != HA_NODE_MAINTENANCE))
         return 0;
     if (is_disarming(round))
-        return round_has_disarmed(round, node) ? 0 : PATIENCE_MS;
+        return round_has_disarmed(round, node) ? 0 : HA_LRM_PATIENCE_MS;
     g_hash_table_iter_init(&iter, round->status->services); /* any: the order does not matter */
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         const HaService *service = value;
         if (waits_for_record(round, service, node))
-            return PATIENCE_MS;
+            return HA_LRM_PATIENCE_MS;
         if (g_strcmp0(service->node, node) != 0)
             continue;
         if (is_in_its_hands(round, service) && !round_is_there(round, service))
-            return PATIENCE_MS;
+            return HA_LRM_PATIENCE_MS;
         if (round_is_left_frozen(round, service))
             most_ms = BOOT_PATIENCE_MS;
     }

@@ -43,6 +43,7 @@ write_node(const HaNode *node)
     ha_put_string(out, "version", node->version);
     ha_put_number(out, "max_cpu", node->max_cpu);
     ha_put_number(out, "max_mem", node->max_mem);
+    ha_put_number(out, "reserved_mem", node->reserved_mem);
     ha_put_number(out, "cpu", node->cpu);
     ha_put_number(out, "mem", node->mem);
     ha_put_int(out, "capacity", node->has_capacity, 0);
@@ -265,6 +266,7 @@ write_datacenter(const HaDatacenter *datacenter)
     ha_put_int(out, "max_workers", datacenter->max_workers, 0);
     ha_put_string(out, "profile", datacenter->profile);
     ha_put_int(out, "fencing", datacenter->fencing, 0);
+    ha_put_int(out, "holds_for_memory", datacenter->holds_for_memory, 0);
     return g_string_append_c(out, '}');
 }
 
@@ -427,6 +429,7 @@ read_node(HaWorld *world, const char *name, JsonObject *row)
     node->link_flaps = q_json_bool(row, "link_flaps", false);
     node->refusal = get_string(row, "refusal");
     node->cannot_write = get_string(row, "cannot_write");
+    node->reserved_mem = get_number(row, "reserved_mem");
     g_hash_table_insert(world->nodes, g_strdup(name), node);
 }
 
@@ -618,6 +621,7 @@ read_datacenter(JsonObject *row)
     datacenter->shutdown_policy = g_strdup(q_json_string(row, "shutdown_policy", "conditional"));
     datacenter->max_workers = (int)q_json_int(row, "max_workers", 0);
     datacenter->fencing = CLAMP(q_json_int(row, "fencing", 0), 0, HA_FENCING_BOTH);
+    datacenter->holds_for_memory = q_json_bool(row, "holds_for_memory", false);
     return datacenter;
 }
 
@@ -726,6 +730,7 @@ copy_tables(HaWorld *copy, const HaWorld *world)
         node->version = g_strdup(node->version);
         node->refusal = g_strdup(node->refusal);
         node->cannot_write = g_strdup(node->cannot_write);
+        node->readiness = ha_readiness_copy(&node->readiness);
         g_hash_table_insert(copy->nodes, g_strdup(key), node);
     }
     g_hash_table_iter_init(&iter, world->lrm);

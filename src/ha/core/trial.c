@@ -11,9 +11,13 @@ struct HaTrial {
     HaLocal local;
     Crm *crm;
     int64_t now_ms;
-    bool hardware;     /* only a power device proves that a node is off */
-    bool committed;    /* in the step under way */
-    GHashTable *moves; /* sid -> HaTrialMove */
+    bool hardware;       /* only a power device proves that a node is off */
+    bool committed;      /* in the step under way */
+    GHashTable *moves;   /* sid -> HaTrialMove */
+    GHashTable *failed;  /* names of nodes: a set */
+    GHashTable *leaving; /* likewise: they were shutting down when the trial began */
+    bool stalled;        /* an LRM left an order undone in this step */
+    int waited_ms;
 };
 
 static void
@@ -228,7 +232,12 @@ follow_requests(HaTrial *trial)
         if (!ha_world_online(trial->world, nodes->pdata[i]))
             continue;
         HaLrmStatus *lrm = local_manager(trial, nodes->pdata[i]);
-        if (lrm->mode == HA_MODE_RESTART || lrm->mode == HA_MODE_SHUTDOWN)
+        if (ha_world_node(trial->world, nodes->pdata[i])->readiness.lrm_fault != NULL) {
+            replace(&lrm->state, "lost_agent_lock"); /* a lease that it still has will expire */
+            continue;
+        }
+        if (lrm->mode == HA_MODE_RESTART || lrm->mode == HA_MODE_SHUTDOWN
+            || g_hash_table_contains(trial->leaving, nodes->pdata[i]))
             continue; /* it is about to leave; nobody here knows when it is back */
         HaMode mode = g_hash_table_contains(status->requests, nodes->pdata[i]) ? HA_MODE_MAINTENANCE
                       : status->disarm_mode != NULL                            ? HA_MODE_DISARM
@@ -264,6 +273,43 @@ note_start(HaTrial *trial, const HaService *service)
         move->started_on = g_strdup(service->node);
 }
 
+const char *
+ha_trial_lrm_fault(const HaTrial *trial, const char *node)
+{
+    const char *refusal = ha_world_refusal(trial->world, node);
+
+    return refusal != NULL ? refusal : ha_world_node(trial->world, node)->readiness.lrm_fault;
+}
+
+char *
+ha_trial_start_obstacle(const HaTrial *trial, const HaService *service)
+{
+    const HaConfig *config = ha_world_config(trial->world, service->sid);
+
+    if (service->state != HA_STATE_STARTED || service->running || config == NULL
+        || !ha_world_online(trial->world, service->node)
+        || (config->run != NULL && g_strcmp0(config->run->node, service->node) == 0))
+        return NULL;
+    const char *fault = ha_trial_lrm_fault(trial, service->node);
+    if (fault != NULL)
+        return g_strdup(fault);
+    if (!ha_config_fits(config, service->node))
+        return g_strdup(HA_STORAGE_LOST_TEXT);
+    return ha_config_is_locked(config) ? g_strdup_printf("it has the lock '%s'", config->lock)
+                                       : NULL;
+}
+
+static bool
+is_carried_out(HaTrial *trial, const HaService *service)
+{
+    if (ha_world_node(trial->world, service->node)->readiness.lrm_fault != NULL) {
+        trial->stalled = true;
+        return false;
+    }
+    g_autofree char *obstacle = ha_trial_start_obstacle(trial, service);
+    return obstacle == NULL;
+}
+
 /* Returns: whether there was anything to carry out. */
 static bool
 carry_out(HaTrial *trial)
@@ -275,7 +321,7 @@ carry_out(HaTrial *trial)
         const HaService *service = ha_status_service(trial->world->status, sids->pdata[i]);
         HaConfig *config = g_hash_table_lookup(trial->world->configs, sids->pdata[i]);
         if (!is_work(service) || service->uid == NULL || service->node == NULL
-            || !ha_world_online(trial->world, service->node))
+            || !ha_world_online(trial->world, service->node) || !is_carried_out(trial, service))
             continue;
         HaLrmStatus *lrm = local_manager(trial, service->node);
         const HaResult *known = g_hash_table_lookup(lrm->results, service->uid);
@@ -298,18 +344,45 @@ carry_out(HaTrial *trial)
 
 /* ------------------------------------------------------------------ the trial */
 
+/* 0: it cannot be the master. A node that cannot write is the last resort (resign.c). */
+static int
+claim_to_be_master(const HaWorld *world, const HaNode *node)
+{
+    if (!node->online || node->readiness.crm_fault != NULL || node->readiness.vote_fault != NULL)
+        return 0;
+    if (node->cannot_write != NULL)
+        return 1;
+    return g_strcmp0(world->status->master_node, node->name) == 0 ? 3 : 2;
+}
+
 static const char *
 pick_manager(const HaWorld *world)
 {
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(world->nodes);
+    g_autofree const HaNode **nodes = q_sorted_values(world->nodes);
+    const char *best = NULL;
+    int highest = 0;
 
-    if (world->status->master_node != NULL && ha_world_online(world, world->status->master_node))
-        return ha_world_node(world, world->status->master_node)->name;
-    for (guint i = 0; i < nodes->len; i++) {
-        if (ha_world_online(world, nodes->pdata[i]))
-            return nodes->pdata[i];
+    for (guint i = 0; nodes[i] != NULL; i++) {
+        int claim = claim_to_be_master(world, nodes[i]);
+        if (claim > highest) {
+            highest = claim;
+            best = nodes[i]->name;
+        }
     }
-    return NULL;
+    return best;
+}
+
+static GHashTable *
+leaving_nodes(const HaWorld *world)
+{
+    GHashTable *leaving = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GPtrArray) names = q_sorted_keys(world->nodes);
+
+    for (guint i = 0; i < names->len; i++) {
+        if (ha_world_goes_down(world, names->pdata[i]))
+            g_hash_table_add(leaving, names->pdata[i]);
+    }
+    return leaving;
 }
 
 HaTrial *
@@ -336,7 +409,19 @@ ha_trial_new(const HaWorld *world, const HaTiming *timing)
     };
     trial->now_ms = CLOCK_MS;
     trial->moves = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, move_free);
+    trial->failed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    trial->leaving = leaving_nodes(trial->world);
+    g_hash_table_remove(trial->world->leases, HA_MANAGER_LEASE); /* pick_manager() grants it */
     return trial;
+}
+
+HaTrial *
+ha_trial_fork(const HaTrial *trial)
+{
+    HaTrial *fork = ha_trial_new(trial->world, trial->env.timing);
+
+    fork->hardware = trial->hardware;
+    return fork;
 }
 
 void
@@ -347,6 +432,8 @@ ha_trial_free(HaTrial *trial)
     crm_free(trial->crm);
     ha_world_free(trial->world);
     g_hash_table_unref(trial->moves);
+    g_hash_table_unref(trial->failed);
+    g_hash_table_unref(trial->leaving);
     g_free(trial);
 }
 
@@ -356,21 +443,90 @@ ha_trial_world(HaTrial *trial)
     return trial->world;
 }
 
+bool
+ha_trial_keeps_quorum(const HaWorld *world, const char *const *lost, char **fault)
+{
+    g_autofree const HaNode **nodes = q_sorted_values(world->nodes);
+    const HaNode *without_vote = NULL, *without_witness = NULL;
+    bool has_witness = true;
+    int total = 0, left = 0;
+
+    for (guint i = 0; nodes[i] != NULL; i++) {
+        const HaReadiness *readiness = &nodes[i]->readiness;
+
+        total += nodes[i]->weight;
+        if (!nodes[i]->online || (lost != NULL && g_strv_contains(lost, nodes[i]->name)))
+            continue;
+        if (readiness->vote_fault != NULL) {
+            without_vote = nodes[i];
+            continue;
+        }
+        left += nodes[i]->weight;
+        if (readiness->witness_fault != NULL)
+            without_witness = nodes[i];
+        has_witness = has_witness && (readiness->witness_works || world->witness);
+    }
+    /* The nodes that remain have to reach the witness; this node's view is only a fallback. */
+    if (ha_world_goes_on(&(HaWorld){ .witness = has_witness && without_witness == NULL }, left,
+                         total))
+        return true;
+    if (fault != NULL && without_witness != NULL && 2 * left == total)
+        *fault = g_strdup_printf("%s: %s", without_witness->name,
+                                 without_witness->readiness.witness_fault);
+    else if (fault != NULL && without_vote != NULL)
+        *fault = g_strdup_printf("%s: %s", without_vote->name, without_vote->readiness.vote_fault);
+    return false;
+}
+
+char *
+ha_trial_quorum_fault(const HaTrial *trial)
+{
+    char *fault = NULL;
+
+    ha_trial_keeps_quorum(trial->world, NULL, &fault);
+    return fault;
+}
+
 void
 ha_trial_fail(HaTrial *trial, const char *node)
 {
     HaNode *info = g_hash_table_lookup(trial->world->nodes, node);
-    g_autoptr(GPtrArray) names = q_sorted_keys(trial->world->nodes);
-    int total = 0, left = 0;
 
     if (info != NULL)
         info->online = false;
-    for (guint i = 0; i < names->len; i++) {
-        const HaNode *other = ha_world_node(trial->world, names->pdata[i]);
-        total += other->weight;
-        left += other->online ? other->weight : 0;
-    }
-    trial->world->quorate = trial->world->quorate && ha_world_goes_on(trial->world, left, total);
+    g_hash_table_add(trial->failed, g_strdup(node));
+    trial->world->quorate =
+        trial->world->quorate && ha_trial_keeps_quorum(trial->world, NULL, NULL);
+}
+
+bool
+ha_trial_has_failed(const HaTrial *trial, const char *node)
+{
+    return node != NULL && g_hash_table_contains(trial->failed, node);
+}
+
+bool
+ha_trial_has_master(const HaTrial *trial)
+{
+    return pick_manager(trial->world) != NULL;
+}
+
+bool
+ha_trial_needs_power_off(const HaTrial *trial)
+{
+    return trial->hardware;
+}
+
+int
+ha_trial_waited_ms(const HaTrial *trial)
+{
+    return trial->waited_ms;
+}
+
+HaView *
+ha_trial_view(const HaTrial *trial)
+{
+    return ha_view_new(trial->world, trial->env.timing, "what-if");
 }
 
 void
@@ -402,25 +558,38 @@ take_office(HaTrial *trial)
     return true;
 }
 
+/* Returns: whether anything has changed */
+static bool
+step(HaTrial *trial, int after_ms)
+{
+    trial->now_ms += after_ms;
+    trial->crm->lease.heard = trial_now(&trial->env); /* it was renewed meanwhile */
+    trial->world->version = 0;                        /* never "the same as before" */
+    trial->committed = trial->stalled = false;
+    crm_step(trial->crm, &trial->env);
+    if (trial->committed && trial->crm->status != NULL) {
+        ha_status_free(trial->world->status);
+        trial->world->status = ha_status_copy(trial->crm->status);
+    }
+    bool changed = follow_requests(trial);
+    return carry_out(trial) || changed || trial->committed;
+}
+
 bool
 ha_trial_run(HaTrial *trial)
 {
     g_hash_table_remove_all(trial->moves);
+    trial->waited_ms = 0;
     if (!trial->world->quorate || !take_office(trial))
         return true;
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        trial->now_ms += trial->env.timing->round_ms;
-        trial->world->version = 0; /* never "the same as before" */
-        trial->committed = false;
-        crm_step(trial->crm, &trial->env);
-        if (trial->committed && trial->crm->status != NULL) {
-            ha_status_free(trial->world->status);
-            trial->world->status = ha_status_copy(trial->crm->status);
-        }
-        bool changed = follow_requests(trial);
-        changed = carry_out(trial) || changed;
-        if (!trial->committed && !changed)
+        if (step(trial, trial->env.timing->round_ms))
+            continue;
+        /* The CRM gives up on an LRM only after a while, and a last resort is late to take over. */
+        bool stands_by = trial->crm->resign.vacant_ms != 0 && !crm_is_master(trial->crm);
+        if (!(trial->stalled || stands_by) || !step(trial, HA_LRM_PATIENCE_MS))
             return true;
+        trial->waited_ms += HA_LRM_PATIENCE_MS;
     }
     return false;
 }

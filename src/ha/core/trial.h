@@ -1,10 +1,10 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/view.h"
 
 /*
- * The real manager at work on a copy of a world in which everything that it asks for succeeds at
- * once: updates are committed, local managers start, stop and move what they are told, and a node
- * that is away is fenced as soon as somebody asks. What comes of it is what the manager would do.
+ * The real CRM at work on a copy of a world. Updates are committed and offline nodes are fenced at
+ * once. A node votes, becomes the master and carries out its orders as far as its published facts
+ * allow (readiness.h). Every prediction is made by a trial.
  */
 typedef struct HaTrial HaTrial;
 
@@ -19,6 +19,7 @@ typedef struct {
 /** ha_trial_new: @world is copied, @timing borrowed. Automatic rebalancing is off in it: it has no
  *  end, and no cause in the question. */
 HaTrial *ha_trial_new(const HaWorld *world, const HaTiming *timing);
+HaTrial *ha_trial_fork(const HaTrial *trial); /* continues from its present state */
 void ha_trial_free(HaTrial *trial);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaTrial, ha_trial_free)
 
@@ -39,3 +40,24 @@ bool ha_trial_run(HaTrial *trial);
 /** ha_trial_moves: (element-type HaTrialMove) (transfer full): of the last run, by sid; several
  *  moves of one service are one, from its first node to its last. */
 GPtrArray *ha_trial_moves(HaTrial *trial);
+
+/**
+ * ha_trial_keeps_quorum:
+ * @lost: (nullable): nodes that fail
+ * @fault: (out) (optional) (transfer full): if not, a vote or a witness that is missing although
+ *   its node is online; else NULL
+ */
+bool ha_trial_keeps_quorum(const HaWorld *world, const char *const *lost, char **fault);
+char *ha_trial_quorum_fault(const HaTrial *trial); /* (transfer full) (nullable): that, now */
+
+bool ha_trial_has_failed(const HaTrial *trial, const char *node); /* by ha_trial_fail() */
+bool ha_trial_has_master(const HaTrial *trial);
+bool ha_trial_needs_power_off(const HaTrial *trial); /* `fencing: hardware` */
+int ha_trial_waited_ms(const HaTrial *trial); /* for daemons that do not act, in the last run */
+HaView *ha_trial_view(const HaTrial *trial);  /* (transfer full): valid until the next run */
+
+/** ha_trial_lrm_fault: (nullable): why the LRM of the online @node starts nothing */
+const char *ha_trial_lrm_fault(const HaTrial *trial, const char *node);
+/** ha_trial_start_obstacle: (transfer full) (nullable): why @service, which an online node is to
+ *  start, is not started there */
+char *ha_trial_start_obstacle(const HaTrial *trial, const HaService *service);

@@ -164,7 +164,13 @@ ha_usage_fits(const HaUsage *usage, guint node, double bytes)
 {
     const Node *there = &usage->nodes[node];
 
-    return !there->node->has_capacity || bytes == 0 || there->reserved + bytes <= there->max_mem;
+    return !there->node->has_capacity || bytes <= ha_usage_free_memory(usage, node);
+}
+
+double
+ha_usage_free_memory(const HaUsage *usage, guint node)
+{
+    return MAX(ha_node_vm_memory(usage->nodes[node].node) - usage->nodes[node].reserved, 0);
 }
 
 static double

@@ -29,6 +29,7 @@ double ha_usage_needs(const HaUsage *usage, guint node, const HaConfig *config);
 /** ha_usage_fits: @node has so many @bytes beside what all there may use, or its size is not known
  */
 bool ha_usage_fits(const HaUsage *usage, guint node, double bytes);
+double ha_usage_free_memory(const HaUsage *usage, guint node); /* bytes, if its size is known */
 
 /** ha_usage_score: @scores (array length=ha_usage_nodes()): lower is better, for placing @config */
 void ha_usage_score(HaUsage *usage, const HaConfig *config, double *scores);

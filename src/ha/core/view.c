@@ -12,7 +12,6 @@ struct HaView {
     HaRound own; /* unless it is a manager's */
     GPtrArray *rules;
     GPtrArray *problems;
-    GHashTable *used; /* node -> double *: memory of the guests that load it; NULL: not added up */
 };
 
 static HaTime
@@ -44,35 +43,6 @@ ha_view_new(const HaWorld *world, const HaTiming *timing, const char *node)
 }
 
 HaView *
-ha_view_after_loss(HaView *base, GHashTable *lost)
-{
-    HaView *view = g_new0(HaView, 1);
-    HaRound *round = view->round = &view->own;
-    GHashTableIter iter;
-    gpointer value;
-
-    round_begin(round, base->round->crm, base->round->env, base->round->world, base->round->status);
-    round_read_local_managers(round);
-    g_hash_table_iter_init(&iter, lost); /* into a table: in any order */
-    while (g_hash_table_iter_next(&iter, &value, NULL))
-        g_hash_table_insert(round->status->nodes, g_strdup(value),
-                            GINT_TO_POINTER(HA_NODE_UNKNOWN));
-    g_hash_table_iter_init(&iter, round->status->services); /* each for itself: in any order */
-    while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        HaService *service = value;
-        const char *node = service->target != NULL ? service->target : service->node;
-        if (node == NULL || !g_hash_table_contains(lost, node) || service->state == HA_STATE_ERROR
-            || round_request(round, service->sid) != HA_REQUEST_STARTED)
-            continue;
-        service->state = HA_STATE_RECOVERY;
-        g_clear_pointer(&service->target, g_free);
-        g_clear_pointer(&round_change_config(round, service->sid)->run, ha_run_free);
-    }
-    round_build_usage(round);
-    return view;
-}
-
-HaView *
 ha_view_of_round(HaRound *round)
 {
     HaView *view = g_new0(HaView, 1);
@@ -86,7 +56,6 @@ ha_view_free(HaView *view)
 {
     if (view == NULL)
         return;
-    g_clear_pointer(&view->used, g_hash_table_unref);
     g_clear_pointer(&view->rules, g_ptr_array_unref);
     g_clear_pointer(&view->problems, g_ptr_array_unref);
     if (view->round == &view->own)
@@ -116,54 +85,6 @@ ha_view_problems(HaView *view)
         view->problems =
             ha_rules_check(ha_view_rules(view), g_hash_table_size(view->round->status->nodes));
     return view->problems;
-}
-
-/* ------------------------------------------------------------------ memory */
-
-static void
-add_memory(HaView *view, const char *node, double bytes)
-{
-    double *used = node != NULL ? g_hash_table_lookup(view->used, node) : NULL;
-
-    if (used != NULL)
-        *used += bytes;
-}
-
-/* By what is configured: a guest may use all of it at any time. */
-static void
-add_up_memory(HaView *view)
-{
-    const HaWorld *world = view->round->world;
-    g_autoptr(GPtrArray) sids = q_sorted_keys(world->configs);
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(world->nodes);
-
-    view->used = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, g_free);
-    for (guint i = 0; i < nodes->len; i++)
-        g_hash_table_insert(view->used, nodes->pdata[i], g_new0(double, 1));
-    for (guint i = 0; i < sids->len; i++) {
-        const HaConfig *config = round_config(view->round, sids->pdata[i]);
-        const HaService *service = ha_status_service(view->round->status, sids->pdata[i]);
-        const char *current = NULL, *target = NULL;
-        if (service != NULL && service_nodes(view->round, service, &current, &target)) {
-            add_memory(view, current, config->max_mem);
-            add_memory(view, target, config->max_mem);
-        } else if (service == NULL && (config->unmanaged ? config->runs : false)) {
-            add_memory(view, config->node, config->max_mem);
-        }
-    }
-}
-
-double
-ha_view_free_memory(HaView *view, const char *node)
-{
-    const HaNode *info = ha_world_node(view->round->world, node);
-
-    if (info == NULL || !info->has_capacity || info->max_mem <= 0)
-        return -1;
-    if (view->used == NULL)
-        add_up_memory(view);
-    const double *used = g_hash_table_lookup(view->used, node);
-    return MAX(info->max_mem - (used != NULL ? *used : 0), 0);
 }
 
 /* ------------------------------------------------------------------ which rule says so */
@@ -318,6 +239,8 @@ by_refusal(const Judged *judged, HaVerdict *verdict)
     if (node != NULL && node->cannot_write != NULL)
         return rejects(verdict, HA_VERDICT_OUT,
                        g_strdup_printf("cannot write: %s", node->cannot_write));
+    if (why == NULL && node != NULL)
+        why = node->readiness.lrm_fault;
     return why != NULL
            && rejects(verdict, HA_VERDICT_OUT, g_strdup_printf("takes no part in HA: %s", why));
 }
@@ -445,14 +368,17 @@ by_partner_needs(const Judged *judged, HaVerdict *verdict)
 static bool
 by_memory(const Judged *judged, HaVerdict *verdict)
 {
-    double left = ha_view_free_memory(judged->view, verdict->node);
+    HaRound *round = judged->view->round;
+    guint index = (guint)ha_usage_find(round->usage, verdict->node);
+    double needed = round_memory_needed(round, judged->service, index);
 
-    if (left < 0 || judged->config == NULL || g_strcmp0(judged->service->node, verdict->node) == 0
-        || judged->config->max_mem <= left)
+    if (ha_usage_fits(round->usage, index, needed))
         return false;
+    bool holds = round_lacks_memory(round, judged->service, verdict->node);
     return rejects(verdict, HA_VERDICT_CAPACITY,
-                   g_strdup_printf("it needs %.1f GiB, %.1f GiB are left",
-                                   judged->config->max_mem / GIB, left / GIB));
+                   g_strdup_printf("it needs %.1f GiB, %.1f GiB are left%s", needed / GIB,
+                                   ha_usage_free_memory(round->usage, index) / GIB,
+                                   holds ? ", and datacenter.cfg has 'ha: overcommit=0'" : ""));
 }
 
 static bool

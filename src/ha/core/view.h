@@ -9,9 +9,6 @@ typedef struct HaView HaView;
 
 /** ha_view_new: @world, @timing borrowed; @node: whose eyes, for messages */
 HaView *ha_view_new(const HaWorld *world, const HaTiming *timing, const char *node);
-/** ha_view_after_loss: @base, which must outlive it, once @lost (a set of node names) are fenced
- * and their services wait for recovery */
-HaView *ha_view_after_loss(HaView *base, GHashTable *lost);
 /** ha_view_of_round: of a round under way, which must outlive it */
 HaView *ha_view_of_round(HaRound *round);
 void ha_view_free(HaView *view);
@@ -57,6 +54,3 @@ GPtrArray *ha_view_verdicts(HaView *view, const HaService *service);
 /** ha_view_unplaced_text: (transfer full): for the log, one line: each node and why not there, as
  *  "node1: offline; node2: rule 'home' allows only node1". */
 char *ha_view_unplaced_text(HaView *view, const HaService *service);
-
-/** ha_view_free_memory: bytes that @node has left by what is configured; -1: not known */
-double ha_view_free_memory(HaView *view, const char *node);

@@ -19,14 +19,21 @@ typedef struct {
  *   quorate     does a majority of votes remain
  *   pending     [{sid, from, to, action}]: moves that come anyway
  *   moves       [{sid, from, to, action}]: "recover", "migrate", "relocate", "start"
- *   unplaced    [{sid, node, why, nodes: [{node, verdict, text}]}]: do not run afterwards
+ *   unplaced    [{sid, node, why, cause, hold, nodes: [{node, verdict, text}]}]: do not run
+ *               afterwards. cause is why, or a summary of nodes; hold needs a confirmation.
  *               A recovery from a replica, also a held one, has replica (its node) and loss (s)
  *   staying     [{sid, node, nodes}]: cannot leave a node for its maintenance, if that is asked
  *   rules       [{rule, text}]: rules that would not be in force, and why
  *   nodes       [{node, state, services, services_after, memory, memory_after, max_memory,
  *               cpus, cpus_after, max_cpus}]: by what is configured; bytes; max_* only if known
+ *               max_memory is for VMs: the node has reserved_memory more
+ *   overcommitted  [{node, memory_after, max_memory}]: nodes that get more VMs than fit
+ *   unknown     [text]: facts that are missing or stale; the prediction assumes that they are good
  *   time        {seconds, parts: [{what, seconds}]}: until all that can be placed runs again
  *   settled     false: services still moved when the trial was given up
  */
 JsonObject *ha_what_if(const HaWorld *world, const HaTiming *timing, const HaQuestion *question,
                        GError **error);
+
+/** ha_what_if_put_copy: adds replica, loss and in-sync to @row, if @copies has one on @node. */
+void ha_what_if_put_copy(JsonObject *row, GHashTable *copies, const char *node, int64_t now_s);

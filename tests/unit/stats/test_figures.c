@@ -79,6 +79,18 @@ test_net(void)
     g_assert_cmpint(sent, ==, 42);
 }
 
+static void
+test_arc(void)
+{
+    const char *stats =
+        "name    type data\nc_min    4    100\nc_max    4    15000\nsize    4    7\n";
+
+    g_assert_cmpint(stats_arc_reserve("", "", 16000), ==, 0);
+    g_assert_cmpint(stats_arc_reserve(stats, "15000\n", 16000), ==, 15000);
+    g_assert_cmpint(stats_arc_reserve(stats, "0\n", 16000), ==, 8000);
+    g_assert_cmpint(stats_arc_reserve(stats, "0\n", 64000), ==, 15000);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -89,5 +101,6 @@ main(int argc, char **argv)
     g_test_add_func("/stats/process", test_process);
     g_test_add_func("/stats/counter", test_counter);
     g_test_add_func("/stats/net", test_net);
+    g_test_add_func("/stats/arc", test_arc);
     return g_test_run();
 }

@@ -30,6 +30,8 @@ export interface Facts {
     nodes: { name: string; online: boolean; silent?: boolean }[];
     /** text of /cluster/safety, and whether any one node may fail; undefined: not known */
     oneMayFail: boolean | undefined;
+    /** the failure of some node would overcommit the memory of another */
+    overcommits?: boolean;
     /** the majority ends with one more node */
     lastVote: boolean;
     links: readonly LinkEnd[];
@@ -164,6 +166,8 @@ export function judge(facts: Facts): Verdict {
         add('warn', later('If one more node fails, no majority is left: HA VMs stop'), '/dc/ha/what-if');
     else if (facts.quorate && facts.oneMayFail === false)
         add('warn', later('Not every node failure can be tolerated: some VMs would have no node'), '/dc/ha/what-if');
+    else if (facts.quorate && facts.overcommits)
+        add('warn', later('A node failure would overcommit memory'), '/dc/ha/what-if');
     if (facts.quorate && facts.oneMayFail === undefined)
         add('unknown', later('It is unknown whether a node failure can be tolerated'), '/dc/ha/what-if');
     if (facts.quorate) judgeLinks(facts, add);

@@ -47,11 +47,20 @@ export interface Loss {
 }
 export interface Safety {
     text: string;
-    one: { ok: number; losses: Loss[] };
+    /** overcommitted, doubts: absent on a node of an older release */
+    one: { ok: number; losses: Loss[]; overcommitted?: { nodes: string[]; node: string }[] };
+    doubts?: string[];
     two?: { ok: number; losses: Loss[] };
     unknown: string[];
     fencing: HaRow[];
 }
+
+/** undefined: not known, because the response or some of its facts are missing */
+function oneMayFail(facts: Safety | undefined): boolean | undefined {
+    if (facts === undefined || (facts.one.losses.length === 0 && facts.doubts?.length)) return undefined;
+    return facts.one.ok === 1;
+}
+
 interface StatusRow {
     type: string;
     name: string;
@@ -126,7 +135,8 @@ export const verdict = computed((): Verdict =>
             online: row.status !== 'offline',
             silent: row.status === 'unknown',
         })),
-        oneMayFail: cluster.value === undefined ? true : safety.value && safety.value.one.ok === 1,
+        oneMayFail: cluster.value === undefined ? true : oneMayFail(safety.value),
+        overcommits: !!cluster.value && !!safety.value?.one.overcommitted?.length,
         lastVote: lastVote.value,
         links: links.value,
         deaf: deaf.value?.filter((node) => onlineNodes.value.includes(node)),

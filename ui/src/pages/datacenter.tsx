@@ -163,6 +163,7 @@ function Options() {
                                     profile: t('Timing profile'),
                                     tolerance: t('Tolerance without quorum'),
                                     grace: t('Grace period (s)'),
+                                    overcommit: t('Overcommit memory in a failover'),
                                 }),
                             },
                             {

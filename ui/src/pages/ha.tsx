@@ -181,11 +181,12 @@ export function HaStatus() {
             danger: true,
             run: () => call('DELETE /cluster/ha/resources/{sid}', { sid: row.sid! }),
         });
+    const promised = safety.value?.one.ok === 1 && !safety.value.one.overcommitted?.length;
     return (
         <>
             {safety.value && (
-                <p class={`banner ${!safety.value.one.ok ? 'warn' : verdict.value.level === 'bad' ? 'info' : 'ok'}`}>
-                    <Icon name={safety.value.one.ok ? 'shield' : 'warn'} />
+                <p class={`banner ${!promised ? 'warn' : verdict.value.level === 'bad' ? 'info' : 'ok'}`}>
+                    <Icon name={promised ? 'shield' : 'warn'} />
                     {said(safety.value.text)}
                 </p>
             )}

@@ -85,7 +85,7 @@ interface WhatIf {
     quorate: number;
     /** absent: only what would be left without a place is known */
     moves?: { sid: string; to: string }[];
-    unplaced: { sid: string; why: string }[];
+    unplaced: { sid: string; why: string; cause?: string }[];
     time?: { seconds: number };
 }
 
@@ -122,16 +122,20 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
         return <State of="warn" text={t('No majority would be left: nothing is restarted elsewhere.')} />;
     const running = here.filter((guest) => guest.status === 'running');
     const bare = running.filter((guest) => !guest.hastate).length;
+    const down: WhatIf['unplaced'][number] | undefined = plan.unplaced[0];
+    const overcommits = safety.value?.one.overcommitted?.some((row) => row.nodes.includes(node));
+    const doubt = running.length > bare ? safety.value?.doubts?.[0] : undefined;
     const parts = [
         restartsText(plan, running.length - bare),
-        plan.unplaced.length > 0 &&
-            t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(plan.unplaced[0]!.why) }),
+        down && t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(down.cause ?? down.why) }),
+        overcommits && t('memory would be overcommitted'),
+        doubt !== undefined && t('not certain: {why}', { why: said(doubt) }),
         bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),
     ];
     const text = parts.filter(Boolean).join('; ') || t('Nothing under HA runs there.');
     return (
         <>
-            {plan.unplaced.length > 0 ? <State of="warn" text={text} /> : text}
+            {down || overcommits || doubt ? <State of="warn" text={text} /> : text}
             {!tries && running.length > bare && (
                 <>
                     {' '}

@@ -48,6 +48,9 @@ export interface Plan {
         memory_after: number;
         max_memory?: number;
     }[];
+    overcommitted?: { node: string }[];
+    /** facts that are missing or stale */
+    unknown?: string[];
     time?: { seconds: number; parts: { what: string; seconds: number }[] };
 }
 
@@ -146,7 +149,9 @@ export function PlanSummary({ plan: whole, othersMove }: { plan: Plan; othersMov
 }
 
 function Outcome({ plan, before }: { plan: Plan; before: number }) {
-    const level = plan.unplaced.length > 0 || !plan.quorate ? 'bad' : before > 0 ? 'warn' : 'ok';
+    const { overcommitted = [], unknown = [] } = plan;
+    const cautions = before + overcommitted.length + unknown.length;
+    const level = plan.unplaced.length > 0 || !plan.quorate ? 'bad' : cautions > 0 ? 'warn' : 'ok';
     return (
         <div class={`verdict ${level}`}>
             <Icon name={level === 'bad' ? 'error' : level === 'warn' ? 'warn' : 'shield'} />
@@ -161,6 +166,12 @@ function Outcome({ plan, before }: { plan: Plan; before: number }) {
                             : t('All VMs under HA would run again')}
                 </h2>
                 {before > 0 && <p>{t('{n} {n:VM has|VMs have} no node in the current state.', { n: before })}</p>}
+                {overcommitted.map(({ node }) => (
+                    <p key={node}>{t('The memory of {node} would be overcommitted.', { node })}</p>
+                ))}
+                {unknown.map((text) => (
+                    <p key={text}>{t('not certain: {why}', { why: said(text) })}</p>
+                ))}
                 {!!plan.time?.parts.length && plan.moves.length > 0 && (
                     <p>
                         {t('After about {s} s: {parts}', {

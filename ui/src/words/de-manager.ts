@@ -168,7 +168,6 @@ export const deManager: Sayings = {
     'on local storage: %t': 'auf lokalem Speicher: %1',
     'usable only for a recovery: %t': 'nur für einen Neustart nach Ausfall geeignet: %1',
     'it cannot start on %s: %t': 'er kann auf %1 nicht starten: %2',
-    'its replica on %s is too old or in doubt': 'sein Replikat auf %1 ist zu alt oder möglicherweise inkonsistent',
     'its newest replica is older than max-loss allows, or in doubt':
         'sein neuestes Replikat ist älter, als max-loss erlaubt, oder möglicherweise inkonsistent',
     'in a recovery on %s: %t': 'bei einem Neustart auf %1: %2',
@@ -183,6 +182,8 @@ export const deManager: Sayings = {
     "the replica on node '%s' is older than %t, which is undone":
         "das Replikat auf Knoten '%1' ist älter als diese Änderung, die verloren geht: %2",
     'has no replica of its disks': 'hat kein Replikat seiner Platten',
+    "it needs %s GiB, %s GiB are left, and datacenter.cfg has 'ha: overcommit=0'":
+        "er braucht %1 GiB, frei sind %2 GiB, und in datacenter.cfg steht 'ha: overcommit=0'",
     'it needs %s GiB, %s GiB are left': 'er braucht %1 GiB, frei sind %2 GiB',
     'a start failed there': 'ein Start schlug dort fehl',
     '%s starts failed there': '%1 Starts schlugen dort fehl',
@@ -205,7 +206,27 @@ export const deManager: Sayings = {
     'the decision and its commit': 'die Entscheidung und ihr Festschreiben',
     '%s starts on %s, %s at a time, %s s each': 'Starts auf %2: %1, je %3 zugleich, jeder %4 s',
     '%s migrations off %s, %s at a time, %s s each': 'Migrationen von %2: %1, je %3 zugleich, jeder %4 s',
+    'until the remaining nodes have quorum again': 'bis die übrigen Knoten wieder ein Quorum haben',
+    '%s writes to the disk of %s, %s ms each': 'Schreibvorgänge auf %2: %1, jeder %3 ms',
+    'the wait for daemons that do not respond': 'das Warten auf Dienste, die nicht antworten',
+    'the wait for %s, which is to start first': 'das Warten auf %1, die zuerst starten soll',
+    'the start order and its delays': 'die Startreihenfolge und ihre Verzögerungen',
+    'if %s fails, it restarts on %s': 'wenn %1 ausfällt, startet er auf %2 neu',
+    'if %s fails, it does not run: %t': 'wenn %1 ausfällt, läuft er nicht: %2',
+    'that overcommits memory: %t': 'das überbucht den Arbeitsspeicher: %1',
+    'that is not certain: %t': 'das ist nicht sicher: %1',
+    "memory: stop or migrate other VMs, or set 'ha: overcommit=1' in datacenter.cfg":
+        "Arbeitsspeicher: Stoppen oder migrieren Sie andere VMs, oder setzen Sie 'ha: overcommit=1' in datacenter.cfg",
+    'no remaining node has a working quorate-crmd, so none becomes the master':
+        'auf keinem übrigen Knoten arbeitet quorate-crmd, also wird keiner Master',
+    'it is frozen until the LRM of its node runs again': 'er ist eingefroren, bis der LRM seines Knotens wieder läuft',
     /* Whether any node may fail. */
+    'the VMs on %s would have %s of %s GiB': 'die VMs auf %1 hätten %2 von %3 GiB',
+    'any one node may fail, but memory would be overcommitted (%s: %t)':
+        'jeder einzelne Knoten darf ausfallen, aber der Arbeitsspeicher wäre überbucht (%1: %2)',
+    'any one node may fail, any two only with overcommitted memory%t':
+        'jeder einzelne Knoten darf ausfallen, zwei nur mit überbuchtem Arbeitsspeicher%1',
+    'it is UNKNOWN whether a failure is tolerated (%t)': 'es ist UNBEKANNT, ob ein Ausfall abgedeckt ist (%1)',
     'its disks are only on that node': 'seine Platten liegen allein dort',
     'no permitted node has its storages': 'kein Knoten, auf den er darf, hat seine Speicher',
     'no node with a replica of its disks is left': 'es bleibt kein Knoten mit einem Replikat seiner Platten',
@@ -213,7 +234,7 @@ export const deManager: Sayings = {
     'all other nodes are in maintenance': 'alle anderen Knoten sind in Wartung',
     'its rules leave no other node, and %t': 'seine Regeln lassen keinen anderen Knoten übrig, und %1',
     '%s is in maintenance': '%1 ist in Wartung',
-    '%s takes no part in HA': '%1 nimmt nicht an HA teil',
+    '%s takes no part in HA: %t': '%1 nimmt nicht an HA teil: %2',
     '%s is offline': '%1 ist offline',
     'no node has %s GiB of memory left': 'kein Knoten hat %1 GiB Arbeitsspeicher frei',
     '%s and %s': '%1 und %2',

@@ -50,6 +50,11 @@ export const de: Record<string, string> = {
     'VM {vmid} ({name}) should run but does not': 'VM {vmid} ({name}) sollte laufen, läuft aber nicht',
     'High availability is disarmed: no VM is restarted elsewhere':
         'Hochverfügbarkeit ist entschärft: Keine VM wird anderswo neu gestartet',
+    'A node failure would overcommit memory': 'Ein Knotenausfall würde den Arbeitsspeicher überbuchen',
+    'memory would be overcommitted': 'der Arbeitsspeicher wäre überbucht',
+    'The memory of {node} would be overcommitted.': 'Der Arbeitsspeicher von {node} wäre überbucht.',
+    'Overcommit memory in a failover': 'Arbeitsspeicher bei einem Failover überbuchen',
+    'not certain: {why}': 'nicht sicher: {why}',
     'Not every node failure can be tolerated: some VMs would have no node':
         'Nicht jeder Knotenausfall ist abgedeckt: Manche VMs hätten keinen Knoten',
     'It is unknown whether a node failure can be tolerated': 'Ob ein Knotenausfall abgedeckt ist, ist unbekannt',

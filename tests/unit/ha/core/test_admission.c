@@ -27,6 +27,7 @@ static void
 test_memory_is_the_limit(void)
 {
     g_autoptr(HaWorld) world = cluster_new(3, 90);
+    world->datacenter->holds_for_memory = true;
     g_autoptr(JsonObject) answer = ha_admission(world, &timing);
 
     g_assert_false(is_ok(answer, "one"));
@@ -149,6 +150,7 @@ test_together(void)
     g_autoptr(JsonObject) fits = ha_admission(world, &timing);
     g_assert_true(is_ok(fits, "one"));
     cluster_config(world, "vm:101")->max_mem = 63 * GIB;
+    world->datacenter->holds_for_memory = true;
     g_autoptr(JsonObject) tight = ha_admission(world, &timing);
     g_assert_false(is_ok(tight, "one"));
 }

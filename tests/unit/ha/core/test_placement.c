@@ -36,6 +36,7 @@ table_new(void)
     HaConfig *config = g_new0(HaConfig, 1);
 
     table->world = ha_world_new();
+    table->world->datacenter = ha_datacenter_new("fast");
     for (size_t i = 0; i < G_N_ELEMENTS(all); i++) {
         HaNode *node = g_new0(HaNode, 1);
         node->name = g_strdup(all[i]);

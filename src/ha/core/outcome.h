@@ -1,0 +1,32 @@
+#pragma once
+#include "ha/core/trial.h"
+#include "ha/core/view.h"
+
+/* The result of a trial, as what-if, admission and explain all report it. */
+
+/** ha_outcome_is_down: @service is to run, and does not at the end of @trial. */
+bool ha_outcome_is_down(HaTrial *trial, const HaService *service);
+
+/**
+ * ha_outcome_why_down:
+ * @view: of the trial's world
+ * @brief: the caller also shows a verdict for each node, so the text need not summarize them
+ *
+ * Returns: (transfer full): a clause about @service
+ */
+char *ha_outcome_why_down(HaTrial *trial, HaView *view, const HaService *service, bool brief);
+
+/* What the VMs on an online node are configured to use. */
+typedef struct {
+    int services;
+    double cpus, memory;
+} HaLoad;
+GHashTable *ha_outcome_loads(const HaWorld *world); /* (transfer full): each node -> HaLoad */
+
+/** ha_outcome_overcommitted: (transfer full): [{node, memory_after, max_memory}]: the nodes whose
+ *  VMs have more memory in @after than in @before, and more than the node has for them. */
+JsonArray *ha_outcome_overcommitted(const HaWorld *world, GHashTable *before, GHashTable *after);
+char *ha_outcome_overcommit_text(JsonObject *row); /* (transfer full): of one such row */
+
+/** ha_outcome_unknown: (transfer full): [text]: facts of online nodes that are missing or stale. */
+JsonArray *ha_outcome_unknown(const HaWorld *world);

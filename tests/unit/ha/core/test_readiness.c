@@ -1,0 +1,487 @@
+#include <string.h>
+#include "cluster.h"
+#include "ha/core/admission.h"
+#include "ha/core/copies.h"
+#include "ha/core/explain.h"
+#include "ha/core/trial.h"
+#include "ha/core/what_if.h"
+
+/* Each fact that a failover depends on, in all three predictions. vm:100 runs on node1. */
+
+static HaTiming timing;
+
+#define assert_has(text, part)                                                                     \
+    g_assert_cmpstr(strstr((text), (part)) != NULL ? (part) : (text), ==, (part))
+
+static const HaReports healthy = {
+    .cfsd = { "{\"commit_ms\":2}" },
+    .crm = { "{}" },
+    .lrm = { "{}" },
+    .statistics = { "{}" },
+};
+
+static void
+report(HaWorld *world, const char *node, const HaReports *reports)
+{
+    ha_readiness_clear(&cluster_node(world, node)->readiness);
+    cluster_node(world, node)->readiness = ha_readiness_judge(reports);
+}
+
+static void
+report_cfsd(HaWorld *world, const char *node, const char *text)
+{
+    HaReports reports = healthy;
+
+    reports.cfsd.text = text;
+    report(world, node, &reports);
+}
+
+static HaLeaseView *
+lease_of(HaWorld *world, const char *node)
+{
+    return (HaLeaseView *)ha_world_agent_lease(world, node);
+}
+
+/* The other nodes are idle. */
+static HaWorld *
+one_vm(int nodes)
+{
+    HaWorld *world = cluster_new(nodes, 1);
+
+    for (int i = 1; i <= nodes; i++) {
+        g_autofree char *name = g_strdup_printf("node%d", i);
+        report(world, name, &healthy);
+        if (i > 1)
+            lease_of(world, name)->state = HA_LEASE_FREE;
+    }
+    return world;
+}
+
+static JsonObject *
+lose_node1(const HaWorld *world)
+{
+    HaQuestion question = { .fail = (const char *const[]){ "node1", NULL } };
+
+    return ha_what_if(world, &timing, &question, NULL);
+}
+
+static JsonObject *
+first(JsonObject *object, const char *list)
+{
+    g_assert_cmpuint(json_array_get_length(q_json_array(object, list)), >, 0);
+    return json_array_get_object_element(q_json_array(object, list), 0);
+}
+
+static char *
+explanation(const HaWorld *world, const char *sid)
+{
+    g_autoptr(JsonObject) answer =
+        ha_explain(world, &timing, sid, &(HaExplainFacts){ .node = "node2" }, NULL);
+
+    return q_json_object_text(answer, Q_JSON_COMPACT);
+}
+
+static void
+expect_down(const HaWorld *world, const char *why)
+{
+    g_autoptr(JsonObject) plan = lose_node1(world);
+    g_autoptr(JsonObject) admission = ha_admission(world, &timing);
+    g_autofree char *explained = explanation(world, "vm:100");
+
+    assert_has(q_json_string(first(plan, "unplaced"), "cause", ""), why);
+    g_assert_cmpint(ha_admission_tolerates(admission, true), ==, 0);
+    assert_has(q_json_string(admission, "text", ""), "NOT every single node may fail (node1: ");
+    assert_has(q_json_string(admission, "text", ""), why);
+    assert_has(explained, "if node1 fails, it does not run");
+    assert_has(explained, why);
+}
+
+/* Returns: the predicted seconds beyond those of a healthy cluster */
+static double
+expect_restart(const HaWorld *world, const char *node)
+{
+    g_autoptr(JsonObject) plan = lose_node1(world);
+    g_autoptr(JsonObject) admission = ha_admission(world, &timing);
+    JsonArray *losses = q_json_array(q_json_object(admission, "one"), "losses");
+    g_autofree char *explained = explanation(world, "vm:100");
+    g_autofree char *line = g_strdup_printf("if node1 fails, it restarts on %s", node);
+
+    g_assert_cmpuint(json_array_get_length(q_json_array(plan, "unplaced")), ==, 0);
+    g_assert_cmpstr(q_json_string(first(plan, "moves"), "to", ""), ==, node);
+    for (guint i = 0; i < json_array_get_length(losses); i++) {
+        JsonArray *lost = q_json_array(json_array_get_object_element(losses, i), "nodes");
+        g_assert_cmpstr(q_json_string_at(lost, 0), !=, "node1");
+    }
+    assert_has(explained, line);
+    return json_object_get_double_member(q_json_object(plan, "time"), "seconds")
+           - (timing.lapse_ms / 1000.0 + 0.3 + 2);
+}
+
+static void
+test_healthy(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    g_autoptr(JsonObject) admission = ha_admission(world, &timing);
+
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node2"), 0, 0.001);
+    g_assert_cmpint(ha_admission_tolerates(admission, false), ==, 1);
+    g_assert_cmpuint(json_array_get_length(q_json_array(admission, "faults")), ==, 0);
+    g_assert_cmpuint(json_array_get_length(q_json_array(admission, "doubts")), ==, 0);
+}
+
+/* ------------------------------------------------------------------ daemons and watchdogs */
+
+static void
+test_no_watchdog_on_targets(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+
+    cluster_node(world, "node2")->refusal = g_strdup("no watchdog device");
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node3"), 0, 0.001);
+    cluster_node(world, "node3")->refusal = g_strdup("no watchdog device");
+    expect_down(world, "node2 takes no part in HA: no watchdog device");
+}
+
+static void
+test_no_watchdog_on_failing_node(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+
+    cluster_node(world, "node1")->refusal = g_strdup("no watchdog device");
+    lease_of(world, "node1")->state = HA_LEASE_FREE;
+    cluster_config(world, "vm:100")->run->guard = (HaGeneration){ 0, 0 };
+    expect_down(world, "HA did not protect it");
+}
+
+/* The CRM tries such a node first, and gives up on it after ten seconds. */
+static void
+test_lrm(void)
+{
+    static const struct {
+        HaReport lrm;
+        const char *why;
+    } cases[] = {
+        { { NULL, -1 }, "quorate-lrmd is not running" },
+        { { "{}", HA_READY_STALE_MS + 1 }, "quorate-lrmd does not respond" },
+        { { "{\"fault\":\"quorate-watchdogd does not respond\"}" }, "watchdogd does not respond" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(HaWorld) world = one_vm(3);
+        HaReports reports = healthy;
+
+        reports.lrm = cases[i].lrm;
+        report(world, "node2", &reports);
+        g_assert_cmpfloat_with_epsilon(expect_restart(world, "node3"), 10, 0.001);
+        report(world, "node3", &reports);
+        expect_down(world, cases[i].why);
+    }
+}
+
+static void
+test_no_master(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaReports reports = healthy;
+
+    reports.crm.text = NULL;
+    report(world, "node2", &reports);
+    expect_restart(world, "node2");
+    reports.crm = (HaReport){ "{}", HA_READY_STALE_MS + 1 };
+    report(world, "node3", &reports);
+    expect_down(world, "none becomes the master");
+}
+
+static void
+test_master_of_last_resort(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaReports reports = healthy;
+
+    cluster_node(world, "node2")->cannot_write = g_strdup("its disk is full");
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node3"), 0, 0.001);
+    reports.crm.text = NULL;
+    report(world, "node3", &reports);
+    g_assert_cmpfloat(expect_restart(world, "node3"), >=, 5);
+}
+
+static void
+test_frozen(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+
+    ((HaLrmStatus *)g_hash_table_lookup(world->lrm, "node1"))->mode = HA_MODE_RESTART;
+    expect_down(world, "it is frozen");
+}
+
+/* ------------------------------------------------------------------ quorum */
+
+static void
+test_votes(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaReports reports = healthy;
+
+    report_cfsd(world, "node3", "{\"fault\":\"its database cannot be written\"}");
+    expect_down(world, "node3: its database cannot be written");
+    reports.cfsd.age_ms = HA_READY_STALE_MS + 1;
+    report(world, "node3", &reports);
+    expect_down(world, "node3: quorate-cfsd does not respond");
+    cluster_node(world, "node2")->weight = 3;
+    expect_restart(world, "node2");
+}
+
+static void
+test_node_already_off(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+
+    cluster_node(world, "node3")->online = false;
+    expect_down(world, "remain");
+}
+
+/* What counts is whether the remaining node reaches it, not the node that asks. */
+static void
+test_witness(void)
+{
+    g_autoptr(HaWorld) world = one_vm(2);
+
+    report_cfsd(world, "node2", "{\"witness_ms\":5}");
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node2"), 0, 0.001);
+    world->witness = true;
+    report_cfsd(world, "node2", "{\"witness_ms\":-1,\"witness_fault\":\"the witness is gone\"}");
+    expect_down(world, "node2: the witness is gone");
+}
+
+/* ------------------------------------------------------------------ the VM */
+
+static void
+test_lock(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    config->lock = g_strdup("backup");
+    expect_restart(world, "node2");
+    g_free(config->lock);
+    config->lock = g_strdup("create");
+    expect_down(world, "it has the lock 'create'");
+}
+
+static void
+test_obstacle(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    config->unfit = g_strsplit("node2 node3", " ", -1);
+    ha_obstacles_add(&config->obstacles, "node2", "no bridge vmbr7", NULL, NULL);
+    ha_obstacles_add(&config->obstacles, "node3", "no bridge vmbr7", NULL, NULL);
+    expect_down(world, "it cannot start on node2: no bridge vmbr7");
+}
+
+static void
+test_old_replica(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    world->wall_s = 1000;
+    config->copies = ha_copies_new();
+    config->max_loss_s = 60;
+    ha_copies_add(config->copies, "node3", 990, 60);
+    expect_restart(world, "node3");
+    world->wall_s = 2000;
+    expect_down(world, "older than max-loss allows");
+}
+
+static void
+test_unknown(void)
+{
+    HaReports cases[] = { { .cfsd = { NULL, -1 } }, healthy, healthy, healthy, healthy };
+
+    cases[1].statistics.age_ms = HA_STATISTICS_STALE_MS + 1;
+    cases[2].cfsd.age_ms = -1;
+    cases[3].cfsd.text = "{\"witness_ms\":-1}";
+    cases[4].lrm.text = "{\"unknown\":\"an old watchdogd\"}";
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(HaWorld) world = one_vm(3);
+
+        report(world, "node3", &cases[i]);
+        g_autoptr(JsonObject) plan = lose_node1(world);
+        g_autoptr(JsonObject) admission = ha_admission(world, &timing);
+        g_autofree char *explained = explanation(world, "vm:100");
+        assert_has(q_json_string_at(q_json_array(plan, "unknown"), 0), "node3: ");
+        g_assert_cmpint(ha_admission_tolerates(admission, true), ==, 0);
+        assert_has(q_json_string(admission, "text", ""), "UNKNOWN");
+        assert_has(explained, "that is not certain: node3");
+    }
+}
+
+/* ------------------------------------------------------------------ time */
+
+static void
+test_lease_in_force(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+
+    lease_of(world, "node1")->times.lapse_ms = timing.lapse_ms + 4000;
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node2"), 4, 0.001);
+    lease_of(world, "node1")->times.lapse_ms = timing.lapse_ms - 500;
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node2"), -0.5, 0.001);
+}
+
+static void
+test_slow_disk(void)
+{
+    g_autoptr(HaWorld) three = one_vm(3);
+    g_autoptr(HaWorld) five = one_vm(5);
+
+    report_cfsd(three, "node3", "{\"commit_ms\":1500}");
+    g_assert_cmpfloat(expect_restart(three, "node2"), >=, 5 * 1.5 - 0.001);
+    report_cfsd(five, "node5", "{\"commit_ms\":1500}"); /* a majority is faster */
+    g_assert_cmpfloat_with_epsilon(expect_restart(five, "node2"), 0, 0.001);
+    report_cfsd(five, "node2", "{\"commit_ms\":200}"); /* the target */
+    g_assert_cmpfloat_with_epsilon(expect_restart(five, "node2"), 5 * 0.2, 0.001);
+}
+
+static void
+test_distant_witness(void)
+{
+    g_autoptr(HaWorld) world = one_vm(2);
+
+    report_cfsd(world, "node2", "{\"witness_ms\":6000}");
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node2"),
+                                   (timing.membership_ms + 12000 - timing.lapse_ms) / 1000.0, 0.01);
+}
+
+/* ------------------------------------------------------------------ memory */
+
+/* node1 runs vm:100 and vm:103. The others have 60 GiB for VMs, and 35 and 1 GiB of that left. */
+static HaWorld *
+tight_cluster(void)
+{
+    HaWorld *world = cluster_new(3, 4);
+
+    cluster_node(world, "node2")->reserved_mem = 4 * GIB;
+    cluster_node(world, "node3")->reserved_mem = 4 * GIB;
+    cluster_config(world, "vm:100")->max_mem = 20 * GIB;
+    cluster_config(world, "vm:103")->max_mem = 18 * GIB;
+    cluster_config(world, "vm:101")->max_mem = 25 * GIB;
+    cluster_config(world, "vm:102")->max_mem = 59 * GIB;
+    return world;
+}
+
+static void
+test_overcommit(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+    g_autoptr(JsonObject) plan = lose_node1(world);
+    g_autoptr(JsonObject) admission = ha_admission(world, &timing);
+
+    g_assert_cmpuint(json_array_get_length(q_json_array(plan, "moves")), ==, 2);
+    g_assert_cmpfloat(json_object_get_double_member(first(plan, "overcommitted"), "max_memory"), ==,
+                      60 * GIB);
+    g_assert_cmpint(ha_admission_tolerates(admission, true), ==, 1);
+    g_assert_cmpint(ha_admission_tolerates(admission, false), ==, 0);
+    assert_has(q_json_string(admission, "text", ""),
+               "any one node may fail, but memory would be overcommitted (node1: ");
+}
+
+static void
+test_hold(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+
+    g_assert_true(ha_datacenter_set(world->datacenter, "ha", "overcommit", "0"));
+    cluster_config(world, "vm:103")->order = 1;
+    expect_down(world, "no node has 20.0 GiB of memory left");
+
+    g_autoptr(HaTrial) trial = ha_trial_new(world, &timing);
+    HaWorld *after = ha_trial_world(trial);
+    ha_trial_fail(trial, "node1");
+    g_assert_true(ha_trial_run(trial));
+    g_assert_cmpstr(cluster_service(after, "vm:103")->node, ==, "node2");
+    g_assert_cmpint(cluster_service(after, "vm:100")->state, ==, HA_STATE_RECOVERY);
+    g_autofree char *explained = explanation(after, "vm:100");
+    assert_has(explained, "memory: stop or migrate other VMs");
+
+    cluster_config(after, "vm:102")->state = HA_REQUEST_STOPPED;
+    g_assert_true(ha_trial_run(trial));
+    g_assert_cmpstr(cluster_service(after, "vm:100")->node, ==, "node3");
+    g_assert_true(cluster_service(after, "vm:100")->running);
+}
+
+static void
+test_hold_takes_no_older_replica(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    world->wall_s = 1000;
+    world->datacenter->holds_for_memory = true;
+    config->copies = ha_copies_new();
+    config->max_loss_s = 600;
+    ha_copies_add(config->copies, "node2", 900, 600);
+    ha_copies_add(config->copies, "node3", 990, 600);
+    expect_down(world, "no node has 20.0 GiB of memory left");
+}
+
+static void
+test_hold_prevents_failback(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+
+    world->datacenter->holds_for_memory = true;
+    world->rules_text =
+        g_strdup("node-affinity: home\n\tresources vm:100\n\tnodes node1:3,node3:2,node2:1\n");
+    expect_restart(world, "node2");
+}
+
+static void
+test_start_order(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 4);
+    HaConfig *early = cluster_config(world, "vm:103");
+
+    early->order = 1;
+    early->up_s = 30;
+    cluster_config(world, "vm:100")->order = 2;
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node2"), 32, 0.001);
+    early->unfit = g_strsplit("node2 node3", " ", -1);
+    g_autoptr(JsonObject) plan = lose_node1(world);
+    g_assert_cmpfloat(json_object_get_double_member(q_json_object(plan, "time"), "seconds"), >,
+                      120);
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_assert_true(ha_timing("fast", NULL, &timing, NULL));
+    g_test_add_func("/ha/core/readiness/healthy", test_healthy);
+    g_test_add_func("/ha/core/readiness/no-watchdog-on-targets", test_no_watchdog_on_targets);
+    g_test_add_func("/ha/core/readiness/no-watchdog-on-failing-node",
+                    test_no_watchdog_on_failing_node);
+    g_test_add_func("/ha/core/readiness/lrm", test_lrm);
+    g_test_add_func("/ha/core/readiness/no-master", test_no_master);
+    g_test_add_func("/ha/core/readiness/master-of-last-resort", test_master_of_last_resort);
+    g_test_add_func("/ha/core/readiness/frozen", test_frozen);
+    g_test_add_func("/ha/core/readiness/votes", test_votes);
+    g_test_add_func("/ha/core/readiness/node-already-off", test_node_already_off);
+    g_test_add_func("/ha/core/readiness/witness", test_witness);
+    g_test_add_func("/ha/core/readiness/lock", test_lock);
+    g_test_add_func("/ha/core/readiness/obstacle", test_obstacle);
+    g_test_add_func("/ha/core/readiness/old-replica", test_old_replica);
+    g_test_add_func("/ha/core/readiness/unknown", test_unknown);
+    g_test_add_func("/ha/core/readiness/lease-in-force", test_lease_in_force);
+    g_test_add_func("/ha/core/readiness/slow-disk", test_slow_disk);
+    g_test_add_func("/ha/core/readiness/distant-witness", test_distant_witness);
+    g_test_add_func("/ha/core/readiness/overcommit", test_overcommit);
+    g_test_add_func("/ha/core/readiness/hold", test_hold);
+    g_test_add_func("/ha/core/readiness/hold-takes-no-older-replica",
+                    test_hold_takes_no_older_replica);
+    g_test_add_func("/ha/core/readiness/start-order", test_start_order);
+    g_test_add_func("/ha/core/readiness/hold-prevents-failback", test_hold_prevents_failback);
+    return g_test_run();
+}
