@@ -6,6 +6,7 @@
 #include "base/node_condition.h"
 #include "cfs/change_counter.h"
 #include "cfs/disk_watch.h"
+#include "cfs/vitals.h"
 #include "cfs/mount.h"
 #include "cfs/propagate.h"
 #include "sys/file.h"
@@ -242,6 +243,7 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     }
     if (setup->watches_disk) {
         daemon->disk_watch = cfs_disk_watch_new(daemon->host, daemon->status);
+        daemon->vitals = cfs_vitals_new(daemon->host, daemon->status, daemon->disk_watch);
     }
     wait_until_writable(daemon);
     if (!open_socket(daemon, setup->socket, error)) {
@@ -269,6 +271,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     /* First: it runs the main loop while it waits, and callbacks use the other parts. */
     g_clear_pointer(&daemon->propagate, cfs_propagate_free);
     g_clear_pointer(&daemon->counter, cfs_change_counter_free);
+    g_clear_pointer(&daemon->vitals, cfs_vitals_free);
     g_clear_pointer(&daemon->disk_watch, cfs_disk_watch_free);
     g_clear_pointer(&daemon->relay, cfs_relay_free);
     cfs_status_forget_finals(daemon->status);

@@ -23,6 +23,7 @@ typedef struct {
     CfsMount *mount;           /* NULL without one (tests) */
     CfsPropagate *propagate;   /* NULL without one (tests, -l) */
     CfsDiskWatch *disk_watch;  /* NULL without one (tests) */
+    struct CfsVitals *vitals;  /* likewise */
     bool corosync;             /* it may be looked for */
     bool clustered;
     bool quorate;

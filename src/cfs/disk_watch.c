@@ -65,7 +65,7 @@ probe_file(const char *path)
 static int
 probe_directory(const char *directory)
 {
-    g_autofree char *path = g_build_filename(directory, ".disk-probe", NULL);
+    g_autofree char *path = g_build_filename(directory, CFS_DISK_PROBE_FILE, NULL);
     int code = probe_file(path);
     struct statvfs fs;
 

@@ -10,6 +10,8 @@
  */
 typedef struct CfsDiskWatch CfsDiskWatch;
 
+#define CFS_DISK_PROBE_FILE ".disk-probe" /* in each directory that is watched */
+
 CfsDiskWatch *cfs_disk_watch_new(CfsHost *host, CfsStatus *status);
 
 /** cfs_disk_watch_has_failed: the next write to the database would fail or hang too. A full file

@@ -46,6 +46,7 @@ struct CfsHost {
     guint follow_source;
     GCancellable *witness_task; /* of all questions to the witness; NULL: none was asked */
     char *witness_said;         /* as last told; NULL: nothing amiss */
+    int witness_ms;             /* how long its last response took; 0: there was none */
     /* Inputs. */
     bool stepping;
     GQueue waiting; /* Waiting: inputs that came meanwhile */

@@ -1,6 +1,7 @@
 #include "cfs/host_priv.h"
 #include <gio/gio.h>
 #include <string.h>
+#include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/realtime.h"
 #include "witness/client.h"
@@ -19,6 +20,7 @@ typedef struct {
     bool granted, others;
     uint64_t epoch;
     char *text;
+    int took_ms; /* 0: no response */
 } Asked;
 
 static void
@@ -124,9 +126,11 @@ ask(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
     g_autoptr(GError) error = NULL;
 
     q_realtime_thread(1); /* quorum waits for this call, also on a busy host */
+    int64_t began_ms = q_clock_mono_ms();
     g_autoptr(JsonObject) answer = witness_call(&peer, asked->question, STEP_S, &error);
     q_realtime_thread_leave();
     if (answer != NULL) {
+        asked->took_ms = (int)MAX(q_clock_mono_ms() - began_ms, 1);
         read_answer(asked, answer);
     } else {
         asked->text = g_strdup_printf("does not respond: %s", error->message);
@@ -167,6 +171,7 @@ on_answered(GObject *source, GAsyncResult *result, gpointer data)
         g_free(host->witness_said);
         host->witness_said = g_strdup(asked->text);
     }
+    host->witness_ms = asked->took_ms;
     feed(host, asked);
 }
 

@@ -663,7 +663,9 @@ op_status_get(CfsRequest *request, gpointer data)
         refuse(request, Q_ERROR_NOT_FOUND, "node '%s' has no status key '%s'", node, key);
         return;
     }
-    cfs_request_ok(request, q_json_with_string("text", value));
+    JsonObject *ok = q_json_with_string("text", value);
+    json_object_set_int_member(ok, "age_ms", cfs_status_age_ms(daemon->status, node, key));
+    cfs_request_ok(request, ok);
 }
 
 static void

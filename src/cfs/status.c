@@ -107,6 +107,15 @@ cfs_status_value(const CfsStatus *status, const char *node, const char *key)
     return value != NULL ? value->value : NULL;
 }
 
+int64_t
+cfs_status_age_ms(const CfsStatus *status, const char *node, const char *key)
+{
+    GHashTable *keys = g_hash_table_lookup(status->nodes, node);
+    const Value *value = keys != NULL ? g_hash_table_lookup(keys, key) : NULL;
+
+    return value != NULL ? q_clock_mono_ms() - value->set_at_ms : -1;
+}
+
 JsonObject *
 cfs_status_counters(const CfsStatus *status)
 {

@@ -60,7 +60,9 @@ void cfs_status_forget_finals(CfsStatus *status); /* before a shutdown; NULL is 
  *  has the member "to", and neither "key" nor "log" */
 void cfs_status_send(CfsStatus *status, JsonObject *message);
 const char *cfs_status_value(const CfsStatus *status, const char *node,
-                             const char *key);            /* or NULL; borrowed */
+                             const char *key); /* or NULL; borrowed */
+/** cfs_status_age_ms: since the key was last set, on this node's clock; -1: no such key */
+int64_t cfs_status_age_ms(const CfsStatus *status, const char *node, const char *key);
 JsonObject *cfs_status_counters(const CfsStatus *status); /* (transfer full): node → key → number */
 
 typedef struct {

@@ -3,6 +3,7 @@
 #include <sched.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/realtime.h"
@@ -28,10 +29,12 @@ struct CfsStore {
     GThread *thread;
     GAsyncQueue *jobs;
     StoreFile *file; /* of the thread; NULL after a write that failed */
-    GMutex mutex;    /* guards the three below */
+    GMutex mutex;    /* guards the rest */
     GQueue done;     /* Job, in order */
     bool announced;  /* the main loop will look at `done` */
     char *error;
+    int commit_ms; /* of the last batch */
+    uint64_t commits;
 };
 
 /* ------------------------------------------------------------------ results, in the main loop */
@@ -78,6 +81,15 @@ remember_error(CfsStore *store, const GError *error)
     g_mutex_lock(&store->mutex);
     g_free(store->error);
     store->error = g_strdup(error->message);
+    g_mutex_unlock(&store->mutex);
+}
+
+static void
+remember_duration(CfsStore *store, int64_t ms)
+{
+    g_mutex_lock(&store->mutex);
+    store->commit_ms = (int)ms;
+    store->commits++;
     g_mutex_unlock(&store->mutex);
 }
 
@@ -159,10 +171,13 @@ carry_out(CfsStore *store, GPtrArray *batch)
     if (first->keep_aside) {
         keep_aside(store);
     }
+    int64_t began_ms = q_clock_mono_ms();
     bool ok =
         first->new_file ? replace_file(store, first, &error) : commit_batch(store, batch, &error);
     if (!ok) {
         remember_error(store, error);
+    } else if (!first->new_file) {
+        remember_duration(store, q_clock_mono_ms() - began_ms);
     }
     report(store, batch, !ok);
 }
@@ -221,6 +236,16 @@ cfs_store_write(CfsStore *store, uint64_t token, StoreWrite *write)
     job->token = token;
     job->write = write;
     g_async_queue_push(store->jobs, job);
+}
+
+int
+cfs_store_commit_ms(CfsStore *store, uint64_t *serial)
+{
+    g_mutex_lock(&store->mutex);
+    int ms = store->commit_ms;
+    *serial = store->commits;
+    g_mutex_unlock(&store->mutex);
+    return ms;
 }
 
 char *

@@ -52,5 +52,8 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(CfsStore, cfs_store_free)
  */
 void cfs_store_write(CfsStore *store, uint64_t token, StoreWrite *write);
 
+/** cfs_store_commit_ms: how long the last transaction took. @serial: (out): counts them */
+int cfs_store_commit_ms(CfsStore *store, uint64_t *serial);
+
 /** cfs_store_error: (transfer full) (nullable): words for the last failed write */
 char *cfs_store_error(CfsStore *store);

@@ -4,6 +4,7 @@
 #include "cfs/client_priv.h"
 #include "cfs/server.h"
 #include "ha/core/snapshot.h"
+#include "ha/readiness.h"
 #include "sys/paths.h"
 
 enum { ASK_TIMEOUT_MS = 10000 };
@@ -27,6 +28,7 @@ world_answer(const CrmSocket *socket, const char *snapshot)
     json_object_set_string_member(ok, "profile", env->timing->profile);
     json_object_set_int_member(ok, "nodes", env->timing->nodes);
     json_object_set_int_member(ok, "lapse_ms", env->timing->lapse_ms);
+    json_object_set_int_member(ok, "membership_ms", env->timing->membership_ms);
     json_object_set_string_member(ok, "snapshot", snapshot);
     return ok;
 }
@@ -126,7 +128,12 @@ crm_world_ask(HaTiming *timing, GError **error)
         return NULL;
     }
     timing->lapse_ms = (int)q_json_int(answer, "lapse_ms", timing->lapse_ms);
+    timing->membership_ms = (int)q_json_int(answer, "membership_ms", timing->membership_ms);
     g_autoptr(JsonObject) rows =
         q_json_parse_object(q_json_string(answer, "snapshot", ""), -1, error);
-    return rows != NULL ? ha_snapshot_world(rows, error) : NULL;
+    HaWorld *world = rows != NULL ? ha_snapshot_world(rows, error) : NULL;
+    if (world != NULL) {
+        ha_readiness_read(world);
+    }
+    return world;
 }

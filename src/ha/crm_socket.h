@@ -17,7 +17,7 @@ void crm_socket_free(CrmSocket *socket);
  * @timing: (out): as it is in force there
  *
  * Waits. Returns: (transfer full): the snapshot of this node's manager, with every change that
- * this node showed when it was asked; NULL with
+ * this node showed when it was asked, and with the readiness of each node; NULL with
  *   Q_ERROR_UNREACHABLE: quorate-crmd does not run here
  */
 HaWorld *crm_world_ask(HaTiming *timing, GError **error);

@@ -45,6 +45,9 @@ step(HaHost *host)
     host->in_step = false;
     ha_host_retime(host);
     ha_host_publish_watchdog(host, false);
+    if (ha_beacon_step(host->beacon)) {
+        ha_host_publish_refusal(host);
+    }
     set_timer(host);
     bool late = host->terminated && !host->patient
                 && q_clock_boot_ms() - host->terminated_ms >= TERMINATE_WAIT_MS;
@@ -188,6 +191,7 @@ on_connected(CfsClient *client, gpointer data)
     ha_mirror_connected(host->mirror);
     ha_host_publish_refusal(host);
     ha_host_publish_watchdog(host, true);
+    ha_beacon_connected(host->beacon);
 }
 
 static void
@@ -356,6 +360,7 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
     host->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     host->cfs = cfs_client_new_async(program, on_connected, on_lost, host);
     cfs_client_set_relay(host->cfs, local);
+    host->beacon = ha_beacon_new(host->cfs, local ? Q_WATCHDOG_SOCKET : NULL);
     host->mirror = ha_mirror_new(host->cfs, on_mirror_news, host);
     new_lease_parts(host, program);
     host->fenced =
@@ -377,6 +382,7 @@ ha_host_free(HaHost *host)
     /* Clients first: they answer all that is under way, to parts that must still be there. */
     cfs_client_free(host->cfs);
     cfs_client_free(host->leases);
+    ha_beacon_free(host->beacon);
     ha_mirror_free(host->mirror);
     ha_keeper_free(host->own);
     g_hash_table_unref(host->fenced);

@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client.h"
+#include "ha/beacon.h"
 #include "ha/core/retime.h"
 #include "ha/health.h"
 #include "ha/host.h"
@@ -42,6 +43,7 @@ struct HaHost {
     CfsClient *cfs;    /* reads and updates */
     CfsClient *leases; /* leases alone: a renewal waits behind nothing */
     HaMirror *mirror;
+    HaBeacon *beacon;
     HaKeeper *own;      /* the manager's or this node's agent lease */
     GHashTable *fenced; /* node -> HaKeeper *: agent leases of others */
     GHashTable *power;  /* node -> the fence run begun last (host_power.c) */

@@ -45,10 +45,12 @@ ha_host_publish_refusal(HaHost *host)
 {
     if (host->role == HA_HOST_LRM) {
         JsonObject *arguments = json_object_new();
+        /* An idle LRM has not tried its watchdog; the CRM should not find out in a failover. */
+        const char *why =
+            host->refusal != NULL ? host->refusal : ha_beacon_watchdog_fault(host->beacon);
 
         json_object_set_string_member(arguments, "key", HA_REFUSAL_KEY);
-        json_object_set_string_member(arguments, "text",
-                                      host->refusal != NULL ? host->refusal : "");
+        json_object_set_string_member(arguments, "text", why != NULL ? why : "");
         cfs_client_send(host->cfs, "status.set", arguments, on_published, NULL);
     }
 }

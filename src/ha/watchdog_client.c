@@ -75,8 +75,8 @@ drop(WatchdogClient *client)
     }
 }
 
-static const char *
-reason(uint32_t status)
+const char *
+watchdog_client_reason(uint32_t status)
 {
     switch (status) {
     case ENODEV:
@@ -145,7 +145,7 @@ take_answer(WatchdogClient *client, const WatchdogAnswer *answer)
     client->done_status = answer->status;
     client->asked.verb = 0;
     g_free(client->why);
-    client->why = answer->status != 0 ? g_strdup(reason(answer->status)) : NULL;
+    client->why = answer->status != 0 ? g_strdup(watchdog_client_reason(answer->status)) : NULL;
     if (client->done.verb == WATCHDOG_PROMISE) {
         take_promise(client, answer->status);
     }
@@ -392,7 +392,7 @@ watchdog_client_test(const char *socket_path, GError **error)
     return answer.status == 0
            || q_set_error(error, Q_ERROR_UNSUPPORTED, "%s",
                           answer.status == EPERM ? "a test is already running"
-                                                 : reason(answer.status));
+                                                 : watchdog_client_reason(answer.status));
 }
 
 /* ------------------------------------------------------------------ life */

@@ -32,6 +32,9 @@ int watchdog_client_granularity_ms(const WatchdogClient *client); /* g */
 int watchdog_client_feed_check_ms(const WatchdogClient *client);  /* f; 0: not reported */
 const char *watchdog_client_why(const WatchdogClient *client);    /* of the last refusal, or NULL */
 
+/** watchdog_client_reason: the status of a response, in words. */
+const char *watchdog_client_reason(uint32_t status);
+
 /** watchdog_client_deadline: whose deadline stands in the file of watchdogd, the earliest; false:
  *  nobody's. Also of a local manager before us. */
 bool watchdog_client_deadline(WatchdogClient *client, HaGeneration *owner, HaTime *deadline);

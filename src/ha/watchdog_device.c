@@ -153,9 +153,14 @@ softdog_is_safe(GError **error)
 static bool
 host_is_virtual(void)
 {
-    g_autofree char *info = q_file_read("/proc/cpuinfo", 64 * SMALL_FILE_BYTES, NULL, NULL);
+    static int known = -1; /* the file is slow to read on a host with many CPUs */
 
-    return info != NULL && strstr(info, " hypervisor") != NULL;
+    if (known < 0) {
+        g_autofree char *info = q_file_read("/proc/cpuinfo", 64 * SMALL_FILE_BYTES, NULL, NULL);
+
+        known = info != NULL && strstr(info, " hypervisor") != NULL;
+    }
+    return known == 1;
 }
 
 static bool
@@ -380,4 +385,37 @@ watchdog_device_find_driver(const char *path)
         return g_strchomp(identity);
     }
     return g_strdup(is_misc_device(path) && access(IPMI_MODULE, F_OK) == 0 ? IPMI_DRIVER : "");
+}
+
+/* The directory exists even where the kernel offers no attributes in it. */
+static bool
+is_watchdog_class(const struct stat *st)
+{
+    g_autofree char *link =
+        g_strdup_printf("/sys/dev/char/%u:%u/subsystem", major(st->st_rdev), minor(st->st_rdev));
+    g_autofree char *target = g_file_read_link(link, NULL);
+
+    return target != NULL && g_str_has_suffix(target, "/watchdog");
+}
+
+bool
+watchdog_device_check(const char *path, bool accept_virtual, GError **error)
+{
+    struct stat st;
+
+    if (stat(path, &st) != 0) {
+        return q_set_error_errno(error, errno, "no watchdog '%s'", path);
+    }
+    if (S_ISSOCK(st.st_mode)) {
+        return true;
+    }
+    g_autofree char *driver = watchdog_device_find_driver(path);
+    if (!S_ISCHR(st.st_mode)
+        || (driver[0] == '\0' && !is_misc_device(path) && !is_watchdog_class(&st))) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' is not a watchdog device", path);
+    }
+    if (watchdog_device_runs(path)) {
+        return q_set_error(error, Q_ERROR_BUSY, "another program has started watchdog '%s'", path);
+    }
+    return device_is_reliable(driver, accept_virtual, error);
 }

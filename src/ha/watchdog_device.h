@@ -21,6 +21,9 @@ typedef struct WatchdogDevice WatchdogDevice;
 WatchdogDevice *watchdog_device_open(const char *path, int timeout_s, bool accept_virtual,
                                      bool must_run, GError **error);
 
+/** watchdog_device_check: the errors of watchdog_device_open() that show without opening it. */
+bool watchdog_device_check(const char *path, bool accept_virtual, GError **error);
+
 bool watchdog_device_feed(WatchdogDevice *device, GError **error);
 int watchdog_device_fd(const WatchdogDevice *device); /* borrowed; -1: not connected */
 int watchdog_device_timeout_ms(const WatchdogDevice *device);

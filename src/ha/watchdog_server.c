@@ -485,6 +485,26 @@ continue_test(Server *server)
 }
 
 static bool
+passed_last_test(const Server *server, GError **error)
+{
+    return !server->silent
+           || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                          "the watchdog did not reset this host in its last test; fix it and "
+                          "repeat 'ha-manager watchdog-test'");
+}
+
+static bool
+check_closed_device(const Server *server, GError **error)
+{
+    const WatchdogSettings *s = server->settings;
+    HaTime deadline;
+
+    /* With a deadline it is our own device, which the next feed opens again. */
+    return watchdog_deadline(server->rule, (HaGeneration){ 0, 0 }, NULL, &deadline)
+           || watchdog_device_check(s->device_path, s->accept_virtual, error);
+}
+
+static bool
 carry_out(Server *server, const WatchdogRequest *request, GError **error)
 {
     HaGeneration owner = { request->epoch, request->sequence };
@@ -497,11 +517,10 @@ carry_out(Server *server, const WatchdogRequest *request, GError **error)
     case WATCHDOG_ASK:
         return true;
     case WATCHDOG_ARM:
-        return server->silent ? q_set_error(
-                   error, Q_ERROR_UNSUPPORTED,
-                   "the watchdog did not reset this host in its last test; fix it and "
-                   "repeat 'ha-manager watchdog-test'")
-                              : arm(server, error);
+        return passed_last_test(server, error) && arm(server, error);
+    case WATCHDOG_CHECK:
+        return server->device != NULL
+               || (passed_last_test(server, error) && check_closed_device(server, error));
     case WATCHDOG_TIMEOUT:
         follow_wish(server, request->sequence);
         return true;
@@ -559,7 +578,7 @@ answer(Server *server, int client, const WatchdogRequest *request)
     if (!carry_out(server, request, &error)) {
         say_once(server, error->message);
         reply.status = errno_of(error);
-    } else if (request->verb != WATCHDOG_ASK) {
+    } else if (request->verb != WATCHDOG_ASK && request->verb != WATCHDOG_CHECK) {
         g_clear_pointer(&server->said, g_free);
     }
     if (server->device != NULL) {

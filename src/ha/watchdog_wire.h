@@ -19,6 +19,7 @@ enum {
                              device and the open deadlines allow */
     WATCHDOG_TEST = 6,    /* let the device reset the host, and measure when it does */
     WATCHDOG_RESET = 7,   /* expire every deadline, and reset the host as soon as the device can */
+    WATCHDOG_CHECK = 8,   /* the status that ARM would have, as far as is known without opening */
 };
 
 typedef struct {

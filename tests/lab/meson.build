@@ -22,7 +22,7 @@ more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'join-mtu',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
-  'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight',
+  'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'ha-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',

@@ -1,0 +1,12 @@
+#pragma once
+#include "cfs/disk_watch.h"
+
+/*
+ * Renews the status key that shows what this cfsd could contribute to a failover: whether its
+ * database takes writes, how long a commit takes, and how the witness responds
+ * (ha/core/readiness.h).
+ */
+typedef struct CfsVitals CfsVitals;
+
+CfsVitals *cfs_vitals_new(CfsHost *host, CfsStatus *status, const CfsDiskWatch *disk);
+void cfs_vitals_free(CfsVitals *vitals); /* does not wait for the disk; NULL is fine */

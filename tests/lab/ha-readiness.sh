@@ -1,0 +1,68 @@
+#!/bin/bash
+# Damage on idle nodes shows in every prediction before a failure, and the predictions come true.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+lab_up 3 --profile steady
+
+admission() { on node1 ha-manager status | grep ^admission; }
+what_if() { on node2 ha-manager what-if --fail node1 --output-format json; }
+findings() { on node1 pvesh get /cluster/doctor --output-format json | jq -r '.findings[] | select(.check == "recovery") | .text'; }
+is_healthy() { soon 60 "admission any one node may fail, not any two*" "$1" admission; }
+# Bind mounts hide the device from quorate-watchdogd; it is no socket then.
+hide_watchdog() { on "$1" mount --bind /dev/null /run/lab/watchdog; }
+show_watchdog() { on "$1" umount /run/lab/watchdog; }
+
+guest_create_idle node1 100
+with_master node1 on node1 ha-manager add vm:100
+within 60 ha_has_started node1 100
+is_healthy "a healthy cluster with two idle nodes tolerates a failure"
+found=$(findings) && [ -z "$found" ]
+ok "and the doctor has no finding about recoveries"
+what_if | holds '.unknown == [] and .overcommitted == [] and .moves[0].to == "node2"'
+ok "what-if lacks no fact"
+
+hide_watchdog node2 && hide_watchdog node3
+soon 30 "*NOT every single node may fail (node1: *node2 takes no part in HA: no watchdog device*" \
+    "idle nodes without a watchdog take the promise away" admission
+what_if | holds '.moves == [] and .unplaced[0].sid == "vm:100" and .time.seconds == 0'
+ok "what-if promises no time"
+is "$(on node1 ha-manager explain 100)" "*if node1 fails, it does not run: *no watchdog device*" "explain agrees"
+is "$(findings)" "*VM 100 cannot be recovered if node 'node1' fails*" "and so does the doctor"
+show_watchdog node2 && show_watchdog node3
+is_healthy "the promise returns with the devices"
+
+for name in watchdogd lrmd crmd; do
+    daemons stop "$name" node3
+    soon 40 "*node 'node3': quorate-$name *" "a hung $name on an idle node is found" findings
+    daemons start "$name" node3
+    soon 40 "" "and forgotten when it continues" findings
+done
+
+lab disk slow node3 400
+soon 60 "*writes to the disk of node3*" "a slow disk is measured on an idle cluster" on node2 ha-manager what-if --fail node1
+lab disk slow node3 0
+
+# --- memory: VM 100 fits next to neither of the others. Idle VMs touch almost none of theirs.
+mib=$(what_if | jq '.nodes[0].max_memory / 1048576 * 0.6 | floor')
+what_if | holds '.nodes[0].reserved_memory > 0'
+ok "a part of the memory is reserved for the host"
+for i in 2 3; do
+    guest_create_idle "node$i" "10$i"
+    on "node$i" sh -c "qm stop 10$i; qm set 10$i --memory $mib && qm start 10$i" > /dev/null
+done
+on node1 qm set 100 --memory "$mib" > /dev/null
+on node1 sh -c 'ha-manager set 100 --state stopped' && within 90 guest_is_nowhere 100
+within 60 ha_says node1 'vm:100.*stopped'
+is "$(on node1 ha-manager set 100 --state started 2>&1)" "WARN: *memory would be overcommitted*" "starting it warns"
+within 60 ha_has_started node1 100
+soon 30 "admission any one node may fail, but memory would be overcommitted (node1: *" "a failover would overcommit" admission
+on node1 pvesh set /cluster/options --ha profile=steady,overcommit=0
+soon 30 "*NOT every single node may fail (node1: 1 would not run*GiB of memory left*" "or hold the VM, with overcommit=0" admission
+
+lab power off node1 > /dev/null
+soon 90 "*waits for memory*" "after the power cut it is held, and says why" on node2 ha-manager explain 100
+during 3 guest_is_nowhere 100
+ok "it does not run"
+on node3 qm stop 103 > /dev/null
+within 60 guest_runs_on 100 node3
+ok "it starts when there is room"
