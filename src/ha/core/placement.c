@@ -112,8 +112,7 @@ round_lacks_memory(HaRound *round, const HaService *service, const char *node)
         || round_request(round, service->sid) != HA_REQUEST_STARTED)
         return false;
     /* Else a failback would overcommit the node that the recovery has just avoided. */
-    bool may_stay = service->state == HA_STATE_STARTED && service->running
-                    && round_online(round, service->node);
+    bool may_stay = service->state == HA_STATE_STARTED && round_online(round, service->node);
     if (service->state != HA_STATE_RECOVERY && !(may_stay && g_strcmp0(service->node, node) != 0))
         return false;
     int index = ha_usage_find(round->usage, node);
