@@ -13,6 +13,7 @@ enum {
     EPOCH_COMMITS = 2,
     RECOVERY_COMMITS = 4, /* the fence, the decision, the target's lease, the run record */
     MASTER_COMMITS = 1,
+    REPLICA_COMMITS = 13, /* a start from a replica also takes the disks over; as measured */
     WITNESS_REQUESTS = 2, /* the first may be refused for its epoch number */
     NOTABLE_MS = 100,     /* DECISION_MS covers less */
 };
@@ -109,6 +110,18 @@ is_target(const Estimate *estimate, const char *node)
 }
 
 static bool
+uses_replica(const Estimate *estimate)
+{
+    for (guint i = 0; i < estimate->moves->len; i++) {
+        const HaTrialMove *move = estimate->moves->pdata[i];
+        if (g_str_equal(move->action, "recover") && is_to_run(estimate->after, move->sid)
+            && ha_world_config(estimate->after, move->sid)->copies != NULL)
+            return true;
+    }
+    return false;
+}
+
+static bool
 votes(const HaNode *node)
 {
     return node->online && node->readiness.vote_fault == NULL;
@@ -168,7 +181,8 @@ add_fencing(Estimate *estimate)
     int epoch_ms = estimate->timing->membership_ms + EPOCH_COMMITS * delays.commit_ms
                    + WITNESS_REQUESTS * delays.witness_ms;
     bool master_lost = ha_trial_has_failed(estimate->trial, estimate->before->status->master_node);
-    int commits = RECOVERY_COMMITS + (master_lost ? MASTER_COMMITS : 0);
+    int commits = RECOVERY_COMMITS + (master_lost ? MASTER_COMMITS : 0)
+                  + (uses_replica(estimate) ? REPLICA_COMMITS : 0);
 
     if (expiry_ms > 0)
         add_part(estimate, expiry_ms / 1000.0, "until the leases of the lost nodes have expired");

@@ -243,6 +243,20 @@ ask(WhatIf *what)
         ha_trial_fail(what->trial, question->fail[i]);
 }
 
+/* A VM that is assigned to a node and does not start there is only listed as unplaced. */
+static void
+drop_futile_moves(WhatIf *what, GPtrArray *moves)
+{
+    const HaStatus *status = ha_trial_world(what->trial)->status;
+
+    for (guint i = moves->len; i-- > 0;) {
+        const HaTrialMove *move = moves->pdata[i];
+        const HaService *service = ha_status_service(status, move->sid);
+        if (service != NULL && ha_outcome_is_down(what->trial, service))
+            g_ptr_array_remove_index(moves, i);
+    }
+}
+
 static void
 answer(WhatIf *what)
 {
@@ -255,6 +269,7 @@ answer(WhatIf *what)
     ask(what);
     settled = ha_trial_run(what->trial) && settled;
     g_autoptr(GPtrArray) moves = ha_trial_moves(what->trial);
+    drop_futile_moves(what, moves);
     json_object_set_int_member(answer, "quorate", ha_trial_world(what->trial)->quorate);
     json_object_set_int_member(answer, "settled", settled);
     json_object_set_array_member(answer, "moves", moves_json(what, moves));

@@ -72,6 +72,19 @@ first(JsonObject *object, const char *list)
     return json_array_get_object_element(q_json_array(object, list), 0);
 }
 
+static JsonObject *
+find_move(JsonObject *plan, const char *sid)
+{
+    JsonArray *moves = q_json_array(plan, "moves");
+
+    for (guint i = 0; i < json_array_get_length(moves); i++) {
+        JsonObject *move = json_array_get_object_element(moves, i);
+        if (g_str_equal(q_json_string(move, "sid", ""), sid))
+            return move;
+    }
+    return NULL;
+}
+
 static char *
 explanation(const HaWorld *world, const char *sid)
 {
@@ -88,6 +101,7 @@ expect_down(const HaWorld *world, const char *why)
     g_autoptr(JsonObject) admission = ha_admission(world, &timing);
     g_autofree char *explained = explanation(world, "vm:100");
 
+    g_assert_null(find_move(plan, "vm:100"));
     assert_has(q_json_string(first(plan, "unplaced"), "cause", ""), why);
     g_assert_cmpint(ha_admission_tolerates(admission, true), ==, 0);
     assert_has(q_json_string(admission, "text", ""), "NOT every single node may fail (node1: ");
@@ -290,7 +304,8 @@ test_old_replica(void)
     config->copies = ha_copies_new();
     config->max_loss_s = 60;
     ha_copies_add(config->copies, "node3", 990, 60);
-    expect_restart(world, "node3");
+    report_cfsd(world, "node3", "{\"commit_ms\":100}");
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node3"), (5 + 13) * 0.1, 0.001);
     world->wall_s = 2000;
     expect_down(world, "older than max-loss allows");
 }
@@ -432,6 +447,7 @@ test_hold_prevents_failback(void)
 {
     g_autoptr(HaWorld) world = tight_cluster();
 
+    cluster_config(world, "vm:103")->max_mem = GIB;
     world->datacenter->holds_for_memory = true;
     world->rules_text =
         g_strdup("node-affinity: home\n\tresources vm:100\n\tnodes node1:3,node3:2,node2:1\n");
