@@ -371,6 +371,10 @@ epoch_consider(Replica *r)
 
     if (r->plan != NULL || !r->in_view)
         return;
+    /* This node would reject its own plan, and the witness's grant would be lost with it. */
+    const Member *self = replica_member(r, r->node_id);
+    if (self->has_state && self->nonce != r->nonce)
+        return;
     if (r->plan_sent_ms != 0 && r->now.mono_ms - r->plan_sent_ms < PLAN_WAIT_MS)
         return;
     for (guint i = 0; i < r->members->len; i++)

@@ -185,8 +185,10 @@ void
 grace_send_report(Replica *r)
 {
     const GraceReport *own = &r->grace.own;
-    GByteArray *message = replica_message(r, MESSAGE_HEARD, false);
 
+    if (r->members->len < 2)
+        return;
+    GByteArray *message = replica_message(r, MESSAGE_HEARD, false);
     q_put_u64(message, r->database);
     q_put_var(message, 0);
     q_put_var(message, 0);
