@@ -5,6 +5,8 @@
 #include "lab/socket.h"
 #include "lab/watchdog.h"
 
+enum { LATE_MS = 800 }; /* the device fires so long after its timeout */
+
 static char *path;
 static int expired;
 
@@ -88,18 +90,18 @@ test_left_running(void)
     expired = 0;
     say(fd, "T 1", 1);
     serve(500);
-    close(fd); /* this feeds it, or it would fire during the next 700 ms */
+    close(fd); /* this feeds it, or it would fire 500 ms earlier */
     serve(300);
     fd = open_device(); /* this does not */
     g_assert_cmpint(say(fd, "?", 1), <, 750);
-    serve(400);
+    serve(400 + LATE_MS);
     g_assert_cmpint(expired, ==, 0);
     serve(500);
     g_assert_cmpint(expired, ==, 1);
 
     say(fd, "K", 1);
     lab_watchdog_reset(watchdog); /* the host lost its power */
-    serve(1200);
+    serve(1200 + LATE_MS);
     g_assert_cmpint(expired, ==, 1);
     close(fd);
 
