@@ -51,7 +51,8 @@ lease_left_for(const Host *voter, const LeaseMemory *memory, HaGeneration genera
     int64_t wait_ms = lease != NULL && g_str_has_prefix(memory->name, "ha_agent_")
                           ? grace_wait_left_ms(voter, lease->node)
                           : 0;
-    return wait_ms > 0 ? MAX(lapse_ms - since, wait_ms) : lapse_ms - since;
+    int64_t left_ms = lapse_ms - since;
+    return wait_ms > 0 ? MAX(left_ms, wait_ms) : left_ms;
 }
 
 static void

@@ -600,6 +600,8 @@ end_outage(Fast *fast, Host *host, const FaultPlan *plan)
         qemu->is_due = suspend_holds(qemu->host, qemu->sid) && !qemu->host->note->doomed
                        && qemu->host->lrm_seat.lease.state == KEEP_IDLE;
     }
-    fast_at(fast, fast->now_ms + spread_ms + 5000, NULL, -1, check_resumed, fast->fault_events,
+    /* Slow disks delay the epoch, the new lease and the commit that resumes. */
+    int64_t within_ms = spread_ms + 5000 + (8 * fast->slowest_disk_ms) + fast->witness_ms;
+    fast_at(fast, fast->now_ms + within_ms, NULL, -1, check_resumed, fast->fault_events,
             (gpointer)plan, NULL);
 }
