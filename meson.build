@@ -9,9 +9,10 @@ project('quorate', 'c',
 fs = import('fs')
 cc = meson.get_compiler('c')
 
-# -iquote: "sys/file.h" is ours, <sys/file.h> the system's.
+# -iquote: "sys/file.h" is ours, <sys/file.h> the system's. The path is relative, so that a compiler cache serves several checkouts.
+source_directory = run_command('realpath', '--relative-to', meson.project_build_root(), meson.project_source_root() / 'src', check: true)
 project_args = [
-  '-iquote', meson.project_source_root() / 'src',
+  '-iquote', source_directory.stdout().strip(),
   '-D_GNU_SOURCE', '-DG_LOG_DOMAIN="quorate"',
   # The API is GLib 2.74 (Debian 12): newer calls fail to compile, older ones do not warn.
   '-DGLIB_VERSION_MIN_REQUIRED=GLIB_VERSION_2_74', '-DGLIB_VERSION_MAX_ALLOWED=GLIB_VERSION_2_74',
