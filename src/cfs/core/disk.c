@@ -61,6 +61,17 @@ compare_undo(gconstpointer a, gconstpointer b)
     return -strcmp((*(StoreRow *const *)a)->key, (*(StoreRow *const *)b)->key);
 }
 
+/* After an upgrade, @shown is from a release that included the list of epochs in it. */
+static bool
+was_shown(const Replica *r, Digest shown)
+{
+    const State *state = r->visible;
+
+    return digest_equal(shown, replica_shown(r))
+           || digest_equal(
+               shown, digest_chain(state_digest(state), &state->sequence, sizeof state->sequence));
+}
+
 /* The visible state is the accepted one without what nobody is known to have committed (S13).
  * What an earlier process has shown is committed, so readers do not see it disappear. */
 static bool
@@ -71,7 +82,7 @@ undo_tail(Replica *r, GPtrArray *undo, Digest shown, GError **error)
         const StoreRow *row = undo->pdata[i];
         uint64_t sequence = g_ascii_strtoull(row->key + strlen(UNDO_PREFIX), NULL, 16);
         g_queue_push_head(&r->undo_written, g_memdup2(&sequence, sizeof sequence));
-        if (digest_equal(replica_shown(r), shown))
+        if (was_shown(r, shown))
             continue;
         if (!delta_undo_decode_apply(row->value, r->visible))
             return q_set_error(error, Q_ERROR_INVALID, "row '%s' cannot be read", row->key);

@@ -17,11 +17,14 @@ replica_tree(const Replica *r)
     return r->visible->tree;
 }
 
+/* The list of epochs is left out: a majority can open an epoch before this node's disk has it. */
 Digest
 replica_shown(const Replica *r)
 {
-    return digest_chain(state_digest(r->visible), &r->visible->sequence,
-                        sizeof r->visible->sequence);
+    Digest content = digest_add(tree_figures(r->visible->tree).digest,
+                                records_digest_without(r->visible->records, "epochs"));
+
+    return digest_chain(content, &r->visible->sequence, sizeof r->visible->sequence);
 }
 
 const Tree *

@@ -114,6 +114,14 @@ records_digest(const Records *records)
     return records->digest;
 }
 
+Digest
+records_digest_without(const Records *records, const char *key)
+{
+    const Row *row = g_hash_table_lookup(records->rows, key);
+
+    return row != NULL ? digest_remove(records->digest, row->digest) : records->digest;
+}
+
 /* ------------------------------------------------------------------ parts of values */
 
 void

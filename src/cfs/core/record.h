@@ -19,6 +19,7 @@ GBytes *records_get(const Records *records, const char *key);        /* borrowed
 void records_set(Records *records, const char *key, GBytes *value);  /* NULL removes */
 GPtrArray *records_keys(const Records *records, const char *prefix); /* borrowed, sorted */
 Digest records_digest(const Records *records);
+Digest records_digest_without(const Records *records, const char *key);
 
 #define RECORD_TEXT_MAX 512
 
