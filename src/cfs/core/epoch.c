@@ -114,7 +114,7 @@ send_state(Replica *r)
     q_put_var(message, r->durable.installed.number);
     q_put_var(message, r->accepted->sequence);
     digest_put(message, r->accepted->history);
-    q_put_var(message, r->witness.epoch);
+    q_put_var(message, witness_spent_epoch(r));
     if (r->override != NULL) {
         g_autoptr(GBytes) config = config_encode(r->override);
         q_put_bytes(message, config);
@@ -341,6 +341,8 @@ say_plan(Replica *r, const Member *winner, Epoch epoch, bool by_witness)
     }
     replica_multicast(r, message);
     r->plan_sent_ms = r->now.mono_ms;
+    /* A repeated STATE has a new nonce, and would void this plan. */
+    r->state_due_ms = MAX(r->state_due_ms, r->now.mono_ms + PLAN_WAIT_MS);
 }
 
 static void

@@ -541,6 +541,7 @@ GArray *witness_members(const Replica *r, const Config *config,
 void witness_ask(Replica *r, const Member *winner, GArray *members, uint64_t number);
 void witness_answer(Replica *r, const ReplicaInput *input);
 bool witness_granted(Replica *r, const GArray *members, uint64_t number, Epoch *plan);
+uint64_t witness_spent_epoch(const Replica *r);
 bool witness_is_awaited(const Replica *r); /* for a plan, and it has not failed in this round */
 void witness_round(Replica *r);
 void witness_idle(Replica *r);

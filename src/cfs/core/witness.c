@@ -221,6 +221,16 @@ witness_granted(Replica *r, const GArray *members, uint64_t number, Epoch *plan)
     return true;
 }
 
+/* Plans must have a higher number than this. An unused grant is left out, so that it still counts
+ * if its plan has to be proposed again. */
+uint64_t
+witness_spent_epoch(const Replica *r)
+{
+    const WitnessAsk *ask = &r->witness;
+
+    return ask->granted && ask->plan.number == ask->epoch ? ask->epoch - 1 : ask->epoch;
+}
+
 /* An epoch that a majority formed: the register should know, so that later either half of it may
  * go on; and it must not be ahead, or else the half that does not know why could not. */
 static void
