@@ -59,8 +59,9 @@ tell_violation(uint64_t seed, const SimRunOptions *options, SimRunResult *result
     fprintf(stderr,
             "seed %" G_GUINT64_FORMAT ": %s\n%u faults are left in %s; repeat with:\n"
             "quorate-sim cfs --seeds 1 --first %" G_GUINT64_FORMAT
-            " --nodes %u%s%s%s --script %s --trace /dev/stdout\n",
-            seed, result->violation, fewest->len, path, seed, options->n_nodes,
+            " --hours %.12g --nodes %u%s%s%s --script %s --trace /dev/stdout\n",
+            seed, result->violation, fewest->len, path, seed,
+            (double)options->length_us / SIM_S / 3600, options->n_nodes,
             options->witness ? " --witness" : "", options->changes ? " --changes" : "",
             options->recovery ? " --recovery" : "", path);
 }
