@@ -12,18 +12,13 @@
  */
 
 enum {
-    LEASE_HOLD_MS = 4000, /* K and L of profile fast (safety.md S38), for who names none */
-    LEASE_LAPSE_MS = 8000,
-    LEASE_MAX_MS = 3 * 60 * 60 * 1000, /* enough for a Corosync token of one hour */
     LOG_SHOWN_MAX = 1000,
     GUESTS_PAGE_BYTES = 128 * 1024, /* bounds the time that one response takes from leases */
     GUEST_ROW_BYTES = 64,
 };
 
-static void refuse(CfsRequest *request, QError code, const char *format, ...) G_GNUC_PRINTF(3, 4);
-
-static void
-refuse(CfsRequest *request, QError code, const char *format, ...)
+void
+cfs_op_refuse(CfsRequest *request, QError code, const char *format, ...)
 {
     va_list args;
 
@@ -41,11 +36,11 @@ readable_path(CfsRequest *request)
     const char *path = q_json_string(cfs_request_arguments(request), "path", NULL);
 
     if (path == NULL || path[0] == '/') {
-        refuse(request, Q_ERROR_INVALID, "\"path\" must be relative to /etc/pve");
+        cfs_op_refuse(request, Q_ERROR_INVALID, "\"path\" must be relative to /etc/pve");
         return NULL;
     }
     if (!cfs_request_root(request) && tree_path_is_private(path)) {
-        refuse(request, Q_ERROR_DENIED, "'%s' is for root only", path);
+        cfs_op_refuse(request, Q_ERROR_DENIED, "'%s' is for root only", path);
         return NULL;
     }
     return path;
@@ -81,12 +76,12 @@ op_get(CfsRequest *request, gpointer data)
     const Tree *tree = cfs_host_tree(daemon->host);
     const TreeEntry *entry = tree_lookup(tree, path);
     if (entry == NULL) {
-        refuse(request, Q_ERROR_NOT_FOUND, "'%s': no such file", path);
+        cfs_op_refuse(request, Q_ERROR_NOT_FOUND, "'%s': no such file", path);
     } else if (!cfs_request_root(request)
                && cfs_secret_is_roots(tree, entry, cfs_host_node(daemon->host))) {
-        refuse(request, Q_ERROR_DENIED, "'%s' contains a secret and is for root only", path);
+        cfs_op_refuse(request, Q_ERROR_DENIED, "'%s' contains a secret and is for root only", path);
     } else if (entry->type != TREE_FILE) {
-        refuse(request, Q_ERROR_INVALID, "'%s' is a directory", path);
+        cfs_op_refuse(request, Q_ERROR_INVALID, "'%s' is a directory", path);
     } else {
         gsize length;
         const void *bytes = g_bytes_get_data(entry->data, &length);
@@ -106,8 +101,8 @@ op_list(CfsRequest *request, gpointer data)
     }
     const TreeEntry *folder = tree_lookup(tree, path);
     if (folder == NULL || folder->type != TREE_DIR) {
-        refuse(request, folder == NULL ? Q_ERROR_NOT_FOUND : Q_ERROR_INVALID,
-               folder == NULL ? "'%s': no such directory" : "'%s' is a file", path);
+        cfs_op_refuse(request, folder == NULL ? Q_ERROR_NOT_FOUND : Q_ERROR_INVALID,
+                      folder == NULL ? "'%s': no such directory" : "'%s' is a file", path);
         return;
     }
     g_autoptr(GPtrArray) entries = tree_list(tree, folder->inode);
@@ -309,201 +304,6 @@ op_members(CfsRequest *request, gpointer data)
     cfs_request_ok(request, members);
 }
 
-/* ------------------------------------------------------------------ leases */
-
-/* The name, or NULL after the request was refused. */
-static const char *
-lease_name(CfsRequest *request)
-{
-    const char *name = q_json_string(cfs_request_arguments(request), "name", "");
-
-    if (name[0] == '\0' || strlen(name) > LEASE_NAME_MAX) {
-        refuse(request, Q_ERROR_INVALID, "a lease's name has 1 to %d bytes", LEASE_NAME_MAX);
-        return NULL;
-    }
-    return name;
-}
-
-static void
-on_lease(const CfsOutcome *outcome, gpointer data)
-{
-    CfsRequest *request = data;
-    const UpdateResult *result = &outcome->result;
-    const char *name = q_json_string(cfs_request_arguments(request), "name", "");
-
-    if (result->code == UPDATE_HELD) {
-        cfs_request_refuse_for(request, cfs_outcome_error(outcome, name), result->left_ms);
-        return;
-    }
-    if (result->code != UPDATE_DONE) {
-        cfs_request_refuse(request, cfs_outcome_error(outcome, name));
-        return;
-    }
-    JsonObject *ok = json_object_new();
-    if (!generation_is_none(result->generation)) {
-        cfs_set_generation(ok, "generation", result->generation);
-    }
-    if (result->sent_ms != 0) {
-        json_object_set_int_member(ok, "heard_ms", result->sent_ms);
-    }
-    cfs_request_ok(request, ok);
-}
-
-/* Who holds a lease beyond its node and boot (S18): an LRM goes on with what its predecessor of
- * this boot held, everybody else begins anew. */
-static char *
-holder_process(CfsRequest *request, const char *name)
-{
-    CfsPeer *peer = cfs_request_peer(request);
-
-    return g_str_has_prefix(name, "ha_agent_")
-               ? g_strdup("lrmd")
-               : g_strdup_printf("%s-%d", cfs_peer_program(peer), cfs_peer_pid(peer));
-}
-
-static void
-op_lease_take(CfsRequest *request, gpointer data)
-{
-    CfsDaemon *daemon = data;
-    JsonObject *arguments = cfs_request_arguments(request);
-    const char *name = lease_name(request);
-
-    if (name == NULL) {
-        return;
-    }
-    g_autofree char *process = holder_process(request, name);
-    LeaseOp op = { .kind = LEASE_TAKE,
-                   .name = name,
-                   .process = q_json_string(arguments, "process", process),
-                   .hold_ms = q_json_int(arguments, "hold_ms", LEASE_HOLD_MS),
-                   .lapse_ms = q_json_int(arguments, "lapse_ms", LEASE_LAPSE_MS) };
-    if (op.hold_ms <= 0 || op.lapse_ms <= op.hold_ms || op.lapse_ms > LEASE_MAX_MS) {
-        refuse(
-            request, Q_ERROR_INVALID,
-            "lease '%s': hold_ms must be positive and smaller than lapse_ms, and that at most %d",
-            name, LEASE_MAX_MS);
-        return;
-    }
-    cfs_host_lease(daemon->host, &op, on_lease, request, NULL);
-}
-
-static void
-op_lease_release(CfsRequest *request, gpointer data)
-{
-    CfsDaemon *daemon = data;
-    const char *name = lease_name(request);
-
-    if (name != NULL) {
-        LeaseOp op = { .kind = LEASE_RELEASE,
-                       .name = name,
-                       .generation =
-                           cfs_generation_member(cfs_request_arguments(request), "generation") };
-        cfs_host_lease(daemon->host, &op, on_lease, request, NULL);
-    }
-}
-
-static void
-op_lease_renew(CfsRequest *request, gpointer data)
-{
-    CfsDaemon *daemon = data;
-    JsonObject *arguments = cfs_request_arguments(request);
-    const char *name = lease_name(request);
-
-    if (name == NULL) {
-        return;
-    }
-    LeaseOp op = { .kind = LEASE_RENEW,
-                   .name = name,
-                   .generation = cfs_generation_member(arguments, "generation"),
-                   .sent_ms = q_json_int(arguments, "sent_ms", 0) };
-    if (op.sent_ms <= 0) {
-        refuse(request, Q_ERROR_INVALID,
-               "lease '%s': sent_ms must be the clock's value before the request", name);
-        return;
-    }
-    cfs_host_lease(daemon->host, &op, on_lease, request, NULL);
-}
-
-static void
-op_lease_times(CfsRequest *request, gpointer data)
-{
-    CfsDaemon *daemon = data;
-    JsonObject *arguments = cfs_request_arguments(request);
-    const char *name = lease_name(request);
-
-    if (name == NULL) {
-        return;
-    }
-    LeaseOp op = { .kind = LEASE_TIMES,
-                   .name = name,
-                   .generation = cfs_generation_member(arguments, "generation"),
-                   .hold_ms = q_json_int(arguments, "hold_ms", 0),
-                   .fires_ms = q_json_int(arguments, "fires_ms", 0),
-                   .lapse_ms = q_json_int(arguments, "lapse_ms", 0),
-                   .serial = (uint32_t)q_json_int(arguments, "serial", 0) };
-    if (op.lapse_ms > LEASE_MAX_MS) {
-        refuse(request, Q_ERROR_INVALID, "lease '%s': lapse_ms is at most %d", name, LEASE_MAX_MS);
-        return;
-    }
-    cfs_host_lease(daemon->host, &op, on_lease, request, NULL);
-}
-
-static const char *
-lease_state(const LeaseView *view)
-{
-    switch (view->state) {
-    case LEASE_FREE:
-        return "free";
-    case LEASE_FENCED:
-        return "fenced";
-    default:
-        return view->left_ms > 0 ? "held" : "lapsed";
-    }
-}
-
-/* When the newest renewal that is known here was made, on this node's CLOCK_BOOTTIME; 0: unknown.
- */
-static int64_t
-lease_heard_ms(const LeaseView *view, const Clocks *now)
-{
-    if (view->heard_sent_ms != 0) {
-        return view->heard_sent_ms;
-    }
-    return view->renewed_mono_ms != 0 ? now->boot_ms - (now->mono_ms - view->renewed_mono_ms) : 0;
-}
-
-static void
-op_lease_get(CfsRequest *request, gpointer data)
-{
-    CfsDaemon *daemon = data;
-    const char *name = lease_name(request);
-    Clocks now = cfs_host_clocks();
-    LeaseView view;
-
-    if (name == NULL) {
-        return;
-    }
-    JsonObject *ok = json_object_new();
-    if (!replica_lease(cfs_host_replica(daemon->host), name, &now, &view)) {
-        json_object_set_string_member(ok, "state", "free");
-        cfs_set_generation(ok, "generation", (Generation){ 0, 0 });
-        cfs_request_ok(request, ok);
-        return;
-    }
-    json_object_set_string_member(ok, "node", view.node);
-    json_object_set_string_member(ok, "boot", view.boot);
-    json_object_set_string_member(ok, "process", view.process);
-    cfs_set_generation(ok, "generation", view.generation);
-    json_object_set_string_member(ok, "state", lease_state(&view));
-    json_object_set_int_member(ok, "left_ms", view.left_ms);
-    json_object_set_int_member(ok, "heard_ms", lease_heard_ms(&view, &now));
-    json_object_set_int_member(ok, "hold_ms", view.hold_ms);
-    json_object_set_int_member(ok, "lapse_ms", view.lapse_ms);
-    json_object_set_int_member(ok, "fires_ms", view.fires_ms);
-    json_object_set_int_member(ok, "serial", view.serial);
-    cfs_request_ok(request, ok);
-}
-
 /* ------------------------------------------------------------------ records */
 
 static JsonObject *
@@ -633,8 +433,8 @@ op_status_set(CfsRequest *request, gpointer data)
     GError *error = NULL;
 
     if (final != NULL && strlen(final) > CFS_STATUS_VALUE_MAX) {
-        refuse(request, Q_ERROR_FULL, "status key '%s': more than %d bytes", key,
-               CFS_STATUS_VALUE_MAX);
+        cfs_op_refuse(request, Q_ERROR_FULL, "status key '%s': more than %d bytes", key,
+                      CFS_STATUS_VALUE_MAX);
         return;
     }
     if (!cfs_status_set_own(daemon->status, key, q_json_string(arguments, "text", ""), &error)) {
@@ -660,7 +460,7 @@ op_status_get(CfsRequest *request, gpointer data)
     }
     const char *value = cfs_status_value(daemon->status, node, key);
     if (value == NULL) {
-        refuse(request, Q_ERROR_NOT_FOUND, "node '%s' has no status key '%s'", node, key);
+        cfs_op_refuse(request, Q_ERROR_NOT_FOUND, "node '%s' has no status key '%s'", node, key);
         return;
     }
     JsonObject *ok = q_json_with_string("text", value);
@@ -700,7 +500,7 @@ op_log_get(CfsRequest *request, gpointer data)
     JsonObject *ok = q_json_parse_object(text, -1, &error);
 
     if (ok == NULL) {
-        refuse(request, Q_ERROR_INTERNAL, "the log cannot be read: %s", error->message);
+        cfs_op_refuse(request, Q_ERROR_INTERNAL, "the log cannot be read: %s", error->message);
         return;
     }
     cfs_request_ok(request, ok);
@@ -755,7 +555,7 @@ op_token_check(CfsRequest *request, gpointer data)
     if (id[0] == '\0' || secret[0] == '\0' || strpbrk(line, "\r\n") != NULL || text == NULL
         || g_str_has_prefix(secret, "sha256:")
         || (!has_line(text, length, hashed) && !has_line(text, length, line))) {
-        refuse(request, Q_ERROR_NOT_FOUND, "no such token, or wrong secret");
+        cfs_op_refuse(request, Q_ERROR_NOT_FOUND, "no such token, or wrong secret");
         return;
     }
     cfs_request_ok(request, NULL);
@@ -785,11 +585,11 @@ const CfsOp cfs_ops[] = {
     { "quorum",        CFS_OP_ALL,  op_quorum },
     { "members",       CFS_OP_ALL,  op_members },
     { "recover",       CFS_OP_ROOT, cfs_op_recover },
-    { "lease.take",    CFS_OP_ROOT, op_lease_take },
-    { "lease.release", CFS_OP_ROOT, op_lease_release },
-    { "lease.renew",   CFS_OP_ROOT, op_lease_renew },
-    { "lease.times",   CFS_OP_ROOT, op_lease_times },
-    { "lease.get",     CFS_OP_ALL,  op_lease_get },
+    { "lease.take",    CFS_OP_ROOT, cfs_op_lease_take },
+    { "lease.release", CFS_OP_ROOT, cfs_op_lease_release },
+    { "lease.renew",   CFS_OP_ROOT, cfs_op_lease_renew },
+    { "lease.times",   CFS_OP_ROOT, cfs_op_lease_times },
+    { "lease.get",     CFS_OP_ALL,  cfs_op_lease_get },
     { "records",       CFS_OP_ALL,  op_records },
     { "status.set",    CFS_OP_ROOT, op_status_set },
     { "status.get",    CFS_OP_ALL,  op_status_get },
