@@ -43,8 +43,8 @@ soon 60 "*writes to the disk of node3*" "a slow disk is measured on an idle clus
 lab disk slow node3 0
 
 # --- memory: VM 100 fits next to neither of the others. Idle VMs touch almost none of theirs.
-mib=$(what_if | jq '.nodes[0].max_memory / 1048576 * 0.6 | floor')
-what_if | holds '.nodes[0].reserved_memory > 0'
+mib=$(what_if | jq '.nodes[0].vm_memory / 1048576 * 0.6 | floor')
+what_if | holds '.nodes[0] | .vm_memory < .max_memory'
 ok "a part of the memory is reserved for the host"
 for i in 2 3; do
     guest_create_idle "node$i" "10$i"

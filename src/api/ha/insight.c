@@ -301,10 +301,12 @@ static const ApiColumn what_if_columns[] = {
       .doc = "Resources that cannot leave the nodes entering maintenance, with the reason for each "
              "node." },
     { "rules", API_ANY, .doc = "Rules that would not be in force, and why." },
-    { "nodes", API_ANY, .doc = "Load of each node, before and after." },
+    { "nodes", API_ANY,
+      .doc = "Load of each node, before and after. max_memory is its memory, and vm_memory the "
+             "part that is not reserved for the host." },
     { "overcommitted", API_ANY,
       .doc = "Nodes whose VMs would have more memory than the node has for them: node, "
-             "memory_after, max_memory." },
+             "memory_after, vm_memory." },
     { "unknown", API_STRINGS,
       .doc = "Facts that are missing or stale, and were assumed to be good." },
     { "time", API_ANY,

@@ -12,7 +12,7 @@
  *     ok             no such loss leaves a VM down, and no fact is missing
  *     complete       0: not all of these losses were tried, so ok is 0 too
  *     losses         [{nodes, quorate, why, unplaced: [{sid, why}]}]: those that leave a VM down
- *     overcommitted  [{nodes, node, memory_after, max_memory}]: after the loss of `nodes`
+ *     overcommitted  [{nodes, node, memory_after, vm_memory}]: after the loss of `nodes`
  *   unknown   [node]: online nodes whose memory is not known: it does not limit them here
  *   doubts    [text]: facts that are missing or stale
  *   faults    [{node, text}]: daemons, votes and witnesses that a failover cannot count on

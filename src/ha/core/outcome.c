@@ -211,7 +211,7 @@ ha_outcome_overcommitted(const HaWorld *world, GHashTable *before, GHashTable *a
         JsonObject *row = json_object_new();
         json_object_set_string_member(row, "node", nodes[i]->name);
         json_object_set_double_member(row, "memory_after", is->memory);
-        json_object_set_double_member(row, "max_memory", ha_node_vm_memory(nodes[i]));
+        json_object_set_double_member(row, "vm_memory", ha_node_vm_memory(nodes[i]));
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -223,7 +223,7 @@ ha_outcome_overcommit_text(JsonObject *row)
     return g_strdup_printf("the VMs on %s would have %.1f of %.1f GiB",
                            q_json_string(row, "node", ""),
                            json_object_get_double_member(row, "memory_after") / GIB,
-                           json_object_get_double_member(row, "max_memory") / GIB);
+                           json_object_get_double_member(row, "vm_memory") / GIB);
 }
 
 /* ------------------------------------------------------------------ missing facts */

@@ -23,7 +23,7 @@ typedef struct {
 } HaLoad;
 GHashTable *ha_outcome_loads(const HaWorld *world); /* (transfer full): each node -> HaLoad */
 
-/** ha_outcome_overcommitted: (transfer full): [{node, memory_after, max_memory}]: the nodes whose
+/** ha_outcome_overcommitted: (transfer full): [{node, memory_after, vm_memory}]: the nodes whose
  *  VMs have more memory in @after than in @before, and more than the node has for them. */
 JsonArray *ha_outcome_overcommitted(const HaWorld *world, GHashTable *before, GHashTable *after);
 char *ha_outcome_overcommit_text(JsonObject *row); /* (transfer full): of one such row */

@@ -65,8 +65,8 @@ tell_nodes(WhatIf *what)
         json_object_set_double_member(row, "memory_after", is->memory);
         if (node->has_capacity) {
             json_object_set_double_member(row, "max_cpus", node->max_cpu);
-            json_object_set_double_member(row, "max_memory", ha_node_vm_memory(node));
-            json_object_set_double_member(row, "reserved_memory", node->reserved_mem);
+            json_object_set_double_member(row, "max_memory", node->max_mem);
+            json_object_set_double_member(row, "vm_memory", ha_node_vm_memory(node));
         }
         json_array_add_object_element(rows, row);
     }

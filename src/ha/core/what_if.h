@@ -26,8 +26,8 @@ typedef struct {
  *   rules       [{rule, text}]: rules that would not be in force, and why
  *   nodes       [{node, state, services, services_after, memory, memory_after, max_memory,
  *               cpus, cpus_after, max_cpus}]: by what is configured; bytes; max_* only if known
- *               max_memory is for VMs: the node has reserved_memory more
- *   overcommitted  [{node, memory_after, max_memory}]: nodes that get more VMs than fit
+ *               vm_memory is max_memory less the reserve for the host
+ *   overcommitted  [{node, memory_after, vm_memory}]: nodes that get more VMs than fit
  *   unknown     [text]: facts that are missing or stale; the prediction assumes that they are good
  *   time        {seconds, parts: [{what, seconds}]}: until all that can be placed runs again
  *   settled     false: services still moved when the trial was given up

@@ -47,6 +47,8 @@ export interface Plan {
         memory: number;
         memory_after: number;
         max_memory?: number;
+        /** max_memory less the reserve for the host; absent on a node of an older release */
+        vm_memory?: number;
     }[];
     overcommitted?: { node: string }[];
     /** facts that are missing or stale */
@@ -280,7 +282,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                                 row.max_memory ? (
                                     <Meter
                                         label={t('Memory')}
-                                        share={row.memory_after / row.max_memory}
+                                        share={row.memory_after / (row.vm_memory || row.max_memory)}
                                         text={`${bytes(row.memory)} → ${bytes(row.memory_after)}`}
                                     />
                                 ) : (

@@ -395,8 +395,11 @@ test_overcommit(void)
     g_autoptr(JsonObject) admission = ha_admission(world, &timing);
 
     g_assert_cmpuint(json_array_get_length(q_json_array(plan, "moves")), ==, 2);
-    g_assert_cmpfloat(json_object_get_double_member(first(plan, "overcommitted"), "max_memory"), ==,
+    g_assert_cmpfloat(json_object_get_double_member(first(plan, "overcommitted"), "vm_memory"), ==,
                       60 * GIB);
+    JsonObject *node2 = json_array_get_object_element(q_json_array(plan, "nodes"), 1);
+    g_assert_cmpfloat(json_object_get_double_member(node2, "max_memory"), ==, 64 * GIB);
+    g_assert_cmpfloat(json_object_get_double_member(node2, "vm_memory"), ==, 60 * GIB);
     g_assert_cmpint(ha_admission_tolerates(admission, true), ==, 1);
     g_assert_cmpint(ha_admission_tolerates(admission, false), ==, 0);
     assert_has(q_json_string(admission, "text", ""),
