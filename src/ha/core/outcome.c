@@ -109,22 +109,25 @@ summarize_verdicts(HaTrial *trial, HaView *view, const HaService *service)
                                             : "its rules leave no node");
 }
 
-static const char *
+static char *
 why_held(HaRound *round, const HaService *service)
 {
-    const char *node = round_config(round, service->sid)->copies != NULL
-                           ? round_choose(round, service, HA_PREFER_BEST)
-                           : NULL;
+    GHashTable *copies = round_config(round, service->sid)->copies;
+    const char *node = copies != NULL ? round_choose(round, service, HA_PREFER_BEST) : NULL;
     HaHold hold = node != NULL ? round_copy_hold(round, service, node, NULL) : HA_HOLD_NONE;
 
-    return hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC || hold == HA_HOLD_ABANDONED
-               ? ha_hold_text(hold)
-               : "its newest replica is older than max-loss allows, or in doubt";
+    if (hold == HA_HOLD_DOUBT) {
+        const HaCopy *copy = g_hash_table_lookup(copies, node);
+        return g_strdup_printf("its replica on %s cannot be used: %s", node, copy->doubt);
+    }
+    return g_strdup(hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC || hold == HA_HOLD_ABANDONED
+                        ? ha_hold_text(hold)
+                        : "its newest replica is older than max-loss allows, or in doubt");
 }
 
 /* (nullable): what keeps it from being recovered on any node */
 static const char *
-why_not_recovered(HaTrial *trial, HaView *view, const HaService *service)
+why_not_recovered(HaTrial *trial, const HaService *service)
 {
     const HaWorld *world = ha_trial_world(trial);
     const HaRun *run = ha_world_config(world, service->sid)->run;
@@ -144,7 +147,7 @@ why_not_recovered(HaTrial *trial, HaView *view, const HaService *service)
                    : "its node is offline and not fenced";
     if (run != NULL && ha_generation_none(run->guard) && !run->power_off && !run->stated_dead)
         return "HA did not protect it when its node failed: it may still run there";
-    return service->loss == HA_LOSS_HELD ? why_held(ha_view_round(view), service) : NULL;
+    return NULL;
 }
 
 char *
@@ -160,9 +163,11 @@ ha_outcome_why_down(HaTrial *trial, HaView *view, const HaService *service, bool
     g_autofree char *obstacle = ha_trial_start_obstacle(trial, service);
     if (obstacle != NULL)
         return g_strdup_printf("it cannot start on %s: %s", service->node, obstacle);
-    const char *why = why_not_recovered(trial, view, service);
+    const char *why = why_not_recovered(trial, service);
     if (why != NULL)
         return g_strdup(why);
+    if (service->loss == HA_LOSS_HELD)
+        return why_held(ha_view_round(view), service);
     return brief ? g_strdup("no node may take it") : summarize_verdicts(trial, view, service);
 }
 

@@ -396,6 +396,16 @@ by_failures(const Judged *judged, HaVerdict *verdict)
                               : g_strdup_printf("%d starts failed there", count));
 }
 
+/* Placement may choose such a node, but the recovery does not go there. */
+static bool
+has_unusable_replica(const Judged *judged, const char *node)
+{
+    const HaService *service = judged->service;
+
+    return service->loss == HA_LOSS_HELD && judged->config != NULL && judged->config->copies != NULL
+           && round_copy_hold(judged->view->round, service, node, NULL) == HA_HOLD_DOUBT;
+}
+
 static void
 judge(const Judged *judged, HaVerdict *verdict)
 {
@@ -416,6 +426,10 @@ judge(const Judged *judged, HaVerdict *verdict)
     }
     if (g_strcmp0(judged->chosen, verdict->node) != 0)
         return;
+    if (has_unusable_replica(judged, verdict->node)) {
+        rejects(verdict, HA_VERDICT_REPLICA, g_strdup(ha_hold_text(HA_HOLD_DOUBT)));
+        return;
+    }
     /* The manager's own choice is the last word, whatever else holds for the node. */
     g_autofree char *before = verdict->text;
     verdict->text = verdict->kind == HA_VERDICT_WORSE

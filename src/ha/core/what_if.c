@@ -82,7 +82,7 @@ ha_what_if_put_copy(JsonObject *row, GHashTable *copies, const char *node, int64
 {
     const HaCopy *copy = copies != NULL ? g_hash_table_lookup(copies, node) : NULL;
 
-    if (copy == NULL)
+    if (copy == NULL || copy->doubt != NULL)
         return;
     bool lossless = ha_copies_lossless(copies, node);
     json_object_set_string_member(row, "replica", node);

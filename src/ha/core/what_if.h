@@ -35,5 +35,6 @@ typedef struct {
 JsonObject *ha_what_if(const HaWorld *world, const HaTiming *timing, const HaQuestion *question,
                        GError **error);
 
-/** ha_what_if_put_copy: adds replica, loss and in-sync to @row, if @copies has one on @node. */
+/** ha_what_if_put_copy: adds replica, loss and in-sync to @row, if @copies has one on @node. A
+ *  replica with a missing or modified disk is left out: no recovery uses it. */
 void ha_what_if_put_copy(JsonObject *row, GHashTable *copies, const char *node, int64_t now_s);

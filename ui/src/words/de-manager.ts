@@ -167,6 +167,7 @@ export const deManager: Sayings = {
     'its disks are only on that node: %t': 'seine Platten liegen allein dort: %1',
     'on local storage: %t': 'auf lokalem Speicher: %1',
     'usable only for a recovery: %t': 'nur für einen Neustart nach Ausfall geeignet: %1',
+    'its replica on %s cannot be used: %t': 'sein Replikat auf %1 ist nicht verwendbar: %2',
     'it cannot start on %s: %t': 'er kann auf %1 nicht starten: %2',
     'its newest replica is older than max-loss allows, or in doubt':
         'sein neuestes Replikat ist älter, als max-loss erlaubt, oder möglicherweise inkonsistent',

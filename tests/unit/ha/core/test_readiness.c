@@ -311,6 +311,28 @@ test_old_replica(void)
 }
 
 static void
+test_deleted_replica(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    world->wall_s = 1000;
+    config->copies = ha_copies_new();
+    config->max_loss_s = HA_LOSS_UNLIMITED;
+    ha_copies_add(config->copies, "node3", 990, 60);
+    ha_copies_doubt(config->copies, "node3", "disk 'local:100/a.raw' is missing");
+    expect_down(world, "its replica on node3 cannot be used: disk 'local:100/a.raw' is missing");
+
+    g_autoptr(JsonObject) plan = lose_node1(world);
+    g_autofree char *text = q_json_object_text(plan, Q_JSON_COMPACT);
+    g_autofree char *explained = explanation(world, "vm:100");
+    g_assert_false(json_object_has_member(first(plan, "unplaced"), "replica"));
+    g_assert_false(json_object_has_member(first(plan, "unplaced"), "loss"));
+    g_assert_null(strstr(text, "chosen"));
+    g_assert_null(strstr(explained, "a recovery would use"));
+}
+
+static void
 test_unknown(void)
 {
     HaReports cases[] = { { .cfsd = { NULL, -1 } }, healthy, healthy, healthy, healthy };
@@ -492,6 +514,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/lock", test_lock);
     g_test_add_func("/ha/core/readiness/obstacle", test_obstacle);
     g_test_add_func("/ha/core/readiness/old-replica", test_old_replica);
+    g_test_add_func("/ha/core/readiness/deleted-replica", test_deleted_replica);
     g_test_add_func("/ha/core/readiness/unknown", test_unknown);
     g_test_add_func("/ha/core/readiness/lease-in-force", test_lease_in_force);
     g_test_add_func("/ha/core/readiness/slow-disk", test_slow_disk);
