@@ -101,10 +101,10 @@ wait_for_fence(Explain *explain, const char *node)
         wait_for(explain, left_ms, "fence of %s: lease expires in %" G_GINT64_FORMAT ".%d s", node,
                  left_ms / 1000, (int)(left_ms % 1000 / 100));
     } else {
-        int lapse_ms = MAX(explain->timing->lapse_ms, lease->times.lapse_ms);
+        int tenths = (MAX(explain->timing->lapse_ms, lease->times.lapse_ms) + 99) / 100;
         wait_for(explain, -1,
                  "fence of %s: its lease of at most %d.%d s must have expired on every voting node",
-                 node, lapse_ms / 1000, lapse_ms % 1000 / 100);
+                 node, tenths / 10, tenths % 10);
     }
 }
 

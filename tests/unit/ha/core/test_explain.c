@@ -94,8 +94,10 @@ test_lost(void)
     g_assert_cmpint(q_json_int(row, "left_ms", 0), ==, ms);
     g_assert_cmpstr(verdict(answer, "node3", "verdict"), ==, "offline");
     cluster_service(world, "vm:102")->state = HA_STATE_FENCE;
+    HaLeaseView *lease = g_hash_table_lookup(world->leases, "ha_agent_node3_lock");
+    lease->times.lapse_ms = 8650;
     g_autoptr(JsonObject) unknown = explain(world, "vm:102", NULL);
-    has(unknown, "waits", "fence of node3: its lease of at most");
+    has(unknown, "waits", "fence of node3: its lease of at most 8.7 s");
 }
 
 static void
