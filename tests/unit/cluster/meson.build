@@ -8,6 +8,7 @@ cluster_tests = {
   'link_health': cluster_core_dep,
   'link_report': cluster_heartbeat_dep,
   'partial_partition': cluster_core_dep,
+  'peer_stream': cluster_pki_dep,
   'ping': cluster_corosync_dep,
   'pki': cluster_pki_dep,
   'pki_verify': cluster_pki_dep,
