@@ -65,11 +65,11 @@ sync_read=$(best guest_read_us 1024 $((4 * large)))
 [ $((sync_read * 95)) -le $((local_read * 100)) ]
 lab_result $? "reads reach $(ratio "$local_read" "$sync_read") of those without a job: $sync_read us a MiB, and $local_read"
 
-for port in 8006 10809; do
+for port in 8006 10809 60000; do
     on node2 sh -c 'setsid "$0" "$1" "10.77.1.2:$2" 0.5 > /dev/null 2>&1 &' "$(realpath "$(dirname "$0")/delay.py")" $((port + 1000)) $port
 done
 on node2 nft 'add table ip delay; add chain ip delay in { type nat hook prerouting priority -100; }
-    add rule ip delay in ip daddr 10.77.1.2 meta l4proto tcp redirect to tcp dport map { 8006 : 9006, 10809 : 11809 }'
+    add rule ip delay in ip daddr 10.77.1.2 meta l4proto tcp redirect to tcp dport map { 8006 : 9006, 10809 : 11809, 60000 : 61000 }'
 session=$(sync_session node1)
 signal_receiver node2 KILL
 within 120 in_new_session node1 "$session"

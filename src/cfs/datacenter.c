@@ -220,6 +220,9 @@ option_value(const char *key, const char *text)
     if (strcmp(key, "max_workers") == 0) {
         return q_json_node_int(g_ascii_strtoll(text, NULL, 10));
     }
+    if (strcmp(key, "migration_max_downtime") == 0) {
+        return json_node_init_double(json_node_alloc(), g_ascii_strtod(text, NULL));
+    }
     if (q_is_word_of("migration_unsecure pve-compat", key) && q_parse_bool(text, &yes)) {
         return q_json_node_int(yes);
     }
@@ -528,6 +531,30 @@ datacenter_network(CfsClient *cfs, const char *key)
 
     return network == NULL && strcmp(key, "migration") != 0 ? datacenter_network(cfs, "migration")
                                                             : g_strdup(network);
+}
+
+bool
+datacenter_is_insecure(CfsClient *cfs, const char *key)
+{
+    g_autoptr(QPropertyString) option = get_properties(cfs, key);
+    const char *type = option != NULL ? q_property_get(option, "type", NULL) : NULL;
+    g_autofree char *deprecated = type == NULL && strcmp(key, "migration") == 0
+                                      ? datacenter_get(cfs, "migration_unsecure")
+                                      : NULL;
+    bool unsecure = false;
+
+    return g_strcmp0(type, "insecure") == 0
+           || (deprecated != NULL && q_parse_bool(deprecated, &unsecure) && unsecure);
+}
+
+double
+datacenter_max_downtime_s(CfsClient *cfs)
+{
+    enum { DEFAULT_MAX_DOWNTIME_S = 1 };
+    g_autofree char *given = datacenter_get(cfs, "migration_max_downtime");
+    double limit_s = given != NULL ? g_ascii_strtod(given, NULL) : 0;
+
+    return limit_s > 0 ? MIN(limit_s, DATACENTER_DOWNTIME_MAX_S) : DEFAULT_MAX_DOWNTIME_S;
 }
 
 bool

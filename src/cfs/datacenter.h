@@ -6,6 +6,7 @@
 
 /* /etc/pve/datacenter.cfg: its formats, reading it and changing it. */
 #define DATACENTER_FILE "datacenter.cfg"
+#define DATACENTER_DOWNTIME_MAX_S 2000 /* what QEMU accepts */
 #define DATACENTER_TAG "[a-zA-Z0-9_][a-zA-Z0-9_+.-]*"
 #define DATACENTER_TAGS DATACENTER_TAG "(;" DATACENTER_TAG ")*"
 
@@ -52,7 +53,11 @@ HaDatacenter *datacenter_read_ha(CfsClient *cfs); /* (transfer full) */
  *  Replication falls back to the migration network. NULL: use the cluster network. */
 char *datacenter_network(CfsClient *cfs, const char *key);
 
+/** datacenter_is_insecure: whether @key, "migration" or "replication", has type=insecure. */
+bool datacenter_is_insecure(CfsClient *cfs, const char *key);
+
 bool datacenter_postcopy(CfsClient *cfs);
+double datacenter_max_downtime_s(CfsClient *cfs); /* of a migration that does not converge */
 int datacenter_max_workers(CfsClient *cfs, int fallback); /* at least 1 */
 
 /** datacenter_split_line: as q_text_option_split(), with the key in its canonical spelling */

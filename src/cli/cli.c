@@ -1,5 +1,6 @@
 #include "cli/cli.h"
 #include <locale.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -14,6 +15,7 @@
 #include "cli/output.h"
 #include "cli/session.h"
 #include "cli/types.h"
+#include "cluster/tunnel_bypass.h"
 #include "guest/memory_stream.h"
 #include "guest/onboot.h"
 #include "replication/receive.h"
@@ -242,18 +244,25 @@ run_guests(char **argv)
 
 /* What quorate-apid starts for a stream from another node. */
 static int
-run_stream(const char *path, const char *member)
+run_stream(const char *path, const char *member, bool bypass)
 {
     static const char replication[] = "/replication/", memory[] = "/guest-memory/";
+    g_autoptr(GError) error = NULL;
 
+    signal(SIGPIPE, SIG_IGN);
+    g_autoptr(GIOStream) stream = tunnel_bypass_offer(STDIN_FILENO, STDOUT_FILENO, bypass, &error);
+    if (stream == NULL) {
+        fprintf(stderr, "stream '%s' from node '%s': %s\n", path, member, error->message);
+        return 1;
+    }
     if (g_str_has_prefix(path, replication)) {
-        return replication_receive_main(path + strlen(replication), member);
+        return replication_receive_main(path + strlen(replication), member, stream);
     }
     if (g_str_has_prefix(path, VERIFY_STREAM)) {
-        return verify_receive_main(path + strlen(VERIFY_STREAM), member);
+        return verify_receive_main(path + strlen(VERIFY_STREAM), member, stream);
     }
     if (g_str_has_prefix(path, memory)) {
-        return memory_stream_main(path + strlen(memory), member);
+        return memory_stream_main(path + strlen(memory), member, stream);
     }
     fprintf(stderr, "there is no stream '%s'\n", path);
     return EXIT_USAGE;
@@ -282,7 +291,7 @@ run_quorate(char **argv)
         return run_guests(argv + 1);
     }
     if (strcmp(argv[0], "stream") == 0 && argv[1] != NULL && argv[2] != NULL) {
-        return run_stream(argv[1], argv[2]);
+        return run_stream(argv[1], argv[2], g_strcmp0(argv[3], TUNNEL_BYPASS_ARGUMENT) == 0);
     }
     if (strcmp(argv[0], "complete") == 0) {
         return cli_complete_main();

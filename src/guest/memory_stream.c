@@ -1,6 +1,4 @@
 #include "guest/memory_stream.h"
-#include <gio/gunixinputstream.h>
-#include <gio/gunixoutputstream.h>
 #include <gio/gunixsocketaddress.h>
 #include <glib-unix.h>
 #include <unistd.h>
@@ -123,7 +121,7 @@ is_expected(uint32_t vmid, const char *source)
 }
 
 int
-memory_stream_main(const char *vmid, const char *source)
+memory_stream_main(const char *vmid, const char *source, GIOStream *tunnel)
 {
     uint32_t number = (uint32_t)g_ascii_strtoull(vmid, NULL, 10);
     g_autofree char *path = qmp_socket_path(number, MEMORY_SOCKET);
@@ -140,11 +138,8 @@ memory_stream_main(const char *vmid, const char *source)
         g_printerr("VM %s: its QEMU does not accept the memory stream\n", vmid);
         return 1;
     }
-    g_unix_set_fd_nonblocking(STDIN_FILENO, TRUE, NULL);
+    g_unix_set_fd_nonblocking(STDIN_FILENO, TRUE, NULL); /* @tunnel, unless it is bypassed */
     g_unix_set_fd_nonblocking(STDOUT_FILENO, TRUE, NULL);
-    g_autoptr(GInputStream) input = g_unix_input_stream_new(STDIN_FILENO, TRUE);
-    g_autoptr(GOutputStream) output = g_unix_output_stream_new(STDOUT_FILENO, TRUE);
-    g_autoptr(GIOStream) tunnel = g_simple_io_stream_new(input, output);
     join(tunnel, G_IO_STREAM(qemu), NULL);
     return 0;
 }

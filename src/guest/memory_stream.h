@@ -14,8 +14,8 @@
 char *memory_stream_path(uint32_t vmid);
 
 /** memory_stream_main: `quorate stream` for such a path, without its first part: carries what comes
- *  by the standard streams from node @source to the QEMU here. Returns: its exit status */
-int memory_stream_main(const char *vmid, const char *source);
+ *  by @tunnel from node @source to the QEMU here. Returns: its exit status */
+int memory_stream_main(const char *vmid, const char *source, GIOStream *tunnel);
 
 /** MemoryStream: the source's end. It carries in a thread of its own until one side hangs up. */
 typedef struct MemoryStream MemoryStream;

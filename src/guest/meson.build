@@ -5,6 +5,7 @@ guest_deps += firewall_dep
 guest_deps += sdn_dep
 guest_deps += notify_dep
 guest_deps += replication_core_dep
+guest_deps += cluster_pki_dep
 guest = static_library('guest',
   'agent.c', 'backup_lock.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
   'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'gate_end.c', 'hardware.c', 'branches.c', 'history.c', 'hook.c', 'host.c', 'import.c', 'launch.c',

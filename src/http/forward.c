@@ -6,6 +6,7 @@
 #include "access/core/user_cfg.h"
 #include "access/node_ticket.h"
 #include "cfs/clocks.h"
+#include "cluster/tunnel_bypass.h"
 #include "http/answer.h"
 #include "http/apid.h"
 #include "http/certificate.h"
@@ -492,13 +493,30 @@ http_forward_open(const ApiSession *session, const char *node, ApiVerb verb, con
 
 /* ------------------------------------------------------------------ tunnels */
 
+static void
+expect_bypass(GIOStream *tls)
+{
+    g_autoptr(GSocketAddress) peer = g_socket_get_remote_address(socket_of(tls), NULL);
+    g_autofree char *address = peer != NULL ? g_inet_address_to_string(
+                                   g_inet_socket_address_get_address(G_INET_SOCKET_ADDRESS(peer)))
+                                            : NULL;
+
+    tunnel_bypass_expect(tls, address != NULL ? address : "");
+}
+
 static bool
 tunnel_is_open(GIOStream *tls, const char *node, GError **error)
 {
     g_autoptr(HttpResponse) response = read_response(tls, node, true, error);
 
-    if (response == NULL || response->status == 101) {
-        return response != NULL;
+    if (response == NULL) {
+        return false;
+    }
+    if (response->status == 101) {
+        if (http_response_header(response, TUNNEL_BYPASS_HEADER) != NULL) {
+            expect_bypass(tls);
+        }
+        return true;
     }
     g_autoptr(JsonNode) answer =
         http_answer_read(response->status, response->phrase, response->body, NULL, error);
@@ -511,8 +529,9 @@ http_forward_tunnel(const ApiSession *session, const char *node, const char *add
 {
     /* As root of this node, whoever has asked for what needs it. */
     ApiSession own = { .node = session->node, .client = session->client };
-    g_autoptr(GIOStream) tls = open_call(&own, node, address, API_GET, path, NULL,
-                                         "Upgrade: " HTTP_TUNNEL_PROTOCOL "\r\n", error);
+    g_autoptr(GIOStream) tls =
+        open_call(&own, node, address, API_GET, path, NULL,
+                  "Upgrade: " HTTP_TUNNEL_PROTOCOL "\r\n" TUNNEL_BYPASS_LINE, error);
 
     return tls != NULL && tunnel_is_open(tls, node, error) ? g_steal_pointer(&tls) : NULL;
 }

@@ -30,7 +30,7 @@ JsonNode *http_forward_get_at(const char *own_node, const char *node, const char
  * http_forward_tunnel: an ApiHost's tunnel: a connection for bytes both ways, which the other node
  * gives to a process for @path. As root of this node; certificates and errors as above.
  *
- * Returns: (transfer full)
+ * Returns: (transfer full): pass it to tunnel_bypass_take() before using it
  */
 GIOStream *http_forward_tunnel(const ApiSession *session, const char *node, const char *address,
                                const char *path, GError **error);

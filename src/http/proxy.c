@@ -11,6 +11,7 @@
 #include "access/keys.h"
 #include "access/login.h"
 #include "access/throttle.h"
+#include "cluster/tunnel_bypass.h"
 #include "http/apid.h"
 #include "http/certificate.h"
 #include "http/credentials.h"
@@ -285,6 +286,7 @@ request_head(const Relay *relay, size_t body_length)
     for (size_t i = 0; i < G_N_ELEMENTS(passed); i++) {
         put_header(head, passed[i], http_request_header(request, passed[i]));
     }
+    put_header(head, TUNNEL_BYPASS_HEADER, http_request_header(request, TUNNEL_BYPASS_HEADER));
     if (!relay->proxy->settings->no_compression) {
         put_header(head, "Accept-Encoding", http_request_header(request, "Accept-Encoding"));
     }

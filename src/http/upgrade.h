@@ -4,7 +4,8 @@
 /*
  * Bytes between nodes that neither QEMU nor a call carries: a request with `Upgrade:
  * quorate-stream` and a PVENODE ticket for its path. proxyd has seen the other node's certificate
- * and passes bytes on; apid checks the ticket and gives the connection to a process of its own.
+ * and passes bytes on; apid checks the ticket and gives the connection to a process of its own,
+ * which then bypasses proxyd if it can (cluster/tunnel_bypass.h).
  */
 #define HTTP_TUNNEL_PROTOCOL "quorate-stream"
 

@@ -4,6 +4,7 @@
 #include <netdb.h>
 #include <string.h>
 #include "cfs/conditions.h"
+#include "cluster/tunnel_bypass.h"
 
 enum { API_PORT = 8006, CONNECT_S = 1 };
 
@@ -60,16 +61,30 @@ stream_address_there(Ops *ops, const char *node, const char *network, GError **e
     return answer != NULL && JSON_NODE_HOLDS_VALUE(answer) ? json_node_dup_string(answer) : NULL;
 }
 
+static GIOStream *
+open_stream(Ops *ops, const char *node, const char *network, const char *path, bool insecure,
+            GError **error)
+{
+    g_autofree char *address =
+        network != NULL ? stream_address_there(ops, node, network, error) : NULL;
+    GIOStream *tunnel = network == NULL || address != NULL
+                            ? ops->host->tunnel(ops->data, node, address, path, error)
+                            : NULL;
+
+    return tunnel != NULL ? tunnel_bypass_take(tunnel, insecure, error) : NULL;
+}
+
 GIOStream *
 stream_open(const char *node, const char *network, const char *path, gpointer data, GError **error)
 {
-    Ops *ops = data;
-    g_autofree char *address =
-        network != NULL ? stream_address_there(ops, node, network, error) : NULL;
+    return open_stream(data, node, network, path, false, error);
+}
 
-    return network == NULL || address != NULL
-               ? ops->host->tunnel(ops->data, node, address, path, error)
-               : NULL;
+GIOStream *
+stream_open_insecure(const char *node, const char *network, const char *path, gpointer data,
+                     GError **error)
+{
+    return open_stream(data, node, network, path, true, error);
 }
 
 static bool

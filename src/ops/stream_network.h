@@ -18,6 +18,11 @@ char *stream_address_there(Ops *ops, const char *node, const char *network, GErr
 GIOStream *stream_open(const char *node, const char *network, const char *path, gpointer data,
                        GError **error);
 
+/** stream_open_insecure: likewise, but the data is not encrypted if the other node supports that.
+ */
+GIOStream *stream_open_insecure(const char *node, const char *network, const char *path,
+                                gpointer data, GError **error);
+
 /** stream_detour_network: (transfer full) (nullable): a network of one address of @node, on another
  *  Corosync link, if its usual address is behind a faulty link or a lost uplink. May take seconds.
  */

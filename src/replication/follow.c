@@ -81,7 +81,7 @@ pass(ReplicationFollow *follow, bool last, GError **error)
 bool
 replication_follow_pass(ReplicationFollow *follow, GError **error)
 {
-    return pass(follow, false, error);
+    return pass(follow, false, error) && replication_keep_alive(follow->run.stream, 0, error);
 }
 
 bool

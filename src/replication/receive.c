@@ -1,6 +1,4 @@
 #include "replication/receive.h"
-#include <gio/gunixinputstream.h>
-#include <gio/gunixoutputstream.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -729,14 +727,12 @@ written_volumes(const Receiver *receiver)
 }
 
 int
-replication_receive_main(const char *job, const char *source)
+replication_receive_main(const char *job, const char *source, GIOStream *connection)
 {
-    g_autoptr(GInputStream) input = g_unix_input_stream_new(STDIN_FILENO, FALSE);
-    g_autoptr(GOutputStream) output = g_unix_output_stream_new(STDOUT_FILENO, FALSE);
     g_autoptr(GError) error = NULL;
     Receiver receiver = { .job = job,
                           .source = source,
-                          .stream = replication_stream_new(input, output),
+                          .stream = replication_stream_of(g_object_ref(connection)),
                           .volumes = g_ptr_array_new_with_free_func((GDestroyNotify)volume_free) };
     g_autofree char *id = replication_id_parse(job, &receiver.vmid, &receiver.number);
 

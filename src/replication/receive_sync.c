@@ -1,6 +1,5 @@
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -154,19 +153,13 @@ take_mark(Receiver *receiver, Target *targets, const ReplicationMessage *message
     return generation == NULL || replica_write(receiver->replica, error);
 }
 
-static bool
-has_input(int timeout_ms)
-{
-    return poll(&(struct pollfd){ .fd = STDIN_FILENO, .events = POLLIN }, 1, timeout_ms) > 0;
-}
-
 /* All writes that have arrived share one flush. @number: (inout): of the last message */
 static bool
 take_batch(Receiver *receiver, Target *targets, uint64_t *number, GError **error)
 {
     uint64_t bytes = 0, last = *number + BATCH_MESSAGES;
 
-    if (!has_input(REPLICATION_SILENCE_S * 1000)) {
+    if (!replication_stream_wait(receiver->stream, REPLICATION_SILENCE_S * 1000)) {
         return q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
     }
     do {
@@ -183,7 +176,8 @@ take_batch(Receiver *receiver, Target *targets, uint64_t *number, GError **error
             return false;
         }
         bytes += message.length;
-    } while (++*number < last && bytes < BATCH_BYTES && has_input(0));
+    } while (++*number < last && bytes < BATCH_BYTES
+             && replication_stream_wait(receiver->stream, 0));
     return flush(receiver, targets, error)
            && replication_send(receiver->stream, REPLICATION_ACKNOWLEDGE, 0, *number, 0, NULL,
                                error);

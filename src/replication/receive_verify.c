@@ -1,7 +1,4 @@
 #include <fcntl.h>
-#include <gio/gunixinputstream.h>
-#include <gio/gunixoutputstream.h>
-#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -42,9 +39,7 @@ check_source(const Reader *reader, GError **error)
 static bool
 next_request(const Reader *reader, ReplicationMessage *message, GError **error)
 {
-    struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
-
-    return poll(&input, 1, REPLICATION_SILENCE_S * 1000) > 0
+    return replication_stream_wait(reader->stream, REPLICATION_SILENCE_S * 1000)
                ? replication_receive(reader->stream, message, error)
                : q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
 }
@@ -161,11 +156,9 @@ serve(Reader *reader, GError **error)
 }
 
 int
-verify_receive_main(const char *job, const char *source)
+verify_receive_main(const char *job, const char *source, GIOStream *connection)
 {
-    g_autoptr(GInputStream) input = g_unix_input_stream_new(STDIN_FILENO, FALSE);
-    g_autoptr(GOutputStream) output = g_unix_output_stream_new(STDOUT_FILENO, FALSE);
-    g_autoptr(ReplicationStream) stream = replication_stream_new(input, output);
+    g_autoptr(ReplicationStream) stream = replication_stream_of(g_object_ref(connection));
     g_autoptr(GError) error = NULL;
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-replica", &error);
     Reader reader = { .source = source, .cfs = cfs, .stream = stream };

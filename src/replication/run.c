@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "cluster/peer_stream.h"
+#include "cluster/tunnel_bypass.h"
 #include "guest/agent.h"
 #include "guest/lifecycle.h"
 #include "replication/claim.h"
@@ -256,6 +258,22 @@ ask_with_sign(Run *run, JsonObject *request, GError **error)
     return answer;
 }
 
+static void
+say_transmission(Run *run, GIOStream *stream)
+{
+    const char *network = run->run->network, *problem = tunnel_bypass_problem(stream);
+    g_autofree char *rate = run->job->rate_mb_s > 0
+                                ? g_strdup_printf("%g MByte/s", run->job->rate_mb_s)
+                                : g_strdup("none");
+
+    run_sayf(run, "using %s transmission, rate limit: %s%s%s",
+             peer_stream_is_unencrypted(stream) ? "insecure" : "secure", rate,
+             network != NULL ? " over " : "", network != NULL ? network : "");
+    if (problem != NULL) {
+        run_sayf(run, "sending through the API port, which is slower: %s", problem);
+    }
+}
+
 bool
 run_ask_target(Run *run, GError **error)
 {
@@ -282,6 +300,7 @@ run_ask_target(Run *run, GError **error)
     if (stream == NULL) {
         return false;
     }
+    say_transmission(run, stream);
     run->stream = replication_stream_of(stream);
     replication_stream_cancel_by(run->stream, run->run->cancel);
     json_object_set_boolean_member(request, "in-place", run->in_place);
@@ -499,12 +518,6 @@ say_start(Run *run)
         g_string_append_printf(list, "%s%s", i > 0 ? "," : "", (char *)run->volumes->pdata[i]);
     }
     run_sayf(run, "volumes => %s", list->str);
-    const char *network = run->run->network;
-    g_autofree char *rate = run->job->rate_mb_s > 0
-                                ? g_strdup_printf("%g MByte/s", run->job->rate_mb_s)
-                                : g_strdup("none");
-    run_sayf(run, "using secure transmission, rate limit: %s%s%s", rate,
-             network != NULL ? " over " : "", network != NULL ? network : "");
 }
 
 /* ------------------------------------------------------------------ the end of a job */

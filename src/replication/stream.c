@@ -1,11 +1,20 @@
 #include "replication/stream.h"
+#include <gio/gunixinputstream.h>
+#include <poll.h>
 #include <string.h>
+#include "cluster/peer_stream.h"
 #include "sys/clock.h"
 
-enum { HEAD_BYTES = 24, SLICE_MS = 100, DRAIN_MS = 30000, RECORD_BYTES = 16 * 1024 };
+enum {
+    HEAD_BYTES = 24,
+    SLICE_MS = 100,
+    DRAIN_MS = 30000,
+    RECORD_BYTES = 16 * 1024,
+    KEEP_ALIVE_MS = 60000
+};
 
 struct ReplicationStream {
-    GIOStream *whole; /* or NULL */
+    GIOStream *whole;
     GInputStream *input;
     GOutputStream *output;
     uint64_t (*weigh)(uint64_t bytes, gpointer data);
@@ -13,6 +22,7 @@ struct ReplicationStream {
     GCancellable *cancel; /* or NULL */
     gulong hang_up;       /* what its end does */
     uint64_t sent_bytes;
+    int64_t sent_ms;
     uint64_t limit_bytes_s, limited_bytes;
     int64_t limited_since_ms;
 };
@@ -24,22 +34,14 @@ replication_message_clear(ReplicationMessage *message)
 }
 
 ReplicationStream *
-replication_stream_new(GInputStream *input, GOutputStream *output)
+replication_stream_of(GIOStream *whole)
 {
     ReplicationStream *stream = g_new0(ReplicationStream, 1);
 
-    stream->input = g_object_ref(input);
-    stream->output = g_object_ref(output);
-    return stream;
-}
-
-ReplicationStream *
-replication_stream_of(GIOStream *whole)
-{
-    ReplicationStream *stream = replication_stream_new(g_io_stream_get_input_stream(whole),
-                                                       g_io_stream_get_output_stream(whole));
-
     stream->whole = whole;
+    stream->input = g_io_stream_get_input_stream(whole);
+    stream->output = g_io_stream_get_output_stream(whole);
+    stream->sent_ms = q_clock_mono_ms();
     return stream;
 }
 
@@ -48,13 +50,9 @@ replication_stream_free(ReplicationStream *stream)
 {
     if (stream != NULL) {
         g_cancellable_disconnect(stream->cancel, stream->hang_up);
-        if (stream->whole != NULL) {
-            /* Who was cancelled does not wait for a good-bye either. */
-            g_io_stream_close(stream->whole, stream->cancel, NULL);
-            g_object_unref(stream->whole);
-        }
-        g_object_unref(stream->input);
-        g_object_unref(stream->output);
+        /* Who was cancelled does not wait for a good-bye either. */
+        g_io_stream_close(stream->whole, stream->cancel, NULL);
+        g_object_unref(stream->whole);
         g_clear_object(&stream->cancel);
         g_free(stream);
     }
@@ -82,6 +80,9 @@ socket_of(GIOStream *whole)
 {
     g_autoptr(GIOStream) base = NULL;
 
+    if (peer_stream_socket(whole) != NULL) {
+        return g_object_ref(peer_stream_socket(whole));
+    }
     if (G_IS_TLS_CONNECTION(whole)) {
         g_object_get(whole, "base-io-stream", &base, NULL);
         whole = base;
@@ -120,6 +121,7 @@ static void
 keep_limit(ReplicationStream *stream, uint64_t bytes)
 {
     stream->sent_bytes += bytes;
+    stream->sent_ms = q_clock_mono_ms();
     if (stream->limit_bytes_s == 0) {
         return;
     }
@@ -220,7 +222,25 @@ replication_send_json(ReplicationStream *stream, ReplicationKind kind, JsonObjec
     return replication_send(stream, kind, 0, 0, strlen(text), text, error);
 }
 
+bool
+replication_keep_alive(ReplicationStream *stream, uint32_t volume, GError **error)
+{
+    return q_clock_mono_ms() - stream->sent_ms < KEEP_ALIVE_MS
+           || replication_send(stream, REPLICATION_ZERO, volume, 0, 0, NULL, error);
+}
+
 /* ------------------------------------------------------------------ in */
+
+bool
+replication_stream_wait(ReplicationStream *stream, int timeout_ms)
+{
+    GSocket *socket = peer_stream_socket(stream->whole);
+    int fd = socket != NULL ? g_socket_get_fd(socket)
+                            : g_unix_input_stream_get_fd(G_UNIX_INPUT_STREAM(stream->input));
+
+    return peer_stream_has_input(stream->whole)
+           || poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, timeout_ms) > 0;
+}
 
 static bool
 read_all(ReplicationStream *stream, void *buffer, gsize length, GError **error)

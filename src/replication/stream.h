@@ -47,7 +47,6 @@ typedef struct {
 void replication_message_clear(ReplicationMessage *message);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(ReplicationMessage, replication_message_clear)
 
-ReplicationStream *replication_stream_new(GInputStream *input, GOutputStream *output);
 ReplicationStream *replication_stream_of(GIOStream *stream); /* (transfer full) @stream */
 void replication_stream_free(ReplicationStream *stream);     /* closes it */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationStream, replication_stream_free)
@@ -70,6 +69,14 @@ bool replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t 
                       uint64_t offset, uint64_t length, const void *payload, GError **error);
 bool replication_send_json(ReplicationStream *stream, ReplicationKind kind, JsonObject *object,
                            GError **error);
+
+/** replication_keep_alive: for the source of a run, whose target gives up after ten minutes of
+ *  silence. If nothing was sent for a minute, sends an empty ZERO for @volume. */
+bool replication_keep_alive(ReplicationStream *stream, uint32_t volume, GError **error);
+
+/** replication_stream_wait: on the target. Returns: whether a message has begun to arrive, or the
+ *  stream has ended */
+bool replication_stream_wait(ReplicationStream *stream, int timeout_ms);
 
 /** replication_receive: the next message. Errors: Q_ERROR_UNREACHABLE: the stream has ended */
 bool replication_receive(ReplicationStream *stream, ReplicationMessage *message, GError **error);

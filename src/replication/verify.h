@@ -12,6 +12,6 @@ bool verify_job(const ReplicationRun *run, GError **error);
  *  Returns: whether a verification is running on this node */
 bool verify_clean_up(CfsClient *cfs);
 
-/** verify_receive_main: the target's process, on its standard streams. It only reads, and takes no
+/** verify_receive_main: the target's process, on @connection. It only reads, and takes no
  *  lock, so it delays neither a synchronous session nor a recovery. */
-int verify_receive_main(const char *job, const char *source);
+int verify_receive_main(const char *job, const char *source, GIOStream *connection);

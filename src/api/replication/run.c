@@ -34,13 +34,19 @@ static const ApiParam run_params[] = {
     { 0 },
 };
 
+static ReplicationOpen
+choose_open(CfsClient *cfs)
+{
+    return datacenter_is_insecure(cfs, "replication") ? stream_open_insecure : stream_open;
+}
+
 static bool
 run_job(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, bool verbose, GError **error)
 {
     g_autofree char *network = datacenter_network(cfs, "replication");
     ReplicationRun run = { .cfs = cfs,
                            .job = job,
-                           .open = stream_open,
+                           .open = choose_open(cfs),
                            .network = network,
                            .data = api_ops(call),
                            .say = verbose ? ops_say : NULL };
@@ -53,7 +59,7 @@ run_session(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, uint32_t v
 {
     g_autofree char *network = datacenter_network(cfs, "replication");
     ReplicationRun run = {
-        .cfs = cfs, .job = job, .open = stream_open, .network = network, .data = api_ops(call)
+        .cfs = cfs, .job = job, .open = choose_open(cfs), .network = network, .data = api_ops(call)
     };
 
     q_log_init("quorate-sync");

@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include "cluster/tunnel_bypass.h"
 #include "place.h"
 #include "replication/claim.h"
 #include "replication/receive.h"
@@ -335,7 +336,8 @@ int
 main(int argc, char **argv)
 {
     if (argc == 3 && g_str_equal(argv[1], "--receive")) {
-        return replication_receive_main(argv[2], "node2");
+        g_autoptr(GIOStream) stream = tunnel_bypass_offer(STDIN_FILENO, STDOUT_FILENO, false, NULL);
+        return replication_receive_main(argv[2], "node2", stream);
     }
     g_test_init(&argc, &argv, NULL);
     if (!place_make()) {
