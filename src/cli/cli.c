@@ -17,6 +17,7 @@
 #include "cli/types.h"
 #include "cluster/tunnel_bypass.h"
 #include "guest/memory_stream.h"
+#include "guest/migrate/channels.h"
 #include "guest/onboot.h"
 #include "replication/receive.h"
 #include "replication/shutdown.h"
@@ -286,6 +287,9 @@ run_quorate(char **argv)
     }
     if (strcmp(argv[0], "backup-helper") == 0 && argv[1] == NULL) {
         return backup_helper_main();
+    }
+    if (strcmp(argv[0], CHANNELS_COMMAND) == 0 && argv[1] == NULL) {
+        return channels_relay_main();
     }
     if (strcmp(argv[0], "guests") == 0) {
         return run_guests(argv + 1);

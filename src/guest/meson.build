@@ -20,6 +20,6 @@ guest = static_library('guest',
   'frozen.c', 'gate_boost.c', 'gate_notes.c', 'nfs_writes.c', 'qmp_fence.c', 'writes.c',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
-  'migrate/stream.c', 'migrate/target.c',
+  'migrate/stream.c', 'migrate/target.c', 'migrate/channels_receive.c', 'migrate/channels_send.c', 'migrate/transport.c',
   guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

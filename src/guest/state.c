@@ -77,8 +77,8 @@ static bool
 prepare(Qmp *qmp, GError **error)
 {
     static const char *const wanted[] = { "events", "pause-before-switchover", NULL };
-    static const char *const moved[] = { "return-path", "postcopy-ram", "dirty-bitmaps",
-                                         "auto-converge", NULL };
+    static const char *const moved[] = { "return-path",   "postcopy-ram", "dirty-bitmaps",
+                                         "auto-converge", "multifd",      NULL };
     JsonObject *parameters = json_object_new();
 
     json_object_set_int_member(parameters, "max-bandwidth", MIGRATE_UNLIMITED_BYTES_S);

@@ -48,6 +48,21 @@ lab_needs() {
     lab_skip "$reason"
 }
 
+# lab_use_two_releases: before lab_up. A node runs the programs of $OLD_BUILD until it has the file /var/lib/quorate/upgraded.
+lab_use_two_releases() {
+    local new old programs program name
+    new=$(realpath "$QUORATE_BUILD") old=$(realpath "$OLD_BUILD") programs=$(realpath "$QUORATE_BUILD")/two-releases-${0##*/}
+    rm -rf "$programs" && mkdir "$programs" && cp -a "$new"/{quorate-lab,lab-data,lab-clock.so} "$programs"
+    for program in "$old"/*; do
+        name=${program##*/}
+        if [ -f "$program" ] && [ -x "$program" ] && [ ! -e "$programs/$name" ]; then
+            printf '#!/bin/bash\n[ -e /var/lib/quorate/upgraded ] && exec %q "$@"\nexec %q "$@"\n' "$new/$name" "$program" > "$programs/$name"
+            chmod +x "$programs/$name"
+        fi
+    done
+    QUORATE_LAB=$programs/quorate-lab
+}
+
 lab_result() { # STATUS NAME
     lab_tests=$((lab_tests + 1))
     if [ "$1" = 0 ]; then

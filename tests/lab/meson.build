@@ -24,6 +24,7 @@ more_lab_tests = [
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
+  'streams', 'migrate-throttle',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'ha-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
@@ -38,7 +39,7 @@ test('guest-day', find_program('guest-day.sh'), args: [meson.project_build_root(
   is_parallel: false, priority: -1, timeout: 900)
 # Longer ones, for `make soak`: not part of `make check`.
 soak_tests = [
-  'round-trip.sh',
+  'round-trip.sh', 'streams-upgrade.sh',
   'api-ansible.sh', 'api-noise.sh', 'network.sh', 'api-provisioning.sh', 'openid.sh', 'ldap.sh', 'api-statistics.sh',
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',

@@ -25,9 +25,9 @@ boot=$(guest_boot_id 100)
 is "$(on node1 qm migrate 100 node2 2>&1)" "*can't migrate running VM without --online*" "without --online it is refused"
 is "$(on node1 qm migrate 100 node1 --online 2>&1)" "*target*local*"                     "to where it is, too"
 
-log=$(on node1 qm migrate 100 node2 --online --migration_type insecure 2>&1); ok "it moves live"
+log=$(on node1 qm migrate 100 node2 --online 2>&1); ok "it moves live"
 echo "$log" | sed 's/^/# /'
-is "$log" "*always encrypted*live migration on tcp:10.77.0.2:* (TLS)*" "encrypted, whatever is asked for"
+is "$log" "*live migration on tcp:10.77.0.2:* (TLS)*parallel connections*" "encrypted, over parallel connections"
 is "$log" "*migration status: completed*migration finished successfully*" "and the log says so"
 guest_runs_on 100 node2;                              ok "it runs on node2, and nowhere else"
 within 60 guest_beats 100;                            ok "and works"
@@ -64,7 +64,7 @@ for try in {1..10}; do
     on node2 sh -c ': > /run/migrate.log; qm migrate 100 node1 --online --bwlimit 2000 > /run/migrate.log 2>&1 &'
     within 40 on node2 grep -q 'migration active' /run/migrate.log; ok "a slow one is under way"
     if [ "$try" = 1 ]; then
-        is "$(on node2 cat /run/migrate.log)" "*VM-state, * MiB/s, remaining *iB, expected downtime * ms*" "and tells how it goes"
+        is "$(on node2 cat /run/migrate.log)" "*VM-state, * MiB/s, remaining *iB, expected downtime * ms*, time left *" "and tells how it goes"
         is "$(on node2 qm config 100)" "*lock: migrate*" "and the guest locked"
     fi
     on node1 bash -c 'while [ -e /sys/class/net/tap100i0 ] || [ -e /run/quorate/migrate-100 ]; do sleep 0.002; done

@@ -5,17 +5,7 @@
 . "$(dirname "$0")/newest-copy-lib.sh"
 [ -x "${OLD_BUILD:-}/quorate" ] || lab_skip "OLD_BUILD is not set"
 
-# Each program is a script that selects the release by a file on the node's disk.
-new=$(realpath "$QUORATE_BUILD") old=$(realpath "$OLD_BUILD") programs=$(realpath "$QUORATE_BUILD")/two-releases
-rm -rf "$programs" && mkdir "$programs" && cp -a "$new"/{quorate-lab,lab-data,lab-clock.so} "$programs"
-for program in "$old"/*; do
-    name=${program##*/}
-    if [ -f "$program" ] && [ -x "$program" ] && [ ! -e "$programs/$name" ]; then
-        printf '#!/bin/bash\n[ -e /var/lib/quorate/upgraded ] && exec %q "$@"\nexec %q "$@"\n' "$new/$name" "$program" > "$programs/$name"
-        chmod +x "$programs/$name"
-    fi
-done
-QUORATE_LAB=$programs/quorate-lab
+lab_use_two_releases
 copies_lab_up 3
 
 upgrade() {

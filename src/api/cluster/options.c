@@ -26,6 +26,7 @@ static const ApiParam options[] = {
     { .field = "mac_prefix", .kind = API_STRING, .optional = true, .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Prefix of generated MAC addresses. Without it they are random and locally administered." },
     { .field = "max_workers", .kind = API_INTEGER, .optional = true, .has_min = true, .min = 1, .doc = "Maximum number of VMs that a node starts, stops or migrates in parallel." },
     TEXT("migration", "[type=]secure|insecure,network=CIDR,postcopy=0|1"),
+    { .field = "migration_max_downtime", .kind = API_NUMBER, .optional = true, API_MIN(0.001), API_MAX(DATACENTER_DOWNTIME_MAX_S), .def = "1", .doc = "Seconds up to which the allowed downtime rises while a migration does not converge." },
     { .field = "migration_unsecure", .kind = API_BOOLEAN, .optional = true, .doc = "Deprecated form of migration type=insecure." },
     TEXT("next-id", "lower=N,upper=N"),
     TEXT("notify", "Deprecated notification settings; only stored."),

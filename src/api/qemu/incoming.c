@@ -4,6 +4,7 @@
 #include "ops/stream_network.h"
 #include "cluster/pki.h"
 #include "guest/host.h"
+#include "guest/migrate/channels.h"
 #include "guest/migrate/migrate.h"
 
 /* What the source of a live migration asks of its target: whether it can come, a task that waits
@@ -20,6 +21,8 @@ typedef struct {
     bool kvm;
     bool paused;
     bool postcopy;
+    bool insecure;
+    int64_t channels;
     char *generation;
     char *migration_network;
     char *volumes;
@@ -116,6 +119,7 @@ state_run(ApiCall *call, const void *data, GError **error)
     } else {
         json_object_set_array_member(answer, "reasons", reasons_json(cfs, args));
         add_cpu_offer(answer, args);
+        json_object_set_int_member(answer, "channels", channels_of_this_node());
     }
     if (task != NULL) {
         json_object_set_object_member(answer, "task", task);
@@ -155,6 +159,11 @@ static const ApiParam incoming_params[] = {
               .doc = "The VM is paused, and stays paused."),
     API_PARAM(IncomingArgs, postcopy, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Post-copy is allowed."),
+    API_PARAM(IncomingArgs, channels, API_INTEGER, .optional = true, API_MIN(0),
+              API_MAX(CHANNELS_MAX), .def = "0",
+              .doc = "Number of parallel connections (multifd); 0: a single stream."),
+    API_PARAM(IncomingArgs, insecure, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "The single stream has no TLS."),
     API_PARAM(IncomingArgs, volumes, API_STRING, .optional = true, .max_length = 65536,
               .doc = "Volume names on this node: OLD=NEW OLD=NEW."),
     { 0 },
@@ -227,6 +236,8 @@ incoming_run(ApiCall *call, const void *data, GError **error)
         .kvm = args->kvm,
         .paused = args->paused,
         .postcopy = args->postcopy,
+        .channels = (int)args->channels,
+        .insecure = args->insecure,
         .volumes = args->volumes,
         .ask_source = ask_source,
         .data = &asker,

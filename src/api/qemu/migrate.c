@@ -2,6 +2,7 @@
 #include "api/bandwidth.h"
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
+#include "cfs/datacenter.h"
 #include "ops/ha/failback.h"
 #include "ops/ha/migrate.h"
 
@@ -17,6 +18,7 @@ typedef struct {
     int64_t bwlimit;
     char *migration_type;
     char *migration_network;
+    double max_downtime;
     bool force;
     bool postcopy;
     bool dry_run;
@@ -51,7 +53,13 @@ static const ApiParam migrate_params[] = {
               .doc =
                   "Bandwidth limit; 0: none. By default the limit of the datacenter or storage."),
     API_PARAM(MigrateArgs, migration_type, API_ENUM, .optional = true,
-              API_VALUES("secure", "insecure"), .doc = "Ignored: migration always uses TLS."),
+              API_VALUES("secure", "insecure"),
+              .doc = "insecure: send memory and disks unencrypted (root@pam only). By default the "
+                     "type of the datacenter."),
+    API_PARAM(MigrateArgs, max_downtime, API_NUMBER, API_NAME("max-downtime"), .optional = true,
+              API_MIN(0.001), API_MAX(DATACENTER_DOWNTIME_MAX_S),
+              .doc = "Seconds up to which the allowed downtime rises while the migration does not "
+                     "converge. By default migration_max_downtime of the datacenter."),
     API_PARAM(MigrateArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",
               .doc = "Network for the stream."),
     API_PARAM(MigrateArgs, force, API_BOOLEAN, .optional = true,
@@ -174,6 +182,17 @@ say_verdict(const char *node, GPtrArray *reasons, gpointer data)
     }
 }
 
+/* Earlier releases accepted "insecure" from every user, without effect, so it is not refused. */
+static const char *
+allowed_type(ApiCall *call, const char *type)
+{
+    if (g_strcmp0(type, "insecure") == 0 && !api_is_root(call)) {
+        api_log(call, "only root may use migration_type insecure: the datacenter's type applies");
+        return NULL;
+    }
+    return type;
+}
+
 static bool
 migrate(ApiCall *call, const MigrateArgs *args, GError **error)
 {
@@ -194,9 +213,6 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
                                      args->migration_network, args->force, say_verdict, &run,
                                      error);
     }
-    if (g_strcmp0(args->migration_type, "insecure") == 0) {
-        api_log(call, "migration_type insecure: migration streams are always encrypted");
-    }
     VmMigrate options = {
         .target = args->target,
         .online = args->online,
@@ -205,6 +221,8 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
         .bwlimit_kib_s = api_given(call, "bwlimit")
                              ? qemu_migration_limit(call, guest.cfs, args->vmid, args->bwlimit)
                              : -1,
+        .type = allowed_type(call, args->migration_type),
+        .max_downtime_s = args->max_downtime,
         .network = args->migration_network,
         .targetstorage = args->targetstorage,
     };

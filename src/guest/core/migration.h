@@ -87,6 +87,7 @@ typedef struct {
     MigrationQemu qemu;
     uint64_t transferred_bytes, remaining_bytes, total_bytes;
     uint64_t dirty_bytes_s; /* what the guest writes */
+    uint64_t zero_bytes;    /* memory that was sent as zero pages, which take no bandwidth */
     double mbit_s;
     int64_t passes;
     int throttle_percent;
@@ -100,6 +101,10 @@ void migration_progress_clear(MigrationProgress *progress);
 /** migration_progress_text: (transfer full): "migration active, transferred 200.0 MiB of 1.0 GiB
  *  VM-state, 110.0 MiB/s[, remaining …][, downtime expected …]" */
 char *migration_progress_text(const MigrationProgress *progress);
+
+/** migration_time_left_text: (transfer full): "00:01:30" at the average rate so far, or "unknown"
+ * while the VM writes as fast as it is sent. */
+char *migration_time_left_text(const MigrationProgress *progress);
 
 /** migration_stops_soon: within @ms the guest may stand still for the last of its memory. */
 bool migration_stops_soon(const MigrationProgress *progress, int64_t ms);

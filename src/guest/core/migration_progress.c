@@ -22,6 +22,7 @@ migration_progress_read(JsonObject *answer, MigrationProgress *progress)
         progress->total_bytes = q_json_int(ram, "total", 0);
         progress->dirty_bytes_s =
             q_json_int(ram, "dirty-pages-rate", 0) * q_json_int(ram, "page-size", 4096);
+        progress->zero_bytes = q_json_int(ram, "duplicate", 0) * q_json_int(ram, "page-size", 4096);
         progress->passes = q_json_int(ram, "dirty-sync-count", 0);
         JsonNode *speed = json_object_get_member(ram, "mbps");
         progress->mbit_s =
@@ -68,6 +69,25 @@ migration_progress_text(const MigrationProgress *progress)
         g_string_append_printf(text, ", VM slowed by %d %%", progress->throttle_percent);
     }
     return g_string_free(text, FALSE);
+}
+
+char *
+migration_time_left_text(const MigrationProgress *progress)
+{
+    /* Zero pages are mostly met in the first pass. */
+    uint64_t sent_bytes =
+        progress->transferred_bytes + (progress->passes < 2 ? progress->zero_bytes : 0);
+    uint64_t sent_bytes_s = sent_bytes * 1000 / (uint64_t)MAX(progress->total_ms, 1);
+    /* After the switch to post-copy, the VM writes on the target. */
+    uint64_t dirty_bytes_s = progress->qemu == MIGRATION_QEMU_ACTIVE ? progress->dirty_bytes_s : 0;
+
+    if (sent_bytes_s <= dirty_bytes_s) {
+        return g_strdup("unknown");
+    }
+    uint64_t gain_bytes_s = sent_bytes_s - dirty_bytes_s;
+    uint64_t left_s = (progress->remaining_bytes + gain_bytes_s - 1) / gain_bytes_s;
+    return g_strdup_printf("%02" G_GUINT64_FORMAT ":%02u:%02u", left_s / 3600,
+                           (unsigned)(left_s / 60 % 60), (unsigned)(left_s % 60));
 }
 
 bool

@@ -36,6 +36,8 @@ typedef struct {
     bool online;           /* a running guest may be moved */
     bool force;            /* a stopped one also if it uses devices of this node */
     bool postcopy;         /* if it does not converge: it may go ahead of its memory (S50) */
+    bool insecure;         /* memory is not encrypted, if the target supports that */
+    double max_downtime_s; /* up to which the allowed downtime rises */
     int64_t bwlimit_kib_s; /* 0: none */
     GuestPace *pace;       /* how that is divided */
     const char *network;   /* (nullable): CIDR; the stream goes through it */
@@ -90,6 +92,8 @@ typedef struct {
     bool kvm;              /* it runs with KVM */
     bool paused;           /* by its user, and is to stay so */
     bool postcopy;         /* it may come ahead of its memory */
+    int channels;          /* as in channels.h; 0: QEMU listens itself, for one connection */
+    bool insecure;         /* that connection has no TLS */
     const char *volumes;   /* (nullable): as in GuestMigrate */
     GuestSourceState (*ask_source)(gpointer data);
     gpointer data;
@@ -103,9 +107,9 @@ bool guest_incoming_connections(uint32_t vmid, int index, const char *lines, GEr
 /** guest_incoming_refuse: tells the source, which waits for guest_incoming(), that it cannot be. */
 void guest_incoming_refuse(const GuestIncoming *incoming, const char *why);
 
-/** guest_incoming_state: (transfer full): {id, source, state, port, offers, error} of the newest
- *  incoming task on this node; state "starting", "listening", "running", "recovering", "failed".
- *  NULL: there was none */
+/** guest_incoming_state: (transfer full): {id, source, state, port, key, offers, error} of the
+ * newest incoming task on this node; state "starting", "listening", "running", "recovering",
+ * "failed". NULL: there was none */
 JsonObject *guest_incoming_state(uint32_t vmid);
 
 /** guest_outgoing_state: (transfer full): {running, completed, broken} of the QEMU here. */

@@ -46,6 +46,9 @@ void migrate_tls_remove(Qmp *qmp, uint32_t vmid); /* @qmp (nullable) */
 bool migrate_tls_stop(Qmp *qmp, GError **error);
 
 bool migrate_set_capabilities(Qmp *qmp, const char *const *names, bool on, GError **error);
+/** migrate_set_channels: switches multifd on, or with 0 off. QEMU remembers it from its last
+ *  migration. */
+bool migrate_set_channels(Qmp *qmp, int channels, GError **error);
 bool migrate_query(Qmp *qmp, MigrationProgress *progress, GError **error);
 
 /** migrate_query_source: as migrate_query(), where the guest goes from. A guest that once came by a

@@ -89,6 +89,11 @@ ask(Source *source, bool begin, GError **error)
         if (job->postcopy) {
             json_object_set_boolean_member(parameters, "postcopy", TRUE);
         }
+        if (source->channels > 0) {
+            json_object_set_int_member(parameters, "channels", source->channels);
+        } else if (source->insecure) {
+            json_object_set_boolean_member(parameters, "insecure", TRUE);
+        }
         q_json_set_optional(parameters, "migration_network", job->network);
     }
     return job->ask(begin, parameters, job->ask_data, error);
@@ -137,6 +142,7 @@ look_once(Source *source, bool *ready, GError **error)
                               source->job->target);
     }
     source->target_takes_cpu = offer != NULL;
+    source->target_channels = (int)q_json_int(answer, "channels", 0);
     take_boot(source, answer);
     *ready = !migrate_is_guarded(source->own_generation)
              || (cfs_generation_parse(q_json_string(answer, "generation", ""),
@@ -194,7 +200,7 @@ ask_task_interruptibly(Source *source)
 }
 
 bool
-migrate_wait_for_target(Source *source, int *port, char **address, GError **error)
+migrate_wait_for_target(Source *source, GError **error)
 {
     int64_t began_ms = q_clock_mono_ms(), deadline_ms = began_ms + TARGET_READY_MS;
 
@@ -204,6 +210,7 @@ migrate_wait_for_target(Source *source, int *port, char **address, GError **erro
     }
     migrate_stamp(&source->job->call, "starting VM %u on remote node '%s'", source->job->call.vmid,
                   source->job->target);
+    migrate_choose_transport(source);
     g_autoptr(JsonObject) begun = ask(source, true, error);
 
     if (begun == NULL) {
@@ -216,8 +223,9 @@ migrate_wait_for_target(Source *source, int *port, char **address, GError **erro
         const char *state = ours ? q_json_string(task, "state", "") : "";
 
         if (strcmp(state, "listening") == 0) {
-            *port = (int)q_json_int(task, "port", 0);
-            *address = g_strdup(q_json_string(task, "address", ""));
+            source->port = (int)q_json_int(task, "port", 0);
+            source->address = g_strdup(q_json_string(task, "address", ""));
+            source->key = g_strdup(q_json_string(task, "key", ""));
             return true;
         }
         if (strcmp(state, "failed") == 0) {

@@ -46,6 +46,17 @@ migrate_set_capabilities(Qmp *qmp, const char *const *names, bool on, GError **e
 }
 
 bool
+migrate_set_channels(Qmp *qmp, int channels, GError **error)
+{
+    static const char *const multifd[] = { "multifd", NULL };
+
+    return migrate_set_capabilities(qmp, multifd, channels > 0, error)
+           && (channels == 0
+               || qmp_do(qmp, "migrate-set-parameters",
+                         q_json_with_int("multifd-channels", channels), QMP_COMMAND_MS, error));
+}
+
+bool
 migrate_query(Qmp *qmp, MigrationProgress *progress, GError **error)
 {
     g_autoptr(JsonNode) answer = qmp_command(qmp, "query-migrate", NULL, QMP_COMMAND_MS, error);

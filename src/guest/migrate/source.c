@@ -25,6 +25,8 @@ source_clear(Source *source)
     memory_stream_free(source->memory);
     migrate_connections_free(source->connections);
     g_clear_object(&source->socket);
+    g_free(source->address);
+    g_free(source->key);
     g_free(source->id);
     g_free(source->start_id);
     guest_hardware_clear(&source->hardware);
@@ -106,11 +108,11 @@ copy_ahead(Source *source, GError **error)
 
 /* All that comes before the stream: until then nobody but the records need be told that it ends. */
 static bool
-go_ahead(Source *source, int *port, char **address, GError **error)
+go_ahead(Source *source, GError **error)
 {
     const GuestMigrate *job = source->job;
 
-    return copy_ahead(source, error) && migrate_wait_for_target(source, port, address, error)
+    return copy_ahead(source, error) && migrate_wait_for_target(source, error)
            && (job->copy_disks == NULL
                || job->copy_disks(GUEST_COPY_CHANGES, job->copy_data, error));
 }
@@ -119,17 +121,14 @@ go_ahead(Source *source, int *port, char **address, GError **error)
 static bool
 begin(Source *source, GError **error)
 {
-    int port = 0;
-    g_autofree char *address = NULL;
-
     if (migrate_interrupted()) { /* before anything was asked of the target */
         return q_set_error(error, Q_ERROR_CONFLICT, "received interrupt");
     }
     g_atomic_int_set(&source->ahead, 1);
-    bool begun = go_ahead(source, &port, &address, error);
+    bool begun = go_ahead(source, error);
     if (begun) {
         migrate_connections_begin(source);
-        begun = migrate_begin_stream(source, address, port, error);
+        begun = migrate_begin_stream(source, error);
     }
     g_atomic_int_set(&source->ahead, 0);
     return begun && is_wanted(error);

@@ -21,11 +21,16 @@ typedef struct {
     CfsGeneration own_generation;
     GuestHardware hardware;
     bool target_takes_cpu; /* an older version refuses that parameter */
+    int target_channels;   /* the most that it takes; 0: an older version, which also needs TLS */
+    int channels;          /* as in channels.h; 0: QEMU has one connection of its own */
+    bool insecure;
+    char *address, *key; /* where the target listens; @key: for @channels */
+    int port;
     bool was_running;
     bool paused;     /* by its user */
     bool reserved;   /* that disks go there is on record */
     bool prepared;   /* that the guest does */
-    GSocket *socket; /* (nullable): of the stream, which QEMU has too (atomic) */
+    GSocket *socket; /* (nullable): of the stream, which QEMU has too, or of its relay (atomic) */
     MigrationView view;
     MigrationProgress progress;
     MigrationConvergence convergence;
@@ -61,14 +66,19 @@ bool migrate_look_there(Source *source, GError **error);
  *  record the target may remove a copy that nobody seems to want, while we hand the guest over. */
 bool migrate_reserve(Source *source, GError **error);
 bool migrate_prepare(Source *source, GError **error); /* commits PREPARE */
-bool migrate_wait_for_target(Source *source, int *port, char **address, GError **error);
+bool migrate_wait_for_target(Source *source, GError **error);
 JsonObject *migrate_ask_task(Source *source, GError **error);
 
-/* stream.c */
-bool migrate_begin_stream(Source *source, const char *address, int port, GError **error);
+/* transport.c */
+void migrate_choose_transport(Source *source); /* once the target has been asked what it takes */
+bool migrate_connect(Source *source, Qmp *qmp, GError **error);
+bool migrate_send(Source *source, Qmp *qmp, GError **error); /* gives QEMU that connection */
 /** migrate_hang_up: breaks the stream, whatever QEMU is at; never once the target may have the
  * guest. From any thread. */
 void migrate_hang_up(Source *source);
+
+/* stream.c */
+bool migrate_begin_stream(Source *source, GError **error);
 /** migrate_follow: until one side has the guest for good. */
 MigrationAction migrate_follow(Source *source);
 /** migrate_decide: commits COMMIT or ABORT, if it can; what became of it only the records tell. */

@@ -1,7 +1,5 @@
-#include <glib-unix.h>
-#include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
+#include "guest/migrate/channels.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/unfinished.h"
 #include "guest/writes.h"
@@ -19,15 +17,13 @@
 #define REPORT_MS 1000
 #define REPORT_SLOW_MS 10000
 #define STALL_MS 10000  /* no byte more for so long: QEMU itself would wait for ever */
-#define SWITCH_MS 10000 /* from migrate-continue to its end */
+#define SWITCH_MS 10000 /* from migrate-continue to its end, beyond the allowed downtime */
 #define NO_QUORUM_MS 3000
 #define RETRY_MS 100
 #define OVERTAKEN_MS 2 /* an ABORT that is refused has mostly been made by another */
 #define REFUSALS 3
-#define STREAM_FD "migration"
 #define DOWNTIME_S 0.1
 #define DOWNTIME_DISKS_S 0.05 /* the guest stands still for the last of its disks, too */
-#define DOWNTIME_CAP_MS 1000
 
 /* ------------------------------------------------------------------ the stream */
 
@@ -84,11 +80,12 @@ set_parameters(Source *source, Qmp *qmp, GError **error)
     json_object_set_int_member(parameters, "cpu-throttle-initial", 20);
     json_object_set_int_member(parameters, "cpu-throttle-increment", 10);
     json_object_set_int_member(parameters, "max-cpu-throttle", MIGRATION_THROTTLE_PERCENT);
-    json_object_set_string_member(parameters, "tls-creds", MIGRATE_OBJECT);
-    json_object_set_string_member(parameters, "tls-hostname", source->job->target);
-    return migrate_set_capabilities(qmp, on, true, error)
-           && migrate_set_capabilities(qmp, postcopy, source->job->postcopy, error)
-           && qmp_do(qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error)
+    /* QEMU refuses post-copy beside multifd, and has either from an earlier migration. */
+    return qmp_do(qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error)
+           && migrate_set_capabilities(qmp, on, true, error)
+           && migrate_set_capabilities(qmp, postcopy, false, error)
+           && migrate_set_channels(qmp, source->channels, error)
+           && (!source->job->postcopy || migrate_set_capabilities(qmp, postcopy, true, error))
            && keep_pace(source, qmp, error)
            && set_downtime(qmp, source->convergence.downtime_ms, error);
 }
@@ -103,67 +100,14 @@ choose_downtime(Source *source)
     int64_t limit_ms = (int64_t)(limit_s * 1000);
 
     source->convergence.downtime_ms = MAX(limit_ms, 1);
-    source->convergence.cap_ms = MAX(limit_ms, DOWNTIME_CAP_MS);
-}
-
-static bool
-connect_target(Source *source, const char *address, int port, GError **error)
-{
-    g_autoptr(GSocketAddress) there = g_inet_socket_address_new_from_string(address, port);
-    g_autoptr(GError) cause = NULL;
-    g_autoptr(GSocket) socket =
-        there != NULL ? g_socket_new(g_socket_address_get_family(there), G_SOCKET_TYPE_STREAM,
-                                     G_SOCKET_PROTOCOL_TCP, &cause)
-                      : NULL;
-
-    if (socket != NULL) {
-        g_socket_set_timeout(socket, STALL_MS / 1000);
-    }
-    if (socket == NULL || !g_socket_connect(socket, there, source->job->cancel, &cause)) {
-        return q_set_error(error, Q_ERROR_UNREACHABLE, "cannot reach node '%s' at %s, port %d: %s",
-                           source->job->target, address, port,
-                           cause != NULL ? cause->message : "invalid address");
-    }
-    g_atomic_pointer_set(&source->socket, g_steal_pointer(&socket));
-    return true;
-}
-
-void
-migrate_hang_up(Source *source)
-{
-    GSocket *socket = g_atomic_pointer_get(&source->socket);
-
-    if (socket != NULL) {
-        shutdown(g_socket_get_fd(socket), SHUT_RDWR);
-    }
-}
-
-/* On a connection of its own QEMU waits for the TLS handshake with everything it has, the guest
- * too: for ever, if the target hangs or is cut off then. It gets one that does not block; it makes
- * whatever it is given block, so that comes afterwards. */
-static bool
-send_memory(Source *source, Qmp *qmp, GError **error)
-{
-    int fd = g_socket_get_fd(source->socket);
-
-    if (!qmp_give_fd(qmp, STREAM_FD, fd, error)) {
-        return false;
-    }
-    g_unix_set_fd_nonblocking(fd, TRUE, NULL);
-    if (!qmp_do(qmp, "migrate", q_json_with_string("uri", "fd:" STREAM_FD), QMP_COMMAND_MS,
-                error)) {
-        return false;
-    }
-    source->view.qemu = MIGRATION_QEMU_ACTIVE;
-    return true;
+    source->convergence.cap_ms = MAX(limit_ms, (int64_t)(source->job->max_downtime_s * 1000));
 }
 
 bool
-migrate_begin_stream(Source *source, const char *address, int port, GError **error)
+migrate_begin_stream(Source *source, GError **error)
 {
     const GuestCall *call = &source->job->call;
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
-    bool v6 = strchr(address, ':') != NULL;
     g_autofree char *stopped = migrate_stopped_path(call->vmid);
     g_autofree char *paused = migrate_paused_path(call->vmid);
 
@@ -171,20 +115,21 @@ migrate_begin_stream(Source *source, const char *address, int port, GError **err
     unlink(paused);
     guest_migration_begin(call, source->paused);
     choose_downtime(source);
-    if (qmp == NULL || !migrate_tls_add(qmp, call->cfs, call->vmid, false, error)
-        || !set_parameters(source, qmp, error)
-        || (source->paused && !q_file_write_atomic(paused, "", 0, 0600, error))) {
-        return false;
-    }
-    migrate_stamp(call, "starting online/live migration on tcp:%s%s%s:%d (TLS)", v6 ? "[" : "",
-                  address, v6 ? "]" : "", port);
-    if (!connect_target(source, address, port, error)) {
+    if (qmp == NULL || !set_parameters(source, qmp, error)
+        || (source->paused && !q_file_write_atomic(paused, "", 0, 0600, error))
+        || !migrate_connect(source, qmp, error)) {
         return false;
     }
     source->began_ms = source->moved_ms = source->reported_ms = q_clock_mono_ms();
     source->report_each_ms = REPORT_MS;
-    return migrate_interrupted() ? q_set_error(error, Q_ERROR_CONFLICT, "received interrupt")
-                                 : send_memory(source, qmp, error);
+    if (migrate_interrupted()) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "received interrupt");
+    }
+    if (!migrate_send(source, qmp, error)) {
+        return false;
+    }
+    source->view.qemu = MIGRATION_QEMU_ACTIVE;
+    return true;
 }
 
 /* ------------------------------------------------------------------ looking */
@@ -199,7 +144,8 @@ report(Source *source, int64_t now_ms)
         return;
     }
     g_autofree char *text = migration_progress_text(&source->progress);
-    migrate_stamp(&source->job->call, "%s", text);
+    g_autofree char *left = migration_time_left_text(&source->progress);
+    migrate_stamp(&source->job->call, "%s, time left %s", text, left);
     source->reported_ms = now_ms;
     if (now_ms - source->began_ms > REPORT_SLOW_MS) {
         source->report_each_ms = REPORT_SLOW_MS;
@@ -230,7 +176,7 @@ judge_convergence(Source *source, Qmp *qmp)
         migrate_give_reason(source,
                             "does not converge: the VM writes %s/s, the link carries %.1f MiB/s, "
                             "even with the VM slowed by %d %%; raise the bandwidth limit or "
-                            "migrate_downtime, migrate when it writes less, or allow --postcopy",
+                            "--max-downtime, migrate when it writes less, or allow --postcopy",
                             dirty, source->progress.mbit_s * 1000 * 1000 / 8 / (1024.0 * 1024),
                             source->progress.throttle_percent);
         source->view.cancel = true;
@@ -251,7 +197,7 @@ is_stalled(const Source *source, int64_t now_ms)
     }
     if (source->view.continued) {
         return source->view.qemu != MIGRATION_QEMU_COMPLETED
-               && now_ms - source->continued_ms > SWITCH_MS;
+               && now_ms - source->continued_ms > SWITCH_MS + 2 * source->convergence.downtime_ms;
     }
     return (source->view.qemu == MIGRATION_QEMU_ACTIVE && now_ms - source->moved_ms > STALL_MS)
            || (source->view.qemu == MIGRATION_QEMU_PRE_SWITCHOVER
@@ -283,6 +229,20 @@ judge_progress(Source *source)
     report(source, now_ms);
 }
 
+/* Behind a relay, QEMU only knows that its local socket was closed. */
+static void
+explain_failure(Source *source)
+{
+    g_autofree char *relayed =
+        source->channels > 0 && source->socket != NULL ? channels_failure(source->socket) : NULL;
+    const char *cause = relayed != NULL ? relayed : source->progress.error;
+
+    if (cause != NULL) {
+        migrate_give_reason(source, "the stream to node '%s' has failed: %s", source->job->target,
+                            cause);
+    }
+}
+
 static void
 look_at_qemu(Source *source, Qmp *qmp)
 {
@@ -293,9 +253,8 @@ look_at_qemu(Source *source, Qmp *qmp)
             migration_progress_clear(&source->progress);
             source->progress = progress;
             source->view.qemu = progress.qemu;
-            if (progress.qemu == MIGRATION_QEMU_FAILED && progress.error != NULL) {
-                migrate_give_reason(source, "the stream to node '%s' has failed: %s",
-                                    source->job->target, progress.error);
+            if (progress.qemu == MIGRATION_QEMU_FAILED) {
+                explain_failure(source);
             }
             if (progress.qemu == MIGRATION_QEMU_ACTIVE && !source->view.cancel) {
                 keep_pace(source, qmp, NULL); /* or at the next look */

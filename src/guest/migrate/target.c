@@ -36,6 +36,7 @@ target_clear(Target *target)
     guest_build_clear(&target->build);
     qmp_free(target->qmp);
     qmp_free(target->urgent);
+    channels_receiver_free(target->channels);
     g_free(target->outside);
     g_free(target->source_start);
     g_clear_pointer(&target->lock, q_file_unlock);
@@ -77,6 +78,9 @@ target_tell_state(const Target *target, const char *state, const char *error)
     json_object_set_string_member(object, "state", state);
     json_object_set_string_member(object, "address", target->job->address);
     json_object_set_int_member(object, "port", target->port);
+    if (target->channels != NULL && strcmp(state, "listening") == 0) {
+        json_object_set_string_member(object, "key", channels_receiver_key(target->channels));
+    }
     json_object_set_int_member(object, "offers", target->offers);
     json_object_set_boolean_member(object, "stays-paused", target->job->paused);
     q_json_set_optional(object, "error", error);
@@ -274,13 +278,43 @@ take_stream(Target *target, GError **error)
 }
 
 static bool
+require_tls(Target *target, GError **error)
+{
+    const GuestIncoming *job = target->job;
+
+    if (!migrate_tls_add(target->qmp, job->call.cfs, job->call.vmid, true, error)
+        || !admit_source(target->qmp, job->source_dn, error)) {
+        return false;
+    }
+    JsonObject *parameters = q_json_with_string("tls-creds", MIGRATE_OBJECT);
+    json_object_set_string_member(parameters, "tls-authz", "migration-source");
+    return qmp_do(target->qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error);
+}
+
+static bool
+take_channels(Target *target, GError **error)
+{
+    const GuestIncoming *job = target->job;
+    g_autofree char *path = qmp_socket_path(job->call.vmid, CHANNELS_SOCKET);
+    g_autofree char *uri = g_strconcat("unix:", path, NULL);
+
+    if (!migrate_set_channels(target->qmp, job->channels, error)
+        || !qmp_do(target->qmp, "migrate-incoming", q_json_with_string("uri", uri), QMP_COMMAND_MS,
+                   error)) {
+        return false;
+    }
+    target->channels = channels_receiver_new(job->call.vmid, job->address, job->channels, error);
+    target->port = target->channels != NULL ? channels_receiver_port(target->channels) : 0;
+    return target->channels != NULL;
+}
+
+static bool
 listen_for_source(Target *target, GError **error)
 {
     static const char *const capabilities[] = { "events", "late-block-activate", "return-path",
                                                 NULL };
     static const char *const postcopy[] = { "postcopy-ram", NULL };
     const GuestIncoming *job = target->job;
-    JsonObject *parameters;
 
     target->qmp = qmp_connect(job->call.vmid, QMP_CONNECT_MS, error);
     if (job->postcopy) {
@@ -289,16 +323,12 @@ listen_for_source(Target *target, GError **error)
     if (target->qmp == NULL || (job->postcopy && target->urgent == NULL)
         || !guest_set_links(target->qmp, target->build.command, error)
         || !migrate_set_capabilities(target->qmp, capabilities, true, error)
-        || (job->postcopy && !migrate_set_capabilities(target->qmp, postcopy, true, error))
-        || !migrate_tls_add(target->qmp, job->call.cfs, job->call.vmid, true, error)
-        || !admit_source(target->qmp, job->source_dn, error)) {
+        || (job->postcopy && !migrate_set_capabilities(target->qmp, postcopy, true, error))) {
         return false;
     }
-    parameters = json_object_new();
-    json_object_set_string_member(parameters, "tls-creds", MIGRATE_OBJECT);
-    json_object_set_string_member(parameters, "tls-authz", "migration-source");
-    return qmp_do(target->qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error)
-           && take_stream(target, error);
+    return job->channels > 0
+               ? take_channels(target, error)
+               : (job->insecure || require_tls(target, error)) && take_stream(target, error);
 }
 
 /* ------------------------------------------------------------------ while QEMU starts */
@@ -306,6 +336,7 @@ listen_for_source(Target *target, GError **error)
 typedef struct {
     Migration migration;
     int over, *given_up;
+    int interval_ms;
 } Watch;
 
 /* The source may end it at any time, and whoever waits for a QEMU that starts hears nothing: it
@@ -318,11 +349,16 @@ watch_fate(gpointer data)
 
     watch->migration.cfs = cfs;
     while (cfs != NULL && !g_atomic_int_get(&watch->over)) {
-        if (migrate_fate(&watch->migration) == MIGRATION_SOURCE) {
+        MigrationFate fate = migrate_fate(&watch->migration);
+
+        if (fate == MIGRATION_TARGET) {
+            break; /* the VM is ours, whatever is recorded later */
+        }
+        if (fate == MIGRATION_SOURCE || fate == MIGRATION_NOBODY) {
             g_atomic_int_set(watch->given_up, 1);
             kill_qemu(watch->migration.vmid);
         }
-        g_usleep(FATE_MS * 1000);
+        g_usleep((gulong)watch->interval_ms * 1000);
     }
     return NULL;
 }
@@ -330,7 +366,9 @@ watch_fate(gpointer data)
 static bool
 begin_listening(Target *target, GError **error)
 {
-    Watch watch = { .migration = target->migration, .given_up = &target->given_up };
+    Watch watch = { .migration = target->migration,
+                    .given_up = &target->given_up,
+                    .interval_ms = FATE_MS };
     GThread *thread = g_thread_new("fate", watch_fate, &watch);
     bool listens = run_qemu(target, error) && listen_for_source(target, error);
 
@@ -560,6 +598,24 @@ receive(Target *target, GError **error)
     }
 }
 
+/* With multifd, a QEMU whose stream has stopped may wait for it in its main loop, and respond to no
+ * command. */
+static bool
+receive_watched(Target *target, GError **error)
+{
+    Watch watch = { .migration = target->migration,
+                    .given_up = &target->given_up,
+                    .interval_ms = EVENT_MS };
+    GThread *thread = target->channels != NULL ? g_thread_new("fate", watch_fate, &watch) : NULL;
+    bool arrived = receive(target, error);
+
+    g_atomic_int_set(&watch.over, 1);
+    if (thread != NULL) {
+        g_thread_join(thread);
+    }
+    return arrived;
+}
+
 /* ------------------------------------------------------------------ all of it */
 
 static bool
@@ -586,7 +642,7 @@ incoming(Target *target, GError **error)
         target_tell_state(target, "listening", NULL);
         migrate_stamp(call, "waiting for VM %u at %s, port %d", call->vmid, target->job->address,
                       target->port);
-        arrived = receive(target, error);
+        arrived = receive_watched(target, error);
     }
     if (!arrived) {
         if (target->broken_ms == 0 || target->view.fate == MIGRATION_TARGET) {

@@ -1,5 +1,6 @@
 #pragma once
 #include "guest/disks.h"
+#include "guest/migrate/channels.h"
 #include "guest/migrate/migrate_priv.h"
 
 /*
@@ -17,6 +18,7 @@ typedef struct {
     QFileLock *lock;
     Qmp *qmp;
     int port;
+    ChannelsReceiver *channels; /* (nullable) */
     MigrationView view;
     int64_t began_ms, completed_ms, asked_ms, members_ms;
     int64_t ran_ms;    /* when the guest was let run */

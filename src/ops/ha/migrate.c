@@ -32,6 +32,12 @@ ha_migrate_options_text(const VmMigrate *options)
     if (options->postcopy) {
         g_string_append(text, "&postcopy=1");
     }
+    if (options->type != NULL) {
+        g_string_append_printf(text, "&type=%s", options->type);
+    }
+    if (options->max_downtime_s > 0) {
+        g_string_append_printf(text, "&max-downtime-ms=%.0f", options->max_downtime_s * 1000);
+    }
     return text->len > 0 ? g_strdup(text->str + 1) : NULL;
 }
 
@@ -41,6 +47,7 @@ ha_migrate_options_parse(const char *text, VmMigrate *options)
     g_autoptr(GHashTable) given =
         text != NULL ? g_uri_parse_params(text, -1, "&", G_URI_PARAMS_NONE, NULL) : NULL;
     const char *limit = given != NULL ? g_hash_table_lookup(given, "bwlimit") : NULL;
+    const char *downtime_ms = given != NULL ? g_hash_table_lookup(given, "max-downtime-ms") : NULL;
     gint64 kib_s = -1;
 
     if (limit != NULL) {
@@ -49,6 +56,8 @@ ha_migrate_options_parse(const char *text, VmMigrate *options)
     options->bwlimit_kib_s = kib_s;
     options->network =
         given != NULL ? g_intern_string(g_hash_table_lookup(given, "network")) : NULL;
+    options->type = given != NULL ? g_intern_string(g_hash_table_lookup(given, "type")) : NULL;
+    options->max_downtime_s = downtime_ms != NULL ? g_ascii_strtod(downtime_ms, NULL) / 1000 : 0;
     options->postcopy =
         given != NULL && g_strcmp0(g_hash_table_lookup(given, "postcopy"), "1") == 0;
 }

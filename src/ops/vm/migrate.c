@@ -136,6 +136,10 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         .online = options->online,
         .force = options->force,
         .postcopy = options->postcopy || datacenter_postcopy(guest->cfs),
+        .insecure = options->type != NULL ? strcmp(options->type, "insecure") == 0
+                                          : datacenter_is_insecure(guest->cfs, "migration"),
+        .max_downtime_s = options->max_downtime_s > 0 ? options->max_downtime_s
+                                                      : datacenter_max_downtime_s(guest->cfs),
         .bwlimit_kib_s = kib_s,
         .pace = &pace,
         .network = network != NULL ? network : fallback,
@@ -147,7 +151,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         .send_connections = send_connections,
     };
     ReplicationRun run = { .cfs = guest->cfs,
-                           .open = stream_open,
+                           .open = job.insecure ? stream_open_insecure : stream_open,
                            .network = job.network,
                            .data = ops,
                            .say = say_stamped,

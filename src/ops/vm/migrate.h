@@ -10,6 +10,8 @@ typedef struct {
     bool force;                /* local devices do not hold back a stopped VM */
     bool postcopy;             /* allowed; datacenter.cfg may allow it too */
     int64_t bwlimit_kib_s;     /* 0: no limit; -1: the configured one */
+    const char *type;          /* "secure", "insecure"; NULL: the configured one */
+    double max_downtime_s;     /* 0: the configured one */
     const char *network;       /* (nullable): CIDR */
     const char *targetstorage; /* (nullable) */
 } VmMigrate;

@@ -321,6 +321,35 @@ test_progress(void)
 }
 
 static void
+test_time_left(void)
+{
+    /* clang-format off */
+    static const struct { MigrationQemu qemu; int passes; uint64_t remaining, sent, zero, dirty_s; const char *text; } cases[] = {
+        { MIGRATION_QEMU_ACTIVE,   1, 1000,       0,       0,        0,       "unknown" },
+        { MIGRATION_QEMU_ACTIVE,   2, 1000,       2000000, 0,        1000000, "unknown" },
+        { MIGRATION_QEMU_ACTIVE,   1, 1000,       2000000, 0,        0,       "00:00:01" },
+        { MIGRATION_QEMU_ACTIVE,   1, 45000000,   2000000, 16000000, 0,       "00:00:05" },
+        { MIGRATION_QEMU_ACTIVE,   2, 45000000,   2000000, 16000000, 500000,  "00:01:30" },
+        { MIGRATION_QEMU_POSTCOPY, 9, 45000000,   2000000, 0,        2000000, "00:00:45" },
+        { MIGRATION_QEMU_ACTIVE,   1, 1ULL << 40, 2000000, 0,        0,       "305:25:12" },
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        MigrationProgress progress = { .qemu = cases[i].qemu,
+                                       .remaining_bytes = cases[i].remaining,
+                                       .passes = cases[i].passes,
+                                       .transferred_bytes = cases[i].sent,
+                                       .zero_bytes = cases[i].zero,
+                                       .dirty_bytes_s = cases[i].dirty_s,
+                                       .total_ms = 2000 };
+        g_autofree char *text = migration_time_left_text(&progress);
+
+        g_assert_cmpstr(text, ==, cases[i].text);
+    }
+}
+
+static void
 test_stops_soon(void)
 {
     MigrationProgress progress = { .qemu = MIGRATION_QEMU_ACTIVE, .remaining_bytes = 10000000 };
@@ -372,5 +401,6 @@ main(int argc, char **argv)
     g_test_add_func("/guest/migration/progress", test_progress);
     g_test_add_func("/guest/migration/stops-soon", test_stops_soon);
     g_test_add_func("/guest/migration/convergence", test_convergence);
+    g_test_add_func("/migration/time-left", test_time_left);
     return g_test_run();
 }

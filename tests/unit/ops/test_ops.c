@@ -111,6 +111,7 @@ test_migrate_options(void)
         { .bwlimit_kib_s = 0 },
         { .bwlimit_kib_s = -1, .network = "fd00::/64" },
         { .bwlimit_kib_s = 1024, .network = "10.0.0.0/24", .postcopy = true },
+        { .bwlimit_kib_s = -1, .type = "insecure", .max_downtime_s = 0.25 },
         { .bwlimit_kib_s = -1, .network = "a b,c;d\n&postcopy=1" },
     };
     VmMigrate back = { 0 };
@@ -122,6 +123,8 @@ test_migrate_options(void)
         ha_migrate_options_parse(word, &back);
         g_assert_cmpint(back.bwlimit_kib_s, ==, cases[i].bwlimit_kib_s);
         g_assert_cmpstr(back.network, ==, cases[i].network);
+        g_assert_cmpstr(back.type, ==, cases[i].type);
+        g_assert_cmpfloat(back.max_downtime_s, ==, cases[i].max_downtime_s);
         g_assert_true(back.postcopy == cases[i].postcopy);
     }
     ha_migrate_options_parse("bwlimit=-5&future=1", &back);

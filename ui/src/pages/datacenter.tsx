@@ -190,6 +190,11 @@ function Options() {
                                 parts: all({ type: t('Type'), network: t('Network'), postcopy: t('Post-copy') }),
                             },
                             {
+                                name: 'migration_max_downtime',
+                                label: t('Maximum downtime of a migration (s)'),
+                                placeholder: '1',
+                            },
+                            {
                                 name: 'replication',
                                 label: t('Replication settings'),
                                 parts: all({ type: t('Type'), network: t('Network') }),

@@ -205,6 +205,7 @@ export const de: Record<string, string> = {
     'HA settings': 'HA-Einstellungen',
     'Cluster resource scheduling': 'Verteilung im Cluster',
     Fencing: 'Fencing',
+    'Maximum downtime of a migration (s)': 'Maximale Ausfallzeit einer Migration (s)',
     'Migration settings': 'Einstellungen für Migration',
     'Bandwidth limits': 'Bandbreitengrenzen',
     'Range of new VM IDs': 'Bereich neuer VM-IDs',
