@@ -12,13 +12,13 @@ migrate_sparse() { # VMID GIB FORMAT
     must guest_create_sparse node1 "$@"
     must on node1 qm start "$1"
     for round in 1 2 3 4 5 6 7; do
-        for piece in 0 1 2; do guest_io $node "$1" "write -P $round $(($2 * 1024 * piece / 3 + 8))M 64k"; done
-        began=$(now_ms) sent=$(node_sent $node bytes)
-        log=$(on $node qm migrate "$1" "$(other_node $node)" --online 2>&1) || { echo "# $2 GiB: ${log##*$'\n'}" >&2; return 1; }
-        echo "$(sed -n 's/.*- downtime \([0-9]*\) ms.*/\1/p' <<< "$log") $(($(now_ms) - began)) $((($(node_sent $node bytes) - sent) / 1024))"
-        node=$(other_node $node)
+        for piece in 0 1 2; do guest_io "$node" "$1" "write -P $round $(($2 * 1024 * piece / 3 + 8))M 64k"; done
+        began=$(now_ms) sent=$(node_sent "$node" bytes)
+        log=$(on "$node" qm migrate "$1" "$(other_node "$node")" --online 2>&1) || { echo "# $2 GiB: ${log##*$'\n'}" >&2; return 1; }
+        echo "$(sed -n 's/.*- downtime \([0-9]*\) ms.*/\1/p' <<< "$log") $(($(now_ms) - began)) $((($(node_sent "$node" bytes) - sent) / 1024))"
+        node=$(other_node "$node")
     done
-    on $node qm stop "$1" > /dev/null && has_sparse_data $node "$(disk_path $node "$1")" "$2"
+    on "$node" qm stop "$1" > /dev/null && has_sparse_data "$node" "$(disk_path "$node" "$1")" "$2"
 }
 median_of() { cut -d ' ' -f "$1" <<< "$2" | median; } # COLUMN LINES
 
@@ -37,7 +37,7 @@ row_migration-pause() {
 
 add_psk() {
     local node
-    for node in node1 node2; do must on $node sh -c 'mkdir /run/psk; echo qemu:00112233445566778899aabbccddeeff > /run/psk/keys.psk'; done
+    for node in node1 node2; do must on "$node" sh -c 'mkdir /run/psk; echo qemu:00112233445566778899aabbccddeeff > /run/psk/keys.psk'; done
 }
 
 nbdcopy_cpu_ms() { # PATH
@@ -82,9 +82,9 @@ time_migrations() {
     local node=node1 round cpu began lines=''
     for round in 1 2 3 4; do
         cpu=$(both_cpu_ms) began=$(now_ms)
-        "$1" $node "$(other_node $node)" > /dev/null || return
+        "$1" "$node" "$(other_node "$node")" > /dev/null || return
         lines+="$(($(now_ms) - began)) $(($(both_cpu_ms) - cpu))"$'\n'
-        node=$(other_node $node)
+        node=$(other_node "$node")
     done
     echo "$(printf %s "$lines" | cut -d ' ' -f 2 | least) $(printf %s "$lines" | cut -d ' ' -f 1 | least)"
 }
@@ -124,8 +124,8 @@ migrate_libvirt() {
 start_libvirt() {
     local node arguments
     for node in node1 node2; do
-        on $node sh -c 'setsid "$0" > /dev/null 2>&1 &' "$here/libvirtd"
-        must within 60 on $node virsh -c qemu:///system list 2> /dev/null
+        on "$node" sh -c 'setsid "$0" > /dev/null 2>&1 &' "$here/libvirtd"
+        must within 60 on "$node" virsh -c qemu:///system list 2> /dev/null
     done
     arguments=$(loaders | sed "s|.*|<q:arg value='-device'/><q:arg value='&'/>|")
     must on node1 sh -c 'echo "$0" > /run/theirs.xml && virsh -q -c qemu:///system create /run/theirs.xml' \

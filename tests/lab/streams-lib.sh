@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2154,SC2034 # lib.sh sets guest_idle, and the tests read job_log
 # What the tests and benchmarks of streams between nodes share.
 
 # vm_create_filled NODE VMID MIB [options]: an idle VM with MIB of random data in its memory, from 16 MiB on. The firmware uses the top.
