@@ -160,7 +160,7 @@ grow(Disk *disk, uint64_t bytes, GError **error)
     g_autofree char *node = g_strdup_printf("drive-%s", disk->key);
     json_object_set_string_member(arguments, "node-name", node);
     json_object_set_int_member(arguments, "size", bytes);
-    return qmp_do(disk->qmp, "block_resize", arguments, RESIZE_MS, error);
+    return qmp_do_long(disk->qmp, "block_resize", arguments, RESIZE_MS, error);
 }
 
 bool

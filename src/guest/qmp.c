@@ -8,10 +8,12 @@
 #include "guest/frozen.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
+#include "sys/progress.h"
 
 #define MESSAGE_MAX (4 << 20)
 #define EVENTS_MAX 256
 #define FINISH_POLL_MS 5
+#define PROGRESS_POLL_MS 1000
 
 struct Qmp {
     int fd;
@@ -290,6 +292,43 @@ qmp_command(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms
     return send_command(qmp, command, arguments, error)
                ? read_answer(qmp, command, timeout_ms, error)
                : NULL;
+}
+
+uint64_t
+qmp_progress(const Qmp *qmp)
+{
+    struct ucred qemu;
+    socklen_t size = sizeof qemu;
+
+    return getsockopt(qmp->fd, SOL_SOCKET, SO_PEERCRED, &qemu, &size) == 0
+               ? q_progress_of_process(qemu.pid)
+               : 0;
+}
+
+JsonNode *
+qmp_command_long(Qmp *qmp, const char *command, JsonObject *arguments, int stall_ms, GError **error)
+{
+    QProgress progress = q_progress_start(stall_ms);
+    g_autoptr(GError) cause = NULL;
+    JsonNode *answer = qmp_command(qmp, command, arguments, PROGRESS_POLL_MS, &cause);
+
+    while (g_error_matches(cause, Q_ERROR, Q_ERROR_TIMEOUT)
+           && !q_progress_is_stalled(&progress, qmp_progress(qmp))) {
+        g_clear_error(&cause);
+        answer = read_answer(qmp, command, PROGRESS_POLL_MS, &cause);
+    }
+    if (answer == NULL) {
+        q_propagate_error(error, &cause);
+    }
+    return answer;
+}
+
+bool
+qmp_do_long(Qmp *qmp, const char *command, JsonObject *arguments, int stall_ms, GError **error)
+{
+    g_autoptr(JsonNode) answer = qmp_command_long(qmp, command, arguments, stall_ms, error);
+
+    return answer != NULL;
 }
 
 bool

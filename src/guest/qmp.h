@@ -42,6 +42,14 @@ JsonNode *qmp_command(Qmp *qmp, const char *command, JsonObject *arguments, int 
 /** qmp_do: as qmp_command(), for those who only ask whether it worked. */
 bool qmp_do(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms, GError **error);
 
+/** qmp_command_long: for a command whose work grows with a disk or with memory. It times out only
+ *  when QEMU has done no I/O for @stall_ms. */
+JsonNode *qmp_command_long(Qmp *qmp, const char *command, JsonObject *arguments, int stall_ms,
+                           GError **error);
+bool qmp_do_long(Qmp *qmp, const char *command, JsonObject *arguments, int stall_ms,
+                 GError **error);
+uint64_t qmp_progress(const Qmp *qmp); /* q_progress_of_process() of its QEMU */
+
 /** qmp_status: (transfer full): "running", "paused", … */
 char *qmp_status(Qmp *qmp, int timeout_ms, GError **error);
 

@@ -129,7 +129,7 @@ snapshot_by_qemu(const Work *work, Qmp *qmp, GError **error)
         json_object_unref(arguments);
         return true;
     }
-    return qmp_do(qmp, "transaction", arguments, DISK_MS, error);
+    return qmp_do_long(qmp, "transaction", arguments, DISK_MS, error);
 }
 
 /* The drive as which QEMU has @image open and keeps its snapshots; NULL: the storage does it. A
@@ -179,8 +179,8 @@ snapshot_other(const Work *work, const GuestImage *image, GError **error)
     }
     g_autoptr(Qmp) qmp = connect_for(work, image->key, error);
     return qmp != NULL
-           && qmp_do(qmp, "blockdev-snapshot-internal-sync", node_and_name(image->key, work->name),
-                     DISK_MS, error);
+           && qmp_do_long(qmp, "blockdev-snapshot-internal-sync",
+                          node_and_name(image->key, work->name), DISK_MS, error);
 }
 
 /* @qmp: NULL: the guest does not run. */
@@ -215,8 +215,8 @@ remove_one(const Work *work, const GuestImage *image, GError **error)
     if (qmp == NULL) {
         return false;
     }
-    if (qmp_do(qmp, "blockdev-snapshot-delete-internal-sync", node_and_name(key, work->name),
-               DISK_MS, &failed)) {
+    if (qmp_do_long(qmp, "blockdev-snapshot-delete-internal-sync", node_and_name(key, work->name),
+                    DISK_MS, &failed)) {
         return true;
     }
     /* What is not there is removed. */

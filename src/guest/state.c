@@ -10,6 +10,7 @@
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "sys/clock.h"
+#include "sys/progress.h"
 #include "sys/space.h"
 
 #define FD_NAME "state"
@@ -23,11 +24,12 @@
 static bool
 wait_for(const GuestCall *call, Qmp *qmp, bool pause, const char *written, GError **error)
 {
-    int64_t said_ms = q_clock_mono_ms(), moved_ms = said_ms, seen = -1;
+    int64_t said_ms = q_clock_mono_ms();
+    QProgress progress = q_progress_start(STALL_MS);
     bool stopped = false;
 
     for (;;) {
-        g_autoptr(JsonNode) answer = qmp_command(qmp, "query-migrate", NULL, QMP_COMMAND_MS, error);
+        g_autoptr(JsonNode) answer = qmp_command_long(qmp, "query-migrate", NULL, STALL_MS, error);
         JsonObject *info =
             answer != NULL && JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
         JsonObject *ram = info != NULL ? q_json_object(info, "ram") : NULL;
@@ -55,11 +57,8 @@ wait_for(const GuestCall *call, Qmp *qmp, bool pause, const char *written, GErro
             guest_say(call, "the VM changes its memory too fast: pausing it for the rest");
             stopped = qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, NULL);
         }
-        if (done != seen) {
-            seen = done;
-            moved_ms = now_ms;
-        }
-        if (now_ms - moved_ms > STALL_MS) {
+        /* QEMU does not count what it loads. */
+        if (q_progress_is_stalled(&progress, ram != NULL ? (uint64_t)done : qmp_progress(qmp))) {
             return q_set_error(error, Q_ERROR_TIMEOUT,
                                "the storage for the state does not respond");
         }
@@ -149,7 +148,7 @@ guest_state_load(const GuestCall *call, Qmp *qmp, const char *path, GError **err
     }
     arguments = json_object_new();
     json_object_set_string_member(arguments, "uri", "fd:" FD_NAME);
-    return qmp_do(qmp, "migrate-incoming", arguments, QMP_COMMAND_MS, error)
+    return qmp_do_long(qmp, "migrate-incoming", arguments, STALL_MS, error)
            && wait_for(call, qmp, false, NULL, error);
 }
 

@@ -45,7 +45,7 @@ find(const QSection *section, const char *name, Image *image, GError **error)
 static bool
 qemu_img(const char *const *argv, char **out, GError **error)
 {
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = QEMU_IMG_MS }, out, error);
+    return q_run_ok(argv, &(QRunOptions){ .stall_ms = QEMU_IMG_MS }, out, error);
 }
 
 /* ------------------------------------------------------------------ snapshots */

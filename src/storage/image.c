@@ -108,7 +108,7 @@ check_whole(const char *path, const char *format, int64_t cluster_bytes, GError 
     const char *const argv[] = { "qemu-img", "check", "--output=json", "-f", format, path, NULL };
     g_autofree char *out = NULL, *said = NULL;
     int status = q_sandbox_run(&(QSandbox){ .input = path }, argv,
-                               &(QRunOptions){ .timeout_ms = CHECK_MS }, &out, &said, error);
+                               &(QRunOptions){ .stall_ms = CHECK_MS }, &out, &said, error);
 
     if (status < 0 || status == CHECK_UNSUPPORTED) {
         return status > 0;

@@ -102,7 +102,7 @@ storage_upload_check_sum(const StorageUpload *upload, const char *path, GError *
     g_autofree char *program = g_strdup_printf("%ssum", upload->algorithm);
     const char *const argv[] = { program, path, NULL };
     g_autofree char *out = NULL;
-    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = SUM_MS }, &out, error)) {
+    if (!q_run_ok(argv, &(QRunOptions){ .stall_ms = SUM_MS }, &out, error)) {
         return false;
     }
     out[strcspn(out, " ")] = '\0';
@@ -140,7 +140,7 @@ check_ova(const char *path, GError **error)
     const char *const argv[] = { "tar", "-tf", path, NULL };
     g_autofree char *list = NULL;
 
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = SUM_MS }, &list, error)
+    return q_run_ok(argv, &(QRunOptions){ .stall_ms = SUM_MS }, &list, error)
            && (strstr(list, ".ovf\n") != NULL
                || q_set_error(error, Q_ERROR_INVALID, "the archive holds no .ovf file"));
 }
@@ -184,7 +184,7 @@ put(Storage *storage, Files *files, const char *from, const char *to, GError **e
     if (files_by_nfs(section)) {
         const char *const argv[] = { "qemu-img", "convert", "-f",    "raw", "-O",
                                      "raw",      from,      address, NULL };
-        return q_run_ok(argv, &(QRunOptions){ .timeout_ms = SUM_MS }, NULL, error);
+        return q_run_ok(argv, &(QRunOptions){ .stall_ms = SUM_MS }, NULL, error);
     }
     int failed = sync_file(from, error) ? files_rename(files, from, to) : -1;
     return failed == 0

@@ -11,6 +11,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/progress.h"
 #include "sys/stop.h"
 
 enum { OUTPUT_MAX_BYTES = 16 * 1024 * 1024, HOST_NAME_MAX_BYTES = 256, TICK_MS = 1000 };
@@ -97,12 +98,13 @@ pump_in(int *fd, const char **input)
 /* Until both outputs are closed. Returns false at the deadline, or when the caller's tick() or a
  * signal says so: then @why. */
 static bool
-pump(int fds[3], const QRunOptions *options, GString *out, GString *err, int64_t deadline_ms,
-     const char **why)
+pump(pid_t pid, int fds[3], const QRunOptions *options, GString *out, GString *err,
+     int64_t deadline_ms, const char **why)
 {
     const char *input = options != NULL ? options->input : NULL;
     bool ticks = options != NULL && options->tick != NULL;
-    bool wakes = ticks || q_stop_is_held();
+    QProgress progress = q_progress_start(options != NULL ? options->stall_ms : 0);
+    bool wakes = ticks || progress.limit_ms > 0 || q_stop_is_held();
     int each_ms = ticks && options->tick_ms > 0 ? options->tick_ms : TICK_MS;
     int64_t next_tick_ms = q_clock_mono_ms() + each_ms;
 
@@ -111,6 +113,10 @@ pump(int fds[3], const QRunOptions *options, GString *out, GString *err, int64_t
         int64_t left = deadline_ms == 0 ? -1 : deadline_ms - q_clock_mono_ms();
 
         if (deadline_ms != 0 && left <= 0) {
+            return false;
+        }
+        if (progress.limit_ms > 0
+            && q_progress_is_stalled(&progress, q_progress_of_process(pid) + out->len + err->len)) {
             return false;
         }
         if (q_stop_take()) {
@@ -124,8 +130,8 @@ pump(int fds[3], const QRunOptions *options, GString *out, GString *err, int64_t
                 return false;
             }
         }
-        if (wakes && (left < 0 || left > each_ms)) {
-            left = each_ms;
+        if (wakes && (left < 0 || left > MIN(each_ms, TICK_MS))) {
+            left = MIN(each_ms, TICK_MS);
         }
         if (poll(set, 3, left) < 0 && errno != EINTR) {
             return false;
@@ -205,7 +211,7 @@ q_run(const char *const *argv, const QRunOptions *options, char **out, char **er
         fcntl(fds[0], F_SETFL, O_NONBLOCK); /* a child that does not read must not stop us */
     }
     const char *why = NULL;
-    bool done = pump(fds, options, out_text, err_text, deadline, &why);
+    bool done = pump(pid, fds, options, out_text, err_text, deadline, &why);
     int status = done ? reap(pid, deadline) : -1;
     for (int i = 0; i < 3; i++) {
         if (fds[i] >= 0) {
@@ -216,6 +222,9 @@ q_run(const char *const *argv, const QRunOptions *options, char **out, char **er
         kill_and_reap(pid);
         if (why != NULL) {
             q_set_error(error, Q_ERROR_BUSY, "%s", why);
+        } else if (options != NULL && options->stall_ms > 0 && timeout_ms == 0) {
+            q_set_error(error, Q_ERROR_TIMEOUT, "'%s' made no progress for %d ms", argv[0],
+                        options->stall_ms);
         } else {
             q_set_error(error, Q_ERROR_TIMEOUT, "'%s' did not finish within %d ms", argv[0],
                         timeout_ms);

@@ -3,8 +3,9 @@
 #include "base/error.h"
 
 typedef struct {
-    const char *input;      /* to standard input; NULL: /dev/null */
-    int timeout_ms;         /* 0: none; at its end the child's process group gets SIGKILL */
+    const char *input; /* to standard input; NULL: /dev/null */
+    int timeout_ms;    /* 0: none; at its end the child's process group gets SIGKILL */
+    int stall_ms;      /* 0: none; likewise, after so long without output or I/O (progress.h) */
     const char *const *env; /* "NAME=value" added to ours; NULL: none */
     int input_fd;           /* instead of @input; borrowed; 0: none */
     int output_fd;          /* standard output goes there, not to @out; borrowed; 0: none */

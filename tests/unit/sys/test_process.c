@@ -177,12 +177,32 @@ test_unkillable(void)
     }
 }
 
+static void
+test_stall(void)
+{
+    const char *const printing[] = { "sh", "-c",
+                                     "for i in 1 2 3 4 5 6 7 8; do echo; sleep 0.5; done", NULL };
+    const char *const reading[] = {
+        "sh", "-c",
+        "for i in 1 2 3 4 5 6 7 8; do head -c 1M /dev/zero > /dev/null; sleep 0.5; done", NULL
+    };
+    const char *const waiting[] = { "sh", "-c", "echo begun; sleep 600", NULL };
+    g_autoptr(GError) error = NULL;
+
+    g_assert_true(q_run_ok(printing, &(QRunOptions){ .stall_ms = 3000 }, NULL, NULL));
+    g_assert_true(q_run_ok(reading, &(QRunOptions){ .stall_ms = 3000 }, NULL, NULL));
+    g_assert_false(q_run_ok(waiting, &(QRunOptions){ .stall_ms = 100 }, NULL, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_TIMEOUT);
+    g_assert_nonnull(strstr(error->message, "no progress"));
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/process/output", test_output);
     g_test_add_func("/process/timeout", test_timeout);
+    g_test_add_func("/process/stall", test_stall);
     g_test_add_func("/process/left-behind", test_left_behind);
     g_test_add_func("/process/unkillable", test_unkillable);
     g_test_add_func("/process/missing", test_missing);
