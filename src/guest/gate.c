@@ -17,7 +17,6 @@
 #include "sys/file.h"
 #include "sys/paths.h"
 
-#define GATE_SLICE "quorate.slice"
 #define CGROUP2_MAGIC 0x63677270
 #define UNGUARDED_NAME "u"
 
@@ -196,7 +195,14 @@ gate_enter(CfsGeneration generation, uint32_t vmid, GError **error)
     g_autofree char *root = gate_root(error);
     g_autofree char *folder = NULL;
 
-    if (root == NULL || !make_guest_folder(root, generation, vmid, &folder, error)) {
+    if (root == NULL) {
+        return false;
+    }
+    gate_await_exit(vmid);
+    if (gate_is_frozen(generation, vmid)) {
+        gate_tidy(generation, vmid); /* left by gate_kill_suspended() */
+    }
+    if (!make_guest_folder(root, generation, vmid, &folder, error)) {
         return false;
     }
     /* An empty one, left by an earlier run outside HA, would exempt it in end_writes(). */
@@ -394,6 +400,12 @@ bool
 gate_append_pids(const char *folder, GArray *pids)
 {
     return append_ids(folder, "cgroup.procs", pids);
+}
+
+bool
+gate_append_threads(const char *folder, GArray *tids)
+{
+    return append_ids(folder, "cgroup.threads", tids);
 }
 
 GArray *

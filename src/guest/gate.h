@@ -100,16 +100,21 @@ GArray *gate_pids(uint32_t vmid);
  * SIGKILL to everything in the gates of @vmid, proves it dead (S30: no process, and its TCP sockets
  * destroyed and seen gone; S60: no write left in the kernel's NFS client) and removes its folders.
  *
- * Returns: false with Q_ERROR_TIMEOUT if that is not proven after @wait_ms
+ * Returns: false with Q_ERROR_TIMEOUT if that is not proven after @wait_ms, not counting the time
+ *   in which the kernel frees its memory
  */
 bool gate_kill_guest(uint32_t vmid, int wait_ms, GError **error);
+
+/** gate_kill_suspended: likewise, but does not wait for its memory (guest/gate_exit.h). */
+bool gate_kill_suspended(uint32_t vmid, int wait_ms, GError **error);
 
 /**
  * gate_close:
  *
  * Ends a whole generation, the local end of S29: kills all of g-GEN, proves it dead (S30) and
  * removes it. true also if it was not there: nothing can have entered. Suspended VMs
- * (guest/frozen.h) are spared; their gate stays, frozen.
+ * (guest/frozen.h) are spared; their gate stays, frozen. So it does while the kernel frees the
+ * memory of a VM (guest/gate_exit.h); gate_sweep() removes it.
  *
  * Returns: false with Q_ERROR_TIMEOUT if that is not proven after @wait_ms: leave the watchdog
  * armed

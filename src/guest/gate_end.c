@@ -4,17 +4,41 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "guest/frozen.h"
+#include "guest/gate_exit.h"
 #include "guest/gate_notes.h"
 #include "guest/kill_mark.h"
 #include "guest/nfs_writes.h"
 #include "guest/writes.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/progress.h"
 
 /* Kills the processes in a gate, and proves that none of their writes can still arrive (S30). */
 
 #define GATE_POLL_MS 10
 #define FREEZE_MS 20
+#define EXIT_MS 40 /* a small VM has exited by then; a larger one is examined at this interval */
+#define EXIT_STALL_MS 3000
+
+typedef struct {
+    GateSockets *sockets;
+    GateExit *exits;
+    bool noted; /* all that the killed processes could write to */
+} Kill;
+
+static Kill
+kill_start(void)
+{
+    return (Kill){ gate_sockets_new(), gate_exit_new(), true };
+}
+
+static void
+kill_clear(Kill *kill)
+{
+    gate_sockets_free(kill->sockets);
+    gate_exit_free(kill->exits);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Kill, kill_clear)
 
 /* Freezing is asked for and happens a moment later; what cannot be frozen (D state) is not waited
  * for long: the proof of its death comes later anyway. */
@@ -86,10 +110,9 @@ note_cgroups(const GPtrArray *folders)
  * step, so nobody can enter between the last look and the removal. Frozen first, so that no socket
  * is made between noting the sockets and the death of their owner. */
 static bool
-end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GError **error)
+end_folders(GPtrArray *folders, int64_t deadline_ms, Kill *kill, GError **error)
 {
-    bool noted = note_cgroups(folders);
-
+    kill->noted = note_cgroups(folders) && kill->noted;
     for (;;) {
         g_autoptr(GPtrArray) left = g_ptr_array_new();
 
@@ -99,16 +122,15 @@ end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GErro
             }
         }
         if (left->len == 0) {
-            return noted
-                   || q_set_error(
-                       error, Q_ERROR_IO,
-                       "the TCP sockets or NFS files of the killed processes are not known");
+            return true;
         }
         freeze_folders(left);
         g_autoptr(GateSockets) all = gate_sockets_all(NULL);
         for (guint i = 0; i < left->len; i++) {
-            noted = all != NULL && note_processes(left->pdata[i], all, sockets) && noted;
+            kill->noted =
+                all != NULL && note_processes(left->pdata[i], all, kill->sockets) && kill->noted;
         }
+        gate_exit_prepare(kill->exits, left);
         /* If this fails, the cgroup stays populated, and there is no proof of death. */
         for (guint i = 0; i < left->len; i++) {
             gate_write(left->pdata[i], "cgroup.kill", "1");
@@ -119,6 +141,14 @@ end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GErro
         }
         g_usleep(GATE_POLL_MS * 1000);
     }
+}
+
+static bool
+check_noted(const Kill *kill, GError **error)
+{
+    return kill->noted
+           || q_set_error(error, Q_ERROR_IO,
+                          "the TCP sockets or NFS files of the killed processes are not known");
 }
 
 static bool
@@ -151,10 +181,20 @@ is_directory(const char *path)
     return path != NULL && g_file_test(path, G_FILE_TEST_IS_DIR);
 }
 
+static bool
+is_dead(uint32_t vmid, GateExit *exits)
+{
+    if (gate_empty(vmid)) {
+        return true;
+    }
+    g_autoptr(GPtrArray) folders = gate_folders(vmid, NULL, NULL);
+    return folders != NULL && gate_exit_is_harmless(exits, folders);
+}
+
 /* For every VM of a closed generation, also one that crashed or was killed earlier. No lease covers
  * a VM that has an unguarded gate, so only its orphans can be from this generation. */
 static bool
-end_writes(int64_t deadline_ms, GError **error)
+end_writes(GateExit *exits, int64_t deadline_ms, GError **error)
 {
     g_autoptr(HaSuspensionNote) note = guest_frozen_note();
     g_autoptr(GArray) noted = gate_notes_vmids();
@@ -170,7 +210,7 @@ end_writes(int64_t deadline_ms, GError **error)
         if (guest_frozen_find(note, vmid) != NULL) {
             continue;
         }
-        if (!is_directory(unguarded) && gate_empty(vmid)) {
+        if (!is_directory(unguarded) && is_dead(vmid, exits)) {
             g_array_append_val(dead, vmid);
         } else if (!gate_notes_cgroups(vmid, others, error)) {
             return false;
@@ -186,17 +226,42 @@ end_writes(int64_t deadline_ms, GError **error)
            && guest_writes_end_all(dead, (int)(deadline_ms - q_clock_mono_ms()), error);
 }
 
-bool
-gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
+/* @awaits_memory: until the cgroups are empty, and not only harmless */
+static bool
+end_processes(GPtrArray *folders, int wait_ms, bool awaits_memory, Kill *kill, GError **error)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
+    QProgress progress = q_progress_start(wait_ms);
+
+    for (bool harmless = false;;) {
+        g_autoptr(GError) late = NULL;
+
+        if (end_folders(folders, q_clock_mono_ms() + MIN(wait_ms, EXIT_MS), kill, &late)) {
+            return true;
+        }
+        /* Also if it waits: a local end meanwhile needs the note of this. */
+        harmless = harmless || gate_exit_is_harmless(kill->exits, folders);
+        if (harmless && !awaits_memory) {
+            return true;
+        }
+        if (q_progress_is_stalled(&progress, awaits_memory ? gate_exit_work(folders) : 0)) {
+            return q_propagate_error(error, &late);
+        }
+    }
+}
+
+static bool
+kill_guest(uint32_t vmid, int wait_ms, bool awaits_memory, GError **error)
+{
     g_autoptr(GPtrArray) folders = gate_folders(vmid, NULL, error);
-    g_autoptr(GateSockets) sockets = gate_sockets_new();
+    g_auto(Kill) kill = kill_start();
     g_autofree char *unguarded = unguarded_path(vmid);
     bool was_unguarded = is_directory(unguarded);
 
-    if (folders == NULL || !end_folders(folders, deadline_ms, sockets, error)
-        || !end_sockets(sockets, deadline_ms, error)) {
+    if (folders == NULL || !end_processes(folders, wait_ms, awaits_memory, &kill, error)) {
+        return false;
+    }
+    int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
+    if (!check_noted(&kill, error) || !end_sockets(kill.sockets, deadline_ms, error)) {
         return false;
     }
     /* Its pending writes must not make a lost lease reset this host: see end_writes(). */
@@ -208,6 +273,30 @@ gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
     }
     gate_tidy(GATE_UNGUARDED, vmid);
     return true;
+}
+
+bool
+gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
+{
+    return kill_guest(vmid, wait_ms, true, error);
+}
+
+bool
+gate_kill_suspended(uint32_t vmid, int wait_ms, GError **error)
+{
+    return kill_guest(vmid, wait_ms, false, error);
+}
+
+void
+gate_await_exit(uint32_t vmid)
+{
+    g_autoptr(GPtrArray) folders = gate_empty(vmid) ? NULL : gate_folders(vmid, NULL, NULL);
+    QProgress progress = q_progress_start(EXIT_STALL_MS);
+
+    for (uint64_t work; folders != NULL && (work = gate_exit_work(folders)) > 0
+                        && !q_progress_is_stalled(&progress, work);) {
+        g_usleep(EXIT_MS * 1000UL);
+    }
 }
 
 /* Returns: the cgroups that the end of @generation removes: its own last, unless it holds a
@@ -237,14 +326,26 @@ void
 gate_sweep(CfsGeneration generation)
 {
     g_autofree char *root = gate_root(NULL);
-    g_autoptr(GateSockets) sockets = gate_sockets_new();
+    g_auto(Kill) kill = kill_start();
     bool spares;
     g_autoptr(GPtrArray) folders =
         root != NULL ? folders_to_end(root, generation, &spares, NULL) : NULL;
 
     if (folders != NULL) {
-        end_folders(folders, q_clock_mono_ms(), sockets, NULL);
+        end_folders(folders, q_clock_mono_ms(), &kill, NULL);
     }
+}
+
+/* Frozen before the list is read: a task that enters later never executes. */
+static bool
+only_memory_is_left(const char *root, CfsGeneration generation, GateExit *exits)
+{
+    bool spares;
+    g_autoptr(GPtrArray) folders = gate_set_frozen(generation, 0, true, NULL)
+                                       ? folders_to_end(root, generation, &spares, NULL)
+                                       : NULL;
+
+    return folders != NULL && gate_exit_is_harmless(exits, folders);
 }
 
 bool
@@ -252,7 +353,7 @@ gate_close(CfsGeneration generation, int wait_ms, GError **error)
 {
     int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
     g_autofree char *root = gate_root(error);
-    g_autoptr(GateSockets) sockets = gate_sockets_new();
+    g_auto(Kill) kill = kill_start();
 
     if (root == NULL) {
         return false;
@@ -266,10 +367,12 @@ gate_close(CfsGeneration generation, int wait_ms, GError **error)
             return false;
         }
         g_autoptr(GError) late = NULL;
-        if (end_folders(folders, MIN(deadline_ms, q_clock_mono_ms() + 100), sockets, &late)) {
-            return end_sockets(sockets, deadline_ms, error) && end_writes(deadline_ms, error);
+        if (end_folders(folders, MIN(deadline_ms, q_clock_mono_ms() + EXIT_MS), &kill, &late)
+            || only_memory_is_left(root, generation, kill.exits)) {
+            return check_noted(&kill, error) && end_sockets(kill.sockets, deadline_ms, error)
+                   && end_writes(kill.exits, deadline_ms, error);
         }
-        if (q_clock_mono_ms() >= deadline_ms || late->code != Q_ERROR_TIMEOUT) {
+        if (q_clock_mono_ms() >= deadline_ms) {
             return q_propagate_error(error, &late);
         }
     }

@@ -15,6 +15,7 @@
 #define NOTES Q_RUN_DIR "/gates"
 #define CGROUP_PREFIX "cgroup-"
 #define TASK_PREFIX "task-"
+#define HARMLESS_PREFIX "harmless-"
 #define BESIDE "beside"
 
 enum {
@@ -253,7 +254,48 @@ gate_notes_task_pids(uint32_t vmid)
     return pids;
 }
 
+/* ------------------------------------------------------------------ exiting processes */
+
+static char *
+harmless_name(pid_t pid, uint64_t start_ticks)
+{
+    return g_strdup_printf(HARMLESS_PREFIX "%d-%" PRIu64, (int)pid, start_ticks);
+}
+
+void
+gate_notes_add_harmless(uint32_t vmid, pid_t pid, uint64_t start_ticks)
+{
+    g_autofree char *name = harmless_name(pid, start_ticks);
+
+    gate_notes_create(vmid, name, "", NULL); /* without it, others wait for the exit */
+}
+
+bool
+gate_notes_is_harmless(uint32_t vmid, pid_t pid, uint64_t start_ticks)
+{
+    g_autofree char *name = harmless_name(pid, start_ticks);
+    g_autofree char *path = gate_notes_path(vmid, name);
+
+    return access(path, F_OK) == 0;
+}
+
 /* ------------------------------------------------------------------ cleaning up */
+
+static void
+forget_exited(uint32_t vmid, const char *directory)
+{
+    g_autoptr(GPtrArray) names = q_dir_names(directory, HARMLESS_PREFIX "*-*");
+
+    for (guint i = 0; i < names->len; i++) {
+        const char *name = names->pdata[i];
+        pid_t pid = (pid_t)g_ascii_strtoll(name + strlen(HARMLESS_PREFIX), NULL, 10);
+        g_autofree char *present = harmless_name(pid, q_process_start_ticks(pid));
+
+        if (strcmp(name, present) != 0) {
+            remove_note(vmid, name);
+        }
+    }
+}
 
 static void
 forget_dead_tasks(uint32_t vmid, const char *directory)
@@ -284,5 +326,6 @@ gate_notes_forget_cgroups(uint32_t vmid, const GArray *ids)
         }
     }
     forget_dead_tasks(vmid, directory);
+    forget_exited(vmid, directory);
     rmdir(directory);
 }

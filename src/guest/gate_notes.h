@@ -7,6 +7,7 @@
  * - The IDs of its cgroups. A socket keeps the cgroup in which it was created, also after the VM
  *   has moved to another gate and after the socket was closed.
  * - The tasks that have entered its gate, which tells them from the helpers of a hook script.
+ * - Its killed processes that are proven harmless (guest/gate_exit.h).
  */
 
 /** gate_notes_path: (transfer full): the file @name in the directory of @vmid */
@@ -28,6 +29,9 @@ bool gate_notes_cgroups(uint32_t vmid, GArray *ids, GError **error);
 
 /** gate_notes_forget_cgroups: for those of @ids that are removed and have no socket left. */
 void gate_notes_forget_cgroups(uint32_t vmid, const GArray *ids);
+
+void gate_notes_add_harmless(uint32_t vmid, pid_t pid, uint64_t start_ticks);
+bool gate_notes_is_harmless(uint32_t vmid, pid_t pid, uint64_t start_ticks);
 
 typedef enum {
     GATE_TASK_NONE,

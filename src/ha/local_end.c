@@ -232,7 +232,7 @@ run_kill(gpointer data, gpointer end)
     uint32_t vmid = ha_sid_vmid(((const HaSuspended *)step->vms->pdata[0])->sid);
     g_autoptr(GError) error = NULL;
 
-    if (gate_kill_guest(vmid, KILL_WAIT_MS, &error)) {
+    if (gate_kill_suspended(vmid, KILL_WAIT_MS, &error)) {
         finish(end, step, NULL, NULL);
         return;
     }
