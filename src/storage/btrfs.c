@@ -174,12 +174,15 @@ btrfs_list(const QSection *section, const char *content, uint32_t vmid, GPtrArra
                         : !g_strv_contains((const char *const *)contents, "images")) {
         return true;
     }
+    if (vmid != 0) {
+        list_guest(section, images, vmid, volumes);
+        return true;
+    }
     DIR *dir = opendir(images);
     for (struct dirent *entry; dir != NULL && (entry = readdir(dir)) != NULL;) {
         guint64 owner;
 
-        if (g_ascii_string_to_unsigned(entry->d_name, 10, 100, 999999999, &owner, NULL)
-            && (vmid == 0 || owner == vmid)) {
+        if (g_ascii_string_to_unsigned(entry->d_name, 10, 100, 999999999, &owner, NULL)) {
             list_guest(section, images, owner, volumes);
         }
     }

@@ -4,6 +4,22 @@
 #include "storage/lock.h"
 #include "sys/process.h"
 
+static bool
+keep_locks(const char *out, gpointer data)
+{
+    return storage_lock_renew(NULL);
+}
+
+bool
+storage_command_long(const char *const *argv, char **out, GError **error)
+{
+    QRunOptions options = { .stall_ms = STORAGE_COMMAND_MS,
+                            .tick = keep_locks,
+                            .tick_ms = STORAGE_COMMAND_MS / 4 };
+
+    return storage_lock_renew(error) && q_run_ok(argv, &options, out, error);
+}
+
 bool
 storage_command(char **out, GError **error, ...)
 {

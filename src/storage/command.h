@@ -12,6 +12,10 @@ enum { STORAGE_COMMAND_MS = 60000 };
  */
 bool storage_command(char **out, GError **error, ...) G_GNUC_NULL_TERMINATED;
 
+/** storage_command_long: for work that grows with a volume or a pool. It fails after a minute
+ *  without progress, and renews the caller's cluster locks meanwhile. */
+bool storage_command_long(const char *const *argv, char **out, GError **error);
+
 /** storage_add_secrets: appends the --object options that qemu-img needs for @source and @target
  *  to @argv, which owns its words. */
 void storage_add_secrets(GPtrArray *argv, const char *source, const char *target);

@@ -15,6 +15,7 @@
 
 #define DISK_NUMBERS 1024
 #define QEMU_IMG_MS 600000
+#define METADATA_MAX_BYTES ((uint64_t)8 << 30)
 #define NOTES_MAX_BYTES 32768 /* 8192 characters, the limit of the API */
 
 /* ------------------------------------------------------------------ looking at volumes */
@@ -193,6 +194,7 @@ list_folder(const QSection *section, Files *files, const char *content, uint32_t
         g_auto(FileVolume) parsed = { 0 };
         StorageVolume *volume =
             name != NULL && file_volume_parse(name, &parsed, NULL)
+                    && (vmid == 0 || parsed.vmid == vmid)
                 ? stat_file(files, q_section_id(section), name, &parsed, path, NULL)
                 : NULL;
 
@@ -206,14 +208,18 @@ static void
 list_images(const QSection *section, Files *files, uint32_t vmid, const char *folder,
             GPtrArray *volumes)
 {
-    g_autoptr(GPtrArray) names = files_names(files, folder);
+    if (vmid != 0) {
+        g_autofree char *path = g_strdup_printf("%s/%u", folder, vmid);
 
+        list_folder(section, files, "images", vmid, path, volumes);
+        return;
+    }
+    g_autoptr(GPtrArray) names = files_names(files, folder);
     for (guint i = 0; i < names->len; i++) {
         g_autofree char *path = g_build_filename(folder, names->pdata[i], NULL);
         guint64 owner;
 
-        if (g_ascii_string_to_unsigned(names->pdata[i], 10, 100, 999999999, &owner, NULL)
-            && (vmid == 0 || owner == vmid)) {
+        if (g_ascii_string_to_unsigned(names->pdata[i], 10, 100, 999999999, &owner, NULL)) {
             list_folder(section, files, "images", owner, path, volumes);
         }
     }
@@ -239,12 +245,7 @@ dir_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray 
         if (strcmp(contents[i], "images") == 0) {
             list_images(section, files, vmid, folder, volumes);
         } else if (vmid == 0 || strcmp(contents[i], "backup") == 0) {
-            list_folder(section, files, contents[i], 0, folder, volumes);
-        }
-    }
-    for (guint i = volumes->len; vmid != 0 && i-- > 0;) {
-        if (((StorageVolume *)volumes->pdata[i])->vmid != vmid) {
-            g_ptr_array_remove_index(volumes, i);
+            list_folder(section, files, contents[i], vmid, folder, volumes);
         }
     }
     return true;
@@ -392,15 +393,18 @@ make_raw(const QSection *section, const char *path, uint64_t size_bytes, GError 
                                     size_bytes));
 }
 
+/* A snapshot updates the reference count of each cluster that has metadata, while the VM is paused.
+ */
 bool
 dir_make(const QSection *section, const char *name, const char *format, uint64_t size_bytes,
          GError **error)
 {
-    const char *preallocation = q_section_get(section, "preallocation", "metadata");
+    const char *preallocation = q_section_get(
+        section, "preallocation", size_bytes <= METADATA_MAX_BYTES ? "metadata" : "off");
     g_auto(FileVolume) parsed = { 0 };
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, size_bytes);
     g_autofree char *option = g_strdup_printf("preallocation=%s", preallocation);
-    QRunOptions options = { .timeout_ms = QEMU_IMG_MS };
+    QRunOptions options = { .stall_ms = QEMU_IMG_MS };
 
     if (!file_volume_parse(name, &parsed, error)) {
         return false;

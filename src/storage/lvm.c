@@ -35,11 +35,15 @@ snapshot_name(const char *name, const char *snapshot)
     return g_strdup_printf(TEMPLATE_SNAPSHOT_PREFIX "%s_%s", name, snapshot);
 }
 
+/* Only columns of the metadata: for others, lvs queries the device of each volume.
+ * @name: (nullable): of one volume */
 static JsonArray *
-read_volumes(const QSection *section, GError **error)
+read_volumes(const QSection *section, const char *name, GError **error)
 {
-    return storage_lvm_report("lvs", "lv", "lv_name,lv_size,lv_tags,pool_lv,lv_time,data_percent",
-                              q_section_get(section, "vgname", ""), error);
+    g_autofree char *one = name != NULL ? lv(section, name) : NULL;
+
+    return storage_lvm_report("lvs", "lv", "lv_name,lv_size,lv_tags,pool_lv",
+                              one != NULL ? one : q_section_get(section, "vgname", ""), error);
 }
 
 /* ------------------------------------------------------------------ state and names */
@@ -79,10 +83,12 @@ static void
 lvm_status(const QSection *section, StorageStatus *status)
 {
     g_autoptr(GError) error = NULL;
+    g_autofree char *pool = lv(section, q_section_get(section, "thinpool", ""));
     g_autoptr(JsonArray) rows =
-        is_thin(section) ? read_volumes(section, &error)
-                         : storage_lvm_report("vgs", "vg", "vg_size,vg_free",
-                                              q_section_get(section, "vgname", ""), &error);
+        is_thin(section)
+            ? storage_lvm_report("lvs", "lv", "lv_name,lv_size,data_percent", pool, &error)
+            : storage_lvm_report("vgs", "vg", "vg_size,vg_free",
+                                 q_section_get(section, "vgname", ""), &error);
 
     if (rows == NULL || json_array_get_length(rows) == 0) {
         status->why = g_strdup(error != NULL ? error->message : "there is no such volume group");
@@ -118,11 +124,9 @@ lvm_path(const QSection *section, const char *name, char **format, uint32_t *vmi
 }
 
 /* Volumes of guests in the rows; on lvmthin those of the pool. */
-static bool
-lvm_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray *volumes,
-         GError **error)
+static void
+add_volumes(const QSection *section, JsonArray *rows, uint32_t vmid, GPtrArray *volumes)
 {
-    g_autoptr(JsonArray) rows = read_volumes(section, error);
     bool tagged = q_section_get_bool(section, "tagged_only", false);
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
@@ -134,8 +138,7 @@ lvm_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray 
             || (is_thin(section)
                 && strcmp(q_json_string(row, "pool_lv", ""), q_section_get(section, "thinpool", ""))
                        != 0)
-            || (tagged && strstr(q_json_string(row, "lv_tags", ""), "pve-vm-") == NULL)
-            || (content != NULL && strcmp(content, "images") != 0)) {
+            || (tagged && strstr(q_json_string(row, "lv_tags", ""), "pve-vm-") == NULL)) {
             continue;
         }
         StorageVolume *volume = g_new0(StorageVolume, 1);
@@ -147,12 +150,37 @@ lvm_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray 
         volume->size_bytes = volume->used_bytes = q_json_int(row, "lv_size", 0);
         g_ptr_array_add(volumes, volume);
     }
+}
+
+static bool
+lvm_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray *volumes,
+         GError **error)
+{
+    g_autoptr(JsonArray) rows = read_volumes(section, NULL, error);
+
+    if (content == NULL || strcmp(content, "images") == 0) {
+        add_volumes(section, rows, vmid, volumes);
+    }
     return rows != NULL;
 }
 
+/* lvs has one exit status for a missing volume and a missing group: the list tells which it is. */
 static StorageVolume *
 lvm_stat(const QSection *section, const char *name, GError **error)
 {
+    g_auto(BlockName) parsed = { 0 };
+    g_autoptr(JsonArray) rows = block_name_parse(name, &parsed, NULL) && parsed.base == NULL
+                                    ? read_volumes(section, name, NULL)
+                                    : NULL;
+    g_autoptr(GPtrArray) found =
+        g_ptr_array_new_with_free_func((GDestroyNotify)storage_volume_free);
+
+    add_volumes(section, rows, parsed.vmid, found);
+    for (guint i = 0; i < found->len; i++) {
+        if (strcmp(strchr(((StorageVolume *)found->pdata[i])->volid, ':') + 1, name) == 0) {
+            return g_ptr_array_steal_index(found, i);
+        }
+    }
     return storage_find_in_list(section, lvm_list, name, error);
 }
 
@@ -196,7 +224,7 @@ lvm_close(const QSection *section, uint32_t vmid, const char *name)
 static GPtrArray *
 used_names(const QSection *section, GError **error)
 {
-    g_autoptr(JsonArray) rows = read_volumes(section, error);
+    g_autoptr(JsonArray) rows = read_volumes(section, NULL, error);
     GPtrArray *names = rows != NULL ? g_ptr_array_new_with_free_func(g_free) : NULL;
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {

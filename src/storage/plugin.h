@@ -59,6 +59,9 @@ typedef struct {
     /** wipe: before free(), without the lock; NULL: nothing to do */
     bool (*wipe)(const QSection *section, const char *name, GError **error);
     bool (*free)(const QSection *section, const char *name, GError **error);
+    bool frees_unlocked; /* free() may take long, and the server keeps the name taken meanwhile */
+    /** check_unused: as storage_has_no_clones(), for a template; NULL: list() finds its clones. */
+    bool (*check_unused)(const QSection *section, const char *name, GError **error);
     /** unreserve: as storage_unreserve(); NULL: volumes have no reserved_bytes */
     bool (*unreserve)(const QSection *section, const char *name, GError **error);
 
@@ -116,6 +119,7 @@ typedef bool (*StorageList)(const QSection *section, const char *content, uint32
 StorageVolume *storage_find_in_list(const QSection *section, StorageList list, const char *name,
                                     GError **error);
 
-/** storage_has_no_clones: false with Q_ERROR_BUSY if a volume in @list stands on @name. */
+/** storage_has_no_clones: false with Q_ERROR_BUSY if a volume in @list stands on @name. Only a
+ *  template can have such clones. */
 bool storage_has_no_clones(const QSection *section, StorageList list, const char *name,
                            GError **error);

@@ -100,16 +100,17 @@ image(const QSection *section, const char *name, const char *snapshot)
                        snapshot, NULL);
 }
 
-/* rbd WORD…: up to five of them */
+/* rbd WORD…: up to five of them. Listing and removing take as long as the pool or image is large.
+ */
 static bool
 rbd(const QSection *section, char **out, GError **error, const char *a, const char *b,
     const char *c, const char *d, const char *e)
 {
     g_autofree char *file = conf(section);
     g_autoptr(GError) why = NULL;
+    const char *const argv[] = { "rbd", "-c", file, "--id", user(section), a, b, c, d, e, NULL };
 
-    if (storage_command(out, &why, "rbd", "-c", file, "--id", user(section), a, b, c,
-                        d != NULL ? d : "", e != NULL ? e : "", NULL)) {
+    if (storage_command_long(argv, out, &why)) {
         return true;
     }
     if (access(file, R_OK) != 0) {
@@ -201,31 +202,92 @@ describe(const QSection *section, const BlockName *name, JsonObject *row)
     return volume;
 }
 
+/* The result of `rbd @verb @what [@option]`, a list. */
 static JsonArray *
-read_images(const QSection *section, GError **error)
+read_rows(const QSection *section, const char *verb, const char *what, const char *option,
+          GError **error)
 {
-    g_autofree char *in = where(section), *text = NULL;
-    g_autoptr(JsonNode) answer = rbd(section, &text, error, "ls", "-l", in, "--format", "json")
+    g_autofree char *text = NULL;
+    g_autoptr(JsonNode) answer = rbd(section, &text, error, verb, what, "--format", "json", option)
                                      ? q_json_parse(text, -1, error)
                                      : NULL;
 
-    return answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_dup_array(answer) : NULL;
+    if (answer != NULL && !JSON_NODE_HOLDS_ARRAY(answer)) {
+        q_set_error(error, Q_ERROR_IO, "'rbd %s' returned no list", verb);
+        return NULL;
+    }
+    return answer != NULL ? json_node_dup_array(answer) : NULL;
+}
+
+static JsonArray *
+read_names(const QSection *section, GError **error)
+{
+    g_autofree char *in = where(section);
+
+    return read_rows(section, "ls", in, NULL, error);
+}
+
+/* A missing pool has the same exit status. */
+static bool
+is_missing_image(const GError *error)
+{
+    return strstr(error->message, "error opening image") != NULL
+           && strstr(error->message, ": (2) ") != NULL;
+}
+
+/* @volume: (out): NULL if there is no such image */
+static bool
+find_image(const QSection *section, const BlockName *name, StorageVolume **volume, GError **error)
+{
+    g_autofree char *what = image(section, name->name, NULL), *text = NULL;
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(JsonObject) info = rbd(section, &text, &cause, "info", what, "--format", "json", NULL)
+                                     ? q_json_parse_object(text, -1, &cause)
+                                     : NULL;
+
+    *volume = info != NULL ? describe(section, name, info) : NULL;
+    return info != NULL || is_missing_image(cause) || q_propagate_error(error, &cause);
+}
+
+/* `rbd ls -l` opens every image of the pool. */
+static bool
+list_of_vm(const QSection *section, uint32_t vmid, GPtrArray *volumes, GError **error)
+{
+    g_autoptr(JsonArray) names = read_names(section, error);
+
+    for (guint i = 0; names != NULL && i < json_array_get_length(names); i++) {
+        g_auto(BlockName) name = { 0 };
+        StorageVolume *volume = NULL;
+
+        if (block_name_parse(q_json_string_at(names, i), &name, NULL) && name.vmid == vmid
+            && !find_image(section, &name, &volume, error)) {
+            return false;
+        }
+        if (volume != NULL) {
+            g_ptr_array_add(volumes, volume);
+        }
+    }
+    return names != NULL;
 }
 
 static bool
 rbd_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray *volumes,
          GError **error)
 {
-    g_autoptr(JsonArray) rows = read_images(section, error);
-
+    if (content != NULL && strcmp(content, "images") != 0) {
+        return true;
+    }
+    if (vmid != 0) {
+        return list_of_vm(section, vmid, volumes, error);
+    }
+    g_autofree char *in = where(section);
+    g_autoptr(JsonArray) rows = read_rows(section, "ls", in, "-l", error);
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
         g_auto(BlockName) name = { 0 };
 
         if (!json_object_has_member(row, "snapshot")
-            && block_name_parse(q_json_string(row, "image", ""), &name, NULL)
-            && (vmid == 0 || name.vmid == vmid)
-            && (content == NULL || strcmp(content, "images") == 0)) {
+            && block_name_parse(q_json_string(row, "image", ""), &name, NULL)) {
             g_ptr_array_add(volumes, describe(section, &name, row));
         }
     }
@@ -235,7 +297,35 @@ rbd_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray 
 static StorageVolume *
 rbd_stat(const QSection *section, const char *name, GError **error)
 {
-    return storage_find_in_list(section, rbd_list, name, error);
+    g_autofree char *volid = g_strdup_printf("%s:%s", q_section_id(section), name);
+    g_auto(BlockName) parsed = { 0 };
+    g_autoptr(StorageVolume) volume = NULL;
+
+    if (block_name_parse(name, &parsed, NULL) && !find_image(section, &parsed, &volume, error)) {
+        return NULL;
+    }
+    if (volume == NULL || strcmp(volume->volid, volid) != 0) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volid);
+        return NULL;
+    }
+    return g_steal_pointer(&volume);
+}
+
+static bool
+rbd_check_unused(const QSection *section, const char *name, GError **error)
+{
+    g_autofree char *what = image(section, name, NULL), *base = g_path_get_basename(name);
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(JsonArray) clones = read_rows(section, "children", what, NULL, &cause);
+
+    if (clones == NULL) {
+        return is_missing_image(cause) || q_propagate_error(error, &cause);
+    }
+    return json_array_get_length(clones) == 0
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "base volume '%s:%s' is still in use by linked clones: '%s:%s/%s'",
+                          q_section_id(section), name, q_section_id(section), base,
+                          q_json_string(json_array_get_object_element(clones, 0), "image", ""));
 }
 
 /* ------------------------------------------------------------------ the kernel's mappings */
@@ -322,7 +412,7 @@ unmap(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *link = link_of(section, name);
 
-    return access(link, F_OK) != 0 || rbd(section, NULL, error, "unmap", link, "", NULL, NULL)
+    return access(link, F_OK) != 0 || rbd(section, NULL, error, "unmap", link, NULL, NULL, NULL)
            || q_prefix_error(error, "cannot remove the mapping %s: ", link);
 }
 
@@ -442,15 +532,14 @@ rbd_take(const QSection *section, const char *name, GError **error)
 static char *
 choose(const QSection *section, uint32_t vmid, const char *wanted, GError **error)
 {
-    g_autoptr(JsonArray) rows = read_images(section, error);
+    g_autoptr(JsonArray) rows = read_names(section, error);
     g_autoptr(GPtrArray) used = g_ptr_array_new();
 
     if (rows == NULL) {
         return NULL;
     }
     for (guint i = 0; i < json_array_get_length(rows); i++) {
-        g_ptr_array_add(
-            used, (gpointer)q_json_string(json_array_get_object_element(rows, i), "image", ""));
+        g_ptr_array_add(used, (gpointer)q_json_string_at(rows, i));
     }
     return block_name_choose(used, vmid, wanted, error);
 }
@@ -488,7 +577,7 @@ rbd_free(const QSection *section, const char *name, GError **error)
     g_auto(BlockName) parsed = { 0 };
 
     if (!block_name_parse(name, &parsed, error)
-        || !storage_has_no_clones(section, rbd_list, name, error)) {
+        || (parsed.is_base && !rbd_check_unused(section, name, error))) {
         return false;
     }
     if (parsed.is_base) {
@@ -663,6 +752,8 @@ const StoragePlugin storage_rbd = {
     .take = rbd_take,
     .reserve = rbd_reserve,
     .free = rbd_free,
+    .frees_unlocked = true,
+    .check_unused = rbd_check_unused,
     .resize = rbd_resize,
     .snapshots = rbd_snapshots,
     .snapshot = rbd_snapshot,

@@ -439,7 +439,11 @@ storage_has_no_clones(const QSection *section, StorageList list, const char *nam
 {
     g_autoptr(GPtrArray) volumes =
         g_ptr_array_new_with_free_func((GDestroyNotify)storage_volume_free);
+    g_autofree char *own = g_path_get_basename(name);
 
+    if (!g_str_has_prefix(own, "base-")) {
+        return true;
+    }
     if (!list(section, "images", 0, volumes, error)) {
         return false;
     }
@@ -626,5 +630,11 @@ storage_free(StorageSet *set, CfsClient *cfs, const char *volid, GError **error)
         return false;
     }
     g_autoptr(StorageLock) lock = storage_lock(cfs, storage->section, STORAGE_LOCK_WAIT_MS, error);
-    return lock != NULL && storage->plugin->free(storage->section, volume_id_name(id), error);
+    if (lock == NULL) {
+        return false;
+    }
+    if (storage->plugin->frees_unlocked) {
+        g_clear_pointer(&lock, storage_unlock); /* it has shown that this node has quorum */
+    }
+    return storage->plugin->free(storage->section, volume_id_name(id), error);
 }

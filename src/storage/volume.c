@@ -368,8 +368,10 @@ storage_check_unused(StorageSet *set, const char *volid, GError **error)
     return find(set, volid, &volume, error)
            && (volume.of != STORAGE_OF_TEMPLATE
                || (storage_activate(volume.storage, error)
-                   && storage_has_no_clones(volume.section, volume.plugin->list, volume.name,
-                                            error)));
+                   && (volume.plugin->check_unused != NULL
+                           ? volume.plugin->check_unused(volume.section, volume.name, error)
+                           : storage_has_no_clones(volume.section, volume.plugin->list, volume.name,
+                                                   error))));
 }
 
 char *

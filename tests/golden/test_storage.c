@@ -6,13 +6,13 @@
 #include "storage/volume.h"
 
 /* Every tool is this script: it notes its words and answers from a file, if there is one. */
-static const char tool[] =
-    "#!/bin/sh\n"
-    "name=${0##*/}\n"
-    "echo \"$name $*\" >> \"$GOLDEN_LOG\"\n"
-    "for answer in \"$GOLDEN_ANSWERS.$name.$1\" \"$GOLDEN_ANSWERS.$name\"; do\n"
-    "    [ ! -e \"$answer\" ] || { cat \"$answer\"; exit; }\n"
-    "done\n";
+static const char tool[] = "#!/bin/sh\n"
+                           "name=${0##*/}\n"
+                           "echo \"$name $*\" >> \"$GOLDEN_LOG\"\n"
+                           "for answer in \"$GOLDEN_ANSWERS.$name.$1\" "
+                           "\"$GOLDEN_ANSWERS.$name.$5\" \"$GOLDEN_ANSWERS.$name\"; do\n"
+                           "    [ ! -e \"$answer\" ] || { cat \"$answer\"; exit; }\n"
+                           "done\n";
 
 static const char *const tools[] = { "vgs",      "lvs",      "lvcreate",   "lvremove", "lvchange",
                                      "lvrename", "lvextend", "blkdiscard", "zfs",      "zpool",

@@ -54,7 +54,7 @@ const StorageKey storage_keys[] = {
     { "pool",                      STORAGE_STRING, .doc = "Pool." },
     { "port",                      STORAGE_INT,    .min = 1, .max = 65535, .doc = "Port." },
     { "portal",                    STORAGE_STRING, .doc = "iSCSI portal." },
-    { "preallocation",             STORAGE_STRING, .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images." },
+    { "preallocation",             STORAGE_STRING, .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images. Unless this is set, qcow2 images above 8 GiB get none, because it slows down their snapshots." },
     { "prune-backups",             STORAGE_STRING, .doc = "Backup retention." },
     { "saferemove",                STORAGE_BOOL,   .doc = "Zero removed volumes." },
     { "saferemove-stepsize",       STORAGE_STRING, .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB to zero in one step." },
