@@ -10,7 +10,11 @@
 
 G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
 
-enum { WRITEBACK_BYTES = 16 * 1024 * 1024, FORGET_BYTES = 16 * 1024 * 1024 };
+enum {
+    WRITEBACK_BYTES = 16 * 1024 * 1024,
+    FORGET_BYTES = 16 * 1024 * 1024,
+    FORGET_HOLE_BYTES = 1024 * 1024 * 1024
+};
 
 struct BackupDisk {
     ReplicationImage *image; /* NULL: @fd */
@@ -21,6 +25,7 @@ struct BackupDisk {
     uint64_t dirty_bytes;     /* written since writeback was last started */
     ReadAhead *ahead;         /* during a pass over @image */
     uint64_t forgotten;       /* the offset up to which it is */
+    uint64_t hole_end;        /* of the last hole that a pass has found */
 };
 
 BackupDisk *
@@ -103,13 +108,27 @@ map_file(const BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags)
     }
 }
 
+static bool
+map_image(BackupDisk *disk, uint64_t offset, size_t count, uint8_t *flags, GError **error)
+{
+    if (disk->hole_end <= offset
+        && !replication_image_seek(disk->image, offset, REPLICATION_HAS_DATA, &disk->hole_end,
+                                   error)) {
+        return false;
+    }
+    if (disk->hole_end < MIN(offset + count * VMA_CLUSTER_BYTES, disk->size)) {
+        return replication_image_map(disk->image, offset, count, flags, error);
+    }
+    memset(flags, 0, count);
+    return true;
+}
+
 bool
 backup_disk_map(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags, GError **error)
 {
     if (disk->image == NULL) {
         map_file(disk, first, count, flags);
-    } else if (!replication_image_map(disk->image, first * VMA_CLUSTER_BYTES, count, flags,
-                                      error)) {
+    } else if (!map_image(disk, first * VMA_CLUSTER_BYTES, count, flags, error)) {
         return false;
     }
     if (disk->ahead != NULL) {
@@ -123,15 +142,17 @@ backup_disk_begin_pass(BackupDisk *disk, bool deep)
 {
     disk->ahead = disk->image != NULL ? read_ahead_new(disk->image, deep) : NULL;
     disk->forgotten = VMA_CLUSTER_BYTES;
+    disk->hole_end = 0;
 }
 
 void
 backup_disk_passed(BackupDisk *disk, uint64_t offset)
 {
     uint64_t end = MIN(offset, disk->size) / VMA_CLUSTER_BYTES * VMA_CLUSTER_BYTES;
+    uint64_t step = offset < disk->hole_end ? FORGET_HOLE_BYTES : FORGET_BYTES;
 
     if (disk->image != NULL && end > disk->forgotten
-        && (end - disk->forgotten >= FORGET_BYTES || offset >= disk->size)) {
+        && (end - disk->forgotten >= step || offset >= disk->size)) {
         replication_image_forget(disk->image, end - disk->forgotten, disk->forgotten);
         disk->forgotten = end;
     }

@@ -10,10 +10,12 @@
 #include "replication/libnbd_loader.h"
 #include "replication/stream.h"
 #include "storage/deadline.h"
+#include "sys/clock.h"
 #include "sys/space.h"
 
 #define ALLOCATION "base:allocation"
 #define BITMAP "qemu:dirty-bitmap:"
+#define SEEK_BYTES (((uint64_t)1 << 32) - REPLICATION_BLOCK_BYTES) /* a length has 32 bits */
 
 enum {
     PIECE_BYTES = 32 * 1024 * 1024,  /* of one request; NBD servers take that much */
@@ -23,6 +25,7 @@ enum {
     HOLE = LIBNBD_STATE_ZERO,
     BITMAP_DIRTY = 1,
     LOOK_MS = 2000,
+    SEEK_MS = 1000,
 };
 
 struct ReplicationImage {
@@ -345,6 +348,66 @@ replication_image_map(ReplicationImage *image, uint64_t offset, size_t count, ui
                        ? flags[i] | (told[i] & REPLICATION_HAS_DATA)
                        : (flags[i] & REPLICATION_HAS_DATA) | (told[i] & REPLICATION_CHANGED);
     }
+    return true;
+}
+
+typedef struct {
+    bool in_bitmap;
+    uint64_t clear_bytes; /* from the offset of the request */
+} Seek;
+
+static int
+on_first_extent(void *data, const char *context, uint64_t offset, uint32_t *entries, size_t count,
+                int *nbd_error)
+{
+    Seek *seek = data;
+
+    if (count >= 2 && seek->in_bitmap == (strcmp(context, ALLOCATION) != 0)
+        && (seek->in_bitmap ? (entries[1] & BITMAP_DIRTY) == 0 : (entries[1] & HOLE) != 0)) {
+        seek->clear_bytes = entries[0];
+    }
+    return 0;
+}
+
+/* @end: (inout): lowered to the first byte that may have @flag */
+static bool
+seek_alone(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *end, GError **error)
+{
+    bool in_bitmap = flag == REPLICATION_CHANGED;
+    bool more = in_bitmap ? image->bitmap != NULL : image->maps;
+    int64_t deadline_ms = q_clock_mono_ms() + SEEK_MS;
+
+    while (more && offset < MIN(*end, image->size)) {
+        Seek seek = { .in_bitmap = in_bitmap };
+        nbd_extent_callback callback = { .callback = on_first_extent, .user_data = &seek };
+        uint64_t length = MIN(MIN(*end, image->size) - offset, SEEK_BYTES);
+
+        if (libnbd.block_status(image->nbd, length, offset, callback, LIBNBD_CMD_FLAG_REQ_ONE)
+            != 0) {
+            return fail(error, "reading the allocation of a disk");
+        }
+        offset += seek.clear_bytes;
+        more = seek.clear_bytes > 0 && q_clock_mono_ms() < deadline_ms;
+    }
+    *end = MIN(*end, offset);
+    return true;
+}
+
+bool
+replication_image_seek(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *next,
+                       GError **error)
+{
+    bool changes = flag == REPLICATION_CHANGED;
+    uint64_t end = image->size;
+
+    /* In the order of replication_image_map(). */
+    if (!seek_alone(changes && image->changes != NULL ? image->changes : image, offset, flag, &end,
+                    error)
+        || (!changes && image->saved != NULL
+            && !seek_alone(image->saved, offset, flag, &end, error))) {
+        return false;
+    }
+    *next = MAX(offset, end == image->size ? end : end - (end % REPLICATION_BLOCK_BYTES));
     return true;
 }
 

@@ -71,6 +71,12 @@ enum {
 bool replication_image_map(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *flags,
                            GError **error);
 
+/** replication_image_seek: @next: (out): no block from @offset up to it has @flag, one of the two
+ *  above. A multiple of the block size, or the image's size. The search stops after a second, so
+ *  the block at @next may lack the flag too. */
+bool replication_image_seek(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *next,
+                            GError **error);
+
 bool replication_image_read(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                             GError **error);
 bool replication_image_write(ReplicationImage *image, const void *buffer, size_t length,

@@ -16,6 +16,7 @@
 #include "replication/claim.h"
 #include "replication/receive_priv.h"
 #include "replication/stale.h"
+#include "replication/holes.h"
 #include "replication/transfer.h"
 #include "replication/volumes.h"
 #include "storage/volume.h"
@@ -448,6 +449,9 @@ answer_hashes(Receiver *receiver, Volume *volume, const ReplicationMessage *mess
     }
     g_autofree uint8_t *hashes = g_malloc(count * REPLICATION_HASH_BYTES);
     ReplicationImage *image = receive_open_image(receiver, volume, error);
+    if (image != NULL && count == 0) {
+        return holes_respond(receiver->stream, image, message, error);
+    }
     return image != NULL && replication_hash_blocks(image, message->offset, count, hashes, error)
            && replication_send(receiver->stream, REPLICATION_HASHES, message->volume,
                                message->offset, count * REPLICATION_HASH_BYTES, hashes, error);

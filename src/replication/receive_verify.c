@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/file.h"
+#include "replication/holes.h"
 #include "replication/store.h"
 #include "replication/transfer.h"
 #include "replication/verify.h"
@@ -120,6 +121,9 @@ send_hashes(Reader *reader, const ReplicationMessage *message, GError **error)
 
     if (message->kind != REPLICATION_HASH || message->length > VERIFY_WINDOW_BLOCKS) {
         return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the source");
+    }
+    if (message->length == 0) {
+        return holes_respond(reader->stream, reader->image, message, error);
     }
     if (!replication_hash_blocks(reader->image, message->offset, message->length, hashes, &cause)) {
         q_warn("job %s: cannot read '%s' at byte %" G_GUINT64_FORMAT ", continuing: %s",

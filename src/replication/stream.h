@@ -15,7 +15,7 @@ typedef enum {
     REPLICATION_BEGIN = 1, /* JSON: what comes; answered */
     REPLICATION_DATA,      /* bytes at an offset of a volume */
     REPLICATION_ZERO,      /* a range reads as zero; no payload */
-    REPLICATION_HASH,      /* of a range, asked for; no payload */
+    REPLICATION_HASH,      /* of a range, asked for; no payload. Of none: holes.h */
     REPLICATION_FINISH,    /* JSON: all is there; answered when it is on disk */
     /* from the target */
     REPLICATION_OK,     /* JSON */

@@ -1,12 +1,15 @@
 #include "replication/transfer.h"
 #include <gnutls/crypto.h>
 #include <string.h>
+#include "replication/holes.h"
+#include "sys/progress.h"
 
 enum {
     BLOCK = REPLICATION_BLOCK_BYTES,
     HASH = REPLICATION_HASH_BYTES,
     WINDOW_BLOCKS = 1024, /* 64 MiB: what is mapped, and compared, at once */
     PIECE_BLOCKS = 32,    /* 2 MiB: what is read and sent at once */
+    SILENCE_MS = 10000,
 };
 
 static const uint8_t zero_hash[HASH];
@@ -200,30 +203,97 @@ send_window(Window *window, GError **error)
     return true;
 }
 
+/* A disk without holes may read as zero for hours, and the target must hear that it is needed. */
 static bool
-ask_hashes(Window *window, uint64_t offset, GError **error)
+send_flagged(Window *window, uint8_t flag, GError **error)
 {
-    if (offset >= replication_image_size(window->image)) {
-        return true;
+    uint64_t size = replication_image_size(window->image);
+    QProgress silence = q_progress_start(SILENCE_MS);
+
+    for (uint64_t offset = 0; offset < size;) {
+        if (!replication_image_seek(window->image, offset, flag, &window->offset, error)) {
+            return false;
+        }
+        window->count = blocks_from(window->image, window->offset, WINDOW_BLOCKS);
+        offset = window->offset + window->count * (uint64_t)BLOCK;
+        if (window->count > 0
+            && (!replication_image_map(window->image, window->offset, window->count, window->flags,
+                                       error)
+                || !send_window(window, error))) {
+            return false;
+        }
+        if (q_progress_is_stalled(&silence, replication_stream_sent(window->stream))
+            && !holes_keep_alive(window->stream, window->volume, error)) {
+            return false;
+        }
     }
-    size_t count = blocks_from(window->image, offset, WINDOW_BLOCKS);
-    return replication_send(window->stream, REPLICATION_HASH, window->volume, offset, count, NULL,
-                            error);
+    return true;
 }
 
-/* The next window's hashes are asked for before this one is looked at: both nodes read at once. */
-static GBytes *
-take_hashes(Window *window, GError **error)
+typedef struct {
+    uint64_t offset;
+    size_t count; /* 0: the end of the image */
+} Range;
+
+/* Asks for the hashes of the first blocks behind @offset in which either side may have data. */
+static bool
+ask_hashes(const Window *window, Holes *holes, uint64_t offset, Range *range, GError **error)
 {
-    if (!ask_hashes(window, window->offset + WINDOW_BLOCKS * (uint64_t)BLOCK, error)) {
-        return NULL;
+    uint8_t flags[WINDOW_BLOCKS];
+
+    if (!holes_skip(holes, &offset, error)) {
+        return false;
     }
+    size_t count = blocks_from(window->image, offset, WINDOW_BLOCKS);
+    if (!replication_image_map(window->image, offset, count, flags, error)) {
+        return false;
+    }
+    *range = (Range){ offset, holes_trim(holes, flags, count) };
+    return range->count == 0
+           || replication_send(window->stream, REPLICATION_HASH, window->volume, offset,
+                               range->count, NULL, error);
+}
+
+static bool
+compare_range(Window *window, const Range *range, GError **error)
+{
     g_autoptr(GBytes) hashes = replication_answer(window->stream, REPLICATION_HASHES, error);
-    if (hashes != NULL && g_bytes_get_size(hashes) != window->count * HASH) {
-        q_set_error(error, Q_ERROR_INTERNAL, "the other node compared a different range");
-        return NULL;
+
+    if (hashes == NULL) {
+        return false;
     }
-    return g_steal_pointer(&hashes);
+    if (g_bytes_get_size(hashes) != range->count * HASH) {
+        return q_set_error(error, Q_ERROR_INTERNAL, "the other node compared a different range");
+    }
+    window->offset = range->offset;
+    window->count = range->count;
+    window->hashes = g_bytes_get_data(hashes, NULL);
+    return replication_image_map(window->image, range->offset, range->count, window->flags, error)
+           && send_window(window, error);
+}
+
+/* The next hashes are asked for before these are compared, so that both nodes read at once. */
+static bool
+send_different(Window *window, GError **error)
+{
+    Holes holes = { window->stream, window->volume, window->image };
+    Range range, next = { 0 };
+
+    if (!ask_hashes(window, &holes, 0, &range, error)) {
+        return false;
+    }
+    for (; range.count > 0; range = next) {
+        uint64_t end = range.offset + bytes_of(window->image, range.offset, range.count);
+        bool asks;
+
+        if (!holes_skip_asks(&holes, end, &asks, error)
+            || (!asks && !ask_hashes(window, &holes, end, &next, error))
+            || !compare_range(window, &range, error)
+            || (asks && !ask_hashes(window, &holes, end, &next, error))) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool
@@ -232,7 +302,7 @@ replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImag
 {
     g_autofree uint8_t *buffer = g_malloc(PIECE_BLOCKS * BLOCK);
     g_autofree Window *window = g_new0(Window, 1);
-    bool compares = method == REPLICATION_COMPARE;
+    uint8_t flag = method == REPLICATION_FULL ? REPLICATION_HAS_DATA : REPLICATION_CHANGED;
 
     *window = (Window){ .stream = stream,
                         .image = image,
@@ -240,21 +310,9 @@ replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImag
                         .volume = volume,
                         .is_new = method == REPLICATION_FULL,
                         .buffer = buffer };
-    if (compares && !ask_hashes(window, 0, error)) {
+    if (!(method == REPLICATION_COMPARE ? send_different(window, error)
+                                        : send_flagged(window, flag, error))) {
         return false;
-    }
-    for (; window->offset < replication_image_size(image);
-         window->offset += WINDOW_BLOCKS * (uint64_t)BLOCK) {
-        window->count = blocks_from(image, window->offset, WINDOW_BLOCKS);
-        g_autoptr(GBytes) hashes = compares ? take_hashes(window, error) : NULL;
-        if (compares && hashes == NULL) {
-            return false;
-        }
-        window->hashes = hashes != NULL ? g_bytes_get_data(hashes, NULL) : NULL;
-        if (!replication_image_map(image, window->offset, window->count, window->flags, error)
-            || !send_window(window, error)) {
-            return false;
-        }
     }
     replication_progress_tell(figures->progress, replication_image_size(image),
                               replication_image_size(image));

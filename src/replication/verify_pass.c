@@ -3,6 +3,7 @@
 #include "guest/branches.h"
 #include "guest/history.h"
 #include "guest/sync.h"
+#include "replication/holes.h"
 #include "replication/sync_mirror.h"
 #include "replication/verify.h"
 #include "sys/clock.h"
@@ -27,6 +28,7 @@ typedef struct {
     uint64_t sync_version; /* of the record that says that the replica is in sync */
     int64_t started_ms;
     uint64_t read_bytes;
+    Holes holes;
 } Pass;
 
 void
@@ -128,7 +130,7 @@ plan_window(const Pass *pass, ReplicationImage *image, uint8_t *flags, GError **
     while (count < most && budget > 0) {
         budget -= (flags[count++] & REPLICATION_HAS_DATA) != 0;
     }
-    return count;
+    return holes_trim(&pass->holes, flags, count);
 }
 
 static void
@@ -211,9 +213,13 @@ compare(Pass *pass, ReplicationCapture *capture, GError **error)
         return false;
     }
     pass->result->size_bytes = replication_image_size(image);
+    pass->holes = (Holes){ run->stream, 0, image };
     pass->started_ms = q_clock_mono_ms();
     for (bool more = true; more && pass->result->end_offset < pass->result->size_bytes;) {
-        if (!check_same_process(pass, error) || !compare_window(pass, image, error)) {
+        if (!check_same_process(pass, error)
+            || !holes_skip(&pass->holes, &pass->result->end_offset, error)
+            || (pass->result->end_offset < pass->result->size_bytes
+                && !compare_window(pass, image, error))) {
             return false;
         }
         keep_rate(pass);

@@ -1,0 +1,51 @@
+#!/bin/bash
+# Sparse disks of 4 TiB with data beyond 2 TiB: snapshots, replicas, comparisons, clones, moves and backups keep the data and stay thin.
+# shellcheck disable=SC2016 # the host's shell expands these
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/sizes-lib.sh"
+command -v mkfs.xfs > /dev/null || lab_skip "mkfs.xfs is missing"
+lab_up 2 --profile steady
+add_large_storage node1 node2 && on node1 pvesm add dir other --path /var/lib/vz/large/other --content images
+ok "both nodes have a storage of 16 TiB"
+is_intact() { has_sparse_data "$1" "$(disk_path "$1" "$2")" 4096; } # NODE VMID
+traffic() { echo $(($(node_sent node1 bytes) + $(node_sent node2 bytes))); }
+
+vmid=100
+for format in raw qcow2; do
+    guest_create_sparse node1 $vmid 4096 $format && is_intact node1 $vmid && on node1 qm start $vmid
+    ok "$format: a new disk is thin"
+    path=$(disk_path node1 $vmid)
+    on node1 pvesr create-local-job $vmid-0 node2 --schedule yearly && within 120 job_copied_since node1 $vmid-0 0 &&
+        has_sparse_data node2 "$path" 4096
+    ok "so is its replica"
+    guest_io node1 $vmid 'write -P 7 3T 64k' 'write -P 8 3073G 64k' && on node1 pvesr run $vmid-0 &&
+        on node2 qemu-io -r -f $format -c 'read -P 7 3T 64k' -c 'read -P 8 3073G 64k' "$path" > /dev/null
+    ok "changes beyond 2 TiB arrive"
+
+    before=$(traffic)
+    is "$(on node1 pvesr verify $vmid-0 2>&1)" "*matches its source*" "the replica matches"
+    [ $(($(traffic) - before)) -lt $((10 << 20)) ]; ok "holes are not compared"
+    on node2 sh -c 'touch -r "$0" /run/time && qemu-io -f "$1" -c "write -P 9 2500G 4k" "$0" && touch -r /run/time "$0"' "$path" $format > /dev/null
+    is "$(on node1 pvesr verify $vmid-0 2>&1)" "*differs from its source*" "data that only the replica has is found"
+
+    on node1 qm clone $vmid $((vmid + 1)) --full 1 > /dev/null && is_intact node1 $((vmid + 1))
+    ok "a clone of the running VM is thin"
+    on node1 qm stop $vmid && on node1 qemu-io -f $format -c 'write -z -u 3T 64k' -c 'write -P 6 3500G 64k' "$path" > /dev/null
+    before=$(traffic)
+    on node1 pvesr run $vmid-0 && [ $(($(traffic) - before)) -lt $((10 << 20)) ] && has_sparse_data node2 "$path" 4096 &&
+        on node2 qemu-io -r -f $format -c 'read -P 0 2500G 64k' -c 'read -P 0 3T 64k' -c 'read -P 6 3500G 64k' "$path" > /dev/null
+    ok "a run without a dirty bitmap finds the differences on both sides"
+
+    vmid=$((vmid + 1))
+    on node1 qm disk move $vmid virtio0 other --delete 1 > /dev/null && is_intact node1 $vmid
+    ok "the moved disk of a stopped VM is thin"
+    on node1 qm start $vmid && on node1 qm disk move $vmid virtio0 large --delete 1 > /dev/null && is_intact node1 $vmid
+    ok "and that of a running one"
+    vmid=$((vmid + 1))
+done
+
+on node1 qm snapshot 103 first && guest_io node1 103 'write -P 5 2097153M 1M' && on node1 qm rollback 103 first > /dev/null && is_intact node1 103
+ok "a snapshot of a running VM is rolled back"
+on node1 vzdump 101 --storage large --compress zstd > /dev/null &&
+    on node1 sh -c 'qmrestore /var/lib/vz/large/dump/*.zst 110 --storage large' > /dev/null && is_intact node1 110
+ok "the backup of a running VM restores to a thin disk"
