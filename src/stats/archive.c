@@ -16,6 +16,7 @@
 #define WAITING_DIR Q_RUN_DIR "/stats"
 #define WAITING WAITING_DIR "/waiting"       /* a line each: KEY TIME:VALUE:… */
 #define TAKEN WAITING_DIR "/waiting.writing" /* the same, while it goes into the files */
+#define VM_PREFIX "pve-vm-"
 #define TIMELINE WAITING_DIR "/timeline"
 #define STORED_TIMELINE FILES_DIR "/timeline" /* as of the last write, for the next boot */
 
@@ -38,7 +39,7 @@ static const struct {
       "loadavg maxcpu cpu iowait memtotal memused swaptotal swapused roottotal rootused +netin "
       "+netout memavailable arcsize pressurecpusome pressureiosome pressureiofull "
       "pressurememorysome pressurememoryfull" },
-    { "pve-vm-", 4,
+    { VM_PREFIX, 4,
       "maxcpu cpu maxmem mem maxdisk disk +netin +netout +diskread +diskwrite memhost "
       "pressurecpusome pressurecpufull pressureiosome pressureiofull pressurememorysome "
       "pressurememoryfull" },
@@ -123,8 +124,18 @@ waiting_line(const char *line, int64_t now_s, int64_t shift_s)
     return g_string_free(out, FALSE);
 }
 
+/* @line: begins with a key */
+static bool
+is_of_destroyed_vm(const char *line, JsonObject *vms)
+{
+    const char *slash = g_str_has_prefix(line, VM_PREFIX) ? strchr(line, '/') : NULL;
+    g_autofree char *vmid = slash != NULL ? g_strndup(slash + 1, strcspn(slash + 1, ": ")) : NULL;
+
+    return vms != NULL && vmid != NULL && !json_object_has_member(vms, vmid);
+}
+
 bool
-stats_archive_note(const char *text, int64_t now_s, GError **error)
+stats_archive_note(const char *text, JsonObject *vms, int64_t now_s, GError **error)
 {
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
     StatsTimeline timeline = timeline_at(now_s);
@@ -138,7 +149,7 @@ stats_archive_note(const char *text, int64_t now_s, GError **error)
     }
     for (char **line = lines; *line != NULL; line++) {
         g_autofree char *kept = waiting_line(*line, now_s, timeline.shift_s);
-        if (kept != NULL) {
+        if (kept != NULL && !is_of_destroyed_vm(kept, vms)) {
             fputs(kept, file);
         }
     }
@@ -280,6 +291,44 @@ stats_archive_write(GError **error)
         unlink(TAKEN);
     }
     return true;
+}
+
+/* ------------------------------------------------------------------ destroyed VMs */
+
+static bool
+prune_waiting(const char *path, JsonObject *vms, GError **error)
+{
+    size_t length = 0;
+    g_autofree char *text = q_file_read(path, WAITING_MAX_BYTES, &length, NULL);
+    g_autoptr(GString) kept = g_string_sized_new(length);
+
+    for (const char *line = text, *end; line != NULL && (end = strchr(line, '\n')) != NULL;
+         line = end + 1) {
+        if (!is_of_destroyed_vm(line, vms)) {
+            g_string_append_len(kept, line, end + 1 - line);
+        }
+    }
+    return kept->len == length || q_file_write_atomic(path, kept->str, kept->len, 0644, error);
+}
+
+bool
+stats_archive_prune(JsonObject *vms, GError **error)
+{
+    g_autoptr(GPtrArray) versions = q_dir_names(FILES_DIR, VM_PREFIX "*");
+
+    for (guint i = 0; i < versions->len; i++) {
+        g_autofree char *directory = g_build_filename(FILES_DIR, versions->pdata[i], NULL);
+        g_autoptr(GPtrArray) names = q_dir_names(directory, "*");
+
+        for (guint n = 0; n < names->len; n++) {
+            g_autofree char *file = g_build_filename(directory, names->pdata[n], NULL);
+
+            if (!json_object_has_member(vms, names->pdata[n]) && unlink(file) != 0) {
+                return q_set_error_errno(error, errno, "cannot remove %s", file);
+            }
+        }
+    }
+    return prune_waiting(TAKEN, vms, error) && prune_waiting(WAITING, vms, error);
 }
 
 /* ------------------------------------------------------------------ reading */

@@ -10,8 +10,12 @@
 enum { STATS_ARCHIVE_STEP_S = 60, STATS_ARCHIVE_WRITE_S = 30 * 60 };
 
 /** stats_archive_note: @text: lines of all things, as /etc/pve/.rrd has them; those that
- *  are fresh are kept */
-bool stats_archive_note(const char *text, int64_t now_s, GError **error);
+ *  are fresh are kept. @vms: (nullable): as for stats_archive_prune() */
+bool stats_archive_note(const char *text, JsonObject *vms, int64_t now_s, GError **error);
+
+/** stats_archive_prune: deletes the statistics of each VM whose ID is not a member of @vms. In the
+ *  thread that notes and writes. */
+bool stats_archive_prune(JsonObject *vms, GError **error);
 
 /** stats_archive_write: puts what waits into the files. A file that cannot be written is said in
  * the log and left out. Not from two threads at once. */

@@ -10,7 +10,43 @@ struct StatsRecorder {
     GMutex lock;
     GCond changed;
     bool ending;
+    JsonObject *pruned; /* (nullable): the VMs at the last check */
 };
+
+/* Returns: (transfer full): by ID; NULL unless this node's list is current */
+static JsonObject *
+read_vms(CfsClient *cfs)
+{
+    g_autofree char *text =
+        cfs_quorate(cfs, NULL) ? cfs_read(cfs, ".vmlist", NULL, NULL, NULL) : NULL;
+    g_autoptr(JsonObject) list = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    JsonObject *vms = list != NULL ? json_object_new() : NULL;
+    JsonObject *ids = list != NULL ? q_json_object(list, "ids") : NULL;
+    g_autoptr(GList) names = ids != NULL ? json_object_get_members(ids) : NULL;
+
+    for (const GList *name = names; name != NULL; name = name->next) {
+        json_object_set_null_member(vms, name->data);
+    }
+    return vms;
+}
+
+static void
+prune(StatsRecorder *recorder, JsonObject *vms)
+{
+    g_autoptr(GList) before =
+        recorder->pruned != NULL ? json_object_get_members(recorder->pruned) : NULL;
+    g_autoptr(GError) error = NULL;
+    bool is_due = recorder->pruned == NULL;
+
+    for (const GList *name = before; name != NULL; name = name->next) {
+        is_due = is_due || !json_object_has_member(vms, name->data);
+    }
+    if (is_due && !stats_archive_prune(vms, &error)) {
+        q_warn("statistics of destroyed VMs are kept: %s", error->message);
+    }
+    g_clear_pointer(&recorder->pruned, json_object_unref);
+    recorder->pruned = json_object_ref(vms);
+}
 
 static void
 note(StatsRecorder *recorder, char **complaint)
@@ -18,8 +54,14 @@ note(StatsRecorder *recorder, char **complaint)
     g_autoptr(GError) error = NULL;
     g_autoptr(CfsClient) cfs = cfs_client_connect(recorder->program, &error);
     g_autofree char *text = cfs != NULL ? cfs_read(cfs, ".rrd", NULL, NULL, &error) : NULL;
+    g_autoptr(JsonObject) vms = cfs != NULL ? read_vms(cfs) : NULL;
 
-    if (text == NULL || !stats_archive_note(text, q_clock_wall_s(), &error)) {
+    if (vms != NULL) {
+        prune(recorder, vms);
+    } else {
+        g_clear_pointer(&recorder->pruned, json_object_unref);
+    }
+    if (text == NULL || !stats_archive_note(text, vms, q_clock_wall_s(), &error)) {
         if (g_strcmp0(*complaint, error->message) != 0) {
             q_warn("statistics: a gap begins: %s", error->message);
         }
@@ -92,6 +134,7 @@ stats_recorder_free(StatsRecorder *recorder)
     g_thread_join(recorder->thread);
     g_mutex_clear(&recorder->lock);
     g_cond_clear(&recorder->changed);
+    g_clear_pointer(&recorder->pruned, json_object_unref);
     g_free(recorder->program);
     g_free(recorder);
 }
