@@ -227,13 +227,16 @@ move_out(CfsFrame *frame, JsonObject *message, GError **error)
 }
 
 /* An update of many files stays too long, or needs too many memfds, if only its long contents are
- * moved out. */
+ * moved out. A status has no content that could be moved. */
 static bool
 must_travel_whole(JsonObject *message, size_t length)
 {
     JsonArray *changes = q_json_array(message, "do");
     size_t long_contents = 0;
 
+    if (strcmp(q_json_string(message, "op", ""), "status.set") == 0) {
+        return length <= WHOLE_BYTES_MAX;
+    }
     if (changes == NULL || length > WHOLE_BYTES_MAX
         || json_array_get_length(changes) > WHOLE_CHANGES_MAX) {
         return false;

@@ -5,6 +5,7 @@
 #include "base/sorted.h"
 #include "cfs/cluster_log.h"
 #include "cfs/status_backlog.h"
+#include "cfs/status_pack.h"
 #include "cfs/timekeeper.h"
 #include "cluster/cpg.h"
 #include "sys/clock.h"
@@ -16,6 +17,11 @@
 #define USAGE_KEY "node-usage"
 
 enum { MESSAGE_MAX = 64 * 1024, RRD_AGE_MS = 300 * 1000, RESTART_MS = 10 * 1000 };
+enum {
+    PLAIN_MAX_BYTES = 32 * 1024, /* a longer value is sent packed */
+    PLAIN_DELAY_MS = 2000,       /* and later also plain, for an earlier release */
+    UNPACKED_MAX_BYTES = 8 * CFS_STATUS_VALUE_MAX, /* with JSON's escapes */
+};
 
 typedef struct {
     char *value;
@@ -34,6 +40,11 @@ struct CfsStatus {
     CfsTimekeeper *timekeeper; /* NULL: none */
     GHashTable *usage_seen;    /* ids of the nodes that have sent USAGE_KEY in this view */
     GHashTable *backlogs;      /* node id → StatusBacklog */
+
+    GHashTable *unpackers; /* ids of the members that read packed messages */
+    GHashTable *packed;    /* keys that were only sent packed */
+    guint plain_source;
+    GHashTable *refused; /* keys whose last value was too long */
 
     GHashTable *finals; /* key → FinalValue */
     guint finals_source;
@@ -176,14 +187,53 @@ cfs_status_send(CfsStatus *status, JsonObject *message)
     send_object(status, message);
 }
 
+static JsonObject *
+key_message(const char *key, const char *value)
+{
+    JsonObject *object = q_json_with_string("key", key);
+
+    json_object_set_string_member(object, "value", value);
+    return object;
+}
+
+static gboolean
+on_plain_due(gpointer data)
+{
+    CfsStatus *status = data;
+    g_autoptr(GPtrArray) keys = q_sorted_keys(status->packed);
+    bool all_unpack = true;
+
+    for (guint i = 0; i < status->members->len; i++) {
+        gpointer id = GUINT_TO_POINTER(g_array_index(status->members, uint32_t, i));
+
+        all_unpack = all_unpack && g_hash_table_contains(status->unpackers, id);
+    }
+    for (guint i = 0; !all_unpack && i < keys->len; i++) {
+        const char *value = cfs_status_value(status, status->node, keys->pdata[i]);
+
+        send_object(status, key_message(keys->pdata[i], value != NULL ? value : ""));
+    }
+    g_hash_table_remove_all(status->packed);
+    status->plain_source = 0;
+    return G_SOURCE_REMOVE;
+}
+
 static void
 send_key(CfsStatus *status, const char *key, const char *value)
 {
-    JsonObject *object = json_object_new();
-
-    json_object_set_string_member(object, "key", key);
-    json_object_set_string_member(object, "value", value);
-    send_object(status, object);
+    if (status->group == NULL) {
+        return;
+    }
+    g_autoptr(JsonObject) message = key_message(key, value);
+    if (strlen(value) <= PLAIN_MAX_BYTES) {
+        send_object(status, g_steal_pointer(&message));
+        return;
+    }
+    send_object(status, status_pack(message));
+    g_hash_table_add(status->packed, g_strdup(key));
+    if (status->plain_source == 0) {
+        status->plain_source = g_timeout_add(PLAIN_DELAY_MS, on_plain_due, status);
+    }
 }
 
 /* Readers get one list for each node, whichever daemons found its conditions. */
@@ -227,9 +277,16 @@ cfs_status_set_own(CfsStatus *status, const char *key, const char *value, GError
                            CFS_STATUS_KEY_MAX);
     }
     if (strlen(value) > CFS_STATUS_VALUE_MAX) {
+        /* Here, because most publishers only retry. */
+        if (g_hash_table_add(status->refused, g_strdup(key))) {
+            q_warn("cannot publish the status '%s' of this node: its %zu bytes exceed the limit of "
+                   "%d, and all nodes keep its last value",
+                   key, strlen(value), CFS_STATUS_VALUE_MAX);
+        }
         return q_set_error(error, Q_ERROR_FULL, "status key '%s': more than %d bytes", key,
                            CFS_STATUS_VALUE_MAX);
     }
+    g_hash_table_remove(status->refused, key);
     g_hash_table_remove(status->finals, key);
     set_own(status, key, value);
     return true;
@@ -314,6 +371,7 @@ send_all(CfsStatus *status, bool with_log)
     GHashTable *keys = keys_of(status, status->node);
     g_autoptr(GPtrArray) names = q_sorted_keys(keys);
 
+    send_object(status, q_json_with_int("unpacks", 1));
     for (guint i = 0; i < names->len; i++) {
         Value *value = g_hash_table_lookup(keys, names->pdata[i]);
         if (!g_str_has_prefix(names->pdata[i], NODE_CONDITIONS_SOURCE_PREFIX)) {
@@ -428,8 +486,16 @@ cfs_status_receive(CfsStatus *status, uint32_t sender, const void *bytes, size_t
 {
     g_autoptr(JsonObject) object = q_json_parse_object(bytes, length, NULL);
 
+    if (object != NULL && json_object_has_member(object, "packed")) {
+        g_autoptr(JsonObject) packed = object;
+
+        object = status_unpack(q_json_string(packed, "packed", ""), UNPACKED_MAX_BYTES);
+    }
     if (object == NULL) {
         return;
+    }
+    if (json_object_has_member(object, "unpacks")) {
+        g_hash_table_add(status->unpackers, GUINT_TO_POINTER(sender));
     }
     apply_backlog(status, sender);
     const char *node = status->events.name(sender, status->events.data);
@@ -503,6 +569,9 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
         note_departure(status, &left[i]);
         g_hash_table_remove(status->backlogs, GUINT_TO_POINTER(left[i].node));
     }
+    for (size_t i = 0; i < joined_count; i++) {
+        g_hash_table_remove(status->unpackers, GUINT_TO_POINTER(joined[i].node));
+    }
     for (size_t i = 0; i < left_count && status->timekeeper != NULL; i++) {
         cfs_timekeeper_left(status->timekeeper, left[i].node);
     }
@@ -533,6 +602,7 @@ forget_members(CfsStatus *status)
     }
     g_array_set_size(status->members, 0);
     g_hash_table_remove_all(status->backlogs);
+    g_hash_table_remove_all(status->unpackers);
 }
 
 static void
@@ -644,6 +714,9 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
     status->left = g_hash_table_new_full(NULL, NULL, NULL, departure_free);
     status->usage_seen = g_hash_table_new(NULL, NULL);
     status->backlogs = g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify)status_backlog_free);
+    status->unpackers = g_hash_table_new(NULL, NULL);
+    status->packed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    status->refused = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->finals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     return status;
 }
@@ -664,6 +737,10 @@ cfs_status_free(CfsStatus *status)
     g_hash_table_unref(status->left);
     g_clear_handle_id(&status->finals_source, g_source_remove);
     g_hash_table_unref(status->finals);
+    g_clear_handle_id(&status->plain_source, g_source_remove);
+    g_hash_table_unref(status->unpackers);
+    g_hash_table_unref(status->packed);
+    g_hash_table_unref(status->refused);
     g_free(status->node);
     g_free(status);
 }

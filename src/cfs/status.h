@@ -8,7 +8,7 @@
  */
 typedef struct CfsStatus CfsStatus;
 
-#define CFS_STATUS_VALUE_MAX (32 * 1024)
+#define CFS_STATUS_VALUE_MAX (1024 * 1024)
 #define CFS_STATUS_KEY_MAX 255
 #define CFS_LOG_ENTRY_MAX 4096
 #define CFS_LOG_BYTES_MAX (128 * 1024)

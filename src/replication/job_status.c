@@ -1,5 +1,6 @@
 #include "replication/job_status.h"
 #include <string.h>
+#include "base/property_string.h"
 #include "cfs/queries.h"
 #include "cfs/status.h"
 #include "guest/branches.h"
@@ -152,6 +153,24 @@ remove_messages(JsonArray *rows, guint index, JsonNode *row, gpointer data)
     }
 }
 
+/* Migrations can bring more jobs to a node than may be created there. */
+static void
+keep_worst(JsonArray *rows)
+{
+    static const char *const expendable[] = { "ok syncing", "pending", "degraded", "error" };
+
+    for (size_t n = 0; n < G_N_ELEMENTS(expendable); n++) {
+        for (guint i = json_array_get_length(rows);
+             i-- > 0 && json_array_get_length(rows) > REPLICATION_JOBS_MAX;) {
+            JsonObject *row = json_array_get_object_element(rows, i);
+
+            if (q_is_word_of(expendable[n], q_json_string(row, "state", ""))) {
+                json_array_remove_element(rows, i);
+            }
+        }
+    }
+}
+
 void
 job_status_publish(CfsClient *cfs, GPtrArray *jobs)
 {
@@ -168,6 +187,11 @@ job_status_publish(CfsClient *cfs, GPtrArray *jobs)
     g_autofree char *text = q_json_text(list, Q_JSON_COMPACT);
     if (strlen(text) > (size_t)CFS_STATUS_VALUE_MAX) {
         json_array_foreach_element(rows, remove_messages, NULL);
+        g_free(text);
+        text = q_json_text(list, Q_JSON_COMPACT);
+    }
+    if (strlen(text) > (size_t)CFS_STATUS_VALUE_MAX) {
+        keep_worst(rows);
         g_free(text);
         text = q_json_text(list, Q_JSON_COMPACT);
     }

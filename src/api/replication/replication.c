@@ -386,6 +386,35 @@ check_target(ApiCall *call, CfsClient *cfs, const HaSections *jobs, const char *
 }
 
 static bool
+check_count(CfsClient *cfs, const HaSections *jobs, const char *source, const char *target,
+            GError **error)
+{
+    g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
+    g_autoptr(GArray) vmids = guest_list(cfs, source, error);
+    g_autoptr(GHashTable) here = g_hash_table_new(NULL, NULL);
+    int sent = 0, received = 0;
+
+    if (vmids == NULL) {
+        return false;
+    }
+    for (guint i = 0; i < vmids->len; i++) {
+        g_hash_table_add(here, GUINT_TO_POINTER(g_array_index(vmids, uint32_t, i)));
+    }
+    for (guint i = 0; i < present->len; i++) {
+        const ReplicationJob *job = present->pdata[i];
+
+        sent += g_hash_table_contains(here, GUINT_TO_POINTER(job->vmid));
+        received += strcmp(job->target, target) == 0;
+    }
+    bool is_source = sent >= REPLICATION_JOBS_MAX;
+    return MAX(sent, received) < REPLICATION_JOBS_MAX
+           || q_set_error(error, Q_ERROR_FULL,
+                          "node '%s' has reached the limit of %d replication jobs as their %s",
+                          is_source ? source : target, REPLICATION_JOBS_MAX,
+                          is_source ? "source" : "target");
+}
+
+static bool
 add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
 {
     uint32_t vmid, number;
@@ -414,6 +443,7 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
         return api_blame(error, "id", "job '%s' already exists", id);
     }
     if (!check_target(call, cfs, jobs, node, args->target, vmid, error)
+        || !check_count(cfs, jobs, node, args->target, error)
         || !check_volumes(call, cfs, node, args->target, vmid, error)
         || !check_sync(cfs, jobs, args, error)) {
         return false;

@@ -7,6 +7,7 @@
  */
 #define REPLICATION_CFG "replication.cfg"
 #define REPLICATION_SCHEDULE "*/15"
+#define REPLICATION_JOBS_MAX 2000 /* from one node, and to one node */
 #define REPLICATION_SYNC_TIMEOUT_S 5
 #define REPLICATION_SYNC_TIMEOUT_MAX_S 60
 

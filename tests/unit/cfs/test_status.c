@@ -1,5 +1,6 @@
 #include <string.h>
 #include "cfs/status.h"
+#include "cfs/status_pack.h"
 
 /* Node "new" has just joined, and learns the names of the others later than their messages. */
 
@@ -97,6 +98,29 @@ test_log_before_names(void)
     g_assert_nonnull(strstr(after, "before the join"));
 }
 
+static void
+test_packed(void)
+{
+    Cluster cluster = { .names[1] = "a" };
+    g_autoptr(CfsStatus) status = status_in(&cluster);
+    g_autofree char *value = g_strnfill(CFS_STATUS_VALUE_MAX, '"');
+    g_autoptr(JsonObject) message = q_json_with_string("key", "long");
+
+    json_object_set_string_member(message, "value", value);
+    g_autoptr(JsonObject) packed = status_pack(message);
+    g_autofree char *text = q_json_object_text(packed, Q_JSON_COMPACT);
+    g_assert_cmpuint(strlen(text), <, CFS_STATUS_VALUE_MAX / 10);
+    receive(status, 1, text);
+    g_assert_true(g_strcmp0(cfs_status_value(status, "a", "long"), value) == 0);
+
+    g_autofree char *half = g_strndup(q_json_string(packed, "packed", ""), strlen(text) / 8 * 4);
+    g_assert_null(status_unpack(half, SIZE_MAX));
+    g_assert_null(status_unpack(q_json_string(packed, "packed", ""), 1000));
+    receive(status, 1, "{\"packed\": \"\"}");
+    receive(status, 1, "{\"packed\": \"AAAA\"}");
+    g_assert_cmpuint(cluster.changes, ==, 1);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -104,5 +128,6 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/status/keys-before-names", test_keys_before_names);
     g_test_add_func("/cfs/status/newer-value-wins", test_newer_value_wins);
     g_test_add_func("/cfs/status/log-before-names", test_log_before_names);
+    g_test_add_func("/cfs/status/packed", test_packed);
     return g_test_run();
 }

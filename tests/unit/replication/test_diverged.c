@@ -168,7 +168,7 @@ test_status_limit(void)
 {
     g_autoptr(JsonArray) records = json_array_new();
 
-    for (int i = 1; i <= 2000; i++) {
+    for (int i = 1; i <= 40000; i++) {
         g_autofree char *name = diverged_name(100, i);
         JsonObject *record = q_json_with_string("name", name);
 
@@ -177,7 +177,7 @@ test_status_limit(void)
     }
     g_autofree char *text = diverged_status_text(records);
     g_assert_cmpuint(strlen(text), <=, CFS_STATUS_VALUE_MAX);
-    g_assert_nonnull(strstr(text, "diverged-100-2000"));
+    g_assert_nonnull(strstr(text, "diverged-100-40000"));
 }
 
 static void
