@@ -1,7 +1,7 @@
 #include "view/view_priv.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "ha/core/status.h"
+#include "ha/core/status_groups.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"
 #include "storage/state.h"
@@ -344,7 +344,8 @@ view_refresh_states(ClusterView *view)
     GPtrArray *parts = view_parts_new();
     view->states_version = file->version;
     GHashTable *states = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autoptr(JsonObject) status = q_json_parse_object(file->text, -1, NULL);
+    g_autoptr(JsonObject) status =
+        ha_status_expand_groups(q_json_parse_object(file->text, -1, NULL));
     JsonObject *services = status != NULL ? q_json_object(status, "service_status") : NULL;
     JsonObject *nodes = status != NULL ? q_json_object(status, "node_status") : NULL;
     g_autoptr(GList) sids = services != NULL ? json_object_get_members(services) : NULL;

@@ -7,7 +7,7 @@
 #include "ha/core/env.h"
 #include "ha/core/order.h"
 #include "ha/core/probe.h"
-#include "ha/core/status.h"
+#include "ha/core/status_groups.h"
 
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
 static const char *const boolean_keys[] = { "failback", NULL };
@@ -412,6 +412,11 @@ create_run(ApiCall *call, const void *data, GError **error)
     }
     if (q_section_config_find(resources->config, sid + strlen("vm:")) != NULL) {
         q_set_error(error, Q_ERROR_EXISTS, "resource ID '%s' already defined", sid);
+        return NULL;
+    }
+    if (q_section_config_sections(resources->config)->len >= HA_RESOURCES_MAX) {
+        q_set_error(error, Q_ERROR_FULL, "the cluster has reached the limit of %d HA resources",
+                    HA_RESOURCES_MAX);
         return NULL;
     }
     QSection *section = q_section_config_add(resources->config, container ? "ct" : "vm",

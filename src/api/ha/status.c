@@ -10,7 +10,7 @@
 #include "guest/paused.h"
 #include "ha/core/ends.h"
 #include "ha/core/env.h"
-#include "ha/core/status.h"
+#include "ha/core/status_groups.h"
 #include "ha/mirror.h"
 #include "sys/clock.h"
 
@@ -598,7 +598,8 @@ manager_status_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     JsonObject *answer = json_object_new(), *lrm = json_object_new(), *quorum = json_object_new();
-    json_object_set_object_member(answer, "manager_status", file_object(cfs, "ha/manager_status"));
+    json_object_set_object_member(answer, "manager_status",
+                                  ha_status_expand_groups(file_object(cfs, "ha/manager_status")));
     for (guint i = 0; i < nodes->len; i++) {
         g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", (char *)nodes->pdata[i]);
         json_object_set_object_member(lrm, nodes->pdata[i], file_object(cfs, path));

@@ -2,6 +2,7 @@
 #include "ha/core/ends.h"
 #include "base/sorted.h"
 #include "ha/core/json_out.h"
+#include "ha/core/status_groups.h"
 #include <string.h>
 
 static const char *const state_names[HA_STATES] = {
@@ -353,6 +354,7 @@ ha_status_parse(const char *text, GError **error)
         q_prefix_error(error, "manager_status: ");
         return NULL;
     }
+    object = ha_status_expand_groups(object);
     status->master_node = g_strdup(q_json_string(object, "master_node", NULL));
     status->timestamp_s = q_json_int(object, "timestamp", 0);
     parse_nodes(status, q_json_object(object, "node_status"),
@@ -429,11 +431,13 @@ ha_status_text(const HaStatus *status)
                       ha_node_state_name(ha_status_node(status, nodes->pdata[i])));
     g_string_append_c(out, '}');
     ha_put_name(out, "service_status");
-    g_string_append_c(out, '{');
+    gsize services_at = g_string_append_c(out, '{')->len;
     for (guint i = 0; i < sids->len; i++) {
         ha_put_name(out, sids->pdata[i]);
         ha_put_service(out, ha_status_service(status, sids->pdata[i]));
     }
+    if (out->len + sizeof "},\"timestamp\":-9223372036854775807}" > HA_STATUS_PLAIN_MAX_BYTES)
+        ha_status_put_groups(g_string_truncate(out, services_at), status);
     g_string_append_c(out, '}');
     ha_put_int(out, "timestamp", status->timestamp_s, G_MININT64);
     return g_string_free(g_string_append_c(out, '}'), FALSE);

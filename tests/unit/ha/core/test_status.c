@@ -1,4 +1,7 @@
 #include "ha/core/env.h"
+#include <string.h>
+#include "ha/core/json_out.h"
+#include "ha/core/status_groups.h"
 
 static void
 test_round_trip(void)
@@ -26,7 +29,8 @@ test_bad(void)
 {
     static const char *const cases[] = { "[]", "{",
                                          "{\"service_status\":{\"vm:1\":{\"state\":\"odd\"}}}",
-                                         "{\"service_status\":{\"vm:1\":3}}" };
+                                         "{\"service_status\":{\"vm:1\":3}}",
+                                         "{\"service_status\":{\"groups\":[[{}]]}}" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_autoptr(GError) error = NULL;
@@ -51,6 +55,36 @@ test_generation(void)
     g_assert_false(ha_generation_parse("u", &parsed));
 }
 
+/* All of them migrate between 32 nodes with long names. */
+static void
+test_most_resources(void)
+{
+    g_autoptr(HaStatus) status = ha_status_new();
+
+    for (int i = 0; i < HA_RESOURCES_MAX; i++) {
+        char *sid = g_strdup_printf("vm:%d", 999000000 + i);
+        g_autofree char *node = g_strdup_printf("compute-rack-17-node-%02d", i % 32);
+        HaService *service = ha_service_new(sid, HA_STATE_MIGRATE, node);
+
+        service->target = g_strdup_printf("compute-rack-17-node-%02d", i % 31);
+        service->uid = i > 0 ? g_strdup_printf("1234.56789012-%d", 1000000 + i) : NULL;
+        service->guarded = service->running = true;
+        g_hash_table_insert(status->services, sid, service);
+    }
+    g_autofree char *text = ha_status_text(status);
+    g_assert_cmpuint(strlen(text), <=, HA_STATUS_PLAIN_MAX_BYTES);
+    g_autoptr(HaStatus) parsed = ha_status_parse(text, NULL);
+    g_assert_cmpuint(g_hash_table_size(parsed->services), ==, HA_RESOURCES_MAX);
+    g_autoptr(GList) sids = g_hash_table_get_keys(status->services);
+    for (const GList *sid = sids; sid != NULL; sid = sid->next) {
+        g_autoptr(GString) before = g_string_new(NULL), after = g_string_new(NULL);
+
+        ha_put_service(before, ha_status_service(status, sid->data));
+        ha_put_service(after, ha_status_service(parsed, sid->data));
+        g_assert_cmpstr(after->str, ==, before->str);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -58,5 +92,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/status/round-trip", test_round_trip);
     g_test_add_func("/ha/core/status/bad", test_bad);
     g_test_add_func("/ha/core/env/generation", test_generation);
+    g_test_add_func("/ha/core/status/most-resources", test_most_resources);
     return g_test_run();
 }

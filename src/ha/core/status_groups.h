@@ -1,0 +1,19 @@
+#pragma once
+#include "ha/core/status.h"
+
+/*
+ * A manager_status that would not fit into a file of /etc/pve stores what resources have in common
+ * only once: "service_status": {"groups": [[SERVICE, {SID: UID or null, …}], …]}. An earlier
+ * release refuses that form, and could not write so large a status either.
+ */
+enum {
+    HA_RESOURCES_MAX = 10000,
+    HA_STATUS_PLAIN_MAX_BYTES = 1024 * 1024, /* TREE_FILE_MAX */
+};
+
+/** ha_status_put_groups: appends the member "groups" for all services of @status. */
+void ha_status_put_groups(GString *out, const HaStatus *status);
+
+/** ha_status_expand_groups: @document: (transfer full) (nullable): a parsed manager_status
+ *  Returns: (transfer full): in the usual form; unchanged if it has that, or is damaged */
+JsonObject *ha_status_expand_groups(JsonObject *document);
