@@ -245,6 +245,24 @@ job_id(const char *key)
     return g_strdup_printf("mirror-%s", key);
 }
 
+/* With "full", QEMU first writes zeroes over the whole target. A new file or qcow2 image reads as
+ * zero already, and "top" copies all data of an image that has no backing file. */
+static const char *
+sync_mode(JsonArray *nodes, JsonObject *source, const char *target)
+{
+    for (guint i = 0; i < json_array_get_length(nodes); i++) {
+        JsonObject *node = json_array_get_object_element(nodes, i);
+
+        if (strcmp(q_json_string(node, "node-name", ""), target) == 0
+            && q_json_int(source, "backing_file_depth", 1) == 0
+            && (strcmp(q_json_string(node, "drv", ""), "qcow2") == 0
+                || q_matches("/(?!dev/).*", q_json_string(node, "file", "")))) {
+            return "top";
+        }
+    }
+    return "full";
+}
+
 static bool
 start_job(const GuestCopy *copy, const char *key, const char *target, GError **error)
 {
@@ -276,7 +294,7 @@ start_job(const GuestCopy *copy, const char *key, const char *target, GError **e
     json_object_set_string_member(arguments, "device", device);
     json_object_set_string_member(arguments, "target", target);
     json_object_set_string_member(arguments, "replaces", q_json_string(present, "node-name", ""));
-    json_object_set_string_member(arguments, "sync", "full");
+    json_object_set_string_member(arguments, "sync", sync_mode(nodes, present, target));
     /* What the guest is told to be written is on both: whichever counts later has it. */
     json_object_set_string_member(arguments, "copy-mode", "write-blocking");
     json_object_set_int_member(arguments, "speed", copy->kib_s * 1024);
