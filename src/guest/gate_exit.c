@@ -79,7 +79,7 @@ read_thread(pid_t tid, Thread *thread)
     const char *end = text != NULL ? strrchr(text, ')') : NULL;
     g_auto(GStrv) fields = g_strsplit(end != NULL ? end + strlen(") ") : "", " ", VSIZE);
 
-    if (g_strv_length(fields) < VSIZE) {
+    if (text == NULL || g_strv_length(fields) < VSIZE) {
         /* Unreadable, it counts as running. */
         *thread = (Thread){ .state = 'R' };
         return access(path, F_OK) == 0;
