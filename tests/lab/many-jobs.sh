@@ -20,7 +20,7 @@ on node1 mv /var/lib/vz/images/100/vm-100-disk-0.raw /var/lib/vz/away && ! on no
 ok "a job fails"
 is_reported() { on node3 pvecm doctor 2>&1 | grep -q '100-0'; }
 within 60 is_reported; ok "another node reports it"
-lab daemon restart node3 quorate-cfsd && within 60 node_is_quorate node3 && within 60 is_reported
+lab daemon restart node3 cfsd && within 60 node_is_quorate node3 && within 60 is_reported
 ok "also after a restart of its quorate-cfsd"
 
 on node1 qm destroy 101 && within 150 on node3 test ! -e $statistics/101 && on node3 test -e $statistics/100
