@@ -27,9 +27,9 @@ row_migration-pause() {
     must add_large_storage node1 node2
     local format small large vmid=100
     for format in raw qcow2; do
-        small=$(migrate_sparse $vmid 1 $format) && large=$(migrate_sparse $((vmid + 1)) 16384 $format)
-        ok "$format: disks of 1 GiB and 16 TiB migrate, and stay thin" || return
-        ratio "$(median_of 1 "$large")" "$(median_of 1 "$small")" 150 "$format: ms of pause, 16 TiB against 1 GiB"
+        small=$(migrate_sparse $vmid 1 $format) && large=$(migrate_sparse $((vmid + 1)) 16000 $format) # the storage itself has 16 TiB
+        ok "$format: disks of 1 and 16,000 GiB migrate, and stay thin" || return
+        ratio "$(median_of 1 "$large")" "$(median_of 1 "$small")" 150 "$format: ms of pause, 16,000 against 1 GiB"
         echo "# $format: $(median_of 2 "$large") ms and $(median_of 3 "$large") KiB in all, against $(median_of 2 "$small") ms and $(median_of 3 "$small") KiB"
         vmid=$((vmid + 2))
     done
