@@ -32,11 +32,12 @@ enum {
 
 struct ReplicationCapture {
     ReplicationAsk ask;
-    GPtrArray *disks;   /* LiveDisk, of a running guest */
-    GPtrArray *served;  /* those of them that are read through its QEMU */
-    GPtrArray *bitmaps; /* of each of these: SENT, or NULL: nothing is known */
-    GPtrArray *marks;   /* char *: of each volume that no QEMU has open; else NULL */
-    JsonObject *were;   /* the marks of the base, by volume */
+    GPtrArray *disks;          /* LiveDisk, of a running guest */
+    GPtrArray *served;         /* those of them that are read through its QEMU */
+    GPtrArray *bitmaps;        /* of each of these: its name, or NULL: nothing is known */
+    JsonObject *changed_bytes; /* by volume, where they were counted */
+    GPtrArray *marks;          /* char *: of each volume that no QEMU has open; else NULL */
+    JsonObject *were;          /* the marks of the base, by volume */
     GPtrArray *pointed; /* ids of the volumes that are captured by a snapshot of their storage */
     bool together;      /* one atomic snapshot covers all of these */
     char *socket;
@@ -340,6 +341,37 @@ begin_records(ReplicationCapture *capture, Qmp *qmp, GError **error)
     return true;
 }
 
+/* Copying a bitmap takes time by the size of the disk. A pass over live disks needs no copy of the
+ * bitmap of the pass before, which it removes anyway. */
+static bool
+uses_up_base(const ReplicationCapture *capture)
+{
+    return capture->ask.live && g_strcmp0(capture->ask.base, capture->ask.keep) != 0;
+}
+
+static bool
+disable_bitmap(ReplicationCapture *capture, Qmp *qmp, const LiveDisk *disk, const char *name,
+               GError **error)
+{
+    JsonObject *arguments = q_json_with_string("node", disk->format);
+    uint64_t bytes = 0;
+
+    json_object_set_string_member(arguments, "name", name);
+    if (!qmp_do(qmp, "block-dirty-bitmap-disable", arguments, QMP_COMMAND_MS, error)) {
+        return false;
+    }
+    if (live_bitmap_count(qmp, disk, name, &bytes)) {
+        json_object_set_int_member(capture->changed_bytes, disk->volid, (int64_t)bytes);
+    }
+    return true;
+}
+
+int64_t
+replication_capture_changed_bytes(const ReplicationCapture *capture, guint n)
+{
+    return q_json_int(capture->changed_bytes, capture->ask.volumes->pdata[n], -1);
+}
+
 static bool
 collect_changes(ReplicationCapture *capture, Qmp *qmp, GError **error)
 {
@@ -347,8 +379,16 @@ collect_changes(ReplicationCapture *capture, Qmp *qmp, GError **error)
 
     for (guint i = 0; i < capture->served->len; i++) {
         const LiveDisk *disk = capture->served->pdata[i];
+        guint place = 0;
         bool known = base != NULL
-                     && g_ptr_array_find_with_equal_func(disk->bitmaps, base, g_str_equal, NULL);
+                     && g_ptr_array_find_with_equal_func(disk->bitmaps, base, g_str_equal, &place);
+        if (known && uses_up_base(capture)) {
+            g_ptr_array_add(capture->bitmaps, disk->bitmaps->pdata[place]);
+            if (!disable_bitmap(capture, qmp, disk, base, error)) {
+                return false;
+            }
+            continue;
+        }
         if (known
             && (!live_bitmap_add(qmp, disk, SENT, false, error)
                 || !live_bitmap_merge(qmp, disk, base, SENT, error))) {
@@ -530,6 +570,7 @@ capture_free(ReplicationCapture *capture)
     g_clear_pointer(&capture->disks, g_ptr_array_unref);
     g_ptr_array_unref(capture->served);
     g_ptr_array_unref(capture->bitmaps);
+    json_object_unref(capture->changed_bytes);
     g_ptr_array_unref(capture->marks);
     g_ptr_array_unref(capture->pointed);
     g_clear_pointer(&capture->were, json_object_unref);
@@ -547,6 +588,7 @@ replication_capture(const ReplicationAsk *ask, GError **error)
     capture->ask = *ask;
     capture->served = g_ptr_array_new();
     capture->bitmaps = g_ptr_array_new();
+    capture->changed_bytes = json_object_new();
     capture->marks = g_ptr_array_new_with_free_func(g_free);
     capture->were = ask->unchanged != NULL ? q_json_parse_object(ask->unchanged, -1, NULL) : NULL;
     capture->socket = live_socket_path(ask->vmid);

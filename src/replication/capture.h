@@ -32,8 +32,9 @@ typedef struct {
     const char *generation; /* that this will be */
     const char *unchanged;  /* (nullable): replication_capture_marks() of the base */
     const char *keep; /* (nullable): generation whose record stays, also if this is complete */
-    bool live;        /* the disks themselves, as they change: the next one has the changes */
-    bool freeze;      /* ask the guest's agent to write out what it holds */
+    bool live;   /* the disks themselves, as they change: the next one has the changes. Even if it
+                  * fails, changes are no longer recorded for @base, unless that is @keep */
+    bool freeze; /* ask the guest's agent to write out what it holds */
     void (*say)(const char *line, gpointer data);
     gpointer data;
 } ReplicationAsk;
@@ -46,6 +47,9 @@ ReplicationCapture *replication_capture(const ReplicationAsk *ask, GError **erro
  *  Returns: (transfer none): NULL without an error: the target has it as it is */
 ReplicationImage *replication_capture_open(ReplicationCapture *capture, guint n, bool has_base,
                                            ReplicationMethod *method, GError **error);
+
+/** replication_capture_changed_bytes: what the dirty bitmap of volume @n has; -1: not counted */
+int64_t replication_capture_changed_bytes(const ReplicationCapture *capture, guint n);
 
 int64_t replication_capture_time_s(const ReplicationCapture *capture);
 int64_t replication_capture_paused_ms(const ReplicationCapture *capture);

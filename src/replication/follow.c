@@ -59,6 +59,7 @@ pass(ReplicationFollow *follow, bool last, GError **error)
     ask.live = true;
     ReplicationCapture *capture = replication_capture(&ask, error);
     if (capture == NULL) {
+        g_clear_pointer(&run->base, g_free);
         return false;
     }
     run->time_s = replication_capture_time_s(capture);
@@ -70,11 +71,9 @@ pass(ReplicationFollow *follow, bool last, GError **error)
     replication_capture_end(capture, sent);
     g_free(run->marks);
     run->marks = marks;
-    if (sent) {
-        g_free(run->base);
-        run->base = g_strdup(run->generation);
-        run->goes_on = true;
-    }
+    g_free(run->base);
+    run->base = sent ? g_strdup(run->generation) : NULL;
+    run->goes_on = run->goes_on || sent;
     return sent;
 }
 

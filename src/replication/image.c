@@ -369,6 +369,36 @@ on_first_extent(void *data, const char *context, uint64_t offset, uint32_t *entr
     return 0;
 }
 
+/* Sends up to @count requests at once, for ranges that follow each other. Every response is waited
+ * for, also after an error. @clear_bytes: (out): from @offset on */
+static bool
+seek_ranges(ReplicationImage *image, bool in_bitmap, uint64_t offset, uint64_t end, size_t count,
+            uint64_t *clear_bytes, GError **error)
+{
+    Seek seeks[READS_MAX];
+    int64_t cookies[READS_MAX];
+    size_t sent = 0;
+    bool ok = true;
+
+    for (uint64_t at = offset; ok && sent < count && at < end; at += SEEK_BYTES) {
+        nbd_extent_callback callback = { .callback = on_first_extent, .user_data = &seeks[sent] };
+
+        seeks[sent] = (Seek){ .in_bitmap = in_bitmap };
+        cookies[sent] = libnbd.aio_block_status(image->nbd, MIN(end - at, SEEK_BYTES), at, callback,
+                                                NBD_NULL_COMPLETION, LIBNBD_CMD_FLAG_REQ_ONE);
+        ok = cookies[sent] >= 0 || fail(error, "reading the allocation of a disk");
+        sent += ok;
+    }
+    *clear_bytes = 0;
+    for (size_t i = 0; i < sent; i++) {
+        ok = replication_image_read_finish(image, cookies[i], ok ? error : NULL) && ok;
+        if (*clear_bytes == i * SEEK_BYTES) {
+            *clear_bytes += seeks[i].clear_bytes;
+        }
+    }
+    return ok;
+}
+
 /* @end: (inout): lowered to the first byte that may have @flag */
 static bool
 seek_alone(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *end, GError **error)
@@ -376,18 +406,18 @@ seek_alone(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *end
     bool in_bitmap = flag == REPLICATION_CHANGED;
     bool more = in_bitmap ? image->bitmap != NULL : image->maps;
     int64_t deadline_ms = q_clock_mono_ms() + SEEK_MS;
+    size_t count = 1;
 
     while (more && offset < MIN(*end, image->size)) {
-        Seek seek = { .in_bitmap = in_bitmap };
-        nbd_extent_callback callback = { .callback = on_first_extent, .user_data = &seek };
-        uint64_t length = MIN(MIN(*end, image->size) - offset, SEEK_BYTES);
+        uint64_t clear_bytes = 0;
 
-        if (libnbd.block_status(image->nbd, length, offset, callback, LIBNBD_CMD_FLAG_REQ_ONE)
-            != 0) {
-            return fail(error, "reading the allocation of a disk");
+        if (!seek_ranges(image, in_bitmap, offset, MIN(*end, image->size), count, &clear_bytes,
+                         error)) {
+            return false;
         }
-        offset += seek.clear_bytes;
-        more = seek.clear_bytes > 0 && q_clock_mono_ms() < deadline_ms;
+        offset += clear_bytes;
+        count = clear_bytes == count * SEEK_BYTES ? MIN(2 * count, READS_MAX) : 1;
+        more = clear_bytes > 0 && q_clock_mono_ms() < deadline_ms;
     }
     *end = MIN(*end, offset);
     return true;
@@ -397,8 +427,14 @@ bool
 replication_image_seek(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *next,
                        GError **error)
 {
+    return replication_image_seek_before(image, offset, image->size, flag, next, error);
+}
+
+bool
+replication_image_seek_before(ReplicationImage *image, uint64_t offset, uint64_t end, uint8_t flag,
+                              uint64_t *next, GError **error)
+{
     bool changes = flag == REPLICATION_CHANGED;
-    uint64_t end = image->size;
 
     /* In the order of replication_image_map(). */
     if (!seek_alone(changes && image->changes != NULL ? image->changes : image, offset, flag, &end,

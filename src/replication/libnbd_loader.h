@@ -7,6 +7,7 @@
 
 #define LIBNBD_FUNCTIONS(X)                                                                        \
     X(add_meta_context)                                                                            \
+    X(aio_block_status)                                                                            \
     X(aio_command_completed)                                                                       \
     X(aio_pread_structured)                                                                        \
     X(block_status)                                                                                \

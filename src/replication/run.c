@@ -393,7 +393,12 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
                                         : NULL;
     run->reads_all = method != REPLICATION_INCREMENT;
     figures.progress = progress;
-    if (!replication_transfer(run->stream, n, image, method, &figures, error)) {
+    if (run->changed_regions == NULL) {
+        run->changed_regions = g_hash_table_new(NULL, NULL);
+    }
+    ReplicationHints hints = { replication_capture_changed_bytes(capture, n),
+                               run->changed_regions };
+    if (!replication_transfer(run->stream, n, image, method, &hints, &figures, error)) {
         return q_prefix_error(error, "volume '%s': ", volid);
     }
     run->figures.changed_bytes += figures.changed_bytes;
@@ -658,6 +663,7 @@ run_clear(Run *run)
     g_free(run->marks);
     verification_free(run->verification);
     g_clear_pointer(&run->chains, g_hash_table_unref);
+    g_clear_pointer(&run->changed_regions, g_hash_table_unref);
     g_free(run->point);
     if (run->log != NULL) {
         fclose(run->log);

@@ -30,7 +30,8 @@ typedef struct {
     GHashTable *chains; /* volumes that go as snapshots → those that the target has. NULL: all go as
                          * blocks, and the target's snapshots stay as they are */
     char *point;        /* the snapshot that this run makes of them */
-    Verification *verification; /* (nullable): what this run repairs */
+    GHashTable *changed_regions; /* (nullable): see ReplicationHints */
+    Verification *verification;  /* (nullable): what this run repairs */
     FILE *log;
     int64_t told_ms; /* monotonic: when its progress was noted last; 0: never */
     bool reads_all;  /* of the volume that goes now */

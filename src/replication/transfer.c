@@ -10,7 +10,10 @@ enum {
     WINDOW_BLOCKS = 1024, /* 64 MiB: what is mapped, and compared, at once */
     PIECE_BLOCKS = 32,    /* 2 MiB: what is read and sent at once */
     SILENCE_MS = 10000,
+    VOLUMES_MAX = 256,
 };
+
+#define REGION_BYTES ((uint64_t)2 << 30) /* of ReplicationHints; one request searches it */
 
 static const uint8_t zero_hash[HASH];
 
@@ -97,6 +100,9 @@ typedef struct {
     const uint8_t *hashes; /* of the target's blocks, or NULL: send what is set in flags */
     bool is_new;           /* all of the target reads as zero */
     uint8_t *buffer;       /* a piece */
+    QProgress silence;
+    const ReplicationHints *hints; /* (nullable) */
+    int64_t found_blocks;
 } Window;
 
 static bool
@@ -203,18 +209,41 @@ send_window(Window *window, GError **error)
     return true;
 }
 
+static gpointer
+region_key(const Window *window, uint64_t offset)
+{
+    return GSIZE_TO_POINTER(offset / REGION_BYTES * VOLUMES_MAX + window->volume);
+}
+
+static void
+count_changes(Window *window)
+{
+    for (size_t i = 0; i < window->count; i++) {
+        if ((window->flags[i] & REPLICATION_CHANGED) != 0) {
+            window->found_blocks++;
+            g_hash_table_add(window->hints->regions,
+                             region_key(window, window->offset + i * (uint64_t)BLOCK));
+        }
+    }
+}
+
+static bool
+has_all_changes(const Window *window)
+{
+    return window->hints != NULL && window->hints->changed_bytes >= 0
+           && window->found_blocks == (window->hints->changed_bytes + BLOCK - 1) / BLOCK;
+}
+
 /* A disk without holes may read as zero for hours, and the target must hear that it is needed. */
 static bool
-send_flagged(Window *window, uint8_t flag, GError **error)
+send_flagged(Window *window, uint8_t flag, uint64_t offset, uint64_t end, GError **error)
 {
-    uint64_t size = replication_image_size(window->image);
-    QProgress silence = q_progress_start(SILENCE_MS);
-
-    for (uint64_t offset = 0; offset < size;) {
-        if (!replication_image_seek(window->image, offset, flag, &window->offset, error)) {
+    while (offset < end && !has_all_changes(window)) {
+        if (!replication_image_seek_before(window->image, offset, end, flag, &window->offset,
+                                           error)) {
             return false;
         }
-        window->count = blocks_from(window->image, window->offset, WINDOW_BLOCKS);
+        window->count = (size_t)MIN((end - window->offset + BLOCK - 1) / BLOCK, WINDOW_BLOCKS);
         offset = window->offset + window->count * (uint64_t)BLOCK;
         if (window->count > 0
             && (!replication_image_map(window->image, window->offset, window->count, window->flags,
@@ -222,12 +251,45 @@ send_flagged(Window *window, uint8_t flag, GError **error)
                 || !send_window(window, error))) {
             return false;
         }
-        if (q_progress_is_stalled(&silence, replication_stream_sent(window->stream))
+        if (window->hints != NULL) {
+            count_changes(window);
+        }
+        if (q_progress_is_stalled(&window->silence, replication_stream_sent(window->stream))
             && !holes_keep_alive(window->stream, window->volume, error)) {
             return false;
         }
     }
     return true;
+}
+
+/* Of the regions that have had changes before, or of the others. */
+static bool
+send_regions(Window *window, bool hinted, GError **error)
+{
+    uint64_t size = replication_image_size(window->image);
+
+    for (uint64_t from = 0, to = 0; from < size; from = to += REGION_BYTES) {
+        while (to < size
+               && (bool)g_hash_table_contains(window->hints->regions, region_key(window, to))
+                      == hinted) {
+            to += REGION_BYTES;
+        }
+        if (!send_flagged(window, REPLICATION_CHANGED, from, MIN(to, size), error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool
+send_changes(Window *window, const ReplicationHints *hints, GError **error)
+{
+    window->hints = hints;
+    if (hints->changed_bytes < 0) {
+        return send_flagged(window, REPLICATION_CHANGED, 0, replication_image_size(window->image),
+                            error);
+    }
+    return send_regions(window, true, error) && send_regions(window, false, error);
 }
 
 typedef struct {
@@ -298,23 +360,27 @@ send_different(Window *window, GError **error)
 
 bool
 replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImage *image,
-                     ReplicationMethod method, ReplicationFigures *figures, GError **error)
+                     ReplicationMethod method, const ReplicationHints *hints,
+                     ReplicationFigures *figures, GError **error)
 {
     g_autofree uint8_t *buffer = g_malloc(PIECE_BLOCKS * BLOCK);
     g_autofree Window *window = g_new0(Window, 1);
-    uint8_t flag = method == REPLICATION_FULL ? REPLICATION_HAS_DATA : REPLICATION_CHANGED;
+    uint64_t size = replication_image_size(image);
 
     *window = (Window){ .stream = stream,
                         .image = image,
                         .figures = figures,
                         .volume = volume,
                         .is_new = method == REPLICATION_FULL,
-                        .buffer = buffer };
-    if (!(method == REPLICATION_COMPARE ? send_different(window, error)
-                                        : send_flagged(window, flag, error))) {
+                        .buffer = buffer,
+                        .silence = q_progress_start(SILENCE_MS) };
+    bool sent = method == REPLICATION_COMPARE ? send_different(window, error)
+                : method == REPLICATION_FULL
+                    ? send_flagged(window, REPLICATION_HAS_DATA, 0, size, error)
+                    : send_changes(window, hints, error);
+    if (!sent) {
         return false;
     }
-    replication_progress_tell(figures->progress, replication_image_size(image),
-                              replication_image_size(image));
+    replication_progress_tell(figures->progress, size, size);
     return true;
 }
