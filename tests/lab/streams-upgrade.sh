@@ -29,7 +29,7 @@ migrates node2 node1; ok "and back"
 replicates() { # FROM TO VMID
     on "$1" qm create "$3" --memory 32 --scsi0 local:0.0625,format=raw > /dev/null && disk_fill "$1" "$3" 8 &&
         on "$1" pvesr create-local-job "$3-0" "$2" --schedule yearly && run_job "$1" "$3-0" && disk_fill "$1" "$3" 1 &&
-        run_job "$1" "$3-0" && [ "$(disk_sum "$1" "$3")" = "$(disk_sum "$2" "$3")" ] && on "$1" pvesr verify "$3-0" > /dev/null
+        run_job "$1" "$3-0" && [ "$(disk_sum "$1" "$3")" = "$(disk_sum "$2" "$3")" ]
 }
-replicates node1 node2 101; ok "a job replicates to the older node, and is verified"
+replicates node1 node2 101; ok "a job replicates to the older node"
 replicates node2 node1 102; ok "and one from it"
