@@ -1,19 +1,19 @@
 #include "backup/cancel.h"
 #include <string.h>
-#include "backup/capture.h"
-#include "guest/backup_lock.h"
+#include "guest/lifecycle_priv.h"
+#include "guest/operation/operation.h"
 #include "sys/clock.h"
 
-enum { CANCEL_WAIT_MS = 10000, KILL_WAIT_MS = 2000, LOCK_WAIT_MS = 10000, POLL_US = 20 * 1000 };
+enum { CANCEL_WAIT_MS = 10000, KILL_WAIT_MS = 2000, POLL_US = 20 * 1000 };
 
 static volatile sig_atomic_t cancellation; /* a signal handler has nothing else to write to */
 
 static void
 on_signal(int number)
 {
-    sig_atomic_t cause = number == GUEST_BACKUP_CANCEL_SIGNAL     ? BACKUP_CANCELLED_VM
-                         : number == GUEST_BACKUP_SHUTDOWN_SIGNAL ? BACKUP_CANCELLED_SHUTDOWN
-                                                                  : BACKUP_CANCELLED_TASK;
+    sig_atomic_t cause = number == OPERATION_CANCEL_SIGNAL     ? BACKUP_CANCELLED_VM
+                         : number == OPERATION_SHUTDOWN_SIGNAL ? BACKUP_CANCELLED_SHUTDOWN
+                                                               : BACKUP_CANCELLED_TASK;
 
     if (cancellation <= BACKUP_CANCELLED_VM) {
         cancellation = cause;
@@ -23,8 +23,8 @@ on_signal(int number)
 void
 backup_catch_signals(void)
 {
-    static const int numbers[] = { SIGTERM, SIGINT, GUEST_BACKUP_CANCEL_SIGNAL,
-                                   GUEST_BACKUP_SHUTDOWN_SIGNAL };
+    static const int numbers[] = { SIGTERM, SIGINT, OPERATION_CANCEL_SIGNAL,
+                                   OPERATION_SHUTDOWN_SIGNAL };
     struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
 
     sigfillset(&action.sa_mask);
@@ -89,32 +89,17 @@ backup_ha_needs(CfsClient *cfs, uint32_t vmid)
     }
 }
 
-/* The lock is removed even if QEMU does not respond: it would keep the VM from being stopped. */
-bool
-backup_clean_up(CfsClient *cfs, uint32_t vmid, GError **error)
-{
-    if (!guest_backup_is_abandoned(vmid)) {
-        return true;
-    }
-    bool released = backup_capture_release(cfs, vmid, error);
-    if (!guest_backup_unlock_abandoned(cfs, vmid, released ? error : NULL) || !released) {
-        return false;
-    }
-    guest_backup_forget(vmid);
-    return true;
-}
-
 static void
 signal_worker(uint32_t vmid, int number, int wait_ms)
 {
     int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
-    pid_t worker = guest_backup_worker(vmid);
+    pid_t worker = operation_worker(vmid, OPERATION_BACKUP);
 
     if (worker == 0) {
         return;
     }
     kill(worker, number);
-    while (guest_backup_worker(vmid) == worker && q_clock_mono_ms() < deadline_ms) {
+    while (operation_worker(vmid, OPERATION_BACKUP) == worker && q_clock_mono_ms() < deadline_ms) {
         g_usleep(POLL_US);
     }
 }
@@ -122,11 +107,9 @@ signal_worker(uint32_t vmid, int number, int wait_ms)
 bool
 backup_cancel(CfsClient *cfs, uint32_t vmid, GError **error)
 {
-    signal_worker(vmid, GUEST_BACKUP_CANCEL_SIGNAL, CANCEL_WAIT_MS);
+    signal_worker(vmid, OPERATION_CANCEL_SIGNAL, CANCEL_WAIT_MS);
     signal_worker(vmid, SIGKILL, KILL_WAIT_MS);
-    if (!guest_backup_is_abandoned(vmid)) {
-        return true;
-    }
-    g_autoptr(QFileLock) lock = guest_lock_file(vmid, LOCK_WAIT_MS, NULL, NULL, error);
-    return lock != NULL && backup_clean_up(cfs, vmid, error);
+    GuestCall call = { .cfs = cfs, .vmid = vmid, .say = guest_say_nothing };
+    g_autoptr(Operation) cleanup = operation_begin(&call, OPERATION_CLEANUP, error);
+    return cleanup != NULL;
 }

@@ -21,9 +21,5 @@ bool backup_check_cancelled(GError **error);
 /** backup_ha_needs: (nullable): "start", "stop" or "migrate" if HA is about to do that to the VM */
 const char *backup_ha_needs(CfsClient *cfs, uint32_t vmid);
 
-/** backup_clean_up: under the VM's file lock: removes the capture and the lock that an abandoned
- *  backup has left, if there is one. */
-bool backup_clean_up(CfsClient *cfs, uint32_t vmid, GError **error);
-
 /** backup_cancel: ends the backup of a VM, if one is running, and waits until the VM is free. */
 bool backup_cancel(CfsClient *cfs, uint32_t vmid, GError **error);

@@ -11,7 +11,7 @@
 #include "guest/copy.h"
 #include "guest/core/qemu_args.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/unfinished.h"
+#include "guest/operation/operation.h"
 #include "replication/claim.h"
 #include "replication/live.h"
 #include "replication/own_check.h"
@@ -22,7 +22,7 @@
 
 enum {
     TPM_MAX_BYTES = 64 * 1024 * 1024,
-    MONITOR_WAIT_MS = 30000, /* a replication run holds the monitor while it freezes the VM */
+    MONITOR_WAIT_MS = 30000,
 };
 
 typedef struct {
@@ -235,7 +235,7 @@ hold_sources(BackupCapture *capture, Qmp *qmp, GError **error)
     return true;
 }
 
-/* One disk is of one instant by itself, unless it has an I/O thread (replication/live.h). */
+/* One disk is of one instant by itself, unless it has an I/O thread (guest/operation/filter.h). */
 static bool
 needs_pause(const BackupCapture *capture)
 {
@@ -245,50 +245,25 @@ needs_pause(const BackupCapture *capture)
            || (first != NULL && (first->live == NULL || first->live->thread != NULL));
 }
 
-/* @resumes: (inout): the VM is paused by this backup */
 static bool
-hold(BackupCapture *capture, const BackupCaptureOptions *options, bool *resumes, GError **error)
+hold(BackupCapture *capture, const BackupCaptureOptions *options, GError **error)
 {
-    g_autoptr(Qmp) qmp = qmp_connect(capture->vmid, MONITOR_WAIT_MS, error);
-    g_autofree char *status = qmp != NULL ? qmp_status(qmp, QMP_COMMAND_MS, error) : NULL;
-    bool pauses = g_strcmp0(status, "running") == 0 && (options->pause || needs_pause(capture));
-    int64_t since_ms = q_clock_mono_ms();
-
-    if (status == NULL) {
-        return false;
-    }
-    if (pauses) {
-        guest_still_begin(options->call);
-        *resumes = true;
-    }
-    bool held = (!pauses || qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error))
-                && hold_sources(capture, qmp, error);
-    if (*resumes && qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, NULL)) {
-        *resumes = false;
-        guest_say(options->call, "resumed the VM after %" G_GINT64_FORMAT " ms",
-                  q_clock_mono_ms() - since_ms);
-    }
-    return held;
-}
-
-static bool
-freeze_and_hold(BackupCapture *capture, const BackupCaptureOptions *options, bool *resumes,
-                GError **error)
-{
-    g_autofree char *status = guest_qmp_status(capture->vmid, NULL);
-    bool freezes = !options->pause && g_strcmp0(status, "running") == 0
-                   && guest_agent_may_freeze(options->section);
-
-    if (freezes) {
-        guest_still_begin(options->call);
-    }
-    bool frozen = freezes && guest_agent_freeze(options->call, options->section);
-    if (frozen) {
+    if (!options->pause && guest_agent_freeze(options->call, options->section)) {
         guest_say(options->call, "froze the file systems through the guest agent");
     }
-    bool held = hold(capture, options, resumes, error);
-    if (frozen && !*resumes) {
-        guest_agent_thaw(options->call);
+    int64_t since_ms = q_clock_mono_ms();
+    g_autoptr(Qmp) qmp =
+        !(options->pause || needs_pause(capture)) || operation_pause(capture->vmid, error)
+            ? qmp_connect(capture->vmid, MONITOR_WAIT_MS, error)
+            : NULL;
+    bool held = qmp != NULL && hold_sources(capture, qmp, error);
+    bool resumes = operation_has_paused(capture->vmid);
+
+    g_clear_pointer(&qmp, qmp_free);
+    guest_resume_after_copy(options->call);
+    if (resumes && !operation_has_paused(capture->vmid)) {
+        guest_say(options->call, "resumed the VM after %" G_GINT64_FORMAT " ms",
+                  q_clock_mono_ms() - since_ms);
     }
     return held;
 }
@@ -308,17 +283,13 @@ serve(const BackupCapture *capture, GError **error)
 static bool
 capture_running(BackupCapture *capture, const BackupCaptureOptions *options, GError **error)
 {
-    bool resumes = guest_still_is_noted(capture->vmid);
-    bool held = guest_check_recorded(options->call->cfs, capture->vmid, error)
-                && guest_disks_answer(options->set, options->section, error)
-                && add_sources(capture, options, error) && prepare_scratch(capture, options, error)
-                && freeze_and_hold(capture, options, &resumes, error);
-
-    /* Otherwise the note stays, and quorate-lrmd resumes and thaws the VM within seconds. */
-    if (!resumes) {
-        guest_still_end(options->call);
-    }
-    return held && (capture->served->len == 0 || serve(capture, error));
+    return guest_check_recorded(options->call->cfs, capture->vmid, error)
+           && guest_disks_answer(options->set, options->section, error)
+           && add_sources(capture, options, error)
+           && operation_record(capture->vmid,
+                               &(Effect){ EFFECT_FILTER, .owner = "", .subject = "backup" }, error)
+           && prepare_scratch(capture, options, error) && hold(capture, options, error)
+           && (capture->served->len == 0 || serve(capture, error));
 }
 
 /* ------------------------------------------------------------------ a stopped VM */
@@ -417,24 +388,4 @@ backup_capture_connect(uint32_t vmid, const char *config, const char *key, GErro
 
     g_clear_pointer(&qmp, qmp_free);
     return disk != NULL ? live_open(vmid, disk, true, socket, NULL, error) : NULL;
-}
-
-bool
-backup_capture_release(CfsClient *cfs, uint32_t vmid, GError **error)
-{
-    g_autoptr(GuestFile) file = NULL;
-    g_autoptr(StorageSet) set = NULL;
-
-    if (!guest_running(vmid)) {
-        return true;
-    }
-    if ((file = guest_file_read(cfs, NULL, vmid, error)) == NULL
-        || (set = storage_set_read(cfs, error)) == NULL
-        || !guest_disks_answer(set, guest_config_main(file->config), error)) {
-        return false;
-    }
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
-    g_autoptr(GPtrArray) disks =
-        qmp != NULL ? live_backup_disks(qmp, guest_config_main(file->config), error) : NULL;
-    return disks != NULL && (disks->len == 0 || live_release(qmp, disks, true, error));
 }

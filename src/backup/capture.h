@@ -7,8 +7,8 @@
 
 /*
  * The disks of a VM at one instant. A running VM's QEMU saves the blocks that the VM overwrites in
- * scratch images (replication/live.h); if it cannot, the capture breaks and the VM is unaffected.
- * The images of a stopped VM are read directly.
+ * scratch images (guest/operation/filter.h); if it cannot, the capture breaks and the VM is
+ * unaffected. The images of a stopped VM are read directly.
  */
 typedef struct BackupCapture BackupCapture;
 
@@ -22,7 +22,7 @@ typedef struct {
 } BackupCaptureOptions;
 
 /** backup_capture_take: under the VM's file lock. Resumes a VM that was started with
- *  GuestCall.paused. After a failure too, backup_capture_release() must follow. */
+ *  GuestCall.paused. The end of the backup's operation removes what this adds to QEMU. */
 BackupCapture *backup_capture_take(const BackupCaptureOptions *options, GError **error);
 void backup_capture_free(BackupCapture *capture);
 
@@ -36,7 +36,3 @@ bool backup_capture_check(const BackupCapture *capture, GError **error);
 /** backup_capture_connect: in the helper. @config: the text of the VM's configuration */
 ReplicationImage *backup_capture_connect(uint32_t vmid, const char *config, const char *key,
                                          GError **error);
-
-/** backup_capture_release: removes whatever any backup has added to the VM's QEMU. After a failure
- *  it has to be called again. */
-bool backup_capture_release(CfsClient *cfs, uint32_t vmid, GError **error);

@@ -11,7 +11,6 @@
 #include "cfs/queries.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
-#include "guest/backup_lock.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/service.h"
@@ -406,38 +405,12 @@ run_jobs(gpointer program)
     return NULL;
 }
 
-static void
-clean_up(const char *program, uint32_t vmid)
-{
-    g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
-    g_autoptr(QFileLock) lock = cfs != NULL ? guest_lock_file(vmid, 0, NULL, NULL, NULL) : NULL;
-    g_autoptr(GError) error = NULL;
-
-    if (lock == NULL || !guest_backup_is_abandoned(vmid)) {
-        return;
-    }
-    if (backup_clean_up(cfs, vmid, &error)) {
-        q_notice("VM %u: cleaned up after an interrupted backup", vmid);
-    } else {
-        g_clear_pointer(&lock, q_file_unlock);
-        q_debug("VM %u: cannot clean up after an interrupted backup yet: %s", vmid, error->message);
-        g_usleep((gulong)2 * TICK_US); /* others wait for the VM's lock */
-    }
-}
-
-/* Also without quorum, and apart from the jobs, as it may wait for a QEMU. */
+/* Also without quorum. */
 static gpointer
 run_cleanup(gpointer program)
 {
     for (;; g_usleep(TICK_US)) {
-        g_autoptr(GArray) vmids = guest_backup_noted();
-
         backup_task_notes_report();
-        for (guint i = 0; i < vmids->len; i++) {
-            if (guest_backup_is_abandoned(g_array_index(vmids, uint32_t, i))) {
-                clean_up(program, g_array_index(vmids, uint32_t, i));
-            }
-        }
     }
     return NULL;
 }

@@ -9,14 +9,13 @@
 #include "backup/vm_config.h"
 #include "base/text_lines.h"
 #include "cfs/queries.h"
-#include "guest/backup_lock.h"
+#include "guest/operation/stored.h"
 #include "storage/core/prune.h"
 #include "storage/files.h"
 #include "storage/plugin.h"
 #include "sys/clock.h"
 
 enum {
-    LOCK_WAIT_MS = 10000,
     HA_POLL_MS = 1000,
     FINISH_STALL_MS = 4000,  /* a task that is stopped is killed after 5 s */
     QUORUM_WAIT_MS = 120000, /* for the unlock that confirms the backup of a stopped VM */
@@ -222,14 +221,13 @@ find_scratch_dir(Backup *backup, char **directory, GError **error)
 
 /* ------------------------------------------------------------------ while the VM is locked */
 
+/* The lock word keeps other operations out, so the configuration's lock is held only briefly. */
 static bool
 lock_vm(Backup *backup, GError **error)
 {
     const GuestCall *call = &backup->call;
-    g_autoptr(QFileLock) lock = guest_lock_file(call->vmid, LOCK_WAIT_MS, NULL, NULL, error);
-    g_autoptr(GuestFile) file = lock != NULL && backup_clean_up(call->cfs, call->vmid, error)
-                                    ? guest_file_read(call->cfs, NULL, call->vmid, error)
-                                    : NULL;
+    g_autoptr(Operation) config = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_CLEANUP, &config, error);
 
     if (file == NULL) {
         return false;
@@ -239,8 +237,20 @@ lock_vm(Backup *backup, GError **error)
     if (reason != NULL && strcmp(reason, "migrate") != 0) {
         return q_set_error(error, Q_ERROR_INVALID, "VM is locked (%s)", reason);
     }
-    return backup_check_drives(file->text, guest_config_main(file->config), error)
-           && guest_backup_lock(call->cfs, file, error);
+    if (!backup_check_drives(file->text, guest_config_main(file->config), error)
+        || !guest_file_check_lock(file, false, error)) {
+        return false;
+    }
+    guest_set(guest_config_main(file->config), "lock", "backup");
+    g_autofree char *text = guest_config_text(file->config);
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+    OperationUpdate update = { .begun =
+                                   &(Effect){ EFFECT_LOCKED, .owner = "", .subject = "backup" } };
+    cfs_txn_if_version(txn, file->path, file->version);
+    cfs_txn_if_mig(txn, file->vmid, NULL);
+    cfs_txn_write(txn, file->path, text);
+    return operation_amend(call->cfs, txn, call->vmid, text, update, NULL, error)
+           && cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, error);
 }
 
 static bool
@@ -276,9 +286,8 @@ static bool
 take_capture(Backup *backup, const char *scratch_dir, GError **error)
 {
     const GuestCall *call = &backup->call;
-    g_autoptr(QFileLock) lock = guest_lock_file(call->vmid, LOCK_WAIT_MS, NULL, NULL, error);
-    g_autoptr(GuestFile) file =
-        lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    g_autoptr(Operation) config = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_CLEANUP, &config, error);
 
     if (file == NULL) {
         return false;
@@ -361,18 +370,26 @@ static bool
 unlock_confirming(Backup *backup, GError **error)
 {
     int64_t deadline_ms = q_clock_mono_ms() + QUORUM_WAIT_MS;
-    bool removed = false;
+    const GuestCall *call = &backup->call;
 
     for (;;) {
         g_autoptr(GError) cause = NULL;
+        g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, &cause);
+        GuestSection *main = file != NULL ? guest_config_main(file->config) : NULL;
 
-        if (guest_backup_unlock(backup->call.cfs, backup->call.vmid, &removed, &cause)) {
-            return removed
-                   || q_set_error(error, Q_ERROR_CONFLICT,
-                                  "the VM was unlocked or moved, so its disks may have changed");
+        if (main != NULL ? g_strcmp0(guest_get(main, "lock"), "backup") != 0
+                         : cause->code == Q_ERROR_NOT_FOUND) {
+            return q_set_error(error, Q_ERROR_CONFLICT,
+                               "the VM was unlocked or moved, so its disks may have changed");
         }
-        if (cause->code != Q_ERROR_NO_QUORUM || q_clock_mono_ms() > deadline_ms
-            || backup_cancellation() != BACKUP_NOT_CANCELLED) {
+        if (main != NULL) {
+            guest_set(main, "lock", NULL);
+            if (guest_file_write(call->cfs, file, &cause)) {
+                return true;
+            }
+        }
+        if ((cause->code != Q_ERROR_NO_QUORUM && cause->code != Q_ERROR_CONFLICT)
+            || q_clock_mono_ms() > deadline_ms || backup_cancellation() != BACKUP_NOT_CANCELLED) {
             g_propagate_prefixed_error(error, g_steal_pointer(&cause), "cannot unlock the VM: ");
             return false;
         }
@@ -380,34 +397,14 @@ unlock_confirming(Backup *backup, GError **error)
     }
 }
 
-static void
-release_vm(Backup *backup)
-{
-    uint32_t vmid = backup->call.vmid;
-    g_autoptr(GError) error = NULL;
-    bool removed;
-
-    g_clear_pointer(&backup->capture, backup_capture_free);
-    if (guest_backup_worker(vmid) == 0) {
-        return; /* it was never locked */
-    }
-    if (backup_capture_release(backup->call.cfs, vmid, &error)
-        && guest_backup_unlock(backup->call.cfs, vmid, &removed, &error)) {
-        guest_backup_forget(vmid);
-        return;
-    }
-    guest_backup_abandon(vmid);
-    backup_warn(backup->log, "cannot release the VM yet, quorate-schedd will retry: %s",
-                error->message);
-}
-
 static bool
 copy(Backup *backup, GError **error)
 {
-    bool copied = lock_vm(backup, error) && copy_locked(backup, error)
+    g_autoptr(Operation) operation = operation_begin(&backup->call, OPERATION_BACKUP, error);
+    bool copied = operation != NULL && lock_vm(backup, error) && copy_locked(backup, error)
                   && (backup_capture_is_live(backup->capture) || unlock_confirming(backup, error));
 
-    release_vm(backup);
+    g_clear_pointer(&backup->capture, backup_capture_free);
     return copied;
 }
 

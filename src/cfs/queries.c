@@ -46,6 +46,15 @@ cfs_node_address(CfsClient *client, const char *node)
     return member != NULL ? g_strdup(q_json_string(member, "ip", NULL)) : NULL;
 }
 
+bool
+cfs_node_is_removed(CfsClient *client, const char *node)
+{
+    g_autoptr(JsonObject) members = cfs_client_call(client, "members", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
+
+    return list != NULL && !json_object_has_member(list, node);
+}
+
 void
 cfs_try_mkdir(CfsClient *client, const char *path)
 {

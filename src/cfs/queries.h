@@ -13,5 +13,6 @@ void cfs_try_mkdir(CfsClient *client, const char *path);
 const CfsRun *cfs_runs_find(GPtrArray *runs, uint32_t vmid);
 
 /* These treat an error of cfsd as "unknown node". */
-GHashTable *cfs_online_nodes(CfsClient *client);             /* (transfer full): a set of names */
-char *cfs_node_address(CfsClient *client, const char *node); /* (transfer full) (nullable) */
+GHashTable *cfs_online_nodes(CfsClient *client);               /* (transfer full): a set of names */
+bool cfs_node_is_removed(CfsClient *client, const char *node); /* but this: false */
+char *cfs_node_address(CfsClient *client, const char *node);   /* (transfer full) (nullable) */

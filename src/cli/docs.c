@@ -7,6 +7,7 @@
 #include "api/param.h"
 #include "cli/commands.h"
 #include "cli/help.h"
+#include "guest/operation/core/table.h"
 
 static const char *const generated =
     "<!-- Made by `quorate docs`; change the tables in src instead. -->\n";
@@ -175,9 +176,17 @@ int
 cli_docs_main(const char *directory)
 {
     g_autofree char *api = api_page(), *openapi = openapi_page();
+    g_autofree char *table = operation_manual();
+    g_autofree char *operations =
+        g_strconcat(generated,
+                    "# Operations on a VM\n\n[Locks and interrupted "
+                    "operations](../guide/guests.md#locks-and-interrupted-operations) "
+                    "explains this table.\n\n",
+                    table, NULL);
     const CliProgram *program;
-    bool ok =
-        write_page(directory, "api.md", api) && write_page(directory, "openapi.json", openapi);
+    bool ok = write_page(directory, "operations.md", operations)
+              && write_page(directory, "api.md", api)
+              && write_page(directory, "openapi.json", openapi);
 
     for (size_t n = 0; (program = cli_program_at(n)) != NULL; n++) {
         g_autofree char *page = program_page(program);

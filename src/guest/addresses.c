@@ -118,6 +118,7 @@ typedef struct {
     GArray *before, *after;
     GError **shortage; /* NULL: a NIC without an address is an error */
     SdnFile running, ipam;
+    bool keeps_addresses;
 } Commit;
 
 static void
@@ -278,27 +279,35 @@ commit_with_addresses(CfsClient *cfs, Commit *commit, int limit_ms, GError **err
         g_autofree char *text = NULL;
         g_autoptr(GError) cause = NULL;
 
-        if (!assign(cfs, commit, &text, error)) {
+        if (!commit->keeps_addresses && !assign(cfs, commit, &text, error)) {
             return false;
         }
         if (text == NULL && commit->text == NULL) {
             return true;
         }
-        CfsTxn *txn = cfs_txn_new();
+        g_autoptr(CfsTxn) txn = cfs_txn_new();
+        uint32_t vmid = commit->update->vmid;
+        uint64_t journal = CFS_ABSENT;
         cfs_txn_if_version(txn, commit->path, commit->version);
         if (commit->text != NULL) {
             cfs_txn_write(txn, commit->path, commit->text);
+            if (!operation_amend(cfs, txn, vmid, commit->text, commit->update->journal, &journal,
+                                 error)) {
+                return false;
+            }
         }
         if (text != NULL) {
             cfs_txn_if_version(txn, SDN_RUNNING_PATH, commit->running.version);
             cfs_txn_if_version(txn, SDN_IPAM_PATH, commit->ipam.version);
             cfs_txn_write(txn, SDN_IPAM_PATH, text);
         }
-        if (cfs_txn_commit(cfs, txn, NULL, &cause)) {
+        if (cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, &cause)) {
             return true;
         }
-        if (text == NULL || cause->code != Q_ERROR_CONFLICT || q_clock_mono_ms() > end_ms
-            || !(has_changed(cfs, &commit->ipam) || has_changed(cfs, &commit->running))) {
+        if (cause->code != Q_ERROR_CONFLICT || q_clock_mono_ms() > end_ms
+            || !((text != NULL
+                  && (has_changed(cfs, &commit->ipam) || has_changed(cfs, &commit->running)))
+                 || (commit->text != NULL && operation_journal_has_changed(cfs, vmid, journal)))) {
             return q_propagate_error(error, &cause);
         }
         g_usleep((gulong)g_random_int_range(0, backoff_ms * 1000));
@@ -324,9 +333,7 @@ guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path, uint
         && !fw_budget_check_nics(cfs, update.vmid, filtered, error)) {
         return false;
     }
-    if (is_same) {
-        return cfs_write(cfs, path, text, version, error);
-    }
+    commit.keeps_addresses = is_same;
     /* An old NIC without an address must not make an unrelated change fail. */
     for (guint i = 0; i < commit.after->len; i++) {
         SdnNic *nic = &g_array_index(commit.after, SdnNic, i);

@@ -1,7 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "guest/core/config.h"
-#include "guest/lifecycle.h"
+#include "guest/operation/stored.h"
 
 /* The addresses that a VM's NICs have in the IPAM of SDN. */
 
@@ -13,6 +13,7 @@ typedef struct {
     uint32_t vmid;
     const GuestConfig *before; /* NULL for a new VM */
     const GuestConfig *after;  /* NULL if the VM is being destroyed */
+    OperationUpdate journal;
 } GuestUpdate;
 
 /**

@@ -2,10 +2,9 @@
 #include <string.h>
 #include "guest/file.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/operation/operation.h"
 #include "guest/qmp.h"
-#include "guest/unfinished.h"
 
-#define THAW_TRIES 3
 #define MONITOR_MS 500 /* whoever copies a disk keeps the monitor to himself until it is done */
 
 bool
@@ -121,36 +120,24 @@ bool
 guest_agent_freeze(const GuestCall *call, const GuestSection *section)
 {
     g_autoptr(GError) error = NULL;
+    g_autofree char *status = guest_qmp_status(call->vmid, NULL);
 
-    if (!is_ready_to(call, section, "freeze-fs", true, "frozen")) {
+    if (g_strcmp0(status, "running") != 0
+        || !is_ready_to(call, section, "freeze-fs", true, "frozen")) {
         return false;
     }
-    guest_freeze_begin(call);
-    g_autoptr(JsonNode) frozen =
-        qmp_agent(call->vmid, "guest-fsfreeze-freeze", NULL, true, GUEST_FREEZE_MS, &error);
-    if (frozen == NULL) {
+    if (!operation_freeze(call->vmid, GUEST_FREEZE_MS, &error)) {
         guest_say(call, "WARN: the file systems are not frozen: %s", error->message);
-        guest_agent_thaw(call); /* it may have frozen some of them, or be about to */
-        return false;
     }
-    return true;
+    return error == NULL;
 }
 
 void
-guest_agent_thaw(const GuestCall *call)
+guest_resume_after_copy(const GuestCall *call)
 {
     g_autoptr(GError) error = NULL;
 
-    for (int i = 0; i < THAW_TRIES; i++) {
-        g_clear_error(&error);
-        g_autoptr(JsonNode) thawed =
-            qmp_agent(call->vmid, "guest-fsfreeze-thaw", NULL, true, GUEST_AGENT_MS, &error);
-        if (thawed != NULL) {
-            guest_freeze_end(call);
-            return;
-        }
+    if (!operation_resume(call->vmid, &error)) {
+        guest_say(call, "WARN: VM %u: %s", call->vmid, error->message);
     }
-    guest_say(call,
-              "WARN: the VM's file systems may still be frozen (%s): qm guest cmd %u fsfreeze-thaw",
-              error->message, call->vmid);
 }

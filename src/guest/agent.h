@@ -26,9 +26,11 @@ JsonNode *guest_agent(CfsClient *cfs, uint32_t vmid, const char *command, JsonOb
 
 /** guest_agent_freeze: stops the guest's file systems for a consistent copy, if its configuration
  *  allows and an agent answers. Says why not; a copy without is still what a power cut would leave.
- *  Returns: true if guest_agent_thaw() must follow */
+ *  Returns: whether they are frozen */
 bool guest_agent_freeze(const GuestCall *call, const GuestSection *section);
-void guest_agent_thaw(const GuestCall *call);
+
+/** guest_resume_after_copy: operation_resume(), with a warning if the node has to retry. */
+void guest_resume_after_copy(const GuestCall *call);
 
 /** guest_agent_trim: `fstrim_cloned_disks`: what the guest does not use takes no room where its
  * disks have just been copied to. Says so, or why not. Waits: not under the guest's lock. */

@@ -154,7 +154,7 @@ was_committed_after_all(const GuestCall *call, const char *start_id)
 }
 
 bool
-guest_claim(const GuestCall *call, const GuestFile *file, const char *text,
+guest_claim(const GuestCall *call, const GuestFile *file, const char *text, GPtrArray *dropped,
             const GuestRecord *record, const char *start_id, GError **error)
 {
     const char *node = cfs_client_node(call->cfs);
@@ -177,6 +177,11 @@ guest_claim(const GuestCall *call, const GuestFile *file, const char *text,
     }
     if (strcmp(text, file->text) != 0) {
         cfs_txn_write(txn, file->path, text);
+    }
+    if (dropped != NULL && dropped->len > 0
+        && !operation_amend(call->cfs, txn, call->vmid, text, (OperationUpdate){ dropped }, NULL,
+                            error)) {
+        return false;
     }
     cfs_txn_run(txn, call->vmid, node, cfs_client_boot(call->cfs), start_id, call->generation);
     if (cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &failed)
@@ -236,7 +241,7 @@ guest_hold_take(const GuestCall *call, GError **error)
     if (file == NULL || !guest_settle_record(&hold->call, &record, error)
         || (call->check_disks != NULL && !call->replaces_disks
             && !call->check_disks(&hold->call, error))
-        || !guest_claim(&hold->call, file, file->text, &record, start_id, error)) {
+        || !guest_claim(&hold->call, file, file->text, NULL, &record, start_id, error)) {
         return NULL;
     }
     hold->start_id = g_steal_pointer(&start_id);

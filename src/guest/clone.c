@@ -7,11 +7,9 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/history.h"
-#include "guest/making.h"
+#include "guest/operation/stored.h"
 #include "guest/release.h"
 #include "guest/snapshot.h"
-#include "guest/sync.h"
-#include "guest/unfinished.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
@@ -26,20 +24,17 @@ typedef struct {
     GuestCall own; /* of the new guest */
     StorageSet *set;
     GuestFile *file;
-    GuestFile *made; /* the new guest's, `lock: clone` */
-    Qmp *qmp;        /* the original runs, and its present state is wanted */
-    GPtrArray *volumes;
+    GuestFile *made;     /* the new guest's, `lock: clone` */
+    bool is_live;        /* the original runs, and its present state is wanted */
     GPtrArray *mirrored; /* keys */
 } Cloning;
 
 static void
 cloning_clear(Cloning *cloning)
 {
-    qmp_free(cloning->qmp);
     guest_file_free(cloning->file);
     guest_file_free(cloning->made);
     g_clear_pointer(&cloning->set, storage_set_free);
-    g_clear_pointer(&cloning->volumes, g_ptr_array_unref);
     g_clear_pointer(&cloning->mirrored, g_ptr_array_unref);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Cloning, cloning_clear)
@@ -112,14 +107,10 @@ open_source(Cloning *cloning, GError **error)
             return false;
         }
     }
-    if (cloning->clone->snapshot == NULL && guest_running(call->vmid)) {
-        cloning->qmp = guest_disks_answer(cloning->set, source_section(cloning), error)
-                               && guest_check_recorded(call->cfs, call->vmid, error)
-                           ? qmp_connect(call->vmid, QMP_CONNECT_MS, error)
-                           : NULL;
-        return cloning->qmp != NULL;
-    }
-    return true;
+    cloning->is_live = cloning->clone->snapshot == NULL && guest_running(call->vmid);
+    return !cloning->is_live
+           || (guest_disks_answer(cloning->set, source_section(cloning), error)
+               && guest_check_recorded(call->cfs, call->vmid, error));
 }
 
 /* ------------------------------------------------------------------ disks */
@@ -146,7 +137,7 @@ copy_of(const Cloning *cloning, const GuestImage *image)
                         .set = cloning->set,
                         .section = guest_config_main(cloning->file->config),
                         .kib_s = cloning->clone->kib_s,
-                        .qmp = image->in_qemu ? cloning->qmp : NULL };
+                        .is_live = image->in_qemu && cloning->is_live };
 }
 
 static char *
@@ -158,24 +149,20 @@ copy_image(Cloning *cloning, const GuestImage *image, GError **error)
     const char *storage = clone->storage != NULL ? clone->storage : here;
     g_autofree char *format = target_format(cloning, storage, image->volume);
     uint64_t bytes = guest_image_size(&copy, image->key, image->volume, error);
-    g_autofree char *volume =
-        bytes > 0 ? guest_making_alloc(&cloning->own, cloning->set, storage, format, bytes, error)
-                  : NULL;
+    g_autofree char *volume = bytes > 0 ? operation_alloc(&cloning->own, cloning->set, storage,
+                                                          NULL, format, bytes, error)
+                                        : NULL;
 
     if (volume == NULL) {
         return NULL;
     }
-    g_ptr_array_add(cloning->volumes, g_strdup(volume));
     guest_say(cloning->call, "create full clone of drive %s (%s)", image->key, image->volume);
-    if (copy.qmp == NULL) {
+    if (!copy.is_live) {
         return guest_copy_stopped(&copy, image->volume, clone->snapshot, volume, error)
                    ? g_steal_pointer(&volume)
                    : NULL;
     }
-    g_autoptr(GuestConfig) wanted = guest_config_parse(cloning->file->text);
-    guest_volume_moved(wanted, image->key, volume, 0);
-    if (!guest_mirror_begin(&copy, image->key, guest_get(guest_config_main(wanted), image->key),
-                            error)) {
+    if (!guest_mirror_begin(&copy, image->key, volume, error)) {
         return NULL;
     }
     g_ptr_array_add(cloning->mirrored, g_strdup(image->key));
@@ -185,13 +172,11 @@ copy_image(Cloning *cloning, const GuestImage *image, GError **error)
 static char *
 link_image(Cloning *cloning, const GuestImage *image, GError **error)
 {
-    char *volume = storage_clone(cloning->set, cloning->call->cfs, image->volume,
-                                 cloning->clone->snapshot, cloning->clone->vmid, error);
+    char *volume =
+        operation_link(&cloning->own, cloning->set, image->volume, cloning->clone->snapshot, error);
 
     if (volume != NULL) {
-        guest_making(&cloning->own, volume);
         guest_say(cloning->call, "create linked clone of drive %s (%s)", image->key, image->volume);
-        g_ptr_array_add(cloning->volumes, g_strdup(volume));
     }
     return volume;
 }
@@ -227,53 +212,13 @@ static bool
 end_mirrors(Cloning *cloning, GError **error)
 {
     const GuestCall *call = cloning->call;
-    GuestImage any = { .in_qemu = true };
-    GuestCopy copy = copy_of(cloning, &any);
-    bool done = true;
-
-    if (cloning->mirrored->len == 0) {
-        return true;
-    }
-    g_autofree char *status = qmp_status(cloning->qmp, QMP_COMMAND_MS, error);
-    if (status == NULL) {
-        return false;
-    }
-    bool was_running = g_strcmp0(status, "running") == 0;
-    if (was_running) {
-        guest_still_begin(call);
-    }
-    bool frozen = was_running && guest_agent_freeze(call, copy.section);
-    if (!frozen && was_running) {
-        done = qmp_do(cloning->qmp, "stop", NULL, QMP_COMMAND_MS, error);
-    }
-    for (guint i = 0; i < cloning->mirrored->len; i++) {
-        done = done && guest_mirror_keep(&copy, cloning->mirrored->pdata[i], error);
-    }
-    bool goes_on =
-        frozen || !was_running || qmp_do(cloning->qmp, "cont", NULL, QMP_COMMAND_MS, NULL);
-    if (frozen) {
-        guest_agent_thaw(call);
-    }
-    if (goes_on) { /* or the note stays, and somebody else tries */
-        guest_still_end(call);
-    }
-    if (done) {
-        g_ptr_array_set_size(cloning->mirrored, 0);
-    }
-    return done;
-}
-
-/* Returns: false if the guest may still write to one of the copies */
-static bool
-drop_mirrors(Cloning *cloning)
-{
-    GuestImage any = { .in_qemu = true };
-    GuestCopy copy = copy_of(cloning, &any);
-    bool done = true;
+    bool done = cloning->mirrored->len == 0 || guest_agent_freeze(call, source_section(cloning))
+                || operation_pause(call->vmid, error);
 
     for (guint i = 0; i < cloning->mirrored->len; i++) {
-        done = guest_mirror_end(&copy, cloning->mirrored->pdata[i], NULL) && done;
+        done = done && guest_mirror_keep(call, cloning->mirrored->pdata[i], error);
     }
+    guest_resume_after_copy(call);
     return done;
 }
 
@@ -344,14 +289,10 @@ reserve(Cloning *cloning, GError **error)
 {
     CfsClient *cfs = cloning->call->cfs;
     uint32_t vmid = cloning->clone->vmid;
-    g_autofree char *path = guest_file_path(cfs_client_node(cfs), vmid);
     g_autoptr(GError) failed = NULL;
     g_autofree char *owner = guest_find_node(cfs, vmid, NULL);
 
-    if (owner == NULL) {
-        guest_making(&cloning->own, NULL);
-    }
-    if (owner != NULL || !cfs_write(cfs, path, "lock: clone\n", CFS_ABSENT, &failed)) {
+    if (owner != NULL || !operation_reserve_vm(&cloning->own, "clone", &failed)) {
         return q_set_error(error, owner != NULL ? Q_ERROR_EXISTS : failed->code,
                            "unable to create VM %u - %s%s", vmid,
                            owner != NULL ? "it already exists on node " : failed->message,
@@ -367,33 +308,6 @@ copy_firewall(const Cloning *cloning, GError **error)
 {
     return fw_store_copy_guest(cloning->call->cfs, cloning->call->vmid, cloning->clone->vmid,
                                error);
-}
-
-static void
-undo(Cloning *cloning, const GError *failed)
-{
-    CfsClient *cfs = cloning->call->cfs;
-    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, cloning->clone->vmid, NULL);
-    g_autoptr(CfsTxn) txn = cfs_txn_new();
-
-    bool dropped = drop_mirrors(cloning);
-    if (!dropped || g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN) || file == NULL) {
-        guest_say(cloning->call,
-                  "WARN: it is unknown whether VM %u was created; check with qm config %u",
-                  cloning->clone->vmid, cloning->clone->vmid);
-        return;
-    }
-    if (guest_disks_free(cloning->set, cfs, cloning->volumes, cloning->call->say,
-                         cloning->call->data)
-        > 0) {
-        return; /* the node retries, as after a command that was killed */
-    }
-    cfs_txn_if_version(txn, file->path, file->version);
-    cfs_txn_remove(txn, file->path);
-    if (fw_store_remove_guest(cfs, txn, cloning->clone->vmid, NULL)
-        && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, NULL)) {
-        guest_making_end(cloning->clone->vmid, NULL);
-    }
 }
 
 static bool
@@ -414,54 +328,40 @@ hand_over(const Cloning *cloning, GError **error)
 }
 
 /* Many are made of one at a time. A guest that runs is copied by its QEMU, for one alone. */
-static QFileLock *
-lock_source(const GuestCall *call, const GuestClone *clone, GError **error)
+static Operation *
+begin_source(const GuestCall *call, const GuestClone *clone, GError **error)
 {
-    g_autoptr(QFileLock) lock =
-        guest_lock_shared(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
+    g_autoptr(Operation) operation = operation_begin(call, OPERATION_CLONE_STOPPED, error);
 
-    if (lock == NULL || clone->snapshot != NULL || !guest_running(call->vmid)) {
-        return g_steal_pointer(&lock);
+    if (operation == NULL || clone->snapshot != NULL || !guest_running(call->vmid)) {
+        return g_steal_pointer(&operation);
     }
-    g_clear_pointer(&lock, q_file_unlock);
-    return guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-}
-
-static bool
-clone_locked(Cloning *cloning, GError **error)
-{
-    g_autoptr(GError) failed = NULL;
-
-    if (!open_source(cloning, error) || !reserve(cloning, error)) {
-        return false;
-    }
-    if (!copy_firewall(cloning, &failed) || !fill(cloning, &failed)) {
-        undo(cloning, failed);
-        return q_propagate_error(error, &failed);
-    }
-    guest_making_end(cloning->clone->vmid, NULL);
-    return hand_over(cloning, error);
+    g_clear_pointer(&operation, operation_end);
+    return operation_begin(call, OPERATION_CLONE_RUNNING, error);
 }
 
 bool
 guest_clone(const GuestCall *call, const GuestClone *clone, GError **error)
 {
     g_auto(Cloning) cloning = { .call = call, .clone = clone, .own = *call };
-    g_autoptr(QFileLock) lock = lock_source(call, clone, error);
-    g_autoptr(QFileLock) new_lock =
-        lock != NULL ? guest_lock_file(clone->vmid, NEW_LOCK_MS, call->say, call->data, error)
-                     : NULL;
-    g_autoptr(QFileLock) unmirrored =
-        new_lock != NULL ? guest_sync_suspend(call->vmid, "a clone", error) : NULL;
 
-    if (unmirrored == NULL) {
-        return false;
-    }
     cloning.own.vmid = clone->vmid;
-    cloning.volumes = g_ptr_array_new_with_free_func(g_free);
     cloning.mirrored = g_ptr_array_new_with_free_func(g_free);
+    if (clone->vmid == call->vmid) {
+        return q_set_error(error, Q_ERROR_EXISTS, "unable to create VM %u - it already exists",
+                           clone->vmid);
+    }
+    Operation *source = begin_source(call, clone, error);
+    Operation *target =
+        source != NULL
+            ? operation_begin_within(&cloning.own, OPERATION_CLONE_TARGET, NEW_LOCK_MS, error)
+            : NULL;
     q_stop_hold();
-    bool done = clone_locked(&cloning, error);
+    bool done = target != NULL && open_source(&cloning, error) && reserve(&cloning, error)
+                && copy_firewall(&cloning, error) && fill(&cloning, error)
+                && hand_over(&cloning, error);
+    operation_end(source); /* first: its mirrors write to the new volumes */
+    operation_end(target);
     q_stop_release();
     return done;
 }
@@ -490,8 +390,11 @@ make_base(const GuestCall *call, StorageSet *set, GuestFile *file, const GuestIm
 {
     VolumeRelease release = { .set = set, .cfs = call->cfs, .vmid = call->vmid, .key = image->key };
     char *known = made_base(set, image->volume);
-    g_autofree char *volume =
-        known != NULL ? known : volume_release_to_base(&release, image->volume, error);
+    Effect effect = { EFFECT_VOLUME_CONVERTED, .subject = image->key, .volume = image->volume };
+    g_autofree char *volume = known != NULL ? known
+                              : operation_store(call, &effect, error)
+                                  ? volume_release_to_base(&release, image->volume, error)
+                                  : NULL;
 
     if (volume == NULL) {
         return q_prefix_error(error, "%s: ", image->key);
@@ -505,6 +408,22 @@ make_base(const GuestCall *call, StorageSet *set, GuestFile *file, const GuestIm
     g_free(file->text);
     file->text = g_steal_pointer(&text);
     return file->text != NULL;
+}
+
+bool
+guest_template_settle(const GuestCall *call, StorageSet *set, GuestFile *file, const Effect *effect,
+                      GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(StorageVolume) old = storage_volume_stat(set, effect->volume, &cause);
+    g_autofree char *base = old == NULL ? made_base(set, effect->volume) : NULL;
+
+    if (base == NULL) {
+        return old != NULL || cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);
+    }
+    guest_set(guest_config_main(file->config), "template", "1");
+    guest_volume_moved(file->config, effect->subject, base, 0);
+    return guest_file_write(call->cfs, file, error);
 }
 
 static bool
@@ -551,8 +470,8 @@ check_template(const GuestCall *call, const GuestFile *file, StorageSet *set, co
 static bool
 make_template(const GuestCall *call, const char *key, GError **error)
 {
-    g_autoptr(QFileLock) lock = NULL;
-    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_TEMPLATE, &operation, error);
     g_autoptr(StorageSet) set = file != NULL && guest_file_check_lock(file, call->skiplock, error)
                                     ? storage_set_read(call->cfs, error)
                                     : NULL;

@@ -1,6 +1,7 @@
 #pragma once
 #include "guest/core/clone.h"
 #include "guest/lifecycle.h"
+#include "guest/operation/stored.h"
 
 typedef struct {
     uint32_t vmid;        /* of the new guest */
@@ -20,3 +21,7 @@ bool guest_clone(const GuestCall *call, const GuestClone *clone, GError **error)
 /** guest_make_template: its disks become read-only; it never starts again. @key (nullable): only
  *  this disk. */
 bool guest_make_template(const GuestCall *call, const char *key, GError **error);
+
+/** guest_template_settle: the configuration comes to name a disk that has become a base volume. */
+bool guest_template_settle(const GuestCall *call, StorageSet *set, GuestFile *file,
+                           const Effect *effect, GError **error);

@@ -305,8 +305,8 @@ drive_key(GPtrArray *drives)
 bool
 guest_cloudinit_update(const GuestCall *call, GError **error)
 {
-    g_autoptr(QFileLock) lock = NULL;
-    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_CONFIGURE, &operation, error);
     g_autoptr(StorageSet) set = file != NULL && guest_file_check_lock(file, call->skiplock, error)
                                     ? storage_set_read(call->cfs, error)
                                     : NULL;

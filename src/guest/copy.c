@@ -4,8 +4,11 @@
 #include <unistd.h>
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
+#include "guest/disk_change.h"
 #include "guest/nfs_writes.h"
-#include "guest/unfinished.h"
+#include "guest/operation/filter.h"
+#include "guest/operation/mirror.h"
+#include "guest/operation/operation_priv.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/space.h"
@@ -14,7 +17,8 @@
 #define LOOK_MS 200
 #define SAY_MS 5000
 #define STALL_MS 120000
-#define END_MS 60000
+#define RESIZE_MS 60000
+#define MONITOR_MS 30000
 
 /* ------------------------------------------------------------------ stopped */
 
@@ -72,12 +76,23 @@ guest_disks_answer(StorageSet *set, const GuestSection *section, GError **error)
     return true;
 }
 
+/* A conversation of one command: others need the monitor while a disk is copied. */
+static JsonNode *
+ask(const GuestCopy *copy, const char *command, JsonObject *arguments, int timeout_ms,
+    GError **error)
+{
+    g_autoptr(JsonObject) owned = arguments;
+    g_autoptr(Qmp) qmp = qmp_connect(copy->call->vmid, MONITOR_MS, error);
+
+    return qmp != NULL ? qmp_command(qmp, command, g_steal_pointer(&owned), timeout_ms, error)
+                       : NULL;
+}
+
 /* (transfer full) */
 static JsonObject *
-find_node(Qmp *qmp, const char *pattern, GError **error)
+find_node(const GuestCopy *copy, const char *pattern, GError **error)
 {
-    g_autoptr(JsonNode) answer =
-        qmp_command(qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, error);
+    g_autoptr(JsonNode) answer = ask(copy, "query-named-block-nodes", NULL, QMP_COMMAND_MS, error);
     JsonArray *nodes = q_json_rows(answer);
 
     for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
@@ -96,9 +111,9 @@ find_node(Qmp *qmp, const char *pattern, GError **error)
 uint64_t
 guest_image_size(const GuestCopy *copy, const char *key, const char *volume, GError **error)
 {
-    if (copy->qmp != NULL) {
+    if (copy->is_live) {
         g_autofree char *pattern = g_strdup_printf("drive-%s", key);
-        g_autoptr(JsonObject) node = find_node(copy->qmp, pattern, error);
+        g_autoptr(JsonObject) node = find_node(copy, pattern, error);
         JsonObject *image = node != NULL ? q_json_object(node, "image") : NULL;
 
         return image != NULL ? q_json_int(image, "virtual-size", 0) : 0;
@@ -206,7 +221,8 @@ adopt_size(const GuestCopy *copy, const char *key, GError **error)
     g_autofree char *drive = g_strdup_printf("drive-%s", key);
     json_object_set_string_member(arguments, "node-name", drive);
     json_object_set_int_member(arguments, "size", (int64_t)stat->size_bytes);
-    return qmp_do(copy->qmp, "block_resize", arguments, END_MS, error);
+    g_autoptr(JsonNode) done = ask(copy, "block_resize", arguments, RESIZE_MS, error);
+    return done != NULL;
 }
 
 /* The guest is on the new image for good, which may then grow: QEMU lets none that is limited. Not
@@ -215,7 +231,7 @@ static bool
 unlimit_size(const GuestCopy *copy, const char *key, GError **error)
 {
     g_autofree char *pattern = g_strdup_printf("format-%s-[0-9a-f]{4}", key);
-    g_autoptr(JsonObject) present = find_node(copy->qmp, pattern, error);
+    g_autoptr(JsonObject) present = find_node(copy, pattern, error);
 
     if (present == NULL || !is_limited(present)) {
         return present != NULL;
@@ -234,7 +250,8 @@ unlimit_size(const GuestCopy *copy, const char *key, GError **error)
     json_object_set_string_member(node, "file", child);
     json_array_add_object_element(nodes, json_object_ref(node));
     json_object_set_array_member(arguments, "options", nodes);
-    return qmp_do(copy->qmp, "blockdev-reopen", arguments, QMP_COMMAND_MS, error);
+    g_autoptr(JsonNode) done = ask(copy, "blockdev-reopen", arguments, QMP_COMMAND_MS, error);
+    return done != NULL;
 }
 
 /* ------------------------------------------------------------------ the mirror */
@@ -248,104 +265,43 @@ job_id(const char *key)
 /* With "full", QEMU first writes zeroes over the whole target. A new file or qcow2 image reads as
  * zero already, and "top" copies all data of an image that has no backing file. */
 static const char *
-sync_mode(JsonArray *nodes, JsonObject *source, const char *target)
+sync_mode(JsonObject *source, JsonObject *target)
 {
-    for (guint i = 0; i < json_array_get_length(nodes); i++) {
-        JsonObject *node = json_array_get_object_element(nodes, i);
+    JsonObject *file = q_json_object(target, "file");
+    bool is_zero = strcmp(q_json_string(target, "driver", ""), "qcow2") == 0
+                   || (file != NULL && !json_object_has_member(target, "size")
+                       && q_matches("/(?!dev/).*", q_json_string(file, "filename", "")));
 
-        if (strcmp(q_json_string(node, "node-name", ""), target) == 0
-            && q_json_int(source, "backing_file_depth", 1) == 0
-            && (strcmp(q_json_string(node, "drv", ""), "qcow2") == 0
-                || q_matches("/(?!dev/).*", q_json_string(node, "file", "")))) {
-            return "top";
-        }
-    }
-    return "full";
+    return is_zero && q_json_int(source, "backing_file_depth", 1) == 0 ? "top" : "full";
 }
 
 static bool
-start_job(const GuestCopy *copy, const char *key, const char *target, GError **error)
+start_job(const GuestCopy *copy, const char *key, JsonObject *target, GError **error)
 {
-    JsonObject *arguments = json_object_new();
-    g_autofree char *job = job_id(key);
-    g_autofree char *device = g_strdup_printf("drive-%s", key);
+    g_autofree char *id = job_id(key);
     g_autofree char *pattern = g_strdup_printf("format-%s(-[0-9a-f]{4})?", key);
-    g_autoptr(JsonObject) present = NULL;
+    g_autoptr(JsonObject) present = find_node(copy, pattern, error); /* below the throttle */
+    g_autoptr(Qmp) qmp = present != NULL ? qmp_connect(copy->call->vmid, MONITOR_MS, error) : NULL;
+    MirrorOptions options = { .id = id, .key = key, .bytes_s = copy->kib_s * 1024 };
 
-    /* The image under the throttle: the one that is replaced in the end. Not the new one. */
-    g_autoptr(JsonNode) answer =
-        qmp_command(copy->qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, error);
-    JsonArray *nodes = q_json_rows(answer);
-    for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
-        JsonObject *node = json_array_get_object_element(nodes, i);
-        const char *name = q_json_string(node, "node-name", "");
-
-        if (q_matches(pattern, name) && strcmp(name, target) != 0) {
-            g_clear_pointer(&present, json_object_unref);
-            present = json_object_ref(node);
-        }
+    if (qmp == NULL) {
+        return false;
     }
-    if (present == NULL) {
-        json_object_unref(arguments);
-        return answer != NULL
-               && q_set_error(error, Q_ERROR_NOT_FOUND, "QEMU has no disk '%s'", key);
-    }
-    json_object_set_string_member(arguments, "job-id", job);
-    json_object_set_string_member(arguments, "device", device);
-    json_object_set_string_member(arguments, "target", target);
-    json_object_set_string_member(arguments, "replaces", q_json_string(present, "node-name", ""));
-    json_object_set_string_member(arguments, "sync", sync_mode(nodes, present, target));
-    /* What the guest is told to be written is on both: whichever counts later has it. */
-    json_object_set_string_member(arguments, "copy-mode", "write-blocking");
-    json_object_set_int_member(arguments, "speed", copy->kib_s * 1024);
-    return qmp_do(copy->qmp, "blockdev-mirror", arguments, QMP_COMMAND_MS, error);
+    options.replaces = q_json_string(present, "node-name", "");
+    options.sync = sync_mode(present, target);
+    return mirror_start(qmp, json_object_ref(target), &options, error);
 }
 
-/* The job of @key, or NULL if there is none (any more). */
-static JsonObject *
-find_job(const GuestCopy *copy, const char *key, GError **error)
-{
-    g_autofree char *id = job_id(key);
-    g_autoptr(JsonNode) answer =
-        qmp_command(copy->qmp, "query-block-jobs", NULL, QMP_COMMAND_MS, error);
-    JsonArray *jobs = q_json_rows(answer);
-
-    for (guint i = 0; jobs != NULL && i < json_array_get_length(jobs); i++) {
-        JsonObject *job = json_array_get_object_element(jobs, i);
-
-        if (strcmp(q_json_string(job, "device", ""), id) == 0) {
-            return json_object_ref(job);
-        }
-    }
-    return NULL;
-}
-
-/* A job that is gone has succeeded or failed: only its last event says which. */
+/* @job: (out) (transfer full): NULL if there is none */
 static bool
-wait_end(const GuestCopy *copy, const char *key, int wait_ms, GError **error)
+find_job(const GuestCall *call, const char *key, JsonObject **job, GError **error)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
     g_autofree char *id = job_id(key);
-    g_autoptr(GError) unheard = NULL;
+    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, MONITOR_MS, error);
+    g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, id, error) : NULL;
 
-    for (;;) {
-        int64_t left_ms = MAX(deadline_ms - q_clock_mono_ms(), 0);
-        g_autoptr(JsonObject) event = qmp_event(copy->qmp, (int)left_ms, &unheard);
-        JsonObject *data = event != NULL ? q_json_object(event, "data") : NULL;
-        const char *name = event != NULL ? q_json_string(event, "event", "") : "";
-
-        if (event == NULL) {
-            return q_set_error(error, Q_ERROR_UNKNOWN, "%s: the result of the copy is unknown: %s",
-                               key, unheard->message);
-        }
-        if (data == NULL || strcmp(q_json_string(data, "device", ""), id) != 0
-            || !q_is_word_of("BLOCK_JOB_COMPLETED BLOCK_JOB_CANCELLED", name)) {
-            continue;
-        }
-        bool cancelled = strcmp(name, "BLOCK_JOB_CANCELLED") == 0;
-        const char *why = q_json_string(data, "error", cancelled ? "cancelled" : NULL);
-        return why == NULL || q_set_error(error, Q_ERROR_IO, "%s: the copy failed: %s", key, why);
-    }
+    *job = jobs != NULL && jobs->len > 0 ? json_object_ref(jobs->pdata[0]) : NULL;
+    return jobs != NULL;
 }
 
 static bool
@@ -356,27 +312,21 @@ wait_ready(const GuestCopy *copy, const char *key, const char *path, GError **er
     int64_t moved_ms = teller.said_ms, seen = -1;
 
     for (;;) {
-        g_autoptr(GError) unheard = NULL;
-        g_autoptr(JsonObject) job = find_job(copy, key, &unheard);
-        int64_t now_ms = q_clock_mono_ms();
+        g_autoptr(JsonObject) job = NULL;
 
-        if (unheard != NULL) {
-            return q_propagate_error(error, &unheard);
+        if (!find_job(copy->call, key, &job, error)) {
+            return false;
         }
-        if (job == NULL) {
-            wait_end(copy, key, 0, &unheard); /* it has ended: only the reason may be unknown */
-            return q_set_error(error, Q_ERROR_IO, "%s",
-                               unheard != NULL ? unheard->message : "the copy ended prematurely");
+        if (job == NULL || mirror_failure(job) != NULL) {
+            return q_set_error(error, Q_ERROR_IO, "%s: the copy failed: %s", key,
+                               job != NULL ? mirror_failure(job) : "it ended prematurely");
         }
         int64_t done = q_json_int(job, "offset", 0), all = q_json_int(job, "len", 0);
-        if (q_json_bool(job, "ready", false)) {
+        int64_t now_ms = q_clock_mono_ms();
+        if (mirror_is_ready(job)) {
             guest_say(copy->call, "%s: transferred %.1f GiB of %.1f GiB (100.00%%), ready", what,
                       done / 1073741824.0, all / 1073741824.0);
             return true;
-        }
-        if (strcmp(q_json_string(job, "io-status", "ok"), "ok") != 0) {
-            return q_set_error(error, Q_ERROR_IO, "%s: the new volume cannot be written: %s", key,
-                               q_json_string(job, "io-status", ""));
         }
         if (!q_space_check(path, 1, (uint64_t)MAX(all - done, 0), error)) {
             return q_prefix_error(error, "%s: ", key);
@@ -393,28 +343,6 @@ wait_ready(const GuestCopy *copy, const char *key, const char *path, GError **er
         tell(&teller, what, done, all);
         g_usleep(LOOK_MS * 1000);
     }
-}
-
-/* Tells the job of @key to end by @command. Errors: Q_ERROR_UNKNOWN: it may have, or still may;
- * others: it has failed, and the guest goes on with its own image */
-static bool
-end_job(const GuestCopy *copy, const char *key, const char *command, GError **error)
-{
-    JsonObject *arguments = json_object_new();
-    g_autofree char *job = job_id(key);
-    g_autoptr(GError) refused = NULL;
-
-    json_object_set_string_member(arguments, "device", job);
-    for (JsonObject *old; (old = qmp_event(copy->qmp, 0, NULL)) != NULL;) {
-        json_object_unref(old); /* room for the one that counts */
-    }
-    if (qmp_do(copy->qmp, command, arguments, QMP_COMMAND_MS, &refused)) {
-        return wait_end(copy, key, END_MS, error);
-    }
-    /* QEMU's own no is one only if it still talks to us. */
-    bool heard = qmp_do(copy->qmp, "query-status", NULL, QMP_COMMAND_MS, NULL);
-    return q_set_error(error, heard ? Q_ERROR_IO : Q_ERROR_UNKNOWN, "%s: %s", key,
-                       refused->message);
 }
 
 void
@@ -435,13 +363,12 @@ guest_close_moved(Qmp *qmp, const char *key)
     }
 }
 
-/* A task that was killed in the middle of a move may have left the guest on an image that its
- * configuration does not name any more. To end that mirror would leave the named one behind. */
+/* Errors: Q_ERROR_CONFLICT: the drive is not on the volume that the configuration names */
 static bool
 check_image(const GuestCopy *copy, const char *key, GError **error)
 {
     g_autofree char *drive = g_strdup_printf("drive-%s", key);
-    g_autoptr(JsonObject) present = find_node(copy->qmp, drive, error);
+    g_autoptr(JsonObject) present = find_node(copy, drive, error);
     g_autoptr(JsonObject) named =
         present != NULL ? target_node(copy, key, guest_get(copy->section, key), "", error) : NULL;
     JsonObject *file = named;
@@ -469,140 +396,121 @@ check_image(const GuestCopy *copy, const char *key, GError **error)
 }
 
 bool
-guest_mirror_begin(const GuestCopy *copy, const char *key, const char *value, GError **error)
+guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, GError **error)
 {
+    uint32_t vmid = copy->call->vmid;
     g_autofree char *suffix = g_strdup_printf("%04x", g_random_int() & 0xffff);
-    JsonObject *node;
+    g_autofree char *source = guest_volume_of(copy->section, key);
+    g_autoptr(GuestConfig) wanted = guest_config_parse(NULL);
 
-    /* A mirror whose task has died. */
-    if (!check_image(copy, key, error) || !guest_mirror_end(copy, key, error)) {
-        return false;
-    }
-    node = target_node(copy, key, value, suffix, error);
+    guest_section_copy(copy->section, guest_config_main(wanted));
+    guest_volume_moved(wanted, key, volume, 0);
+    /* A replication run of an older release has no journal. QEMU aborts over its filter. */
+    g_autoptr(JsonObject) node =
+        check_image(copy, key, error) && live_release_all(copy->call, LIVE_REPLICATION, error)
+            ? target_node(copy, key, guest_get(guest_config_main(wanted), key), suffix, error)
+            : NULL;
     if (node == NULL) {
         return false;
     }
     limit_size(copy, key, node);
-    g_autofree char *target = g_strdup(q_json_string(node, "node-name", ""));
     JsonObject *file = q_json_object(node, "file");
-    g_autofree char *path = g_strdup(file != NULL ? q_json_string(file, "filename", NULL) : NULL);
-    if (!qmp_do(copy->qmp, "blockdev-add", node, QMP_COMMAND_MS, error)) {
-        return false;
+    Effect mirror = { EFFECT_MIRROR, .subject = key, .volume = source, .target = volume };
+    return operation_record(vmid, &mirror, error) && start_job(copy, key, node, error)
+           && nfs_writes_record(vmid, error)
+           && wait_ready(copy, key, file != NULL ? q_json_string(file, "filename", NULL) : NULL,
+                         error);
+}
+
+static bool
+end_job(const GuestCall *call, const char *key, bool pivot, char **failure, GError **error)
+{
+    g_autofree char *id = job_id(key);
+    g_autoptr(Qmp) qmp = mirror_end(call->vmid, id, pivot, failure, error)
+                             ? qmp_connect(call->vmid, MONITOR_MS, error)
+                             : NULL;
+
+    if (qmp != NULL) {
+        guest_close_moved(qmp, key);
     }
-    q_stop_hold();
-    guest_copy_begin(copy->call); /* a mirror outlives the command that is killed */
-    bool ready = nfs_writes_record(copy->call->vmid, error) && start_job(copy, key, target, error)
-                 && wait_ready(copy, key, path, error);
-    q_stop_release();
-    g_autoptr(GError) goes_on = NULL;
-    if (!ready && !guest_mirror_end(copy, key, &goes_on)) {
-        g_clear_error(error);
-        return q_set_error(error, Q_ERROR_UNKNOWN,
-                           "%s: keeping the new volume, because the VM may still write to it: %s",
-                           key, goes_on->message);
-    }
-    return ready;
+    return qmp != NULL;
 }
 
 bool
-guest_mirror_pivot(const GuestCopy *copy, const char *key, GError **error)
+guest_mirror_keep(const GuestCall *call, const char *key, GError **error)
 {
-    g_autoptr(GError) limited = NULL;
+    g_autoptr(JsonObject) job = NULL;
+    g_autofree char *failure = NULL;
 
-    if (!end_job(copy, key, "block-job-complete", error)) {
+    if (!find_job(call, key, &job, error) || !end_job(call, key, false, &failure, error)) {
         return false;
     }
-    guest_close_moved(copy->qmp, key);
-    /* Flash memory never grows. */
-    if (strcmp(key, "efidisk0") != 0
-        && !(unlimit_size(copy, key, &limited) && adopt_size(copy, key, &limited))) {
-        guest_say(copy->call, "WARN: %s cannot grow before the next start: %s", key,
-                  limited->message);
-    }
-    return true;
+    operation_forget(call->vmid, EFFECT_MIRROR, key);
+    return (job != NULL && failure == NULL)
+           || q_set_error(error, Q_ERROR_IO,
+                          "%s: the new volume could not be written completely: %s", key,
+                          failure != NULL ? failure : "the copy ended prematurely");
 }
 
-bool
-guest_mirror_keep(const GuestCopy *copy, const char *key, GError **error)
+/* The drive ends up on the volume that the configuration names. If the pivot fails, the
+ * configuration names the old one again. */
+static bool
+settle_drive(const GuestCopy *copy, GuestFile *file, const char *key, const Effect *effect,
+             GError **error)
 {
-    g_autoptr(GError) unheard = NULL;
-    g_autoptr(JsonObject) job = find_job(copy, key, &unheard);
-
-    if (unheard != NULL) {
-        return q_propagate_error(error, &unheard);
-    }
-    if (job == NULL || !q_json_bool(job, "ready", false)
-        || strcmp(q_json_string(job, "io-status", "ok"), "ok") != 0) {
-        return q_set_error(error, Q_ERROR_IO, "%s: the new volume could not be written completely",
-                           key);
-    }
-    if (!end_job(copy, key, "block-job-cancel", error)) {
-        return false;
-    }
-    guest_close_moved(copy->qmp, key);
-    return true;
-}
-
-/* When a job is cancelled before it is ready, QEMU frees its bitmap without waiting for the guest's
- * writes in flight, and can crash. A pause completes those first. */
-static void
-cancel_unready_job(const GuestCopy *copy, const char *key, GError **error)
-{
-    g_autofree char *status = qmp_status(copy->qmp, QMP_COMMAND_MS, NULL);
+    const GuestCall *call = copy->call;
+    g_autofree char *named = guest_volume_of(copy->section, key), *failure = NULL;
+    bool pivots = effect->target != NULL && g_strcmp0(named, effect->target) == 0;
     g_autoptr(GError) cause = NULL;
 
-    if (g_strcmp0(status, "running") != 0) {
-        end_job(copy, key, "block-job-cancel", error);
-        return;
+    /* A note of an older release does not name the volumes. */
+    if ((effect->target == NULL && !check_image(copy, key, error))
+        || !end_job(call, key, pivots, &failure, error)) {
+        return false;
     }
-    guest_still_begin(copy->call);
-    qmp_do(copy->qmp, "stop", NULL, QMP_COMMAND_MS,
-           NULL); /* after a timeout, the cancel fails too */
-    end_job(copy, key, "block-job-cancel", error);
-    if (qmp_let_run(copy->qmp, &cause)) {
-        guest_still_end(copy->call);
-    } else {
-        guest_say(copy->call, "WARN: cannot resume the VM, retrying later: %s", cause->message);
+    if (pivots && !check_image(copy, key, &cause)) {
+        guest_say(call, "WARN: %s: the VM continues on '%s': %s", key, effect->volume,
+                  failure != NULL ? failure : cause->message);
+        return cause->code == Q_ERROR_CONFLICT
+                   ? guest_move_revert(call, file, key, effect->volume, error)
+                   : q_propagate_error(error, &cause);
     }
-}
-
-bool
-guest_mirror_end(const GuestCopy *copy, const char *key, GError **error)
-{
-    g_autoptr(GError) failed = NULL;
-    g_autoptr(JsonObject) job = find_job(copy, key, &failed);
-
-    /* That the copy is no good does not matter here: it has ended. */
-    if (job != NULL && q_json_bool(job, "ready", false)) {
-        end_job(copy, key, "block-job-cancel", &failed);
-    } else if (job != NULL) {
-        cancel_unready_job(copy, key, &failed);
+    /* Flash memory never grows. */
+    if (pivots && strcmp(key, "efidisk0") != 0
+        && !(unlimit_size(copy, key, &cause) && adopt_size(copy, key, &cause))) {
+        guest_say(call, "WARN: %s cannot grow before the next start: %s", key, cause->message);
     }
-    if (failed != NULL && (job == NULL || failed->code == Q_ERROR_UNKNOWN)
-        && guest_running(copy->call->vmid)) {
-        return q_propagate_error(error, &failed);
-    }
-    guest_close_moved(copy->qmp, key);
     return true;
 }
 
 bool
-guest_mirrors_settle(const GuestCopy *copy, GError **error)
+guest_mirror_settle(const GuestCall *call, const Effect *effect, GError **error)
 {
-    g_autoptr(GPtrArray) images = guest_images(copy->section);
+    /* The configuration must be the present one, and must not come to name the target later. */
+    bool is_move = effect->target == NULL || guest_volume_is_owned(effect->target, call->vmid);
+    g_autoptr(GuestFile) file =
+        !is_move
+                || ((cfs_quorate(call->cfs, NULL)
+                     || q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum"))
+                    && stored_abandon(call->cfs, call->vmid, effect->target, error))
+            ? guest_file_read(call->cfs, NULL, call->vmid, error)
+            : NULL;
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(call->cfs, error) : NULL;
 
+    if (set == NULL || !guest_disks_answer(set, guest_config_main(file->config), error)) {
+        return false;
+    }
+    GuestCopy copy = { call, set, guest_config_main(file->config), .is_live = true };
+    if (effect->subject != NULL) {
+        return settle_drive(&copy, file, effect->subject, effect, error);
+    }
+    g_autoptr(GPtrArray) images = guest_images(copy.section);
     for (guint i = 0; i < images->len; i++) {
-        const GuestImage *image = images->pdata[i];
-        g_autoptr(GError) unheard = NULL;
-        g_autoptr(JsonObject) job = find_job(copy, image->key, &unheard);
+        const char *key = ((const GuestImage *)images->pdata[i])->key;
+        g_autoptr(JsonObject) job = NULL;
 
-        if (unheard != NULL) {
-            return q_propagate_error(error, &unheard);
-        }
-        if (job != NULL
-            && (!guest_disks_answer(copy->set, copy->section, error)
-                || !check_image(copy, image->key, error)
-                || !guest_mirror_end(copy, image->key, error))) {
+        if (!find_job(call, key, &job, error)
+            || (job != NULL && !settle_drive(&copy, file, key, effect, error))) {
             return false;
         }
     }

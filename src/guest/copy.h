@@ -10,7 +10,7 @@ typedef struct {
     StorageSet *set;
     const GuestSection *section; /* as the guest runs, or would */
     int64_t kib_s;               /* 0: no limit */
-    Qmp *qmp;                    /* of the running guest; NULL: it does not run */
+    bool is_live;                /* QEMU has the disk open */
 } GuestCopy;
 
 /** guest_copy_stopped: @snapshot (nullable): as the disk was then. Says how far it is. */
@@ -20,32 +20,23 @@ bool guest_copy_stopped(const GuestCopy *copy, const char *from, const char *sna
 /**
  * guest_mirror_begin:
  * @key: the drive whose disk is copied, "scsi0"
- * @value: what the drive would say with the new volume: options and format are taken from it
+ * @volume: the new one
  *
  * Returns when both are the same, and stay so: each write of the guest goes to both from now on.
  */
-bool guest_mirror_begin(const GuestCopy *copy, const char *key, const char *value, GError **error);
-
-/** guest_mirror_pivot: the guest goes on with the new volume alone. Errors: Q_ERROR_UNKNOWN: it may
- *  be on either; others: it goes on with its own alone */
-bool guest_mirror_pivot(const GuestCopy *copy, const char *key, GError **error);
+bool guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, GError **error);
 
 /** guest_mirror_keep: the guest goes on with its own; the copy is whole, and stays as it is now.
  *  Errors: it is not, whatever was said before */
-bool guest_mirror_keep(const GuestCopy *copy, const char *key, GError **error);
-
-/** guest_mirror_end: the guest goes on with its own, nobody wants the copy. Fine if there is no
- *  mirror. Errors: it may still be written to */
-bool guest_mirror_end(const GuestCopy *copy, const char *key, GError **error);
+bool guest_mirror_keep(const GuestCall *call, const char *key, GError **error);
 
 /** guest_close_moved: closes the images that the drive @key has come to by a mirror, or was to, and
  *  that nothing uses any more: QEMU keeps them open by itself. */
 void guest_close_moved(Qmp *qmp, const char *key);
 
-/** guest_mirrors_settle: ends mirrors whose command has died: a QEMU that has some dies when its
- *  memory is saved or moved. Errors: Q_ERROR_CONFLICT: the guest runs on another volume than its
- *  configuration names: both have all until it is stopped */
-bool guest_mirrors_settle(const GuestCopy *copy, GError **error);
+/** guest_mirror_settle: undoes an EFFECT_MIRROR: pivots to its target if the configuration names
+ *  that, and else cancels it. */
+bool guest_mirror_settle(const GuestCall *call, const Effect *effect, GError **error);
 
 /** guest_disks_answer: QEMU asks the servers of all its disks and CDs before it tells of one, and
  * the guest stands still until they answer. Errors: one of them is known not to */

@@ -7,12 +7,12 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/history.h"
-#include "guest/making.h"
+#include "guest/operation/stored.h"
 #include "guest/plug.h"
 #include "guest/release.h"
-#include "guest/sync.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
+#include "storage/reserve.h"
 #include "storage/volume.h"
 #include "sys/stop.h"
 
@@ -22,23 +22,21 @@
 typedef struct {
     const GuestCall *call;
     const char *key;
-    QFileLock *lock, *unmirrored;
+    Operation *operation;
     GuestFile *file;
     StorageSet *set;
     GuestHold *hold;
-    Qmp *qmp; /* it runs */
+    bool running;
     char *volume;
 } Disk;
 
 static void
 disk_clear(Disk *disk)
 {
-    qmp_free(disk->qmp);
     guest_hold_free(disk->hold);
     g_clear_pointer(&disk->set, storage_set_free);
     guest_file_free(disk->file);
-    q_file_unlock(disk->unmirrored);
-    q_file_unlock(disk->lock);
+    operation_end(disk->operation);
     g_free(disk->volume);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Disk, disk_clear)
@@ -64,40 +62,29 @@ find_volume(Disk *disk, GError **error)
 }
 
 static bool
-disk_open(Disk *disk, const char *digest, const char *changed, GError **error)
+disk_open(Disk *disk, OperationKind kind, const char *digest, const char *changed, GError **error)
 {
     const GuestCall *call = disk->call;
 
-    disk->lock = guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    disk->file = disk->lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    disk->file = operation_begin_read(call, kind, &disk->operation, error);
     if (disk->file == NULL || !guest_file_check_lock(disk->file, call->skiplock, error)
         || !guest_file_check_digest(disk->file, digest, changed, error)
         || !find_volume(disk, error)) {
         return false;
     }
     disk->set = storage_set_read(call->cfs, error);
-    if (disk->set == NULL) {
-        return false;
-    }
-    if (!guest_running(call->vmid)) {
-        disk->hold = guest_hold_take(call, error);
-        return disk->hold != NULL;
-    }
-    disk->unmirrored = guest_sync_suspend(call->vmid, "a change of a disk", error);
-    disk->hold = disk->unmirrored != NULL ? guest_hold_beside(call, error) : NULL;
-    disk->qmp =
-        disk->hold != NULL
-                && guest_disks_answer(disk->set, guest_config_main(disk->file->config), error)
-            ? qmp_connect(call->vmid, QMP_CONNECT_MS, error)
-            : NULL;
-    return disk->qmp != NULL;
+    disk->running = guest_running(call->vmid);
+    disk->hold = disk->set != NULL ? guest_hold_beside(call, error) : NULL;
+    return disk->hold != NULL
+           && (!disk->running
+               || guest_disks_answer(disk->set, guest_config_main(disk->file->config), error));
 }
 
 /* An unused disk, and what swtpm has, is not open in QEMU. */
 static bool
 is_in_qemu(const Disk *disk)
 {
-    return disk->qmp != NULL && !g_str_has_prefix(disk->key, "unused")
+    return disk->running && !g_str_has_prefix(disk->key, "unused")
            && !g_str_has_prefix(disk->key, "tpmstate");
 }
 
@@ -117,7 +104,7 @@ copy_of(const Disk *disk, int64_t kib_s)
                         .set = disk->set,
                         .section = guest_config_main(disk->file->config),
                         .kib_s = kib_s,
-                        .qmp = is_in_qemu(disk) ? disk->qmp : NULL };
+                        .is_live = is_in_qemu(disk) };
 }
 
 /* ------------------------------------------------------------------ growing */
@@ -146,21 +133,28 @@ wanted_size(const char *text, uint64_t present, uint64_t *bytes, GError **error)
 }
 
 static bool
-grow(Disk *disk, uint64_t bytes, GError **error)
+resize_in_qemu(const Disk *disk, uint64_t bytes, GError **error)
 {
-    bool by_qemu = is_in_qemu(disk) && storage_resize_by_qemu(disk->set, disk->volume);
-
-    if (!by_qemu && !storage_resize(disk->set, disk->call->cfs, disk->volume, bytes, error)) {
+    g_autoptr(Qmp) qmp = qmp_connect(disk->call->vmid, QMP_CONNECT_MS, error);
+    if (qmp == NULL) {
         return false;
-    }
-    if (!is_in_qemu(disk)) {
-        return true;
     }
     JsonObject *arguments = json_object_new();
     g_autofree char *node = g_strdup_printf("drive-%s", disk->key);
     json_object_set_string_member(arguments, "node-name", node);
     json_object_set_int_member(arguments, "size", bytes);
-    return qmp_do_long(disk->qmp, "block_resize", arguments, RESIZE_MS, error);
+    return qmp_do_long(qmp, "block_resize", arguments, RESIZE_MS, error);
+}
+
+static bool
+grow(Disk *disk, uint64_t bytes, GError **error)
+{
+    bool by_qemu = is_in_qemu(disk) && storage_resize_by_qemu(disk->set, disk->volume);
+
+    return (by_qemu || storage_resize(disk->set, disk->call->cfs, disk->volume, bytes, error))
+           && (!is_in_qemu(disk)
+               || (operation_step(disk->call->vmid, "block_resize", error)
+                   && resize_in_qemu(disk, bytes, error)));
 }
 
 bool
@@ -173,10 +167,7 @@ guest_resize(const GuestCall *call, const char *key, const char *size, const cha
     if (q_is_word_of("efidisk0 tpmstate0", key)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "%s has a fixed size", key);
     }
-    /* QEMU refuses to resize a disk while a replica's verification reads it. That yields to this.
-     */
-    g_autoptr(QFileLock) moving = guest_lock_moving(call->vmid, GUEST_LOCK_MS, NULL);
-    if (!disk_open(&disk, digest, GUEST_FILE_CHANGED, error)) {
+    if (!disk_open(&disk, OPERATION_DISK_RESIZE, digest, GUEST_FILE_CHANGED, error)) {
         return false;
     }
     GuestCopy copy = copy_of(&disk, 0);
@@ -187,9 +178,10 @@ guest_resize(const GuestCall *call, const char *key, const char *size, const cha
     if (bytes > present && !storage_check_growth(disk.set, disk.volume, present, bytes, error)) {
         return false;
     }
-    guest_making_larger(call);
-    if (bytes > present && !grow(&disk, bytes, error)) {
-        return false; /* how large it is now is seen when the note is settled */
+    if (bytes > present
+        && !(operation_store(call, &(Effect){ EFFECT_VOLUME_RESIZED, .volume = disk.volume }, error)
+             && grow(&disk, bytes, error))) {
+        return false;
     }
     if (bytes > present
         && !guest_history_record(call->cfs, call->vmid, DISK_EVENT_VOLUME_RESIZED, disk.volume,
@@ -197,11 +189,7 @@ guest_resize(const GuestCall *call, const char *key, const char *size, const cha
         return false;
     }
     guest_volume_moved(disk.file->config, key, disk.volume, bytes);
-    if (!guest_file_write(call->cfs, disk.file, error)) {
-        return false;
-    }
-    guest_making_end(call->vmid, NULL);
-    return true;
+    return guest_file_write(call->cfs, disk.file, error);
 }
 
 /* ------------------------------------------------------------------ another place */
@@ -265,7 +253,7 @@ check_move(const Disk *disk, const GuestMove *move, const char *storage, const c
     if (!guest_check_move(disk->volume, storage, format, error)) {
         return false;
     }
-    if (strcmp(move->key, "tpmstate0") == 0 && disk->qmp != NULL) {
+    if (strcmp(move->key, "tpmstate0") == 0 && disk->running) {
         return q_set_error(error, Q_ERROR_BUSY, "%s can be moved only while VM %u is stopped",
                            move->key, disk->call->vmid);
     }
@@ -278,12 +266,15 @@ check_move(const Disk *disk, const GuestMove *move, const char *storage, const c
                || q_prefix_error(error, "cannot delete the source, move it without --delete: "));
 }
 
-/* The drive has @old again, which is therefore not unused. */
-static void
-name_old(GuestConfig *config, const char *key, const char *old)
+bool
+guest_move_revert(const GuestCall *call, GuestFile *file, const char *key, const char *old,
+                  GError **error)
 {
+    GuestConfig *config = file->config;
     GuestSection *main = guest_config_main(config);
+    g_autoptr(GPtrArray) dropped = g_ptr_array_new_with_free_func(g_free);
 
+    g_ptr_array_add(dropped, guest_volume_of(main, key));
     guest_volume_moved(config, key, old, 0);
     for (int n = 0; n < 256; n++) {
         g_autofree char *unused = g_strdup_printf("unused%d", n);
@@ -293,6 +284,7 @@ name_old(GuestConfig *config, const char *key, const char *old)
             guest_set(main, unused, NULL);
         }
     }
+    return operation_write(call, file, (OperationUpdate){ dropped }, error);
 }
 
 /* A storage may round the size of @volume up. Returns: 0 if the size in the configuration stays:
@@ -310,35 +302,23 @@ rounded_size(const Disk *disk, const char *volume)
 /* What the guest writes is on both from the moment the copy is complete; the configuration names
  * the new volume before the old one is left. So a power cut at any point loses nothing. */
 static bool
-change_over(Disk *disk, const GuestCopy *copy, const char *volume, GError **error)
+change_over(Disk *disk, const char *volume, GError **error)
 {
     const GuestCall *call = disk->call;
-    g_autofree char *old = g_strdup(disk->volume);
 
     guest_volume_moved(disk->file->config, disk->key, volume, rounded_size(disk, volume));
-    guest_keep_volume(disk->file->config, old, call->vmid);
-    if (!guest_file_write(call->cfs, disk->file, error)) {
-        return false;
-    }
-    if (copy->qmp == NULL || guest_mirror_pivot(copy, disk->key, error)) {
-        return true;
-    }
-    if ((*error)->code == Q_ERROR_UNKNOWN) {
-        return q_prefix_error(error, "both volumes are kept, and the configuration names the new "
-                                     "one; 'info block' shows which one the VM uses: ");
-    }
-    /* It goes on with the old one: that must be on record before it starts again. */
-    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
-    if (file != NULL) {
-        name_old(file->config, disk->key, old);
-        if (guest_file_write(call->cfs, file, NULL)) {
-            return false;
-        }
-    }
-    return q_prefix_error(error,
-                          "the VM continues on '%s', but its configuration names '%s': correct "
-                          "that before you stop it: ",
-                          old, volume);
+    guest_keep_volume(disk->file->config, disk->volume, call->vmid);
+    g_autoptr(GuestFile) now = guest_file_write(call->cfs, disk->file, error)
+                                       && operation_undo(call->vmid, EFFECT_MIRROR, NULL, error)
+                                   ? guest_file_read(call->cfs, NULL, call->vmid, error)
+                                   : NULL;
+    g_autofree char *used =
+        now != NULL ? guest_volume_of(guest_config_main(now->config), disk->key) : NULL;
+    return now != NULL
+           && (g_strcmp0(used, volume) == 0
+               || q_set_error(error, Q_ERROR_IO,
+                              "%s: the copy failed, and the VM continues on '%s'", disk->key,
+                              disk->volume));
 }
 
 static bool
@@ -357,24 +337,7 @@ remove_old(const Disk *disk, GError **error)
             guest_change_delete(file->config, key, true, &change);
         }
     }
-    if (file == NULL || !guest_making_write(call, file, freed, error)) {
-        return false;
-    }
-    guest_disks_drop(call, disk->set, freed);
-    return true;
-}
-
-static bool
-copy_content(const Disk *disk, const GuestCopy *copy, const char *volume, GError **error)
-{
-    if (copy->qmp == NULL) {
-        return guest_copy_stopped(copy, disk->volume, NULL, volume, error);
-    }
-    g_autofree char *text = guest_config_text(disk->file->config);
-    g_autoptr(GuestConfig) wanted = guest_config_parse(text);
-    guest_volume_moved(wanted, disk->key, volume, 0);
-    return guest_mirror_begin(copy, disk->key, guest_get(guest_config_main(wanted), disk->key),
-                              error);
+    return file != NULL && operation_write(call, file, (OperationUpdate){ freed }, error);
 }
 
 static bool
@@ -382,10 +345,7 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
 {
     g_auto(Disk) disk = { .call = call, .key = move->key };
 
-    /* A copy puts a node between guest and disk. A mirror that ends above it ends QEMU, too; so it
-     * goes first, and before we speak to QEMU, which listens to one at a time. */
-    g_autoptr(QFileLock) moving = guest_lock_moving(call->vmid, GUEST_MOVING_MS, error);
-    if (moving == NULL || !disk_open(&disk, move->digest, GUEST_FILE_CHANGED_MOVE, error)) {
+    if (!disk_open(&disk, OPERATION_DISK_MOVE, move->digest, GUEST_FILE_CHANGED_MOVE, error)) {
         return false;
     }
     g_autofree char *here = g_strndup(disk.volume, strcspn(disk.volume, ":"));
@@ -402,28 +362,17 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
                          ? guest_image_size(&copy, move->key, disk.volume, error)
                          : 0;
     g_autofree char *volume =
-        bytes > 0 ? guest_making_alloc(call, disk.set, storage, format, bytes, error) : NULL;
+        bytes > 0 ? operation_alloc(call, disk.set, storage, NULL, format, bytes, error) : NULL;
     if (volume == NULL) {
         return false;
     }
     guest_say(call, "moving '%s' to '%s'", disk.volume, volume);
-    g_autoptr(GError) failed = NULL;
-    bool copied = copy_content(&disk, &copy, volume, &failed);
-    if (!copied || !change_over(&disk, &copy, volume, &failed)) {
-        g_autoptr(GuestFile) now = guest_file_read(call->cfs, NULL, call->vmid, NULL);
-        g_autofree char *used =
-            now != NULL ? guest_volume_of(guest_config_main(now->config), move->key) : NULL;
-        /* Only what is surely not named any more, nor may still come to be, is deleted. */
-        if (g_strcmp0(used, disk.volume) == 0
-            && !g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)) {
-            bool unused = copy.qmp == NULL || !copied || guest_mirror_end(&copy, move->key, NULL);
-            if (unused && guest_free_volume(disk.set, call->cfs, call->vmid, volume, NULL)) {
-                guest_making_end(call->vmid, volume);
-            }
-        }
-        return q_propagate_error(error, &failed);
+    if (!(copy.is_live ? guest_mirror_begin(&copy, move->key, volume, error)
+                       : guest_copy_stopped(&copy, disk.volume, NULL, volume, error))
+        || !change_over(&disk, volume, error)) {
+        return false;
     }
-    guest_making_end(call->vmid, NULL);
+    g_autoptr(GError) failed = NULL;
     if (move->delete &&!remove_old(&disk, &failed)) {
         guest_say(call, "WARN: the disk was moved, but '%s' was not deleted: %s", disk.volume,
                   failed->message);
@@ -494,40 +443,34 @@ put_into_taker(const GuestCall *call, uint32_t to)
     }
 }
 
-/* The lowest free name for it among those of guest @to. */
+/* "STORAGE:NAME" with the lowest free name among those of guest @to. */
 static char *
 name_for_taker(const Disk *disk, uint32_t to, GError **error)
 {
     g_autofree char *id = g_strndup(disk->volume, strcspn(disk->volume, ":"));
     Storage *storage = storage_get(disk->set, id, error);
-    g_autoptr(GPtrArray) all = storage != NULL ? storage_list(storage, "images", to, error) : NULL;
-    const char *ending = strrchr(volume_own_name(disk->volume), '.');
+    g_autofree char *name =
+        storage != NULL ? storage_next_name(storage, disk->call->cfs, to, error) : NULL;
 
-    for (int n = 0; all != NULL; n++) {
-        g_autofree char *stem = g_strdup_printf("-%u-disk-%d", to, n);
-        g_autofree char *pattern = g_strdup_printf("[a-z]+%s(\\..*)?", stem);
-        bool used = false;
-
-        for (guint i = 0; i < all->len && !used; i++) {
-            used = q_matches(pattern, volume_own_name(((StorageVolume *)all->pdata[i])->volid));
-        }
-        if (!used) {
-            return g_strdup_printf("vm%s%s", stem, ending != NULL ? ending : "");
-        }
-    }
-    return NULL;
+    return name != NULL
+               ? g_strconcat(id, ":", name, strrchr(volume_own_name(disk->volume), '.'), NULL)
+               : NULL;
 }
 
 static bool
 give_disk(const GuestCall *call, const char *key, uint32_t to, const char *target_key,
           GError **error)
 {
+    GuestCall other = *call;
+
+    other.vmid = to;
+    g_autoptr(Operation) taking_over = NULL;
+    g_autoptr(GuestFile) taker =
+        operation_begin_read(&other, OPERATION_CONFIGURE, &taking_over, error);
     g_auto(Disk) disk = { .call = call, .key = key };
-    g_autoptr(QFileLock) lock = guest_lock_file(to, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(GuestFile) taker = lock != NULL ? guest_file_read(call->cfs, NULL, to, error) : NULL;
 
     if (taker == NULL || !check_taker(taker, target_key, error)
-        || !disk_open(&disk, NULL, NULL, error)) {
+        || !disk_open(&disk, OPERATION_DISK_REASSIGN, NULL, NULL, error)) {
         return false;
     }
     if (is_in_qemu(&disk)) {
@@ -542,11 +485,12 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
     g_autofree char *name = volume_release_check_one(&release, disk.volume, error)
                                 ? name_for_taker(&disk, to, error)
                                 : NULL;
-    if (name == NULL) {
-        return false;
-    }
-    guest_making_gift(call, disk.volume, to, name);
-    g_autofree char *volume = volume_release_rename(&release, disk.volume, to, name, error);
+    Effect effect = { EFFECT_VOLUME_REASSIGNED, .volume = disk.volume, .target = name,
+                      .number = to };
+    g_autofree char *volume =
+        name != NULL && operation_store(call, &effect, error)
+            ? volume_release_rename(&release, disk.volume, to, strchr(name, ':') + 1, error)
+            : NULL;
     if (volume == NULL) {
         return false;
     }
@@ -555,34 +499,25 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
     g_autofree char *value = value_for_taker(&disk, target_key, volume);
     guest_change_set(taker->config, target_key, value, &change);
     guest_change_take(disk.file->config, key);
-    g_autoptr(GError) failed = NULL;
-    g_autofree char *giving = guest_config_checked_text(disk.file->config, &failed);
+    g_autofree char *giving = guest_config_checked_text(disk.file->config, error);
     g_autofree char *taking =
-        giving != NULL ? guest_config_checked_text(taker->config, &failed) : NULL;
+        giving != NULL ? guest_config_checked_text(taker->config, error) : NULL;
+    if (taking == NULL) {
+        return false;
+    }
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     cfs_txn_if_version(txn, disk.file->path, disk.file->version);
     cfs_txn_if_version(txn, taker->path, taker->version);
-    if (taking != NULL) {
-        cfs_txn_write(txn, disk.file->path, giving);
-        cfs_txn_write(txn, taker->path, taking);
+    cfs_txn_write(txn, disk.file->path, giving);
+    cfs_txn_write(txn, taker->path, taking);
+    if (!guest_history_record(call->cfs, to, DISK_EVENT_VOLUME_REPLACED, volume, error)
+        || !operation_amend(call->cfs, txn, call->vmid, giving, (OperationUpdate){ 0 }, NULL, error)
+        || !cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, error)) {
+        return false;
     }
-    if (taking != NULL
-        && guest_history_record(call->cfs, to, DISK_EVENT_VOLUME_REPLACED, volume, &failed)
-        && cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &failed)) {
-        guest_making_end(call->vmid, NULL);
-        guest_say(call, "'%s' of VM %u is now '%s' of VM %u", key, call->vmid, target_key, to);
-        put_into_taker(call, to);
-        return true;
-    }
-    if (!g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)) {
-        VolumeRelease undo = { .set = disk.set, .cfs = call->cfs, .vmid = to };
-        g_autofree char *back =
-            volume_release_rename(&undo, volume, call->vmid, volume_own_name(disk.volume), NULL);
-        if (back != NULL) {
-            guest_making_end(call->vmid, NULL);
-        }
-    }
-    return q_propagate_error(error, &failed);
+    guest_say(call, "'%s' of VM %u is now '%s' of VM %u", key, call->vmid, target_key, to);
+    put_into_taker(call, to);
+    return true;
 }
 
 bool
@@ -628,11 +563,39 @@ correct_sizes(const GuestCall *call, StorageSet *set, GuestConfig *config)
     }
 }
 
+/* QEMU learns the size of a device only when it is told. */
 bool
-guest_sizes_correct(const GuestCall *call, StorageSet *set, GuestFile *file)
+guest_size_correct(const GuestCall *call, StorageSet *set, GuestFile *file, const char *volume,
+                   GError **error)
 {
-    correct_sizes(call, set, file->config);
-    return guest_file_write(call->cfs, file, NULL);
+    g_autoptr(GPtrArray) images = guest_images(guest_config_main(file->config));
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(StorageVolume) stat = storage_volume_stat(set, volume, &cause);
+
+    if (stat == NULL) {
+        return cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);
+    }
+    g_autoptr(Operation) recovery = operation_begin_recovery(call);
+    for (guint i = 0; i < images->len; i++) {
+        const GuestImage *image = images->pdata[i];
+        Disk disk = { call, image->key, .set = set, .running = guest_running(call->vmid) };
+        GuestCopy copy = { call, set, .is_live = true };
+
+        if (strcmp(image->volume, volume) != 0) {
+            continue;
+        }
+        uint64_t seen = is_in_qemu(&disk) ? guest_image_size(&copy, image->key, NULL, NULL) : 0;
+        if (seen > 0 && seen < stat->size_bytes
+            && !resize_in_qemu(&disk, stat->size_bytes, &cause)) {
+            guest_say(call, "WARN: %s grows at the next start: %s", image->key, cause->message);
+            g_clear_error(&cause);
+        }
+        correct_size(call, set, file->config, image->key);
+    }
+    g_autofree char *text = guest_config_text(file->config);
+    return strcmp(text, file->text) == 0
+           || (guest_history_record(call->cfs, call->vmid, DISK_EVENT_VOLUME_RESIZED, volume, error)
+               && guest_file_write(call->cfs, file, error));
 }
 
 static void
@@ -662,8 +625,8 @@ add_forgotten(const GuestCall *call, StorageSet *set, GuestConfig *config)
 bool
 guest_rescan(const GuestCall *call, bool dry_run, GError **error)
 {
-    g_autoptr(QFileLock) lock = NULL;
-    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_CONFIGURE, &operation, error);
     g_autoptr(StorageSet) set = file != NULL && guest_file_check_lock(file, call->skiplock, error)
                                     ? storage_set_read(call->cfs, error)
                                     : NULL;

@@ -34,6 +34,10 @@ bool guest_give_disk(const GuestCall *call, const char *key, uint32_t to, const 
  * as unused disks. @dry_run: only says it. */
 bool guest_rescan(const GuestCall *call, bool dry_run, GError **error);
 
-/** guest_sizes_correct: the same for the sizes alone, under the guest's lock. False: not on record.
- */
-bool guest_sizes_correct(const GuestCall *call, StorageSet *set, GuestFile *file);
+/** guest_size_correct: completes an interrupted resize of @volume. */
+bool guest_size_correct(const GuestCall *call, StorageSet *set, GuestFile *file, const char *volume,
+                        GError **error);
+
+/** guest_move_revert: the drive @key names @old again, and its present volume is deleted. */
+bool guest_move_revert(const GuestCall *call, GuestFile *file, const char *key, const char *old,
+                       GError **error);

@@ -12,7 +12,7 @@
 #include "guest/core/volumes.h"
 #include "guest/import.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/making.h"
+#include "guest/operation/stored.h"
 #include "guest/release.h"
 #include "storage/activation.h"
 #include "storage/core/type.h"
@@ -303,7 +303,7 @@ allocate(StorageSet *set, const GuestCall *call, const char *storage, double gib
     /* Whole sectors of 4 KiB, whatever fraction was asked for. */
     uint64_t bytes = ((uint64_t)(gib * GIB) + 4095) / 4096 * 4096;
     char *volid = source != NULL ? guest_import(call, set, source, storage, format, error)
-                                 : guest_making_alloc(call, set, storage, format, bytes, error);
+                                 : operation_alloc(call, set, storage, NULL, format, bytes, error);
     if (volid != NULL) {
         g_ptr_array_add(made, g_strdup(volid));
         q_property_set(drive->options, "format", NULL); /* the name says it */
@@ -480,42 +480,6 @@ guest_disks_check_drop(StorageSet *set, CfsClient *cfs, uint32_t vmid, const Gue
         }
     }
     return volume_release_check(&release, volumes, error);
-}
-
-void
-guest_disks_drop(const GuestCall *call, StorageSet *set, GPtrArray *volumes)
-{
-    g_autoptr(GPtrArray) stay = g_ptr_array_new();
-    g_autoptr(GuestFile) file =
-        volumes->len > 0 ? guest_file_read(call->cfs, NULL, call->vmid, NULL) : NULL;
-
-    for (guint i = 0; i < volumes->len; i++) {
-        const char *volid = volumes->pdata[i];
-        g_autofree char *alias =
-            file != NULL ? guest_disk_named(set, file->config, volid, false) : NULL;
-
-        if (alias != NULL) {
-            guest_say(call, "WARN: '%s' is not deleted: VM %u still uses it as '%s'", volid,
-                      call->vmid, alias);
-        } else if (!free_one(set, call->cfs, call->vmid, volid, call->say, call->data)
-                   && guest_volume_is_owned(volid, call->vmid)) {
-            g_ptr_array_add(stay, volumes->pdata[i]);
-            continue;
-        }
-        guest_making_end(call->vmid, volid);
-    }
-    if (stay->len == 0) {
-        return;
-    }
-    guest_file_free(file);
-    file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
-    for (guint i = 0; file != NULL && i < stay->len; i++) {
-        guest_keep_volume(file->config, stay->pdata[i], call->vmid);
-    }
-    bool is_kept = file != NULL && guest_file_write(call->cfs, file, NULL);
-    for (guint i = 0; is_kept && i < stay->len; i++) {
-        guest_making_end(call->vmid, stay->pdata[i]);
-    }
 }
 
 static void

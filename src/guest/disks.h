@@ -42,10 +42,6 @@ bool guest_disk_check(StorageSet *set, const char *id, const char *value, GError
 int guest_disks_free(StorageSet *set, CfsClient *cfs, GPtrArray *volumes,
                      void (*say)(const char *line, gpointer data), gpointer data);
 
-/** guest_disks_drop: the same for what the guest's configuration has just ceased to name, under its
- *  file lock: what stays is an unused disk again, or nobody would ever find it. */
-void guest_disks_drop(const GuestCall *call, StorageSet *set, GPtrArray *volumes);
-
 /** guest_disks_check_drop: before @config of VM @vmid is written: no other VM uses @volumes, which
  *  it has ceased to name, or a volume that a pending deletion will free. */
 bool guest_disks_check_drop(StorageSet *set, CfsClient *cfs, uint32_t vmid,

@@ -105,8 +105,8 @@ enroll(const GuestCall *call, GuestFile *file, QPropertyString *disk, GError **e
 bool
 guest_enroll_efi_keys(const GuestCall *call, GError **error)
 {
-    g_autoptr(QFileLock) lock = NULL;
-    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_EFI_KEYS, &operation, error);
 
     if (file == NULL || !guest_file_check_lock(file, false, error)) {
         return false;

@@ -4,12 +4,8 @@
 #include "base/section_config.h"
 #include "guest/addresses.h"
 #include "guest/core/round_trip.h"
-#include "guest/lifecycle_priv.h"
-#include "sys/file_shared.h"
+#include "guest/operation/stored.h"
 
-#define LOCK_DIR "/var/lock/qemu-server"
-#define MOVING_DIR "/var/lock/pve-manager"
-#define MOVING_WAITERS MOVING_DIR "/disk-waiters-%u"
 #define HA_RESOURCES "ha/resources.cfg"
 
 void
@@ -77,7 +73,8 @@ guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
 }
 
 static bool
-write_text(CfsClient *cfs, const GuestFile *file, const char *text, GError **error)
+write_text(CfsClient *cfs, const GuestFile *file, const char *text, OperationUpdate update,
+           GError **error)
 {
     g_autoptr(GuestConfig) before = guest_config_parse(file->text);
     /* A VM that is marked as destroyed does not start again, so its addresses are free. */
@@ -86,16 +83,25 @@ write_text(CfsClient *cfs, const GuestFile *file, const char *text, GError **err
             ? file->config
             : NULL;
 
-    return guest_addresses_write(cfs, (GuestUpdate){ file->vmid, before, after }, file->path,
-                                 file->version, text, error);
+    return guest_addresses_write(cfs, (GuestUpdate){ file->vmid, before, after, update },
+                                 file->path, file->version, text, error);
+}
+
+bool
+operation_write(const GuestCall *call, GuestFile *file, OperationUpdate update, GError **error)
+{
+    g_autofree char *text = guest_config_checked_text(file->config, error);
+    bool is_needed = text != NULL
+                     && (strcmp(text, file->text) != 0 || update.begun != NULL
+                         || (update.dropped != NULL && update.dropped->len > 0));
+
+    return is_needed ? write_text(call->cfs, file, text, update, error) : text != NULL;
 }
 
 bool
 guest_file_write(CfsClient *cfs, GuestFile *file, GError **error)
 {
-    g_autofree char *text = guest_config_checked_text(file->config, error);
-
-    return text != NULL && (strcmp(text, file->text) == 0 || write_text(cfs, file, text, error));
+    return operation_write(&(GuestCall){ .cfs = cfs }, file, (OperationUpdate){ 0 }, error);
 }
 
 bool
@@ -111,7 +117,12 @@ guest_file_check_lock(const GuestFile *file, bool skiplock, GError **error)
 {
     const char *lock = guest_get(guest_config_main(file->config), "lock");
 
-    return lock == NULL || skiplock || q_set_error(error, Q_ERROR_BUSY, "VM is locked (%s)", lock);
+    if (lock == NULL || skiplock) {
+        return true;
+    }
+    g_autofree char *holder = operation_with_lock(file->vmid, lock);
+    return q_set_error(error, Q_ERROR_BUSY, "VM is locked (%s)%s%s", lock,
+                       holder != NULL ? " by " : "", holder != NULL ? holder : "");
 }
 
 /* ------------------------------------------------------------------ who has what */
@@ -205,76 +216,6 @@ guest_find_node(CfsClient *cfs, uint32_t vmid, GError **error)
         }
     }
     return NULL;
-}
-
-typedef QFileLock *(*LockFunc)(const char *path, int wait_ms, GError **error);
-
-static QFileLock *
-lock_guest(LockFunc take, uint32_t vmid, int wait_ms, void (*say)(const char *line, gpointer data),
-           gpointer data, GError **error)
-{
-    g_autofree char *path = g_strdup_printf(LOCK_DIR "/lock-%u.conf", vmid);
-
-    if (!q_file_make_dir(LOCK_DIR, 0755, error)) {
-        return NULL;
-    }
-    QFileLock *lock = take(path, 0, NULL);
-    if (lock == NULL && wait_ms > 0) {
-        if (say != NULL) {
-            say("trying to acquire lock...", data);
-        }
-        lock = take(path, wait_ms, error);
-        if (lock != NULL && say != NULL) {
-            say(" OK", data);
-        }
-    } else if (lock == NULL) {
-        q_set_error(error, Q_ERROR_BUSY, "can't lock file '%s' - got timeout", path);
-    }
-    return lock;
-}
-
-QFileLock *
-guest_lock_file(uint32_t vmid, int wait_ms, void (*say)(const char *line, gpointer data),
-                gpointer data, GError **error)
-{
-    return lock_guest(q_file_lock, vmid, wait_ms, say, data, error);
-}
-
-QFileLock *
-guest_lock_shared(uint32_t vmid, int wait_ms, void (*say)(const char *line, gpointer data),
-                  gpointer data, GError **error)
-{
-    return lock_guest(q_file_lock_shared, vmid, wait_ms, say, data, error);
-}
-
-bool
-guest_moving_is_awaited(uint32_t vmid)
-{
-    g_autofree char *path = g_strdup_printf(MOVING_WAITERS, vmid);
-    g_autoptr(GError) error = NULL;
-
-    q_file_unlock(q_file_lock(path, 0, &error));
-    return g_error_matches(error, Q_ERROR, Q_ERROR_BUSY);
-}
-
-QFileLock *
-guest_lock_moving(uint32_t vmid, int wait_ms, GError **error)
-{
-    g_autofree char *path = g_strdup_printf(MOVING_DIR "/pve-migrate-%u", vmid);
-    g_autoptr(GError) cause = NULL;
-
-    if (!q_file_make_dir(MOVING_DIR, 0755, error)) {
-        return NULL;
-    }
-    g_autofree char *waiters = g_strdup_printf(MOVING_WAITERS, vmid);
-    g_autoptr(QFileLock) waiting = q_file_lock_shared(waiters, wait_ms, NULL);
-    QFileLock *lock = q_file_lock(path, wait_ms, &cause);
-    if (lock == NULL) {
-        q_set_error(error, Q_ERROR_BUSY,
-                    "VM %u is being migrated or replicated: try again when that has finished",
-                    vmid);
-    }
-    return lock;
 }
 
 /* ------------------------------------------------------------------ high availability's wish */

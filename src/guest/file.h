@@ -54,16 +54,6 @@ char *guest_find_node(CfsClient *cfs, uint32_t vmid, GError **error);
 /** guest_list: (transfer full): vmids on @node, sorted (element-type uint32_t) */
 GArray *guest_list(CfsClient *cfs, const char *node, GError **error);
 
-/** guest_lock_file: the node's lock of one guest. @say (nullable) is told when it must wait.
- *  Errors: Q_ERROR_BUSY "can't lock file '…' - got timeout" */
-QFileLock *guest_lock_file(uint32_t vmid, int wait_ms, void (*say)(const char *line, gpointer data),
-                           gpointer data, GError **error);
-
-/** guest_lock_moving: what moves or copies a guest's disks, one at a time: migration, replication.
- *  The guest may be started and stopped meanwhile. */
-QFileLock *guest_lock_moving(uint32_t vmid, int wait_ms, GError **error);
-bool guest_moving_is_awaited(uint32_t vmid); /* a process is waiting in guest_lock_moving() */
-
 /* What high availability asks of a guest. */
 typedef struct {
     bool managed; /* it is a service, and HA ignores neither it nor all of them */

@@ -1,7 +1,7 @@
 #include "guest/firmware.h"
 #include <string.h>
 #include "guest/import.h"
-#include "guest/making.h"
+#include "guest/operation/stored.h"
 #include "guest/qmp.h"
 #include "guest/tpm.h"
 #include "sys/file.h"
@@ -77,8 +77,8 @@ guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *arch,
     /* Sizes are given by firmware and TPM, whatever was asked for. */
     char *volume = source != NULL
                        ? guest_import(call, set, source, storage, format, error)
-                       : guest_making_alloc(call, set, storage, format,
-                                            is_tpm ? TPM_BYTES : firmware.vars_bytes, error);
+                       : operation_alloc(call, set, storage, NULL, format,
+                                         is_tpm ? TPM_BYTES : firmware.vars_bytes, error);
     if (volume == NULL) {
         return NULL;
     }

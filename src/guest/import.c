@@ -4,8 +4,7 @@
 #include <sys/stat.h>
 #include "guest/core/pending.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/making.h"
-#include "guest/release.h"
+#include "guest/operation/stored.h"
 #include "storage/activation.h"
 #include "storage/image.h"
 #include "storage/volume.h"
@@ -119,7 +118,7 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
         return NULL;
     }
     uint64_t bytes = (image.is.size_bytes + 4095) / 4096 * 4096;
-    g_autofree char *volume = guest_making_alloc(call, set, storage, format, bytes, error);
+    g_autofree char *volume = operation_alloc(call, set, storage, NULL, format, bytes, error);
     g_autoptr(StorageUse) target = volume != NULL ? storage_use(set, volume, error) : NULL;
     g_autofree char *path =
         target != NULL ? storage_path(set, volume, &made, NULL, NULL, error) : NULL;
@@ -139,13 +138,7 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
                         storage_can(set, volume, STORAGE_CAN_SPARSE, NULL), error);
     q_stop_release();
     g_clear_pointer(&target, storage_use_end);
-    if (!done) {
-        if (guest_free_volume(set, call->cfs, call->vmid, volume, NULL)) {
-            guest_making_end(call->vmid, volume);
-        }
-        return NULL;
-    }
-    return g_steal_pointer(&volume);
+    return done ? g_steal_pointer(&volume) : NULL;
 }
 
 /* Returns: (transfer full): the key that has @volume now */
@@ -183,28 +176,19 @@ char *
 guest_import_disk(const GuestCall *call, const char *source, const char *storage,
                   const char *format, const char *key, GError **error)
 {
-    g_autoptr(QFileLock) lock = NULL;
-    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file =
+        operation_begin_read(call, OPERATION_DISK_IMPORT, &operation, error);
     g_autoptr(StorageSet) set = file != NULL && guest_file_check_lock(file, call->skiplock, error)
                                     ? storage_set_read(call->cfs, error)
                                     : NULL;
     g_autoptr(GuestHold) hold = set != NULL ? guest_hold_beside(call, error) : NULL;
     g_autofree char *volume =
         hold != NULL ? guest_import(call, set, source, storage, format, error) : NULL;
-    g_autoptr(GError) failed = NULL;
+    g_autofree char *place = volume != NULL ? put_in(call, set, volume, key, error) : NULL;
 
-    if (volume == NULL) {
-        return NULL;
-    }
-    g_autofree char *place = put_in(call, set, volume, key, &failed);
     if (place == NULL) {
-        if (!g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)
-            && guest_free_volume(set, call->cfs, call->vmid, volume, NULL)) {
-            guest_making_end(call->vmid, volume);
-        }
-        g_propagate_error(error, g_steal_pointer(&failed));
         return NULL;
     }
-    guest_making_end(call->vmid, NULL);
     return g_strdup_printf("%s: successfully imported disk '%s'", place, volume);
 }

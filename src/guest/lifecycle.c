@@ -10,11 +10,10 @@
 #include "guest/frozen.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/making.h"
+#include "guest/operation/stored.h"
 #include "guest/pci.h"
 #include "guest/ports.h"
 #include "guest/qmp.h"
-#include "guest/unfinished.h"
 #include "storage/activation.h"
 #include "sys/clock.h"
 
@@ -169,13 +168,8 @@ apply_pending(const GuestCall *call)
         return; /* moved away meanwhile, or in another's hands */
     }
     guest_pending_apply(file->config, &change);
-    if (!guest_making_write(call, file, freed, &error)) {
+    if (!operation_write(call, file, (OperationUpdate){ freed }, &error)) {
         guest_say(call, "WARN: pending changes wait for the next start: %s", error->message);
-        return;
-    }
-    g_autoptr(StorageSet) set = freed->len > 0 ? storage_set_read(call->cfs, &error) : NULL;
-    if (set != NULL) {
-        guest_disks_drop(call, set, freed);
     }
 }
 
@@ -197,7 +191,10 @@ end_process(const GuestCall *call, const GuestProcess *process, int timeout_s)
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QUIT_MS, &error);
 
     if (qmp != NULL && guest_changes_are_wanted(call->vmid)) {
-        guest_still_begin(call); /* should we die before it ends */
+        g_autofree char *status = qmp_status(qmp, STATUS_MS, NULL);
+
+        /* This waits for no lock, and a stop goes on without the entry. */
+        operation_record(call->vmid, &(Effect){ EFFECT_PAUSED, .subject = status }, NULL);
         guest_changes_keep(qmp, call->vmid, process, timeout_s * 1000);
     }
     if (qmp != NULL && qmp_do(qmp, "quit", NULL, QUIT_MS, &error)
@@ -219,17 +216,16 @@ end_process(const GuestCall *call, const GuestProcess *process, int timeout_s)
 static bool
 stop_run(const GuestCall *call, const GuestProcess *only, GError **error)
 {
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
+    g_autoptr(Operation) operation = operation_begin(call, OPERATION_STOP, error);
     GuestProcess process;
     bool running = guest_process(call->vmid, &process);
 
-    if (lock != NULL && running && only != NULL
+    if (operation != NULL && running && only != NULL
         && (process.pid != only->pid || process.start_ticks != only->start_ticks)) {
         guest_say(call, "VM %u has stopped, and was started again by another task", call->vmid);
         return true;
     }
-    if (lock == NULL || !check_lock(call, error)) {
+    if (operation == NULL || !check_lock(call, error)) {
         return false;
     }
     if (!guest_check_frozen_killable(call->vmid, error)) {
@@ -238,7 +234,6 @@ stop_run(const GuestCall *call, const GuestProcess *only, GError **error)
     if (running && !guest_is_frozen(call->vmid)) {
         guest_hook(call, "pre-stop", NULL);
         end_process(call, &process, call->timeout_s > 0 ? call->timeout_s : STOP_S);
-        guest_still_end(call);
     }
     if (!guest_finish(call, error)) {
         return false;
@@ -252,7 +247,7 @@ stop_run(const GuestCall *call, const GuestProcess *only, GError **error)
 bool
 guest_stop(const GuestCall *call, GError **error)
 {
-    guest_reboot_end(call->vmid); /* whoever reboots it does not start it again */
+    operation_cancel_reboot(call->vmid);
     return stop_run(call, NULL, error);
 }
 
@@ -392,33 +387,31 @@ shut_down(const GuestCall *call, bool force_stop, GError **error)
 bool
 guest_shutdown(const GuestCall *call, bool force_stop, GError **error)
 {
-    guest_reboot_end(call->vmid);
+    operation_cancel_reboot(call->vmid);
     return shut_down(call, force_stop, error);
 }
 
 bool
 guest_reboot(const GuestCall *call, GError **error)
 {
-    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_REBOOT, &operation, error);
     GuestCall start = *call;
 
+    if (file == NULL) {
+        return false;
+    }
+    Effect reboot = { EFFECT_REBOOT,
+                      .number = q_clock_mono_ms() + shutdown_timeout_s(call, file) * 1000L };
     start.timeout_s = 0;
-    if (file == NULL || !guest_reboot_begin(call, shutdown_timeout_s(call, file), error)) {
-        return false;
-    }
-    if (!shut_down(call, false, error)) {
-        guest_reboot_end(call->vmid);
-        return false;
-    }
-    if (!guest_reboot_is_noted(call->vmid)) {
-        return q_set_error(
-            error, Q_ERROR_CONFLICT,
-            "another task has stopped or migrated VM %u meanwhile: not starting it again",
-            call->vmid);
-    }
-    bool done = guest_start(&start, error);
-    guest_reboot_end(call->vmid);
-    return done;
+    return (!guest_running(call->vmid) || operation_record(call->vmid, &reboot, error))
+           && shut_down(call, false, error)
+           && (operation_has_effect(call->vmid, EFFECT_REBOOT)
+               || q_set_error(
+                   error, Q_ERROR_CONFLICT,
+                   "another task has stopped or migrated VM %u meanwhile: not starting it again",
+                   call->vmid))
+           && guest_start(&start, error);
 }
 
 /* ------------------------------------------------------------------ reset, pause, resume */
@@ -452,35 +445,23 @@ tell_qemu(const GuestCall *call, const char *command, GError **error)
     return qmp != NULL && qmp_do(qmp, command, NULL, QMP_COMMAND_MS, error);
 }
 
-/* The guest must not write before its start has recorded that (G1). */
-static bool
-check_started(uint32_t vmid, GError **error)
-{
-    guest_start_wait(vmid, QMP_CONNECT_MS);
-    return !guest_start_is_noted(vmid) || !guest_running(vmid)
-           || q_set_error(error, Q_ERROR_BUSY, "VM %u is still starting", vmid);
-}
-
 /* A reset leaves a halted QEMU in the state "prelaunch", in which it looks like an unfinished
- * start. Only `cont` leaves that state. */
+ * start. The end of the operation takes it from there to the recorded state. */
 bool
 guest_reset(const GuestCall *call, GError **error)
 {
-    if (!check_lock(call, error) || !check_started(call->vmid, error)
-        || !guest_check_recorded(call->cfs, call->vmid, error)) {
-        return false;
-    }
-    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
-    g_autofree char *before = qmp != NULL ? qmp_status(qmp, QMP_COMMAND_MS, error) : NULL;
+    g_autoptr(Operation) operation =
+        check_lock(call, error) ? operation_begin(call, OPERATION_RESET, error) : NULL;
+    g_autofree char *before =
+        operation != NULL && guest_check_recorded(call->cfs, call->vmid, error)
+            ? guest_qmp_status(call->vmid, error)
+            : NULL;
+    Effect reset = { EFFECT_RESET,
+                     .subject = g_strcmp0(before, "paused") == 0 ? before : "running" };
 
-    if (before == NULL || !qmp_do(qmp, "system_reset", NULL, QMP_COMMAND_MS, error)) {
-        return false;
-    }
-    if (strcmp(before, "running") == 0 || guest_still_is_noted(call->vmid)) {
-        return true; /* an operation that has paused it will resume it */
-    }
-    return qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error)
-           && (strcmp(before, "paused") != 0 || qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error));
+    return before != NULL && operation_record(call->vmid, &reset, error)
+           && tell_qemu(call, "system_reset", error)
+           && operation_undo(call->vmid, EFFECT_RESET, NULL, error);
 }
 
 static bool
@@ -489,24 +470,28 @@ is_backed_up(const GuestFile *file)
     return g_strcmp0(guest_get(guest_config_main(file->config), "lock"), "backup") == 0;
 }
 
-/* A backup reads the disks: whether the guest goes on meanwhile is all the same to it. */
-static bool
-may_halt(const GuestCall *call, GError **error)
+/* A backup reads the disks: whether the guest goes on meanwhile is all the same to it. The run
+ * state is not locked until a start has let the VM run (G1). */
+static Operation *
+begin_pause(const GuestCall *call, GError **error)
 {
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
+    g_autoptr(Operation) operation =
+        file != NULL && guest_file_check_lock(file, call->skiplock || is_backed_up(file), error)
+            ? operation_begin(call, OPERATION_PAUSE, error)
+            : NULL;
 
-    return file != NULL && guest_file_check_lock(file, call->skiplock || is_backed_up(file), error)
-           && guest_check_recorded(call->cfs, call->vmid, error);
+    return operation != NULL && guest_check_recorded(call->cfs, call->vmid, error)
+               ? g_steal_pointer(&operation)
+               : NULL;
 }
 
 bool
 guest_pause(const GuestCall *call, GError **error)
 {
-    if (!may_halt(call, error) || !tell_qemu(call, "stop", error)) {
-        return false;
-    }
-    guest_still_end(call); /* or the node would resume it after an interrupted operation */
-    return true;
+    g_autoptr(Operation) operation = begin_pause(call, error);
+
+    return operation != NULL && tell_qemu(call, "stop", error);
 }
 
 /* A guest that sleeps does not heed `cont`; one that has powered off has nothing to go on with. */
@@ -518,9 +503,12 @@ guest_resume(const GuestCall *call, GError **error)
     if (g_strcmp0(status, "running") == 0) {
         return true;
     }
-    if (!check_started(call->vmid, error) || !may_halt(call, error)) {
+    g_autoptr(Operation) operation = begin_pause(call, error);
+    if (operation == NULL) {
         return false;
     }
+    g_free(status);
+    status = guest_qmp_status(call->vmid, NULL);
     if (g_strcmp0(status, "suspended") == 0) {
         return tell_qemu(call, "system_wakeup", error);
     }
@@ -535,11 +523,4 @@ guest_runs_for_backup(const GuestCall *call)
         guest_running(call->vmid) ? guest_file_read(call->cfs, NULL, call->vmid, NULL) : NULL;
 
     return file != NULL && is_backed_up(file);
-}
-
-GuestFile *
-guest_read_locked(const GuestCall *call, QFileLock **lock, GError **error)
-{
-    *lock = guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    return *lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
 }

@@ -15,9 +15,9 @@ struct GuestCall {
     uint32_t vmid;
     CfsGeneration generation; /* HA: this node's agent lease; {0,0}: not under HA */
     bool skiplock;            /* act in spite of `lock:` (root@pam only) */
-    bool paused;              /* guest_start(): leave it paused, as after guest_still_begin() */
-    int timeout_s;            /* 0: the default of the call */
-    const char *state_of;     /* guest_start(): go on from the memory saved in this snapshot */
+    bool paused;          /* guest_start(): leave it paused, until the outer operation resumes it */
+    int timeout_s;        /* 0: the default of the call */
+    const char *state_of; /* guest_start(): go on from the memory saved in this snapshot */
     /** claim: (nullable): at a start, before disks are opened: copies of another node's that are
      *  here become the guest's own disks */
     bool (*claim)(const GuestCall *call, GError **error);

@@ -3,14 +3,13 @@
 #include "guest/file.h"
 #include "guest/hold.h"
 #include "guest/lifecycle.h"
+#include "guest/operation/stored.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
 #include "guest/record.h"
 #include "storage/storage.h"
 
-#define GUEST_LOCK_MS 10000
-#define GUEST_MOVING_MS 20000 /* a run of replication ends before */
-#define GUEST_PROOF_MS 10000  /* a large guest frees its memory for seconds before it is gone */
+#define GUEST_PROOF_MS 10000 /* a large guest frees its memory for seconds before it is gone */
 
 void guest_say(const GuestCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
@@ -23,12 +22,6 @@ bool guest_power_off(const GuestCall *call, const GuestFile *file, int timeout_s
 /** guest_finish: after the end of QEMU: kills what is left in the gate, proves it dead, removes
  *  ports and sockets, clears this node's run record (if @cfs can be asked). */
 bool guest_finish(const GuestCall *call, GError **error);
-
-/** guest_lock_shared: for those who only read the disks of a guest that does not run: several at
- *  once, and nobody starts or changes it meanwhile. */
-QFileLock *guest_lock_shared(uint32_t vmid, int wait_ms,
-                             void (*say)(const char *line, gpointer data), gpointer data,
-                             GError **error);
 
 /** guest_remove_traces: ports, sockets and shared memory of a guest that does not run. */
 void guest_remove_traces(const GuestCall *call);
@@ -45,10 +38,11 @@ bool guest_is_guarded(const GuestCall *call); /* under HA: a lease's generation 
  *  boot that has ended. Errors: Q_ERROR_BUSY, Q_ERROR_CONFLICT: it may live somewhere. */
 bool guest_settle_record(const GuestCall *call, GuestRecord *record, GError **error);
 
-/** guest_claim: the commit of S40: run record @start_id, with @text as configuration if it differs,
+/** guest_claim: the commit of S40: run record @start_id, with @text as configuration if it differs
+ *  (it drops the volumes @dropped, which may be NULL),
  *  on condition that neither file, @record nor lease has changed. After an unknown outcome it is
  *  true only once our record has been seen. */
-bool guest_claim(const GuestCall *call, const GuestFile *file, const char *text,
+bool guest_claim(const GuestCall *call, const GuestFile *file, const char *text, GPtrArray *dropped,
                  const GuestRecord *record, const char *start_id, GError **error);
 
 /* ------------------------------------------------------------------ parts of a start */
@@ -88,9 +82,9 @@ bool guest_enter_gate(const GuestCall *call, bool beside, char **outside, GError
 bool guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *build,
                  GError **error);
 
-/** guest_suspend_settle: the command that suspended @file's guest to disk has died before its QEMU
- *  ended: that is done, or the guest runs on, as the file says. */
-bool guest_suspend_settle(const GuestCall *call, const GuestFile *file, GError **error);
+/** guest_suspend_settle: after a hibernation: ends QEMU if its memory is committed as saved, or
+ *  else takes the saved memory out of the configuration. */
+bool guest_suspend_settle(const GuestCall *call, GError **error);
 
 /** guest_share_cpu: `cpulimit` and `cpuunits` of @section, for the running guest; says if it cannot
  */
@@ -110,7 +104,3 @@ bool guest_set_links(Qmp *qmp, const GuestCommand *command, GError **error);
 
 /** guest_undo_start: neither process nor port stays; leaves the gate for @outside (nullable). */
 void guest_undo_start(const GuestCall *call, const char *outside);
-
-/** guest_read_locked: takes the lock of the call's VM, then reads its configuration.
- *  @lock: (out) (transfer full): may be set even if reading fails. Returns: (transfer full) */
-GuestFile *guest_read_locked(const GuestCall *call, QFileLock **lock, GError **error);

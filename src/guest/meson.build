@@ -7,11 +7,11 @@ guest_deps += notify_dep
 guest_deps += replication_core_dep
 guest_deps += cluster_pki_dep
 guest = static_library('guest',
-  'agent.c', 'backup_lock.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
+  'agent.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
   'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'gate_end.c', 'hardware.c', 'branches.c', 'history.c', 'hook.c', 'host.c', 'import.c', 'launch.c',
-  'import_hold.c', 'lifecycle.c', 'making.c', 'memory_stream.c', 'onboot.c', 'plug.c', 'port_rules.c', 'ports.c', 'process.c', 'qmp.c',
+  'import_hold.c', 'lifecycle.c', 'memory_stream.c', 'onboot.c', 'plug.c', 'port_rules.c', 'ports.c', 'process.c', 'qmp.c',
   'reconcile.c', 'reconnect.c', 'record.c', 'release.c', 'snapshot.c', 'sockets.c', 'start.c', 'state.c', 'steward.c', 'suspend.c',
-  'unfinished.c', 'volume_file.c', 'watch.c',
+  'volume_file.c', 'watch.c',
   'addresses.c', 'attach.c',
   'cpu.c', 'pci.c', 'pci_device.c', 'process_setup.c',
   'crash.c', 'kill_mark.c', 'paused.c',
@@ -21,5 +21,7 @@ guest = static_library('guest',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
   'migrate/stream.c', 'migrate/target.c', 'migrate/channels_receive.c', 'migrate/channels_send.c', 'migrate/transport.c',
+  'operation/filter.c', 'operation/journal.c', 'operation/legacy.c', 'operation/locks.c', 'operation/mirror.c',
+  'operation/operation.c', 'operation/recovery.c', 'operation/stored.c', 'operation/undo.c', 'operation/undo_stored.c',
   guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

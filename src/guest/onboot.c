@@ -4,10 +4,10 @@
 #include <unistd.h>
 #include "guest/core/drive.h"
 #include "guest/core/node_config.h"
-#include "guest/backup_lock.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/operation/operation.h"
 #include "guest/resources.h"
 #include "storage/core/type.h"
 #include "storage/state.h"
@@ -97,8 +97,9 @@ guest_start_by_task(CfsClient *cfs, uint32_t vmid)
     json_object_set_string_member(arguments, "node", cfs_client_node(cfs));
     json_object_set_string_member(arguments, "vmid", id);
     /* A power cut, or a killed backup in stop mode, leaves the VM locked. */
-    g_autofree char *upid =
-        guest_backup_unlock_abandoned(cfs, vmid, &error) ? task_start(&spec, &error) : NULL;
+    operation_end(operation_begin_within(&(GuestCall){ cfs, vmid, .say = guest_say_nothing },
+                                         OPERATION_CLEANUP, 0, NULL));
+    g_autofree char *upid = task_start(&spec, &error);
     if (upid == NULL) {
         q_warn("VM %u: cannot be started: %s", vmid, error->message);
     } else {
@@ -397,7 +398,15 @@ end_one(gpointer data)
 bool
 guest_end_with_host(void)
 {
-    guest_backup_signal_all(GUEST_BACKUP_SHUTDOWN_SIGNAL);
+    g_autoptr(GArray) busy = operation_vmids();
+
+    for (guint i = 0; i < busy->len; i++) {
+        pid_t worker = operation_worker(g_array_index(busy, uint32_t, i), OPERATION_BACKUP);
+
+        if (worker != 0) {
+            kill(worker, OPERATION_SHUTDOWN_SIGNAL);
+        }
+    }
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-guests", NULL);
     g_autoptr(GArray) entries = running_entries(cfs);
     g_autoptr(GPtrArray) threads = g_ptr_array_new();

@@ -9,10 +9,9 @@
 #include "guest/disks.h"
 #include "guest/hardware.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/making.h"
 #include "guest/nfs_writes.h"
+#include "guest/operation/stored.h"
 #include "guest/ports.h"
-#include "guest/sync.h"
 #include "sys/clock.h"
 
 #define LET_GO_MS 15000 /* a guest's answer to the wish to take a device out */
@@ -507,8 +506,6 @@ is_disk(const char *value)
     return value != NULL && strstr(value, "media=cdrom") == NULL;
 }
 
-typedef enum { DISKS_STAY, DISKS_CHANGE, DISK_LEAVES } PendingDisks;
-
 static bool
 is_same_volume(const char *key, const char *one, const char *other)
 {
@@ -518,13 +515,14 @@ is_same_volume(const char *key, const char *one, const char *other)
     return a != NULL && b != NULL && g_strcmp0(guest_drive_file(a), guest_drive_file(b)) == 0;
 }
 
-/* If the configuration cannot be read, anything may be pending. */
-static PendingDisks
-pending_disks(const GuestCall *call)
+/* QEMU can abort if a disk is unplugged while a replication run reads it. If the configuration
+ * cannot be read, anything may be pending. */
+static OperationKind
+kind_of_pending(const GuestCall *call)
 {
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
     g_autoptr(GPtrArray) rows = file != NULL ? guest_pending_rows(file->config) : NULL;
-    PendingDisks found = rows != NULL ? DISKS_STAY : DISK_LEAVES;
+    OperationKind found = rows != NULL ? OPERATION_CONFIGURE : OPERATION_DISK_DETACH;
 
     for (guint i = 0; rows != NULL && i < rows->len; i++) {
         const GuestPendingRow *row = rows->pdata[i];
@@ -535,10 +533,10 @@ pending_disks(const GuestCall *call)
             continue;
         }
         if (is_disk(now) && !is_same_volume(row->key, now, row->pending)) {
-            return DISK_LEAVES;
+            return OPERATION_DISK_DETACH;
         }
         if (is_disk(now) || is_disk(row->pending)) {
-            found = DISKS_CHANGE;
+            found = OPERATION_DISK_ATTACH;
         }
     }
     return found;
@@ -548,31 +546,17 @@ bool
 guest_plug(const GuestCall *call, GError **error)
 {
     GuestCall as_it_runs = *call;
+    g_autoptr(Operation) operation = operation_begin(call, kind_of_pending(call), error);
     g_auto(Plug) plug = { 0 };
     g_autoptr(GError) problems = NULL;
-    g_autoptr(QFileLock) unmirrored = NULL, moving = NULL;
-    PendingDisks disks = pending_disks(call);
 
-    if (disks != DISKS_STAY
-        && (unmirrored = guest_sync_suspend(call->vmid, "a change of a disk", error)) == NULL) {
-        return false;
-    }
-    /* QEMU can abort if a disk is unplugged while a replication run reads it. */
-    if (disks == DISK_LEAVES
-        && (moving = guest_lock_moving(call->vmid, GUEST_MOVING_MS, error)) == NULL) {
-        return false;
-    }
-    if (!plug_open(&plug, &as_it_runs, error)) {
+    if (operation == NULL || !plug_open(&plug, &as_it_runs, error)) {
         return false;
     }
     plug_some(&plug, false, &problems);
     plug_some(&plug, true, &problems);
-    if (!guest_making_write(call, plug.file, plug.freed, error)) {
+    if (!operation_write(call, plug.file, (OperationUpdate){ plug.freed }, error)) {
         return false;
-    }
-    g_autoptr(StorageSet) set = plug.freed->len > 0 ? storage_set_read(call->cfs, NULL) : NULL;
-    if (set != NULL) {
-        guest_disks_drop(call, set, plug.freed);
     }
     if (problems != NULL) {
         return q_propagate_error(error, &problems);

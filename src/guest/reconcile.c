@@ -6,6 +6,7 @@
 #include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/nfs_writes.h"
+#include "guest/operation/operation.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -74,7 +75,7 @@ say_log(const char *line, gpointer data)
 static void
 end_unrecorded(CfsClient *cfs, uint32_t vmid, bool *later, GError **error)
 {
-    g_autoptr(QFileLock) lock = guest_lock_file(vmid, 0, NULL, NULL, NULL);
+    g_autoptr(Operation) lock = operation_try(vmid);
     GuestCall call = { .cfs = cfs, .vmid = vmid, .say = say_log };
     g_auto(GuestRecord) record = { 0 };
     GuestProcess process;
@@ -100,7 +101,7 @@ end_unrecorded(CfsClient *cfs, uint32_t vmid, bool *later, GError **error)
 static void
 clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
 {
-    g_autoptr(QFileLock) lock = guest_lock_file(run->vmid, 0, NULL, NULL, NULL);
+    g_autoptr(Operation) lock = operation_try(run->vmid);
     GuestCall call = { .cfs = cfs, .vmid = run->vmid, .say = say_log };
 
     /* Under the lock nobody starts it; empty gate and no process: it is dead, we know it. */
@@ -155,7 +156,7 @@ clear_traces(CfsClient *cfs, GHashTable *pid_files, GHashTable *local, GPtrArray
                 && (run->mig_id != NULL || strcmp(run->node, cfs_client_node(cfs)) == 0))) {
             continue;
         }
-        g_autoptr(QFileLock) lock = guest_lock_file(call.vmid, 0, NULL, NULL, NULL);
+        g_autoptr(Operation) lock = operation_try(call.vmid);
         if (lock != NULL && !guest_running(call.vmid) && gate_empty(call.vmid)) {
             guest_remove_traces(&call);
         } else {

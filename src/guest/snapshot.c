@@ -4,12 +4,10 @@
 #include "guest/core/snapshot.h"
 #include "guest/disks.h"
 #include "guest/history.h"
-#include "guest/making.h"
-#include "guest/release.h"
+#include "guest/import_hold.h"
+#include "guest/operation/stored.h"
 #include "guest/state.h"
-#include "guest/sync.h"
 #include "guest/tpm.h"
-#include "guest/unfinished.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 
@@ -195,7 +193,8 @@ snapshot_disks(Qmp *qmp, gpointer data, GError **error)
     for (guint i = 0; i < work->disks->len; i++) {
         const GuestImage *image = work->disks->pdata[i];
 
-        if (!snapshot_other(work, image, error)) {
+        if (!operation_step(work->call->vmid, image->key, error)
+            || !snapshot_other(work, image, error)) {
             return q_prefix_error(error, "%s: ", image->key);
         }
     }
@@ -232,6 +231,9 @@ remove_disks(const Work *work, bool force, GError **error)
         const GuestImage *image = work->disks->pdata[i];
         g_autoptr(GError) failed = NULL;
 
+        if (!operation_step(work->call->vmid, image->key, error)) {
+            return false;
+        }
         if (remove_one(work, image, &failed)) {
             continue;
         }
@@ -248,12 +250,13 @@ remove_disks(const Work *work, bool force, GError **error)
 /* ------------------------------------------------------------------ taking one */
 
 static bool
-snapshot_standing(Work *work, bool stop, GError **error)
+snapshot_paused(Work *work, GError **error)
 {
-    g_autoptr(Qmp) qmp = qmp_connect(work->call->vmid, QMP_CONNECT_MS, error);
+    g_autoptr(Qmp) qmp = operation_pause(work->call->vmid, error)
+                             ? qmp_connect(work->call->vmid, QMP_CONNECT_MS, error)
+                             : NULL;
 
-    return qmp != NULL && (!stop || qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error))
-           && snapshot_disks(qmp, work, error);
+    return qmp != NULL && snapshot_disks(qmp, work, error);
 }
 
 static bool
@@ -265,20 +268,8 @@ snapshot_with_ram(Work *work, const char *volume, GError **error)
         return false;
     }
     guest_say(work->call, "saving the VM's memory to '%s'", volume);
-    return guest_state_save(work->call, path, snapshot_disks, work, error);
-}
-
-static void
-go_on(const GuestCall *call)
-{
-    g_autoptr(GError) error = NULL;
-    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, &error);
-
-    if (qmp == NULL || !qmp_let_run(qmp, &error)) {
-        guest_say(call, "WARN: cannot resume the VM: %s", error->message);
-        return; /* its note stays: the node tries again */
-    }
-    guest_still_end(call);
+    return operation_record_run_state(work->call->vmid, EFFECT_STREAMED, error)
+           && guest_state_save(work->call, path, snapshot_disks, work, error);
 }
 
 /* Frozen by its agent and standing still: all disks are of one moment, and so is @state (nullable),
@@ -292,25 +283,16 @@ snapshot_running(Work *work, const GuestSection *section, const char *state, GEr
     if (hold == NULL) {
         return false;
     }
-    g_autofree char *status = guest_qmp_status(call->vmid, NULL);
-    bool was_running = g_strcmp0(status, "running") == 0;
-
-    if (was_running) {
-        guest_still_begin(call);
-    } else if (state != NULL) {
-        guest_migration_begin(call, true);
+    if (state == NULL) {
+        guest_agent_freeze(call, section);
     }
-    bool frozen = state == NULL && guest_agent_freeze(call, section);
-    bool done = state != NULL ? snapshot_with_ram(work, state, error)
-                              : snapshot_standing(work, was_running, error);
-    if (was_running) {
-        go_on(call);
-    } else if (state != NULL && guest_paused_settle(call)) {
-        guest_migration_end(call);
+    bool done =
+        state != NULL ? snapshot_with_ram(work, state, error) : snapshot_paused(work, error);
+    g_autoptr(GError) paused = NULL;
+    if (!operation_undo(call->vmid, EFFECT_STREAMED, NULL, &paused)) {
+        guest_say(call, "WARN: VM %u: %s", call->vmid, paused->message);
     }
-    if (frozen) {
-        guest_agent_thaw(call);
-    }
+    guest_resume_after_copy(call);
     return done;
 }
 
@@ -337,11 +319,7 @@ write_end(const Work *work, ChangeFunc change, GError **error)
         return false;
     }
     change(file->config, work->name, &how);
-    if (!guest_making_write(call, file, freed, error)) {
-        return false;
-    }
-    guest_disks_drop(call, work->set, freed);
-    return true;
+    return operation_write(call, file, (OperationUpdate){ freed }, error);
 }
 
 static void
@@ -350,23 +328,7 @@ end_taken(GuestConfig *config, const char *name, const GuestChange *change)
     guest_snapshot_done(config, name);
 }
 
-static void
-undo_taken(const Work *work)
-{
-    g_autoptr(GError) error = NULL;
-    GuestHold *hold = guest_hold_beside(work->call, NULL);
-
-    /* Without a hold this node may no longer write to the disks. */
-    if (hold != NULL) {
-        remove_disks(work, true, NULL);
-    }
-    guest_hold_free(hold);
-    if (!write_end(work, guest_snapshot_forget, &error)) {
-        guest_say(work->call,
-                  "WARN: snapshot '%s' remains incomplete: %s; qm delsnapshot %u %s --force",
-                  work->name, error->message, work->call->vmid, work->name);
-    }
-}
+static bool delete_snapshot(const GuestCall *call, const char *name, bool force, GError **error);
 
 /* A snapshot of this name that somebody else has made (by hand, by a tool of the storage's) must
  * not be taken for ours: when ours fails, it is removed. */
@@ -408,9 +370,7 @@ begin(Work *work, const char *description, bool with_ram, char **state, GuestFil
     if (why != NULL) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "VM %u: %s", call->vmid, why);
     }
-    if (work->running
-        && (!guest_check_recorded(call->cfs, call->vmid, error)
-            || (with_ram && !guest_copies_settle(call, file, error)))) {
+    if (work->running && !guest_check_recorded(call->cfs, call->vmid, error)) {
         return false;
     }
     GuestSection *section =
@@ -429,13 +389,27 @@ begin(Work *work, const char *description, bool with_ram, char **state, GuestFil
         guest_set(section, "vmstate", *state);
     }
     if (!guest_file_write(call->cfs, file, error)) {
-        if (*state != NULL) {
-            guest_free_volume(work->set, call->cfs, call->vmid, *state, NULL);
-        }
         return false;
     }
     *taken = g_steal_pointer(&file);
     return true;
+}
+
+/* Under the configuration's lock, which keeps the answer true. */
+static OperationKind
+kind_of_snapshot(const GuestCall *call, const GuestFile *file, bool with_ram)
+{
+    g_autoptr(StorageSet) set = storage_set_read(call->cfs, NULL);
+    g_autoptr(GPtrArray) images = guest_images(guest_config_main(file->config));
+    bool in_image = false;
+
+    for (guint i = 0; set != NULL && i < images->len; i++) {
+        in_image =
+            in_image || storage_snapshot_by_qemu(set, ((GuestImage *)images->pdata[i])->volume);
+    }
+    return with_ram && guest_running(call->vmid) ? OPERATION_SNAPSHOT_MEMORY
+           : in_image                            ? OPERATION_SNAPSHOT_IMAGE
+                                                 : OPERATION_SNAPSHOT;
 }
 
 bool
@@ -443,24 +417,28 @@ guest_snapshot(const GuestCall *call, const char *name, const char *description,
                GError **error)
 {
     g_auto(Work) work = { .call = call, .name = name };
+    g_autoptr(Operation) outer = NULL;
+    g_autoptr(GuestFile) before = operation_begin_read(call, OPERATION_SNAPSHOT, &outer, error);
+    g_autoptr(Operation) operation =
+        before != NULL ? operation_begin(call, kind_of_snapshot(call, before, with_ram), error)
+                       : NULL;
     g_autoptr(GuestFile) file = NULL;
     g_autofree char *state = NULL;
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(QFileLock) unmirrored =
-        lock != NULL ? guest_sync_suspend(call->vmid, "a snapshot", error) : NULL;
+    g_autoptr(GError) cause = NULL, staying = NULL;
 
-    if (unmirrored == NULL || !begin(&work, description, with_ram, &state, &file, error)) {
+    if (operation == NULL || !begin(&work, description, with_ram, &state, &file, error)) {
         return false;
     }
-    bool done = work.running
-                    ? snapshot_running(&work, guest_config_main(file->config), state, error)
-                    : snapshot_stopped(&work, error);
-    if (!done) {
-        undo_taken(&work);
-        return false;
+    if ((work.running ? snapshot_running(&work, guest_config_main(file->config), state, &cause)
+                      : snapshot_stopped(&work, &cause))
+        && write_end(&work, end_taken, &cause)) {
+        return true;
     }
-    return write_end(&work, end_taken, error);
+    /* After an unknown result the snapshot may be complete. Else the node removes it too. */
+    if (cause->code != Q_ERROR_UNKNOWN && !delete_snapshot(call, name, false, &staying)) {
+        guest_say(call, "WARN: %s; the node retries that", staying->message);
+    }
+    return q_propagate_error(error, &cause);
 }
 
 /* ------------------------------------------------------------------ deleting one */
@@ -477,17 +455,14 @@ set_lock(const GuestCall *call, const char *value, GError **error)
     return guest_file_write(call->cfs, file, error);
 }
 
-bool
-guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GError **error)
+static bool
+delete_snapshot(const GuestCall *call, const char *name, bool force, GError **error)
 {
     g_auto(Work) work = { .call = call, .name = name };
-    g_autoptr(QFileLock) lock = NULL;
-    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
-    g_autoptr(QFileLock) unmirrored =
-        file != NULL ? guest_sync_suspend(call->vmid, "the removal of a snapshot", error) : NULL;
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
     g_autoptr(GuestHold) hold = NULL;
 
-    if (unmirrored == NULL) {
+    if (file == NULL) {
         return false;
     }
     const GuestSection *section = guest_config_snapshot(file->config, name);
@@ -507,6 +482,65 @@ guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GErro
     }
     set_lock(call, NULL, NULL); /* the guest is whole, and the snapshot says that it is not */
     return q_prefix_error(error, "snapshot '%s' is not removed yet: ", name);
+}
+
+bool
+guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GError **error)
+{
+    g_autoptr(Operation) operation =
+        operation_begin(call, force ? OPERATION_SNAPSHOT_FORCE : OPERATION_SNAPSHOT_DELETE, error);
+
+    return operation != NULL && delete_snapshot(call, name, force, error);
+}
+
+const char *
+guest_snapshot_partial(const GuestConfig *config)
+{
+    g_autoptr(GPtrArray) names = guest_config_snapshots(config);
+    const char *lock = guest_get(guest_config_main(config), "lock");
+
+    for (guint i = 0;
+         (lock == NULL || q_is_word_of("snapshot snapshot-delete", lock)) && i < names->len; i++) {
+        if (guest_get(guest_config_snapshot(config, names->pdata[i]), "snapstate") != NULL) {
+            return names->pdata[i];
+        }
+    }
+    return NULL;
+}
+
+void
+guest_snapshot_unlock(const GuestCall *call)
+{
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
+
+    if (file != NULL && guest_get(guest_config_main(file->config), "lock") != NULL
+        && guest_snapshot_partial(file->config) != NULL && guest_import_check(call->cfs, NULL)) {
+        guest_set(guest_config_main(file->config), "lock", NULL);
+        guest_file_write(call->cfs, file, NULL);
+    }
+}
+
+bool
+guest_snapshot_delete_later(const GuestCall *call, GuestFile *file, const char *name,
+                            const char *volume, GError **error)
+{
+    const GuestSection *main = guest_config_main(file->config);
+    GuestSection *section = guest_config_snapshot(file->config, name);
+    g_autoptr(GPtrArray) images = guest_images(main);
+
+    if (section != NULL && guest_get(section, "snapstate") == NULL) {
+        return true; /* the name belongs to a new snapshot */
+    }
+    section = section != NULL ? section : guest_config_add_snapshot(file->config, name);
+    guest_set(section, "snapstate", "delete");
+    for (guint i = 0; i < images->len; i++) {
+        const GuestImage *image = images->pdata[i];
+
+        if (strcmp(image->volume, volume) == 0) {
+            guest_set(section, image->key, guest_get(main, image->key));
+        }
+    }
+    return guest_file_write(call->cfs, file, error);
 }
 
 /* ------------------------------------------------------------------ going back to one */
@@ -564,8 +598,10 @@ roll_back_disks(const Work *work, guint *done, GError **error)
 {
     for (*done = 0; *done < work->disks->len; (*done)++) {
         const GuestImage *image = work->disks->pdata[*done];
+        Effect effect = { EFFECT_ROLLED_BACK, .subject = work->name, .volume = image->volume };
 
-        if (!storage_rollback(work->set, image->volume, work->name, error)) {
+        if (!operation_store(work->call, &effect, error)
+            || !storage_rollback(work->set, image->volume, work->name, error)) {
             return q_prefix_error(error, "%s: ", image->key);
         }
     }
@@ -589,9 +625,7 @@ static bool
 roll_back(Work *work, GError **error)
 {
     const GuestCall *call = work->call;
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(GuestHold) hold = lock != NULL ? guest_hold_take(call, error) : NULL;
+    g_autoptr(GuestHold) hold = guest_hold_take(call, error);
     g_autoptr(GError) failed = NULL;
     guint done = 0;
 
@@ -620,7 +654,8 @@ bool
 guest_rollback(const GuestCall *call, const char *name, bool start, GError **error)
 {
     g_auto(Work) work = { .call = call, .name = name };
-    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_ROLLBACK, &operation, error);
 
     if (file == NULL) {
         return false;

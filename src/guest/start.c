@@ -20,14 +20,13 @@
 #include "guest/import_hold.h"
 #include "guest/launch.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/making.h"
 #include "guest/nfs_writes.h"
+#include "guest/operation/stored.h"
 #include "guest/pci.h"
 #include "guest/ports.h"
 #include "guest/qmp.h"
 #include "guest/resources.h"
 #include "guest/state.h"
-#include "guest/unfinished.h"
 #include "storage/activation.h"
 #include "storage/state.h"
 #include "sys/clock.h"
@@ -341,15 +340,9 @@ static bool
 commit_record(Start *start, const GuestRecord *record, GError **error)
 {
     g_autofree char *text = guest_config_text(start->config);
-    g_autoptr(GError) failure = NULL;
 
-    guest_making_obsolete(start->call, start->freed);
-    if (guest_claim(start->call, start->file, text, record, start->start_id, &failure)) {
-        return true;
-    }
-    guest_making_keep(start->call, start->freed, failure);
-    q_propagate_error(error, &failure);
-    return q_prefix_error(error, "VM %u was not started: ", start->call->vmid);
+    return guest_claim(start->call, start->file, text, start->freed, record, start->start_id, error)
+           || q_prefix_error(error, "VM %u was not started: ", start->call->vmid);
 }
 
 /* ------------------------------------------------------------------ after the commit */
@@ -490,8 +483,9 @@ forget_state(const Start *start, GError **error)
         return false;
     }
     guest_set(guest_config_main(file->config), "lock", NULL);
-    guest_forget_state(guest_config_main(file->config), start->freed);
-    return guest_making_write(call, file, start->freed, error);
+    g_autoptr(GPtrArray) freed = g_ptr_array_new_with_free_func(g_free);
+    guest_forget_state(guest_config_main(file->config), freed);
+    return operation_write(call, file, (OperationUpdate){ freed }, error);
 }
 
 static bool
@@ -523,12 +517,11 @@ let_run(const Start *start, GError **error)
     }
     guest_changes_go_on(qmp, start->call->vmid);
     guest_watch_memory(qmp);
-    if (start->call->paused && !frozen) {
-        guest_still_begin(start->call);
-        frozen = true;
-    }
+    Effect paused = { EFFECT_PAUSED, .owner = "", .subject = "running" };
     return guest_set_links(qmp, start->build.command, error) && set_balloon(qmp, start, error)
-           && (frozen || qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error));
+           && (frozen
+               || (start->call->paused ? operation_record(start->call->vmid, &paused, error)
+                                       : qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error)));
 }
 
 /* Neither a process nor a record stays of a start that failed. */
@@ -620,10 +613,11 @@ prioritize(Start *start, bool high)
 static bool
 run(Start *start, GError **error)
 {
-    guest_start_begin(start->call, start->start_id);
     guest_addresses_prepare(start->call);
     take_disks(start);
-    bool done = open_deferred(start, error) && write_cloudinit(start, error)
+    bool done = operation_record(start->call->vmid,
+                                 &(Effect){ EFFECT_STARTED, .run = start->start_id }, error)
+                && open_deferred(start, error) && write_cloudinit(start, error)
                 && guest_pci_bind("", start->call->vmid, error)
                 && guest_run_qemu(start->call, guest_config_main(start->config),
                                   start->build.command, start->start_id, start->prioritized, error);
@@ -638,7 +632,7 @@ run(Start *start, GError **error)
     } else {
         guest_undo_start(start->call, start->outside);
     }
-    guest_start_end(start->call);
+    operation_forget(start->call->vmid, EFFECT_STARTED, NULL);
     return done;
 }
 
@@ -652,18 +646,6 @@ guest_share_cpu(const GuestCall *call, const GuestSection *section)
                         guest_get_int(section, "cpuunits", 100), &error)
         && (limit != NULL || guest_get(section, "cpuunits") != NULL)) {
         guest_say(call, "WARN: cpulimit and cpuunits have no effect: %s", error->message);
-    }
-}
-
-static void
-free_given_up(const Start *start)
-{
-    g_autoptr(GError) error = NULL;
-    g_autoptr(StorageSet) set =
-        start->freed->len > 0 ? storage_set_read(start->call->cfs, &error) : NULL;
-
-    if (set != NULL) {
-        guest_disks_drop(start->call, set, start->freed);
     }
 }
 
@@ -740,9 +722,7 @@ start_inside(Start *start, GError **error)
         guest_pci_release("", call->vmid, NULL); /* nothing is bound yet */
         return false;
     }
-    bool done = run(start, error);
-    free_given_up(start); /* on record as such, whatever has become of the start */
-    if (!done) {
+    if (!run(start, error)) {
         return false;
     }
     guest_share_cpu(call, guest_config_main(start->config));
@@ -758,9 +738,8 @@ guest_start(const GuestCall *call, GError **error)
     if (guest_runs_for_backup(call)) {
         return guest_resume(call, error);
     }
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    if (lock == NULL || !guest_end_orphans(call, error)
+    g_autoptr(Operation) operation = operation_begin(call, OPERATION_START, error);
+    if (operation == NULL || !guest_end_orphans(call, error)
         || !guest_enter_gate(call, false, &start.outside, error)) {
         return false;
     }

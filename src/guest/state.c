@@ -3,7 +3,6 @@
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/hardware.h"
-#include "guest/history.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/release.h"
 #include "guest/volume_file.h"
@@ -229,7 +228,7 @@ storage_of_disks(StorageSet *set, const GuestSection *section, char **found)
     return *found;
 }
 
-/* Whoever was killed before he had written down its name has left it in the way. */
+/* Older releases can have left one without a journal entry. */
 static bool
 remove_leftover(const GuestCall *call, StorageSet *set, const char *volume, GError **error)
 {
@@ -272,10 +271,7 @@ guest_state_alloc(const GuestCall *call, StorageSet *set, const GuestSection *se
     g_autofree char *file = g_strdup_printf("vm-%u-%s%s", call->vmid, name, is_file ? ".raw" : "");
     g_autofree char *volume = is_file ? g_strdup_printf("%s:%u/%s", storage, call->vmid, file)
                                       : g_strdup_printf("%s:%s", storage, file);
-    if (!remove_leftover(call, set, volume, error)
-        || !guest_history_record(call->cfs, call->vmid, DISK_EVENT_VOLUME_REPLACED, volume,
-                                 error)) {
-        return NULL;
-    }
-    return storage_alloc(set, call->cfs, storage, call->vmid, file, "raw", bytes, error);
+    return remove_leftover(call, set, volume, error)
+               ? operation_alloc(call, set, storage, file, "raw", bytes, error)
+               : NULL;
 }

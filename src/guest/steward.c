@@ -2,11 +2,13 @@
 #include <gio/gio.h>
 #include "cfs/conditions.h"
 #include "guest/ballooning.h"
+#include "guest/frozen.h"
 #include "guest/import_hold.h"
-#include "guest/lifecycle.h"
+#include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate.h"
 #include "guest/onboot.h"
-#include "guest/unfinished.h"
+#include "guest/operation/operation.h"
+#include "guest/paused.h"
 #include "sys/log.h"
 
 #define ROUND_S 60
@@ -23,6 +25,7 @@ struct GuestSteward {
     guint round_source, soon_source, still_source, balloon_source;
     bool busy, again; /* a look is under way; another one is wanted after it */
     bool boots;       /* guests are started with the node, which takes as long as they ask for */
+    bool deletes;     /* leftover volumes are being deleted */
     bool balloons;    /* a round of ballooning is under way */
     bool halted;      /* the cluster was told last of guests that stand still */
     int refs;         /* the daemon, and what is under way */
@@ -34,6 +37,30 @@ steward_unref(GuestSteward *steward)
     if (--steward->refs == 0) {
         g_free(steward->program);
         g_free(steward);
+    }
+}
+
+/* QEMU repeats the request: if its storage is still full or offline, the VM pauses again at once.
+ */
+static void
+retry_storage_errors(CfsClient *cfs)
+{
+    g_autoptr(GPtrArray) pauses =
+        cfs_quorate(cfs, NULL) ? guest_pauses_read(cfs, cfs_client_node(cfs)) : NULL;
+
+    for (guint i = 0; pauses != NULL && i < pauses->len; i++) {
+        const GuestPause *pause = pauses->pdata[i];
+        GuestCall call = { .cfs = cfs, .vmid = pause->vmid, .say = guest_say_nothing };
+        g_autoptr(Operation) idle =
+            g_str_equal(pause->state, "io-error") && !guest_is_frozen(call.vmid)
+                ? operation_try(call.vmid)
+                : NULL;
+        g_autofree char *status = idle != NULL ? guest_qmp_status(call.vmid, NULL) : NULL;
+        g_autoptr(GError) error = NULL;
+
+        if (g_strcmp0(status, "io-error") == 0 && !guest_resume(&call, &error)) {
+            q_warn("VM %u: %s", call.vmid, error->message);
+        }
     }
 }
 
@@ -51,7 +78,8 @@ reconcile(GTask *task, gpointer source, gpointer program, GCancellable *cancella
     }
     if (cfs != NULL && guest_migrate_settle(cfs, &unsettled, &error)
         && guest_reconcile(cfs, &unsettled, &error)) {
-        guest_unfinished_settle(cfs);
+        operation_recover_all(cfs);
+        retry_storage_errors(cfs);
         g_task_return_int(task, unsettled);
     } else {
         g_task_return_error(task, error);
@@ -92,6 +120,39 @@ start_with_node(GuestSteward *steward)
     g_task_run_in_thread(task, boot);
 }
 
+static void
+delete_leftovers(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
+
+    if (cfs != NULL) {
+        operation_delete_leftovers(cfs);
+    }
+    g_task_return_boolean(task, TRUE);
+}
+
+static void
+deleted(GObject *source, GAsyncResult *result, gpointer data)
+{
+    GuestSteward *steward = data;
+
+    steward->deletes = false;
+    steward_unref(steward);
+}
+
+/* In a thread of its own: a large volume takes minutes. */
+static void
+start_deleting(GuestSteward *steward)
+{
+    if (!steward->deletes) {
+        steward->deletes = true;
+        steward->refs++;
+        g_autoptr(GTask) task = g_task_new(NULL, NULL, deleted, steward);
+        g_task_set_task_data(task, g_strdup(steward->program), g_free);
+        g_task_run_in_thread(task, delete_leftovers);
+    }
+}
+
 static gboolean
 look_soon(gpointer data)
 {
@@ -117,6 +178,7 @@ reconciled(GObject *source, GAsyncResult *result, gpointer data)
     steward->busy = false;
     if (error == NULL && steward->watch != NULL) {
         start_with_node(steward);
+        start_deleting(steward);
     }
     if (unsettled && steward->watch != NULL && steward->soon_source == 0) {
         steward->soon_source = g_timeout_add(MOVING_MS, look_soon, steward);
@@ -151,7 +213,7 @@ look_again(gpointer data)
 static gboolean
 look_at_still(gpointer data)
 {
-    if (guest_still_any()) {
+    if (operation_recovery_is_due()) {
         guest_steward_look(data);
     }
     return G_SOURCE_CONTINUE;
@@ -228,7 +290,6 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
         q_info("VM %u has powered off", vmid);
     } else if (event == GUEST_WATCH_IO_ERROR) {
         q_warn("VM %u is paused by an I/O error of its storage: retrying every minute", vmid);
-        guest_storage_note(vmid);
     } else if (event == GUEST_WATCH_ENDED && steward->soon_source == 0) {
         steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);
     }

@@ -1,9 +1,8 @@
 #include "guest/changes.h"
+#include "guest/core/snapshot.h"
 #include "guest/hold.h"
-#include "guest/release.h"
+#include "guest/operation/operation.h"
 #include "guest/state.h"
-#include "guest/sync.h"
-#include "guest/unfinished.h"
 
 /*
  * Suspend to disk. While memory is written the file says `lock: suspending`; `suspended` is
@@ -54,56 +53,22 @@ begin(const GuestCall *call, StorageSet *set, GuestFile *file, const char *stora
     }
     guest_set(main, "lock", "suspending");
     guest_set(main, "vmstate", volume);
-    /* The note first: without it nothing would remove the lock if this task were killed. */
-    guest_still_begin(call);
-    if (!guest_file_write(call->cfs, file, error)) {
-        guest_still_end(call);
-        guest_free_volume(set, call->cfs, call->vmid, volume, NULL);
-        return NULL;
-    }
-    return g_steal_pointer(&volume);
+    OperationUpdate update = { .begun = &(Effect){ EFFECT_LOCKED, .subject = "suspending" } };
+    return operation_write(call, file, update, error) ? g_steal_pointer(&volume) : NULL;
 }
 
-/* On record: suspended for good (@volume NULL), or as if nothing had been. */
+/* Ends `suspending`: for good, or as if it had never begun. */
 static bool
-settle(const GuestCall *call, bool suspended, GError **error)
+commit(const GuestCall *call, GuestFile *file, bool suspended, GError **error)
 {
-    static const char *const keys[] = { "lock", "vmstate", "runningmachine", "runningcpu",
-                                        "running-nets-host-mtu" };
-    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
-
-    if (file == NULL) {
-        return false;
-    }
     GuestSection *main = guest_config_main(file->config);
-    for (size_t i = 0; !suspended && i < G_N_ELEMENTS(keys); i++) {
-        guest_set(main, keys[i], NULL);
-    }
-    if (suspended) {
-        guest_set(main, "lock", "suspended");
-    }
-    return guest_file_write(call->cfs, file, error);
-}
+    g_autoptr(GPtrArray) freed = g_ptr_array_new_with_free_func(g_free);
 
-static void
-run_on(const GuestCall *call, StorageSet *set, const char *volume)
-{
-    g_autoptr(GError) error = NULL;
-    g_autoptr(Qmp) qmp = NULL;
-
-    /* First the file: a guest that runs on must never be started from what was saved. */
-    if (!settle(call, false, &error)) {
-        guest_say(call, "WARN: the VM stays paused and locked: %s; qm unlock %u, qm resume %u",
-                  error->message, call->vmid, call->vmid);
-        return;
+    guest_set(main, "lock", suspended ? "suspended" : NULL);
+    if (!suspended) {
+        guest_forget_state(main, freed);
     }
-    qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, &error);
-    if (qmp == NULL || !qmp_let_run(qmp, &error)) {
-        guest_say(call, "WARN: cannot resume the VM: %s", error->message);
-    } else {
-        guest_still_end(call);
-    }
-    guest_free_volume(set, call->cfs, call->vmid, volume, NULL);
+    return operation_write(call, file, (OperationUpdate){ freed }, error);
 }
 
 static bool
@@ -130,60 +95,42 @@ end(const GuestCall *call, GError **error)
     if (guest_process(call->vmid, &process)) {
         guest_process_wait(&process, SUSPEND_QUIT_MS);
     }
-    guest_still_end(call);
     return guest_finish(call, error);
 }
 
+/* A VM that continues must never be started from what was saved, and the other way round. */
 bool
-guest_suspend_settle(const GuestCall *call, const GuestFile *file, GError **error)
+guest_suspend_settle(const GuestCall *call, GError **error)
 {
-    const GuestSection *main = guest_config_main(file->config);
-    const char *lock = guest_get(main, "lock"), *volume = guest_get(main, "vmstate");
-    g_autoptr(StorageSet) set = NULL;
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
+    const char *lock = file != NULL ? guest_get(guest_config_main(file->config), "lock") : NULL;
 
     if (g_strcmp0(lock, "suspended") == 0) {
-        return end(call, error); /* its state is complete: it must not run on */
+        return end(call, error);
     }
-    set = storage_set_read(call->cfs, error);
-    if (set != NULL && volume != NULL) {
-        run_on(call, set, volume);
-    }
-    return set != NULL;
+    return file != NULL && (g_strcmp0(lock, "suspending") != 0 || commit(call, file, false, error));
 }
 
 bool
 guest_suspend(const GuestCall *call, const char *storage, GError **error)
 {
-    g_autoptr(QFileLock) lock = NULL;
-    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
-    g_autoptr(QFileLock) unmirrored = file != NULL && check(call, file, error)
-                                          ? guest_sync_suspend(call->vmid, "hibernation", error)
-                                          : NULL;
-    g_autoptr(StorageSet) set = unmirrored != NULL && guest_copies_settle(call, file, error)
-                                    ? storage_set_read(call->cfs, error)
-                                    : NULL;
-    g_autofree char *volume = set != NULL ? begin(call, set, file, storage, error) : NULL;
-    g_autoptr(GError) failed = NULL;
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_HIBERNATE, &operation, error);
+    g_autoptr(StorageSet) set =
+        file != NULL && check(call, file, error) ? storage_set_read(call->cfs, error) : NULL;
+    g_autofree char *volume =
+        set != NULL && operation_record_run_state(call->vmid, EFFECT_STREAMED, error)
+            ? begin(call, set, file, storage, error)
+            : NULL;
     g_autofree char *path =
-        volume != NULL ? storage_path(set, volume, NULL, NULL, NULL, &failed) : NULL;
+        volume != NULL ? storage_path(set, volume, NULL, NULL, NULL, error) : NULL;
 
-    if (volume == NULL) {
+    if (path == NULL) {
         return false;
     }
-    guest_reboot_end(call->vmid);
+    operation_cancel_reboot(call->vmid);
     guest_say(call, "saving the VM's memory to '%s'", volume);
-    if (path == NULL || !save_state(call, path, &failed)) {
-        run_on(call, set, volume);
-        return q_propagate_error(error, &failed);
-    }
-    if (!settle(call, true, &failed)) {
-        if (!g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)) {
-            run_on(call, set, volume);
-            return q_propagate_error(error, &failed);
-        }
-        /* It may be on record as suspended: then it must not run on. The state is complete. */
-        guest_say(call, "WARN: %s; if the VM stays locked as 'suspending', qm unlock %u boots it",
-                  failed->message, call->vmid);
-    }
-    return end(call, error);
+    g_autoptr(GuestFile) saved =
+        save_state(call, path, error) ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    return saved != NULL && commit(call, saved, true, error) && end(call, error);
 }

@@ -11,6 +11,7 @@
 #include "guest/changes.h"
 #include "guest/crash.h"
 #include "guest/kill_mark.h"
+#include "guest/operation/operation.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
 #include "sys/clock.h"
@@ -112,6 +113,7 @@ keep_and_quit(gpointer data)
 {
     g_autofree Ending *ending = data;
     const GuestProcess *process = &ending->process;
+    g_autoptr(Operation) operation = operation_begin_recovery(&(GuestCall){ .vmid = ending->vmid });
     g_autoptr(Qmp) qmp = qmp_connect(ending->vmid, QMP_CONNECT_MS, NULL);
     /* Else the monitor is that of the next start. */
     bool heard = qmp != NULL && q_process_alive(process->pid, process->start_ticks);

@@ -4,11 +4,11 @@
 #include <unistd.h>
 #include "guest/gate_boost.h"
 #include "guest/gate_notes.h"
+#include "guest/operation/operation.h"
 #include "guest/ports.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
 #include "guest/qmp_fence.h"
-#include "guest/unfinished.h"
 #include "ha/blocks.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -650,15 +650,6 @@ freezer_thaw(Freezer *freezer, HaStep *step, const FreezerPlan *plan)
     g_ptr_array_add(freezer->thaws, g_memdup2(&thaw, sizeof thaw));
 }
 
-/* Continuing the VM now would tear the snapshot or replica that the task is taking. */
-static bool
-is_paused_by_task(uint32_t vmid)
-{
-    g_autofree char *replication = g_strdup_printf(Q_RUN_DIR "/replication/%u.paused", vmid);
-
-    return guest_still_is_noted(vmid) || access(replication, F_OK) == 0;
-}
-
 /* Returns: whether it is complete */
 static bool
 advance_thaw(Freezer *freezer, const Thaw *thaw)
@@ -677,7 +668,7 @@ advance_thaw(Freezer *freezer, const Thaw *thaw)
     /* A QEMU that had no CPU time before the freeze reports its earlier state only now. */
     bool continues = vm->was_running && !state->was_paused;
     if (continues && age_ms < TASK_WAIT_MS && !state->resumed
-        && (state->awaits_status || (!vm->was_migrating && is_paused_by_task(thaw->vmid)))) {
+        && (state->awaits_status || (!vm->was_migrating && operation_has_paused(thaw->vmid)))) {
         return false;
     }
     if (continues) {

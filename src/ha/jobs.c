@@ -1,7 +1,7 @@
 #include "ha/jobs.h"
 #include <string.h>
-#include "guest/backup_lock.h"
 #include "guest/gate.h"
+#include "guest/operation/operation.h"
 #include "sys/log.h"
 #include "task/list.h"
 
@@ -165,7 +165,7 @@ is_locked(HaJobs *jobs, const HaJob *job, const HaConfig *config)
         return false;
     }
     if (job->kind == HA_JOB_MOVE && strcmp(config->lock, "backup") == 0
-        && guest_backup_is_noted(ha_sid_vmid(job->sid))) {
+        && operation_has_journal(ha_sid_vmid(job->sid), OPERATION_BACKUP)) {
         return false; /* the task cancels the backup */
     }
     jobs->events.emit(ha_event_new(HA_EVENT_SERVICE_LOCKED, HA_F_SID, job->sid, HA_F_LOCK,

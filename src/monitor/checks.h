@@ -21,5 +21,7 @@ bool monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings
 bool monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "locked/": VMs that a failed task has left locked */
 bool monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings);
+/* "unfinished/": what interrupted operations have left; only for the doctor */
+bool monitor_check_operations(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "certificate/" */
 bool monitor_check_certificates(const MonitorCluster *cluster, NotifyFindings *findings);

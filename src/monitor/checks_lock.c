@@ -1,5 +1,5 @@
 #include <string.h>
-#include "guest/file.h"
+#include "guest/operation/operation.h"
 #include "monitor/checks.h"
 
 enum { LOCKED_MS = 20 * 1000 };
@@ -116,6 +116,64 @@ monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings)
     g_autoptr(GList) places = g_hash_table_get_keys(failed);
     for (GList *place = places; place != NULL; place = place->next) {
         check_vm(cluster, &tasks, place->data, findings);
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ journals */
+
+static void
+add_unfinished(NotifyFindings *findings, const char *node, const char *vmid, const char *title)
+{
+    g_autofree char *key = g_strdup_printf("unfinished/%s/%s/%u", node, vmid, g_str_hash(title));
+    NotifyEvent *event = notify_event_new("vm-unfinished", node, NOTIFY_WARNING, title, title);
+
+    notify_event_set_field(event, "vmid", vmid);
+    notify_findings_add(findings, key, 0, 0, event, title);
+}
+
+static void
+add_waiting(const MonitorCluster *cluster, const char *node, NotifyFindings *findings)
+{
+    g_autoptr(GPtrArray) files = cfs_list(cluster->cfs, EFFECT_DIR, NULL);
+
+    for (guint i = 0; files != NULL && i < files->len; i++) {
+        const char *vmid = ((const CfsEntry *)files->pdata[i])->name;
+        g_autofree char *path = g_build_filename(EFFECT_DIR, vmid, NULL);
+        g_autofree char *text = cfs_read(cluster->cfs, path, NULL, NULL, NULL);
+        g_autoptr(GPtrArray) effects = effects_parse(text != NULL ? text : "");
+
+        for (guint n = 0; n < effects->len; n++) {
+            const Effect *effect = effects->pdata[n];
+
+            if (g_strcmp0(effect->node, node) == 0 && effect_reserves(effect, effect->volume)) {
+                g_autofree char *title = g_strdup_printf(
+                    "VM %s: '%s' is left from an operation on node '%s', which is offline", vmid,
+                    effect->volume, node);
+                add_unfinished(findings, node, vmid, title);
+            }
+        }
+    }
+}
+
+bool
+monitor_check_operations(const MonitorCluster *cluster, NotifyFindings *findings)
+{
+    for (guint i = 0; i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        g_autoptr(JsonNode) list =
+            node->online ? monitor_status(cluster, node->name, OPERATION_STATUS_KEY) : NULL;
+        JsonArray *rows = q_json_rows(list);
+
+        for (guint n = 0; rows != NULL && n < json_array_get_length(rows); n++) {
+            JsonObject *row = json_array_get_object_element(rows, n);
+            g_autofree char *vmid = g_strdup_printf("%u", (unsigned)q_json_int(row, "vmid", 0));
+
+            add_unfinished(findings, node->name, vmid, q_json_string(row, "text", ""));
+        }
+        if (!node->online) {
+            add_waiting(cluster, node->name, findings);
+        }
     }
     return true;
 }

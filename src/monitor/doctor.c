@@ -69,6 +69,7 @@ remedy_of(const char *check)
     } remedies[] = {
         { "node-down",   "Check the node's power and network. Remove a node that is gone for good with: pvecm delnode NODE" },
         { "vm-paused",   "After an I/O error, free space on the VM's storage or repair it: the VM then resumes by itself. Otherwise reset the VM." },
+        { "vm-unfinished", "The VM's node retries the cleanup. Remove the cause that the finding names, or power that node on." },
         { "vm-locked",   "Check the VM's last task. Repeat an interrupted rollback; otherwise run: qm unlock VMID" },
         { "ha-error",    "Fix the cause that 'ha-manager explain' names, then set the resource to disabled, and back to started." },
         { "ha-held",     "'ha-manager explain' shows what the recovery waits for." },
@@ -98,7 +99,7 @@ check_conditions(Doctor *doctor)
     static bool (*const checks[])(const MonitorCluster *, NotifyFindings *) = {
         monitor_check_nodes,        monitor_check_paused, monitor_check_ha,
         monitor_check_storages,     monitor_check_links,  monitor_check_replicas,
-        monitor_check_certificates, monitor_check_locks,
+        monitor_check_certificates, monitor_check_locks,  monitor_check_operations,
     };
     g_autoptr(NotifyFindings) findings = notify_findings_new();
 

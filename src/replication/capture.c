@@ -1,20 +1,17 @@
 #include "replication/capture.h"
-#include <glib/gstdio.h>
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "guest/changes.h"
 #include "guest/copy.h"
 #include "guest/lifecycle.h"
-#include "guest/unfinished.h"
+#include "guest/operation/operation.h"
 #include "replication/device_mark.h"
 #include "replication/live.h"
 #include "storage/group_snapshot.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
-#include "sys/cluster_time.h"
 #include "sys/file.h"
-#include "sys/log.h"
 #include "sys/paths.h"
 
 #define RUN_DIR Q_RUN_DIR "/replication"
@@ -23,10 +20,8 @@
 G_STATIC_ASSERT((int)GUEST_CHANGES_BLOCK_BYTES == (int)REPLICATION_BLOCK_BYTES);
 
 enum {
-    AGENT_MS = 3000,
     FREEZE_MS = 10000,
-    THAW_AGAIN_MS = 1500, /* less than a run waits for the guest's lock */
-    THAW_FOR_S = 3600,
+    MONITOR_MS = 30000,
     LOOK_MS = 300,
 };
 
@@ -57,136 +52,6 @@ say(const ReplicationCapture *capture, const char *format, ...)
     g_autofree char *line = g_strdup_vprintf(format, args);
     va_end(args);
     capture->ask.say(line, capture->ask.data);
-}
-
-/* ------------------------------------------------------------------ standing still */
-
-/* Notes that exist while a guest stands still for us, so that whoever finds one afterwards lets it
- * go on. */
-#define PAUSED "paused"
-#define FROZEN "frozen"
-
-static char *
-note_path(uint32_t vmid, const char *kind)
-{
-    return g_strdup_printf(RUN_DIR "/%u.%s", vmid, kind);
-}
-
-static bool
-is_noted(uint32_t vmid, const char *kind)
-{
-    g_autofree char *note = note_path(vmid, kind);
-
-    return access(note, F_OK) == 0;
-}
-
-/* The note stays until the agent has said that it did: one that is still busy freezing hears
- * nothing. */
-static bool
-thaw(uint32_t vmid, int wait_ms, GError **error)
-{
-    g_autofree char *note = note_path(vmid, FROZEN);
-    g_autoptr(JsonNode) answer = qmp_agent(vmid, "guest-fsfreeze-thaw", NULL, true, wait_ms, error);
-
-    if (answer != NULL) {
-        unlink(note);
-    }
-    return answer != NULL;
-}
-
-/* An agent that does not answer is not asked to freeze, and nobody else's freeze is ended by us. */
-static bool
-check_may_freeze(uint32_t vmid, GError **error)
-{
-    g_autoptr(JsonNode) status =
-        qmp_agent(vmid, "guest-fsfreeze-status", NULL, true, AGENT_MS, error);
-
-    return status != NULL
-           && ((JSON_NODE_HOLDS_VALUE(status)
-                && g_strcmp0(json_node_get_string(status), "thawed") == 0)
-               || q_set_error(error, Q_ERROR_BUSY, "they were already frozen before this run"));
-}
-
-static bool
-freeze(const ReplicationCapture *capture)
-{
-    uint32_t vmid = capture->ask.vmid;
-    g_autofree char *note = note_path(vmid, FROZEN);
-    g_autoptr(GError) error = NULL;
-    g_autoptr(JsonNode) answer =
-        check_may_freeze(vmid, &error) && q_file_write_atomic(note, "", 0, 0600, &error)
-            ? qmp_agent(vmid, "guest-fsfreeze-freeze", NULL, true, FREEZE_MS, &error)
-            : NULL;
-
-    if (answer == NULL) {
-        say(capture, "the VM's file systems are not frozen for this run: %s", error->message);
-        return false;
-    }
-    say(capture, "freeze guest filesystem");
-    return true;
-}
-
-/* Also after a freeze that has failed: it may have frozen some of them, or be about to. */
-static void
-end_freeze(const ReplicationCapture *capture)
-{
-    g_autoptr(GError) error = NULL;
-
-    if (!is_noted(capture->ask.vmid, FROZEN)) {
-        return;
-    }
-    if (thaw(capture->ask.vmid, FREEZE_MS, &error)) {
-        say(capture, "thaw guest filesystem");
-    } else {
-        say(capture, "WARN: the VM's file systems are thawed when its agent responds again: %s",
-            error->message);
-    }
-}
-
-/* For whoever comes later, again and again. A guest may have booted without an agent since. */
-static void
-thaw_late(uint32_t vmid)
-{
-    g_autofree char *note = note_path(vmid, FROZEN);
-    GStatBuf noted;
-
-    if (g_stat(note, &noted) == 0 && !thaw(vmid, THAW_AGAIN_MS, NULL)
-        && q_clock_system_s() - noted.st_mtime > THAW_FOR_S) {
-        q_warn("VM %u may still be frozen, but its agent does not respond: qm guest cmd %u "
-               "fsfreeze-thaw",
-               vmid, vmid);
-        unlink(note);
-    }
-}
-
-static bool
-runs(Qmp *qmp)
-{
-    g_autoptr(JsonNode) answer = qmp_command(qmp, "query-status", NULL, QMP_COMMAND_MS, NULL);
-
-    return answer != NULL && JSON_NODE_HOLDS_OBJECT(answer)
-           && q_json_bool(json_node_get_object(answer), "running", false);
-}
-
-bool
-replication_capture_pause(Qmp *qmp, uint32_t vmid, GError **error)
-{
-    g_autofree char *note = note_path(vmid, PAUSED);
-
-    return !runs(qmp)
-           || (q_file_write_atomic(note, "", 0, 0600, error)
-               && qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error));
-}
-
-void
-replication_capture_resume(uint32_t vmid)
-{
-    g_autofree char *note = note_path(vmid, PAUSED);
-    g_autoptr(Qmp) qmp = is_noted(vmid, PAUSED) ? qmp_connect(vmid, QMP_CONNECT_MS, NULL) : NULL;
-
-    if (qmp != NULL && qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, NULL)) {
-        unlink(note);
-    }
 }
 
 /* ------------------------------------------------------------------ snapshots of the storage */
@@ -246,10 +111,13 @@ make_points(const ReplicationCapture *capture, GError **error)
 /* ------------------------------------------------------------------ a running guest */
 
 static bool
-hold_all(Qmp *qmp, GPtrArray *disks, GError **error)
+hold_all(const ReplicationCapture *capture, GError **error)
 {
-    for (guint i = 0; i < disks->len; i++) {
-        if (!live_hold(qmp, disks->pdata[i], error)) {
+    g_autoptr(Qmp) qmp =
+        capture->served->len > 0 ? qmp_connect(capture->ask.vmid, MONITOR_MS, error) : NULL;
+
+    for (guint i = 0; i < capture->served->len; i++) {
+        if (qmp == NULL || !live_hold(qmp, capture->served->pdata[i], error)) {
             return false;
         }
     }
@@ -268,25 +136,38 @@ needs_pause(const ReplicationCapture *capture)
 }
 
 static bool
-hold(ReplicationCapture *capture, Qmp *qmp, GError **error)
+freeze(const ReplicationCapture *capture)
 {
-    g_autofree char *note = note_path(capture->ask.vmid, PAUSED);
-    bool running = runs(qmp), pauses = running && needs_pause(capture);
+    g_autoptr(GError) error = NULL;
+
+    if (!operation_freeze(capture->ask.vmid, FREEZE_MS, &error)) {
+        say(capture, "the VM's file systems are not frozen for this run: %s", error->message);
+        return false;
+    }
+    say(capture, "freeze guest filesystem");
+    return true;
+}
+
+static bool
+hold(ReplicationCapture *capture, GError **error)
+{
+    uint32_t vmid = capture->ask.vmid;
+    g_autofree char *status = guest_qmp_status(vmid, NULL);
+    bool running = g_strcmp0(status, "running") == 0, pauses = needs_pause(capture);
     int64_t since_ms = q_clock_mono_ms();
+    g_autoptr(GError) staying = NULL;
 
     capture->frozen = running && capture->ask.freeze && freeze(capture);
     since_ms = capture->frozen ? since_ms : q_clock_mono_ms();
-    bool held = (!pauses
-                 || (q_file_write_atomic(note, "", 0, 0600, error)
-                     && qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error)))
-                && hold_all(qmp, capture->served, error) && make_points(capture, error);
+    bool held = (!pauses || operation_pause(vmid, error)) && hold_all(capture, error)
+                && make_points(capture, error);
     capture->time_s = q_clock_wall_s();
-    /* Or the note stays, for replication_capture_tidy(). */
-    if (pauses && qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, NULL)) {
-        unlink(note);
+    if (!operation_resume(vmid, &staying)) {
+        say(capture, "WARN: VM %u: %s", vmid, staying->message);
+    } else if (capture->frozen) {
+        say(capture, "thaw guest filesystem");
     }
-    end_freeze(capture);
-    capture->paused_ms = pauses || capture->frozen ? q_clock_mono_ms() - since_ms : 0;
+    capture->paused_ms = (running && pauses) || capture->frozen ? q_clock_mono_ms() - since_ms : 0;
     return held;
 }
 
@@ -462,14 +343,25 @@ find_disks(ReplicationCapture *capture, Qmp *qmp, GError **error)
     return capture->disks != NULL && check_all_seen(capture, error);
 }
 
+/* @qmp: (inout): given up while this waits for the storage, the agent or another operation */
 static bool
-capture_running(ReplicationCapture *capture, Qmp *qmp, GError **error)
+capture_running(ReplicationCapture *capture, Qmp **qmp, GError **error)
 {
-    return begin_records(capture, qmp, error) && write_out(capture, error)
-           && (capture->ask.live || hold(capture, qmp, error))
-           && collect_changes(capture, qmp, error)
+    uint32_t vmid = capture->ask.vmid;
+
+    if (!operation_record(vmid, &(Effect){ EFFECT_FILTER, .subject = "replica" }, error)
+        || !begin_records(capture, *qmp, error)) {
+        return false;
+    }
+    if (!capture->ask.live || capture->pointed->len > 0) {
+        g_clear_pointer(qmp, qmp_free);
+        *qmp = write_out(capture, error) && (capture->ask.live || hold(capture, error))
+                   ? qmp_connect(vmid, MONITOR_MS, error)
+                   : NULL;
+    }
+    return *qmp != NULL && collect_changes(capture, *qmp, error)
            && (capture->served->len == 0
-               || live_serve(qmp, capture->served, !capture->ask.live, capture->socket,
+               || live_serve(*qmp, capture->served, !capture->ask.live, capture->socket,
                              (const char *const *)capture->bitmaps->pdata, error));
 }
 
@@ -557,8 +449,9 @@ capture_all(ReplicationCapture *capture, GError **error)
     }
     take_marks(capture); /* first: what is written after a snapshot must show as a change */
     if (capture->running && capture->disks->len > 0) {
-        return capture_running(capture, qmp, error);
+        return capture_running(capture, &qmp, error);
     }
+    g_clear_pointer(&qmp, qmp_free);
     return write_out(capture, error) && make_points(capture, error)
            && check_untouched(capture, true, error);
 }
@@ -583,7 +476,7 @@ replication_capture(const ReplicationAsk *ask, GError **error)
 {
     ReplicationCapture *capture = g_new0(ReplicationCapture, 1);
 
-    guest_start_wait(ask->vmid, QMP_CONNECT_MS);
+    operation_wait_for_start(ask->vmid, QMP_CONNECT_MS);
     capture->running = guest_running(ask->vmid);
     capture->ask = *ask;
     capture->served = g_ptr_array_new();
@@ -703,12 +596,9 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
     }
     g_clear_pointer(&capture->image, replication_image_close);
     if (capture->disks != NULL && capture->disks->len > 0) {
-        g_autoptr(Qmp) qmp = qmp_connect(capture->ask.vmid, QMP_CONNECT_MS, &error);
-        if (qmp != NULL && !live_release(qmp, capture->served, !capture->ask.live, &error)) {
-            say(capture,
-                "WARN: cannot remove the copy-before-write filter, retrying in the next run: %s",
-                error->message);
-        }
+        g_autoptr(Qmp) qmp = qmp_connect(capture->ask.vmid, QMP_CONNECT_MS, NULL);
+        bool released = qmp != NULL && live_release(qmp, capture->served, !capture->ask.live, NULL);
+
         for (guint i = 0; qmp != NULL && i < capture->disks->len; i++) {
             live_bitmap_remove(qmp, capture->disks->pdata[i], SENT);
             if (!complete && !capture->counts) {
@@ -717,6 +607,12 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
                 live_bitmap_remove(qmp, capture->disks->pdata[i], base);
             }
         }
+        g_clear_pointer(&qmp, qmp_free);
+        if (released) {
+            operation_forget(capture->ask.vmid, EFFECT_FILTER, "replica");
+        } else if (!operation_undo(capture->ask.vmid, EFFECT_FILTER, "replica", &error)) {
+            say(capture, "WARN: %s; the node retries that", error->message);
+        }
         if (!guest_running(capture->ask.vmid)) { /* else QEMU does so, unless a backup needs it */
             unlink(capture->socket);
         }
@@ -724,40 +620,7 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
     capture_free(capture);
 }
 
-/* ------------------------------------------------------------------ what others have left */
-
-bool
-replication_capture_is_paused(uint32_t vmid)
-{
-    return is_noted(vmid, PAUSED);
-}
-
-bool
-replication_capture_holds_up(uint32_t vmid)
-{
-    return is_noted(vmid, PAUSED) || is_noted(vmid, FROZEN);
-}
-
-bool
-replication_capture_tidy(uint32_t vmid, StorageSet *set, const GuestSection *config, GError **error)
-{
-    g_autofree char *paused = note_path(vmid, PAUSED), *frozen = note_path(vmid, FROZEN);
-
-    if (!guest_running(vmid)) {
-        unlink(paused);
-        unlink(frozen);
-        return true;
-    }
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
-    if (qmp == NULL
-        || (is_noted(vmid, PAUSED) && !qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error))) {
-        return false; /* the note stays for the next who tries */
-    }
-    unlink(paused);
-    thaw_late(vmid);
-    g_autoptr(GPtrArray) disks = see_disks(set, qmp, config, error);
-    return disks != NULL && (disks->len == 0 || live_release(qmp, disks, true, error));
-}
+/* ------------------------------------------------------------------ dirty bitmaps */
 
 void
 replication_capture_forget(uint32_t vmid, StorageSet *set, const GuestSection *config,

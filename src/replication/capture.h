@@ -80,21 +80,6 @@ void replication_capture_count_from(ReplicationCapture *capture);
  */
 void replication_capture_end(ReplicationCapture *capture, bool complete);
 
-/** replication_capture_tidy: what a run that was killed has left in the guest's QEMU; lets the
- *  guest run again if it was paused or frozen for it. Harmless otherwise. False with @error if the
- * guest's QEMU does not do it: ask again. */
-bool replication_capture_tidy(uint32_t vmid, StorageSet *set, const GuestSection *config,
-                              GError **error);
-
-/** replication_capture_pause: pauses a running guest until replication_capture_resume(), or until
- *  replication_capture_tidy() if the caller dies. The caller holds guest_lock_moving(). */
-bool replication_capture_pause(Qmp *qmp, uint32_t vmid, GError **error);
-void replication_capture_resume(uint32_t vmid);
-
-/** replication_capture_is_paused: a guest was stopped for a capture, whose end is not on record. */
-bool replication_capture_is_paused(uint32_t vmid);
-bool replication_capture_holds_up(uint32_t vmid); /* that, or its file systems may be frozen */
-
 /** replication_capture_forget: the job is gone: nothing is recorded for it any more. */
 void replication_capture_forget(uint32_t vmid, StorageSet *set, const GuestSection *config,
                                 const char *job);

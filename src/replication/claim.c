@@ -261,7 +261,7 @@ replica_accept_images(CfsClient *cfs, uint32_t vmid, GError **error)
 
 /* Before the images of @replica are used as the disks of the VM on this node. */
 static bool
-prepare_use(Replica *replica, const ReplicaContext *context, StorageSet *set,
+prepare_use(CfsClient *cfs, Replica *replica, const ReplicaContext *context, StorageSet *set,
             const GuestConfig *config, GError **error)
 {
     g_autoptr(GPtrArray) volumes = guest_disks_owned(config, replica->vmid);
@@ -269,7 +269,7 @@ prepare_use(Replica *replica, const ReplicaContext *context, StorageSet *set,
     return replica_settle(replica, set, error)
            && replica_check_not_stale(replica, context, volumes, error)
            && (replica_origin(replica, context) != REPLICA_OF_THIS_VM
-               || replica_remove_stale_snapshots(replica, context, set, config, error));
+               || replica_remove_stale_snapshots(cfs, replica, context, set, config, error));
 }
 
 /* An unfinished or stale image of a volume that the VM does not need must neither block the start
@@ -398,7 +398,7 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
         g_autoptr(Replica) replica = replica_read(vmid, ((Replica *)replicas->pdata[i])->job);
 
         if (!forget_unusable(cfs, file, replica, &context, set, say, data, error)
-            || !prepare_use(replica, &context, set, file->config, error)) {
+            || !prepare_use(cfs, replica, &context, set, file->config, error)) {
             return false;
         }
         if (replica_origin(replica, &context) != REPLICA_OF_THIS_VM) {
@@ -442,7 +442,7 @@ replica_settle_own(CfsClient *cfs, uint32_t vmid, GError **error)
     }
     g_autoptr(GPtrArray) replicas = replica_list(vmid);
     for (guint i = 0; i < replicas->len; i++) {
-        if (!prepare_use(replicas->pdata[i], &context, set, file->config, error)) {
+        if (!prepare_use(cfs, replicas->pdata[i], &context, set, file->config, error)) {
             return false;
         }
     }

@@ -6,6 +6,7 @@
 #include "guest/disks.h"
 #include "guest/history.h"
 #include "guest/hold.h"
+#include "guest/operation/operation.h"
 #include "guest/release.h"
 #include "replication/claim.h"
 #include "replication/diverged.h"
@@ -645,15 +646,12 @@ bool
 diverged_restore(const GuestCall *call, const DivergedRestore *options, GError **error)
 {
     g_auto(Restore) restore = { .call = *call, .options = options };
-    g_autoptr(QFileLock) moving = guest_lock_moving(call->vmid, LOCK_WAIT_MS, error);
-    g_autoptr(QFileLock) lock =
-        moving != NULL ? guest_lock_file(call->vmid, LOCK_WAIT_MS, call->say, call->data, error)
-                       : NULL;
+    g_autoptr(Operation) operation = operation_begin(call, OPERATION_RESTORE_DIVERGED, error);
 
     /* No branch may begin before the disks are in place. */
     restore.call.replaces_disks = true;
     restore.call.begin_writes = NULL;
-    if (lock == NULL || !read_all(&restore, error) || !begin(&restore, error)) {
+    if (operation == NULL || !read_all(&restore, error) || !begin(&restore, error)) {
         return false;
     }
     replica_end_session_receiver(call->vmid);

@@ -2,12 +2,14 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/branches.h"
+#include "guest/operation/operation.h"
 #include "guest/sync.h"
 #include "replication/diverged_restore.h"
 #include "replication/files.h"
 #include "replication/labels.h"
 #include "replication/left.h"
 #include "replication/own_check.h"
+#include "replication/run.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
@@ -229,9 +231,10 @@ inspect_replicas(Step *step, StorageSet *set, const char *owner, uint32_t vmid)
 static void
 branch_if_modified(OwnCopy *own)
 {
-    g_autoptr(QFileLock) lock = own->disks.modified && own->disks.position.extent == DATA_FINAL
+    GuestCall call = replication_call(own->cfs, own->file->vmid);
+    g_autoptr(Operation) lock = own->disks.modified && own->disks.position.extent == DATA_FINAL
                                         && data_is_current(own->history, own->disks.position)
-                                    ? guest_lock_moving(own->file->vmid, 0, NULL)
+                                    ? operation_begin_within(&call, OPERATION_VERIFY, 0, NULL)
                                     : NULL;
     g_autoptr(GPtrArray) runs = lock != NULL ? cfs_runs(own->cfs, own->file->vmid, NULL) : NULL;
 
@@ -243,7 +246,7 @@ branch_if_modified(OwnCopy *own)
 static bool
 has_task(uint32_t vmid)
 {
-    g_autoptr(QFileLock) lock = guest_lock_file(vmid, 0, NULL, NULL, NULL);
+    g_autoptr(Operation) lock = operation_try(vmid);
 
     return lock == NULL;
 }

@@ -4,7 +4,6 @@
 #include <syslog.h>
 #include <unistd.h>
 #include "guest/file.h"
-#include "replication/capture.h"
 #include "replication/points.h"
 #include "replication/store.h"
 #include "replication/stream.h"
@@ -180,7 +179,8 @@ remove_here(const ReplicationRun *run, uint32_t vmid, GError **error)
 static bool
 stay(const ReplicationRun *run, uint32_t vmid, GError **error)
 {
-    g_autoptr(QFileLock) lock = guest_lock_moving(vmid, 0, error);
+    GuestCall call = replication_call(run->cfs, vmid);
+    g_autoptr(Operation) lock = operation_begin_within(&call, OPERATION_REPLICATE, 0, error);
     g_autoptr(GPtrArray) migs = lock != NULL ? cfs_migs(run->cfs, vmid, NULL, error) : NULL;
     g_autoptr(GuestFile) file = migs != NULL ? guest_file_read(run->cfs, NULL, vmid, error) : NULL;
 
@@ -191,8 +191,7 @@ stay(const ReplicationRun *run, uint32_t vmid, GError **error)
         return q_set_error(error, Q_ERROR_BUSY, "VM %u may still migrate", vmid);
     }
     g_autoptr(StorageSet) set = storage_set_read(run->cfs, error);
-    if (set == NULL
-        || !replication_capture_tidy(vmid, set, guest_config_main(file->config), error)) {
+    if (set == NULL) {
         return false;
     }
     g_autoptr(GPtrArray) volumes = replication_volumes(set, file->config, vmid, true, NULL);

@@ -10,6 +10,7 @@
 #include "replication/claim.h"
 #include "replication/files.h"
 #include "replication/inspect.h"
+#include "replication/run.h"
 #include "replication/status.h"
 #include "replication/store.h"
 #include "replication/sync_record.h"
@@ -418,7 +419,9 @@ own_disks_accept(CfsClient *cfs, uint32_t vmid, GError **error)
         || !own_disks_are_tracked(cfs, vmid) || (replicas->len > 0 && guest_running(vmid))) {
         return replica_accept_images(cfs, vmid, error);
     }
-    g_autoptr(QFileLock) lock = guest_lock_file(vmid, REPLICA_WAIT_MS, NULL, NULL, error);
+    GuestCall call = replication_call(cfs, vmid);
+    g_autoptr(Operation) lock =
+        operation_begin_within(&call, OPERATION_CLEANUP, REPLICA_WAIT_MS, error);
     if (lock != NULL && guest_running(vmid)) {
         return q_set_error(error, Q_ERROR_BUSY, "VM %u is running on this node: stop it first",
                            vmid);

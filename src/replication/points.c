@@ -92,23 +92,6 @@ points_warn_if_any(const GuestConfig *config, const char *volid, PointsSay say, 
     }
 }
 
-bool
-points_run_blocks_snapshot(CfsClient *cfs, uint32_t vmid)
-{
-    g_autoptr(GuestFile) file =
-        replication_has_jobs(cfs, vmid) ? guest_file_read(cfs, NULL, vmid, NULL) : NULL;
-    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
-    g_autoptr(GPtrArray) volumes =
-        set != NULL ? replication_volumes(set, file->config, vmid, false, NULL) : NULL;
-
-    for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
-        if (storage_snapshot_by_qemu(set, volumes->pdata[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void
 points_warn_staying(CfsClient *cfs, uint32_t vmid, PointsSay say, gpointer data)
 {

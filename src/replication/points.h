@@ -30,7 +30,3 @@ void points_warn_staying(CfsClient *cfs, uint32_t vmid, PointsSay say, gpointer 
 /** points_warn_missing: says which snapshots of @config @replica lacks. */
 void points_warn_missing(StorageSet *set, const GuestConfig *config, const Replica *replica,
                          PointsSay say, gpointer data);
-
-/** points_run_blocks_snapshot: whether a replicated disk of the VM keeps its snapshots in the image
- *  (qcow2). QEMU cannot add one while a run reads that disk. */
-bool points_run_blocks_snapshot(CfsClient *cfs, uint32_t vmid);

@@ -1,5 +1,7 @@
 #include "replication/run_priv.h"
 #include "guest/history.h"
+#include "guest/operation/filter.h"
+#include "guest/operation/operation.h"
 #include "replication/target_watch.h"
 #include <errno.h>
 #include <glib/gstdio.h>
@@ -18,10 +20,10 @@
 #include "storage/activation.h"
 #include "storage/zfs_cache.h"
 #include "sys/clock.h"
+#include "sys/log.h"
 #include "sys/process.h"
 
 enum {
-    LOCK_MS = 2000,
     TELL_EACH_MS = 4000,
     STARTING_S = 60 /* so long a new QEMU may be too busy to answer */
 };
@@ -589,22 +591,6 @@ end_job(Run *run, GError **error)
     return true;
 }
 
-/* What an earlier run has left. The guest may stand still for it: then nothing else comes first. */
-static bool
-tidy(const Run *run, GError **error)
-{
-    g_autoptr(GError) cause = NULL;
-    g_autoptr(StorageSet) set = storage_set_read(run->run->cfs, &cause);
-
-    if (replication_capture_tidy(run->job->vmid, set, guest_config_main(run->file->config), &cause)
-        || !replication_capture_is_paused(run->job->vmid)) {
-        return true;
-    }
-    g_propagate_prefixed_error(error, g_steal_pointer(&cause),
-                               "the VM was paused for replication and cannot be resumed: ");
-    return false;
-}
-
 static bool
 work(Run *run, GError **error)
 {
@@ -616,8 +602,11 @@ work(Run *run, GError **error)
     if (run->file != NULL && run->job->remove_job != NULL) {
         return end_job(run, error);
     }
-    if (run->file == NULL || !tidy(run, error)
-        || !replica_settle_own(run->run->cfs, run->job->vmid, error)
+    /* A run of an older release has no journal, and its nodes would be in the way. */
+    if (guest_running(run->job->vmid)) {
+        live_release_all(&(GuestCall){ run->run->cfs, run->job->vmid }, LIVE_REPLICATION, NULL);
+    }
+    if (run->file == NULL || !replica_settle_own(run->run->cfs, run->job->vmid, error)
         || !run_find_volumes(run, error)) {
         return false;
     }
@@ -700,14 +689,20 @@ work_watched(Run *run, GError **error)
 
     watched.cancel = cancel;
     run->run = &watched;
-    TargetWatch *watch = target_watch_new(run->job->target, cancel);
+    TargetWatch *watch = target_watch_new(run->job->target, run->job->vmid, cancel);
     g_cancellable_push_current(cancel);
     zfs_cache_enable(true);
     bool done = work(run, &failed);
     zfs_cache_enable(false);
     g_cancellable_pop_current(cancel);
+    bool has_yielded = !done && target_watch_has_yielded(watch);
     target_watch_free(watch);
     run->run = asked;
+    if (has_yielded) {
+        run->is_overtaken = true;
+        return q_set_error(error, Q_ERROR_BUSY, "interrupted for another operation on VM %u",
+                           run->job->vmid);
+    }
     if (!done && g_cancellable_is_cancelled(cancel)) {
         return q_set_error(error, Q_ERROR_UNREACHABLE, "node '%s' has left the cluster",
                            run->job->target);
@@ -730,6 +725,18 @@ was_disturbed(const Run *run, const GuestProcess *before)
            || (runs && run->uncaptured && now.uptime_s < STARTING_S);
 }
 
+static void
+log_notice(const char *line, gpointer data)
+{
+    q_notice("%s", line);
+}
+
+GuestCall
+replication_call(CfsClient *cfs, uint32_t vmid)
+{
+    return (GuestCall){ .cfs = cfs, .vmid = vmid, .say = log_notice };
+}
+
 bool
 replication_run(const ReplicationRun *request, GError **error)
 {
@@ -738,13 +745,14 @@ replication_run(const ReplicationRun *request, GError **error)
                         .method = "unchanged",
                         .started_s = q_clock_wall_s(),
                         .started_ms = q_clock_mono_ms() };
-    g_autoptr(QFileLock) lock =
-        request->moving ? NULL : guest_lock_moving(request->job->vmid, LOCK_MS, error);
+    GuestCall call = replication_call(request->cfs, request->job->vmid);
+    g_autoptr(Operation) operation =
+        request->moving ? NULL : operation_begin(&call, OPERATION_REPLICATE, error);
     g_autoptr(GError) failed = NULL;
     g_autofree char *id = g_uuid_string_random();
     GuestProcess before;
 
-    if (lock == NULL && !request->moving) {
+    if (operation == NULL && !request->moving) {
         return false;
     }
     guest_process(request->job->vmid, &before);

@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include "cfs/client.h"
 #include "guest/migrate/pace.h"
+#include "guest/operation/operation.h"
 #include "replication/core/job.h"
 
 /** ReplicationOpen: a stream to @path ("/replication/100-0") of node @node, with both certificates
@@ -38,3 +39,6 @@ typedef struct {
  * Errors: Q_ERROR_BUSY: another run or a migration of the guest is under way (nothing is recorded)
  */
 bool replication_run(const ReplicationRun *run, GError **error);
+
+GuestCall replication_call(CfsClient *cfs,
+                           uint32_t vmid); /* for background work, which only logs */

@@ -1,7 +1,7 @@
 #include "guest/branches.h"
+#include "guest/operation/operation.h"
 #include "guest/record.h"
 #include "guest/sync.h"
-#include "guest/unfinished.h"
 #include "replication/own_check.h"
 #include "replication/run_priv.h"
 #include "replication/store.h"
@@ -110,7 +110,7 @@ run_offer_position(Run *run, JsonObject *request, GError **error)
     if (!run->is_tracked) {
         return true;
     }
-    guest_start_wait(run->job->vmid, QMP_CONNECT_MS);
+    operation_wait_for_start(run->job->vmid, QMP_CONNECT_MS);
     if (!read_position(run, false, error)) {
         return false;
     }

@@ -378,29 +378,6 @@ save_reports(ReplicationSchedule *schedule, CfsClient *cfs)
 
 /* ------------------------------------------------------------------ the ticks */
 
-/* Whoever stopped or froze a guest for a moment and died has not let it go on. Also without quorum:
- * the guest would run then if we had left it alone. */
-static void
-let_go_on(CfsClient *cfs)
-{
-    g_autoptr(GArray) here = guest_list(cfs, cfs_client_node(cfs), NULL);
-
-    for (guint i = 0; here != NULL && i < here->len; i++) {
-        uint32_t vmid = g_array_index(here, uint32_t, i);
-        g_autoptr(QFileLock) lock =
-            replication_capture_holds_up(vmid) ? guest_lock_moving(vmid, 0, NULL) : NULL;
-        g_autoptr(GuestFile) file = lock != NULL ? guest_file_read(cfs, NULL, vmid, NULL) : NULL;
-
-        g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
-
-        if (file != NULL
-            && replication_capture_tidy(vmid, set, guest_config_main(file->config), NULL)
-            && !replication_capture_holds_up(vmid)) {
-            q_notice("VM %u was left paused by a replication run: resuming it", vmid);
-        }
-    }
-}
-
 /* Disks of guests that have moved, whose task died before it could tidy up. */
 static void
 add_left(Look *look)
@@ -496,7 +473,6 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         tell_times(look->schedule, cfs, jobs, &turn);
     }
     if (cfs != NULL) {
-        let_go_on(cfs);
     }
     g_task_return_boolean(task, TRUE);
 }

@@ -2,6 +2,7 @@
 #include "guest/branches.h"
 #include "guest/file.h"
 #include "guest/history.h"
+#include "guest/operation/stored.h"
 #include "replication/files.h"
 #include "replication/store.h"
 #include "storage/volume.h"
@@ -114,10 +115,10 @@ remove_snapshot(Replica *replica, StorageSet *set, const char *volid, const char
     return true;
 }
 
-/* The VM has no snapshot with these names, so a failure only costs space. */
+/* The VM has no snapshot with these names, so a failure only costs space until the node retries. */
 static void
-remove_unlisted_snapshots(Replica *replica, const ReplicaContext *context, StorageSet *set,
-                          const GuestConfig *config, const char *volid)
+remove_unlisted_snapshots(CfsClient *cfs, Replica *replica, const ReplicaContext *context,
+                          StorageSet *set, const GuestConfig *config, const char *volid)
 {
     g_autoptr(GPtrArray) snapshots = storage_snapshots(set, volid, NULL);
 
@@ -129,13 +130,16 @@ remove_unlisted_snapshots(Replica *replica, const ReplicaContext *context, Stora
             && replica_has_stale_snapshot(replica, context, name)
             && !remove_snapshot(replica, set, volid, name, &error)) {
             q_warn("%s", error->message);
+            operation_store(&(GuestCall){ cfs, replica->vmid },
+                            &(Effect){ EFFECT_SNAPSHOT_DROPPED, .subject = name, .volume = volid },
+                            NULL);
         }
     }
 }
 
 bool
-replica_remove_stale_snapshots(Replica *replica, const ReplicaContext *context, StorageSet *set,
-                               const GuestConfig *config, GError **error)
+replica_remove_stale_snapshots(CfsClient *cfs, Replica *replica, const ReplicaContext *context,
+                               StorageSet *set, const GuestConfig *config, GError **error)
 {
     g_autoptr(GPtrArray) names = guest_config_snapshots(config);
     const DiskEvent *last = disk_history_find(context->history, DISK_EVENT_SNAPSHOT_DELETED, NULL);
@@ -156,7 +160,8 @@ replica_remove_stale_snapshots(Replica *replica, const ReplicaContext *context, 
     }
     bool has_any = replica_has_stale_snapshot(replica, context, NULL);
     for (guint i = 0; has_any && i < replica->now.volumes->len; i++) {
-        remove_unlisted_snapshots(replica, context, set, config, replica->now.volumes->pdata[i]);
+        remove_unlisted_snapshots(cfs, replica, context, set, config,
+                                  replica->now.volumes->pdata[i]);
     }
     /* A snapshot that is taken on this node from now on is the VM's own, whatever its name. */
     replica->snapshots_serial = last->serial;

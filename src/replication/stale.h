@@ -24,7 +24,7 @@ bool replica_check_not_stale(const Replica *replica, const ReplicaContext *conte
 /** replica_remove_stale_snapshots: for a VM with @config that is now on this node. Removes from the
  *  images the snapshots that were deleted after the last run. It fails only for one whose name the
  *  VM has reused. The caller has the replica lock. */
-bool replica_remove_stale_snapshots(Replica *replica, const ReplicaContext *context,
+bool replica_remove_stale_snapshots(CfsClient *cfs, Replica *replica, const ReplicaContext *context,
                                     StorageSet *set, const GuestConfig *config, GError **error);
 
 /** replica_invalidate_all: VM @vmid is being destroyed. Removes its replication jobs and makes its

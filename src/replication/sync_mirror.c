@@ -1,6 +1,7 @@
 #include "replication/sync_mirror.h"
 #include <string.h>
 #include "guest/core/volumes.h"
+#include "guest/operation/mirror.h"
 #include "replication/sync_nbd.h"
 #include "replication/sync_relay.h"
 #include "sys/clock.h"
@@ -65,7 +66,6 @@ attach(Qmp *qmp, uint32_t vmid, const LiveDisk *disk, guint volume, GError **err
 {
     g_autofree char *name = g_strconcat(NODE_PREFIX, disk->drive->id, NULL);
     g_autofree char *id = g_strconcat(JOB_PREFIX, disk->drive->id, NULL);
-    g_autofree char *device = g_strconcat("drive-", disk->drive->id, NULL);
     g_autofree char *socket = sync_relay_socket(vmid);
     g_autofree char *export = sync_nbd_export(volume, disk->size);
     JsonObject *node = q_json_with_string("driver", "nbd");
@@ -77,36 +77,21 @@ attach(Qmp *qmp, uint32_t vmid, const LiveDisk *disk, guint volume, GError **err
     json_object_set_string_member(node, "export", export);
     /* Y2: when this expires, QEMU completes the guest's write without the target. */
     json_object_set_int_member(node, "reconnect-delay", G_MAXINT32);
-    if (!qmp_do(qmp, "blockdev-add", node, QMP_COMMAND_MS, error)) {
-        return false;
-    }
-    JsonObject *job = q_json_with_string("job-id", id);
-    json_object_set_string_member(job, "device", device);
-    json_object_set_string_member(job, "target", name);
-    json_object_set_string_member(job, "sync", "none");
-    json_object_set_string_member(job, "copy-mode", "write-blocking");
-    json_object_set_int_member(job, "granularity", GRANULE_BYTES);
-    json_object_set_int_member(job, "buf-size", BUFFER_BYTES);
-    return qmp_do(qmp, "blockdev-mirror", job, QMP_COMMAND_MS, error);
+    MirrorOptions options = { id, disk->drive->id, .granule_bytes = GRANULE_BYTES,
+                              .buffer_bytes = BUFFER_BYTES };
+    return mirror_start(qmp, node, &options, error);
 }
 
-/* Returns: (transfer full) (element-type utf8): the IDs of our jobs */
-static GPtrArray *
-list_jobs(Qmp *qmp, bool only_ready, GError **error)
+int
+sync_mirror_count(Qmp *qmp, GError **error)
 {
-    g_autoptr(JsonNode) jobs = qmp_command(qmp, "query-block-jobs", NULL, QMP_COMMAND_MS, error);
-    JsonArray *rows = q_json_rows(jobs);
-    GPtrArray *ids = jobs != NULL ? g_ptr_array_new_with_free_func(g_free) : NULL;
+    g_autoptr(GPtrArray) jobs = mirror_list(qmp, JOB_PREFIX ".*", error);
+    int count = 0;
 
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonObject *row = json_array_get_object_element(rows, i);
-        const char *id = q_json_string(row, "device", "");
-
-        if (g_str_has_prefix(id, JOB_PREFIX) && (!only_ready || q_json_bool(row, "ready", false))) {
-            g_ptr_array_add(ids, g_strdup(id));
-        }
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        count += mirror_is_ready(jobs->pdata[i]);
     }
-    return ids;
+    return jobs != NULL ? count : -1;
 }
 
 static bool
@@ -115,15 +100,14 @@ wait_for_jobs(Qmp *qmp, guint count, GError **error)
     int64_t end_ms = q_clock_mono_ms() + QMP_COMMAND_MS;
 
     do {
-        g_autoptr(GPtrArray) ids = list_jobs(qmp, count > 0, error);
+        int ready = sync_mirror_count(qmp, error);
 
-        if (ids == NULL || ids->len == count) {
-            return ids != NULL;
+        if (ready < 0 || ready == (int)count) {
+            return ready >= 0;
         }
         g_usleep((gulong)POLL_MS * 1000);
     } while (q_clock_mono_ms() < end_ms);
-    return q_set_error(error, Q_ERROR_TIMEOUT, "QEMU's mirror jobs did not %s in time",
-                       count > 0 ? "start" : "exit");
+    return q_set_error(error, Q_ERROR_TIMEOUT, "QEMU's mirror jobs did not start in time");
 }
 
 bool
@@ -139,14 +123,6 @@ sync_mirror_attach(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GPtrArray *volumes
         }
     }
     return wait_for_jobs(qmp, disks->len, error);
-}
-
-int
-sync_mirror_count(Qmp *qmp, GError **error)
-{
-    g_autoptr(GPtrArray) ids = list_jobs(qmp, true, error);
-
-    return ids != NULL ? (int)ids->len : -1;
 }
 
 /* QEMU drains all disks before any transaction. */
@@ -178,17 +154,12 @@ remove_nodes(Qmp *qmp, GError **error)
     return instances != NULL;
 }
 
-/* Never with "force": QEMU then frees the job's bitmap before the guest's writes in flight have
- * completed, and crashes. Without it, a job that is ready drains the disk first. */
 bool
-sync_mirror_detach(Qmp *qmp, GError **error)
+sync_mirror_detach(uint32_t vmid, GError **error)
 {
-    g_autoptr(GPtrArray) ids = list_jobs(qmp, false, error);
+    g_autoptr(Qmp) qmp = mirror_end(vmid, JOB_PREFIX ".*", false, NULL, error)
+                             ? qmp_connect(vmid, QMP_CONNECT_MS, error)
+                             : NULL;
 
-    for (guint i = 0; ids != NULL && i < ids->len; i++) {
-        JsonObject *arguments = q_json_with_string("device", ids->pdata[i]);
-
-        qmp_do(qmp, "block-job-cancel", arguments, QMP_COMMAND_MS, NULL); /* it may have exited */
-    }
-    return ids != NULL && wait_for_jobs(qmp, 0, error) && remove_nodes(qmp, error);
+    return qmp != NULL && remove_nodes(qmp, error);
 }

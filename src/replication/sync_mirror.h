@@ -22,4 +22,4 @@ int sync_mirror_count(Qmp *qmp, GError **error);
 bool sync_mirror_drain(Qmp *qmp, GError **error);
 
 /** sync_mirror_detach: only after the relay has released the writes (Y3). Fine if there is none. */
-bool sync_mirror_detach(Qmp *qmp, GError **error);
+bool sync_mirror_detach(uint32_t vmid, GError **error);

@@ -7,9 +7,8 @@
 #include "guest/copy.h"
 #include "guest/core/volumes.h"
 #include "guest/file.h"
+#include "guest/operation/operation.h"
 #include "guest/record.h"
-#include "guest/unfinished.h"
-#include "replication/capture.h"
 #include "replication/files.h"
 #include "replication/follow.h"
 #include "replication/own_check.h"
@@ -23,7 +22,6 @@
 #include "sys/process.h"
 
 enum {
-    LOCK_MS = 2000,
     ROUNDS_MAX = 8,
     REST_BYTES = 16 * 1024 * 1024, /* a run that sends less is the last before the pause */
     TICK_MS = 50,
@@ -305,15 +303,13 @@ detach(Session *session, GError **error)
     }
     for (bool warned = false; vm_lives(session); warned = true) {
         g_autoptr(GError) cause = NULL;
-        g_autoptr(Qmp) qmp = qmp_connect(session->vmid, QMP_CONNECT_MS, &cause);
 
-        if (qmp != NULL && (!vm_lives(session) || sync_mirror_detach(qmp, &cause))) {
+        if (sync_mirror_detach(session->vmid, &cause)) {
             break;
         }
         if (!warned) {
             q_warn("VM %u: cannot remove its mirrors, retrying: %s", session->vmid, cause->message);
         }
-        g_clear_pointer(&qmp, qmp_free);
         g_usleep((gulong)CHECK_MS * 1000);
     }
     unlink(marker);
@@ -419,9 +415,12 @@ attach(Session *session, const GuestFile *file, GError **error)
     session->disks = qmp != NULL
                          ? sync_mirror_disks(qmp, guest_config_main(file->config), volumes, error)
                          : NULL;
-    return session->disks != NULL
+    g_clear_pointer(&qmp, qmp_free);
+    qmp = session->disks != NULL && operation_pause(session->vmid, error)
+              ? qmp_connect(session->vmid, QMP_CONNECT_MS, error)
+              : NULL;
+    return qmp != NULL
            && (vm_lives(session) || q_set_error(error, Q_ERROR_BUSY, "the VM was restarted"))
-           && replication_capture_pause(qmp, session->vmid, error)
            && sync_mirror_attach(qmp, session->vmid, session->disks, volumes, error);
 }
 
@@ -439,7 +438,7 @@ copy_rest(Session *session, const GuestFile *file, GError **error)
         session->bitmaps = replication_follow_bitmaps(session->follow);
         sync_relay_caught_up(session->relay, replication_follow_stream(session->follow));
     }
-    replication_capture_resume(session->vmid);
+    operation_resume(session->vmid, NULL);
     return done && replication_follow_record(session->follow, error);
 }
 
@@ -447,7 +446,8 @@ copy_rest(Session *session, const GuestFile *file, GError **error)
 static bool
 enter(Session *session, GError **error)
 {
-    g_autoptr(QFileLock) moving = guest_lock_moving(session->vmid, LOCK_MS, error);
+    GuestCall call = replication_call(session->run.cfs, session->vmid);
+    g_autoptr(Operation) moving = operation_begin(&call, OPERATION_REPLICATE, error);
     g_autofree char *marker = guest_sync_path(session->vmid, GUEST_SYNC_MIRRORED);
     g_autoptr(GuestFile) file = NULL;
     ReplicationRun run = session->run;
@@ -627,11 +627,13 @@ sync_session_run(const ReplicationRun *run, uint32_t vmid, GError **error)
     g_auto(ReplicationState) state = { 0 };
     g_autoptr(GError) cause = NULL;
     const ReplicationJob *job = run->job;
-
-    if (lock == NULL) {
+    GuestCall call = replication_call(run->cfs, vmid);
+    g_autoptr(Operation) operation =
+        lock != NULL ? operation_begin(&call, OPERATION_SYNC, error) : NULL;
+    if (operation == NULL) {
         return false;
     }
-    guest_start_wait(vmid, QMP_CONNECT_MS);
+    operation_wait_for_start(vmid, QMP_CONNECT_MS);
     guest_process(vmid, &session.qemu);
     if (job != NULL) {
         replication_read_state(job->id, &state);

@@ -1,10 +1,13 @@
 #include "replication/target_watch.h"
 #include "cfs/client.h"
+#include "guest/operation/operation.h"
 
 enum { LOOK_MS = 1000, LOOKS = 2 }; /* a membership that changes shows nodes as away for a moment */
 
 struct TargetWatch {
     char *node;
+    uint32_t vmid;
+    int has_yielded; /* atomic */
     GCancellable *cancel;
     GThread *thread;
     GMutex mutex;
@@ -31,6 +34,11 @@ look_in_thread(gpointer data)
     int away = 0;
 
     while (away < LOOKS && !wait_or_end(watch)) {
+        if (watch->vmid != 0 && operation_is_interrupted(watch->vmid)) {
+            g_atomic_int_set(&watch->has_yielded, 1);
+            away = LOOKS;
+            break;
+        }
         cfs = cfs != NULL ? cfs : cfs_client_connect("quorate-replica", NULL);
         away = cfs != NULL && cfs_node_is_away(cfs, watch->node, LOOK_MS) ? away + 1 : 0;
     }
@@ -40,12 +48,19 @@ look_in_thread(gpointer data)
     return NULL;
 }
 
+bool
+target_watch_has_yielded(TargetWatch *watch)
+{
+    return g_atomic_int_get(&watch->has_yielded) != 0;
+}
+
 TargetWatch *
-target_watch_new(const char *node, GCancellable *cancel)
+target_watch_new(const char *node, uint32_t vmid, GCancellable *cancel)
 {
     TargetWatch *watch = g_new0(TargetWatch, 1);
 
     watch->node = g_strdup(node);
+    watch->vmid = vmid;
     watch->cancel = g_object_ref(cancel);
     g_mutex_init(&watch->mutex);
     g_cond_init(&watch->ended);

@@ -1,11 +1,15 @@
 #pragma once
 #include <gio/gio.h>
+#include <stdbool.h>
+#include <stdint.h>
 
 /* Ends a run whose target has left the cluster. TCP would wait for such a node for a minute, and so
  * would the guest's other jobs. */
 typedef struct TargetWatch TargetWatch;
 
-/** target_watch_new: cancels @cancel when @node has been away for a moment, until it is freed. */
-TargetWatch *target_watch_new(const char *node, GCancellable *cancel);
+/** target_watch_new: cancels @cancel when @node has been away for a moment, until it is freed.
+ *  @vmid: if not 0, also when another operation on that VM interrupts background work */
+TargetWatch *target_watch_new(const char *node, uint32_t vmid, GCancellable *cancel);
+bool target_watch_has_yielded(TargetWatch *watch); /* it was the latter */
 void target_watch_free(TargetWatch *watch);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(TargetWatch, target_watch_free)

@@ -138,15 +138,16 @@ advance(Verifier *verifier, Run *run, const VerifyResult *result)
 }
 
 /* Every other operation on the disks comes first. */
-static QFileLock *
-lock_disks(uint32_t vmid, GError **error)
+static Operation *
+lock_disks(CfsClient *cfs, uint32_t vmid, GError **error)
 {
+    GuestCall call = replication_call(cfs, vmid);
     int64_t end_ms = q_clock_mono_ms() + YIELD_MS;
 
-    while (guest_moving_is_awaited(vmid) && q_clock_mono_ms() < end_ms) {
+    while (operation_is_awaited(vmid) && q_clock_mono_ms() < end_ms) {
         g_usleep((gulong)POLL_MS * 1000);
     }
-    return guest_lock_moving(vmid, DISKS_WAIT_MS, error);
+    return operation_begin_within(&call, OPERATION_VERIFY, DISKS_WAIT_MS, error);
 }
 
 /* A synchronous job has no next run until it has left sync. */
@@ -193,8 +194,9 @@ static bool
 try_pass(Verifier *verifier, const ReplicationRun *request, GError **error)
 {
     const ReplicationJob *job = request->job;
-    g_autoptr(QFileLock) lock =
-        !job->sync || sync_job_wait(request->cfs, job, error) ? lock_disks(job->vmid, error) : NULL;
+    g_autoptr(Operation) lock = !job->sync || sync_job_wait(request->cfs, job, error)
+                                    ? lock_disks(request->cfs, job->vmid, error)
+                                    : NULL;
     g_auto(Run) run = { .run = request, .job = job };
     g_auto(VerifyResult) result = { 0 };
 
@@ -207,13 +209,13 @@ try_pass(Verifier *verifier, const ReplicationRun *request, GError **error)
     }
     bool differs = result.blocks->len > 0;
     if (differs && result.uncertain && g_strcmp0(result.first, verifier->suspect) != 0) {
-        g_clear_pointer(&lock, q_file_unlock);
+        g_clear_pointer(&lock, operation_end);
         return make_sync_point(verifier, &run, &result, error);
     }
     if (differs && !report_differences(verifier, &run, &result, error)) {
         return false;
     }
-    g_clear_pointer(&lock, q_file_unlock);
+    g_clear_pointer(&lock, operation_end);
     if (differs && job->sync) {
         request_repair(&run);
     }
@@ -248,7 +250,7 @@ run_passes(Verifier *verifier, GError **error)
 {
     const char *target = verifier->request->job->target;
     g_autoptr(GCancellable) cancel = g_cancellable_new();
-    g_autoptr(TargetWatch) watch = target_watch_new(target, cancel);
+    g_autoptr(TargetWatch) watch = target_watch_new(target, 0, cancel);
 
     for (int failures = 0; !verifier->done;) {
         g_autoptr(GError) cause = NULL;
@@ -326,11 +328,15 @@ static void
 clean_up_vm(CfsClient *cfs, uint32_t vmid)
 {
     g_autofree char *marker = verify_marker_path(vmid);
-    g_autoptr(QFileLock) disks = guest_lock_moving(vmid, 0, NULL);
+    GuestCall call = replication_call(cfs, vmid);
+    g_autoptr(Operation) disks = operation_begin_within(&call, OPERATION_VERIFY, 0, NULL);
     g_autoptr(GuestFile) file = disks != NULL ? guest_file_read(cfs, NULL, vmid, NULL) : NULL;
     g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
 
-    if ((set != NULL && verify_pass_clean_up(set, file, NULL)) || !guest_running(vmid)) {
+    if (set != NULL) {
+        verify_pass_clean_up(set, file);
+    }
+    if (set != NULL || !guest_running(vmid)) {
         unlink(marker);
     }
 }

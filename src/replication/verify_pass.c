@@ -38,14 +38,10 @@ verify_result_clear(VerifyResult *result)
     g_clear_pointer(&result->first, g_free);
 }
 
-bool
-verify_pass_clean_up(StorageSet *set, const GuestFile *file, GError **error)
+void
+verify_pass_clean_up(StorageSet *set, const GuestFile *file)
 {
-    const GuestSection *config = guest_config_main(file->config);
-    bool done = replication_capture_tidy(file->vmid, set, config, error);
-
-    replication_capture_forget(file->vmid, set, config, BITMAP_JOB);
-    return done;
+    replication_capture_forget(file->vmid, set, guest_config_main(file->config), BITMAP_JOB);
 }
 
 /* ------------------------------------------------------------------ what must not change */
@@ -196,7 +192,7 @@ may_continue(const Pass *pass)
 {
     return pass->result->blocks->len < MISMATCHES_MAX
            && q_clock_mono_ms() - pass->started_ms < PASS_MS
-           && !guest_moving_is_awaited(pass->run->job->vmid);
+           && !operation_is_awaited(pass->run->job->vmid);
 }
 
 static bool
@@ -336,9 +332,7 @@ verify_pass(Run *run, uint64_t offset, VerifyResult *result, GError **error)
     ask.generation = BITMAP_START;
     guest_process(ask.vmid, &pass.qemu);
     ReplicationCapture *capture =
-        check_sync(&pass, error) && replication_capture_tidy(ask.vmid, ask.set, ask.config, error)
-            ? replication_capture(&ask, error)
-            : NULL;
+        check_sync(&pass, error) ? replication_capture(&ask, error) : NULL;
     if (capture == NULL) {
         return false;
     }

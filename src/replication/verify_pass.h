@@ -22,8 +22,8 @@ typedef struct {
 void verify_result_clear(VerifyResult *result);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(VerifyResult, verify_result_clear)
 
-/** verify_pass: @run has one volume. The caller holds guest_lock_moving(). */
+/** verify_pass: @run has one volume. The caller has begun OPERATION_VERIFY. */
 bool verify_pass(Run *run, uint64_t offset, VerifyResult *result, GError **error);
 
-/** verify_pass_clean_up: removes the exports and bitmaps of a pass from the VM's QEMU. */
-bool verify_pass_clean_up(StorageSet *set, const GuestFile *file, GError **error);
+/** verify_pass_clean_up: removes the bitmaps of a pass from the VM's QEMU. */
+void verify_pass_clean_up(StorageSet *set, const GuestFile *file);

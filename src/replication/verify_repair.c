@@ -2,7 +2,7 @@
 #include "replication/verify_record.h"
 #include "storage/volume.h"
 
-/* The part of a run that repairs what a verification has found. Both hold guest_lock_moving() while
+/* The part of a run that repairs what a verification has found. Each is an operation while
  * they change the record's differences. */
 
 enum { PIECE_BYTES = 2 * 1024 * 1024 };

@@ -1,15 +1,29 @@
 #pragma once
 #include "storage/storage.h"
 
-typedef void (*StorageReserved)(const char *volid, gpointer data);
-
-/**
- * storage_alloc_noted:
- * @on_reserved: (nullable): called once the volume has its name, outside the storage's lock and
- * before the image is written or its device is awaited. The allocation can still fail after that.
- *
- * As storage_alloc(), for a caller that must find the volume again if it is killed meanwhile.
+/*
+ * The names of new volumes. An entry in a VM's journal reserves its volume's name until that volume
+ * is attached or deleted, so that a cleanup never finds another volume under it.
  */
-char *storage_alloc_noted(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
-                          const char *name, const char *format, uint64_t size_bytes,
-                          StorageReserved on_reserved, gpointer data, GError **error);
+
+/** StorageRecord: called under the storage's lock with the ID of a volume that does not exist yet.
+ *  After a failure it is not created. */
+typedef bool (*StorageRecord)(const char *volid, gpointer data, GError **error);
+
+/* As storage_alloc() and storage_clone(). A linked clone's @record gets "STORAGE:NAME". */
+char *storage_alloc_recorded(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
+                             const char *name, const char *format, uint64_t size_bytes,
+                             StorageRecord record, gpointer data, GError **error);
+char *storage_clone_recorded(StorageSet *set, CfsClient *cfs, const char *volid,
+                             const char *snapshot, uint32_t vmid, StorageRecord record,
+                             gpointer data, GError **error);
+
+/** storage_next_name: (transfer full): the first "vm-VMID-disk-N" that no volume has.
+ *  @cfs: (nullable): and that is not reserved */
+char *storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **error);
+
+/** storage_choose_name: under the storage's lock. @name: (inout) (transfer full): NULL for the next
+ *  free one; it may stay NULL without a @record. Errors: Q_ERROR_EXISTS: it is taken or reserved */
+bool storage_choose_name(StorageSet *set, Storage *storage, CfsClient *cfs, uint32_t vmid,
+                         const char *format, char **name, StorageRecord record, gpointer data,
+                         GError **error);

@@ -555,13 +555,13 @@ char *
 storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const char *name,
               const char *format, uint64_t size_bytes, GError **error)
 {
-    return storage_alloc_noted(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
+    return storage_alloc_recorded(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
 }
 
 char *
-storage_alloc_noted(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
-                    const char *name, const char *format, uint64_t size_bytes,
-                    StorageReserved on_reserved, gpointer data, GError **error)
+storage_alloc_recorded(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
+                       const char *name, const char *format, uint64_t size_bytes,
+                       StorageRecord record, gpointer data, GError **error)
 {
     Storage *storage = storage_get(set, id, error);
     g_autofree char *reserved = NULL;
@@ -581,19 +581,18 @@ storage_alloc_noted(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vm
     {
         g_autoptr(StorageLock) lock =
             storage_lock(cfs, storage->section, STORAGE_LOCK_WAIT_MS, error);
+        g_autofree char *chosen = g_strdup(name);
 
-        if (lock != NULL) {
+        if (lock != NULL
+            && storage_choose_name(set, storage, cfs, vmid, wanted, &chosen, record, data, error)) {
             reserved =
-                storage->plugin->reserve(storage->section, vmid, name, wanted, size_bytes, error);
+                storage->plugin->reserve(storage->section, vmid, chosen, wanted, size_bytes, error);
         }
     }
     if (reserved == NULL) {
         return NULL;
     }
     g_autofree char *volid = g_strdup_printf("%s:%s", id, reserved);
-    if (on_reserved != NULL) {
-        on_reserved(volid, data);
-    }
     const StoragePlugin *plugin = storage->plugin;
     /* Callers write to a new volume at once: its device must be there. */
     if ((plugin->make != NULL

@@ -6,6 +6,7 @@
 #include "storage/core/volume_id.h"
 #include "storage/lock.h"
 #include "storage/plugin.h"
+#include "storage/reserve.h"
 #include "sys/process.h"
 #include "sys/space.h"
 
@@ -348,15 +349,28 @@ char *
 storage_clone(StorageSet *set, CfsClient *cfs, const char *volid, const char *snapshot,
               uint32_t vmid, GError **error)
 {
+    return storage_clone_recorded(set, cfs, volid, snapshot, vmid, NULL, NULL, error);
+}
+
+/* The plugin takes the first name that is free on the storage, reserved or not. */
+char *
+storage_clone_recorded(StorageSet *set, CfsClient *cfs, const char *volid, const char *snapshot,
+                       uint32_t vmid, StorageRecord record, gpointer data, GError **error)
+{
     g_auto(Volume) volume = { 0 };
 
     if (!open_for(set, volid, STORAGE_CAN_CLONE, snapshot, "cloned", &volume, error)) {
         return NULL;
     }
     g_autoptr(StorageLock) lock = storage_lock(cfs, volume.section, STORAGE_LOCK_WAIT_MS, error);
+    g_autofree char *next = lock != NULL && record != NULL
+                                ? storage_next_name(volume.storage, NULL, vmid, error)
+                                : NULL;
+    g_autofree char *future = g_strconcat(storage_id(volume.storage), ":", next, NULL);
     g_autofree char *name =
-        lock != NULL ? volume.plugin->clone(volume.section, volume.name, snapshot, vmid, error)
-                     : NULL;
+        lock != NULL && (record == NULL || (next != NULL && record(future, data, error)))
+            ? volume.plugin->clone(volume.section, volume.name, snapshot, vmid, error)
+            : NULL;
     return new_id(&volume, name, "cloning", error);
 }
 

@@ -45,6 +45,8 @@ guint task_watch(const char *upid, TaskEndedFunc ended, gpointer data);
  *  Q_ERROR_TIMEOUT */
 char *task_wait(const char *upid, int timeout_ms, GError **error);
 
+const char *task_own_upid(void); /* NULL: this process is not a task */
+
 bool task_running(const Upid *upid); /* that pid with those ticks lives on this node */
 
 /** task_status: (transfer full): of an ended task, by the last line of its log; never NULL. A

@@ -139,6 +139,14 @@ publish(CfsClient **cfs, const Upid *upid, const char *status)
     }
 }
 
+static char *running_as;
+
+const char *
+task_own_upid(void)
+{
+    return running_as;
+}
+
 int
 task_main(char *padding, TaskRunFunc run)
 {
@@ -154,6 +162,7 @@ task_main(char *padding, TaskRunFunc run)
     g_autofree char *text = upid_text(upid);
     g_autofree char *title = g_strconcat("quorate task run ", text, NULL);
     task_set_title(padding, title);
+    running_as = g_strdup(text);
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGTERM, on_interrupt);
     signal(SIGINT, on_interrupt);

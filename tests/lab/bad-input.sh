@@ -6,8 +6,8 @@ lab_up 3 --no-cluster
 
 # Everything that a refused command could have changed, without what the daemons write whenever they like.
 everything() {
-    on "$1" sh -c 'ls -A /etc/corosync; ls -A /var/lib/quorate | grep -vxE "making|rrd|notify|decisions|decision-record"
-        ls -A /var/lib/quorate/making 2> /dev/null; ls -R /mnt/shared /var/lib/vz
+    on "$1" sh -c 'ls -A /etc/corosync; ls -A /var/lib/quorate | grep -vxE "rrd|notify|decisions|decision-record"
+        ls -R /mnt/shared /var/lib/vz
         cd /etc/pve && find . -type f ! -name ".*" ! -name lrm_status ! -name manager_status ! -path "./priv/notify-*" \
             -exec sha256sum {} +' | sort
 }

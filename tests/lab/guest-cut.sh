@@ -113,7 +113,7 @@ node qm stop 102
 # --- rebooted -------------------------------------------------------------------------------------
 # No system in the guest answers the power button: its QEMU ends as if one had. What comes then waits for the node.
 cut_reboot() { # COMMAND, between the death of the task and that of QEMU
-    sh "qm reboot 102 --timeout 60 > /dev/null 2>&1 & until [ -e /run/quorate/still/102.reboot ]; do sleep 0.05; done
+    sh "qm reboot 102 --timeout 60 > /dev/null 2>&1 & until grep -qs effect.:.reboot /run/quorate/operations/102/*; do sleep 0.05; done
         sleep 0.5; pkill -KILL -f 'task [r]un.*qmreboot'; $1; kill \$(cat /run/qemu-server/102.pid)"
 }
 was_rebooted() { is_state 102 running && [ "$(node cat /run/qemu-server/102.pid)" != "$pid" ]; }

@@ -118,7 +118,7 @@ case_operations() {
     begin qm disk move 102 virtio0 local --bwlimit 1
     begin qm clone 103 113 --full 1 --storage local --bwlimit 1
     begin vzdump 104 --storage local --bwlimit 1
-    within 60 on node1 test -e /run/quorate/still/102.copy -a -e /run/quorate/still/103.copy &&
+    within 60 on node1 sh -c 'cd /run/quorate/operations && grep -q mirror 102/* && grep -q mirror 103/*' &&
         within 60 on node1 grep -q '^lock: backup' /etc/pve/qemu-server/104.conf
     ok "a disk move, a clone and a backup are in progress"
     cut_links; within 60 are_suspended 5; ok "all VMs are suspended"

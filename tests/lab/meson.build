@@ -17,6 +17,13 @@ foreach name : shared_lab_tests + lab_tests
 endforeach
 test('migrate-faults', find_program('migrate-faults'), args: [meson.project_build_root(), 'short'],
   suite: 'lab', priority: 2, timeout: 600)
+journal_fault = shared_module('journal-fault', 'journal_fault.c', name_prefix: '', override_options: ['b_sanitize=none'])
+test('operations', find_program('operations.sh'), args: [meson.project_build_root()], depends: journal_fault,
+  suite: 'lab', priority: 2, timeout: 900)
+foreach part : ['interrupt', 'pairs', 'failover']
+  test('operations-' + part, find_program('operations.sh'), args: [meson.project_build_root(), part], depends: journal_fault,
+    suite: 'lab-more', timeout: 3 * 3600)
+endforeach
 # Tests of the same kind that do not fit into the 30 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',

@@ -44,7 +44,7 @@ ok "it moves back alive, with what has changed since"
 is "$(guest_read 100)" "paid 17 EUR" "with its data"
 same "$(lab history --overlaps 100)" "" "it never ran twice"
 
-# Killed in the moment in which all disks are of one instant, a run leaves the guest stopped.
+# Killed in the moment in which all disks are of one instant, a run of 0.3.0 leaves the guest stopped.
 is_running() { on "$1" qm status 100 --verbose | grep -q 'qmpstatus: running'; }
 on node1 qm suspend 100 && on node1 touch /run/quorate/replication/100.paused && within 60 is_running node1
 ok "a guest that was stopped for a copy goes on, whoever has died"

@@ -1,11 +1,11 @@
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
+#include "guest/operation/operation.h"
 #include "guest/qmp.h"
 #include "guest/record.h"
 #include "ops/vm/recover.h"
 
 #define MONITOR_MS 30000
-#define LOCK_MS 10000
 
 /* ------------------------------------------------------------------ unlock */
 
@@ -21,9 +21,10 @@ unlock_run(ApiCall *call, const void *data, GError **error)
 {
     const AdminArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(QFileLock) lock =
-        cfs != NULL ? guest_lock_file(args->vmid, LOCK_MS, api_say, call, error) : NULL;
-    g_autoptr(GuestFile) file = lock != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    GuestCall guest = { .cfs = cfs, .vmid = args->vmid, .say = api_say, .data = call };
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file =
+        cfs != NULL ? operation_begin_read(&guest, OPERATION_CLEANUP, &operation, error) : NULL;
 
     if (file == NULL) {
         return NULL;

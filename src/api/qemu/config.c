@@ -14,13 +14,11 @@
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/host.h"
+#include "guest/operation/stored.h"
 #include "guest/pci.h"
-#include "guest/making.h"
 #include "guest/plug.h"
 #include "replication/files.h"
 #include "replication/volumes.h"
-
-#define LOCK_MS 10000
 
 /* ------------------------------------------------------------------ read */
 
@@ -405,7 +403,8 @@ give_state_up(Setting *setting, GError **error)
     guest_set(main, "lock", NULL);
     guest_forget_state(main, setting->change.freed);
     GuestCall guest = guest_of(setting);
-    return guest_making_write(&guest, setting->file, setting->change.freed, error);
+    return operation_write(&guest, setting->file, (OperationUpdate){ setting->change.freed },
+                           error);
 }
 
 static void
@@ -460,7 +459,8 @@ write_config(const Setting *setting, GError **error)
     GuestCall guest = guest_of(setting);
 
     return attach != NULL
-           && guest_making_write(&guest, setting->file, setting->change.freed, error);
+           && operation_write(&guest, setting->file, (OperationUpdate){ setting->change.freed },
+                              error);
 }
 
 static bool
@@ -604,10 +604,12 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     if (g_hash_table_size(args->keys) == 0 && args->delete == NULL && args->revert == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "no options specified");
     }
-    g_autoptr(QFileLock) lock = guest_lock_file(args->vmid, LOCK_MS, api_say, call, error);
-    g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;
-    g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
-    if (file == NULL) {
+    GuestCall guest = { .cfs = cfs, .vmid = args->vmid, .say = api_say, .data = call };
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file =
+        operation_begin_read(&guest, OPERATION_CONFIGURE, &operation, error);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
+    if (set == NULL) {
         return false;
     }
     Setting setting = {
@@ -624,18 +626,10 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     g_autoptr(GPtrArray) without_effect = guest_no_effect(guest_config_main(before));
     g_autoptr(GuestHold) hold = qemu_imports(args->keys) ? enter_gate(&setting, &failed) : NULL;
     if (failed != NULL || !change_config(&setting, &failed)) {
-        /* An update whose outcome is unknown may still name the new volumes: they stay. */
-        if (!g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)
-            && guest_disks_free(set, cfs, made, api_say, call) == 0) {
-            guest_making_end(args->vmid, NULL);
-        }
         return q_propagate_error(error, &failed);
     }
     g_autoptr(GuestConfig) after = guest_config_effective(file->config);
     qemu_report_no_effect(call, without_effect, guest_config_main(after), args->keys);
-    GuestCall guest = guest_of(&setting);
-    guest_disks_drop(&guest, set, freed);
-    guest_making_end(args->vmid, NULL);
     return !setting.change.running || plug_in(&setting, error);
 }
 

@@ -8,8 +8,6 @@
 #include "ops/vm/obstacles.h"
 #include "storage/storage.h"
 
-#define QEMU_LOCK_MS 10000
-
 #define QEMU_PARAM_NODE(Type) API_PARAM(Type, node, API_NODE, .doc = "Node that the VM is on.")
 #define QEMU_PARAM_VMID(Type) API_PARAM(Type, vmid, API_VMID, .doc = "VM id.")
 #define QEMU_PARAM_SKIPLOCK(Type)                                                                  \

@@ -2,14 +2,13 @@
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/core/snapshot.h"
+#include "guest/operation/operation.h"
 #include "guest/snapshot.h"
 #include "replication/claim.h"
 #include "replication/files.h"
 #include "replication/points.h"
 
 #define SNAPSHOT "/nodes/{node}/qemu/{vmid}/snapshot"
-
-enum { COPY_WAIT_MS = 20000 }; /* for a run of replication to end */
 
 typedef struct {
     char *node;
@@ -133,13 +132,14 @@ take_prepare(ApiCall *call, const void *data, GError **error)
     return true;
 }
 
-/* No snapshot goes while it is sent, and no copy is made of disks that are half rolled back. */
-static bool
-hold_copies(const GuestCall *guest, QFileLock **lock, GError **error)
+static Operation *
+begin(const GuestCall *guest, OperationKind kind, GError **error)
 {
-    return (!replication_has_jobs(guest->cfs, guest->vmid)
-            || (*lock = guest_lock_moving(guest->vmid, COPY_WAIT_MS, error)) != NULL)
-           && replica_settle_own(guest->cfs, guest->vmid, error);
+    g_autoptr(Operation) operation = operation_begin(guest, kind, error);
+
+    return operation != NULL && replica_settle_own(guest->cfs, guest->vmid, error)
+               ? g_steal_pointer(&operation)
+               : NULL;
 }
 
 static JsonNode *
@@ -147,12 +147,10 @@ take_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
     GuestCall guest;
-    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(Operation) operation = NULL;
 
     if (!qemu_guest_call(call, args->vmid, &guest, error)
-        || !(points_run_blocks_snapshot(guest.cfs, guest.vmid)
-                 ? hold_copies(&guest, &lock, error)
-                 : replica_settle_own(guest.cfs, guest.vmid, error))
+        || (operation = begin(&guest, OPERATION_SNAPSHOT, error)) == NULL
         || !guest_snapshot(&guest, args->snapname, args->description, args->vmstate, error)) {
         return NULL;
     }
@@ -203,10 +201,11 @@ delete_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
     GuestCall guest;
-    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(Operation) operation = NULL;
 
     return qemu_guest_call(call, args->vmid, &guest, error)
-                   && (args->force || hold_copies(&guest, &lock, error))
+                   && (args->force
+                       || (operation = begin(&guest, OPERATION_SNAPSHOT_DELETE, error)) != NULL)
                    && guest_snapshot_delete(&guest, args->snapname, args->force, error)
                ? q_json_node_null()
                : NULL;
@@ -242,10 +241,11 @@ rollback_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
     GuestCall guest;
-    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(Operation) operation = NULL;
 
     /* Disks that still count as a copy would be in doubt afterwards: not as a run has left them. */
-    return qemu_guest_call(call, args->vmid, &guest, error) && hold_copies(&guest, &lock, error)
+    return qemu_guest_call(call, args->vmid, &guest, error)
+                   && (operation = begin(&guest, OPERATION_ROLLBACK, error)) != NULL
                    && (guest_running(guest.vmid) || qemu_claim_disks(&guest, error))
                    && guest_rollback(&guest, args->snapname, args->start, error)
                ? q_json_node_null()
@@ -329,10 +329,11 @@ text_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
     GuestCall guest;
-    g_autoptr(QFileLock) lock = guest_lock_file(args->vmid, QEMU_LOCK_MS, api_say, call, error);
-    g_autoptr(GuestFile) file = lock != NULL && qemu_guest_call(call, args->vmid, &guest, error)
-                                    ? guest_file_read(guest.cfs, NULL, args->vmid, error)
-                                    : NULL;
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file =
+        qemu_guest_call(call, args->vmid, &guest, error)
+            ? operation_begin_read(&guest, OPERATION_CONFIGURE, &operation, error)
+            : NULL;
 
     if (file == NULL || !guest_file_check_lock(file, false, error)) {
         return NULL;

@@ -7,8 +7,8 @@
 #include "guest/core/pending.h"
 #include "guest/frozen.h"
 #include "guest/gate.h"
+#include "guest/operation/operation.h"
 #include "guest/qmp.h"
-#include "guest/unfinished.h"
 #include "stats/figures.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -515,7 +515,7 @@ read_status(ApiCall *call, uint32_t vmid, GError **error)
         return NULL;
     }
     /* Clients poll until they see "running", and then expect a VM that executes. */
-    guest_start_wait(vmid, QMP_MS);
+    operation_wait_for_start(vmid, QMP_MS);
     g_autoptr(JsonObject) answer = describe(vmid, guest_config_main(file->config));
     g_autoptr(QPropertyString) agent =
         guest_get_properties(guest_config_main(file->config), "agent", NULL);

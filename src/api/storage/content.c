@@ -5,6 +5,7 @@
 #include "api/replication/removal.h"
 #include "api/storage/storage_priv.h"
 #include "guest/file.h"
+#include "guest/operation/stored.h"
 #include "guest/release.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
@@ -619,7 +620,7 @@ free_started(ApiCall *call, const void *data, const char *upid, GError **error)
 /* A task that moves, clones or imports a disk holds this lock while it fills a volume that no
  * configuration names yet. @lock: (out): stays NULL if the volume is not the disk of a VM */
 static bool
-lock_owner(ApiCall *call, StorageSet *set, const char *volid, QFileLock **lock, GError **error)
+lock_owner(ApiCall *call, StorageSet *set, const char *volid, Operation **lock, GError **error)
 {
     uint32_t vmid = 0;
     g_autofree char *content = NULL;
@@ -628,8 +629,9 @@ lock_owner(ApiCall *call, StorageSet *set, const char *volid, QFileLock **lock, 
     if (path == NULL || vmid == 0 || g_strcmp0(content, "images") != 0) {
         return path != NULL;
     }
-    *lock = guest_lock_file(vmid, OWNER_LOCK_MS, ops_say, api_ops(call), error);
-    return *lock != NULL
+    GuestCall guest = { api_cfs(call, NULL), vmid, .say = ops_say, .data = api_ops(call) };
+    *lock = operation_begin_within(&guest, OPERATION_CLEANUP, OWNER_LOCK_MS, error);
+    return (*lock != NULL && operation_check_unreserved(guest.cfs, vmid, volid, error))
            || q_prefix_error(error, "cannot delete '%s' while a task of VM %u runs: ", volid, vmid);
 }
 
@@ -639,7 +641,7 @@ free_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autofree char *volid = cfs != NULL ? full_volid(data, error) : NULL;
     g_autoptr(StorageSet) set = volid != NULL ? storage_set_read(cfs, error) : NULL;
-    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(Operation) lock = NULL;
 
     if (set == NULL || !lock_owner(call, set, volid, &lock, error)
         || !check_unused(call, data, set, volid, error)

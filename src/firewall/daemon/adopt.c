@@ -1,6 +1,7 @@
 #include "firewall/daemon/adopt.h"
 #include <net/if.h>
 #include "guest/file.h"
+#include "guest/operation/operation.h"
 #include "guest/port_filter.h"
 #include "guest/ports.h"
 #include "sys/log.h"
@@ -26,7 +27,7 @@ fw_adopt(CfsClient *cfs, const FwNicConfig *nic, bool (*filter)(gpointer data, G
          gpointer data, GError **error)
 {
     /* The task that holds the lock may be waiting for this daemon. */
-    g_autoptr(QFileLock) lock = guest_lock_file(nic->vmid, 0, NULL, NULL, NULL);
+    g_autoptr(Operation) lock = operation_try(nic->vmid);
 
     if (lock == NULL) {
         return q_set_error(error, Q_ERROR_BUSY, "waiting for a task that holds the VM's lock");

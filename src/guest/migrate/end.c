@@ -1,7 +1,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/migrate/source_priv.h"
-#include "guest/unfinished.h"
+#include "guest/operation/operation.h"
 #include "sys/clock.h"
 
 /* When it is decided: the guest goes on here, or what is left of it here ends. */
@@ -135,7 +135,7 @@ forget_stop(const Source *source)
     g_autofree char *stopped = migrate_stopped_path(source->job->call.vmid);
     g_autofree char *paused = migrate_paused_path(source->job->call.vmid);
 
-    guest_migration_end(&source->job->call);
+    operation_forget(source->job->call.vmid, EFFECT_STREAMED, NULL);
     unlink(paused);
     if (source->view.early) {
         unlink(stopped);

@@ -56,9 +56,8 @@ typedef struct {
     bool (*send_connections)(int index, const char *lines, gpointer data, GError **error);
 } GuestMigrate;
 
-/** guest_migrate_lock: the VM's file lock. Hold it from before the list of disks to copy is made
- *  until guest_migrate() returns: the task that had the lock may have changed the disks. */
-QFileLock *guest_migrate_lock(const GuestCall *call, GError **error);
+/* Begin OPERATION_MIGRATE before the list of disks to copy is made, and end it after
+ * guest_migrate(). */
 
 /**
  * guest_migrate:

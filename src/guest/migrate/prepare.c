@@ -1,7 +1,7 @@
 #include <string.h>
 #include "guest/cpu.h"
 #include "guest/migrate/source_priv.h"
-#include "guest/unfinished.h"
+#include "guest/operation/operation.h"
 #include "sys/clock.h"
 
 /* Before anything moves: what runs here, what the target offers, and the records of it. */
@@ -39,7 +39,7 @@ look_at_state(Source *source, GError **error)
     g_autofree char *status = guest_qmp_status(source->job->call.vmid, error);
 
     source->was_running = g_strcmp0(status, "running") == 0;
-    source->paused = !source->was_running && !guest_still_is_noted(source->job->call.vmid);
+    source->paused = !source->was_running;
     return status != NULL
            && (source->was_running || g_strcmp0(status, "paused") == 0
                || q_set_error(error, Q_ERROR_CONFLICT, "VM %u is '%s': it cannot be migrated live",

@@ -2,6 +2,7 @@
 #include <unistd.h>
 #include "cfs/queries.h"
 #include "guest/migrate/migrate_priv.h"
+#include "guest/operation/operation.h"
 #include "sys/file.h"
 #include "sys/log.h"
 
@@ -78,7 +79,7 @@ give_up(const Migration *migration, const char *why)
 static void
 settle_source(CfsClient *cfs, const CfsMig *mig)
 {
-    g_autoptr(QFileLock) lock = guest_lock_file(mig->vmid, 0, NULL, NULL, NULL);
+    g_autoptr(Operation) lock = operation_try(mig->vmid);
     Migration migration = migration_of(cfs, mig, cfs_client_node(cfs));
 
     if (lock == NULL) {
@@ -92,7 +93,7 @@ settle_source(CfsClient *cfs, const CfsMig *mig)
 
 /* What waited here for the guest is gone: with its task, or with an earlier boot of this node. */
 static const char *
-why_it_cannot_arrive(CfsClient *cfs, const CfsMig *mig, QFileLock **lock)
+why_it_cannot_arrive(CfsClient *cfs, const CfsMig *mig, Operation **lock)
 {
     g_autoptr(JsonObject) state = guest_incoming_state(mig->vmid);
 
@@ -102,7 +103,7 @@ why_it_cannot_arrive(CfsClient *cfs, const CfsMig *mig, QFileLock **lock)
     if (state == NULL || strcmp(q_json_string(state, "id", ""), mig->id) != 0) {
         return NULL; /* it has not begun */
     }
-    *lock = guest_lock_file(mig->vmid, 0, NULL, NULL, NULL);
+    *lock = operation_try(mig->vmid);
     return *lock != NULL ? "the receiving task has died" : NULL;
 }
 
@@ -121,7 +122,7 @@ tell_source(uint32_t vmid, JsonObject *state, const char *word, const char *why)
 static void
 settle_waiting(CfsClient *cfs, const CfsMig *mig)
 {
-    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(Operation) lock = NULL;
     const char *why = why_it_cannot_arrive(cfs, mig, &lock);
     g_autofree char *source = why != NULL ? guest_find_node(cfs, mig->vmid, NULL) : NULL;
 
@@ -165,7 +166,7 @@ settle_target(CfsClient *cfs, const CfsRun *run)
         || !guest_process(run->vmid, &process)) {
         return;
     }
-    g_autoptr(QFileLock) lock = guest_lock_file(run->vmid, 0, NULL, NULL, NULL);
+    g_autoptr(Operation) lock = operation_try(run->vmid);
     g_autofree char *start_id = guest_process_start_id(process.pid);
     g_autoptr(GError) error = NULL;
     if (lock == NULL || g_strcmp0(start_id, run->start_id) != 0) {

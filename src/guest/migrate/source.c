@@ -3,10 +3,8 @@
 #include "guest/addresses.h"
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"
-#include "guest/making.h"
 #include "guest/migrate/source_priv.h"
-#include "guest/sync.h"
-#include "guest/unfinished.h"
+#include "guest/operation/stored.h"
 #include "sys/clock.h"
 
 /*
@@ -260,8 +258,7 @@ migrate_interruptibly(Source *source, bool running, GError **error)
 
     sigaction(SIGTERM, &on, &old_term);
     sigaction(SIGINT, &on, &old_int);
-    bool moved = check_obstacles(source, running, error)
-                 && guest_copies_settle(&source->job->call, source->file, error) && is_wanted(error)
+    bool moved = check_obstacles(source, running, error) && is_wanted(error)
                  && (running ? migrate_running(source, error) : migrate_stopped(source, error));
     if (thread != NULL) {
         g_atomic_int_set(&watch.over, 1);
@@ -292,25 +289,13 @@ try_to_move(Source *source, bool running, GError **error)
     return q_propagate_error(error, &failed);
 }
 
-QFileLock *
-guest_migrate_lock(const GuestCall *call, GError **error)
-{
-    return guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-}
-
 bool
 guest_migrate(const GuestMigrate *job, GError **error)
 {
     const GuestCall *call = &job->call;
     /* Not "gone" before it is seen to be: what is left of a QEMU that is gone gets killed. */
     g_auto(Source) source = { .job = job, .view.qemu = MIGRATION_QEMU_NONE };
-    g_autoptr(QFileLock) unmirrored = guest_sync_suspend(call->vmid, "a migration", error);
-    g_autoptr(QFileLock) moving =
-        unmirrored != NULL ? guest_lock_moving(call->vmid, GUEST_MOVING_MS, error) : NULL;
 
-    if (moving == NULL) {
-        return false;
-    }
     source.id = g_uuid_string_random();
     source.migration = (Migration){ .cfs = call->cfs,
                                     .vmid = call->vmid,
@@ -319,13 +304,12 @@ guest_migrate(const GuestMigrate *job, GError **error)
                                     .source = cfs_client_node(call->cfs),
                                     .target = job->target,
                                     .volumes = job->volumes };
-    guest_making_settle(call);
     source.file = guest_file_read(call->cfs, NULL, call->vmid, error);
     if (source.file == NULL || !guest_file_check_lock(source.file, false, error)) {
         return false;
     }
     bool running = guest_running(call->vmid);
-    guest_reboot_end(call->vmid);
+    operation_cancel_reboot(call->vmid);
     migrate_stamp(call, "starting migration of VM %u to node '%s'%s%s%s", call->vmid, job->target,
                   job->address != NULL ? " (" : "", job->address != NULL ? job->address : "",
                   job->address != NULL ? ")" : "");

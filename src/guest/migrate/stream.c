@@ -1,7 +1,7 @@
 #include <unistd.h>
 #include "guest/migrate/channels.h"
 #include "guest/migrate/source_priv.h"
-#include "guest/unfinished.h"
+#include "guest/operation/operation.h"
 #include "guest/writes.h"
 #include "sys/clock.h"
 
@@ -107,13 +107,15 @@ bool
 migrate_begin_stream(Source *source, GError **error)
 {
     const GuestCall *call = &source->job->call;
-    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
+    Effect streamed = { EFFECT_STREAMED, .subject = source->paused ? "paused" : "running" };
+    g_autoptr(Qmp) qmp = operation_record(call->vmid, &streamed, error)
+                             ? qmp_connect(call->vmid, QMP_CONNECT_MS, error)
+                             : NULL;
     g_autofree char *stopped = migrate_stopped_path(call->vmid);
     g_autofree char *paused = migrate_paused_path(call->vmid);
 
     unlink(stopped); /* of an earlier one */
     unlink(paused);
-    guest_migration_begin(call, source->paused);
     choose_downtime(source);
     if (qmp == NULL || !set_parameters(source, qmp, error)
         || (source->paused && !q_file_write_atomic(paused, "", 0, 0600, error))

@@ -39,7 +39,7 @@ target_clear(Target *target)
     channels_receiver_free(target->channels);
     g_free(target->outside);
     g_free(target->source_start);
-    g_clear_pointer(&target->lock, q_file_unlock);
+    g_clear_pointer(&target->lock, operation_end);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Target, target_clear)
 
@@ -623,7 +623,7 @@ incoming(Target *target, GError **error)
 {
     const GuestCall *call = &target->job->call;
 
-    target->lock = guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
+    target->lock = operation_begin(call, OPERATION_INCOMING, error);
     if (target->lock == NULL) {
         return false;
     }
@@ -672,7 +672,7 @@ guest_incoming(const GuestIncoming *job, GError **error)
     g_autoptr(GError) failed = NULL;
 
     if (incoming(&target, &failed)) {
-        g_clear_pointer(&target.lock, q_file_unlock);
+        g_clear_pointer(&target.lock, operation_end);
         if (job->volumes != NULL) {
             guest_agent_trim(&job->call);
         }

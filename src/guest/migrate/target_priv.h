@@ -15,7 +15,7 @@ typedef struct {
     GuestConfig *config;
     GuestBuild build;
     char *outside, *source_start;
-    QFileLock *lock;
+    Operation *lock;
     Qmp *qmp;
     int port;
     ChannelsReceiver *channels; /* (nullable) */

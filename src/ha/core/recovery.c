@@ -1,4 +1,5 @@
 #include "ha/core/crm_priv.h"
+#include "guest/operation/core/table.h"
 #include "ha/core/group_plan.h"
 #include "ha/core/order.h"
 #include "ha/core/proof.h"
@@ -100,21 +101,15 @@ service_is_proven_dead(HaRound *round, const HaService *service)
 static void
 clear_leftover_lock(HaRound *round, HaService *service, HaConfig *config)
 {
-    static const char *const leftovers[] = { "backup",          "mounted",    "migrate",
-                                             "clone",           "rollback",   "snapshot",
-                                             "snapshot-delete", "suspending", "suspended" };
-
-    for (size_t i = 0; config->lock != NULL && i < G_N_ELEMENTS(leftovers); i++) {
-        if (!g_str_equal(config->lock, leftovers[i]))
-            continue;
-        round_emit(round, ha_event_new(HA_EVENT_LEFTOVER_LOCK_REMOVED, HA_F_LOCK, config->lock,
-                                       HA_F_SID, service->sid, HA_F_END));
-        HaChange *change = ha_commit_add(round->commit, HA_CHANGE_CLEAR_LOCK, service->sid);
-        change->text = g_strdup(config->lock);
-        change->from = g_strdup(config->node);
-        change->version = config->version;
-        g_clear_pointer(&config->lock, g_free);
-    }
+    if (config->lock == NULL || !operation_lock_is_cleared(config->lock))
+        return;
+    round_emit(round, ha_event_new(HA_EVENT_LEFTOVER_LOCK_REMOVED, HA_F_LOCK, config->lock,
+                                   HA_F_SID, service->sid, HA_F_END));
+    HaChange *change = ha_commit_add(round->commit, HA_CHANGE_CLEAR_LOCK, service->sid);
+    change->text = g_strdup(config->lock);
+    change->from = g_strdup(config->node);
+    change->version = config->version;
+    g_clear_pointer(&config->lock, g_free);
 }
 
 static void

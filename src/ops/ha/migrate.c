@@ -2,8 +2,8 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/backup_lock.h"
 #include "guest/file.h"
+#include "guest/operation/operation.h"
 #include "ops/ha/request.h"
 #include "sys/clock.h"
 #include "sys/process.h"
@@ -239,7 +239,7 @@ ha_migrate(Ops *ops, uint32_t vmid, const VmMigrate *options, GError **error)
         return false;
     }
     /* HA would cancel the backup, which only its own migrations may do. */
-    if (guest_backup_worker(vmid) != 0) {
+    if (operation_worker(vmid, OPERATION_BACKUP) != 0) {
         return q_set_error(error, Q_ERROR_BUSY,
                            "VM is locked (backup): wait for the backup, or cancel it with "
                            "ha-manager migrate");

@@ -10,14 +10,12 @@
 #include "guest/disks.h"
 #include "guest/hold.h"
 #include "guest/host.h"
-#include "guest/making.h"
+#include "guest/operation/stored.h"
 #include "ops/cluster/tree.h"
 #include "ops/vm/config.h"
 #include "replication/store.h"
 #include "sys/clock.h"
 #include "sys/stop.h"
-
-#define LOCK_MS 5000
 
 bool
 vm_check_vacant(Ops *ops, uint32_t vmid, GError **error)
@@ -69,17 +67,16 @@ make_folder(Creating *creating, GError **error)
 
 /* The id is taken in the cluster before anything is made for it: two who want it cannot both. */
 static bool
-reserve(Creating *creating, GError **error)
+reserve(Creating *creating, const GuestCall *guest, GError **error)
 {
-    static const char text_of_new[] = "lock: create\n";
     g_autoptr(GError) failed = NULL;
 
     creating->path = guest_file_path(creating->ops->node, creating->args->vmid);
-    bool made = cfs_write(creating->cfs, creating->path, text_of_new, CFS_ABSENT, &failed);
+    bool made = operation_reserve_vm(guest, "create", &failed);
     if (!made && g_error_matches(failed, Q_ERROR, Q_ERROR_NOT_FOUND)
         && make_folder(creating, NULL)) {
         g_clear_error(&failed);
-        made = cfs_write(creating->cfs, creating->path, text_of_new, CFS_ABSENT, &failed);
+        made = operation_reserve_vm(guest, "create", &failed);
     }
     if (!made) {
         if (failed->code == Q_ERROR_EXISTS || failed->code == Q_ERROR_CONFLICT) {
@@ -190,57 +187,19 @@ fill(Creating *creating, GError **error)
                                     creating->path, creating->version, text, error);
 }
 
-/* Nothing stays of a creation that failed, unless its last update may still happen (S14). */
-static void
-undo(Creating *creating, const GError *failed)
-{
-    g_autoptr(CfsTxn) txn = cfs_txn_new();
-    g_autoptr(GError) error = NULL;
-
-    if (g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)) {
-        ops_warn(creating->ops, "it is unknown whether VM %u was created: check with qm config %u",
-                 creating->args->vmid, creating->args->vmid);
-        return;
-    }
-    if (guest_disks_free(creating->set, creating->cfs, creating->made, ops_say, creating->ops)
-        > 0) {
-        return; /* the node retries, as after a command that was killed */
-    }
-    cfs_txn_if_version(txn, creating->path, creating->version);
-    cfs_txn_remove(txn, creating->path);
-    if (!cfs_txn_commit(creating->cfs, g_steal_pointer(&txn), NULL, &error)) {
-        ops_warn(creating->ops, "'%s' stays behind: %s", creating->path, error->message);
-        return;
-    }
-    guest_making_end(creating->args->vmid, NULL);
-}
-
 static bool
-create(Creating *creating, GError **error)
+create(Creating *creating, const GuestCall *guest, GError **error)
 {
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(creating->args->vmid, LOCK_MS, ops_say, creating->ops, error);
-    GuestCall guest;
+    g_autoptr(Operation) operation = operation_begin(guest, OPERATION_CREATE, error);
+    bool needs_hold = creating->args->fill != NULL || qemu_imports(creating->args->keys);
 
-    if (lock == NULL || !vm_check_vacant(creating->ops, creating->args->vmid, error)
-        || !replica_abandon(creating->cfs, creating->args->vmid, error)
-        || !ops_guest_call(creating->ops, creating->args->vmid, &guest, error)) {
+    if (operation == NULL || !vm_check_vacant(creating->ops, guest->vmid, error)
+        || !replica_abandon(creating->cfs, guest->vmid, error)
+        || !reserve(creating, guest, error)) {
         return false;
     }
-    guest_making(&guest, NULL);
-    if (!reserve(creating, error)) {
-        return false;
-    }
-    g_autoptr(GError) failed = NULL;
-    g_autoptr(GuestHold) hold = creating->args->fill != NULL || qemu_imports(creating->args->keys)
-                                    ? guest_hold_take(&guest, &failed)
-                                    : NULL;
-    if (failed != NULL || !fill(creating, &failed)) {
-        undo(creating, failed);
-        return q_propagate_error(error, &failed);
-    }
-    guest_making_end(creating->args->vmid, NULL);
-    return true;
+    g_autoptr(GuestHold) hold = needs_hold ? guest_hold_take(guest, error) : NULL;
+    return (hold != NULL || !needs_hold) && fill(creating, error);
 }
 
 bool
@@ -255,7 +214,7 @@ vm_create(Ops *ops, const VmCreate *args, GError **error)
     g_autoptr(StorageSet) set = storage_set_read(guest.cfs, error);
     Creating creating = { .ops = ops, .args = args, .cfs = guest.cfs, .set = set, .made = made };
     q_stop_hold(); /* who is stopped in the middle undoes it */
-    bool done = set != NULL && create(&creating, error);
+    bool done = set != NULL && create(&creating, &guest, error);
     q_stop_release();
     g_free(creating.path);
     if (!done) {

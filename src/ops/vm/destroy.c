@@ -3,7 +3,7 @@
 #include "backup/jobs.h"
 #include "guest/disks.h"
 #include "guest/gate.h"
-#include "guest/making.h"
+#include "guest/operation/stored.h"
 #include "guest/record.h"
 #include "guest/release.h"
 #include "ops/ha/files.h"
@@ -11,8 +11,6 @@
 #include "ops/vm/retained.h"
 #include "replication/files.h"
 #include "replication/stale.h"
-
-#define DESTROY_LOCK_MS 10000
 
 /* A VM stays as long as another one uses one of its volumes, also as the base of a linked clone. */
 static bool
@@ -130,13 +128,15 @@ clear_own_record(CfsClient *cfs, uint32_t vmid, GError **error)
 bool
 vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
 {
-    CfsClient *cfs = ops_cfs(ops, error);
-    g_autoptr(QFileLock) lock =
-        cfs != NULL ? guest_lock_file(args->vmid, DESTROY_LOCK_MS, ops_say, ops, error) : NULL;
-    g_autoptr(GuestFile) file = lock != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
-    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
     uint32_t vmid = args->vmid;
-    GuestCall guest;
+    GuestCall guest = { 0 };
+    g_autoptr(Operation) operation = NULL;
+    g_autoptr(GuestFile) file =
+        ops_guest_call(ops, vmid, &guest, error)
+            ? operation_begin_read(&guest, OPERATION_DESTROY, &operation, error)
+            : NULL;
+    CfsClient *cfs = guest.cfs;
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
 
     if (set == NULL || !vm_destroy_check(args, cfs, file, error)
         || !mark_destroyed(cfs, file, error) || !clear_own_record(cfs, vmid, error)) {
@@ -146,9 +146,6 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     if (guest_disks_free(set, cfs, owned, ops_say, ops) > 0) {
         ops_warn(ops, "some disks of VM %u remain. Delete them later with: pvesm free VOLUME",
                  vmid);
-    }
-    if (ops_guest_call(ops, vmid, &guest, NULL)) {
-        guest_making_free(&guest, set, file);
     }
     if (args->unreferenced) {
         free_unreferenced(ops, cfs, set, vmid);

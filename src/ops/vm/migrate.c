@@ -3,6 +3,7 @@
 #include <string.h>
 #include "cfs/datacenter.h"
 #include "guest/migrate/migrate.h"
+#include "guest/operation/operation.h"
 #include "ops/bandwidth.h"
 #include "ops/stream_network.h"
 #include "replication/move.h"
@@ -115,9 +116,9 @@ blame_clock(CfsClient *cfs, const char *node, GError **error)
 bool
 vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **error)
 {
-    g_autoptr(QFileLock) lock = guest_migrate_lock(guest, error);
+    g_autoptr(Operation) operation = operation_begin(guest, OPERATION_MIGRATE, error);
 
-    if (lock == NULL) {
+    if (operation == NULL) {
         return false;
     }
     const char *target = options->target, *network = options->network;
@@ -168,7 +169,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
     job.copy_data = move;
     job.volumes = move != NULL ? replication_move_names(move) : NULL;
     bool moved = guest_migrate(&job, &failed);
-    g_clear_pointer(&lock, q_file_unlock);
+    g_clear_pointer(&operation, operation_end);
     if (move != NULL) {
         /* Not known: whoever it belongs to needs its disks. */
         bool unknown = g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN);

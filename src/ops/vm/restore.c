@@ -11,7 +11,7 @@
 #include "guest/disks.h"
 #include "guest/history.h"
 #include "guest/hold.h"
-#include "guest/making.h"
+#include "guest/operation/stored.h"
 #include "guest/release.h"
 #include "ops/cluster/tree.h"
 #include "ops/vm/config.h"
@@ -171,8 +171,8 @@ allocate(Restore *restore, const RestoreDisk *disk, GError **error)
     VmRestorePlan *plan = restore->plan;
     uint64_t bytes =
         (disk->device->size_bytes + SIZE_UNIT_BYTES - 1) / SIZE_UNIT_BYTES * SIZE_UNIT_BYTES;
-    char *volume =
-        guest_making_alloc(&restore->guest, plan->set, disk->storage, disk->format, bytes, error);
+    char *volume = operation_alloc(&restore->guest, plan->set, disk->storage, NULL, disk->format,
+                                   bytes, error);
 
     if (volume == NULL) {
         q_prefix_error(error, "%s: ", disk->key);
@@ -236,7 +236,9 @@ commit(const Restore *restore, const char *path, uint64_t version, GError **erro
         cfs_txn_write(txn, firewall, contents->firewall);
     }
     cfs_txn_write(txn, path, text);
-    if (!cfs_txn_commit(restore->guest.cfs, g_steal_pointer(&txn), NULL, error)) {
+    if (!operation_amend(restore->guest.cfs, txn, restore->guest.vmid, text,
+                         (OperationUpdate){ restore->obsolete }, NULL, error)
+        || !cfs_txn_commit(restore->guest.cfs, g_steal_pointer(&txn), NULL, error)) {
         return false;
     }
     guest_addresses_prepare(&restore->guest); /* a lack of addresses must not fail a restore */
@@ -338,7 +340,6 @@ remove_old_state(const Restore *restore)
     for (guint i = 0; i < snapshots->len; i++) {
         remove_old_snapshot(restore, snapshots->pdata[i]);
     }
-    guest_disks_drop(&restore->guest, plan->set, restore->obsolete);
     for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
 
@@ -348,14 +349,9 @@ remove_old_state(const Restore *restore)
     }
 }
 
-/* If this process dies, the node deletes whichever noted volumes the configuration does not name:
- * the new ones before the switch, the obsolete ones after it. */
 static bool
 switch_volumes(Restore *restore, const GuestFile *file, GError **error)
 {
-    for (guint i = 0; i < restore->obsolete->len; i++) {
-        guest_making(&restore->guest, restore->obsolete->pdata[i]);
-    }
     CfsClient *cfs = restore->guest.cfs;
     bool is_tracked = own_disks_are_tracked(cfs, file->vmid);
     DataPosition from = is_tracked ? own_disks_position(cfs, file->vmid) : (DataPosition){ 0 };
@@ -390,32 +386,21 @@ replace_vm(Restore *restore, GError **error)
 {
     const GuestCall *guest = &restore->guest;
     g_autoptr(GPtrArray) made = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(guest->vmid, LOCK_WAIT_MS, guest->say, guest->data, error);
-    g_autoptr(QFileLock) moving =
-        lock != NULL ? guest_lock_moving(guest->vmid, REPLICATION_WAIT_MS, error) : NULL;
+    g_autoptr(Operation) operation = operation_begin(guest, OPERATION_RESTORE, error);
     restore->guest.replaces_disks = true;
-    g_autoptr(GuestHold) hold = moving != NULL && replica_settle_own(guest->cfs, guest->vmid, error)
-                                    ? guest_hold_take(guest, error)
-                                    : NULL;
+    g_autoptr(GuestHold) hold =
+        operation != NULL && replica_settle_own(guest->cfs, guest->vmid, error)
+            ? guest_hold_take(guest, error)
+            : NULL;
     g_autoptr(GuestFile) file = hold != NULL ? read_unchanged(restore, error) : NULL;
-    g_autoptr(GError) failure = NULL;
 
-    if (file == NULL) {
+    restore->made = made;
+    if (file == NULL || !prepare_config(restore, error) || !sort_old_volumes(restore, error)
+        || !restore_disks(restore, error) || !switch_volumes(restore, file, error)) {
         return false;
     }
-    restore->made = made;
-    if (prepare_config(restore, &failure) && sort_old_volumes(restore, &failure)
-        && restore_disks(restore, &failure) && switch_volumes(restore, file, &failure)) {
-        remove_old_state(restore);
-        guest_making_end(guest->vmid, NULL);
-        return true;
-    }
-    if (failure->code != Q_ERROR_UNKNOWN
-        && guest_disks_free(restore->plan->set, guest->cfs, made, guest->say, guest->data) == 0) {
-        guest_making_end(guest->vmid, NULL);
-    }
-    return q_propagate_error(error, &failure);
+    remove_old_state(restore);
+    return true;
 }
 
 /* ------------------------------------------------------------------ all of it */

@@ -2,7 +2,7 @@
 #include "../replication/place.h"
 #include "cfs/datacenter.h"
 #include "guest/import_hold.h"
-#include "guest/unfinished.h"
+#include "guest/operation/operation.h"
 #include "ops/bandwidth.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
@@ -226,8 +226,8 @@ test_import_keeps_half_snapshot(void)
     cfs_txn_write(txn, IMPORT_STATE_FILE, IMPORT_HELD "\n");
     cfs_txn_write(txn, path, "lock: snapshot\n\n[daily]\nsnapstate: prepare\n");
     g_assert_true(cfs_txn_commit(ops.cfs, txn, NULL, NULL));
-    guest_unfinished_settle(ops.cfs);
-    g_assert_false(g_file_test(Q_RUN_DIR "/still/190.removed", G_FILE_TEST_EXISTS));
+    operation_recover_all(ops.cfs);
+    g_assert_false(g_file_test(Q_RUN_DIR "/operations/retries/190.snapshot", G_FILE_TEST_EXISTS));
 
     txn = cfs_txn_new();
     cfs_txn_remove(txn, path);

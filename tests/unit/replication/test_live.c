@@ -4,6 +4,7 @@
 #include <sys/syscall.h>
 #include <sys/un.h>
 #include <sys/wait.h>
+#include "guest/operation/operation.h"
 #include "replication/live.h"
 #include "replication/stream.h"
 #include "sys/paths.h"
@@ -312,6 +313,7 @@ main(int argc, char **argv)
         g_print("1..0 # SKIP a mount namespace needs root\n");
         return 77;
     }
+    g_autoptr(Operation) operation = operation_begin_recovery(&(GuestCall){ .vmid = 100 });
     g_test_add_func("/live/busy-disk", test_busy_disk);
     g_test_add_func("/live/instant", test_instant);
     g_test_add_func("/live/thread", test_thread);

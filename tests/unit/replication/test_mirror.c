@@ -1,7 +1,8 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include "guest/copy.h"
+#include "guest/operation/mirror.h"
+#include "guest/operation/operation.h"
 #include "replication/sync_mirror.h"
 #include "sys/paths.h"
 #include "place.h"
@@ -25,7 +26,8 @@ run_qemu(void)
         execlp("qemu-system-x86_64", "qemu-system-x86_64", "-M", "none", "-nodefaults", "-display",
                "none", "-drive", "if=none,id=disk,driver=null-co,latency-ns=500000000," SIZE,
                "-blockdev", "null-co,node-name=target," SIZE, "-qmp",
-               "unix:" Q_GUEST_RUN_DIR "/100.qmp-own,server=on,wait=off", NULL);
+               "unix:" Q_GUEST_RUN_DIR "/100.qmp-own,server=on,wait=off", "-pidfile",
+               Q_GUEST_RUN_DIR "/100.pid", NULL);
         _exit(1);
     }
     return pid;
@@ -60,18 +62,18 @@ detach_ready(Qmp *qmp)
         g_usleep((gulong)LOOK_MS * 1000);
     }
     start_write(qmp);
-    g_assert_true(sync_mirror_detach(qmp, NULL));
+    qmp_free(qmp);
+    g_assert_true(sync_mirror_detach(100, NULL));
 }
 
 static void
 cancel_unready(Qmp *qmp)
 {
-    GuestCall call = { .vmid = 100 };
-
     start_mirror(qmp, "mirror-scsi0", "full");
     g_usleep(G_USEC_PER_SEC); /* the first background copy ends, and the next waits for the limit */
     start_write(qmp);
-    g_assert_true(guest_mirror_end(&(GuestCopy){ .call = &call, .qmp = qmp }, "scsi0", NULL));
+    qmp_free(qmp);
+    g_assert_true(mirror_end(100, "mirror-scsi0", false, NULL, NULL));
 }
 
 static void
@@ -84,9 +86,10 @@ check_survives(void (*end_mirror)(Qmp *qmp))
         return;
     }
     pid_t qemu = run_qemu();
-    g_autoptr(Qmp) qmp = connect_to_qemu();
+    g_autoptr(Operation) operation = operation_begin_recovery(&(GuestCall){ .vmid = 100 });
 
-    end_mirror(qmp);
+    end_mirror(connect_to_qemu());
+    g_autoptr(Qmp) qmp = connect_to_qemu();
     g_autoptr(JsonNode) jobs = qmp_command(qmp, "query-block-jobs", NULL, QMP_COMMAND_MS, NULL);
     g_autofree char *status = qmp_status(qmp, QMP_COMMAND_MS, NULL);
     g_assert_cmpstr(status, ==, "running");

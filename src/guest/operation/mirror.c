@@ -1,0 +1,138 @@
+#include "guest/operation/mirror.h"
+#include <string.h>
+#include "guest/operation/operation.h"
+#include "sys/clock.h"
+
+enum { END_MS = 60000, POLL_FIRST_MS = 1, POLL_MAX_MS = 100 };
+
+bool
+mirror_start(Qmp *qmp, JsonObject *target, const MirrorOptions *options, GError **error)
+{
+    g_autofree char *device = g_strconcat("drive-", options->key, NULL);
+    g_autoptr(JsonObject) job = q_json_with_string("job-id", options->id);
+
+    json_object_set_string_member(job, "device", device);
+    json_object_set_string_member(job, "target", q_json_string(target, "node-name", ""));
+    q_json_set_optional(job, "replaces", options->replaces);
+    json_object_set_string_member(job, "sync", options->sync != NULL ? options->sync : "none");
+    json_object_set_string_member(job, "copy-mode", "write-blocking");
+    json_object_set_boolean_member(job, "auto-dismiss", FALSE);
+    json_object_set_int_member(job, "speed", options->bytes_s);
+    json_object_set_int_member(job, "granularity", options->granule_bytes);
+    json_object_set_int_member(job, "buf-size", options->buffer_bytes);
+    return qmp_do(qmp, "blockdev-add", target, QMP_COMMAND_MS, error)
+           && qmp_do(qmp, "blockdev-mirror", g_steal_pointer(&job), QMP_COMMAND_MS, error);
+}
+
+GPtrArray *
+mirror_list(Qmp *qmp, const char *pattern, GError **error)
+{
+    g_autoptr(JsonNode) answer = qmp_command(qmp, "query-block-jobs", NULL, QMP_COMMAND_MS, error);
+    JsonArray *rows = q_json_rows(answer);
+    GPtrArray *jobs =
+        answer != NULL ? g_ptr_array_new_with_free_func((GDestroyNotify)json_object_unref) : NULL;
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *job = json_array_get_object_element(rows, i);
+
+        if (q_matches(pattern, q_json_string(job, "device", ""))) {
+            g_ptr_array_add(jobs, json_object_ref(job));
+        }
+    }
+    return jobs;
+}
+
+static bool
+has_status(JsonObject *job, const char *words)
+{
+    return q_is_word_of(words, q_json_string(job, "status", ""));
+}
+
+const char *
+mirror_failure(JsonObject *job)
+{
+    const char *io = q_json_string(job, "io-status", "ok");
+
+    return q_json_string(job, "error", strcmp(io, "ok") != 0 ? io : NULL);
+}
+
+bool
+mirror_is_ready(JsonObject *job)
+{
+    return has_status(job, "ready standby") && mirror_failure(job) == NULL;
+}
+
+/* Never with "force": QEMU then frees the job's bitmap before the guest's writes in flight have
+ * completed, and crashes. @told: the jobs that have had their command. @left: (out): all others */
+static bool
+advance(uint32_t vmid, const char *pattern, bool pivot, GHashTable *told, char **failure,
+        guint *left, GError **error)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+    g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, pattern, error) : NULL;
+
+    *left = 0;
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        JsonObject *job = jobs->pdata[i];
+        const char *id = q_json_string(job, "device", "");
+
+        if (has_status(job, "concluded")) {
+            *failure = *failure != NULL ? *failure : g_strdup(mirror_failure(job));
+            *left += !qmp_do(qmp, "block-job-dismiss", q_json_with_string("id", id), QMP_COMMAND_MS,
+                             NULL);
+            continue;
+        }
+        (*left)++;
+        /* QEMU refuses while the job changes its state: the next round asks again. */
+        if (!g_hash_table_contains(told, id)
+            && has_status(job, "created running paused ready standby")
+            && qmp_do(qmp,
+                      pivot && mirror_is_ready(job) ? "block-job-complete" : "block-job-cancel",
+                      q_json_with_string("device", id), QMP_COMMAND_MS, NULL)) {
+            g_hash_table_add(told, g_strdup(id));
+        }
+    }
+    return jobs != NULL;
+}
+
+/* QEMU treats the cancellation of a job that is not ready as forced. A pause completes the writes
+ * in flight first. */
+static bool
+pause_if_unready(uint32_t vmid, const char *pattern, bool *paused, char **failure, GError **error)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+    g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, pattern, error) : NULL;
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        *paused = *paused || has_status(jobs->pdata[i], "created running paused");
+    }
+    *failure = *paused ? g_strdup("it was cancelled") : NULL;
+    g_clear_pointer(&qmp, qmp_free);
+    return jobs != NULL && (!*paused || operation_pause(vmid, error));
+}
+
+bool
+mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, GError **error)
+{
+    g_autoptr(GHashTable) told = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    int64_t deadline_ms = q_clock_mono_ms() + END_MS;
+    g_autofree char *why = NULL;
+    bool paused = false;
+    bool done = pause_if_unready(vmid, pattern, &paused, &why, error);
+    guint left = 1;
+
+    for (int poll_ms = POLL_FIRST_MS; done && left > 0; poll_ms = MIN(2 * poll_ms, POLL_MAX_MS)) {
+        done =
+            advance(vmid, pattern, pivot, told, &why, &left, error)
+            && (left == 0 || q_clock_mono_ms() < deadline_ms
+                || q_set_error(error, Q_ERROR_TIMEOUT, "QEMU's mirror job did not exit in time"));
+        g_usleep(done && left > 0 ? poll_ms * 1000UL : 0);
+    }
+    if (paused) {
+        operation_resume(vmid, NULL);
+    }
+    if (failure != NULL) {
+        *failure = g_steal_pointer(&why);
+    }
+    return done;
+}

@@ -1,0 +1,35 @@
+#pragma once
+#include "guest/qmp.h"
+
+/*
+ * QEMU's mirror jobs, for disk copies and for synchronous replication. They are write-blocking: a
+ * write that the guest sees completed is on both sides. A job stays in QEMU until mirror_end(), so
+ * its result does not depend on a connection to the monitor.
+ */
+typedef struct {
+    const char *id;
+    const char *key;      /* the drive */
+    const char *replaces; /* (nullable): the node that a pivot replaces */
+    const char *sync;     /* what is copied: "full" or "top"; NULL: only new writes */
+    int64_t bytes_s;      /* 0: no limit */
+    int64_t granule_bytes, buffer_bytes; /* 0: QEMU's default */
+} MirrorOptions;
+
+/** mirror_start: @target: (transfer full): the arguments of blockdev-add */
+bool mirror_start(Qmp *qmp, JsonObject *target, const MirrorOptions *options, GError **error);
+
+/** mirror_list: (transfer full) (element-type JsonObject): the rows of query-block-jobs whose ID
+ *  matches the regular expression @pattern. */
+GPtrArray *mirror_list(Qmp *qmp, const char *pattern, GError **error);
+bool mirror_is_ready(JsonObject *job);
+const char *mirror_failure(JsonObject *job); /* (nullable) */
+
+/**
+ * mirror_end:
+ * @pivot: the drive continues on the target of a job that is ready
+ * @failure: (out) (optional) (transfer full): why a target is not complete
+ *
+ * Ends the jobs that match @pattern, if there are any. Their targets stay open. Call it without a
+ * connection to the monitor. Returns: false if one may still run
+ */
+bool mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, GError **error);

@@ -1,0 +1,43 @@
+#pragma once
+#include "guest/operation/operation.h"
+#include "storage/storage.h"
+
+/*
+ * Effects on volumes and lock words. Their entries are in /etc/pve, so they follow the VM, and the
+ * update that commits the configuration removes them. All calls are for the running operation.
+ */
+
+/** operation_store: commits the entry. Do not cause @effect after a failure. */
+bool operation_store(const GuestCall *call, const Effect *effect, GError **error);
+
+/** operation_alloc: storage_alloc() of a volume that is deleted unless the configuration comes to
+ *  name it. @name: (nullable): the next free one. Returns: (transfer full): the volume ID */
+char *operation_alloc(const GuestCall *call, StorageSet *set, const char *storage, const char *name,
+                      const char *format, uint64_t size_bytes, GError **error);
+
+/** operation_link: likewise for storage_clone(). */
+char *operation_link(const GuestCall *call, StorageSet *set, const char *base, const char *snapshot,
+                     GError **error);
+
+/* What an update of a VM's configuration adds to its journal. */
+typedef struct {
+    GPtrArray *dropped;  /* (nullable): volumes that it ceases to name, to be deleted */
+    const Effect *begun; /* (nullable): an effect that it causes itself */
+} OperationUpdate;
+
+/** operation_amend: for every @txn that writes @text as the configuration of VM @vmid.
+ *  @version: (out) (optional): of the journal that was read */
+bool operation_amend(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const char *text,
+                     OperationUpdate update, uint64_t *version, GError **error);
+bool operation_journal_has_changed(CfsClient *cfs, uint32_t vmid, uint64_t version);
+
+/** operation_write: guest_file_write() with @update. */
+bool operation_write(const GuestCall *call, GuestFile *file, OperationUpdate update,
+                     GError **error);
+
+/** operation_reserve_vm: creates the VM's configuration with only `lock: @word`. The VM is removed
+ *  unless that lock is removed. */
+bool operation_reserve_vm(const GuestCall *call, const char *word, GError **error);
+
+/** operation_check_unreserved: Errors: Q_ERROR_BUSY: an operation on another node fills @volume */
+bool operation_check_unreserved(CfsClient *cfs, uint32_t vmid, const char *volume, GError **error);

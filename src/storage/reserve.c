@@ -1,0 +1,83 @@
+#include "storage/reserve.h"
+#include <string.h>
+#include "base/property_string.h"
+#include "cfs/queries.h"
+#include "guest/operation/core/effect.h"
+#include "storage/core/type.h"
+#include "storage/core/volume_id.h"
+
+static GPtrArray *
+read_journal(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autofree char *path = g_strdup_printf(EFFECT_DIR "/%u", vmid);
+    g_autofree char *text = cfs != NULL ? cfs_read_or_empty(cfs, path, NULL, error) : g_strdup("");
+
+    return text != NULL ? effects_parse(text) : NULL;
+}
+
+static gboolean
+reserves(gconstpointer effect, gconstpointer volid)
+{
+    return effect_reserves(effect, volid);
+}
+
+static gboolean
+has_number(gconstpointer volume, gconstpointer pattern)
+{
+    return q_matches(pattern, volume_own_name(((const StorageVolume *)volume)->volid));
+}
+
+char *
+storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autoptr(GPtrArray) journal = read_journal(cfs, vmid, error);
+    g_autoptr(GPtrArray) all =
+        journal != NULL ? storage_list(storage, "images", vmid, error) : NULL;
+
+    for (int n = 0; all != NULL; n++) {
+        g_autofree char *volid = g_strdup_printf("%s:vm-%u-disk-%d", storage_id(storage), vmid, n);
+        g_autofree char *pattern = g_strdup_printf("[a-z]+-%u-disk-%d(\\..*)?", vmid, n);
+
+        if (!g_ptr_array_find_with_equal_func(all, pattern, has_number, NULL)
+            && !g_ptr_array_find_with_equal_func(journal, volid, reserves, NULL)) {
+            return g_strdup(strchr(volid, ':') + 1);
+        }
+    }
+    return NULL;
+}
+
+bool
+storage_choose_name(StorageSet *set, Storage *storage, CfsClient *cfs, uint32_t vmid,
+                    const char *format, char **name, StorageRecord record, gpointer data,
+                    GError **error)
+{
+    bool is_file = storage_type_find(storage_type(storage))->layout == STORAGE_LAYOUT_FILES;
+    g_autoptr(GPtrArray) journal = read_journal(cfs, vmid, error);
+    bool is_given = *name != NULL;
+
+    if (journal == NULL || strcmp(format, "subvol") == 0 || (record == NULL && journal->len == 0)) {
+        return journal != NULL;
+    }
+    if (!is_given) {
+        g_autofree char *next = storage_next_name(storage, cfs, vmid, error);
+
+        if (next == NULL) {
+            return false;
+        }
+        *name = g_strconcat(next, is_file ? "." : NULL, format, NULL);
+    }
+    g_autofree char *volid = is_file ? g_strdup_printf("%s:%u/%s", storage_id(storage), vmid, *name)
+                                     : g_strdup_printf("%s:%s", storage_id(storage), *name);
+    if (g_ptr_array_find_with_equal_func(journal, volid, reserves, NULL)) {
+        return q_set_error(error, Q_ERROR_EXISTS,
+                           "the name of '%s' is reserved by an operation of VM %u that is running, "
+                           "or not cleaned up yet: choose another name",
+                           volid, vmid);
+    }
+    g_autoptr(StorageVolume) there =
+        is_given && record != NULL ? storage_volume_stat(set, volid, NULL) : NULL;
+    if (there != NULL) {
+        return q_set_error(error, Q_ERROR_EXISTS, "volume '%s' already exists", volid);
+    }
+    return record == NULL || record(volid, data, error);
+}
