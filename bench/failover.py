@@ -199,7 +199,8 @@ def measure(cluster: Cluster, runs: int, with_timeline: bool) -> tuple[list[floa
         seconds, timeline = cluster.fail_over(victim, with_timeline)
         for node in cluster.vms if has_slow_disks else ():
             cluster.lab("disk", "slow", node, "0")
-        usable = run + 1 < runs and seconds < math.inf and cluster.cuts[victim] < CUTS_MAX
+        # The master may count a restart of cfsd as a return too, so that case gets a new lab for each run.
+        usable = run + 1 < runs and seconds < math.inf and cluster.cuts[victim] < CUTS_MAX and not case.restart
         if usable:
             cluster.restore(victim)
         else:
