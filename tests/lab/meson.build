@@ -34,7 +34,7 @@ more_lab_tests = [
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'streams', 'migrate-throttle',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
-  'recover', 'ha-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
+  'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]

@@ -23,8 +23,10 @@ typedef struct {
 
 /* Times on the boot clock; 0: never. */
 typedef struct {
-    int64_t seen_ms; /* when the disk of any node was last seen stalled */
-    int64_t own_ms;  /* since when this master sits out a stall of its own disk */
+    int64_t seen_ms;    /* when the disk of any node was last seen stalled */
+    int64_t own_ms;     /* since when this master sits out a stall of its own disk */
+    int64_t gave_up_ms; /* when this CRM last resigned because it could not commit */
+    int gave_up;        /* how often it has done so in close succession */
 } CrmStalls;
 
 struct Crm {

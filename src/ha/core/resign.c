@@ -15,6 +15,7 @@ enum {
     HEARD_MS = 2000,    /* a renewal that takes longer shows an outage */
     STAND_BY_MS = 5000, /* the lease is left to the other nodes for this long */
     STALL_MS = 30000,   /* a stall that lasts this long counts as a failed disk */
+    DOUBLINGS_MAX = 6,
 };
 
 static const char *
@@ -90,6 +91,20 @@ crm_note_progress(Crm *crm, HaEnv *env, bool works)
     }
 }
 
+/* How long the master may be stuck. No other master could commit either while the majority waits
+ * for a slow disk. So a stall extends the time, and each resignation doubles it. */
+static int64_t
+stuck_limit_ms(Crm *crm, const HaWorld *world)
+{
+    CrmStalls *stalls = &crm->stalls;
+    bool has_stalled = is_any_stalled(world) || stalls->seen_ms >= crm->resign.stuck_ms;
+
+    if (crm->resign.stuck_ms - stalls->gave_up_ms >= (int64_t)DISK_STALL_QUIET_MS) {
+        stalls->gave_up = 0;
+    }
+    return (int64_t)(has_stalled ? STALL_MS : STUCK_MS) << MIN(stalls->gave_up, DOUBLINGS_MAX);
+}
+
 const char *
 crm_must_resign(Crm *crm, HaEnv *env, const HaWorld *world)
 {
@@ -106,11 +121,12 @@ crm_must_resign(Crm *crm, HaEnv *env, const HaWorld *world)
         && now_ms - crm->lease.heard.boot_ms > (int64_t)env->timing->renew_ms + HEARD_MS) {
         crm->resign.stuck_ms = now_ms;
     }
-    /* No other master could commit either while the majority waits for a stalled disk. */
-    int64_t limit_ms = is_any_stalled(world) ? STALL_MS : STUCK_MS;
-    if (crm->resign.stuck_ms != 0 && crm->lease.heard.boot_ms - crm->resign.stuck_ms >= limit_ms
+    if (crm->resign.stuck_ms != 0
+        && crm->lease.heard.boot_ms - crm->resign.stuck_ms >= stuck_limit_ms(crm, world)
         && g_hash_table_size(world->nodes) > 1) {
         crm->resign.resigned = true;
+        crm->stalls.gave_up++;
+        crm->stalls.gave_up_ms = now_ms;
         return "it cannot commit its decisions";
     }
     return NULL;
@@ -123,7 +139,12 @@ crm_stands_by(Crm *crm, HaEnv *env, const HaWorld *world)
     bool has_disk_fault = own_disk_fault(env, world) != NULL;
     int64_t now_ms = env->now(env).boot_ms;
 
-    if (crm->has_lease) {
+    /* A slow disk may count as stalled by the time that a requested grant is committed. Left
+     * unused, that grant would keep the other nodes out, and be requested again after each stall.
+     */
+    bool is_granted = crm->has_asked && lease != NULL && lease->state == HA_LEASE_HELD
+                      && g_str_equal(lease->node, env->node);
+    if (crm->has_lease || is_granted) {
         return false;
     }
     if (!has_disk_fault && !crm->resign.resigned) {
@@ -153,6 +174,8 @@ crm_resign_put(const Crm *crm, GString *out)
     ha_put_int(out, "last_resort", crm->resign.last_resort, 0);
     ha_put_int(out, "stall_seen_ms", crm->stalls.seen_ms, 0);
     ha_put_int(out, "own_stall_ms", crm->stalls.own_ms, 0);
+    ha_put_int(out, "gave_up_ms", crm->stalls.gave_up_ms, 0);
+    ha_put_int(out, "gave_up", crm->stalls.gave_up, 0);
 }
 
 void
@@ -162,6 +185,9 @@ crm_resign_restore(Crm *crm, JsonObject *memory)
                                .vacant_ms = q_json_int(memory, "vacant_ms", 0),
                                .resigned = q_json_bool(memory, "resigned", false),
                                .last_resort = q_json_bool(memory, "last_resort", false) };
-    crm->stalls = (CrmStalls){ .seen_ms = q_json_int(memory, "stall_seen_ms", 0),
-                               .own_ms = q_json_int(memory, "own_stall_ms", 0) };
+    crm->stalls =
+        (CrmStalls){ .seen_ms = q_json_int(memory, "stall_seen_ms", 0),
+                     .own_ms = q_json_int(memory, "own_stall_ms", 0),
+                     .gave_up_ms = q_json_int(memory, "gave_up_ms", 0),
+                     .gave_up = (int)CLAMP(q_json_int(memory, "gave_up", 0), 0, DOUBLINGS_MAX) };
 }

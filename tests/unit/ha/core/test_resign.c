@@ -103,8 +103,45 @@ test_stuck(Fixture *f, gconstpointer data)
     crm_note_progress(&f->crm, &f->env, false);
     g_assert_cmpint(resigns_after(f, "node3", NULL, 60000), ==, 8000);
     crm_note_progress(&f->crm, &f->env, true);
+    f->now_ms += (int64_t)DISK_STALL_QUIET_MS;
     crm_note_progress(&f->crm, &f->env, false);
     g_assert_cmpint(resigns_after(f, "node3", DISK_STALL_TEXT, 60000), ==, 30000);
+}
+
+/* Each write of a very slow disk shows as a stall of its own. */
+static void
+test_stuck_between_stalls(Fixture *f, gconstpointer data)
+{
+    crm_note_progress(&f->crm, &f->env, false);
+    for (int i = 0; i < 4; i++) {
+        g_assert_cmpint(resigns_after(f, "node3", DISK_STALL_TEXT, 4000), ==, -1);
+        g_assert_cmpint(resigns_after(f, "node3", NULL, 3000), ==, -1);
+    }
+}
+
+static void
+test_stuck_backs_off(Fixture *f, gconstpointer data)
+{
+    for (int64_t limit_ms = 8000; limit_ms <= 64000; limit_ms *= 2) {
+        crm_note_progress(&f->crm, &f->env, false);
+        g_assert_cmpint(resigns_after(f, "node3", NULL, 100000), ==, limit_ms);
+        crm_note_progress(&f->crm, &f->env, true);
+    }
+}
+
+static void
+test_grant_during_stall(Fixture *f, gconstpointer data)
+{
+    HaLeaseView *lease = g_new0(HaLeaseView, 1);
+
+    *lease =
+        (HaLeaseView){ .node = g_strdup("node2"), .boot = g_strdup(""), .state = HA_LEASE_HELD };
+    g_hash_table_replace(f->world->leases, g_strdup(HA_MANAGER_LEASE), lease);
+    set_master(f, "node1");
+    cluster_node(f->world, "node2")->cannot_write = g_strdup(DISK_STALL_TEXT);
+    g_assert_true(crm_stands_by(&f->crm, &f->env, f->world)); /* it has just resigned */
+    f->crm.has_asked = true;
+    g_assert_false(crm_stands_by(&f->crm, &f->env, f->world));
 }
 
 int
@@ -116,5 +153,11 @@ main(int argc, char **argv)
                tear_down);
     g_test_add("/ha/core/resign/failed-disk", Fixture, NULL, set_up, test_failed_disk, tear_down);
     g_test_add("/ha/core/resign/stuck", Fixture, NULL, set_up, test_stuck, tear_down);
+    g_test_add("/ha/core/resign/stuck-between-stalls", Fixture, NULL, set_up,
+               test_stuck_between_stalls, tear_down);
+    g_test_add("/ha/core/resign/stuck-backs-off", Fixture, NULL, set_up, test_stuck_backs_off,
+               tear_down);
+    g_test_add("/ha/core/resign/grant-during-stall", Fixture, NULL, set_up, test_grant_during_stall,
+               tear_down);
     return g_test_run();
 }
