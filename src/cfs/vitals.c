@@ -3,6 +3,7 @@
 #include <gio/gio.h>
 #include <unistd.h>
 #include "cfs/host_priv.h"
+#include "cluster/link_guard.h"
 #include "ha/core/readiness.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -126,6 +127,18 @@ add_witness(JsonObject *report, const CfsHost *host)
 }
 
 static void
+add_links(JsonObject *report, const CfsHost *host)
+{
+    const char *peer = host->link_guard != NULL ? link_guard_impaired_peer(host->link_guard) : NULL;
+
+    if (peer != NULL) {
+        g_autofree char *text = g_strdup_printf(
+            "every Corosync link to %s is faulty, so a new membership may not form", peer);
+        json_object_set_string_member(report, "unknown", text);
+    }
+}
+
+static void
 publish(CfsVitals *vitals)
 {
     g_autoptr(JsonObject) report = json_object_new();
@@ -137,6 +150,7 @@ publish(CfsVitals *vitals)
         json_object_set_string_member(report, "fault", "its database cannot be written");
     }
     add_witness(report, vitals->host);
+    add_links(report, vitals->host);
     g_autofree char *text = q_json_object_text(report, Q_JSON_COMPACT);
     cfs_status_set_own(vitals->status, HA_READY_CFSD_KEY, text, NULL);
 }

@@ -181,6 +181,19 @@ fault_text(const LinkFault *fault, const GuardPeer *peer)
     }
 }
 
+const char *
+link_guard_impaired_peer(const LinkGuard *guard)
+{
+    for (guint i = 0; i < guard->peers->len; i++) {
+        const GuardPeer *peer = &g_array_index(guard->peers, GuardPeer, i);
+
+        if (link_health_lacks_link(guard->health, peer->id)) {
+            return peer->name;
+        }
+    }
+    return NULL;
+}
+
 /* Once for each link: the figures in the text keep changing. */
 static void
 log_new_faults(const LinkGuard *guard, const GPtrArray *conditions)

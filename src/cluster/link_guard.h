@@ -16,6 +16,9 @@ LinkGuard *link_guard_new(LinkConditionsFunc changed, gpointer data);
 void link_guard_free(LinkGuard *guard); /* NULL is fine */
 const LinkHealth *link_guard_health(const LinkGuard *guard);
 
+/** link_guard_impaired_peer: (nullable): the name of a node for which link_health_lacks_link() */
+const char *link_guard_impaired_peer(const LinkGuard *guard);
+
 /** link_guard_see: @stalled: see RingSample. @socket: (nullable): borrowed until the next call */
 void link_guard_see(LinkGuard *guard, const Sight *sight, bool stalled, PingSocket *socket);
 void link_guard_receive(LinkGuard *guard, const LinkProbe *probe);

@@ -322,7 +322,7 @@ add_readiness(Doctor *doctor, JsonObject *admission)
     }
     for (guint i = 0; i < json_array_get_length(doubts); i++) {
         add_finding(doctor, WARNING, "recovery",
-                    "Start that node's daemons, or complete its upgrade.",
+                    "Start that node's daemons, complete its upgrade, or repair its links.",
                     "It is unknown whether a failover would work: %s",
                     json_array_get_string_element(doubts, i));
     }

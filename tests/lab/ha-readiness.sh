@@ -38,6 +38,14 @@ for name in watchdogd lrmd crmd; do
     soon 40 "" "and forgotten when it continues" findings
 done
 
+# The node stays in the ring for as long as that sends no large message.
+lab mtu node3 1300
+soon 60 "admission [iN]*" "a node without a sound link takes the promise away" admission
+echo "# $lab_said"
+lab heal > /dev/null
+within 120 lab_is_whole
+is_healthy "it returns with the links"
+
 lab disk slow node3 400
 soon 60 "*writes to the disk of node3*" "a slow disk is measured on an idle cluster" on node2 ha-manager what-if --fail node1
 lab disk slow node3 0

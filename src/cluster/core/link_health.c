@@ -359,6 +359,15 @@ link_health_unusable(const LinkHealth *health, uint32_t peer)
 }
 
 bool
+link_health_lacks_link(const LinkHealth *health, uint32_t peer)
+{
+    const Peer *found = find_peer(health, peer);
+    LinkSets sets = found != NULL ? link_sets(found) : (LinkSets){ 0 };
+
+    return sets.faulty != 0 && sets.bearable == 0;
+}
+
+bool
 link_health_blames(const LinkHealth *health, uint32_t peer)
 {
     const Peer *found = find_peer(health, peer);

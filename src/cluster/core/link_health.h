@@ -93,6 +93,9 @@ int link_health_poll(LinkHealth *health, int64_t now_ms);
 unsigned link_health_blocked(const LinkHealth *health, uint32_t peer);
 /** link_health_unusable: those, and the links that are down; 0 unless another link is sound */
 unsigned link_health_unusable(const LinkHealth *health, uint32_t peer);
+/** link_health_lacks_link: @peer is alive, and every link to it has a serious fault. An idle ring
+ *  may cope with that, but the next membership may not form. */
+bool link_health_lacks_link(const LinkHealth *health, uint32_t peer);
 /** link_health_blames: a link to @peer is faulty, and @peer has trouble with more nodes than we do
  */
 bool link_health_blames(const LinkHealth *health, uint32_t peer);

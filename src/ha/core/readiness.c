@@ -40,7 +40,7 @@ unknown_facts(const HaReports *reports, JsonObject *cfsd, JsonObject *lrm)
         return "quorate-schedd does not report its storages, devices and replicas";
     if (q_json_int(cfsd, "witness_ms", 0) < 0 && !json_object_has_member(cfsd, "witness_fault"))
         return "the witness has not responded yet";
-    return q_json_string(lrm, "unknown", NULL);
+    return q_json_string(cfsd, "unknown", q_json_string(lrm, "unknown", NULL));
 }
 
 HaReadiness

@@ -8,9 +8,10 @@
  * only. The CRM does not read them: it finds a stopped daemon by waiting for it, and a trial
  * (trial.h) needs these facts to wait in the same way.
  */
-#define HA_READY_CFSD_KEY "ha-ready/cfsd" /* {commit_ms, fault, witness_ms, witness_fault} */
-#define HA_READY_CRM_KEY "ha-ready/crmd"  /* {fault} */
-#define HA_READY_LRM_KEY "ha-ready/lrmd"  /* {fault, unknown} */
+#define HA_READY_CFSD_KEY                                                                          \
+    "ha-ready/cfsd" /* {commit_ms, fault, unknown, witness_ms, witness_fault} */
+#define HA_READY_CRM_KEY "ha-ready/crmd" /* {fault} */
+#define HA_READY_LRM_KEY "ha-ready/lrmd" /* {fault, unknown} */
 
 enum {
     HA_READY_RENEW_MS = 3000,

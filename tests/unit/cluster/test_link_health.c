@@ -351,6 +351,8 @@ test_stays_while_ring_copes(void)
         run(world, 20000);
         g_assert_cmpint(fault_of(world, 3).kind, ==, bad_ports[i].kind);
         assert_only_left(world, 0);
+        g_assert_true(link_health_lacks_link(world->nodes[3].health, 1));
+        g_assert_false(link_health_lacks_link(world->nodes[1].health, 2));
         world->ring_copes = false;
         run(world, 700);
         g_assert_true(link_health_is_out(world->nodes[3].health));

@@ -252,6 +252,8 @@ export const deManager: Sayings = {
         'es gibt kein Quorum: Nichts wird neu gestartet, bis genug Knoten zurück sind',
     'HA is disarmed: nothing is restarted, whichever node fails, until: ha-manager crm-command arm-ha':
         'HA ist entschärft: Nichts wird neu gestartet, welcher Knoten auch ausfällt, bis: ha-manager crm-command arm-ha',
+    'every Corosync link to %s is faulty, so a new membership may not form':
+        'jeder Corosync-Link zu %1 ist gestört, daher kommt eine neue Mitgliedschaft vielleicht nicht zustande',
     'with %s, %t': 'mit %1: %2',
     'with this rule, %t': 'mit dieser Regel: %1',
     /* The lines of the status. */

@@ -335,12 +335,13 @@ test_deleted_replica(void)
 static void
 test_unknown(void)
 {
-    HaReports cases[] = { { .cfsd = { NULL, -1 } }, healthy, healthy, healthy, healthy };
+    HaReports cases[] = { { .cfsd = { NULL, -1 } }, healthy, healthy, healthy, healthy, healthy };
 
     cases[1].statistics.age_ms = HA_STATISTICS_STALE_MS + 1;
     cases[2].cfsd.age_ms = -1;
     cases[3].cfsd.text = "{\"witness_ms\":-1}";
     cases[4].lrm.text = "{\"unknown\":\"an old watchdogd\"}";
+    cases[5].cfsd.text = "{\"unknown\":\"every link is faulty\"}";
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_autoptr(HaWorld) world = one_vm(3);
 
