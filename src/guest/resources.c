@@ -1,6 +1,7 @@
 #include "guest/resources.h"
 #include <errno.h>
 #include <string.h>
+#include <sys/sysinfo.h>
 #include <unistd.h>
 #include "base/sorted.h"
 #include "guest/cpu.h"
@@ -9,6 +10,7 @@
 #include "guest/hook.h"
 #include "guest/host.h"
 #include "guest/process_setup.h"
+#include "netd/client.h"
 #include "netd/firewall_client.h"
 #include "storage/core/type.h"
 #include "storage/state.h"
@@ -107,6 +109,41 @@ check_program(const Lookup *lookup, const char *name, GError **error)
            || q_set_error(error, Q_ERROR_NOT_FOUND, "%s is not installed on this node", name);
 }
 
+/* In its default mode, the kernel refuses a mapping that is larger than memory and swap together.
+ * Source: Linux, Documentation/mm/overcommit-accounting.rst */
+static bool
+check_memory(const Lookup *lookup, const char *mib, GError **error)
+{
+    g_autofree char *mode = NULL;
+    struct sysinfo host;
+
+    if (sysinfo(&host) != 0) {
+        return true;
+    }
+    uint64_t limit_mib = ((uint64_t)host.totalram + host.totalswap) * host.mem_unit >> 20;
+    return g_ascii_strtoull(mib, NULL, 10) <= limit_mib
+           || !g_file_get_contents("/proc/sys/vm/overcommit_memory", &mode, NULL, NULL)
+           || mode[0] != '0'
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "%s MiB are more than this node's memory and swap", mib);
+}
+
+/* quorate-netd publishes its other faults itself. A start waits for it, and needs no check. */
+static bool
+check_firewall(const Lookup *lookup, const char *subject, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (lookup->activate || !netd_firewall_may_be_on(lookup->cfs)) {
+        return true;
+    }
+    g_autoptr(JsonObject) row = netd_call("firewall.status", NULL, NETD_TIMEOUT_MS, &cause);
+    return row != NULL || cause->code != Q_ERROR_UNREACHABLE
+           || q_set_error(error, Q_ERROR_UNREACHABLE,
+                          "node '%s' cannot apply the firewall: quorate-netd does not respond",
+                          cfs_client_node(lookup->cfs));
+}
+
 /* @path: (out): NULL if the volume is not to be looked up */
 static bool
 find_volume(const Lookup *lookup, const char *volume, char **path, GError **error)
@@ -131,8 +168,9 @@ find_volume(const Lookup *lookup, const char *volume, char **path, GError **erro
     return *path != NULL;
 }
 
+/* @writes: only the file system is checked for that: the image of a template is immutable */
 static bool
-check_volume(const Lookup *lookup, const char *volume, GError **error)
+check_access(const Lookup *lookup, const char *volume, bool writes, GError **error)
 {
     g_autofree char *path = NULL;
 
@@ -143,24 +181,46 @@ check_volume(const Lookup *lookup, const char *volume, GError **error)
         g_autoptr(StorageVolume) found = storage_volume_stat(lookup->set, volume, error);
         return found != NULL;
     }
-    if (path == NULL || path[0] != '/' || access(path, F_OK) == 0) {
+    if (path == NULL || path[0] != '/') {
         return true;
+    }
+    if (access(path, F_OK) == 0) {
+        return !writes || access(path, W_OK) == 0 || errno != EROFS
+               || q_set_error(error, Q_ERROR_IO, "volume '%s' is on a read-only file system",
+                              volume);
     }
     return errno == ENOENT
                ? q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volume)
                : q_set_error_errno(error, errno, "volume '%s'", volume);
 }
 
+static bool
+check_volume(const Lookup *lookup, const char *volume, GError **error)
+{
+    return check_access(lookup, volume, false, error);
+}
+
 /* A directory is shared only because storage.cfg says so, and may be empty on this node. */
 static bool
-check_disk(const Lookup *lookup, const char *volume, GError **error)
+is_in_shared_directory(const Lookup *lookup, const char *volume)
 {
     g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
     const QSection *section = storage_set_section(lookup->set, id, NULL);
 
-    return section == NULL || !storage_section_is_shared(section)
-           || !storage_type_is_host_directory(storage_type_of(section))
-           || check_volume(lookup, volume, error);
+    return section != NULL && storage_section_is_shared(section)
+           && storage_type_is_host_directory(storage_type_of(section));
+}
+
+static bool
+check_disk(const Lookup *lookup, const char *volume, GError **error)
+{
+    return !is_in_shared_directory(lookup, volume) || check_access(lookup, volume, true, error);
+}
+
+static bool
+check_readonly_disk(const Lookup *lookup, const char *volume, GError **error)
+{
+    return !is_in_shared_directory(lookup, volume) || check_volume(lookup, volume, error);
 }
 
 static bool
@@ -183,17 +243,13 @@ guest_resource_check(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char
         const char *prefix;
         bool (*check)(const Lookup *lookup, const char *subject, GError **error);
     } kinds[] = {
-        { "bridge ", check_bridge },
-        { "tags ", check_tags },
-        { "device ", check_device },
-        { "file ", check_file },
-        { "program ", check_program },
-        { "hook ", check_hook },
-        { "snippet ", check_volume },
-        { "iso ", check_volume },
-        { "volume ", check_disk },
-        { "cpu ", check_cpu },
-        { GUEST_CPU_RESOURCE " ", check_cpu_features },
+        { "bridge ", check_bridge },   { "tags ", check_tags },
+        { "device ", check_device },   { "file ", check_file },
+        { "program ", check_program }, { "hook ", check_hook },
+        { "snippet ", check_volume },  { "iso ", check_volume },
+        { "volume ", check_disk },     { "readonly-volume ", check_readonly_disk },
+        { "memory ", check_memory },   { GUEST_FIREWALL_RESOURCE, check_firewall },
+        { "cpu ", check_cpu },         { GUEST_CPU_RESOURCE " ", check_cpu_features },
     };
     Lookup lookup = { cfs, set, sdn, activate };
 
@@ -211,7 +267,7 @@ guest_resource_may_hang(const char *resource)
     static const char *const safe[] = { "bridge ",        "tags ",      "program ",
                                         "device hostpci", "device usb", "file /usr/",
                                         "file /dev/",     "file /sys/", "cpu ",
-                                        "cpu-features " };
+                                        "cpu-features ",  "memory " };
 
     for (size_t i = 0; i < G_N_ELEMENTS(safe); i++) {
         if (g_str_has_prefix(resource, safe[i])) {

@@ -83,6 +83,10 @@ add_drive(GPtrArray *all, uint32_t vmid, const GuestDrive *drive)
         need = add_volume(all, NEED_MEDIUM, drive->id, "iso", file);
     } else {
         need = add_disk(all, vmid, drive->id, file);
+        if (file[0] != '/' && q_property_bool(drive->options, "ro", false)) {
+            g_free(need->resource);
+            need->resource = g_strconcat("readonly-volume ", file, NULL);
+        }
         need->replicate = q_property_bool(drive->options, "replicate", true);
         need->unsafe_cache = q_is_word_of("none directsync", cache) ? NULL : g_strdup(cache);
     }
@@ -194,7 +198,7 @@ add_network(GPtrArray *all, const GuestSection *section, const char *key)
         add_need(all, NEED_HOST, key, "tags", bridge);
     }
     if (q_property_bool(net, "firewall", false)) {
-        add_need(all, NEED_FIREWALL, key, NULL, NULL);
+        add_need(all, NEED_FIREWALL, key, NULL, NULL)->resource = g_strdup(GUEST_FIREWALL_RESOURCE);
     }
 }
 
@@ -262,6 +266,25 @@ add_machine(NeedList *list, const GuestSection *section)
     guest_machine_clear(&machine);
 }
 
+/* The kernel limits one private mapping. Other kinds of guest memory are split, or not counted. */
+static void
+add_memory(GPtrArray *all, const GuestSection *section)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+    bool is_limited =
+        guest_get(section, "memory") != NULL && !guest_get_bool(section, "numa", false);
+
+    for (guint i = 0; i < keys->len; i++) {
+        is_limited = is_limited && strcmp(keys->pdata[i], "hugepages") != 0
+                     && !g_str_has_prefix(keys->pdata[i], "virtiofs");
+    }
+    if (is_limited) {
+        g_autofree char *mib =
+            g_strdup_printf("%" G_GINT64_FORMAT, (int64_t)guest_config_memory_mib(section));
+        add_need(all, NEED_HOST, "memory", "memory", mib);
+    }
+}
+
 /* ------------------------------------------------------------------ the whole configuration */
 
 /* A hook may set up a bridge or a virtual function, open an encrypted disk, or mount a file system
@@ -290,6 +313,7 @@ list_new(const GuestSection *section, uint32_t vmid)
     }
     add_cloudinit(list->all, section);
     add_machine(list, section);
+    add_memory(list->all, section);
     for (guint i = 0; guest_get(section, "hookscript") != NULL && i < list->all->len; i++) {
         Need *need = list->all->pdata[i];
         need->hook_may_create = hook_may_create(need);

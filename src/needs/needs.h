@@ -11,7 +11,7 @@
  * node lists it in GuestFacts if it is missing (guest/resources.h):
  *
  *     bridge NAME [MTU]     device KEY VALUE      file PATH      program NAME      cpu MODEL
- *     cpu-features OPTION
+ *     cpu-features OPTION   memory MIB            firewall rules readonly-volume VOLUME
  *     hook VOLUME           snippet VOLUME        iso VOLUME     volume VOLUME
  *
  * A new kind of requirement is one entry in needs.c and one lookup in resources.c.

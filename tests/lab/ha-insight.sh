@@ -55,9 +55,10 @@ is "$(on node1 ha-manager history 999 2>&1)" "*no such decision is recorded*" "h
 is "$(rows_of /cluster/safety | jq -r '"\(.one.ok) \(.fencing | length)"')" "1 0" "and the rest elsewhere"
 
 # --- a guest that no other node has the memory for; its lock keeps it from being started
-on node1 qm create 102 --memory 4000000 && on node1 qm set 102 --lock backup > /dev/null
-too_large="with vm:102, any one node may fail, but memory would be overcommitted (node1: the VMs on node* would have * GiB)*"
 within 60 eval 'rows_of /cluster/safety | holds ".unknown == []"'
+all_mib=$(on node1 ha-manager what-if --fail node1 --output-format json | jq '.nodes[0].max_memory / 1048576 - 64 | floor')
+on node1 qm create 102 --memory "$all_mib" && on node1 qm set 102 --lock backup > /dev/null
+too_large="with vm:102, any one node may fail, but memory would be overcommitted (node1: the VMs on node* would have * GiB)*"
 is "$(on node1 ha-manager add 102 2>&1)" "WARN: $too_large" "a service that takes a promise away warns"
 soon 60 "*admission *memory would be overcommitted*" "and is added all the same" on node1 ha-manager status
 is "$(on node1 ha-manager set 102 --state stopped 2>&1)" "" "stopped, it takes nothing away"

@@ -38,6 +38,26 @@ for name in watchdogd lrmd crmd; do
     soon 40 "" "and forgotten when it continues" findings
 done
 
+for node in node2 node3; do on "$node" mount -o bind,ro /mnt/shared/images /mnt/shared/images; done
+soon 60 "*NOT every single node may fail (node1: *is on a read-only file system*" "a read-only storage is found" admission
+for node in node2 node3; do on "$node" umount /mnt/shared/images; done
+is_healthy "and forgotten when it is writable"
+
+on node1 sh -ec 'mkdir -p /etc/pve/firewall; printf "[OPTIONS]\nenable: 1\npolicy_in: ACCEPT\n" > /etc/pve/firewall/cluster.fw
+    qm set 100 --net1 e1000,bridge=vmbr0,firewall=1 --hotplug 0' > /dev/null
+daemons stop netd node2 node3
+soon 60 "*NOT every single node may fail (node1: *quorate-netd does not respond*" "a VM with a firewall needs quorate-netd" admission
+daemons start netd node2
+soon 60 "*vm:100 *node1 -> node2*" "one node with it suffices" on node2 ha-manager what-if --fail node1
+daemons start netd node3
+on node1 sh -c 'qm set 100 --delete net1; rm /etc/pve/firewall/cluster.fw' > /dev/null
+
+if [ "$(cat /proc/sys/vm/overcommit_memory)" = 0 ]; then
+    on node1 qm set 100 --memory 4000000 > /dev/null 2>&1
+    soon 60 "*NOT every single node may fail (node1: *more than this node's memory and swap*" "a VM that no node can hold is found" admission
+    on node1 qm set 100 --revert memory > /dev/null
+fi
+
 # The node stays in the ring for as long as that sends no large message.
 lab mtu node3 1300
 soon 60 "admission [iN]*" "a node without a sound link takes the promise away" admission
