@@ -5,6 +5,7 @@
 #include "cfs/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
+#include "guest/core/pending.h"
 #include "ha/fitness.h"
 #include "replication/core/job.h"
 #include "storage/core/storage_cfg.h"
@@ -20,7 +21,7 @@ typedef struct {
     char *sid, *node; /* by its path */
     char *lock;       /* or NULL */
     int cpus;
-    double memory_bytes;
+    double memory_bytes, pending_bytes; /* 0: no change is pending */
     int order; /* of `startup`, and one more: order=0 is the first; 0: none */
     int up_s;
     GuestNeeds *needs;
@@ -65,6 +66,16 @@ note_place(GuestSummary *facts, const char *path)
                                  (int)strcspn(parts[3], "."), parts[3]);
 }
 
+static double
+pending_memory_bytes(const GuestConfig *config)
+{
+    if (guest_section_is_empty(guest_config_pending(config))) {
+        return 0;
+    }
+    g_autoptr(GuestConfig) effective = guest_config_effective(config);
+    return (double)guest_config_memory_mib(guest_config_main(effective)) * 1024 * 1024;
+}
+
 /* Read once for each version of the file: a cluster has thousands. */
 static const GuestSummary *
 guest_facts(const HaFile *file, const char *path)
@@ -78,6 +89,7 @@ guest_facts(const HaFile *file, const char *path)
         facts->lock = g_strdup(guest_get(section, "lock"));
         facts->cpus = guest_config_cpus(section);
         facts->memory_bytes = (double)guest_config_memory_mib(section) * 1024 * 1024;
+        facts->pending_bytes = pending_memory_bytes(config);
         note_startup(facts, guest_get(section, "startup"));
         facts->needs = guest_needs_new(config, ha_sid_vmid(facts->sid));
         ha_file_derive(file, facts, facts_free);
@@ -282,6 +294,7 @@ add_guests(HaWorld *world, const HaMirror *mirror)
         config->lock = g_strdup(facts->lock);
         config->max_cpu = facts->cpus;
         config->max_mem = facts->memory_bytes;
+        config->next_mem = facts->pending_bytes;
         config->has_static = true;
         config->order = facts->order;
         config->up_s = facts->up_s;
@@ -759,6 +772,7 @@ ha_world_build(const HaMirror *mirror, const char *node, const char *boot, GPtrA
     add_guests(world, mirror);
     add_runs(world, mirror);
     add_figures(world, mirror);
+    ha_world_apply_pending(world);
     add_fitness(world, mirror);
     world->rules_text = text_and_version(mirror, "ha/rules.cfg", &world->rules_version);
     world->groups_text = text_and_version(mirror, "ha/groups.cfg", &world->groups_version);

@@ -79,6 +79,7 @@ for i in 2 3; do
     on "node$i" sh -c "qm stop 10$i; qm set 10$i --memory $mib && qm start 10$i" > /dev/null
 done
 on node1 qm set 100 --memory "$mib" > /dev/null
+soon 30 "*memory would be overcommitted (node1: *" "a pending change of memory counts" admission
 on node1 sh -c 'ha-manager set 100 --state stopped' && within 90 guest_is_nowhere 100
 within 60 ha_says node1 'vm:100.*stopped'
 is "$(on node1 ha-manager set 100 --state started 2>&1)" "WARN: *memory would be overcommitted*" "starting it warns"

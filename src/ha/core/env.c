@@ -371,6 +371,21 @@ ha_world_goes_on(const HaWorld *world, int left, int total)
     return 2 * left > total || (world->witness && 2 * left == total);
 }
 
+void
+ha_world_apply_pending(HaWorld *world)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, world->configs); /* each by itself: in any order */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        HaConfig *config = value;
+        if (config->next_mem > 0
+            && (config->run == NULL || !ha_world_online(world, config->run->node)))
+            config->max_mem = config->next_mem;
+    }
+}
+
 const HaConfig *
 ha_world_config(const HaWorld *world, const char *sid)
 {

@@ -96,6 +96,7 @@ typedef struct {
     HaRun *run;         /* or NULL: nothing runs, as far as anybody committed */
     double max_cpu;     /* cores, static figures; 0: unlimited */
     double max_mem;     /* bytes */
+    double next_mem;    /* max_mem from its next start on, if a change is pending; else 0 */
     double cpu;         /* in use, dynamic figures */
     double mem;
     bool has_static, has_dynamic;
@@ -274,7 +275,9 @@ bool ha_world_has_other_writable(const HaWorld *world, const char *name);
 const char *ha_world_outdated_node(const HaWorld *world);
 bool ha_world_most_are_away(const HaWorld *world); /* more than half: of nodes, or of votes */
 bool ha_world_goes_on(const HaWorld *world, int left, int total); /* with so many votes left */
-const HaConfig *ha_world_config(const HaWorld *world, const char *sid);          /* NULL: none */
+const HaConfig *ha_world_config(const HaWorld *world, const char *sid); /* NULL: none */
+/** ha_world_apply_pending: VMs that run on no online node count with their pending memory. */
+void ha_world_apply_pending(HaWorld *world);
 const HaLeaseView *ha_world_agent_lease(const HaWorld *world, const char *node); /* NULL: none */
 const HaOff *ha_world_off(const HaWorld *world, const char *node);               /* NULL: none */
 

@@ -495,6 +495,7 @@ ha_trial_fail(HaTrial *trial, const char *node)
     if (info != NULL)
         info->online = false;
     g_hash_table_add(trial->failed, g_strdup(node));
+    ha_world_apply_pending(trial->world);
     trial->world->quorate =
         trial->world->quorate && ha_trial_keeps_quorum(trial->world, NULL, NULL);
 }

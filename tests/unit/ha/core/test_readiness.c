@@ -496,6 +496,20 @@ test_start_order(void)
                       120);
 }
 
+static void
+test_pending_memory(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+
+    world->datacenter->holds_for_memory = true;
+    cluster_config(world, "vm:103")->max_mem = GIB;
+    cluster_config(world, "vm:100")->next_mem = 40 * GIB;
+    expect_down(world, "no node has 40.0 GiB of memory left");
+    cluster_config(world, "vm:100")->max_mem = 40 * GIB;
+    cluster_config(world, "vm:100")->next_mem = 20 * GIB;
+    expect_restart(world, "node2");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -526,5 +540,6 @@ main(int argc, char **argv)
                     test_hold_takes_no_older_replica);
     g_test_add_func("/ha/core/readiness/start-order", test_start_order);
     g_test_add_func("/ha/core/readiness/hold-prevents-failback", test_hold_prevents_failback);
+    g_test_add_func("/ha/core/readiness/pending-memory", test_pending_memory);
     return g_test_run();
 }
