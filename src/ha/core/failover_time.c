@@ -215,12 +215,15 @@ recovered_configs(const Estimate *estimate)
 
 /* How long the LRM lets @config wait for @other, which never starts (order.h). */
 static int
-futile_wait_s(const HaConfig *config, const HaConfig *other)
+futile_wait_s(const HaWorld *world, const HaConfig *config, const HaConfig *other)
 {
     if (config->depends != NULL
         && g_strv_contains((const char *const *)config->depends, other->sid))
         return HA_DEPENDS_WAIT_S;
-    return other->order > 0 && other->order < config->order ? HA_ORDER_WAIT_S : 0;
+    return other->order > 0 && other->order < config->order
+                   && !ha_order_is_held(world, world->status, other)
+               ? HA_ORDER_WAIT_S
+               : 0;
 }
 
 static void
@@ -235,7 +238,7 @@ add_futile_wait(Estimate *estimate, GPtrArray *recovered)
             || !ha_outcome_is_down(estimate->trial, services[i]))
             continue;
         for (guint k = 0; k < recovered->len; k++) {
-            int wait_s = futile_wait_s(recovered->pdata[k],
+            int wait_s = futile_wait_s(estimate->after, recovered->pdata[k],
                                        ha_world_config(estimate->after, services[i]->sid));
             if (wait_s > longest_s) {
                 longest_s = wait_s;

@@ -26,6 +26,16 @@ will_be_up(const HaStatus *status, const HaConfig *config)
            && service->state != HA_STATE_ERROR && service->state != HA_STATE_FREEZE;
 }
 
+/* One with replicas may only be waiting for the choice among them. */
+bool
+ha_order_is_held(const HaWorld *world, const HaStatus *status, const HaConfig *config)
+{
+    const HaService *service = ha_status_service(status, config->sid);
+
+    return world->datacenter->holds_for_memory && service != NULL
+           && service->state == HA_STATE_RECOVERY && config->copies == NULL;
+}
+
 const HaConfig *
 ha_order_before(const HaWorld *world, const HaStatus *status, const HaConfig *config,
                 int64_t waited_s)
@@ -43,7 +53,8 @@ ha_order_before(const HaWorld *world, const HaStatus *status, const HaConfig *co
     for (guint i = 0; i < sids->len; i++) {
         const HaConfig *other = ha_world_config(world, sids->pdata[i]);
         if (other != NULL && other->order > 0 && other->order < config->order
-            && will_be_up(status, other) && !ha_order_is_up(world, other))
+            && will_be_up(status, other) && !ha_order_is_up(world, other)
+            && !ha_order_is_held(world, status, other))
             return other;
     }
     return NULL;

@@ -16,13 +16,16 @@ enum {
 /** ha_order_is_up: @config as committed */
 bool ha_order_is_up(const HaWorld *world, const HaConfig *config);
 
+/** ha_order_is_held: under `overcommit=0`, no node takes @config, so later orders do not wait */
+bool ha_order_is_held(const HaWorld *world, const HaStatus *status, const HaConfig *config);
+
 /**
  * ha_order_before:
  * @status: the managers' view
  * @waited_s: how long @config has waited
  *
  * Returns: (nullable): one that @config has to wait for now; borrowed from @world. Nobody waits for
- *   what is not to run, is in error, or cannot be placed.
+ *   what is not to run, or is in error.
  */
 const HaConfig *ha_order_before(const HaWorld *world, const HaStatus *status,
                                 const HaConfig *config, int64_t waited_s);

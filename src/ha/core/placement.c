@@ -303,7 +303,8 @@ make_room(HaRound *round, const char *sid, GPtrArray *allowed, GHashTable *toget
 
 typedef struct {
     const char *node;
-    bool full; /* its memory is promised to others */
+    bool full;      /* its memory is promised to others */
+    bool is_needed; /* as the only node for a larger VM that waits */
     double score;
 } Scored;
 
@@ -314,9 +315,44 @@ compare_scored(const void *a, const void *b)
 
     if (x->full != y->full)
         return x->full - y->full;
+    if (x->is_needed != y->is_needed)
+        return x->is_needed - y->is_needed;
     if (x->score != y->score)
         return x->score < y->score ? -1 : 1;
     return strcmp(x->node, y->node);
+}
+
+/* Under `overcommit=0` VMs are recovered in their start order, not the largest first. Returns: the
+ * index of the only node with room for the largest VM that still waits, if @service would take that
+ * room; else -1 */
+static int
+node_to_spare(HaRound *round, const HaService *service)
+{
+    double most = 0, second = 0, largest = 0;
+    int roomiest = -1;
+    GHashTableIter iter;
+    gpointer value;
+
+    if (!round->world->datacenter->holds_for_memory || service->state != HA_STATE_RECOVERY)
+        return -1;
+    for (guint i = 0; i < ha_usage_nodes(round->usage); i++) {
+        double bytes = ha_usage_free_memory(round->usage, i);
+        second = MAX(second, MIN(most, bytes));
+        roomiest = bytes > most ? (int)i : roomiest;
+        most = MAX(most, bytes);
+    }
+    g_hash_table_iter_init(&iter, round->status->services); /* a maximum: in any order */
+    while (roomiest >= 0 && g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *other = value;
+        if (other == service || other->state != HA_STATE_RECOVERY
+            || round_request(round, other->sid) != HA_REQUEST_STARTED)
+            continue;
+        double bytes = round_memory_needed(round, other, (guint)roomiest);
+        largest = bytes <= most ? MAX(largest, bytes) : largest;
+    }
+    return largest > second && largest + round_memory_needed(round, service, (guint)roomiest) > most
+               ? roomiest
+               : -1;
 }
 
 /* Step 8. @preferred is not empty. */
@@ -327,6 +363,7 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
     g_autofree double *scores = g_new(double, ha_usage_nodes(round->usage));
     g_autofree Scored *sorted = g_new(Scored, preferred->len);
     const HaConfig *config = round_config(round, service->sid);
+    int spared = node_to_spare(round, service);
 
     ha_usage_score(round->usage, config, scores);
     for (guint i = 0; i < preferred->len; i++) {
@@ -334,7 +371,7 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
         int index = ha_usage_find(round->usage, node);
         double needed = round_memory_needed(round, service, (guint)index);
         bool full = !ha_usage_fits(round->usage, (guint)index, needed);
-        sorted[i] = (Scored){ node, full, scores[index] };
+        sorted[i] = (Scored){ node, full, index == spared, scores[index] };
     }
     qsort(sorted, preferred->len, sizeof *sorted, compare_scored);
     for (guint i = 0; preference == HA_PREFER_NEXT && i + 1 < preferred->len; i++) {

@@ -3,6 +3,7 @@
 #include "ha/core/admission.h"
 #include "ha/core/copies.h"
 #include "ha/core/explain.h"
+#include "ha/core/order.h"
 #include "ha/core/trial.h"
 #include "ha/core/what_if.h"
 
@@ -510,6 +511,38 @@ test_pending_memory(void)
     expect_restart(world, "node2");
 }
 
+static void
+test_hold_leaves_room(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+
+    world->datacenter->holds_for_memory = true;
+    cluster_config(world, "vm:102")->max_mem = 39 * GIB; /* 35 and 21 GiB are left */
+    cluster_config(world, "vm:100")->order = 1;
+    cluster_config(world, "vm:103")->max_mem = 30 * GIB;
+    expect_restart(world, "node3");
+}
+
+static void
+test_hold_delays_no_later_order(void)
+{
+    g_autoptr(HaWorld) world = tight_cluster();
+
+    world->datacenter->holds_for_memory = true;
+    cluster_config(world, "vm:103")->max_mem = 50 * GIB;
+    cluster_config(world, "vm:103")->order = 1;
+    cluster_config(world, "vm:100")->order = 2;
+    g_autoptr(JsonObject) plan = lose_node1(world);
+    g_assert_cmpfloat(json_object_get_double_member(q_json_object(plan, "time"), "seconds"), <, 10);
+
+    g_autoptr(HaTrial) trial = ha_trial_new(world, &timing);
+    HaWorld *after = ha_trial_world(trial);
+    ha_trial_fail(trial, "node1");
+    g_assert_true(ha_trial_run(trial));
+    g_assert_cmpint(cluster_service(after, "vm:103")->state, ==, HA_STATE_RECOVERY);
+    g_assert_null(ha_order_before(after, after->status, cluster_config(after, "vm:100"), 0));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -541,5 +574,8 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/start-order", test_start_order);
     g_test_add_func("/ha/core/readiness/hold-prevents-failback", test_hold_prevents_failback);
     g_test_add_func("/ha/core/readiness/pending-memory", test_pending_memory);
+    g_test_add_func("/ha/core/readiness/hold-leaves-room", test_hold_leaves_room);
+    g_test_add_func("/ha/core/readiness/hold-delays-no-later-order",
+                    test_hold_delays_no_later_order);
     return g_test_run();
 }
