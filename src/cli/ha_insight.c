@@ -232,6 +232,9 @@ ha_show_what_if(const CliCall *call, JsonNode *node)
     print_staying(answer);
     print_loads(answer);
     print_overcommitted(answer);
+    if (json_object_has_member(answer, "warning")) {
+        printf("WARN: %s\n", q_json_string(answer, "warning", ""));
+    }
     print_unknown(q_json_array(answer, "unknown"));
     print_time(answer);
     if (!q_json_bool(answer, "settled", true)) {

@@ -347,6 +347,11 @@ check_recovery(Doctor *doctor)
         add_readiness(doctor, recovery->admission);
         add_losses(doctor, q_json_array(one, "losses"));
         add_overcommitted(doctor, q_json_array(one, "overcommitted"));
+        if (json_object_has_member(one, "warning")) {
+            add_finding(doctor, WARNING, "recovery",
+                        "Raise the tolerance, or use a closer witness.", "If a node fails, %s",
+                        q_json_string(one, "warning", ""));
+        }
     }
     if (responded) {
         recovery_free(recovery);

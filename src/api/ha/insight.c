@@ -309,6 +309,8 @@ static const ApiColumn what_if_columns[] = {
              "memory_after, vm_memory." },
     { "unknown", API_STRINGS,
       .doc = "Facts that are missing or stale, and were assumed to be good." },
+    { "warning", API_STRING, .optional = true,
+      .doc = "How the failure harms the VMs of the remaining nodes." },
     { "time", API_ANY,
       .doc = "Seconds until all resources that can be placed run again, by phase." },
     { 0 },

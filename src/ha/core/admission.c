@@ -1,5 +1,6 @@
 #include "ha/core/admission.h"
 #include "base/sorted.h"
+#include "ha/core/failover_time.h"
 #include "ha/core/outcome.h"
 
 /* A trial's cost grows with the VMs and nodes in it. This many take about half a second. */
@@ -11,6 +12,7 @@ typedef struct {
     GHashTable *loads; /* of that */
     GPtrArray *online; /* names, sorted */
     JsonArray *doubts;
+    const HaTiming *timing;
 } Admission;
 
 static guint
@@ -111,6 +113,10 @@ try_loss(const Admission *admission, JsonObject *result, char *first, char *seco
     if (json_array_get_length(unplaced) > 0)
         add_loss(result, lost, true, NULL, g_steal_pointer(&unplaced));
     add_overcommitted(admission, result, lost, trial);
+    if (!json_object_has_member(result, "warning")) {
+        g_autofree char *warning = ha_failover_warning(admission->timing, trial);
+        q_json_set_optional(result, "warning", warning);
+    }
 }
 
 /* ------------------------------------------------------------------ all of them */
@@ -197,7 +203,8 @@ append_intolerable(GString *out, const Admission *admission, JsonObject *one)
     append_loss(out, "NOT every single node may fail", one);
     if (json_object_has_member(loss, "why"))
         g_string_append_printf(out, "; %s", q_json_string(loss, "why", ""));
-    else if (g_hash_table_size(admission->world->nodes) == 2 && !q_json_bool(loss, "quorate", true))
+    else if (g_hash_table_size(admission->world->nodes) == 2 && !q_json_bool(loss, "quorate", true)
+             && admission->online->len == 2)
         g_string_append(out, "; two nodes need a witness: pvecm qdevice setup");
 }
 
@@ -206,9 +213,14 @@ sentence(const Admission *admission, JsonObject *answer)
 {
     JsonObject *one = q_json_object(answer, "one"), *two = q_json_object(answer, "two");
     guint unknown = length_of(answer, "unknown");
+    g_autofree char *fault = NULL;
 
-    if (!admission->world->quorate || !ha_trial_keeps_quorum(admission->world, NULL, NULL))
-        return g_strdup("there is no quorum: nothing is restarted until enough nodes are back");
+    if (!admission->world->quorate || !ha_trial_keeps_quorum(admission->world, NULL, &fault)) {
+        return fault != NULL
+                   ? g_strdup_printf("a node that quorum needs does not work (%s)", fault)
+                   : g_strdup(
+                       "there is no quorum: nothing is restarted until enough nodes are back");
+    }
     if (admission->world->status->disarm_mode != NULL)
         return g_strdup("HA is disarmed: nothing is restarted, whichever node fails, until: "
                         "ha-manager crm-command arm-ha");
@@ -272,7 +284,7 @@ ha_admission(const HaWorld *world, const HaTiming *timing)
     }
     ha_trial_run(settled);
     g_autoptr(GHashTable) loads = ha_outcome_loads(ha_trial_world(settled));
-    Admission admission = { world, settled, loads, online, ha_outcome_unknown(world) };
+    Admission admission = { world, settled, loads, online, ha_outcome_unknown(world), timing };
     if (world->error != NULL)
         json_array_add_string_element(admission.doubts, world->error);
     json_object_set_object_member(answer, "one", try_all(&admission, false));

@@ -277,6 +277,43 @@ add_order(Estimate *estimate, GPtrArray *recovered)
         add_part(estimate, seconds, "the start order and its delays");
 }
 
+/* ------------------------------------------------------------------ the survivors' own VMs */
+
+static bool
+has_surviving_vm(const HaWorld *world)
+{
+    g_autofree const HaService **services = q_sorted_values(world->status->services);
+
+    for (guint i = 0; services[i] != NULL; i++) {
+        const HaConfig *config = ha_world_config(world, services[i]->sid);
+        if (config != NULL && config->run != NULL && ha_world_online(world, config->run->node))
+            return true;
+    }
+    return false;
+}
+
+/* With half of the votes, no renewal counts until the epoch is open. Two nodes need no consensus.
+ */
+char *
+ha_failover_warning(const HaTiming *timing, HaTrial *trial)
+{
+    g_autoptr(GPtrArray) no_moves = g_ptr_array_new();
+    Estimate estimate = { .after = ha_trial_world(trial), .moves = no_moves };
+    Delays delays = delays_of(&estimate);
+    int membership_ms = g_hash_table_size(estimate.after->nodes) > 2 ? timing->membership_ms
+                                                                     : timing->token_ms * 12 / 10;
+    int gap_ms =
+        timing->renew_ms + membership_ms + delays.witness_ms + EPOCH_COMMITS * delays.commit_ms;
+
+    if (!estimate.after->quorate || delays.witness_ms == 0 || gap_ms <= timing->local_end_ms
+        || !has_surviving_vm(estimate.after))
+        return NULL;
+    return g_strdup_printf(
+        "the HA VMs of the remaining nodes are suspended, or killed, while they wait "
+        "for the witness: set 'ha: tolerance=%d' or more to avoid that",
+        ((gap_ms + 999) / 1000) + 1);
+}
+
 JsonObject *
 ha_failover_time(const HaWorld *world, const HaTiming *timing, HaTrial *trial, GPtrArray *moves)
 {

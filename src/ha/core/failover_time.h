@@ -13,3 +13,7 @@
  */
 JsonObject *ha_failover_time(const HaWorld *world, const HaTiming *timing, HaTrial *trial,
                              GPtrArray *moves);
+
+/** ha_failover_warning: (transfer full) (nullable): how the failure in @trial harms the VMs of the
+ *  remaining nodes */
+char *ha_failover_warning(const HaTiming *timing, HaTrial *trial);

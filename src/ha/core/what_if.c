@@ -278,6 +278,10 @@ answer(WhatIf *what)
         tell_staying(what);
     tell_rules(what);
     tell_nodes(what);
+    g_autofree char *warning = what->question->fail != NULL && what->question->fail[0] != NULL
+                                   ? ha_failover_warning(what->timing, what->trial)
+                                   : NULL;
+    q_json_set_optional(answer, "warning", warning);
     json_object_set_array_member(answer, "unknown", ha_outcome_unknown(what->world));
     json_object_set_object_member(answer, "time",
                                   ha_failover_time(what->world, what->timing, what->trial, moves));

@@ -29,6 +29,7 @@ typedef struct {
  *               vm_memory is max_memory less the reserve for the host
  *   overcommitted  [{node, memory_after, vm_memory}]: nodes that get more VMs than fit
  *   unknown     [text]: facts that are missing or stale; the prediction assumes that they are good
+ *   warning     (optional): how the failure harms the VMs of the remaining nodes
  *   time        {seconds, parts: [{what, seconds}]}: until all that can be placed runs again
  *   settled     false: services still moved when the trial was given up
  */

@@ -53,6 +53,8 @@ export interface Plan {
     overcommitted?: { node: string }[];
     /** facts that are missing or stale */
     unknown?: string[];
+    /** how the failure harms the VMs of the remaining nodes */
+    warning?: string;
     time?: { seconds: number; parts: { what: string; seconds: number }[] };
 }
 
@@ -152,7 +154,7 @@ export function PlanSummary({ plan: whole, othersMove }: { plan: Plan; othersMov
 
 function Outcome({ plan, before }: { plan: Plan; before: number }) {
     const { overcommitted = [], unknown = [] } = plan;
-    const cautions = before + overcommitted.length + unknown.length;
+    const cautions = before + overcommitted.length + unknown.length + (plan.warning ? 1 : 0);
     const level = plan.unplaced.length > 0 || !plan.quorate ? 'bad' : cautions > 0 ? 'warn' : 'ok';
     return (
         <div class={`verdict ${level}`}>
@@ -171,6 +173,7 @@ function Outcome({ plan, before }: { plan: Plan; before: number }) {
                 {overcommitted.map(({ node }) => (
                     <p key={node}>{t('The memory of {node} would be overcommitted.', { node })}</p>
                 ))}
+                {plan.warning && <p>{said(plan.warning)}</p>}
                 {unknown.map((text) => (
                     <p key={text}>{t('not certain: {why}', { why: said(text) })}</p>
                 ))}

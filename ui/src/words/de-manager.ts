@@ -254,6 +254,9 @@ export const deManager: Sayings = {
         'HA ist entschärft: Nichts wird neu gestartet, welcher Knoten auch ausfällt, bis: ha-manager crm-command arm-ha',
     'every Corosync link to %s is faulty, so a new membership may not form':
         'jeder Corosync-Link zu %1 ist gestört, daher kommt eine neue Mitgliedschaft vielleicht nicht zustande',
+    "the HA VMs of the remaining nodes are suspended, or killed, while they wait for the witness: set 'ha: tolerance=%s' or more to avoid that":
+        "die HA-VMs der übrigen Knoten werden angehalten oder beendet, solange diese auf den Witness warten: 'ha: tolerance=%1' oder mehr verhindert das",
+    'a node that quorum needs does not work (%s: %t)': 'ein Knoten, den das Quorum braucht, arbeitet nicht (%1: %2)',
     'with %s, %t': 'mit %1: %2',
     'with this rule, %t': 'mit dieser Regel: %1',
     /* The lines of the status. */

@@ -543,6 +543,35 @@ test_hold_delays_no_later_order(void)
     g_assert_null(ha_order_before(after, after->status, cluster_config(after, "vm:100"), 0));
 }
 
+static void
+test_witness_suspends_survivor(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(2, 2);
+
+    report_cfsd(world, "node1", "{\"witness_ms\":900}");
+    report_cfsd(world, "node2", "{\"witness_ms\":900}");
+    g_autoptr(JsonObject) near = lose_node1(world);
+    g_assert_false(json_object_has_member(near, "warning"));
+
+    report_cfsd(world, "node2", "{\"witness_ms\":3000}");
+    g_autoptr(JsonObject) far = lose_node1(world);
+    g_autoptr(JsonObject) admission = ha_admission(world, &timing);
+    assert_has(q_json_string(far, "warning", ""), "tolerance=6");
+    assert_has(q_json_string(q_json_object(admission, "one"), "warning", ""), "tolerance=6");
+}
+
+static void
+test_witness_is_not_advised_twice(void)
+{
+    g_autoptr(HaWorld) world = one_vm(2);
+
+    world->witness = true;
+    cluster_node(world, "node2")->online = false;
+    g_autoptr(JsonObject) admission = ha_admission(world, &timing);
+    assert_has(q_json_string(admission, "text", ""), "NOT every single node may fail");
+    g_assert_null(strstr(q_json_string(admission, "text", ""), "qdevice setup"));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -577,5 +606,8 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/hold-leaves-room", test_hold_leaves_room);
     g_test_add_func("/ha/core/readiness/hold-delays-no-later-order",
                     test_hold_delays_no_later_order);
+    g_test_add_func("/ha/core/readiness/witness-suspends-survivor", test_witness_suspends_survivor);
+    g_test_add_func("/ha/core/readiness/witness-is-not-advised-twice",
+                    test_witness_is_not_advised_twice);
     return g_test_run();
 }
