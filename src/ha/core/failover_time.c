@@ -11,8 +11,9 @@ enum {
     DECISION_MS = 300,
     /* Durable commits in a row. */
     EPOCH_COMMITS = 2,
-    RECOVERY_COMMITS = 4, /* the fence, the decision, the target's lease, the run record */
-    MASTER_COMMITS = 1,
+    /* One that is under way, the fence, the decision, the target's lease, and two of the start. */
+    RECOVERY_COMMITS = 6,
+    MASTER_COMMITS = 2,   /* the survivors ask for its lease at the same time */
     REPLICA_COMMITS = 13, /* a start from a replica also takes the disks over; as measured */
     WITNESS_REQUESTS = 2, /* the first may be refused for its epoch number */
     NOTABLE_MS = 100,     /* DECISION_MS covers less */

@@ -306,7 +306,7 @@ test_old_replica(void)
     config->max_loss_s = 60;
     ha_copies_add(config->copies, "node3", 990, 60);
     report_cfsd(world, "node3", "{\"commit_ms\":100}");
-    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node3"), (5 + 13) * 0.1, 0.001);
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node3"), (8 + 13) * 0.1, 0.001);
     world->wall_s = 2000;
     expect_down(world, "older than max-loss allows");
 }
@@ -377,11 +377,11 @@ test_slow_disk(void)
     g_autoptr(HaWorld) five = one_vm(5);
 
     report_cfsd(three, "node3", "{\"commit_ms\":1500}");
-    g_assert_cmpfloat(expect_restart(three, "node2"), >=, 5 * 1.5 - 0.001);
+    g_assert_cmpfloat(expect_restart(three, "node2"), >=, 8 * 1.5 - 0.001);
     report_cfsd(five, "node5", "{\"commit_ms\":1500}"); /* a majority is faster */
     g_assert_cmpfloat_with_epsilon(expect_restart(five, "node2"), 0, 0.001);
     report_cfsd(five, "node2", "{\"commit_ms\":200}"); /* the target */
-    g_assert_cmpfloat_with_epsilon(expect_restart(five, "node2"), 5 * 0.2, 0.001);
+    g_assert_cmpfloat_with_epsilon(expect_restart(five, "node2"), 8 * 0.2, 0.001);
 }
 
 static void
