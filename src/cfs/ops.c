@@ -4,6 +4,7 @@
 #include "cfs/ops_priv.h"
 #include "cfs/secret.h"
 #include "cfs/update_json.h"
+#include "cfs/vitals.h"
 #include "sys/clock.h"
 
 /*
@@ -272,6 +273,10 @@ cfs_quorum_json(CfsDaemon *daemon, bool relayed)
     json_object_set_array_member(ok, "voters", voters_json(replica));
     json_object_set_object_member(ok, "witness", cfs_witness_json(replica));
     q_json_set_optional(ok, "disk", disk);
+    JsonObject *slow_disks = cfs_vitals_slow_disks(daemon->vitals);
+    if (slow_disks != NULL) {
+        json_object_set_object_member(ok, "slow_disks", json_object_ref(slow_disks));
+    }
     return ok;
 }
 

@@ -30,6 +30,7 @@ struct CfsVitals {
     unsigned ticks;
     Samples commits, flushes;
     uint64_t commit_serial;
+    JsonObject *slow_disks;
     unsigned flush_tick;   /* of the next measurement */
     GCancellable *closing; /* for a flush that outlives this */
 };
@@ -155,6 +156,37 @@ publish(CfsVitals *vitals)
     cfs_status_set_own(vitals->status, HA_READY_CFSD_KEY, text, NULL);
 }
 
+/* In whole seconds: each change makes the pollers of the quorum ask again. */
+static void
+find_slow_disks(CfsVitals *vitals)
+{
+    g_autoptr(GArray) voters = replica_voters(vitals->host->replica);
+
+    g_clear_pointer(&vitals->slow_disks, json_object_unref);
+    vitals->slow_disks = json_object_new();
+    for (guint i = 0; i < voters->len; i++) {
+        const ReplicaVoter *voter = &g_array_index(voters, ReplicaVoter, i);
+        const char *text = voter->present
+                               ? cfs_status_value(vitals->status, voter->node, HA_READY_CFSD_KEY)
+                               : NULL;
+        g_autoptr(JsonObject) report = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+        int64_t seconds = report != NULL ? q_json_int(report, "commit_ms", 0) / 1000 : 0;
+
+        if (seconds > 0) {
+            json_object_set_int_member(vitals->slow_disks, voter->node, seconds);
+        }
+    }
+}
+
+JsonObject *
+cfs_vitals_slow_disks(const CfsVitals *vitals)
+{
+    return vitals != NULL && vitals->slow_disks != NULL
+                   && json_object_get_size(vitals->slow_disks) > 0
+               ? vitals->slow_disks
+               : NULL;
+}
+
 static gboolean
 on_tick(gpointer data)
 {
@@ -164,6 +196,7 @@ on_tick(gpointer data)
     measure(vitals);
     if (vitals->ticks % RENEW_TICKS == 0) {
         publish(vitals);
+        find_slow_disks(vitals);
     }
     return G_SOURCE_CONTINUE;
 }
@@ -189,6 +222,7 @@ cfs_vitals_free(CfsVitals *vitals)
         g_source_remove(vitals->timer);
         g_cancellable_cancel(vitals->closing);
         g_object_unref(vitals->closing);
+        g_clear_pointer(&vitals->slow_disks, json_object_unref);
         g_free(vitals);
     }
 }

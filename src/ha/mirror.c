@@ -167,6 +167,15 @@ ha_mirror_witness(const HaMirror *mirror)
     return mirror->witness;
 }
 
+int
+ha_mirror_commit_ms(const HaMirror *mirror, const char *node)
+{
+    enum { COMMIT_MAX_S = 600 };
+    int64_t seconds = mirror->slow_disks != NULL ? q_json_int(mirror->slow_disks, node, 0) : 0;
+
+    return (int)CLAMP(seconds, 0, COMMIT_MAX_S) * 1000;
+}
+
 bool
 ha_mirror_grace(const HaMirror *mirror)
 {

@@ -66,7 +66,8 @@ bool ha_mirror_grace(const HaMirror *mirror);                    /* S59 */
 bool ha_mirror_awaits(const HaMirror *mirror, const char *node); /* since an outage */
 int ha_mirror_cfsd_level(const HaMirror *mirror);
 uint64_t ha_mirror_lineage(const HaMirror *mirror);
-bool ha_mirror_witness(const HaMirror *mirror); /* one is in force */
+bool ha_mirror_witness(const HaMirror *mirror);                    /* one is in force */
+int ha_mirror_commit_ms(const HaMirror *mirror, const char *node); /* 0: less than a second */
 
 /** ha_mirror_look: asks for members, quorum and leases now, without waiting for the next look. */
 void ha_mirror_look(HaMirror *mirror);

@@ -423,6 +423,7 @@ ha_mirror_free(HaMirror *mirror)
     g_ptr_array_unref(mirror->nodes);
     g_clear_pointer(&mirror->offs, json_array_unref);
     g_clear_pointer(&mirror->awaited, json_array_unref);
+    g_clear_pointer(&mirror->slow_disks, json_object_unref);
     g_clear_pointer(&mirror->boots, json_object_unref);
     g_clear_pointer(&mirror->records, json_array_unref);
     g_clear_pointer(&mirror->members, json_object_unref);

@@ -50,6 +50,7 @@ struct HaMirror {
     JsonObject *members;
     bool quorate;
     bool witness;
+    JsonObject *slow_disks; /* NULL: none */
     bool grace;
     JsonArray *awaited; /* the nodes that are missing since an outage; NULL: none */
     int cfsd_level;

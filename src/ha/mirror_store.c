@@ -191,6 +191,17 @@ take_figures(HaMirror *mirror, const char *name, JsonObject *ok)
 }
 
 static void
+take_slow_disks(HaMirror *mirror, JsonObject *ok)
+{
+    JsonObject *now = ok != NULL ? q_json_object(ok, "slow_disks") : NULL;
+    g_autoptr(JsonObject) before = mirror->slow_disks;
+
+    mirror->changed |=
+        now != NULL && before != NULL ? !json_object_equal(now, before) : now != before;
+    mirror->slow_disks = now != NULL ? json_object_ref(now) : NULL;
+}
+
+static void
 take_grace(HaMirror *mirror, JsonObject *ok)
 {
     /* An earlier cfsd has only "grace", which covers all nodes. */
@@ -240,6 +251,7 @@ mirror_take(HaMirror *mirror, const Ask *ask, JsonObject *ok)
         bool witness = answer != NULL && q_json_bool(answer, "in_force", false)
                        && *q_json_string(answer, "why", "") == '\0';
         take_grace(mirror, ok);
+        take_slow_disks(mirror, ok);
         mirror->changed |=
             quorate != mirror->quorate || epoch != mirror->epoch || witness != mirror->witness;
         mirror->quorate = quorate;

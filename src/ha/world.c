@@ -375,6 +375,7 @@ add_nodes(HaWorld *world, const HaMirror *mirror, const char *self)
         node->online =
             world->quorate && (row != NULL ? q_json_bool(row, "online", false) : conf == NULL);
         node->restarting = row != NULL && q_json_bool(row, "restarting", false);
+        node->readiness.commit_ms = ha_mirror_commit_ms(mirror, node->name);
         node->in_grace = ha_mirror_awaits(mirror, node->name);
         node->boot = g_strdup(ha_mirror_boot(mirror, node->name));
     }

@@ -6,7 +6,7 @@
 /*
  * Whether a node could do its part in a failover. Its daemons renew one status key each, in memory
  * only. The CRM does not read them: it finds a stopped daemon by waiting for it, and a trial
- * (trial.h) needs these facts to wait in the same way.
+ * (trial.h) needs these facts to wait in the same way. The CRM knows only commit_ms, roughly.
  */
 #define HA_READY_CFSD_KEY                                                                          \
     "ha-ready/cfsd" /* {commit_ms, fault, unknown, witness_ms, witness_fault} */

@@ -15,6 +15,7 @@ enum {
     HEARD_MS = 2000,    /* a renewal that takes longer shows an outage */
     STAND_BY_MS = 5000, /* the lease is left to the other nodes for this long */
     STALL_MS = 30000,   /* a stall that lasts this long counts as a failed disk */
+    STUCK_COMMITS = 8,  /* an epoch and a decision take up to five in a row */
     DOUBLINGS_MAX = 6,
 };
 
@@ -91,8 +92,22 @@ crm_note_progress(Crm *crm, HaEnv *env, bool works)
     }
 }
 
+static int
+slowest_commit_ms(const HaWorld *world)
+{
+    GHashTableIter iter;
+    gpointer node;
+    int ms = 0;
+
+    g_hash_table_iter_init(&iter, world->nodes); /* a maximum: in any order */
+    while (g_hash_table_iter_next(&iter, NULL, &node)) {
+        ms = MAX(ms, ((const HaNode *)node)->readiness.commit_ms);
+    }
+    return ms;
+}
+
 /* How long the master may be stuck. No other master could commit either while the majority waits
- * for a slow disk. So a stall extends the time, and each resignation doubles it. */
+ * for a slow disk. So a stall or slow commits extend the time, and each resignation doubles it. */
 static int64_t
 stuck_limit_ms(Crm *crm, const HaWorld *world)
 {
@@ -102,7 +117,9 @@ stuck_limit_ms(Crm *crm, const HaWorld *world)
     if (crm->resign.stuck_ms - stalls->gave_up_ms >= (int64_t)DISK_STALL_QUIET_MS) {
         stalls->gave_up = 0;
     }
-    return (int64_t)(has_stalled ? STALL_MS : STUCK_MS) << MIN(stalls->gave_up, DOUBLINGS_MAX);
+    int64_t limit_ms =
+        MAX(has_stalled ? STALL_MS : STUCK_MS, (int64_t)STUCK_COMMITS * slowest_commit_ms(world));
+    return limit_ms << MIN(stalls->gave_up, DOUBLINGS_MAX);
 }
 
 const char *

@@ -144,6 +144,14 @@ test_grant_during_stall(Fixture *f, gconstpointer data)
     g_assert_false(crm_stands_by(&f->crm, &f->env, f->world));
 }
 
+static void
+test_stuck_on_slow_disk(Fixture *f, gconstpointer data)
+{
+    cluster_node(f->world, "node3")->readiness.commit_ms = 4000;
+    crm_note_progress(&f->crm, &f->env, false);
+    g_assert_cmpint(resigns_after(f, "node3", NULL, 60000), ==, 32000);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -158,6 +166,8 @@ main(int argc, char **argv)
     g_test_add("/ha/core/resign/stuck-backs-off", Fixture, NULL, set_up, test_stuck_backs_off,
                tear_down);
     g_test_add("/ha/core/resign/grant-during-stall", Fixture, NULL, set_up, test_grant_during_stall,
+               tear_down);
+    g_test_add("/ha/core/resign/stuck-on-slow-disk", Fixture, NULL, set_up, test_stuck_on_slow_disk,
                tear_down);
     return g_test_run();
 }
