@@ -47,7 +47,7 @@ is "$(on node1 ha-manager rules add resource-affinity apart --resources vm:100,v
 isnt "$(on node1 ha-manager rules list)" "*apart*" "which is not in the list then"
 is "$(on node1 cat /etc/pve/ha/rules.cfg 2>/dev/null)" "" "nothing was written by it"
 
-is "$(on node1 ha-manager status)" "*admission*node may fail*" "status says what may fail"
+soon 60 "*admission*node may fail*" "status says what may fail, once all nodes have reported" on node1 ha-manager status
 rows_of() { on node1 pvesh get "$1" --output-format json; }
 is "$(rows_of /cluster/ha/status/current | jq -r 'map(.type) | unique | join(" ")')" "fencing lrm master quorum service" \
     "clients get the rows that they know"
