@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "guest/copy.h"
 #include "guest/host.h"
+#include "guest/operation/mirror.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
 #include "guest/watch.h"
@@ -228,8 +229,12 @@ do_ok(Qmp *qmp, const char *command, const char *arguments)
 
 /* A copy to an image that refuses all writes; nothing is written before somebody writes. */
 static void
-begin_mirror(Qmp *qmp)
+begin_mirror(bool fails)
 {
+    g_autoptr(Qmp) qmp = qmp_connect(VMID, QMP_CONNECT_MS, NULL);
+
+    qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", "copy"), QMP_COMMAND_MS, NULL);
+    qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", "own"), QMP_COMMAND_MS, NULL);
     do_ok(qmp, "blockdev-add", "{\"driver\":\"null-co\",\"node-name\":\"own\",\"size\":1048576}");
     do_ok(qmp, "blockdev-add",
           "{\"driver\":\"blkdebug\",\"node-name\":\"copy\",\"image\":{\"driver\":\"null-co\","
@@ -237,11 +242,14 @@ begin_mirror(Qmp *qmp)
           "1048576},\"inject-error\":[{\"event\":\"none\",\"iotype\":\"write\",\"errno\":5}]}");
     do_ok(qmp, "blockdev-mirror",
           "{\"job-id\":\"mirror-scsi0\",\"device\":\"own\",\"target\":\"copy\",\"sync\":\"none\","
-          "\"copy-mode\":\"write-blocking\",\"filter-node-name\":\"top\"}");
+          "\"copy-mode\":\"write-blocking\",\"filter-node-name\":\"top\",\"auto-dismiss\":false}");
     for (const char *name = ""; strcmp(name, "BLOCK_JOB_READY") != 0;) {
         g_autoptr(JsonObject) event = qmp_event(qmp, QMP_COMMAND_MS, NULL);
         g_assert_nonnull(event);
         name = g_intern_string(q_json_string(event, "event", ""));
+    }
+    if (fails) {
+        qmp_human(qmp, NULL, "qemu-io top \"write 0 64k\"");
     }
 }
 
@@ -250,35 +258,31 @@ static void
 test_mirror_ends(void)
 {
     GuestCall call = { .vmid = VMID };
-    GuestCopy copy = { .call = &call };
+    g_autoptr(Operation) operation = operation_begin_recovery(&call);
     g_autoptr(GError) error = NULL;
+    g_autofree char *failure = NULL;
 
     if (!run_qemu()) {
         return;
     }
-    copy.qmp = qmp_connect(VMID, QMP_CONNECT_MS, &error);
-    g_assert_no_error(error);
-    g_assert_true(guest_mirror_end(&copy, "scsi0", &error)); /* there is none */
-    begin_mirror(copy.qmp);
-    g_assert_true(guest_mirror_keep(&copy, "scsi0", &error));
-    do_ok(copy.qmp, "blockdev-del", "{\"node-name\":\"copy\"}");
-    do_ok(copy.qmp, "blockdev-del", "{\"node-name\":\"own\"}");
+    g_assert_true(mirror_end(VMID, "mirror-scsi0", false, NULL, &error)); /* there is none */
+    begin_mirror(false);
+    g_assert_true(guest_mirror_keep(&call, "scsi0", &error));
+    g_assert_false(guest_mirror_keep(&call, "scsi0", NULL));
 
     /* It fails after it was ready. */
-    begin_mirror(copy.qmp);
-    qmp_human(copy.qmp, NULL, "qemu-io top \"write 0 64k\"");
-    g_assert_false(guest_mirror_keep(&copy, "scsi0", &error));
+    begin_mirror(true);
+    g_assert_false(guest_mirror_keep(&call, "scsi0", &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_IO);
-    g_clear_error(&error);
-    g_assert_false(guest_mirror_pivot(&copy, "scsi0", &error));
-    g_assert_error(error, Q_ERROR, Q_ERROR_IO);
-    g_clear_error(&error);
+    begin_mirror(true);
+    g_assert_true(mirror_end(VMID, "mirror-scsi0", true, &failure, NULL));
+    g_assert_nonnull(failure);
 
     /* Who cannot be asked any more may have done it. */
-    do_ok(copy.qmp, "quit", "{}");
-    g_assert_false(guest_mirror_pivot(&copy, "scsi0", &error));
-    g_assert_error(error, Q_ERROR, Q_ERROR_UNKNOWN);
-    qmp_free(copy.qmp);
+    Qmp *qmp = qmp_connect(VMID, QMP_CONNECT_MS, NULL);
+    do_ok(qmp, "quit", "{}");
+    qmp_free(qmp);
+    g_assert_false(mirror_end(VMID, "mirror-scsi0", true, NULL, NULL));
     end_qemu();
 }
 

@@ -231,29 +231,26 @@ test_protected_backups(void)
     place_end(&p);
 }
 
-static void
-put_marker(const char *volid, gpointer data)
+static bool
+put_marker(const char *volid, gpointer data, GError **error)
 {
     const Place *p = data;
     g_autofree char *path = storage_path(p->set, volid, NULL, NULL, NULL, NULL);
     g_autofree char *marker = g_build_filename(p->path, "noted", NULL);
-    g_autofree char *content = NULL;
-    gsize length = 1;
 
-    g_assert_true(g_file_get_contents(path, &content, &length, NULL));
-    g_assert_cmpuint(length, ==, 0);
-    g_assert_true(g_file_set_contents(marker, volid, -1, NULL));
+    g_assert_false(g_file_test(path, G_FILE_TEST_EXISTS));
+    return g_file_set_contents(marker, volid, -1, error);
 }
 
-/* The caller learns the name before the image is written. */
+/* The caller learns the name before the volume exists. */
 static void
 test_alloc_noted(void)
 {
     Place p = place();
     g_autoptr(GError) error = NULL;
     g_autofree char *marker = g_build_filename(p.path, "noted", NULL), *noted = NULL;
-    g_autofree char *volid = storage_alloc_noted(p.set, NULL, "test", 100, NULL, "qcow2", 1 << 20,
-                                                 put_marker, &p, &error);
+    g_autofree char *volid = storage_alloc_recorded(p.set, NULL, "test", 100, NULL, "qcow2",
+                                                    1 << 20, put_marker, &p, &error);
 
     g_assert_no_error(error);
     g_assert_true(g_file_get_contents(marker, &noted, NULL, NULL));
