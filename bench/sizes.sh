@@ -37,9 +37,9 @@ row_replication-run() {
     must add_large_storage node1 node2
     local format vmid=100
     for format in raw qcow2; do
-        replicated_vm $vmid 1 $format
-        replicated_vm $((vmid + 1)) 4096 $format
-        ratio "$(run_cpu_ms $((vmid + 1)) 4096)" "$(run_cpu_ms $vmid 1)" 200 "$format: ms of CPU for a run with 320 KiB of changes, 4 TiB against 1 GiB"
+        replicated_vm "$vmid" 1 "$format"
+        replicated_vm $((vmid + 1)) 4096 "$format"
+        ratio "$(run_cpu_ms $((vmid + 1)) 4096)" "$(run_cpu_ms "$vmid" 1)" 200 "$format: ms of CPU for a run with 320 KiB of changes, 4 TiB against 1 GiB"
         vmid=$((vmid + 2))
     done
 }

@@ -4,6 +4,7 @@
 #include "guest/history.h"
 #include "guest/operation/stored.h"
 #include "replication/files.h"
+#include "replication/run.h"
 #include "replication/store.h"
 #include "storage/volume.h"
 #include "sys/log.h"
@@ -130,9 +131,11 @@ remove_unlisted_snapshots(CfsClient *cfs, Replica *replica, const ReplicaContext
             && replica_has_stale_snapshot(replica, context, name)
             && !remove_snapshot(replica, set, volid, name, &error)) {
             q_warn("%s", error->message);
-            operation_store(&(GuestCall){ cfs, replica->vmid },
-                            &(Effect){ EFFECT_SNAPSHOT_DROPPED, .subject = name, .volume = volid },
-                            NULL);
+            GuestCall call = replication_call(cfs, replica->vmid);
+            g_autoptr(Operation) operation = operation_begin_recovery(&call);
+            Effect dropped = { EFFECT_SNAPSHOT_DROPPED, .owner = "", .subject = name,
+                               .volume = volid };
+            operation_store(&call, &dropped, NULL);
         }
     }
 }

@@ -27,18 +27,34 @@ has_number(gconstpointer volume, gconstpointer pattern)
     return q_matches(pattern, volume_own_name(((const StorageVolume *)volume)->volid));
 }
 
+/* A missing disk keeps its name: an unfinished volume must not take its place in the VM. */
+static bool
+is_configured(const char *config, const char *storage, uint32_t vmid, int number)
+{
+    g_autofree char *id = g_regex_escape_string(storage, -1);
+    g_autofree char *pattern =
+        g_strdup_printf("[ =]%s:([^,\\s]*/)?vm-%u-disk-%d\\b", id, vmid, number);
+
+    return config != NULL && g_regex_match_simple(pattern, config, G_REGEX_RAW, 0);
+}
+
 char *
 storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **error)
 {
     g_autoptr(GPtrArray) journal = read_journal(cfs, vmid, error);
     g_autoptr(GPtrArray) all =
         journal != NULL ? storage_list(storage, "images", vmid, error) : NULL;
+    g_autofree char *path =
+        cfs != NULL ? g_strdup_printf("nodes/%s/qemu-server/%u.conf", cfs_client_node(cfs), vmid)
+                    : NULL;
+    g_autofree char *config = path != NULL ? cfs_read(cfs, path, NULL, NULL, NULL) : NULL;
 
     for (int n = 0; all != NULL; n++) {
         g_autofree char *volid = g_strdup_printf("%s:vm-%u-disk-%d", storage_id(storage), vmid, n);
         g_autofree char *pattern = g_strdup_printf("[a-z]+-%u-disk-%d(\\..*)?", vmid, n);
 
         if (!g_ptr_array_find_with_equal_func(all, pattern, has_number, NULL)
+            && !is_configured(config, storage_id(storage), vmid, n)
             && !g_ptr_array_find_with_equal_func(journal, volid, reserves, NULL)) {
             return g_strdup(strchr(volid, ':') + 1);
         }

@@ -19,7 +19,7 @@ char *storage_clone_recorded(StorageSet *set, CfsClient *cfs, const char *volid,
                              gpointer data, GError **error);
 
 /** storage_next_name: (transfer full): the first "vm-VMID-disk-N" that no volume has.
- *  @cfs: (nullable): and that is not reserved */
+ *  @cfs: (nullable): and that is neither reserved nor in the VM's configuration */
 char *storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** storage_choose_name: under the storage's lock. @name: (inout) (transfer full): NULL for the next

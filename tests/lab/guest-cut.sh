@@ -80,6 +80,9 @@ sh "strace -f -o /dev/null -P $(image_of 109 scsi0) -e trace=unlink,unlinkat -e 
 has_no 109 scsi0;                                   ok "a command is killed between the configuration and the volume"
 has_no_volume() { [ -z "$(volumes local 109)" ]; }
 within 60 has_no_volume;                            ok "the node deletes that volume"
+node qm set 109 --scsi0 local:0.01,format=raw && image=$(image_of 109 scsi0) && node rm "$image"
+refused node qm set 109 --scsi1 local:0.01,format=raw --scsi2 local:0,import-from=/etc/missing && node test ! -e "$image"
+ok "the volume of a failed command does not take the place of a missing disk"
 node qm destroy 109
 node qm create 106 --scsi0 local:0.01,format=raw
 sh 'cd /var/lib/vz/images/106 && mv vm-106-disk-0.raw base-106-disk-0.raw' # as one leaves it that dies just then

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Cases generated from the table of operations. operations.sh runs this inside a lab host; it prints TAP lines without numbers.
+"""Cases generated from the table of operations. operations.sh runs this in a lab host, and numbers its TAP lines.
 
 operations.py TABLE LIBRARY interrupt|pairs [--sample N] [--seed N] [--only REGEX] [--jobs N]
 operations.py TABLE LIBRARY hold|recovered FILE ...      before and after a power cut
@@ -19,14 +19,16 @@ from pathlib import Path
 from operations_vm import DRIVERS, NODE, WITHOUT_DRIVER, Run, Vm, Wrong, call, eventually, expect, must
 
 ENTRIES_MAX = 60
-vmids = itertools.count(1000, 2)
+vmids = itertools.count(998, 2)
 
 
 def read_table(path):
     """Returns name -> (description, lock word, recovery, the names that can run beside it)."""
-    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in Path(path).read_text().splitlines() if line.startswith("| ")]
+    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in Path(path).read_text().splitlines()
+            if line.startswith("| ")]
     table = {row[0]: (row[1], row[2], row[6], set(row[7].split(", "))) for row in rows[1:]}
-    expect(set(table) == set(DRIVERS) | WITHOUT_DRIVER, f"rows without a driver, or drivers without a row: {set(table) ^ set(DRIVERS)}")
+    expect(set(table) == set(DRIVERS) | WITHOUT_DRIVER,
+            f"rows without a driver, or drivers without a row: {set(table) ^ set(DRIVERS)}")
     return table
 
 
@@ -76,7 +78,8 @@ def check(vm, names, before, pid):
         eventually(lambda: expect(vm.config().get("lock") != "migrate", "still migrating"))
     if vm.config_path() and vm.config_path().parts[4] != NODE:
         expect("migrate" in names, "the VM has moved")
-        eventually(lambda: must("pvesh", "create", f"/nodes/node2/qemu/{vm.id}/migrate", "--target", NODE, "--online", 1, "--with-local-disks", 1))
+        eventually(lambda: must("pvesh", "create", f"/nodes/node2/qemu/{vm.id}/migrate", "--target", NODE,
+                "--online", 1, "--with-local-disks", 1))
         eventually(lambda: expect(vm.config_path().parts[4] == NODE, "the VM does not return"))
         pid = None
     if vm.has_job and "sync" in names:
@@ -146,7 +149,8 @@ def pair(options, first, second, state, entry):
         try:
             if "sync" not in (first, second) and not other.finish():
                 waited = re.search("is busy with|got timeout", said)
-                expect(not waited or re.search(r"\((task UPID:|process \d)", said), "the refusal does not name the other operation")
+                expect(not waited or re.search(r"\((task UPID:|process \d)", said),
+                        "the refusal does not name the other operation")
             other.finish()
             check(vm, [first, second], state, pid)
         except Wrong as wrong:
@@ -167,14 +171,16 @@ def report(title, work):
 
 def interrupt_at(options, name, state, action, entries):
     for entry in entries:
-        if report(f"{name}, {state}: {action} at entry {entry}", lambda entry=entry: interrupt(options, name, state, action, entry)) is None:
+        if report(f"{name}, {state}: {action} at entry {entry}", lambda entry=entry: interrupt(options, name, state,
+                action, entry)) is None:
             break
 
 
 def cases(options, draw):
     if options.kind == "interrupt":
         return [(f"{name}, {state}: {action}", interrupt_at,
-                 (options, name, state, action, [draw.randint(1, 8)] if options.sample else range(options.entry, ENTRIES_MAX)))
+                 (options, name, state, action, [draw.randint(1, 8)] if options.sample else range(options.entry,
+                         ENTRIES_MAX)))
                 for name, driver in DRIVERS.items() for state in driver.states for action in ("fail", "kill")]
     found = []
     for first, second in itertools.product(DRIVERS, repeat=2):
@@ -185,7 +191,8 @@ def cases(options, draw):
         if states:
             state, entry = (both or states)[0], draw.randint(1, 5)
             title = f"{first} is held at entry {entry} during {second}, {state}"
-            found.append((title, report, (title, lambda a=first, b=second, state=state, entry=entry: pair(options, a, b, state, entry))))
+            found.append((title, report, (title, lambda a=first, b=second, state=state, entry=entry: pair(options, a,
+                    b, state, entry))))
     return found
 
 
@@ -195,7 +202,8 @@ def hold(options, chosen):
         name, state, entry = case
         vm = make_vm([name], state, "shared")
         must("ha-manager", "add", f"vm:{vm.id}", "--state", "stopped" if state == "stopped" else "started")
-        eventually(lambda: expect(f"vm:{vm.id} ({NODE}, {'stopped' if state == 'stopped' else 'started'})" in must("ha-manager", "status"), "not in HA"))
+        eventually(lambda: expect(f"vm:{vm.id} ({NODE}, {'stopped' if state == 'stopped' else 'started'})"
+                in must("ha-manager", "status"), "not in HA"))
         run = Run(vm, name, entry, "stop", options.library)
         return {"name": name, "state": state, "entry": entry, "vmid": vm.id, "value": vm.value, "held": run.line}
 
@@ -207,7 +215,8 @@ def recovered(case):
     vm = Vm(case["vmid"], "shared")
     vm.value, vm.values = case["value"], {case["value"]}
     if case["state"] == "stopped":  # no lease covers a task on a stopped VM
-        eventually(lambda: expect("node1 (old timestamp" in must("ha-manager", "status") or vm.config_path().parts[4] == NODE, "node1 is online"))
+        eventually(lambda: expect("node1 (old timestamp" in must("ha-manager", "status")
+                or vm.config_path().parts[4] == NODE, "node1 is online"))
         call("qm", "recover", vm.id, "--node-is-off", "node1")
     eventually(lambda: expect(vm.config_path().parts[4] == NODE, "the VM was not recovered"), 200)
     if case["state"] != "stopped":
@@ -223,7 +232,6 @@ def recovered(case):
 
 
 def main():
-    global vmids
     parser = argparse.ArgumentParser()
     parser.add_argument("table")
     parser.add_argument("library")
@@ -233,17 +241,19 @@ def main():
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--only", default="")
     options = parser.parse_args()
-    vmids = itertools.count(options.first, 2)
+    next(vmid for vmid in vmids if vmid >= options.first - 2)
     draw = random.Random(options.seed)
     read_table(options.table)
     if options.kind == "hold":
         # HA keeps a rollback from stopping a VM that it runs.
         chosen = [(name, state, draw.randint(2, 8) if options.sample else options.entry) for name, driver in DRIVERS.items()
-                  for state in driver.states if driver.volumes and state != "paused" and (name, state) != ("rollback", "running")
+                  for state in driver.states if driver.volumes and state != "paused" and (name,
+                          state) != ("rollback", "running")
                   and re.search(options.only, name)]
         return hold(options, draw.sample(chosen, options.sample) if options.sample else chosen)
     if options.kind == "recovered":
-        chosen = [(title := f"{case['name']}, {case['state']}: failover at entry {case['entry']}", report, (title, lambda case=case: recovered(case)))
+        chosen = [(title := f"{case['name']}, {case['state']}: failover at entry {case['entry']}", report, (title,
+                lambda case=case: recovered(case)))
                   for case in json.loads(Path(options.file).read_text())]
     else:
         chosen = [case for case in cases(options, draw) if re.search(options.only, case[0])]

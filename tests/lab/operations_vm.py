@@ -147,9 +147,11 @@ class Vm:
             expect(all("rolled-back" in line for line in text.splitlines()), f"entries are left: {text}")
 
     def check_graph(self):
-        names = sorted(re.sub(r"-[0-9a-f]{4}$", "", node["node-name"]) for node in self.qmp("query-named-block-nodes", flat=True))
+        names = sorted(re.sub(r"-[0-9a-f]{4}$", "", node["node-name"]) for node
+                in self.qmp("query-named-block-nodes", flat=True))
         keys = [key for key in self.config() if re.fullmatch(r"scsi\d+", key)]
-        expect(names == sorted(f"{kind}-{key}" for key in keys for kind in ("drive", "file", "format")), f"the block graph is {names}")
+        expect(names == sorted(f"{kind}-{key}" for key in keys for kind in ("drive", "file", "format")),
+                f"the block graph is {names}")
         for query in ("query-block-jobs", "query-block-exports"):
             expect(not self.qmp(query), f"{query}: {self.qmp(query)}")
 
@@ -159,21 +161,24 @@ class Vm:
         expect(self.config(vmid).get("lock") in (None, "suspended"), f"VM {vmid} is locked: {text}")
         named = {match[2] for match in DRIVE.finditer(text)}
         found = {row["volid"] for storage in {self.storage, "shared"} for row in json.loads(must(
-            "pvesh", "get", f"/nodes/{NODE}/storage/{storage}/content", "--vmid", vmid, "--content", "images", "--output-format", "json"))}
+            "pvesh", "get", f"/nodes/{NODE}/storage/{storage}/content", "--vmid", vmid, "--content", "images",
+                    "--output-format", "json"))}
         expect(named == found, f"VM {vmid} names {sorted(named)}, and has {sorted(found)}")
         sections = dict(part.split("]", 1) for part in text.split("\n[")[1:])
         for volume in self.disks(vmid).values():
             if volume.endswith(".qcow2"):
                 info = json.loads(must("qemu-img", "info", "-U", "--output=json", must("pvesm", "path", volume).strip()))
                 wanted = sorted(name for name, section in sections.items() if volume in section)
-                expect(sorted(one["name"] for one in info.get("snapshots", [])) == wanted, f"{volume} has other snapshots than {wanted}")
+                expect(sorted(one["name"] for one in info.get("snapshots", [])) == wanted,
+                        f"{volume} has other snapshots than {wanted}")
 
     def check_content(self, vmid, values):
         seen = set()
         for key, volume in self.disks(vmid).items():
             first, second = (int(value, 16) for value in re.findall(
                 r"^[0-9a-f]{8}:  (\w\w)", self.io(volume, "read -v 0 1", "read -v 1M 1", shared=True), re.M))
-            expect(first == 200 + DISKS.index(key) and second in values, f"{volume} has {first} and {second}, not one of {values}")
+            expect(first == 200 + DISKS.index(key) and second in values,
+                    f"{volume} has {first} and {second}, not one of {values}")
             seen.add(second)
         expect(len(seen) <= 1, f"the disks of VM {vmid} are of different times: {seen}")
 
@@ -181,12 +186,14 @@ class Vm:
 class Driver:
     """How to run one row of the table. `ends` are the states that its success can leave, beside the one before."""
 
-    def __init__(self, words, states=("running", "paused", "stopped"), prepare=None, ends=(), storage="local", volumes=False):
+    def __init__(self, words, states=("running", "paused", "stopped"), prepare=None, ends=(), storage="local",
+            volumes=False):
         self.words, self.states, self.ends, self.storage, self.volumes = words, states, ends, storage, volumes
         self.prepare = prepare or (lambda vm: None)
 
     def command(self, vm):
-        words = self.words(vm) if callable(self.words) else self.words.format(id=vm.id, other=vm.other, storage=vm.storage).split()
+        words = self.words(vm) if callable(self.words) else self.words.format(id=vm.id, other=vm.other,
+                storage=vm.storage).split()
         return [str(word) for word in words]
 
 
@@ -235,7 +242,8 @@ DRIVERS = {
     "disk-import": Driver("qm disk import {id} /var/tmp/{id}/image.raw {storage}", prepare=with_image, volumes=True),
     "disk-resize": Driver("qm disk resize {id} scsi0 +4M", volumes=True),
     "disk-move": Driver("qm disk move {id} scsi0 shared --format raw --delete 1", volumes=True),
-    "disk-reassign": Driver("qm disk move {id} unused0 --target-vmid {other} --target-disk unused0", prepare=with_taker, volumes=True),
+    "disk-reassign": Driver("qm disk move {id} unused0 --target-vmid {other} --target-disk unused0",
+            prepare=with_taker, volumes=True),
     "efi-keys": Driver("qm enroll-efi-keys {id}", STOPPED, prepare=lambda vm: must(
         "qm", "set", vm.id, "--efidisk0", f"{vm.storage}:1,efitype=4m,pre-enrolled-keys=0")),
     "snapshot": Driver("qm snapshot {id} new", storage="btrfs"),
@@ -248,7 +256,8 @@ DRIVERS = {
     "clone-running": Driver("qm clone {id} {other} --full 1", LIVE, volumes=True),
     "clone-target": Driver("qm clone {id} {other} --full 0", STOPPED, prepare=lambda vm: call("qm", "template", vm.id)),
     "create": Driver(lambda vm: vm.create_words(vm.other), STOPPED),
-    "restore": Driver(lambda vm: ["qmrestore", next(Path(f"/var/tmp/{vm.id}").glob("*.vma")), vm.id, "--force", 1, "--storage", vm.storage],
+    "restore": Driver(lambda vm: ["qmrestore", next(Path(f"/var/tmp/{vm.id}").glob("*.vma")), vm.id, "--force", 1,
+            "--storage", vm.storage],
                       STOPPED, prepare=with_archive, volumes=True),
     "template": Driver("qm template {id}", STOPPED, volumes=True),
     "destroy": Driver("qm destroy {id} --purge 1", STOPPED),
@@ -289,7 +298,8 @@ class Run:
 
     def launch(self, env):
         with self.log.open("w") as log:
-            self.process = subprocess.Popen(DRIVERS[self.name].command(self.vm), env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(DRIVERS[self.name].command(self.vm), env=env, stdin=subprocess.DEVNULL,
+                    stdout=log, stderr=log)
         end = time.monotonic() + 200
         while self.process.poll() is None and not self.is_reached() and not self.is_in_sync():
             expect(time.monotonic() < end, f"{self.name} hangs: {self.output()}")

@@ -112,6 +112,12 @@ journal_close(Journal *journal)
     g_free(journal);
 }
 
+static gboolean
+is_kind(gconstpointer effect, gconstpointer kind)
+{
+    return ((const Effect *)effect)->kind == *(const EffectKind *)kind;
+}
+
 static bool
 read_file(Journal *journal)
 {
@@ -125,6 +131,12 @@ read_file(Journal *journal)
     effect_free(journal->header);
     g_clear_pointer(&journal->effects, g_ptr_array_unref);
     journal->header = g_ptr_array_steal_index(effects, 0);
+    /* A later header replaces the first. */
+    for (guint place = 0; g_ptr_array_find_with_equal_func(effects, &(EffectKind){ EFFECT_BEGIN },
+                                                           is_kind, &place);) {
+        effect_free(journal->header);
+        journal->header = g_ptr_array_steal_index(effects, place);
+    }
     journal->effects = g_steal_pointer(&effects);
     return true;
 }
@@ -188,7 +200,7 @@ journal_add(Journal *journal, const Effect *effect, GError **error)
     if (!append(journal->fd, effect, error)) {
         return false;
     }
-    if (effect->kind != EFFECT_STEP) {
+    if (effect->kind != EFFECT_STEP && effect->kind != EFFECT_BEGIN) {
         g_ptr_array_add(journal->effects, effect_copy(effect));
     }
     return true;
@@ -248,12 +260,6 @@ any_effect(uint32_t vmid, GEqualFunc test, gconstpointer data)
                                                  test, NULL);
     }
     return found;
-}
-
-static gboolean
-is_kind(gconstpointer effect, gconstpointer kind)
-{
-    return ((const Effect *)effect)->kind == *(const EffectKind *)kind;
 }
 
 bool

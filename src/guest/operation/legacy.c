@@ -136,6 +136,20 @@ adopt_volumes(const GuestCall *call)
     }
 }
 
+/* The lock of a VM that has left this node is another backup's. */
+static bool
+adopt_backup_lock(const GuestCall *call)
+{
+    g_autoptr(GError) missing = NULL;
+
+    if (!cfs_quorate(call->cfs, NULL)) {
+        return false;
+    }
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, &missing);
+    return file != NULL ? store(call, (Effect){ EFFECT_LOCKED, .subject = "backup" })
+                        : missing->code == Q_ERROR_NOT_FOUND;
+}
+
 /* A note in STILL_DIR begins with the start ID; that of a reboot continues "PID TICKS DEADLINE". */
 static void
 adopt_note(const GuestCall *call, size_t n, Journal **journal)
@@ -157,8 +171,7 @@ adopt_note(const GuestCall *call, size_t n, Journal **journal)
                                     : NULL;
     if ((of_replication && idle == NULL)
         || (notes[n].kind == EFFECT_FILTER
-            && (legacy_backup_worker(call->vmid) != 0
-                || !store(call, (Effect){ EFFECT_LOCKED, .subject = "backup" })))) {
+            && (legacy_backup_worker(call->vmid) != 0 || !adopt_backup_lock(call)))) {
         return;
     }
     g_autofree char *run =

@@ -321,6 +321,11 @@ undo_journal(const GuestCall *call, Journal *journal, const OperationRow *row, G
         journal->held = false; /* the file stays */
         return false;
     }
+    /* The ID of the empty session may be given to another process. */
+    if (claimed && journal->held && journal->header->created != 0) {
+        journal->header->created = 0;
+        journal_add(journal, journal->header, NULL);
+    }
     for (guint i = journal->effects->len; i-- > 0;) {
         const Effect *effect = journal->effects->pdata[i];
         bool needs_config = claimed && effect_is(effect, EFFECT_NEEDS_CONFIG);

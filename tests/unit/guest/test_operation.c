@@ -1,5 +1,7 @@
 #include <string.h>
 #include "guest/lifecycle_priv.h"
+#include "guest/operation/core/effect.h"
+#include "guest/operation/core/table.h"
 #include "guest/operation/operation.h"
 #include "../replication/place.h"
 
@@ -73,6 +75,12 @@ test_volumes(void)
     g_assert_true(effect_reserves(&made, "s:9/base-9-disk-0.raw/100/vm-100-disk-1.qcow2"));
     g_assert_false(effect_reserves(&made, "s:100/vm-100-disk-10.qcow2"));
     g_assert_false(effect_reserves(&made, "t:100/vm-100-disk-1.qcow2"));
+    Effect dropped = { EFFECT_VOLUME_DROPPED, .volume = made.volume };
+    g_assert_true(effect_reserves(&dropped, made.volume));
+    g_assert_true(effect_reserves(&dropped, "s:vm-100-disk-1"));
+    g_assert_false(effect_reserves(&dropped, "s:100/vm-100-disk-1.raw"));
+    g_assert_true(
+        effect_reserves(&(Effect){ EFFECT_VOLUME_REASSIGNED, .volume = made.volume }, made.volume));
     g_assert_true(effect_identifies(&made, 4096, 0));
     g_assert_false(effect_identifies(&made, 4096, 8));
     g_assert_false(effect_identifies(&made, 8192, 7));

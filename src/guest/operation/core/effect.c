@@ -233,7 +233,12 @@ effect_is_same_name(const char *volume, const char *other)
 bool
 effect_reserves(const Effect *effect, const char *volume)
 {
-    return (effect->kind == EFFECT_VOLUME_CREATED || effect->kind == EFFECT_VOLUME_DROPPED)
+    /* A drive may change its format, while the old file is still to be deleted. */
+    if (effect->kind == EFFECT_VOLUME_DROPPED && strchr(volume, '/') != NULL) {
+        return strcmp(effect->volume, volume) == 0;
+    }
+    return (effect->kind == EFFECT_VOLUME_CREATED || effect->kind == EFFECT_VOLUME_DROPPED
+            || effect->kind == EFFECT_VOLUME_REASSIGNED)
            && effect_is_same_name(effect->volume, volume);
 }
 
