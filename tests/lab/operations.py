@@ -35,7 +35,7 @@ def read_table(path):
 def make_vm(names, state, storage=None):
     vm = Vm(next(vmids), storage or ("btrfs" if any(DRIVERS[name].storage == "btrfs" for name in names) else "local"))
     vm.create()
-    for name in sorted(names, key=lambda name: name == "clone-target"):
+    for name in sorted(names, key=lambda name: (name == "clone-target", name == "efi-keys")):
         DRIVERS[name].prepare(vm)
     if state != "stopped":
         must("qm", "start", vm.id)
@@ -148,7 +148,7 @@ def pair(options, first, second, state, entry):
         held.finish()
         try:
             if "sync" not in (first, second) and not other.finish():
-                waited = re.search("is busy with|got timeout", said)
+                waited = re.search(r"is busy with|\.conf' - got timeout", said)
                 expect(not waited or re.search(r"\((task UPID:|process \d)", said),
                         "the refusal does not name the other operation")
             other.finish()
