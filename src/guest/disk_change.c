@@ -563,7 +563,7 @@ correct_sizes(const GuestCall *call, StorageSet *set, GuestConfig *config)
     }
 }
 
-/* QEMU learns the size of a device only when it is told. */
+/* QEMU detects the new size of a block device only after block_resize. */
 bool
 guest_size_correct(const GuestCall *call, StorageSet *set, GuestFile *file, const char *volume,
                    GError **error)

@@ -21,7 +21,7 @@ guest = static_library('guest',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
   'migrate/stream.c', 'migrate/target.c', 'migrate/channels_receive.c', 'migrate/channels_send.c', 'migrate/transport.c',
-  'operation/filter.c', 'operation/journal.c', 'operation/legacy.c', 'operation/locks.c', 'operation/mirror.c',
+  'operation/bitmap.c', 'operation/filter.c', 'operation/journal.c', 'operation/legacy.c', 'operation/locks.c', 'operation/mirror.c',
   'operation/operation.c', 'operation/recovery.c', 'operation/stored.c', 'operation/undo.c', 'operation/undo_stored.c',
   guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "guest/changes.h"
 #include "guest/copy.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -325,41 +324,6 @@ live_bitmap_count(Qmp *qmp, const LiveDisk *disk, const char *name, uint64_t *by
         }
     }
     return false;
-}
-
-char *
-live_bitmap_name(const char *job, const char *generation)
-{
-    return g_strdup_printf("r-%s-%s", job, generation);
-}
-
-bool
-live_bitmap_add(Qmp *qmp, const LiveDisk *disk, const char *name, bool recording, GError **error)
-{
-    JsonObject *object = arguments("node", disk->format, "name", name, NULL);
-
-    json_object_set_int_member(object, "granularity", GUEST_CHANGES_BLOCK_BYTES);
-    json_object_set_boolean_member(object, "disabled", !recording);
-    return command(qmp, "block-dirty-bitmap-add", object, error);
-}
-
-bool
-live_bitmap_merge(Qmp *qmp, const LiveDisk *disk, const char *from, const char *to, GError **error)
-{
-    JsonObject *object = arguments("node", disk->format, "target", to, NULL);
-    JsonArray *sources = json_array_new();
-
-    json_array_add_string_element(sources, from);
-    json_object_set_array_member(object, "bitmaps", sources);
-    return command(qmp, "block-dirty-bitmap-merge", object, error);
-}
-
-void
-live_bitmap_remove(Qmp *qmp, const LiveDisk *disk, const char *name)
-{
-
-    command(qmp, "block-dirty-bitmap-remove", arguments("node", disk->format, "name", name, NULL),
-            NULL);
 }
 
 /* ------------------------------------------------------------------ holding a disk */

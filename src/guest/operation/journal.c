@@ -7,7 +7,7 @@
 
 /*
  * A journal is only appended to, with one write for each line. Its operation locks the first byte,
- * and whoever recovers it locks the second. These locks belong to the open file, so threads of one
+ * and a recovery locks the second. These locks belong to the open file, so threads of one
  * process exclude each other, and can be tested without being taken.
  */
 enum { OWNER_BYTE, RECOVERY_BYTE };
