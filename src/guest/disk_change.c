@@ -19,9 +19,11 @@
 #define RESIZE_MS 60000
 
 /* A guest whose disk is changed, under its lock. */
-typedef struct {
+typedef struct Disk {
     const GuestCall *call;
     const char *key;
+    bool (*check)(const struct Disk *disk, GError **error); /* (nullable): of @request */
+    gconstpointer request;
     Operation *operation;
     GuestFile *file;
     StorageSet *set;
@@ -62,11 +64,24 @@ find_volume(Disk *disk, GError **error)
 }
 
 static bool
+check_request(const GuestCall *call, gconstpointer data, GError **error)
+{
+    g_auto(Disk) disk = *(const Disk *)data; /* nothing is open yet */
+
+    disk.running = guest_running(call->vmid);
+    return (disk.file = guest_file_read(call->cfs, NULL, call->vmid, error)) != NULL
+           && (disk.set = storage_set_read(call->cfs, error)) != NULL && find_volume(&disk, error)
+           && (disk.check == NULL || disk.check(&disk, error));
+}
+
+static bool
 disk_open(Disk *disk, OperationKind kind, const char *digest, const char *changed, GError **error)
 {
     const GuestCall *call = disk->call;
 
-    disk->file = operation_begin_read(call, kind, &disk->operation, error);
+    disk->operation = operation_begin_if(call, kind, check_request, disk, error);
+    disk->file =
+        disk->operation != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
     if (disk->file == NULL || !guest_file_check_lock(disk->file, call->skiplock, error)
         || !guest_file_check_digest(disk->file, digest, changed, error)
         || !find_volume(disk, error)) {
@@ -80,12 +95,10 @@ disk_open(Disk *disk, OperationKind kind, const char *digest, const char *change
                || guest_disks_answer(disk->set, guest_config_main(disk->file->config), error));
 }
 
-/* An unused disk, and what swtpm has, is not open in QEMU. */
 static bool
 is_in_qemu(const Disk *disk)
 {
-    return disk->running && !g_str_has_prefix(disk->key, "unused")
-           && !g_str_has_prefix(disk->key, "tpmstate");
+    return disk->running && guest_key_is_in_qemu(guest_config_main(disk->file->config), disk->key);
 }
 
 /* The drive gives up its volume. */
@@ -157,11 +170,20 @@ grow(Disk *disk, uint64_t bytes, GError **error)
                    && resize_in_qemu(disk, bytes, error)));
 }
 
+static bool
+check_resize(const Disk *disk, GError **error)
+{
+    g_autoptr(StorageVolume) stat = storage_volume_stat(disk->set, disk->volume, NULL);
+    uint64_t bytes = 0;
+
+    return stat == NULL || wanted_size(disk->request, stat->size_bytes, &bytes, error);
+}
+
 bool
 guest_resize(const GuestCall *call, const char *key, const char *size, const char *digest,
              GError **error)
 {
-    g_auto(Disk) disk = { .call = call, .key = key };
+    g_auto(Disk) disk = { .call = call, .key = key, .check = check_resize, .request = size };
     uint64_t bytes = 0;
 
     if (q_is_word_of("efidisk0 tpmstate0", key)) {
@@ -237,15 +259,33 @@ check_no_snapshots(const Disk *disk, GError **error)
                                        disk->volume, snapshots->len, first->name);
 }
 
-static bool
-check_move(const Disk *disk, const GuestMove *move, const char *storage, const char *format,
-           GError **error)
+/* @format: (out) (transfer full): that the disk gets there */
+static Storage *
+find_target(const Disk *disk, char **format, GError **error)
 {
-    Storage *there = storage_get(disk->set, storage, error);
+    const GuestMove *move = disk->request;
+    g_autofree char *here = g_strndup(disk->volume, strcspn(disk->volume, ":"));
+    Storage *there = storage_get(disk->set, move->storage != NULL ? move->storage : here, error);
+    bool is_file =
+        there != NULL && storage_type_has_image_files(storage_type_find(storage_type(there)));
+
+    *format = move->format != NULL ? g_strdup(move->format)
+              : is_file            ? format_of(disk->volume)
+                                   : g_strdup("raw");
+    return there;
+}
+
+static bool
+check_move(const Disk *disk, GError **error)
+{
+    const GuestMove *move = disk->request;
+    g_autofree char *format = NULL;
+    Storage *there = find_target(disk, &format, error);
 
     if (there == NULL || !storage_activate(there, error)) {
         return false;
     }
+    const char *storage = storage_id(there);
     if (!storage_has_content(there, "images")) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "storage '%s' does not support content type 'images'", storage);
@@ -343,24 +383,16 @@ remove_old(const Disk *disk, GError **error)
 static bool
 move_disk(const GuestCall *call, const GuestMove *move, GError **error)
 {
-    g_auto(Disk) disk = { .call = call, .key = move->key };
+    g_auto(Disk) disk = { .call = call, .key = move->key, .check = check_move, .request = move };
+    g_autofree char *format = NULL;
 
-    if (!disk_open(&disk, OPERATION_DISK_MOVE, move->digest, GUEST_FILE_CHANGED_MOVE, error)) {
+    if (!disk_open(&disk, OPERATION_DISK_MOVE, move->digest, GUEST_FILE_CHANGED_MOVE, error)
+        || !check_move(&disk, error)) {
         return false;
     }
-    g_autofree char *here = g_strndup(disk.volume, strcspn(disk.volume, ":"));
-    g_autofree char *present = format_of(disk.volume);
-    const char *storage = move->storage != NULL ? move->storage : here;
-    Storage *there = storage_get(disk.set, storage, error);
-    if (there == NULL) {
-        return false;
-    }
-    bool is_file = storage_type_has_image_files(storage_type_find(storage_type(there)));
-    const char *format = move->format != NULL ? move->format : is_file ? present : "raw";
+    const char *storage = storage_id(find_target(&disk, &format, NULL));
     GuestCopy copy = copy_of(&disk, move->kib_s);
-    uint64_t bytes = check_move(&disk, move, storage, format, error)
-                         ? guest_image_size(&copy, move->key, disk.volume, error)
-                         : 0;
+    uint64_t bytes = guest_image_size(&copy, move->key, disk.volume, error);
     g_autofree char *volume =
         bytes > 0 ? operation_alloc(call, disk.set, storage, NULL, format, bytes, error) : NULL;
     if (volume == NULL) {

@@ -449,6 +449,21 @@ qmp_connect(uint32_t vmid, int timeout_ms, GError **error)
     return converse(vmid, "qmp-own", NULL, timeout_ms, error);
 }
 
+bool
+qmp_yield(Qmp *qmp, int pause_ms, int timeout_ms, GError **error)
+{
+    shutdown(qmp->fd, SHUT_RDWR);
+    g_usleep((gulong)pause_ms * 1000);
+    g_autoptr(Qmp) next = qmp_connect(qmp->vmid, timeout_ms, error);
+    if (next != NULL) {
+        Qmp old = *qmp;
+
+        *qmp = *next;
+        *next = old;
+    }
+    return next != NULL;
+}
+
 Qmp *
 qmp_connect_helper(uint32_t vmid, const char *kind, GError **error)
 {

@@ -26,6 +26,9 @@ Qmp *qmp_connect_urgent(uint32_t vmid, GError **error);
 
 /** qmp_connect_helper: to the monitor run_dir/VMID.@kind of a qemu-storage-daemon. */
 Qmp *qmp_connect_helper(uint32_t vmid, const char *kind, GError **error);
+
+/** qmp_yield: leaves the monitor of qmp_connect() to others for @pause_ms. Events are lost. */
+bool qmp_yield(Qmp *qmp, int pause_ms, int timeout_ms, GError **error);
 void qmp_free(Qmp *qmp);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Qmp, qmp_free)
 

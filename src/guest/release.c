@@ -4,10 +4,12 @@
 #include "guest/file.h"
 #include "guest/frozen.h"
 #include "guest/history.h"
+#include "guest/operation/core/effect.h"
 #include "guest/record.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/identity.h"
 #include "storage/lock.h"
+#include "storage/reserve.h"
 #include "storage/volume.h"
 
 /* A volume that is to be freed or renamed. */
@@ -257,6 +259,32 @@ check_clones(const Search *search, GError **error)
     return true;
 }
 
+/* No configuration names a disk between its renaming and the end of its reassignment. */
+static bool
+check_reassignments(const Search *search, GError **error)
+{
+    const VolumeRelease *release = search->release;
+    g_autoptr(GPtrArray) effects = storage_journal_entries(release->cfs, error);
+
+    for (guint i = 0; effects != NULL && !release->takes_back && i < effects->len; i++) {
+        const Effect *effect = effects->pdata[i];
+
+        for (guint k = 0; k < search->targets->len; k++) {
+            const Target *target = &g_array_index(search->targets, Target, k);
+
+            if (effect_lends(effect, target->volid)
+                && (target->is_shared
+                    || g_str_equal(effect->node, cfs_client_node(release->cfs)))) {
+                return q_set_error(error, Q_ERROR_BUSY,
+                                   "'%s' is the disk '%s', whose reassignment on node '%s' has "
+                                   "not finished",
+                                   target->volid, effect->volume, effect->node);
+            }
+        }
+    }
+    return effects != NULL;
+}
+
 bool
 volume_release_check(const VolumeRelease *release, GPtrArray *volumes, GError **error)
 {
@@ -268,7 +296,8 @@ volume_release_check(const VolumeRelease *release, GPtrArray *volumes, GError **
             return false;
         }
     }
-    return (search.targets->len == 0 || release->cfs == NULL || check_cluster(&search, error))
+    return (search.targets->len == 0 || release->cfs == NULL
+            || (check_reassignments(&search, error) && check_cluster(&search, error)))
            && check_clones(&search, error);
 }
 

@@ -139,6 +139,7 @@ key_in_qemu(const Work *work, const GuestImage *image)
         const GuestImage *now = work->present->pdata[i];
 
         if (strcmp(now->volume, image->volume) == 0
+            && (now->in_qemu || strcmp(now->key, "tpmstate0") == 0)
             && storage_snapshot_by_qemu(work->set, image->volume)) {
             return now->key;
         }
@@ -355,6 +356,23 @@ check_name(const Work *work, GError **error)
 }
 
 static bool
+check_able(StorageSet *set, const GuestFile *file, GError **error)
+{
+    g_autofree char *why = guest_snapshot_unable(set, guest_config_main(file->config));
+
+    return why == NULL || q_set_error(error, Q_ERROR_UNSUPPORTED, "VM %u: %s", file->vmid, why);
+}
+
+bool
+guest_snapshot_check(const GuestCall *call, gconstpointer unused, GError **error)
+{
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(call->cfs, error) : NULL;
+
+    return set != NULL && check_able(set, file, error);
+}
+
+static bool
 begin(Work *work, const char *description, bool with_ram, char **state, GuestFile **taken,
       GError **error)
 {
@@ -362,14 +380,11 @@ begin(Work *work, const char *description, bool with_ram, char **state, GuestFil
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
 
     if (file == NULL || !guest_file_check_lock(file, call->skiplock, error)
-        || !work_open(work, file, guest_config_main(file->config), error)) {
+        || !work_open(work, file, guest_config_main(file->config), error)
+        || !check_able(work->set, file, error)) {
         return false;
     }
     GuestSection *main = guest_config_main(file->config);
-    g_autofree char *why = guest_snapshot_unable(work->set, main);
-    if (why != NULL) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED, "VM %u: %s", call->vmid, why);
-    }
     if (work->running && !guest_check_recorded(call->cfs, call->vmid, error)) {
         return false;
     }

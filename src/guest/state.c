@@ -65,7 +65,11 @@ wait_for(const GuestCall *call, Qmp *qmp, bool pause, const char *written, GErro
             guest_say(call, "%" G_GINT64_FORMAT " MiB of state written", done >> 20);
             said_ms = now_ms;
         }
-        g_usleep(POLL_MS * 1000 / (done > 0 ? 1 : 5));
+        if (!pause || done == 0) {
+            g_usleep(POLL_MS * 1000 / (done > 0 ? 1 : 5));
+        } else if (!qmp_yield(qmp, POLL_MS, STALL_MS, error)) {
+            return false;
+        }
     }
 }
 

@@ -86,7 +86,9 @@ guest_facts(const HaFile *file, const char *path)
         GuestSummary *facts = g_new0(GuestSummary, 1);
 
         note_place(facts, path);
-        facts->lock = g_strdup(guest_get(section, "lock"));
+        /* A clone has no configuration until it is complete: HA must not unlock it. */
+        bool is_incomplete = strcmp(file->text, "lock: clone\n") == 0;
+        facts->lock = g_strdup(is_incomplete ? "create" : guest_get(section, "lock"));
         facts->cpus = guest_config_cpus(section);
         facts->memory_bytes = (double)guest_config_memory_mib(section) * 1024 * 1024;
         facts->pending_bytes = pending_memory_bytes(config);

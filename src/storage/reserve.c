@@ -6,13 +6,31 @@
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 
-static GPtrArray *
-read_journal(CfsClient *cfs, uint32_t vmid, GError **error)
+/* A reassignment reserves a name of another VM. Only VMs with unfinished work have a journal. */
+GPtrArray *
+storage_journal_entries(CfsClient *cfs, GError **error)
 {
-    g_autofree char *path = g_strdup_printf(EFFECT_DIR "/%u", vmid);
-    g_autofree char *text = cfs != NULL ? cfs_read_or_empty(cfs, path, NULL, error) : g_strdup("");
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(GPtrArray) files = cfs != NULL ? cfs_list(cfs, EFFECT_DIR, &cause) : NULL;
+    g_autoptr(GString) all = g_string_new(NULL);
 
-    return text != NULL ? effects_parse(text) : NULL;
+    if (cause != NULL && cause->code != Q_ERROR_NOT_FOUND) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
+    for (guint i = 0; files != NULL && i < files->len; i++) {
+        const CfsEntry *file = files->pdata[i];
+        g_autofree char *path = g_strconcat(EFFECT_DIR "/", file->name, NULL);
+        g_autofree char *text = q_matches("[0-9]+", file->name)
+                                    ? cfs_read_or_empty(cfs, path, NULL, error)
+                                    : g_strdup("");
+
+        if (text == NULL) {
+            return NULL;
+        }
+        g_string_append_printf(all, "%s\n", text);
+    }
+    return effects_parse(all->str);
 }
 
 static gboolean
@@ -41,7 +59,7 @@ is_configured(const char *config, const char *storage, uint32_t vmid, int number
 char *
 storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **error)
 {
-    g_autoptr(GPtrArray) journal = read_journal(cfs, vmid, error);
+    g_autoptr(GPtrArray) journal = storage_journal_entries(cfs, error);
     g_autoptr(GPtrArray) all =
         journal != NULL ? storage_list(storage, "images", vmid, error) : NULL;
     g_autofree char *path =
@@ -68,7 +86,7 @@ storage_choose_name(StorageSet *set, Storage *storage, CfsClient *cfs, uint32_t 
                     GError **error)
 {
     bool is_file = storage_type_find(storage_type(storage))->layout == STORAGE_LAYOUT_FILES;
-    g_autoptr(GPtrArray) journal = read_journal(cfs, vmid, error);
+    g_autoptr(GPtrArray) journal = storage_journal_entries(cfs, error);
     bool is_given = *name != NULL;
 
     if (journal == NULL || strcmp(format, "subvol") == 0 || (record == NULL && journal->len == 0)) {

@@ -18,6 +18,9 @@ char *storage_clone_recorded(StorageSet *set, CfsClient *cfs, const char *volid,
                              const char *snapshot, uint32_t vmid, StorageRecord record,
                              gpointer data, GError **error);
 
+/** storage_journal_entries: (transfer full) (element-type Effect): of all VMs. @cfs: (nullable) */
+GPtrArray *storage_journal_entries(CfsClient *cfs, GError **error);
+
 /** storage_next_name: (transfer full): the first "vm-VMID-disk-N" that no volume has.
  *  @cfs: (nullable): and that is neither reserved nor in the VM's configuration */
 char *storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **error);

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Cases generated from the table of operations. operations.sh runs this in a lab host, and numbers its TAP lines.
 
-operations.py TABLE LIBRARY interrupt|pairs [--sample N] [--seed N] [--only REGEX] [--jobs N]
+operations.py TABLE LIBRARY interrupt|pairs|single [--sample N] [--seed N] [--only REGEX] [--jobs N]
 operations.py TABLE LIBRARY hold|recovered FILE ...      before and after a power cut
 """
 import argparse
@@ -16,7 +16,8 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from operations_vm import DRIVERS, NODE, WITHOUT_DRIVER, Run, Vm, Wrong, call, eventually, expect, must
+from operations_single import CASES
+from operations_vm import DRIVERS, NODE, Run, Vm, Wrong, call, eventually, expect, must
 
 ENTRIES_MAX = 60
 vmids = itertools.count(998, 2)
@@ -27,7 +28,7 @@ def read_table(path):
     rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in Path(path).read_text().splitlines()
             if line.startswith("| ")]
     table = {row[0]: (row[1], row[2], row[6], set(row[7].split(", "))) for row in rows[1:]}
-    expect(set(table) == set(DRIVERS) | WITHOUT_DRIVER,
+    expect(set(table) == set(DRIVERS),
             f"rows without a driver, or drivers without a row: {set(table) ^ set(DRIVERS)}")
     return table
 
@@ -35,7 +36,7 @@ def read_table(path):
 def make_vm(names, state, storage=None):
     vm = Vm(next(vmids), storage or ("btrfs" if any(DRIVERS[name].storage == "btrfs" for name in names) else "local"))
     vm.create()
-    for name in sorted(names, key=lambda name: (name == "clone-target", name == "efi-keys")):
+    for name in sorted(names, key=lambda name: (name == "clone-target", name == "efi-keys", name != "restore-diverged")):
         DRIVERS[name].prepare(vm)
     if state != "stopped":
         must("qm", "start", vm.id)
@@ -64,10 +65,11 @@ def complete_held(vm, names):
     lock = vm.config().get("lock")
     if lock == "rollback":
         expect(call("qm", "start", vm.id)[0] != 0, "the VM starts during a rollback")
-        eventually(lambda: must("qm", "rollback", vm.id, "old"))
+        repeats = [DRIVERS[name].command(vm) for name in names if name in ("rollback", "restore-diverged")]
+        eventually(lambda: expect(any(call(*words)[0] == 0 for words in repeats), f"it cannot be repeated: {repeats}"))
     if lock == "destroyed":
         must("qm", "destroy", vm.id, "--purge", 1)
-    expect(lock not in ("rollback", "destroyed") or {"rollback", "destroy"} & set(names), f"locked: {lock}")
+    expect(lock not in ("rollback", "destroyed") or {"rollback", "restore-diverged", "destroy"} & set(names), f"locked: {lock}")
 
 
 def check(vm, names, before, pid):
@@ -96,7 +98,8 @@ def check(vm, names, before, pid):
     if vm.pid():
         eventually(vm.check_graph)
     # A rollback or a restore takes all disks back, or none.
-    vm.check_content(vm.id, set(range(1, vm.value + 1)) if {"rollback", "restore"} & set(names) else vm.values)
+    goes_back = {"rollback", "restore", "restore-diverged"} & set(names)
+    vm.check_content(vm.id, set(range(1, vm.value + 1)) if goes_back else vm.values)
     if "create" not in names:
         vm.check_content(vm.other, set(range(1, vm.value + 1)))
     if vm.pid():
@@ -170,13 +173,26 @@ def report(title, work):
 
 
 def interrupt_at(options, name, state, action, entries):
+    failures = 0
     for entry in entries:
-        if report(f"{name}, {state}: {action} at entry {entry}", lambda entry=entry: interrupt(options, name, state,
-                action, entry)) is None:
+        line = report(f"{name}, {state}: {action} at entry {entry}",
+                      lambda entry=entry: interrupt(options, name, state, action, entry))
+        failures = failures + 1 if line == "" else 0
+        if line is None or failures == 3:
             break
 
 
+def single(options, case):
+    vm = Vm(next(vmids), "shared")
+    try:
+        case(vm, options.library)
+    finally:
+        remove_vm(vm)
+
+
 def cases(options, draw):
+    if options.kind == "single":
+        return [(case.__doc__, report, (case.__doc__, lambda case=case: single(options, case))) for case in CASES]
     if options.kind == "interrupt":
         return [(f"{name}, {state}: {action}", interrupt_at,
                  (options, name, state, action, [draw.randint(1, 8)] if options.sample else range(options.entry,
@@ -235,7 +251,7 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("table")
     parser.add_argument("library")
-    parser.add_argument("kind", choices=["interrupt", "pairs", "hold", "recovered"])
+    parser.add_argument("kind", choices=["interrupt", "pairs", "single", "hold", "recovered"])
     parser.add_argument("file", nargs="?")
     for name, default in (("sample", 0), ("seed", 1), ("jobs", 6), ("entry", 1), ("first", 1000)):
         parser.add_argument(f"--{name}", type=int, default=default)

@@ -3,6 +3,7 @@
 #
 #   operations.sh BUILD                      a seeded sample of each part; SEED chooses another
 #   operations.sh BUILD interrupt|pairs|failover [OPTIONS of operations.py]
+#   operations.sh BUILD single               only the cases of operations_single.py
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 part=${2:-sample}
@@ -37,10 +38,11 @@ fail_over() {
 
 case $part in
 sample)
+    run node1 single --first 500
     run node1 interrupt --sample 14 --first 1000
     run node1 pairs --sample 8 --jobs 8 --first 2000
     ;;
-interrupt) run node1 interrupt ;;
+interrupt | single) run node1 "$part" ;;
 pairs) run node1 pairs --jobs 16 ;;
 esac
 if [ "$part" = sample ] || [ "$part" = failover ]; then

@@ -1,4 +1,5 @@
 """A VM for operations.py, and the command that runs each operation of the table on it. Runs inside a lab host."""
+import functools
 import json
 import os
 import re
@@ -30,6 +31,11 @@ def must(*words):
     if status != 0:
         raise Wrong(f"{' '.join(map(str, words))}: {output.strip()[-400:]}")
     return output
+
+
+@functools.cache
+def path_of(volume):
+    return must("pvesm", "path", volume).strip()
 
 
 def expect(condition, text):
@@ -97,9 +103,8 @@ class Vm:
         return {key: config[key].split(",")[0] for key in DISKS if key in config}
 
     def io(self, volume, *commands, shared=False):
-        path = must("pvesm", "path", volume).strip()
         return must("qemu-io", "-f", "qcow2" if volume.endswith(".qcow2") else "raw", *(["-r", "-U"] if shared else []),
-                    *(word for command in commands for word in ("-c", command)), path)
+                    *(word for command in commands for word in ("-c", command)), path_of(volume))
 
     def write(self):
         """As the guest would, so that the write passes every filter and mirror."""
@@ -130,6 +135,10 @@ class Vm:
 
     def job(self):
         return json.loads(must("pvesh", "get", f"/nodes/{NODE}/replication/{self.id}-0/status", "--output-format", "json"))
+
+    def diverged(self):
+        sets = json.loads(must("pvesr", "diverged", "list", "--output-format", "json"))
+        return sorted(one["name"] for one in sets if one["vmid"] == self.id)
 
     def is_in_sync(self):
         path = Path(f"/etc/pve/ha/sync/{self.id}")
@@ -163,11 +172,12 @@ class Vm:
         found = {row["volid"] for storage in {self.storage, "shared"} for row in json.loads(must(
             "pvesh", "get", f"/nodes/{NODE}/storage/{storage}/content", "--vmid", vmid, "--content", "images",
                     "--output-format", "json"))}
+        found = {volume for volume in found if "-diverged-" not in volume}
         expect(named == found, f"VM {vmid} names {sorted(named)}, and has {sorted(found)}")
         sections = dict(part.split("]", 1) for part in text.split("\n[")[1:])
         for volume in self.disks(vmid).values():
             if volume.endswith(".qcow2"):
-                info = json.loads(must("qemu-img", "info", "-U", "--output=json", must("pvesm", "path", volume).strip()))
+                info = json.loads(must("qemu-img", "info", "-U", "--output=json", path_of(volume)))
                 wanted = sorted(name for name, section in sections.items() if volume in section)
                 expect(sorted(one["name"] for one in info.get("snapshots", [])) == wanted,
                         f"{volume} has other snapshots than {wanted}")
@@ -223,6 +233,27 @@ def with_replica(vm):
         eventually(lambda: expect(vm.job().get("last_sync") and not vm.job().get("pid"), "the first run has not ended"))
 
 
+def with_diverged(vm):
+    """A replica that a tool has edited is set aside by the next run."""
+    def migrate(source, target):
+        eventually(lambda: must("pvesh", "create", f"/nodes/{source}/qemu/{vm.id}/migrate", "--target", target))
+
+    if vm.diverged() or vm.config().get("template"):
+        return
+    with_replica(vm)
+    migrate(NODE, "node2")
+    for volume in vm.disks().values():
+        vm.io(volume, "write -q -P 9 2M 64k")
+
+    def run_job():
+        must("pvesh", "create", f"/nodes/node2/replication/{vm.id}-0/schedule_now")
+        eventually(lambda: expect(vm.diverged(), "nothing is set aside"), 8)
+
+    eventually(run_job)
+    migrate("node2", NODE)
+    vm.write()
+
+
 def with_image(vm):
     os.makedirs(f"/var/tmp/{vm.id}", exist_ok=True)
     Path(f"/var/tmp/{vm.id}/image.raw").write_bytes(b"\x07" * 65536)
@@ -259,6 +290,8 @@ DRIVERS = {
     "restore": Driver(lambda vm: ["qmrestore", next(Path(f"/var/tmp/{vm.id}").glob("*.vma")), vm.id, "--force", 1,
             "--storage", vm.storage],
                       STOPPED, prepare=with_archive, volumes=True),
+    "restore-diverged": Driver(lambda vm: ["pvesr", "diverged", "restore", *(vm.diverged() or ["diverged-1-1"])[:1],
+                                           "--force", 1], STOPPED, prepare=with_diverged),
     "template": Driver("qm template {id}", STOPPED, volumes=True),
     "destroy": Driver("qm destroy {id} --purge 1", STOPPED),
     "migrate": Driver("qm migrate {id} node2 --online 1 --with-local-disks 1"),
@@ -267,8 +300,6 @@ DRIVERS = {
     "verify": Driver("pvesr verify {id}-0", prepare=with_replica),
     "sync": Driver("pvesr run {id}-0 --session 1", LIVE, prepare=with_replica),
 }
-# It needs a failover with diverged data for each case: tests/lab/replication-copies.sh interrupts it.
-WITHOUT_DRIVER = {"restore-diverged"}
 scheduler = threading.Lock()
 
 

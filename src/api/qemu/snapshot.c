@@ -135,7 +135,8 @@ take_prepare(ApiCall *call, const void *data, GError **error)
 static Operation *
 begin(const GuestCall *guest, OperationKind kind, GError **error)
 {
-    g_autoptr(Operation) operation = operation_begin(guest, kind, error);
+    OperationCheck check = kind == OPERATION_SNAPSHOT ? guest_snapshot_check : NULL;
+    g_autoptr(Operation) operation = operation_begin_if(guest, kind, check, NULL, error);
 
     return operation != NULL && replica_settle_own(guest->cfs, guest->vmid, error)
                ? g_steal_pointer(&operation)

@@ -1,4 +1,5 @@
 #include "guest/core/drive.h"
+#include "guest/core/machine.h"
 #include "guest/core/volumes.h"
 #include <string.h>
 
@@ -103,6 +104,14 @@ add_image(GPtrArray *images, const char *key, const char *volume, bool in_qemu)
     g_ptr_array_add(images, image);
 }
 
+bool
+guest_key_is_in_qemu(const GuestSection *section, const char *key)
+{
+    return strcmp(key, "efidisk0") == 0
+               ? guest_has_uefi(section)
+               : !g_str_has_prefix(key, "unused") && !g_str_has_prefix(key, "tpmstate");
+}
+
 GPtrArray *
 guest_images(const GuestSection *section)
 {
@@ -121,7 +130,8 @@ guest_images(const GuestSection *section)
         g_autoptr(QPropertyString) string = guest_get_properties(section, others[i], NULL);
 
         if (string != NULL) {
-            add_image(images, others[i], q_property_get(string, "file", ""), i == 0);
+            add_image(images, others[i], q_property_get(string, "file", ""),
+                      guest_key_is_in_qemu(section, others[i]));
         }
     }
     return images;

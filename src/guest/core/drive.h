@@ -54,3 +54,7 @@ char *guest_boot_disk(const GuestSection *section);
 /** guest_boot_disk_bytes: size of the first disk that is booted: what people mean by "the disk" of
  * a guest; 0 if it has none. */
 int64_t guest_boot_disk_bytes(const GuestSection *section);
+
+/** guest_key_is_in_qemu: QEMU opens the disk @key: not an unused one, the TPM's state, or the EFI
+ *  disk of a VM without UEFI. */
+bool guest_key_is_in_qemu(const GuestSection *section, const char *key);

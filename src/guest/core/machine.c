@@ -41,6 +41,12 @@ guest_windows_version(const char *ostype)
 }
 
 bool
+guest_has_uefi(const GuestSection *section)
+{
+    return guest_is_arm(section) || g_strcmp0(guest_get(section, "bios"), "ovmf") == 0;
+}
+
+bool
 guest_is_arm(const GuestSection *section)
 {
     return g_strcmp0(guest_get(section, "arch"), "aarch64") == 0;

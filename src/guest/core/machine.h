@@ -14,6 +14,7 @@ typedef struct {
 } GuestMachine;
 
 bool guest_is_arm(const GuestSection *section); /* `arch: aarch64` */
+bool guest_has_uefi(const GuestSection *section);
 
 void guest_machine_clear(GuestMachine *machine);
 

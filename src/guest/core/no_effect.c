@@ -25,7 +25,7 @@ is_set_to(const Context *context, const char *key, const char *words)
 static bool
 has_uefi(const Context *context)
 {
-    return is_set_to(context, "bios", "ovmf") || guest_is_arm(context->section);
+    return guest_has_uefi(context->section);
 }
 
 static bool

@@ -149,7 +149,5 @@ add_tpm(QemuBuild *build, GError **error)
 bool
 qemu_add_firmware(QemuBuild *build, GError **error)
 {
-    bool uefi = build->machine.arm || g_strcmp0(guest_get(build->section, "bios"), "ovmf") == 0;
-
-    return (!uefi || add_ovmf(build, error)) && add_tpm(build, error);
+    return (!guest_has_uefi(build->section) || add_ovmf(build, error)) && add_tpm(build, error);
 }

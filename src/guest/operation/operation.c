@@ -19,6 +19,8 @@ struct Operation {
     GThread *thread;
     Operation *parent, *root;
     char *owner;
+    OperationCheck check;
+    gconstpointer check_data;
     bool has_taken[LOCKS]; /* no outer operation holds that lock */
     bool has_stored;       /* it has added entries in /etc/pve */
 
@@ -247,13 +249,31 @@ push(const GuestCall *call, OperationKind kind)
     return operation;
 }
 
+/* Other errors may come from the background work, or from an operation that has died. */
+static bool
+passes_check(const Operation *operation, GError **error)
+{
+    uint32_t vmid = operation->call.vmid;
+    g_autoptr(GError) cause = NULL;
+
+    return operation->check == NULL
+           || !(operation_has_journal(vmid, OPERATION_REPLICATE)
+                || operation_has_journal(vmid, OPERATION_VERIFY)
+                || operation_has_journal(vmid, OPERATION_SYNC))
+           || operation->check(&operation->call, operation->check_data, &cause)
+           || (cause->code != Q_ERROR_INVALID && cause->code != Q_ERROR_UNSUPPORTED
+               && cause->code != Q_ERROR_NOT_FOUND && cause->code != Q_ERROR_EXISTS)
+           || q_propagate_error(error, &cause);
+}
+
 static bool
 take_locks(Operation *operation, int wait_ms, GError **error)
 {
     const OperationRow *row = operation->row;
     int disks_ms = row->graph == OPERATION_EXCLUSIVE ? 2 * wait_ms : wait_ms;
 
-    if (!take(operation, LOCK_CONFIG, row->config, wait_ms, error)) {
+    if (!take(operation, LOCK_CONFIG, row->config, wait_ms, error)
+        || !passes_check(operation, error)) {
         return false;
     }
     /* Others can now name this operation. A stop must work without a journal too. */
@@ -289,18 +309,36 @@ settle(Operation *operation, GError **error)
     return true;
 }
 
-Operation *
-operation_begin_within(const GuestCall *call, OperationKind kind, int wait_ms, GError **error)
+/* @pushed: (transfer full) */
+static Operation *
+enter(Operation *pushed, int wait_ms, GError **error)
 {
-    g_autoptr(Operation) operation = push(call, kind);
+    g_autoptr(Operation) operation = pushed;
 
     if (!take_locks(operation, wait_ms, error) || !settle(operation, error)
         || (operation->row->run_state == OPERATION_EXCLUSIVE
             && !take_run_state(operation, wait_ms, error))) {
         return NULL;
     }
-    operation_step(call->vmid, operation->row->name, NULL);
+    operation_step(operation->call.vmid, operation->row->name, NULL);
     return g_steal_pointer(&operation);
+}
+
+Operation *
+operation_begin_within(const GuestCall *call, OperationKind kind, int wait_ms, GError **error)
+{
+    return enter(push(call, kind), wait_ms, error);
+}
+
+Operation *
+operation_begin_if(const GuestCall *call, OperationKind kind, OperationCheck check,
+                   gconstpointer data, GError **error)
+{
+    Operation *operation = push(call, kind);
+
+    operation->check = check;
+    operation->check_data = data;
+    return enter(operation, WAIT_MS, error);
 }
 
 Operation *

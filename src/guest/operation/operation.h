@@ -24,6 +24,12 @@ Operation *operation_begin(const GuestCall *call, OperationKind kind, GError **e
 Operation *operation_begin_within(const GuestCall *call, OperationKind kind, int wait_ms,
                                   GError **error);
 
+/** operation_begin_if: before it disturbs replication, it calls @check (nullable) under the lock of
+ *  the configuration, and ends with that error if the request itself is wrong. */
+typedef bool (*OperationCheck)(const GuestCall *call, gconstpointer data, GError **error);
+Operation *operation_begin_if(const GuestCall *call, OperationKind kind, OperationCheck check,
+                              gconstpointer data, GError **error);
+
 /** operation_begin_read: then reads the configuration. @operation: (out): may be set even if that
  *  fails. Returns: (transfer full) */
 GuestFile *operation_begin_read(const GuestCall *call, OperationKind kind, Operation **operation,

@@ -161,6 +161,29 @@ add_stamped(GPtrArray *effects, uint32_t vmid, const Effect *effect, GError **er
     return stamped != NULL;
 }
 
+/* A volume that cannot be identified now is deleted only by this operation itself. */
+static bool
+add_dropped(GPtrArray *effects, CfsClient *cfs, uint32_t vmid, const GPtrArray *volumes,
+            GError **error)
+{
+    g_autoptr(StorageSet) set = volumes->len > 0 ? storage_set_read(cfs, NULL) : NULL;
+
+    for (guint i = 0; i < volumes->len; i++) {
+        Effect dropped = { EFFECT_VOLUME_DROPPED, .volume = volumes->pdata[i] };
+
+        if (!guest_volume_is_owned(dropped.volume, vmid)) {
+            continue;
+        }
+        if (set != NULL) {
+            stored_identify(set, dropped.volume, &dropped.number, &dropped.created, NULL);
+        }
+        if (!add_stamped(effects, vmid, &dropped, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool
 operation_amend(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const char *text,
                 OperationUpdate update, uint64_t *version, GError **error)
@@ -186,15 +209,8 @@ operation_amend(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const char *text,
         }
     }
     guint kept = effects->len;
-    for (guint i = 0; update.dropped != NULL && i < update.dropped->len; i++) {
-        Effect dropped = { EFFECT_VOLUME_DROPPED, .volume = update.dropped->pdata[i] };
-
-        if (guest_volume_is_owned(dropped.volume, vmid)
-            && !add_stamped(effects, vmid, &dropped, error)) {
-            return false;
-        }
-    }
-    if (update.begun != NULL && !add_stamped(effects, vmid, update.begun, error)) {
+    if ((update.dropped != NULL && !add_dropped(effects, cfs, vmid, update.dropped, error))
+        || (update.begun != NULL && !add_stamped(effects, vmid, update.begun, error))) {
         return false;
     }
     if (changed || effects->len > kept) {

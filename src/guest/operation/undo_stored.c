@@ -23,6 +23,7 @@ typedef struct {
     StorageSet *set;
     GuestFile *file; /* (nullable): on whichever node */
     bool is_here;
+    bool is_own; /* the entry's operation undoes it itself */
 } Undo;
 
 /* ------------------------------------------------------------------ deleting a volume */
@@ -46,7 +47,7 @@ find_volume(const Undo *undo, char **volume, GError **error)
     if (!effect_identifies(effect, size_bytes, created)) {
         guest_say(undo->call,
                   "VM %u: keeping '%s': it is another volume than the one that an "
-                  "interrupted operation has created",
+                  "interrupted operation has left",
                   undo->call->vmid, *volume);
         return q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' was replaced", *volume);
     }
@@ -123,11 +124,11 @@ report_volume(const Undo *undo, GError **error)
         undo->file != NULL ? guest_disk_named(undo->set, undo->file->config, volume, true) : NULL;
 
     return alias != NULL || (stat == NULL && cause->code == Q_ERROR_NOT_FOUND)
-           || q_set_error(error, Q_ERROR_BUSY,
-                          "'%s' may be left over from a command that was interrupted before the "
-                          "upgrade: check it, then delete it with pvesm free, or attach it with "
-                          "qm rescan",
-                          volume);
+           || q_set_error(
+               error, Q_ERROR_BUSY,
+               "'%s' may be left over from a command that was interrupted%s: check it, "
+               "then delete it with pvesm free, or attach it with qm rescan",
+               volume, undo->effect->kind == EFFECT_VOLUME_REPORTED ? " before the upgrade" : "");
 }
 
 /* ------------------------------------------------------------------ the others */
@@ -190,11 +191,16 @@ take_back(const Undo *undo, GError **error)
     g_autofree char *node = given != NULL ? guest_find_node(call->cfs, to, NULL) : NULL;
     g_autoptr(GuestFile) taker = node != NULL ? guest_file_read(call->cfs, node, to, NULL) : NULL;
     g_autofree char *use = taker != NULL ? guest_volume_use(taker->config, given) : NULL;
-    if (given == NULL || use != NULL) {
-        return given != NULL || cause->code == Q_ERROR_NOT_FOUND
-               || q_propagate_error(error, &cause);
+    if (given == NULL) {
+        return cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);
     }
-    VolumeRelease release = { .set = undo->set, .cfs = call->cfs, .vmid = to };
+    if (use != NULL) {
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "'%s' was renamed to '%s', which VM %u has attached since: remove the "
+                           "missing disk from VM %u, then reassign the other if you want it back",
+                           effect->volume, given, to, call->vmid);
+    }
+    VolumeRelease release = { .set = undo->set, .cfs = call->cfs, .vmid = to, .takes_back = true };
     g_autofree char *back =
         volume_release_rename(&release, given, call->vmid, volume_own_name(effect->volume), error);
     if (back == NULL) {
@@ -211,8 +217,11 @@ undo_one(const Undo *undo, GError **error)
 
     switch (effect->kind) {
     case EFFECT_VOLUME_CREATED:
-    case EFFECT_VOLUME_DROPPED:
         return delete_volume(undo, error);
+    case EFFECT_VOLUME_DROPPED:
+        return undo->is_own || effect->number != 0 || effect->created != 0
+                   ? delete_volume(undo, error)
+                   : report_volume(undo, error);
     case EFFECT_VOLUME_REPORTED:
         return report_volume(undo, error);
     default:
@@ -274,7 +283,7 @@ is_committed(const Undo *undo)
 /* The configuration is read first, and then the entry again: if that is still there, no update has
  * ended it, and a conditional write of the configuration cannot undo a later operation. */
 static bool
-process(const GuestCall *call, StorageSet *set, const Effect *listed, GError **error)
+process(const GuestCall *call, StorageSet *set, const Effect *listed, bool is_own, GError **error)
 {
     const char *here = cfs_client_node(call->cfs);
     g_autoptr(GuestFile) file = NULL;
@@ -303,7 +312,7 @@ process(const GuestCall *call, StorageSet *set, const Effect *listed, GError **e
                                            && read_vm(call, &file, error)
                                        ? stored_read(call->cfs, call->vmid, NULL, error)
                                        : NULL;
-    Undo undo = { call, NULL, set, file, file != NULL && strcmp(file->node, here) == 0 };
+    Undo undo = { call, NULL, set, file, file != NULL && strcmp(file->node, here) == 0, is_own };
     for (guint i = 0; effects != NULL && i < effects->len; i++) {
         if (strcmp(((const Effect *)effects->pdata[i])->id, listed->id) == 0) {
             undo.effect = effects->pdata[i];
@@ -358,8 +367,8 @@ undo_stored(const GuestCall *call, const char *owner, bool deletes, GError **err
                 && !q_set_error(error, Q_ERROR_BUSY, "an earlier volume is still being deleted"))) {
             return false;
         }
-        for (int tries = 1; !process(call, set, effect, &cause) && cause->code == Q_ERROR_CONFLICT
-                            && tries < CONFLICT_TRIES;
+        for (int tries = 1; !process(call, set, effect, owner != NULL, &cause)
+                            && cause->code == Q_ERROR_CONFLICT && tries < CONFLICT_TRIES;
              tries++) {
             g_clear_error(&cause);
         }

@@ -79,8 +79,12 @@ test_volumes(void)
     g_assert_true(effect_reserves(&dropped, made.volume));
     g_assert_true(effect_reserves(&dropped, "s:vm-100-disk-1"));
     g_assert_false(effect_reserves(&dropped, "s:100/vm-100-disk-1.raw"));
-    g_assert_true(
-        effect_reserves(&(Effect){ EFFECT_VOLUME_REASSIGNED, .volume = made.volume }, made.volume));
+    Effect given = { EFFECT_VOLUME_REASSIGNED, .volume = made.volume,
+                     .target = "s:vm-101-disk-0.qcow2" };
+    g_assert_true(effect_reserves(&given, made.volume));
+    g_assert_true(effect_reserves(&given, "s:101/vm-101-disk-0.raw"));
+    g_assert_true(effect_lends(&given, "s:101/vm-101-disk-0.qcow2"));
+    g_assert_false(effect_lends(&given, made.volume));
     g_assert_true(effect_identifies(&made, 4096, 0));
     g_assert_false(effect_identifies(&made, 4096, 8));
     g_assert_false(effect_identifies(&made, 8192, 7));

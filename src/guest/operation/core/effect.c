@@ -231,8 +231,18 @@ effect_is_same_name(const char *volume, const char *other)
 }
 
 bool
+effect_lends(const Effect *effect, const char *volume)
+{
+    return effect->kind == EFFECT_VOLUME_REASSIGNED && effect->target != NULL
+           && effect_is_same_name(effect->target, volume);
+}
+
+bool
 effect_reserves(const Effect *effect, const char *volume)
 {
+    if (effect_lends(effect, volume)) {
+        return true;
+    }
     /* A drive may change its format, while the old file is still to be deleted. */
     if (effect->kind == EFFECT_VOLUME_DROPPED && strchr(volume, '/') != NULL) {
         return strcmp(effect->volume, volume) == 0;

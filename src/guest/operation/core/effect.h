@@ -23,7 +23,7 @@ typedef enum {
     EFFECT_VM_CREATED,
     EFFECT_LOCKED,         /* subject: the lock word */
     EFFECT_VOLUME_CREATED, /* number and created identify the volume, once it exists */
-    EFFECT_VOLUME_DROPPED, /* by the update that adds this entry */
+    EFFECT_VOLUME_DROPPED, /* by the update that adds this entry; identified likewise */
     EFFECT_VOLUME_RESIZED,
     EFFECT_VOLUME_REASSIGNED, /* to the VM number, with the name target */
     EFFECT_VOLUME_CONVERTED,  /* to a base volume. subject: the drive */
@@ -75,6 +75,9 @@ bool effect_is_committed(const Effect *effect, const char *writer, const char *l
 /** effect_reserves: no other volume may get the storage and name of @volume, in any format. */
 bool effect_reserves(const Effect *effect, const char *volume);
 bool effect_is_same_name(const char *volume, const char *other);
+
+/** effect_lends: @volume is the new name in a reassignment, and still the disk of the first VM. */
+bool effect_lends(const Effect *effect, const char *volume);
 
 /** effect_is_for_node: whether @node undoes an entry of /etc/pve. @vm_node: (nullable): where the
  *  VM is. @is_local: the entry's volume is on a storage that is not shared */
