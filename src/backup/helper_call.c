@@ -8,6 +8,7 @@
 #include "backup/core/progress.h"
 #include "backup/helper.h"
 #include "sys/clock.h"
+#include "sys/progress.h"
 #include "sys/fd.h"
 
 enum { POLL_MS = 200, EXIT_WAIT_MS = 500, EXIT_POLL_US = 1000 };
@@ -18,7 +19,7 @@ typedef struct {
     int fd;
     GString *input; /* not yet a complete line */
     BackupProgress progress;
-    int64_t activity, active_ms;
+    uint64_t activity; /* as the helper has last reported it */
     JsonObject *result;
 } Call;
 
@@ -47,12 +48,9 @@ spawn(Call *call, JsonObject *request, GError **error)
 static void
 note_progress(Call *call, JsonObject *message)
 {
-    int64_t activity = q_json_int(message, "activity", 0), now_ms = q_clock_mono_ms();
+    int64_t now_ms = q_clock_mono_ms();
 
-    if (activity != call->activity) {
-        call->activity = activity;
-        call->active_ms = now_ms;
-    }
+    call->activity = (uint64_t)q_json_int(message, "activity", 0);
     call->progress.total_bytes = (uint64_t)q_json_int(message, "total", 0);
     g_autofree char *line =
         backup_progress_line(&call->progress, (uint64_t)q_json_int(message, "done", 0), now_ms);
@@ -113,6 +111,7 @@ static bool
 supervise(Call *call, GError **error)
 {
     const BackupWatch *watch = call->watch;
+    QProgress progress = q_progress_start(watch->stall_ms);
 
     while (call->result == NULL) {
         g_autoptr(GError) failure = NULL;
@@ -127,7 +126,7 @@ supervise(Call *call, GError **error)
             g_propagate_error(error, g_steal_pointer(&failure));
             return false;
         }
-        if (call->result == NULL && q_clock_mono_ms() - call->active_ms > watch->stall_ms) {
+        if (call->result == NULL && q_progress_is_stalled(&progress, call->activity)) {
             return q_set_error(error, Q_ERROR_TIMEOUT,
                                "no progress for %d s: check the backup storage and the VM's disks",
                                watch->stall_ms / 1000);
@@ -152,9 +151,9 @@ JsonObject *
 backup_helper_call(const char *step, JsonObject *request, const BackupWatch *watch, GError **error)
 {
     g_autoptr(GString) input = g_string_new(NULL);
-    Call call = { .watch = watch, .input = input, .active_ms = q_clock_mono_ms() };
+    Call call = { .watch = watch, .input = input };
 
-    call.progress.started_ms = call.active_ms;
+    call.progress.started_ms = q_clock_mono_ms();
     json_object_set_string_member(request, "step", step);
     if (!spawn(&call, request, error)) {
         return NULL;

@@ -67,7 +67,7 @@ btrfs_run(GError **error, const char *a, const char *b, const char *c, const cha
 {
     const char *const argv[] = { "btrfs", a, b, c, d, e, NULL };
 
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, NULL, error);
+    return q_run_ok(argv, &(QRunOptions){ .stall_ms = COMMAND_MS }, NULL, error);
 }
 
 bool

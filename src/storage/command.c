@@ -2,20 +2,31 @@
 #include <stdarg.h>
 #include "base/image_address.h"
 #include "storage/lock.h"
+#include "sys/clock.h"
 #include "sys/process.h"
 
+enum { RENEW_MS = STORAGE_COMMAND_MS / 4 };
+
+/* A command is not killed in the middle of its work while the last renewal still covers it. */
 static bool
 keep_locks(const char *out, gpointer data)
 {
-    return storage_lock_renew(NULL);
+    int64_t *renewed_ms = data, now_ms = q_clock_mono_ms();
+
+    if (storage_lock_renew(NULL)) {
+        *renewed_ms = now_ms;
+        return true;
+    }
+    return q_clock_mono_ms() + RENEW_MS < *renewed_ms + STORAGE_COMMAND_MS;
 }
 
 bool
-storage_command_long(const char *const *argv, char **out, GError **error)
+storage_command_argv(const char *const *argv, char **out, GError **error)
 {
-    QRunOptions options = { .stall_ms = STORAGE_COMMAND_MS,
-                            .tick = keep_locks,
-                            .tick_ms = STORAGE_COMMAND_MS / 4 };
+    int64_t renewed_ms = q_clock_mono_ms();
+    QRunOptions options = {
+        .stall_ms = STORAGE_COMMAND_MS, .tick = keep_locks, .tick_ms = RENEW_MS, .data = &renewed_ms
+    };
 
     return storage_lock_renew(error) && q_run_ok(argv, &options, out, error);
 }
@@ -34,9 +45,7 @@ storage_command(char **out, GError **error, ...)
     }
     va_end(args);
     g_ptr_array_add(argv, NULL);
-    return storage_lock_renew(error)
-           && q_run_ok((const char *const *)argv->pdata,
-                       &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, out, error);
+    return storage_command_argv((const char *const *)argv->pdata, out, error);
 }
 
 void

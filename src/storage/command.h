@@ -4,17 +4,17 @@
 enum { STORAGE_COMMAND_MS = 60000 };
 
 /**
- * storage_command: runs a tool of a storage's own, at most a minute
+ * storage_command: runs a tool of a storage's own
  * @out: (out) (optional): its standard output
  * @error: its last words
+ *
+ * Its work may grow with a volume or a pool, so it fails only after a minute without progress. The
+ * caller's cluster locks are renewed meanwhile.
  *
  * Words follow, NULL at the end; empty ones ("") are left out, so that options can be conditional.
  */
 bool storage_command(char **out, GError **error, ...) G_GNUC_NULL_TERMINATED;
-
-/** storage_command_long: for work that grows with a volume or a pool. It fails after a minute
- *  without progress, and renews the caller's cluster locks meanwhile. */
-bool storage_command_long(const char *const *argv, char **out, GError **error);
+bool storage_command_argv(const char *const *argv, char **out, GError **error);
 
 /** storage_add_secrets: appends the --object options that qemu-img needs for @source and @target
  *  to @argv, which owns its words. */

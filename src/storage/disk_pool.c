@@ -14,12 +14,12 @@
 #define UNIT_DIR "/etc/systemd/system"
 
 enum { DESTROY_TRIES = 5 };
-enum { CREATE_MS = 30 * 60 * 1000 }; /* mkfs and zpool may discard or write to a whole disk */
+enum { CREATE_STALL_MS = 30 * 60 * 1000 }; /* one request may discard a whole disk */
 
 static bool
 run_long(const char *const *argv, GError **error)
 {
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = CREATE_MS }, NULL, error);
+    return q_run_ok(argv, &(QRunOptions){ .stall_ms = CREATE_STALL_MS }, NULL, error);
 }
 
 /* Whether @path is @top or lies below it; both are paths, or both are datasets. */

@@ -110,7 +110,7 @@ rbd(const QSection *section, char **out, GError **error, const char *a, const ch
     g_autoptr(GError) why = NULL;
     const char *const argv[] = { "rbd", "-c", file, "--id", user(section), a, b, c, d, e, NULL };
 
-    if (storage_command_long(argv, out, &why)) {
+    if (storage_command_argv(argv, out, &why)) {
         return true;
     }
     if (access(file, R_OK) != 0) {

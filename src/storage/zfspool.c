@@ -480,8 +480,7 @@ zfs_snapshot_together(const QSection *const *sections, const char *const *names,
     for (guint i = 0; i < count; i++) {
         g_ptr_array_add(argv, snapshot_of(sections[i], names[i], snapshot));
     }
-    return zfs_run((const char *const *)argv->pdata,
-                   &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, error);
+    return zfs_run((const char *const *)argv->pdata, NULL, error);
 }
 
 static bool

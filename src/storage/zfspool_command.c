@@ -6,15 +6,15 @@
 #include "storage/zfspool_priv.h"
 #include "storage/zvol.h"
 
-/* Runs `zfs`. Only the output of `zfs get -Hp -o name,property,value` is parsed, which is the same
- * in every implementation. */
+/* Runs `zfs`. Only the output of `zfs get -Hp -o name,property,value` and of `zpool iostat` is
+ * parsed, which is the same in every implementation. */
 
 #define CACHED_PROPERTIES                                                                          \
     "type,volsize,used,usedbyrefreservation,origin,creation,guid,createtxg,"                       \
     "mounted," ZFS_LABEL_PROPERTY
 #define ZVOL_PROPERTIES ",written,refreservation" /* zfs-fuse rejects the first */
 
-enum { BUSY_TRIES = 50, BUSY_WAIT_US = 100000 };
+enum { BUSY_TRIES = 50, BUSY_WAIT_US = 100000, IOSTAT_MS = 10000 };
 
 static GMutex cache_mutex;
 static GHashTable *cache; /* dataset -> result of query(); NULL while the cache is off */
@@ -141,7 +141,7 @@ zfs_get_existing(const QSection *section, const char *const *names, const char *
     g_auto(GStrv) argv = g_strv_builder_end(builder);
     int status =
         q_run((const char *const *)argv,
-              &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS, .env = env }, &out, &err, error);
+              &(QRunOptions){ .stall_ms = STORAGE_COMMAND_MS, .env = env }, &out, &err, error);
     if (status < 0) {
         return NULL;
     }
@@ -180,6 +180,34 @@ wait_for_udev(void)
     q_run_ok(argv, &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, NULL, NULL);
 }
 
+typedef struct {
+    const char *dataset; /* NULL: the pool does not respond, and is not asked again */
+    uint64_t busy_samples;
+} PoolActivity;
+
+/* A destroy, rollback or snapshot waits for a transaction group, which ZFS's own threads write.
+ * The last line has the pool's name, two sizes, and the reads and writes of the last two seconds.
+ */
+static uint64_t
+sample_pool(gpointer data)
+{
+    PoolActivity *activity = data;
+
+    if (activity->dataset == NULL) {
+        return activity->busy_samples;
+    }
+    g_autofree char *pool = g_strndup(activity->dataset, strcspn(activity->dataset, "/@"));
+    const char *const argv[] = { "zpool", "iostat", pool, "2", "2", NULL };
+    g_autofree char *text = NULL;
+    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = IOSTAT_MS }, &text, NULL)) {
+        activity->dataset = NULL;
+        return activity->busy_samples;
+    }
+    const char *last = strrchr(g_strchomp(text), '\n');
+    activity->busy_samples += last != NULL && q_matches("(\\S+ +){3}(0 +)?[1-9].*", last + 1);
+    return activity->busy_samples;
+}
+
 bool
 zfs_run(const char *const *argv, const QRunOptions *options, GError **error)
 {
@@ -190,10 +218,12 @@ zfs_run(const char *const *argv, const QRunOptions *options, GError **error)
             g_ptr_array_add(words, (gpointer)argv[i]);
         }
     }
-    bool ok =
-        q_run_ok((const char *const *)words->pdata,
-                 options != NULL ? options : &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS },
-                 NULL, error);
+    PoolActivity activity = { words->pdata[words->len - 1] };
+    QRunOptions watched = { .stall_ms = STORAGE_COMMAND_MS,
+                            .progress = sample_pool,
+                            .data = &activity };
+    bool ok = q_run_ok((const char *const *)words->pdata, options != NULL ? options : &watched,
+                       NULL, error);
     zfs_cache_flush();
     if (ok && g_strv_contains(argv, ZFS_NO_PARTITIONS)) {
         wait_for_udev();

@@ -95,6 +95,23 @@ pump_in(int *fd, const char **input)
     }
 }
 
+typedef struct {
+    QProgress all, own;
+    uint64_t elsewhere;
+} ChildProgress;
+
+static bool
+is_stalled(ChildProgress *progress, pid_t pid, const QRunOptions *options, size_t output_bytes)
+{
+    uint64_t own = q_progress_of_process(pid) + q_progress_in_kernel(pid) + output_bytes;
+
+    if (options->progress != NULL && q_progress_is_stalled(&progress->own, own)) {
+        progress->elsewhere = options->progress(options->data);
+        progress->own.changed_ms = q_clock_mono_ms();
+    }
+    return q_progress_is_stalled(&progress->all, own + progress->elsewhere);
+}
+
 /* Until both outputs are closed. Returns false at the deadline, or when the caller's tick() or a
  * signal says so: then @why. */
 static bool
@@ -103,8 +120,9 @@ pump(pid_t pid, int fds[3], const QRunOptions *options, GString *out, GString *e
 {
     const char *input = options != NULL ? options->input : NULL;
     bool ticks = options != NULL && options->tick != NULL;
-    QProgress progress = q_progress_start(options != NULL ? options->stall_ms : 0);
-    bool wakes = ticks || progress.limit_ms > 0 || q_stop_is_held();
+    int stall_ms = options != NULL ? options->stall_ms : 0;
+    ChildProgress progress = { q_progress_start(stall_ms), q_progress_start(stall_ms / 4) };
+    bool wakes = ticks || stall_ms > 0 || q_stop_is_held();
     int each_ms = ticks && options->tick_ms > 0 ? options->tick_ms : TICK_MS;
     int64_t next_tick_ms = q_clock_mono_ms() + each_ms;
 
@@ -115,8 +133,7 @@ pump(pid_t pid, int fds[3], const QRunOptions *options, GString *out, GString *e
         if (deadline_ms != 0 && left <= 0) {
             return false;
         }
-        if (progress.limit_ms > 0
-            && q_progress_is_stalled(&progress, q_progress_of_process(pid) + out->len + err->len)) {
+        if (stall_ms > 0 && is_stalled(&progress, pid, options, out->len + err->len)) {
             return false;
         }
         if (q_stop_take()) {

@@ -14,6 +14,9 @@ typedef struct {
      * "cancelled". */
     bool (*tick)(const char *out, gpointer data);
     int tick_ms; /* 0: about each second */
+    /* (nullable): a count of work that is done for the child elsewhere. Called while the child
+     * itself shows no progress, four times in @stall_ms. */
+    uint64_t (*progress)(gpointer data);
     gpointer data;
 } QRunOptions;
 

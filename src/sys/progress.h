@@ -21,3 +21,8 @@ bool q_progress_is_stalled(QProgress *progress, uint64_t count);
 /** q_progress_of_process: a count of the I/O of @pid, so coarse that the keep-alive messages of a
  *  client that waits for its server hardly change it. 0 if there is no such process. */
 uint64_t q_progress_of_process(pid_t pid);
+
+/** q_progress_in_kernel: for a tool whose work the kernel does, such as discarding a volume. While
+ *  @pid is in uninterruptible sleep, a count of its wake-ups and of the completed requests of the
+ *  block devices that it has open; otherwise 0. */
+uint64_t q_progress_in_kernel(pid_t pid);

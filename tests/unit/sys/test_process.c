@@ -177,6 +177,30 @@ test_unkillable(void)
     }
 }
 
+static uint64_t
+count_calls(gpointer data)
+{
+    return ++*(uint64_t *)data;
+}
+
+static uint64_t
+count_nothing(gpointer data)
+{
+    return 1;
+}
+
+static void
+test_progress_elsewhere(void)
+{
+    const char *const waiting[] = { "sleep", "5", NULL };
+    uint64_t calls = 0;
+    QRunOptions options = { .stall_ms = 2000, .progress = count_calls, .data = &calls };
+
+    g_assert_true(q_run_ok(waiting, &options, NULL, NULL));
+    options = (QRunOptions){ .stall_ms = 100, .progress = count_nothing };
+    g_assert_false(q_run_ok(waiting, &options, NULL, NULL));
+}
+
 static void
 test_stall(void)
 {
@@ -203,6 +227,7 @@ main(int argc, char **argv)
     g_test_add_func("/process/output", test_output);
     g_test_add_func("/process/timeout", test_timeout);
     g_test_add_func("/process/stall", test_stall);
+    g_test_add_func("/process/progress-elsewhere", test_progress_elsewhere);
     g_test_add_func("/process/left-behind", test_left_behind);
     g_test_add_func("/process/unkillable", test_unkillable);
     g_test_add_func("/process/missing", test_missing);
