@@ -11,6 +11,7 @@
 #include "guest/operation/operation_priv.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
+#include "sys/progress.h"
 #include "sys/space.h"
 #include "sys/stop.h"
 
@@ -19,6 +20,8 @@
 #define STALL_MS 120000
 #define RESIZE_MS 60000
 #define MONITOR_MS 30000
+
+enum { BUFFER_MIB = 16, BUFFER_MAX_MIB = 256, SPARSE_FROM_GIB = 32 };
 
 /* ------------------------------------------------------------------ stopped */
 
@@ -262,33 +265,108 @@ job_id(const char *key)
     return g_strdup_printf("mirror-%s", key);
 }
 
-/* With "full", QEMU first writes zeroes over the whole target. A new file or qcow2 image reads as
- * zero already, and "top" copies all data of an image that has no backing file. */
-static const char *
-sync_mode(JsonObject *source, JsonObject *target)
+/* (transfer full): the node of the drive's image, below its throttle */
+static JsonObject *
+find_image(const GuestCopy *copy, const char *key, GError **error)
 {
-    JsonObject *file = q_json_object(target, "file");
-    bool is_zero = strcmp(q_json_string(target, "driver", ""), "qcow2") == 0
-                   || (file != NULL && !json_object_has_member(target, "size")
-                       && q_matches("/(?!dev/).*", q_json_string(file, "filename", "")));
+    g_autofree char *pattern = g_strdup_printf("format-%s(-[0-9a-f]{4})?", key);
 
-    return is_zero && q_json_int(source, "backing_file_depth", 1) == 0 ? "top" : "full";
+    return find_node(copy, pattern, error);
+}
+
+/* The mirror writes zeroes where the source has none of its data, and QEMU allocates those unless
+ * it may unmap. The guest's own requests are still filtered by the drive's node above. */
+static void
+keep_thin(const GuestCopy *copy, const char *volume, JsonObject *target)
+{
+    g_autofree char *name = g_strndup(volume, strcspn(volume, ":"));
+    Storage *storage = storage_get(copy->set, name, NULL);
+
+    if (storage == NULL || !storage_is_thin(storage, q_json_string(target, "driver", ""))) {
+        return;
+    }
+    json_object_set_string_member(target, "detect-zeroes", "unmap"); /* devices show no holes */
+    for (JsonObject *node = target; node != NULL; node = q_json_object(node, "file")) {
+        json_object_set_string_member(node, "discard", "unmap");
+    }
+}
+
+/* Returns: (transfer full): the template's volume that QEMU has open below @image, if it is one */
+static char *
+find_base(const GuestCopy *copy, const char *source, JsonObject *image)
+{
+    g_autoptr(StorageVolume) volume = storage_volume_stat(copy->set, source, NULL);
+    JsonObject *backing = q_json_object(q_json_object(image, "image"), "backing-image");
+
+    if (volume == NULL || volume->parent == NULL || backing == NULL) {
+        return NULL;
+    }
+    g_autofree char *base =
+        g_strdup_printf("%.*s:%s", (int)strcspn(source, ":"), source, volume->parent);
+    g_autofree char *path = storage_path(copy->set, base, NULL, NULL, NULL, NULL);
+    const char *opened = q_json_string(backing, "filename", "");
+    g_autofree char *canonical = opened[0] == '/' ? g_canonicalize_filename(opened, NULL) : NULL;
+    return path != NULL && strcmp(path, canonical != NULL ? canonical : opened) == 0
+                   && storage_can(copy->set, base, STORAGE_CAN_COPY, NULL)
+               ? g_steal_pointer(&base)
+               : NULL;
+}
+
+/*
+ * With "full", QEMU first writes zeroes over the whole target. With "top" it copies only what the
+ * image itself has, so the target must already read like the rest: as zero, or as the base of a
+ * linked clone, which never changes and is copied here. Returns: the mode; NULL with an error
+ */
+static const char *
+prepare_target(const GuestCopy *copy, const char *key, const char *volume, GError **error)
+{
+    g_autofree char *source = guest_volume_of(copy->section, key);
+    g_autoptr(JsonObject) image = find_image(copy, key, error);
+
+    if (image == NULL) {
+        return NULL;
+    }
+    if (!storage_can(copy->set, volume, STORAGE_CAN_SPARSE, NULL)) {
+        return "full";
+    }
+    if (q_json_int(image, "backing_file_depth", 1) == 0) {
+        return "top";
+    }
+    g_autofree char *base = find_base(copy, source, image);
+    if (base == NULL) {
+        return "full";
+    }
+    return guest_copy_stopped(copy, base, NULL, volume, error) ? "top" : NULL;
+}
+
+/* QEMU passes over the holes of a raw image one buffer at a time. The buffer grows with their
+ * share, so that a step has about as much data as with the default. */
+static int64_t
+buffer_bytes(JsonObject *node)
+{
+    JsonObject *image = q_json_object(node, "image");
+    int64_t size = q_json_int(image, "virtual-size", 0);
+    int64_t used = MAX(q_json_int(image, "actual-size", 0), (int64_t)SPARSE_FROM_GIB << 30);
+
+    return strcmp(q_json_string(image, "format", ""), "raw") == 0
+               ? CLAMP(size / used, 1, BUFFER_MAX_MIB / BUFFER_MIB) * BUFFER_MIB << 20
+               : 0;
 }
 
 static bool
-start_job(const GuestCopy *copy, const char *key, JsonObject *target, GError **error)
+start_job(const GuestCopy *copy, const char *key, JsonObject *target, const char *sync,
+          GError **error)
 {
     g_autofree char *id = job_id(key);
-    g_autofree char *pattern = g_strdup_printf("format-%s(-[0-9a-f]{4})?", key);
-    g_autoptr(JsonObject) present = find_node(copy, pattern, error); /* below the throttle */
+    g_autoptr(JsonObject) present = find_image(copy, key, error);
     g_autoptr(Qmp) qmp = present != NULL ? qmp_connect(copy->call->vmid, MONITOR_MS, error) : NULL;
-    MirrorOptions options = { .id = id, .key = key, .bytes_s = copy->kib_s * 1024 };
+    MirrorOptions options = { .id = id, .key = key, .sync = sync, .bytes_s = copy->kib_s * 1024 };
 
     if (qmp == NULL) {
         return false;
     }
     options.replaces = q_json_string(present, "node-name", "");
-    options.sync = sync_mode(present, target);
+    options.buffer_bytes = buffer_bytes(present);
     return mirror_start(qmp, json_object_ref(target), &options, error);
 }
 
@@ -304,12 +382,39 @@ find_job(const GuestCall *call, const char *key, JsonObject **job, GError **erro
     return jobs != NULL;
 }
 
-static bool
-wait_ready(const GuestCopy *copy, const char *key, const char *path, GError **error)
+/* A job reports nothing while it zeroes the target and reads the source's tables. */
+static uint64_t
+preparation_progress(const GuestCall *call, const char *target)
 {
+    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, MONITOR_MS, NULL);
+
+    if (qmp == NULL) {
+        return 0;
+    }
+    JsonObject *arguments = json_object_new();
+    json_object_set_boolean_member(arguments, "query-nodes", TRUE);
+    g_autoptr(JsonNode) stats =
+        qmp_command(qmp, "query-blockstats", arguments, QMP_COMMAND_MS, NULL);
+    JsonArray *rows = q_json_rows(stats);
+    uint64_t count = qmp_progress(qmp);
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        if (strcmp(q_json_string(row, "node-name", ""), target) == 0) {
+            count += (uint64_t)q_json_int(q_json_object(row, "stats"), "wr_highest_offset", 0);
+        }
+    }
+    return count;
+}
+
+static bool
+wait_ready(const GuestCopy *copy, const char *key, JsonObject *target, GError **error)
+{
+    JsonObject *file = q_json_object(target, "file");
+    const char *path = file != NULL ? q_json_string(file, "filename", NULL) : NULL;
     Teller teller = { copy->call, q_clock_mono_ms() };
     g_autofree char *what = g_strdup_printf("drive-%s", key);
-    int64_t moved_ms = teller.said_ms, seen = -1;
+    QProgress progress = q_progress_start(STALL_MS);
 
     for (;;) {
         g_autoptr(JsonObject) job = NULL;
@@ -322,7 +427,6 @@ wait_ready(const GuestCopy *copy, const char *key, const char *path, GError **er
                                job != NULL ? mirror_failure(job) : "it ended prematurely");
         }
         int64_t done = q_json_int(job, "offset", 0), all = q_json_int(job, "len", 0);
-        int64_t now_ms = q_clock_mono_ms();
         if (mirror_is_ready(job)) {
             guest_say(copy->call, "%s: transferred %.1f GiB of %.1f GiB (100.00%%), ready", what,
                       done / 1073741824.0, all / 1073741824.0);
@@ -334,9 +438,10 @@ wait_ready(const GuestCopy *copy, const char *key, const char *path, GError **er
         if (q_stop_take()) { /* who stops the task wants the guest to stay as it is */
             return q_set_error(error, Q_ERROR_BUSY, "interrupted by signal");
         }
-        moved_ms = done != seen ? now_ms : moved_ms;
-        seen = done;
-        if (now_ms - moved_ms > STALL_MS) {
+        uint64_t count =
+            all > 0 ? (uint64_t)done
+                    : preparation_progress(copy->call, q_json_string(target, "node-name", ""));
+        if (q_progress_is_stalled(&progress, count)) {
             return q_set_error(error, Q_ERROR_TIMEOUT, "%s: nothing was copied for %d s", key,
                                STALL_MS / 1000);
         }
@@ -414,12 +519,12 @@ guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, G
         return false;
     }
     limit_size(copy, key, node);
-    JsonObject *file = q_json_object(node, "file");
+    keep_thin(copy, volume, node);
+    const char *sync = prepare_target(copy, key, volume, error);
     Effect mirror = { EFFECT_MIRROR, .subject = key, .volume = source, .target = volume };
-    return operation_record(vmid, &mirror, error) && start_job(copy, key, node, error)
-           && nfs_writes_record(vmid, error)
-           && wait_ready(copy, key, file != NULL ? q_json_string(file, "filename", NULL) : NULL,
-                         error);
+    return sync != NULL && operation_record(vmid, &mirror, error)
+           && start_job(copy, key, node, sync, error) && nfs_writes_record(vmid, error)
+           && wait_ready(copy, key, node, error);
 }
 
 static bool

@@ -523,15 +523,20 @@ storage_path(StorageSet *set, const char *volid, char **format, uint32_t *vmid, 
                            : NULL;
 }
 
+bool
+storage_is_thin(const Storage *storage, const char *format)
+{
+    return !q_is_word_of("falloc full",
+                         q_section_get(storage->section, "preallocation", "metadata"))
+           && storage_section_can(storage->section, format, STORAGE_CAN_SPARSE, STORAGE_OF_CURRENT);
+}
+
 /* Images grow as they are written: one larger than the storage can never be filled, one that is
  * allocated in full must fit now. */
 static bool
 check_room(Storage *storage, const char *format, uint64_t size_bytes, GError **error)
 {
-    const char *preallocation = q_section_get(storage->section, "preallocation", "metadata");
-    bool whole =
-        q_is_word_of("falloc full", preallocation)
-        || !storage_section_can(storage->section, format, STORAGE_CAN_SPARSE, STORAGE_OF_CURRENT);
+    bool whole = !storage_is_thin(storage, format);
     StorageStatus status;
 
     storage_status(storage, &status);

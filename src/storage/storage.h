@@ -55,6 +55,9 @@ void storage_status(Storage *storage, StorageStatus *status);
  *  not said anything yet, and then within a few seconds. For whoever shows or chooses. */
 void storage_status_known(Storage *storage, StorageStatus *status);
 
+/** storage_is_thin: whether a new image of @format takes space only where it is written. */
+bool storage_is_thin(const Storage *storage, const char *format);
+
 typedef struct {
     char *volid; /* "local:100/vm-100-disk-0.qcow2" */
     char *content;

@@ -98,9 +98,10 @@ open_spool(char *path, GError **error)
     return fd;
 }
 
+/* @exists: @to is not created. @zeroed: it exists and reads as zero */
 static bool
 convert(const char *from_format, const char *from, const char *to_format, const char *to,
-        bool exists, GError **error)
+        bool exists, bool zeroed, GError **error)
 {
     const char *const words[] = { "qemu-img",           "convert", "-t",      "writeback", "-f",
                                   from_format,          "-O",      to_format, from,        to,
@@ -109,6 +110,9 @@ convert(const char *from_format, const char *from, const char *to_format, const 
 
     for (const char *const *word = words; *word != NULL; word++) {
         g_ptr_array_add(argv, g_strdup(*word));
+    }
+    if (zeroed) {
+        g_ptr_array_add(argv, g_strdup("--target-is-zero"));
     }
     storage_add_secrets(argv, from, to);
     g_ptr_array_add(argv, NULL);
@@ -150,7 +154,7 @@ send_image(const char *path, const char *format, const char *wanted, uint64_t di
         return false;
     }
     close(made);
-    bool ok = convert(format, path, wanted, spool, false, error)
+    bool ok = convert(format, path, wanted, spool, false, false, error)
               && send_file(spool, disk_bytes, fd, error);
     unlink(spool);
     return ok;
@@ -322,7 +326,7 @@ receive_image(const char *path, const char *format, bool zeroed, uint64_t length
     }
     close(to);
     if (!direct) {
-        ok = ok && convert("raw", spool, format, path, true, error);
+        ok = ok && convert("raw", spool, format, path, true, zeroed, error);
         unlink(spool);
     }
     return ok;
