@@ -190,7 +190,7 @@ lab_machine_mount_points(const Lab *lab, GError **error)
     int lock = lock_registry(error);
     bool ok = lock >= 0 && append_line("labs", lab->dir, error)
               && make_point("/mnt/shared", false, error) && make_point("/mnt/btrfs", false, error)
-              && make_point("/mnt/zfs", false, error)
+              && make_point("/mnt/zfs", false, error) && make_point("/mnt/large", false, error)
               && make_point("/var/lib/corosync", false, error);
 
     for (const LabDiskEntry *entry = lab_disk_entries; ok && entry->path != NULL; entry++) {
@@ -284,7 +284,8 @@ free_loops(const Lab *lab, GPtrArray *names)
         if (fd >= 0 && ioctl(fd, LOOP_GET_STATUS64, &info) == 0
             && is_in(lab->dir, info.lo_device, info.lo_inode)) {
             ioctl(fd, LOOP_CLR_FD, 0);
-            if (g_str_has_suffix((const char *)info.lo_file_name, "/btrfs.img")) {
+            if (g_str_has_suffix((const char *)info.lo_file_name, "/btrfs.img")
+                || g_str_has_suffix((const char *)info.lo_file_name, "/large.img")) {
                 close(fd); /* a host's own disk, which goes a moment after its last process */
                 continue;
             }

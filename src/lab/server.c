@@ -15,6 +15,7 @@
 
 #define SERVER_ADDRESS 0x0a4d00fe /* 10.77.0.254 */
 #define BTRFS_IMAGE "btrfs.img"
+#define LARGE_IMAGE "large.img"
 #define ZFS_FOLDER "zfs"
 
 enum {
@@ -42,6 +43,8 @@ static const LabStorage storages[] = {
     { "shared" },
     { .name = "btrfs", .programs = "mkfs.btrfs", .packages = "btrfs-progs",
       .add = "pvesm add btrfs btrfs --path /mnt/btrfs --is_mountpoint yes --content images,rootdir" },
+    { .name = "large", .programs = "mkfs.xfs", .packages = "xfsprogs",
+      .add = "pvesm add dir large --path /mnt/large --is_mountpoint yes --content images,backup" },
     { .name = "zfs", .programs = "zfs-fuse", .packages = "zfs-fuse",
       .add = "pvesm add zfspool zfs --pool tank --mountpoint /mnt/zfs/tank --content images" },
     { .name = "nfs", .programs = "ganesha.nfsd rpcbind", .packages = "nfs-ganesha nfs-ganesha-vfs rpcbind", .port = 2049,
@@ -305,11 +308,26 @@ make_btrfs(const Lab *lab, int node, GError **error)
     return q_run_ok(make, &options, NULL, error) && q_run_ok(format, &options, NULL, error);
 }
 
+/* For sparse disks of several TiB. The size is just below ext4's limit for a file. */
+static bool
+make_large(const Lab *lab, int node, GError **error)
+{
+    g_autofree char *image = lab_node_path(lab, node, "disk/" LARGE_IMAGE);
+    const char *const make[] = { "truncate", "-s", "16383G", image, NULL };
+    const char *const format[] = { "mkfs.xfs", "-q", "-K", "-l", "size=64m", image, NULL };
+    QRunOptions options = { .timeout_ms = MKFS_MS };
+
+    return q_run_ok(make, &options, NULL, error) && q_run_ok(format, &options, NULL, error);
+}
+
 static bool
 make_on_disk(const Lab *lab, int node, const char *name, GError **error)
 {
     g_autofree char *zfs = lab_node_path(lab, node, "disk/" ZFS_FOLDER);
 
+    if (strcmp(name, "large") == 0) {
+        return make_large(lab, node, error);
+    }
     return strcmp(name, "btrfs") == 0
                ? make_btrfs(lab, node, error)
                : strcmp(name, "zfs") != 0 || q_file_make_dir(zfs, 0700, error);
@@ -340,11 +358,14 @@ lab_storage_mount(const char *disk, GError **error)
 {
     g_autofree char *image = g_build_filename(disk, BTRFS_IMAGE, NULL);
     const char *const argv[] = { "mount", "-o", "loop", image, "/mnt/btrfs", NULL };
+    g_autofree char *large = g_build_filename(disk, LARGE_IMAGE, NULL);
+    const char *const mount_large[] = { "mount", "-o", "loop", large, "/mnt/large", NULL };
     g_autofree char *zfs = g_build_filename(disk, ZFS_FOLDER, NULL);
     const char *const boot[] = { "sh", "-c", zfs_boot, "sh", zfs, NULL };
     QRunOptions options = { .timeout_ms = MKFS_MS };
 
     return (access(image, F_OK) != 0 || q_run_ok(argv, &options, NULL, error))
+           && (access(large, F_OK) != 0 || q_run_ok(mount_large, &options, NULL, error))
            && (access(zfs, F_OK) != 0 || q_run_ok(boot, &options, NULL, error));
 }
 

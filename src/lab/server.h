@@ -4,7 +4,8 @@
 /*
  * Storages of the lab beside `local` and `shared`: real servers at 10.77.0.254 (nfs, iscsi, rbd),
  * each in a cgroup of its own so that it can hang or die, and file systems on each host's own disk
- * (btrfs, zfs). Recipes are shell scripts in a table: what an administrator would type on a server.
+ * (btrfs, zfs, large). Recipes are shell scripts in a table: what an administrator would type on a
+ * server.
  */
 
 /** lab_storages_check: @names: comma separated, or NULL. Errors: one that the lab does not know, or

@@ -3,10 +3,8 @@
 # shellcheck disable=SC2016 # the host's shell expands these
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/sizes-lib.sh"
-command -v mkfs.xfs > /dev/null || lab_skip "mkfs.xfs is missing"
-lab_up 2 --profile steady
-add_large_storage node1 node2 && on node1 pvesm add dir other --path /var/lib/vz/large/other --content images
-ok "both nodes have a storage of 16 TiB"
+lab_up 2 --profile steady --storage large
+on node1 pvesm add dir other --path /mnt/large/other --content images
 is_intact() { has_sparse_data "$1" "$(disk_path "$1" "$2")" 4096; } # NODE VMID
 traffic() { echo $(($(node_sent node1 bytes) + $(node_sent node2 bytes))); }
 
@@ -47,5 +45,23 @@ done
 on node1 qm snapshot 103 first && guest_io node1 103 'write -P 5 2097153M 1M' && on node1 qm rollback 103 first > /dev/null && is_intact node1 103
 ok "a snapshot of a running VM is rolled back"
 on node1 vzdump 101 --storage large --compress zstd > /dev/null &&
-    on node1 sh -c 'qmrestore /var/lib/vz/large/dump/*.zst 110 --storage large' > /dev/null && is_intact node1 110
+    on node1 sh -c 'qmrestore /mnt/large/dump/*.zst 110 --storage large' > /dev/null && is_intact node1 110
 ok "the backup of a running VM restores to a thin disk"
+
+# The mirror of a running VM writes the holes of a raw image as zeroes, and must not allocate them.
+guest_create_sparse node1 120 4096 raw ignore && on node1 qm start 120 &&
+    on node1 qm disk move 120 virtio0 other --delete 1 --bwlimit 10000 > /dev/null && is_intact node1 120
+ok "a disk without discard stays thin when it is moved"
+guest_io node1 120 'discard 1M 1M' && is_intact node1 120; ok "and still ignores the guest's discards"
+on node1 qm stop 120
+
+for format in raw qcow2; do
+    guest_create_sparse node1 130 4096 $format ignore && on node1 qm template 130 && on node1 qm clone 130 131 > /dev/null &&
+        on node1 qm start 131 && guest_io node1 131 'write -P 7 3T 4k' 'write -z 1M 64k' &&
+        on node1 qm disk move 131 virtio0 other --format $format --delete 1 > /dev/null && guest_io node1 131 'write -P 1 1M 4k' &&
+        on node1 qm stop 131 && on node1 qm destroy 130 &&
+        on node1 qemu-io -f $format -c 'read -P 7 3T 4k' -c 'read -P 1 1M 4k' -c 'read -P 0 1028k 60k' -c 'write -P 1 1M 64k' \
+            "$(disk_path node1 131)" > /dev/null && is_intact node1 131
+    ok "$format: a running linked clone is moved with its own data and its template's, and is thin"
+    on node1 qm destroy 131
+done

@@ -2,7 +2,7 @@
 # Disks of real sizes for the lab's tests and benchmarks. They are sparse, and cost only their data.
 # shellcheck disable=SC2016 # the host's shell expands these
 
-# add_large_storage NODE…: the storage `large`, an XFS of 16 TiB on each of them, until it reboots
+# add_large_storage NODE…: like `lab_up --storage large`, until the node reboots, for labs of releases that lack that option
 add_large_storage() {
     local node
     for node; do
@@ -13,7 +13,7 @@ add_large_storage() {
     for node; do caught_up "$node"; done
 }
 
-disk_path() { on "$1" sh -c 'pvesm path "$(qm config "$0" | sed -n "s/^virtio0: \([^,]*\).*/\1/p")"' "$2"; } # NODE VMID
+disk_path() { on "$1" sh -c 'pvesm path "$(qm config "$0" | sed -n "s/^$1: \([^,]*\).*/\1/p")"' "$2" "${3:-virtio0}"; } # NODE VMID [KEY]
 
 # guest_io NODE VMID COMMAND…: commands of qemu-io, through the device virtio0 of a running VM. Fails unless all succeed.
 guest_io() {
@@ -24,15 +24,19 @@ guest_io() {
     done
 }
 
-# guest_create_sparse NODE VMID GIB FORMAT: idle, on `large`, with 1 MiB of data at the start, behind the middle and at the end
-guest_create_sparse() {
+# write_sparse_data NODE PATH GIB: 1 MiB at the start, behind the middle and at the end of an image that no VM has open
+write_sparse_data() {
     local mib=$(($3 * 1024))
-    guest_create_idle "$1" "$2" --virtio0 "large:$3,format=$4,discard=on,cache=none" > /dev/null &&
-        on "$1" qemu-io -f "$4" -c 'write -P 1 1M 1M' -c "write -P 2 $((mib / 2 + 1))M 1M" -c "write -P 3 $((mib - 1))M 1M" \
-            "$(disk_path "$1" "$2")" > /dev/null
+    on "$1" qemu-io -f "${2##*.}" -c 'write -P 1 1M 1M' -c "write -P 2 $((mib / 2 + 1))M 1M" -c "write -P 3 $((mib - 1))M 1M" "$2" > /dev/null
 }
 
-# has_sparse_data NODE PATH GIB: the image has what guest_create_sparse wrote, and takes less than 32 MiB
+# guest_create_sparse NODE VMID GIB FORMAT [DISCARD]: idle, on `large`, with that data
+guest_create_sparse() {
+    guest_create_idle "$1" "$2" --virtio0 "large:$3,format=$4,discard=${5:-on},cache=none" > /dev/null &&
+        write_sparse_data "$1" "$(disk_path "$1" "$2")" "$3"
+}
+
+# has_sparse_data NODE PATH GIB: the image has that data, and takes less than 32 MiB
 has_sparse_data() {
     local mib=$(($3 * 1024))
     on "$1" qemu-io -r -U -f "${2##*.}" -c 'read -P 1 1M 1M' -c "read -P 2 $((mib / 2 + 1))M 1M" -c "read -P 3 $((mib - 1))M 1M" "$2" > /dev/null &&
