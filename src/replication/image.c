@@ -37,6 +37,7 @@ struct ReplicationImage {
     char *scratch_directory;   /* (nullable) */
     ReplicationImage *saved;   /* (nullable) */
     ReplicationImage *changes; /* (nullable): has the bitmap instead */
+    ReplicationImage *finder;  /* (nullable): searches the bitmap */
 };
 
 static bool
@@ -46,7 +47,7 @@ fail(GError **error, const char *what)
 }
 
 static ReplicationImage *
-image_new(const char *bitmap, GError **error)
+image_new(const char *bitmap, bool maps, GError **error)
 {
     g_autoptr(ReplicationImage) image = g_new0(ReplicationImage, 1);
 
@@ -55,7 +56,7 @@ image_new(const char *bitmap, GError **error)
     }
     image->nbd = libnbd.create();
     image->bitmap = bitmap != NULL ? g_strconcat(BITMAP, bitmap, NULL) : NULL;
-    if (image->nbd == NULL || libnbd.add_meta_context(image->nbd, ALLOCATION) != 0
+    if (image->nbd == NULL || (maps && libnbd.add_meta_context(image->nbd, ALLOCATION) != 0)
         || (bitmap != NULL && libnbd.add_meta_context(image->nbd, image->bitmap) != 0)) {
         fail(error, "cannot read disk images");
         return NULL;
@@ -80,9 +81,10 @@ look(ReplicationImage *image, GError **error)
 }
 
 ReplicationImage *
-replication_image_connect(const char *socket, const char *name, const char *bitmap, GError **error)
+replication_image_connect(const char *socket, const char *name, const char *bitmap, bool maps,
+                          GError **error)
 {
-    g_autoptr(ReplicationImage) image = image_new(bitmap, error);
+    g_autoptr(ReplicationImage) image = image_new(bitmap, maps, error);
 
     if (image == NULL) {
         return NULL;
@@ -96,9 +98,9 @@ replication_image_connect(const char *socket, const char *name, const char *bitm
 }
 
 ReplicationImage *
-replication_image_borrow(int fd, const char *name, const char *bitmap, GError **error)
+replication_image_borrow(int fd, const char *name, const char *bitmap, bool maps, GError **error)
 {
-    g_autoptr(ReplicationImage) image = image_new(bitmap, error);
+    g_autoptr(ReplicationImage) image = image_new(bitmap, maps, error);
 
     if (image == NULL) {
         return NULL;
@@ -131,7 +133,7 @@ reading_name(const char *path, const char *format)
 ReplicationImage *
 replication_image_open(const char *path, const char *format, bool writable, GError **error)
 {
-    g_autoptr(ReplicationImage) image = image_new(NULL, error);
+    g_autoptr(ReplicationImage) image = image_new(NULL, true, error);
     g_autofree char *reading = writable ? NULL : reading_name(path, format);
     g_autofree char *secret = q_image_address_secret(path, NULL);
     const char *object = secret != NULL ? "--object" : NULL;
@@ -162,7 +164,7 @@ bool
 replication_image_take_changes(ReplicationImage *image, const char *path, const char *bitmap,
                                GError **error)
 {
-    g_autoptr(ReplicationImage) changes = image_new(bitmap, error);
+    g_autoptr(ReplicationImage) changes = image_new(bitmap, false, error);
     g_autofree char *reading = reading_name(path, "qcow2");
     const char *argv[] = { "qemu-nbd", "--read-only", "--bitmap", bitmap, reading, NULL };
 
@@ -190,6 +192,12 @@ replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved)
 }
 
 void
+replication_image_take_finder(ReplicationImage *image, ReplicationImage *finder)
+{
+    image->finder = finder;
+}
+
+void
 replication_image_watch_scratch(ReplicationImage *image, const char *directory)
 {
     g_free(image->scratch_directory);
@@ -209,6 +217,7 @@ replication_image_close(ReplicationImage *image)
         }
         replication_image_close(image->changes);
         replication_image_close(image->saved);
+        replication_image_close(image->finder);
         g_free(image->bitmap);
         g_free(image->scratch_directory);
         g_free(image);
@@ -435,10 +444,10 @@ replication_image_seek_before(ReplicationImage *image, uint64_t offset, uint64_t
                               uint64_t *next, GError **error)
 {
     bool changes = flag == REPLICATION_CHANGED;
+    ReplicationImage *bitmap = image->changes != NULL ? image->changes : image->finder;
 
     /* In the order of replication_image_map(). */
-    if (!seek_alone(changes && image->changes != NULL ? image->changes : image, offset, flag, &end,
-                    error)
+    if (!seek_alone(changes && bitmap != NULL ? bitmap : image, offset, flag, &end, error)
         || (!changes && image->saved != NULL
             && !seek_alone(image->saved, offset, flag, &end, error))) {
         return false;

@@ -8,14 +8,15 @@
  */
 typedef struct ReplicationImage ReplicationImage;
 
-/** replication_image_connect: @bitmap: (nullable): of the export, tells what has changed */
+/** replication_image_connect: @bitmap: (nullable): of the export, tells what has changed.
+ *  @maps: holes are reported; else every block has data */
 ReplicationImage *replication_image_connect(const char *socket, const char *name,
-                                            const char *bitmap, GError **error);
+                                            const char *bitmap, bool maps, GError **error);
 
 /** replication_image_borrow: likewise, by a copy of the connected socket @fd, for a server that
  * must neither be left nor kept waiting: it hears no good-bye, and each answer fits into the
  * socket. */
-ReplicationImage *replication_image_borrow(int fd, const char *name, const char *bitmap,
+ReplicationImage *replication_image_borrow(int fd, const char *name, const char *bitmap, bool maps,
                                            GError **error);
 
 /** replication_image_open: an image that no guest has open; to read, also one that a guest may open
@@ -36,6 +37,10 @@ bool replication_image_take_changes(ReplicationImage *image, const char *path, c
  * former from the disk as it is now. So blocks are read one by one, and what @saved has is no hole.
  */
 void replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved);
+
+/** replication_image_take_finder: @finder: (transfer full): a connection to the same export and
+ *  bitmap that reports no holes, which makes each request of a search for changes cheaper. */
+void replication_image_take_finder(ReplicationImage *image, ReplicationImage *finder);
 
 /** replication_image_read_start: requests a read of at most 32 MiB. @buffer must stay valid until
  *  replication_image_read_finish() has been called. Returns: a cookie for that; -1 on failure */

@@ -17,6 +17,8 @@
 
 /* What the volumes of a copy are written to: images made, fitted, or set aside before it comes. */
 
+#define WIDE_TABLES_FROM_BYTES ((uint64_t)256 << 30)
+
 enum { FORMAT_MS = 20000, SIGN_MAX = 64 };
 
 /* The image as it is, or an empty one of the right name and form. */
@@ -319,15 +321,18 @@ receive_prepare_images(Receiver *receiver, GError **error)
     return true;
 }
 
-/* Changes to a complete copy are written beside it. */
+/* Changes to a complete copy are written beside it. Applying them takes a step for each L2 table
+ * that the file could have. With these clusters one covers 4 GiB, and a block still needs no data
+ * of the backing file. */
 static bool
 make_changes_file(const Volume *volume, GError **error)
 {
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, volume->size);
-    const char *const argv[] = {
-        "qemu-img",   "create",        "-q", "-f", "qcow2", "-F", volume->format, "-b",
-        volume->path, volume->changes, size, NULL
-    };
+    const char *layout =
+        volume->size >= WIDE_TABLES_FROM_BYTES ? "-ocluster_size=256k,extended_l2=on" : NULL;
+    const char *const argv[] = { "qemu-img", "create",       "-q", "-f",         "qcow2",
+                                 "-F",       volume->format, "-b", volume->path, volume->changes,
+                                 size,       layout,         NULL };
     QRunOptions options = { .timeout_ms = FORMAT_MS };
 
     return q_run_ok(argv, &options, NULL, error);

@@ -16,7 +16,8 @@ for format in raw qcow2; do
     on node1 pvesr create-local-job $vmid-0 node2 --schedule yearly && within 120 job_copied_since node1 $vmid-0 0 &&
         has_sparse_data node2 "$path" 4096
     ok "so is its replica"
-    guest_io node1 $vmid 'write -P 7 3T 64k' 'write -P 8 3073G 64k' && on node1 pvesr run $vmid-0 &&
+    guest_io node1 $vmid 'write -P 7 3T 64k' 'write -P 8 3073G 64k' 'write -P 2 2147484736k 4k' && # the last one amid other data
+        on node1 pvesr run $vmid-0 &&
         on node2 qemu-io -r -f $format -c 'read -P 7 3T 64k' -c 'read -P 8 3073G 64k' "$path" > /dev/null
     ok "changes beyond 2 TiB arrive"
 

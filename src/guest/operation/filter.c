@@ -725,6 +725,9 @@ stop_serving(Qmp *qmp, GPtrArray *disks, bool held)
             g_autofree char *id = own_name(disk, saved ? SAVED_EXPORT : DISK_EXPORT);
 
             command(qmp, "block-export-del", arguments("id", id, "mode", "hard", NULL), NULL);
+            if (disk->thread != NULL && held && !saved) {
+                g_ptr_array_add(lent, g_strconcat(id, LIVE_FINDER_FD, NULL));
+            }
             if (disk->thread != NULL) {
                 g_ptr_array_add(lent, g_steal_pointer(&id));
             }

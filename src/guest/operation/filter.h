@@ -65,6 +65,9 @@ bool live_serve(Qmp *qmp, GPtrArray *disks, bool held, const char *socket,
 /** live_export_name: (transfer full): of the disk, or of its scratch image */
 char *live_export_name(const LiveDisk *disk, bool is_saved);
 
+/* QEMU holds a client's socket under the name of its export, and a second one with this suffix. */
+#define LIVE_FINDER_FD "-finder"
+
 /** live_release: takes everything away again that the calls above have made; what was not made is
  *  fine. @held: live_hold() was called, or may have been. Returns: false if the filter could not be
  * taken out (it does no harm) */
