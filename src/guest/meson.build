@@ -20,7 +20,7 @@ guest = static_library('guest',
   'frozen.c', 'gate_boost.c', 'gate_exit.c', 'gate_notes.c', 'nfs_writes.c', 'qmp_fence.c', 'writes.c',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
-  'migrate/stream.c', 'migrate/target.c', 'migrate/channels_receive.c', 'migrate/channels_send.c', 'migrate/transport.c',
+  'migrate/stream.c', 'migrate/target.c', 'migrate/channels_drain.c', 'migrate/channels_receive.c', 'migrate/channels_send.c', 'migrate/transport.c',
   'operation/bitmap.c', 'operation/filter.c', 'operation/journal.c', 'operation/legacy.c', 'operation/locks.c', 'operation/mirror.c',
   'operation/operation.c', 'operation/recovery.c', 'operation/stored.c', 'operation/undo.c', 'operation/undo_stored.c',
   guest_needs_io, dependencies: guest_deps)

@@ -89,7 +89,7 @@ begin() {
     on node1 sh -c ': > /run/migrate.log; setsid qm migrate 101 node2 --online > /run/migrate.log 2>&1 < /dev/null &'
     within 60 on node1 grep -q 'migration active' /run/migrate.log
 }
-has_ended() { ! on node1 pgrep -f '[t]ask run UPID.*qmigrate|[q]uorate migration-relay' && ! on node2 pgrep -f '[t]ask run UPID.*qmincoming'; } > /dev/null
+has_ended() { ! on node1 pgrep -f '[t]ask run UPID.*qmigrate|[q]uorate migration-' && ! on node2 pgrep -f '[t]ask run UPID.*qmincoming'; } > /dev/null
 is_unlocked() { ! on node1 qm config 101 | grep -q '^lock'; }
 signal() { on "$1" pkill "-$2" -f "$3"; } # NODE SIGNAL PATTERN
 
@@ -109,6 +109,15 @@ stays() { # WHAT COMMAND…
 }
 stays "the task is stopped" signal node1 TERM '[t]ask run UPID.*qmigrate'
 stays "the task is killed" signal node1 KILL '[t]ask run UPID.*qmigrate'
+stays "the relay is killed" signal node1 KILL '[q]uorate migration-relay'
+is "$(on node1 cat /run/migrate.log)" "*the relay process has died*" "the log has the reason"
+for delay in 0 0.02 0.05; do
+    # shellcheck disable=SC2016 # the host's shell expands these
+    on node1 timeout 60 bash -c 'qm migrate 101 node2 --online > /dev/null 2>&1 &
+        until relay=$(pgrep -f "[q]uorate migration-relay"); do sleep 0.005; done; sleep "$0"; kill -9 "$relay"; ! wait $!' $delay &&
+        within 90 has_ended && within 60 is_unlocked
+    ok "the relay is killed $delay s after its start, while QEMU connects"
+done
 stays "the target's task is killed" signal node2 KILL '[t]ask run UPID.*qmincoming'
 stays "the target's QEMU is killed" signal node2 KILL '[g]uest=guest101'
 is "$(on node1 cat /run/migrate.log)" "*the stream to node 'node2' has failed*" "the log has the reason"

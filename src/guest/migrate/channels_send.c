@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "cluster/peer_stream.h"
 #include "guest/migrate/channels.h"
+#include "guest/migrate/channels_drain.h"
 #include "guest/qmp.h"
 #include "sys/fd.h"
 
@@ -20,7 +21,6 @@ enum {
     CONTROL_FD = STDIN_FILENO,
     PACKET_BYTES = 1024,
     CONNECT_S = 10,
-    LINGER_MS = 5000,          /* for QEMU's remaining connections, once the stream is broken */
     UNSENT_BYTES = 256 * 1024, /* QEMU counts them as sent, but they add to the downtime */
 };
 
@@ -115,9 +115,9 @@ struct Relay {
     Channel channels[CHANNELS_MAX + 1];
     int count; /* with the main one */
     int accepted;
-    int listener_fd;
-    int main_fd; /* -1 until QEMU has connected (atomic) */
-    int broken;  /* (atomic) */
+    ChannelsDrain *drain; /* has the listener */
+    int main_fd;          /* -1 until QEMU has connected (atomic) */
+    int broken;           /* (atomic) */
 };
 
 static void
@@ -209,8 +209,9 @@ listen_for_qemu(Relay *relay, JsonObject *request, GError **error)
         qmp_socket_path((uint32_t)q_json_int(request, "vmid", 0), CHANNELS_SOCKET);
 
     unlink(path); /* of an earlier migration */
-    relay->listener_fd = q_unix_listen(path);
-    return (relay->listener_fd >= 0 && listen(relay->listener_fd, relay->count) == 0)
+    relay->drain->count = relay->count;
+    relay->drain->listener_fd = q_unix_listen(path);
+    return (relay->drain->listener_fd >= 0 && listen(relay->drain->listener_fd, relay->count) == 0)
            || q_set_error_errno(error, errno, "cannot listen at '%s'", path);
 }
 
@@ -220,7 +221,7 @@ accept_channel(Relay *relay)
 {
     Channel *channel = &relay->channels[relay->accepted];
 
-    channel->qemu_fd = accept4(relay->listener_fd, NULL, NULL, SOCK_CLOEXEC);
+    channel->qemu_fd = channels_drain_accept(relay->drain);
     if (channel->qemu_fd < 0) {
         return;
     }
@@ -240,12 +241,13 @@ serve(Relay *relay)
 
     while (!over || relay->accepted < relay->count) {
         struct pollfd polled[] = {
-            [LISTENER] = { relay->accepted < relay->count ? relay->listener_fd : -1, POLLIN },
+            [LISTENER] = { relay->accepted < relay->count ? relay->drain->listener_fd : -1,
+                           POLLIN },
             [CONTROL] = { over ? -1 : CONTROL_FD, POLLIN },
             [MAIN] = { over ? -1 : relay->main_fd, 0 },
         };
 
-        if (poll(polled, G_N_ELEMENTS(polled), over ? LINGER_MS : -1) == 0) {
+        if (poll(polled, G_N_ELEMENTS(polled), over ? CHANNELS_LINGER_MS : -1) == 0) {
             break;
         }
         if (polled[LISTENER].revents != 0) {
@@ -276,11 +278,17 @@ channels_relay_main(void)
     }
     setsid(); /* signals for the task's process group are not for us */
     signal(SIGPIPE, SIG_IGN);
-    if (!connect_channels(&relay, request, &error) || !listen_for_qemu(&relay, request, &error)) {
+    relay.drain = channels_drain_start(CONTROL_FD, &error);
+    if (relay.drain == NULL) {
         report(error->message);
         return 1;
     }
-    report(READY);
-    serve(&relay);
-    return 0;
+    bool ready =
+        connect_channels(&relay, request, &error) && listen_for_qemu(&relay, request, &error);
+    report(ready ? READY : error->message);
+    if (ready) {
+        serve(&relay);
+    }
+    channels_drain_stop(relay.drain);
+    return ready ? 0 : 1;
 }
