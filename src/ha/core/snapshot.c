@@ -215,6 +215,7 @@ write_config(const HaConfig *config)
     put_run(out, config->run);
     ha_put_number(out, "max_cpu", config->max_cpu);
     ha_put_number(out, "max_mem", config->max_mem);
+    ha_put_number(out, "next_mem", config->next_mem);
     ha_put_number(out, "cpu", config->cpu);
     ha_put_number(out, "mem", config->mem);
     ha_put_int(out, "static", config->has_static, 0);
@@ -567,6 +568,7 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->run = read_run(q_json_object(row, "run"));
     config->max_cpu = get_number(row, "max_cpu");
     config->max_mem = get_number(row, "max_mem");
+    config->next_mem = get_number(row, "next_mem");
     config->cpu = get_number(row, "cpu");
     config->mem = get_number(row, "mem");
     config->has_static = q_json_bool(row, "static", false);

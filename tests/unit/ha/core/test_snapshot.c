@@ -44,6 +44,7 @@ full_world(void)
                           .lock = g_strdup("backup"),
                           .version = 7,
                           .max_cpu = 2.5,
+                          .next_mem = 4096,
                           .has_static = true };
     config->run = g_new0(HaRun, 1);
     *config->run =
@@ -85,6 +86,7 @@ test_there_and_back(void)
 
     g_assert_cmpstr(text, ==, again);
     g_assert_cmpstr(((HaConfig *)ha_world_config(back, "vm:100"))->run->start_id, ==, "s");
+    g_assert_cmpfloat(ha_world_config(back, "vm:100")->next_mem, ==, 4096);
     g_assert_cmpfloat(ha_world_node(back, "node1")->max_mem, ==, 1e10 / 3);
     g_assert_cmpstr(ha_status_service(back->status, "vm:100")->uid, ==, "u\\1\n");
 }
