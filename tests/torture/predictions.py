@@ -105,8 +105,6 @@ def why_void(cut, runs, events, processes):
     changes = [process[key] / 1000 for process in processes for key in ("start_ms", "end_ms") if process[key]]
     if cut.what_if["pending"] or any(cut.asked - FRESH_S < change < cut.time for change in changes):
         return "a VM was starting, stopping or migrating"
-    if has_replica_advanced(cut):
-        return "a replication run"
     if cut.ended < cut.time + wait_s(cut, runs):
         return "the power returned too early"
     return None
@@ -166,6 +164,8 @@ def compare(cut, events, processes, reports):
         return why, runs, []
     wrong = [f"what-if said {text}" for text in what_if_errors(cut, runs)]
     admitted = [f"admission said {text}" for text in admission_errors(cut, runs)]
+    if (wrong or admitted) and has_replica_advanced(cut):
+        return "a replication run", runs, []
     if wrong and not admitted and cut.damage and cut.what_if.get("unknown"):
         return "what-if named unknown facts", runs, []
     return None, runs, wrong + admitted
