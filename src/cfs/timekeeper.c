@@ -5,7 +5,7 @@
 #include "sys/cluster_time.h"
 #include "sys/log.h"
 
-enum { CHECK_MS = 1000, REPORT_MS = 10000 };
+enum { CHECK_MS = 1000, REPORT_MS = 10000, REPEATS = 3 };
 
 struct CfsTimekeeper {
     CfsTimekeeperHost host;
@@ -16,6 +16,7 @@ struct CfsTimekeeper {
     int64_t offset_ms;   /* of this node's system clock */
     int64_t reported_ms; /* the offset in the node condition; 0: there is none */
     int64_t report_at_ms;
+    int repeats; /* checks that send a report, so that a new member can confirm the first one */
     guint source;
 };
 
@@ -25,7 +26,8 @@ report_condition(CfsTimekeeper *keeper)
 {
     int64_t wrong_ms = ABS(keeper->offset_ms) > CLOCK_OFFSET_MAX_MS ? keeper->offset_ms : 0;
 
-    if (ABS(wrong_ms - keeper->reported_ms) < 1000) {
+    if (ABS(wrong_ms - keeper->reported_ms) < 1000
+        || (wrong_ms > 0 && !clocks_are_confirmed(keeper->clocks))) {
         return;
     }
     g_autoptr(GPtrArray) conditions = node_conditions_new();
@@ -81,8 +83,9 @@ check_own_clock(gpointer data)
     int64_t now_ms = q_clock_boot_ms();
 
     if (clocks_note_own(keeper->clocks, q_clock_system_base_ms(), q_clock_is_set(), now_ms)
-        || now_ms >= keeper->report_at_ms) {
+        || now_ms >= keeper->report_at_ms || keeper->repeats > 0) {
         send_report(keeper);
+        keeper->repeats = MAX(keeper->repeats - 1, 0);
     }
     publish(keeper);
     report_condition(keeper);
@@ -122,7 +125,7 @@ void
 cfs_timekeeper_joined(CfsTimekeeper *keeper)
 {
     send_report(keeper);
-    keeper->report_at_ms = 0; /* repeated soon, as a new ring may delay the first */
+    keeper->repeats = REPEATS;
 }
 
 bool

@@ -38,7 +38,11 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Clocks, clocks_free)
 bool clocks_note_own(Clocks *clocks, int64_t system_base_ms, bool synchronized, int64_t now_ms);
 ClockReport clocks_own_report(const Clocks *clocks, int64_t now_ms);
 
+/** clocks_note_report: a node's first report may have waited in a stalled ring. If it is behind an
+ *  agreed cluster time, it counts only once a later report has had the same delay. */
 void clocks_note_report(Clocks *clocks, uint32_t node, const ClockReport *report, int64_t now_ms);
+/** clocks_are_confirmed: no offset can be due to a delayed report */
+bool clocks_are_confirmed(const Clocks *clocks);
 /** clocks_note_timestamp: for a node of an earlier release, which sends no reports. @time_s is
  *  from a message that it has just sent. Ignored for other nodes. */
 void clocks_note_timestamp(Clocks *clocks, uint32_t node, int64_t time_s, int64_t now_ms);

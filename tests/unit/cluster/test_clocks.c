@@ -143,6 +143,38 @@ test_delayed_report(void)
     g_assert_cmpint(ABS(value_ms - boot_ms(&world, 1)), <=, 200);
 }
 
+/* Node 1 returns. Its first two reports wait in a stalled ring, and arrive together. */
+static void
+test_delayed_first_report(void)
+{
+    g_auto(World) world = { .count = 2, .synchronized = { false, true } };
+    int64_t offset_ms = 0;
+
+    exchange(&world);
+    exchange(&world);
+    Clocks *clocks = world.clocks[0];
+    g_assert_true(clocks_are_confirmed(clocks));
+    clocks_forget(clocks, 1);
+    for (int64_t age_ms = 9000; age_ms >= 8000; age_ms -= 1000) {
+        ClockReport report = clocks_own_report(world.clocks[1], boot_ms(&world, 1) - age_ms);
+
+        clocks_note_report(clocks, 1, &report, world.now_ms);
+        g_assert_cmpint(clocks_choose(clocks, 2)->base_ms, ==, true_base_ms);
+        g_assert_false(clocks_offset(clocks, 1, &offset_ms));
+        g_assert_false(clocks_are_confirmed(clocks));
+    }
+    assert_cluster_error(&world, 0);
+    g_assert_true(clocks_offset(clocks, 1, &offset_ms));
+    g_assert_cmpint(offset_ms, ==, 0);
+
+    /* A clock that really is behind counts from its second report. */
+    clocks_forget(clocks, 1);
+    world.error_ms[1] = -9000;
+    exchange(&world);
+    assert_cluster_error(&world, -9000);
+    g_assert_true(clocks_are_confirmed(clocks));
+}
+
 static void
 test_earlier_release(void)
 {
@@ -167,6 +199,7 @@ main(int argc, char **argv)
     g_test_add_func("/clocks/all-are-set", test_all_are_set);
     g_test_add_func("/clocks/synchronized-wins", test_synchronized_clock_wins_a_tie);
     g_test_add_func("/clocks/delayed-report", test_delayed_report);
+    g_test_add_func("/clocks/delayed-first-report", test_delayed_first_report);
     g_test_add_func("/clocks/earlier-release", test_earlier_release);
     return g_test_run();
 }
