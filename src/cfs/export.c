@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cfs/core/tree.h"
+#include "cfs/store_chunks.h"
 
 /* STEPS_MAX, in instructions of SQLite, stops a query that a damaged table makes endless. */
 enum { DATABASE_MAX_BYTES = 1 << 30, ROW_MAX_BYTES = 2 * TREE_FILE_MAX, STEPS_MAX = 200000000 };
@@ -17,7 +18,8 @@ static const char query[] =
     " SELECT inode, type, name FROM tree WHERE parent = 0 AND inode != 0"
     " UNION ALL SELECT tree.inode, tree.type, path || '/' || name FROM paths JOIN tree"
     "  ON tree.parent = paths.inode WHERE paths.type = 4 AND length(path) < 4096 LIMIT 300000)"
-    " SELECT path, data FROM paths JOIN tree USING (inode) WHERE paths.type = 8";
+    " SELECT path, data, paths.type FROM paths JOIN tree USING (inode)"
+    " WHERE paths.type IN (8, " G_STRINGIFY(STORE_CHUNKED_FILE) ")";
 
 static const char *const suffixes[] = { "", "-wal", "-shm", "-journal" };
 
@@ -78,6 +80,23 @@ check_complete(sqlite3 *db, int64_t found, GError **error)
                           "a new copy, or import a copy of /etc/pve");
 }
 
+/* Returns: (transfer full): NULL if its chunks cannot be read */
+static GBytes *
+read_content(sqlite3 *db, sqlite3_stmt *row)
+{
+    if (sqlite3_column_int(row, 2) != STORE_CHUNKED_FILE) {
+        const void *data = sqlite3_column_blob(row, 1);
+
+        return g_bytes_new(data, sqlite3_column_bytes(row, 1));
+    }
+    g_autoptr(StoreChunks) chunks = store_chunks_new(db);
+    GBytes *content = NULL;
+
+    store_chunks_read(chunks, "", (const char *)sqlite3_column_text(row, 1), TREE_FILE_MAX,
+                      &content);
+    return content;
+}
+
 static GVariant *
 read_files(const char *path, GError **error)
 {
@@ -97,9 +116,14 @@ read_files(const char *path, GError **error)
     }
     while (rows != NULL && (status = sqlite3_step(rows)) == SQLITE_ROW) {
         const char *name = (const char *)sqlite3_column_text(rows, 0);
-        const void *data = sqlite3_column_blob(rows, 1);
-        gsize size = (gsize)sqlite3_column_bytes(rows, 1);
+        g_autoptr(GBytes) content = read_content(db, rows);
+        gsize size = 0;
 
+        if (content == NULL) {
+            status = SQLITE_DONE; /* check_complete() reports it */
+            break;
+        }
+        const void *data = g_bytes_get_data(content, &size);
         bytes += size + (name != NULL ? strlen(name) : 0);
         if (++count > TREE_ENTRIES_MAX || bytes > TREE_BYTES_MAX) {
             break;

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include "cfs/store_chunks.h"
 #include "cfs/store_reserve.h"
 #include "cfs/store_vfs.h"
 #include "sys/fd.h"
@@ -19,7 +20,13 @@ enum {
     CACHE_KIB = 2048,
     BUSY_MS = 10000,
     COPIES_KEPT = 10,
+    CHUNKED_MIN_BYTES = 16 * 1024,
+    OWNER_BYTES = 24, /* an inode as text */
 };
+
+/* HA rewrites these files for each change of one resource. All others keep Proxmox VE's layout. */
+static const char *const chunked_names[] = { "manager_status", "lrm_status", "resources.cfg",
+                                             NULL };
 
 typedef enum {
     SQL_BEGIN,
@@ -45,6 +52,7 @@ static const char *const sql_texts[SQL_COUNT] = {
     [SQL_DROP_ALL_ROWS] = "DELETE FROM quorate",
 };
 
+#define UNDO_PREFIX "undo/" /* as in core/disk.c */
 #define ENTRIES_SQL "SELECT inode, parent, version, writer, mtime, type, name, data FROM tree"
 
 /* Source of the layout of `tree`: Proxmox VE documentation, pmxcfs, and existing databases. */
@@ -73,6 +81,7 @@ struct StoreFile {
     FileIdentity main, log;
     sqlite3 *db;
     StoreReserve *reserve; /* NULL for a draft */
+    StoreChunks *chunks;   /* NULL until the file is loaded, and after a rollback */
     bool doubted;          /* a write or fsync failed */
     sqlite3_stmt *statements[SQL_COUNT];
 };
@@ -121,6 +130,7 @@ store_file_close(StoreFile *file)
     for (int i = 0; i < SQL_COUNT; i++) {
         sqlite3_finalize(file->statements[i]);
     }
+    store_chunks_free(file->chunks);
     if (file->doubted) {
         /* A checkpoint would take the log's content for safe because a later fsync says so, and
          * delete the log. */
@@ -274,14 +284,40 @@ column_bytes(sqlite3_stmt *statement, int column)
     return g_bytes_new(data, sqlite3_column_bytes(statement, column));
 }
 
+static const char *
+owner_of(uint64_t inode, char owner[OWNER_BYTES])
+{
+    snprintf(owner, OWNER_BYTES, "%" G_GUINT64_FORMAT, inode);
+    return owner;
+}
+
+static GBytes *
+column_chunks(StoreFile *file, const char *owner, sqlite3_stmt *row, int column, GError **error)
+{
+    GBytes *value = NULL;
+    int status =
+        store_chunks_read(file->chunks, owner, (const char *)sqlite3_column_text(row, column),
+                          TREE_BYTES_MAX, &value);
+
+    if (status == SQLITE_CORRUPT) {
+        q_set_error(error, Q_ERROR_INVALID, "the chunks of row '%s' are missing or damaged", owner);
+    } else if (status != SQLITE_OK) {
+        set_sql_error(file, error, "cannot be read");
+    }
+    return value;
+}
+
 static bool
-load_entry(CfsLoaded *loaded, sqlite3_stmt *row, GError **error)
+load_entry(StoreFile *file, CfsLoaded *loaded, sqlite3_stmt *row, GError **error)
 {
     int64_t inode = sqlite3_column_int64(row, 0);
     int64_t type = sqlite3_column_int64(row, 5);
     const char *name = (const char *)sqlite3_column_text(row, 6);
     bool has_data = sqlite3_column_type(row, 7) != SQLITE_NULL;
+    bool is_chunked = type == STORE_CHUNKED_FILE;
+    char owner[OWNER_BYTES];
 
+    type = is_chunked ? TREE_FILE : type;
     if (inode == TREE_ROOT) {
         loaded->version = sqlite3_column_int64(row, 2);
         loaded->writer = sqlite3_column_int64(row, 3);
@@ -294,11 +330,16 @@ load_entry(CfsLoaded *loaded, sqlite3_stmt *row, GError **error)
             error, Q_ERROR_INVALID,
             "row %" G_GINT64_FORMAT " of table 'tree' is neither a file nor a directory", inode);
     }
+    GBytes *data = is_chunked          ? column_chunks(file, owner_of(inode, owner), row, 7, error)
+                   : type == TREE_FILE ? column_bytes(row, 7)
+                                       : NULL;
+    if (is_chunked && data == NULL) {
+        return false;
+    }
     g_ptr_array_add(loaded->entries,
                     tree_entry_new(inode, sqlite3_column_int64(row, 1),
                                    sqlite3_column_int64(row, 2), sqlite3_column_int64(row, 3),
-                                   sqlite3_column_int64(row, 4), type, name,
-                                   type == TREE_FILE ? column_bytes(row, 7) : NULL));
+                                   sqlite3_column_int64(row, 4), type, name, data));
     return true;
 }
 
@@ -310,11 +351,30 @@ load_entries(StoreFile *file, CfsLoaded *loaded, GError **error)
 
     while (status == SQLITE_OK || status == SQLITE_ROW) {
         status = sqlite3_step(row);
-        if (status == SQLITE_ROW && !load_entry(loaded, row, error)) {
+        if (status == SQLITE_ROW && !load_entry(file, loaded, row, error)) {
             return false;
         }
     }
     return status == SQLITE_DONE || set_sql_error(file, error, "cannot be read");
+}
+
+/* A value is a blob, and a list of chunks is text. */
+static bool
+load_row(StoreFile *file, CfsLoaded *loaded, sqlite3_stmt *row, GError **error)
+{
+    const char *key = (const char *)sqlite3_column_text(row, 0);
+    bool is_chunked =
+        key != NULL && sqlite3_column_type(row, 1) == SQLITE_TEXT
+        && g_str_has_prefix((const char *)sqlite3_column_text(row, 1), STORE_CHUNKS_PREFIX);
+    StoreRow one = { .value = is_chunked ? column_chunks(file, key, row, 1, error)
+                                         : column_bytes(row, 1) };
+
+    if (one.value == NULL) {
+        return false;
+    }
+    one.key = g_strdup(key);
+    g_array_append_val(loaded->rows, one);
+    return true;
 }
 
 static bool
@@ -326,10 +386,8 @@ load_rows(StoreFile *file, CfsLoaded *loaded, GError **error)
 
     while (status == SQLITE_OK || status == SQLITE_ROW) {
         status = sqlite3_step(row);
-        if (status == SQLITE_ROW) {
-            StoreRow one = { .key = g_strdup((const char *)sqlite3_column_text(row, 0)),
-                             .value = column_bytes(row, 1) };
-            g_array_append_val(loaded->rows, one);
+        if (status == SQLITE_ROW && !load_row(file, loaded, row, error)) {
+            return false;
         }
     }
     return status == SQLITE_DONE || set_sql_error(file, error, "cannot be read");
@@ -356,8 +414,14 @@ store_file_load(StoreFile *file, CfsLoaded *loaded, GError **error)
     loaded->entries = g_ptr_array_new_with_free_func((GDestroyNotify)tree_entry_unref);
     loaded->rows = g_array_new(FALSE, FALSE, sizeof(StoreRow));
     g_array_set_clear_func(loaded->rows, clear_row);
-    return check_whole(file, error) && load_entries(file, loaded, error)
-           && load_rows(file, loaded, error);
+    store_chunks_free(file->chunks);
+    file->chunks = store_chunks_new(file->db);
+    if (check_whole(file, error) && load_entries(file, loaded, error)
+        && load_rows(file, loaded, error)) {
+        return true;
+    }
+    g_clear_pointer(&file->chunks, store_chunks_free);
+    return false;
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -374,21 +438,51 @@ run(StoreFile *file, Sql sql, GError **error)
 }
 
 static bool
+bind_value(StoreFile *file, sqlite3_stmt *statement, int column, const char *owner, GBytes *value,
+           bool is_chunked, GError **error)
+{
+    gsize length;
+    const void *data = g_bytes_get_data(value, &length);
+    char *list = NULL;
+
+    if (!is_chunked) {
+        store_chunks_release(file->chunks, owner);
+        sqlite3_bind_blob64(statement, column, length > 0 ? data : "", length, SQLITE_STATIC);
+        return true;
+    }
+    if (store_chunks_write(file->chunks, owner, value, &list) != SQLITE_OK) {
+        return set_sql_error(file, error, "cannot write a chunk");
+    }
+    sqlite3_bind_text(statement, column, list, -1, g_free);
+    return true;
+}
+
+static bool
+is_chunked_entry(const TreeEntry *entry)
+{
+    return entry->type == TREE_FILE && g_bytes_get_size(entry->data) >= CHUNKED_MIN_BYTES
+           && g_strv_contains(chunked_names, entry->name);
+}
+
+static bool
 put_entry(StoreFile *file, const TreeEntry *entry, GError **error)
 {
     sqlite3_stmt *put = file->statements[SQL_PUT_ENTRY];
+    bool is_chunked = is_chunked_entry(entry);
+    char owner[OWNER_BYTES];
 
     sqlite3_bind_int64(put, 1, entry->inode);
     sqlite3_bind_int64(put, 2, entry->parent);
     sqlite3_bind_int64(put, 3, entry->version);
     sqlite3_bind_int64(put, 4, entry->writer);
     sqlite3_bind_int64(put, 5, entry->mtime_s);
-    sqlite3_bind_int64(put, 6, entry->type);
+    sqlite3_bind_int64(put, 6, is_chunked ? STORE_CHUNKED_FILE : entry->type);
     sqlite3_bind_text(put, 7, entry->name, -1, SQLITE_STATIC);
-    if (entry->type == TREE_FILE) {
-        gsize length;
-        const void *data = g_bytes_get_data(entry->data, &length);
-        sqlite3_bind_blob64(put, 8, length > 0 ? data : "", length, SQLITE_STATIC);
+    owner_of(entry->inode, owner);
+    if (entry->type != TREE_FILE) {
+        store_chunks_release(file->chunks, owner);
+    } else if (!bind_value(file, put, 8, owner, entry->data, is_chunked, error)) {
+        return false;
     }
     return run(file, SQL_PUT_ENTRY, error);
 }
@@ -409,44 +503,60 @@ put_figures(StoreFile *file, const TreeFigures *figures, GError **error)
     return run(file, SQL_PUT_ENTRY, error);
 }
 
+/* @beside_chunks: the write has a chunked file, whose previous content an undo row may hold. An
+ * earlier release cannot decode a list as an undo row, so it refuses that too. */
 static bool
-put_row(StoreFile *file, const StoreRow *row, GError **error)
+put_row(StoreFile *file, const StoreRow *row, bool beside_chunks, GError **error)
 {
     Sql sql = row->value != NULL ? SQL_PUT_ROW : SQL_DROP_ROW;
     sqlite3_stmt *statement = file->statements[sql];
 
     sqlite3_bind_text(statement, 1, row->key, -1, SQLITE_STATIC);
-    if (row->value != NULL) {
-        gsize length;
-        const void *data = g_bytes_get_data(row->value, &length);
-        sqlite3_bind_blob64(statement, 2, length > 0 ? data : "", length, SQLITE_STATIC);
+    if (row->value == NULL) {
+        store_chunks_release(file->chunks, row->key);
+        return run(file, sql, error);
     }
-    return run(file, sql, error);
+    bool is_chunked = beside_chunks && g_bytes_get_size(row->value) >= CHUNKED_MIN_BYTES
+                      && g_str_has_prefix(row->key, UNDO_PREFIX);
+    return bind_value(file, statement, 2, row->key, row->value, is_chunked, error)
+           && run(file, sql, error);
 }
 
 bool
 store_file_apply(StoreFile *file, const StoreWrite *write, GError **error)
 {
+    bool has_chunks = false;
+    char owner[OWNER_BYTES];
+
+    if (write->whole) {
+        store_chunks_release(file->chunks, NULL);
+    }
     if (write->whole
         && (!run(file, SQL_DROP_ALL_ENTRIES, error) || !run(file, SQL_DROP_ALL_ROWS, error))) {
         return false;
     }
     for (guint i = 0; write->removed != NULL && i < write->removed->len; i++) {
-        sqlite3_bind_int64(file->statements[SQL_DROP_ENTRY], 1,
-                           g_array_index(write->removed, uint64_t, i));
+        uint64_t inode = g_array_index(write->removed, uint64_t, i);
+
+        store_chunks_release(file->chunks, owner_of(inode, owner));
+        sqlite3_bind_int64(file->statements[SQL_DROP_ENTRY], 1, (int64_t)inode);
         if (!run(file, SQL_DROP_ENTRY, error)) {
             return false;
         }
     }
     for (guint i = 0; write->entries != NULL && i < write->entries->len; i++) {
+        has_chunks = has_chunks || is_chunked_entry(write->entries->pdata[i]);
         if (!put_entry(file, write->entries->pdata[i], error)) {
             return false;
         }
     }
     for (guint i = 0; write->rows != NULL && i < write->rows->len; i++) {
-        if (!put_row(file, &g_array_index(write->rows, StoreRow, i), error)) {
+        if (!put_row(file, &g_array_index(write->rows, StoreRow, i), has_chunks, error)) {
             return false;
         }
+    }
+    if (store_chunks_collect(file->chunks) != SQLITE_OK) {
+        return set_sql_error(file, error, "cannot delete a chunk");
     }
     return put_figures(file, &write->figures, error);
 }
@@ -454,7 +564,11 @@ store_file_apply(StoreFile *file, const StoreWrite *write, GError **error)
 bool
 store_file_begin(StoreFile *file, GError **error)
 {
-    return run(file, SQL_BEGIN, error);
+    g_autoptr(CfsLoaded) loaded = g_new0(CfsLoaded, 1);
+
+    /* Loading counts the references to the chunks. */
+    return (file->chunks != NULL || store_file_load(file, loaded, error))
+           && run(file, SQL_BEGIN, error);
 }
 
 static bool
@@ -497,6 +611,7 @@ store_file_commit(StoreFile *file, GError **error)
 void
 store_file_rollback(StoreFile *file)
 {
+    g_clear_pointer(&file->chunks, store_chunks_free);
     if (!sqlite3_get_autocommit(file->db)) {
         sqlite3_exec(file->db, "ROLLBACK", NULL, NULL, NULL);
     }

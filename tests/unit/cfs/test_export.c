@@ -7,6 +7,11 @@
     "INSERT INTO tree VALUES (0, 0, 8, '__version__', NULL), (1, 0, 4, 'nodes', NULL),"            \
     " (2, 1, 8, 'a', 'text');"
 
+#define CHUNKED(list)                                                                              \
+    TREE "CREATE TABLE quorate_chunks (id INTEGER PRIMARY KEY, data);"                             \
+         "INSERT INTO quorate_chunks VALUES (1, 't'), (2, 'e'), (3, 'x');"                         \
+         "UPDATE tree SET type = 9, data = 'chunks:" list "' WHERE inode = 2"
+
 typedef struct {
     const char *name, *sql;
     const char *refusal; /* (nullable): a part of the error message */
@@ -15,6 +20,8 @@ typedef struct {
 
 static const Case cases[] = {
     { "/cfs/export/valid", TREE },
+    { "/cfs/export/chunks", CHUNKED("1-3,1") },
+    { "/cfs/export/missing-chunk", CHUNKED("1-9000000000"), "damaged" },
     { "/cfs/export/orphan", TREE "INSERT INTO tree VALUES (3, 9, 8, '100.conf', '')", "damaged" },
     { "/cfs/export/unknown-type", TREE "INSERT INTO tree VALUES (3, 1, 10, 'b', '')", "damaged" },
     { "/cfs/export/large-file", TREE "INSERT INTO tree VALUES (3, 1, 8, 'b', zeroblob(3000000))",
@@ -47,6 +54,9 @@ test_export(gconstpointer data)
     if (each->refusal == NULL) {
         g_assert_no_error(error);
         g_assert_cmpuint(g_variant_n_children(files), ==, 1);
+        g_autoptr(GVariant) content = NULL;
+        g_variant_get_child(files, 0, "(^ay@ay)", NULL, &content);
+        g_assert_cmpmem(g_variant_get_data(content), g_variant_get_size(content), "text", 4);
     } else {
         g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
         g_test_message("%s", error->message);

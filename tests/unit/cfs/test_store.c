@@ -556,6 +556,165 @@ test_power_cuts(Fixture *fixture, gconstpointer data)
     store_file_close(file);
 }
 
+/* ------------------------------------------------------------------ chunks */
+
+static int64_t
+query(const char *path, const char *sql)
+{
+    sqlite3 *db = NULL;
+    sqlite3_stmt *row = NULL;
+
+    g_assert_cmpint(sqlite3_open(path, &db), ==, SQLITE_OK);
+    g_assert_cmpint(sqlite3_prepare_v2(db, sql, -1, &row, NULL), ==, SQLITE_OK);
+    int64_t value = sqlite3_step(row) == SQLITE_ROW ? sqlite3_column_int64(row, 0) : 0;
+    g_assert_cmpint(sqlite3_finalize(row), ==, SQLITE_OK);
+    sqlite3_close(db);
+    return value;
+}
+
+static GString *
+resources_text(void)
+{
+    GString *text = g_string_new(NULL);
+
+    for (int vmid = 100; vmid < 10100; vmid++) {
+        g_string_append_printf(text, "vm: %d\n\tstate stopped\n\n", vmid);
+    }
+    return text;
+}
+
+static int64_t
+log_bytes(const Fixture *fixture)
+{
+    g_autofree char *log = g_strconcat(fixture->path, "-wal", NULL);
+    struct stat info;
+
+    g_assert_cmpint(stat(log, &info), ==, 0);
+    return info.st_size;
+}
+
+/* As the core writes it: the new file, and the old one in an undo row that replaces the last. */
+static void
+test_small_changes(Fixture *fixture, gconstpointer data)
+{
+    enum { CHANGES = 60 };
+    g_autoptr(GString) text = resources_text();
+    g_autofree char *undo = NULL;
+
+    g_assert_true(store_file_create(fixture->path, NULL)); /* with our page size */
+    StoreFile *file = open_file(fixture->path);
+    StoreWrite *write = write_new(1);
+    int64_t written_bytes = 0;
+
+    add_file(write, 1, "resources.cfg", text->str, text->len);
+    put(file, write);
+    for (int i = 0; i < CHANGES; i++) {
+        if (i % 20 == 10) {
+            store_file_doubt(file); /* as after a kill */
+            store_file_close(file);
+            file = open_file(fixture->path);
+        }
+        g_free(undo);
+        undo = g_strdup_printf("header %d %s", i, text->str);
+        g_string_insert(text, g_test_rand_int_range(0, (gint32)text->len), "\tcomment x\n");
+        write = write_new(2 + i);
+        add_file(write, 1, "resources.cfg", text->str, text->len);
+        add_row(write, i % 2 == 0 ? "undo/a" : "undo/b", undo);
+        add_row(write, i % 2 == 0 ? "undo/b" : "undo/a", NULL);
+        written_bytes -= log_bytes(fixture);
+        put(file, write);
+        written_bytes += log_bytes(fixture);
+    }
+    store_file_close(file);
+    g_assert_cmpint(written_bytes / CHANGES, >, 0);
+    g_assert_cmpint(written_bytes / CHANGES, <, (int64_t)text->len / 20);
+
+    g_autoptr(CfsLoaded) loaded = load_path(fixture->path);
+    assert_content(loaded, "resources.cfg", text->str, text->len);
+    g_assert_cmpuint(loaded->rows->len, ==, 1);
+    GBytes *value = g_array_index(loaded->rows, StoreRow, 0).value;
+    g_assert_cmpmem(g_bytes_get_data(value, NULL), g_bytes_get_size(value), undo, strlen(undo));
+    g_assert_cmpint(query(fixture->path, "SELECT sum(length(data)) FROM quorate_chunks"), <,
+                    (int64_t)text->len * 11 / 10);
+}
+
+/* A file of an earlier release is converted by its next change, and back when it becomes small. */
+static void
+test_chunks_migration(Fixture *fixture, gconstpointer data)
+{
+    static const char unknown[] = "SELECT count(*) FROM tree WHERE type NOT IN (4, 8)";
+    g_autoptr(GString) text = resources_text();
+    StoreFile *file = open_file(fixture->path);
+    StoreWrite *write = write_new(1);
+
+    add_file(write, 1, "user.cfg", text->str, text->len);
+    add_row(write, "undo/1", text->str);
+    put(file, write);
+    store_file_close(file);
+    g_assert_cmpint(query(fixture->path, "SELECT count(*) FROM sqlite_master"), ==, 2);
+    query(fixture->path, "UPDATE tree SET name = 'manager_status' WHERE inode = 1");
+    g_autoptr(CfsLoaded) earlier = load_path(fixture->path);
+    assert_content(earlier, "manager_status", text->str, text->len);
+
+    file = open_file(fixture->path);
+    write = write_new(2);
+    for (uint64_t inode = 1; inode <= 4; inode++) {
+        add_file(write, inode, inode == 1 ? "manager_status" : "lrm_status", text->str, text->len);
+    }
+    put(file, write);
+    write = write_new(3);
+    add_file(write, 2, "lrm_status", "{}", 2);
+    add_file(write, 3, "renamed", text->str, text->len);
+    g_array_append_vals(write->removed, &(uint64_t){ 4 }, 1);
+    put(file, write);
+    store_file_close(file);
+    g_assert_cmpint(query(fixture->path, unknown), ==, 1); /* earlier releases refuse that */
+    g_autoptr(CfsLoaded) converted = load_path(fixture->path);
+    assert_content(converted, "manager_status", text->str, text->len);
+    assert_content(converted, "renamed", text->str, text->len);
+
+    file = open_file(fixture->path);
+    write = write_new(4);
+    write->whole = true;
+    add_file(write, 5, "manager_status", "{}", 2);
+    put(file, write);
+    store_file_close(file);
+    g_assert_cmpint(query(fixture->path, unknown), ==, 0);
+    g_assert_cmpint(query(fixture->path, "SELECT count(*) FROM quorate_chunks"), ==, 0);
+}
+
+static void
+test_damaged_chunks(Fixture *fixture, gconstpointer data)
+{
+    static const char *const cases[] = {
+        "DELETE FROM quorate_chunks WHERE id = 7",
+        "UPDATE quorate_chunks SET data = x'' WHERE id = 7",
+        "DROP TABLE quorate_chunks",
+        "UPDATE tree SET data = NULL WHERE inode = 1",
+        "UPDATE tree SET data = 'chunks:3-1' WHERE inode = 1",
+        "UPDATE tree SET data = 'chunks:1,,2' WHERE inode = 1",
+        "UPDATE quorate SET value = 'chunks:1-9223372036854775807'",
+    };
+    g_autoptr(GString) text = resources_text();
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(GError) error = NULL;
+        g_autoptr(CfsLoaded) loaded = g_new0(CfsLoaded, 1);
+        StoreWrite *write = write_new(1);
+
+        g_test_message("%s", cases[i]);
+        add_file(write, 1, "resources.cfg", text->str, text->len);
+        add_row(write, "undo/1", text->str);
+        store_file_close(store_file_replace(fixture->path, write, NULL));
+        store_write_free(write);
+        query(fixture->path, cases[i]);
+        StoreFile *file = open_file(fixture->path);
+        g_assert_false(store_file_load(file, loaded, &error));
+        g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
+        store_file_close(file);
+    }
+}
+
 /* ------------------------------------------------------------------ with its thread */
 
 typedef struct {
@@ -705,6 +864,9 @@ main(int argc, char **argv)
     ADD("set-aside", test_set_aside);
     ADD("made-whole", test_made_whole);
     ADD("power-cuts", test_power_cuts);
+    ADD("small-changes", test_small_changes);
+    ADD("chunks-migration", test_chunks_migration);
+    ADD("damaged-chunks", test_damaged_chunks);
     ADD("thread", test_thread);
     ADD("after-an-error", test_after_an_error);
     ADD("vanished", test_vanished);
