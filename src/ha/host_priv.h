@@ -54,6 +54,7 @@ struct HaHost {
 
     /* what was read */
     HaWorld *world;
+    uint64_t version; /* counts the changes of world and local */
     bool dirty;
     int64_t rebuild_ms; /* not before, unless what we did ourselves is to be seen; 0: at once */
     bool configured;    /* timing was computed from files at least once */

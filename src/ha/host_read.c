@@ -164,16 +164,12 @@ note_nfs_writes(HaLocal *local)
     }
 }
 
-void
-ha_host_refresh_local(HaHost *host)
+static void
+read_local(HaHost *host)
 {
     HaLocal *local = &host->local;
 
-    g_clear_pointer(&local->running, g_hash_table_unref);
-    g_clear_pointer(&local->busy, g_hash_table_unref);
-    g_clear_pointer(&local->gates, g_hash_table_unref);
-    g_clear_pointer(&local->sick, g_hash_table_unref);
-    g_clear_pointer(&local->ready, g_hash_table_unref);
+    local->sick = local->ready = NULL;
     local->running = new_set();
     local->busy = new_set();
     local->gates = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -190,6 +186,51 @@ ha_host_refresh_local(HaHost *host)
     g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
     local->watchdog_open = watchdog_client_open(host->watchdog);
     local->gate_dead = ha_local_end_proven(host->end, &local->gate_dead_of);
+}
+
+/* Of strings to strings, or sets of strings. NULL equals only NULL. */
+static bool
+same_table(GHashTable *a, GHashTable *b)
+{
+    GHashTableIter iter;
+    gpointer key, value;
+
+    if (a == NULL || b == NULL || g_hash_table_size(a) != g_hash_table_size(b)) {
+        return a == b;
+    }
+    g_hash_table_iter_init(&iter, a);
+    while (g_hash_table_iter_next(&iter, &key, &value)) {
+        if (g_strcmp0(value, g_hash_table_lookup(b, key)) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The deadline does not count: each renewal moves it. */
+static bool
+same_local(const HaLocal *a, const HaLocal *b)
+{
+    return a->watchdog_open == b->watchdog_open && a->gate_dead == b->gate_dead
+           && ha_generation_compare(a->owner, b->owner) == 0
+           && ha_generation_compare(a->gate_dead_of, b->gate_dead_of) == 0
+           && same_table(a->running, b->running) && same_table(a->busy, b->busy)
+           && same_table(a->gates, b->gates) && same_table(a->sick, b->sick)
+           && same_table(a->ready, b->ready);
+}
+
+void
+ha_host_refresh_local(HaHost *host)
+{
+    HaLocal before = host->local;
+
+    read_local(host);
+    host->version += !same_local(&before, &host->local);
+    g_clear_pointer(&before.running, g_hash_table_unref);
+    g_clear_pointer(&before.busy, g_hash_table_unref);
+    g_clear_pointer(&before.gates, g_hash_table_unref);
+    g_clear_pointer(&before.sick, g_hash_table_unref);
+    g_clear_pointer(&before.ready, g_hash_table_unref);
 }
 
 /* ------------------------------------------------------------------ the snapshot */
@@ -262,6 +303,7 @@ rebuild(HaHost *host)
 
     g_clear_pointer(&host->world, ha_world_free);
     host->world = ha_world_build(host->mirror, host->node, host->boot, warnings);
+    host->version++;
     say_warnings(host, warnings);
     if (host->role == HA_HOST_LRM) {
         plan_local_end(host);
@@ -331,6 +373,8 @@ ha_host_read(HaEnv *env)
     }
     ha_host_refresh_local(host);
     host->world->local = &host->local;
+    /* With it, the cores skip a round on a snapshot that they have dealt with. */
+    host->world->version = host->world->error == NULL && host->world->quorate ? host->version : 0;
     host->world->wall_s = q_clock_wall_s();
     return host->world;
 }

@@ -439,12 +439,17 @@ round_counts(Crm *crm, HaEnv *env)
     return true;
 }
 
-/* The last round found nothing to do on this very snapshot, and asked nobody for anything. */
+/* The last round found nothing to do on this very snapshot, and asked nobody for anything. A round
+ * visits every service, so a settled cluster gets fewer of them. Any change starts one at once. */
 static bool
 nothing_new(const Crm *crm, HaEnv *env, const HaWorld *world)
 {
+    enum { SETTLED_ROUND_MS = 10000 };
+    bool rests = crm->settled && crm->resign.stuck_ms == 0;
+
     return world->version != 0 && world->version == crm->quiet_version && crm->has_counted
-           && ha_elapsed_ms(crm->counted, env->now(env)) < env->timing->round_ms;
+           && ha_elapsed_ms(crm->counted, env->now(env))
+                  < (rests ? SETTLED_ROUND_MS : env->timing->round_ms);
 }
 
 static void
@@ -463,6 +468,7 @@ manage(Crm *crm, HaEnv *env, const HaWorld *world)
     bool news = !says_the_same(base, round.status);
     if (news)
         round.status->timestamp_s = world->wall_s;
+    crm->settled = !news && round_is_settled(&round);
     commit_round(&round, news);
     crm->quiet_version = waits || round.commit->changes->len > 0 ? 0 : world->version;
 

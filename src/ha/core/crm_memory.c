@@ -57,6 +57,7 @@ crm_memory_text(const Crm *crm)
     ha_put_int(out, "wake_ms", crm->wake_ms, 0);
     ha_put_int(out, "master_lost_ms", crm->master_lost_ms, 0);
     ha_put_int(out, "quiet_version", (int64_t)crm->quiet_version, 0);
+    ha_put_int(out, "settled", crm->settled, 0);
     put_times(out, "last_seen", crm->last_seen);
     if (crm->uplinks != NULL)
         put_times(out, "uplinks", crm->uplinks);
@@ -156,6 +157,7 @@ crm_memory_restore(JsonObject *memory, HaEnv *env, const HaWorld *world)
     crm->wake_ms = q_json_int(memory, "wake_ms", 0);
     crm->master_lost_ms = q_json_int(memory, "master_lost_ms", 0);
     crm->quiet_version = (uint64_t)q_json_int(memory, "quiet_version", 0);
+    crm->settled = q_json_bool(memory, "settled", false);
     crm->imbalance_rounds = (int)q_json_int(memory, "imbalance_rounds", 0);
     crm->groups_rounds = (int)q_json_int(memory, "groups_rounds", 0);
     g_free(crm->mode);

@@ -50,6 +50,7 @@ struct Crm {
 
     /* while master */
     uint64_t quiet_version; /* of the snapshot on which a round found nothing to do; 0: none */
+    bool settled;           /* and that round left no timer running */
     HaStatus *status;       /* as committed last */
     GHashTable *last_seen;  /* node -> int64_t *: ms */
     HaAffinity *affinity;   /* or NULL: not compiled yet */
@@ -126,6 +127,9 @@ void round_run(HaRound *round);
 void round_begin(HaRound *round, Crm *crm, HaEnv *env, const HaWorld *world, const HaStatus *base);
 void round_end(HaRound *round);
 void round_read_local_managers(HaRound *round);
+/** round_is_settled: after round_run(): time alone cannot make another round decide differently */
+bool round_is_settled(const HaRound *round);
+bool crm_awaits_returned(const Crm *crm, int64_t now_ms); /* returned.c: a node's grace runs */
 
 /* node.c */
 void round_update_nodes(HaRound *round);

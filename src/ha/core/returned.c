@@ -69,6 +69,19 @@ round_awaits_resume(HaRound *round, const HaRun *run)
 }
 
 bool
+crm_awaits_returned(const Crm *crm, int64_t now_ms)
+{
+    g_autofree const Returned **all = crm->returned != NULL ? q_sorted_values(crm->returned) : NULL;
+
+    for (guint i = 0; all != NULL && all[i] != NULL; i++) {
+        if (now_ms < all[i]->until_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
 round_node_resumes(HaRound *round, const char *node)
 {
     const Returned *known =

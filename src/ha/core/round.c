@@ -402,6 +402,50 @@ round_end(HaRound *round)
     ha_commit_free(round->commit);
 }
 
+static bool
+is_empty(GHashTable *table)
+{
+    return table == NULL || g_hash_table_size(table) == 0;
+}
+
+static bool
+has_timer(const HaRound *round)
+{
+    const Crm *crm = round->crm;
+
+    return !is_empty(crm->silent) || !is_empty(crm->uplinks) || !is_empty(crm->copy_waits)
+           || !is_empty(crm->power) || !is_empty(round->status->flaps)
+           || crm_awaits_returned(crm, round->now_ms) || round->groups_text != NULL
+           || round->status->disarm_mode != NULL
+           || (round->usage_mode != HA_USAGE_BASIC && round->world->datacenter->auto_rebalance);
+}
+
+bool
+round_is_settled(const HaRound *round)
+{
+    GHashTableIter iter;
+    gpointer name, value;
+
+    /* Without services, the master counts its idle rounds. */
+    if (round->events->len > 0 || is_empty(round->status->services) || has_timer(round))
+        return false;
+    g_hash_table_iter_init(&iter, round->status->nodes); /* all of them: in any order */
+    while (g_hash_table_iter_next(&iter, &name, NULL)) {
+        if (!ha_world_online(round->world, name))
+            return false;
+    }
+    g_hash_table_iter_init(&iter, round->status->services);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *service = value;
+        bool runs = service->state == HA_STATE_STARTED && service->running;
+
+        if (service->own_move != NULL
+            || !(runs || service->state == HA_STATE_STOPPED || service->state == HA_STATE_ERROR))
+            return false;
+    }
+    return true;
+}
+
 static void
 report_mode(HaRound *round)
 {
