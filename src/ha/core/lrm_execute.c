@@ -155,9 +155,12 @@ tries_again(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker)
     return true;
 }
 
-static void
+/* Returns: true: it has a result, so drop_old_results() is due. That visits every service. */
+static bool
 finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const char *why)
 {
+    bool has_result = false;
+
     if (worker->reset) {
         lrm_reset_done(lrm, world, worker);
     } else if (worker->uid == NULL) {
@@ -176,11 +179,11 @@ finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const
         }
         if (!again) {
             ha_lrm_status_set(lrm->status, worker->uid, worker->sid, worker->command, rc, why);
-            drop_old_results(lrm);
-            lrm->dirty = true;
+            has_result = lrm->dirty = true;
         }
     }
     g_ptr_array_remove(lrm->workers, worker);
+    return has_result;
 }
 
 /* What the outcome of a job means for its command. Returns: the result code */
@@ -385,6 +388,7 @@ bool
 lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     g_autoptr(GPtrArray) waiting = g_ptr_array_new();
+    bool has_results = false;
     int under_way = 0;
     int most = world->datacenter != NULL ? world->datacenter->max_workers : 4;
 
@@ -410,8 +414,10 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
         else if (rc == BEGUN)
             under_way++;
         else
-            finish(lrm, env, world, worker, rc, NULL);
+            has_results = finish(lrm, env, world, worker, rc, NULL) || has_results;
     }
+    if (has_results)
+        drop_old_results(lrm);
     return lrm->workers->len > 0;
 }
 
@@ -440,7 +446,8 @@ lrm_job_done(Lrm *lrm, HaEnv *env, uint64_t id, int rc, const char *why)
                 worker->job_id = 0;
             } else {
                 const HaWorld *world = env->read(env);
-                finish(lrm, env, world, worker, job_result(env, worker, rc), why);
+                if (finish(lrm, env, world, worker, job_result(env, worker, rc), why))
+                    drop_old_results(lrm);
             }
             break;
         }
