@@ -22,26 +22,6 @@ enum {
     DEVICE_SIZE_AT = 8,
 };
 
-uint64_t
-vma_get(const uint8_t *at, size_t width)
-{
-    uint64_t value = 0;
-
-    for (size_t i = 0; i < width; i++) {
-        value = value << 8 | at[i];
-    }
-    return value;
-}
-
-void
-vma_put(uint8_t *at, size_t width, uint64_t value)
-{
-    for (size_t i = width; i > 0; i--) {
-        at[i - 1] = (uint8_t)value;
-        value >>= 8;
-    }
-}
-
 void
 vma_md5(const uint8_t *bytes, size_t length, size_t field_at, uint8_t *digest)
 {

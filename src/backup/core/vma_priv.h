@@ -25,9 +25,24 @@ enum {
     VMA_SLOT_CLUSTER_AT = 4,
 };
 
-/* Big-endian numbers of @width bytes. */
-uint64_t vma_get(const uint8_t *at, size_t width);
-void vma_put(uint8_t *at, size_t width, uint64_t value);
+/* Big-endian numbers of @width bytes, at most 8. Inline: each TiB of a disk has 16 million slots.
+ */
+static inline uint64_t
+vma_get(const uint8_t *at, size_t width)
+{
+    uint64_t value = 0;
+
+    memcpy((uint8_t *)&value + sizeof value - width, at, width);
+    return GUINT64_FROM_BE(value);
+}
+
+static inline void
+vma_put(uint8_t *at, size_t width, uint64_t value)
+{
+    uint64_t big = GUINT64_TO_BE(value);
+
+    memcpy(at, (uint8_t *)&big + sizeof big - width, width);
+}
 
 /** vma_md5: of @length bytes, with the field at @field_at counted as zeros. @digest may be that
  *  field. */

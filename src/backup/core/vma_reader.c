@@ -251,7 +251,7 @@ check_slots(VmaReader *reader, const uint8_t *extent, GError **error)
         if (!check_slot(reader, slot, error)) {
             return false;
         }
-        blocks += (uint64_t)__builtin_popcount(slot.mask);
+        blocks += slot.mask != 0 ? (uint64_t)__builtin_popcount(slot.mask) : 0;
         empty = false;
     }
     if (blocks != announced) {
