@@ -18,12 +18,15 @@
 #define ASK_MS 200
 #define MEDIUM_MS 10000
 
+#define DRIVE_KEY "(ide|sata|scsi|virtio)\\d+"
+
 typedef struct {
     const GuestCall *call;
     char *machine; /* as it runs */
     Qmp *qmp;
     GuestFile *file;
     GPtrArray *freed;
+    const char *interrupted; /* (nullable): only this key, of which QEMU may have parts already */
 } Plug;
 
 static void
@@ -174,8 +177,13 @@ add_part(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GErro
     }
     for (size_t i = 0; i < G_N_ELEMENTS(commands); i++) {
         if (strcmp(commands[i].option, step->option) == 0) {
-            return qmp_do(plug->qmp, commands[i].command, arguments_of(plug, step), QMP_COMMAND_MS,
-                          error)
+            g_autoptr(GError) failed = NULL;
+
+            return (qmp_do(plug->qmp, commands[i].command, arguments_of(plug, step), QMP_COMMAND_MS,
+                           &failed)
+                    || (plug->interrupted != NULL
+                        && strcasestr(failed->message, "duplicate") != NULL)
+                    || q_propagate_error(error, &failed))
                    && nfs_writes_record(plug->call->vmid, error);
         }
     }
@@ -381,6 +389,15 @@ takes_boot_disk(GPtrArray *steps, const GuestSection *as_it_runs)
     return false;
 }
 
+/* Until the configuration is written, it does not describe QEMU's block graph. */
+static bool
+record_drive(const Plug *plug, const char *key, GError **error)
+{
+    return plug->interrupted != NULL || !q_matches(DRIVE_KEY, key)
+           || operation_record(plug->call->vmid, &(Effect){ EFFECT_PLUGGED, .subject = key },
+                               error);
+}
+
 /* Returns: false with @error unset: it must wait; set: it should have worked */
 static bool
 plug_key(Plug *plug, const char *key, GError **error)
@@ -408,7 +425,8 @@ plug_key(Plug *plug, const char *key, GError **error)
         return false;
     }
     if (is_medium_change(main, guest_config_main(wanted), key)) {
-        return take_medium_out(plug, key, error) && put_medium_in(plug, after.command, key, error);
+        return record_drive(plug, key, error) && take_medium_out(plug, key, error)
+               && put_medium_in(plug, after.command, key, error);
     }
     if (!build_for(plug, guest_config_main(plug->file->config), hardware.cpu, &before, NULL)) {
         return false; /* what it was started with is gone, an ISO image perhaps */
@@ -434,7 +452,7 @@ plug_key(Plug *plug, const char *key, GError **error)
     int64_t more_mib =
         guest_config_memory_mib(guest_config_main(wanted)) - guest_config_memory_mib(main);
     return guest_devices_ready(plug->call->cfs, guest_config_main(wanted), key, error)
-           && guest_huge_pages_ready(main, more_mib, error)
+           && guest_huge_pages_ready(main, more_mib, error) && record_drive(plug, key, error)
            && carry_out(plug, before.command, after.command, steps, error)
            && (strcmp(key, "balloon") != 0 || set_balloon(plug, guest_config_main(wanted), error));
 }
@@ -453,7 +471,8 @@ plug_some(Plug *plug, bool devices, GError **problems)
         const GuestKey *key = guest_key_find(row->key, NULL);
         bool is_device = key != NULL && key->count > 0;
 
-        if ((row->pending == NULL && row->removal == 0) || is_device != devices) {
+        if ((row->pending == NULL && row->removal == 0) || is_device != devices
+            || (plug->interrupted != NULL && strcmp(row->key, plug->interrupted) != 0)) {
             continue;
         }
         if (plug_key(plug, row->key, &failed)) {
@@ -528,8 +547,7 @@ kind_of_pending(const GuestCall *call)
         const GuestPendingRow *row = rows->pdata[i];
         const char *now = guest_get(guest_config_main(file->config), row->key);
 
-        if ((row->pending == NULL && row->removal == 0)
-            || !q_matches("(ide|sata|scsi|virtio)\\d+", row->key)) {
+        if ((row->pending == NULL && row->removal == 0) || !q_matches(DRIVE_KEY, row->key)) {
             continue;
         }
         if (is_disk(now) && !is_same_volume(row->key, now, row->pending)) {
@@ -558,8 +576,26 @@ guest_plug(const GuestCall *call, GError **error)
     if (!operation_write(call, plug.file, (OperationUpdate){ plug.freed }, error)) {
         return false;
     }
+    operation_forget(call->vmid, EFFECT_PLUGGED, NULL);
     if (problems != NULL) {
         return q_propagate_error(error, &problems);
     }
     return true;
+}
+
+bool
+guest_plug_complete(const GuestCall *call, const char *key, GError **error)
+{
+    GuestCall as_it_runs = *call;
+    g_auto(Plug) plug = { .interrupted = key };
+    g_autoptr(GError) refused = NULL;
+
+    if (!plug_open(&plug, &as_it_runs, error)) {
+        return false;
+    }
+    plug_some(&plug, true, &refused);
+    if (refused != NULL) {
+        guest_say(call, "WARN: VM %u: the change of %s stays pending", call->vmid, key);
+    }
+    return operation_write(call, plug.file, (OperationUpdate){ plug.freed }, error);
 }

@@ -13,6 +13,10 @@
  */
 bool guest_plug(const GuestCall *call, GError **error);
 
+/** guest_plug_complete: the same for the drive @key, whose change was interrupted. A change that
+ *  QEMU or the guest refuses stays pending, and is no error. */
+bool guest_plug_complete(const GuestCall *call, const char *key, GError **error);
+
 /** guest_change_medium: takes the medium out of CD drive @key of a running guest, calls @between,
  * and puts in what the configuration says; also if @between fails. */
 bool guest_change_medium(const GuestCall *call, const char *key,

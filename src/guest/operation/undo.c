@@ -8,6 +8,7 @@
 #include "guest/onboot.h"
 #include "guest/operation/filter.h"
 #include "guest/operation/operation_priv.h"
+#include "guest/plug.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 
@@ -225,6 +226,10 @@ undo_effect(const GuestCall *call, const Effect *effect, bool is_own, GError **e
     case EFFECT_MIRROR:
         done = guest_mirror_settle(call, effect, error)
                || q_prefix_error(error, "cannot end the copy of a disk: ");
+        break;
+    case EFFECT_PLUGGED:
+        done = (check_quorum(call, error) && guest_plug_complete(call, effect->subject, error))
+               || q_prefix_error(error, "cannot complete the change of %s: ", effect->subject);
         break;
     default:
         break;

@@ -17,6 +17,7 @@ static const struct { const char *name; unsigned flags; } kinds[EFFECT_KINDS] = 
     [EFFECT_REBOOT]            = { "reboot",            EFFECT_NEEDS_CONFIG },
     [EFFECT_FILTER]            = { "filter" },
     [EFFECT_MIRROR]            = { "mirror",            EFFECT_NEEDS_CONFIG },
+    [EFFECT_PLUGGED]           = { "plugged",           EFFECT_NEEDS_CONFIG },
     [EFFECT_VM_CREATED]        = { "vm-created",        EFFECT_NEEDS_CONFIG | EFFECT_DELETES },
     [EFFECT_LOCKED]            = { "locked" },
     [EFFECT_VOLUME_CREATED]    = { "volume-created",    EFFECT_DELETES },
@@ -107,7 +108,8 @@ parse_line(const char *line)
         }
     }
     bool is_stored = effect.kind >= EFFECT_VM_CREATED;
-    bool needs_subject = effect.kind == EFFECT_LOCKED || effect.kind == EFFECT_VOLUME_CONVERTED
+    bool needs_subject = effect.kind == EFFECT_LOCKED || effect.kind == EFFECT_PLUGGED
+                         || effect.kind == EFFECT_VOLUME_CONVERTED
                          || effect.kind >= EFFECT_ROLLED_BACK;
     if (effect.id == NULL || (is_stored && (effect.owner == NULL || effect.node == NULL))
         || (effect.kind >= EFFECT_VOLUME_CREATED
@@ -170,6 +172,7 @@ effect_blocks(const Effect *effect, const OperationRow *row)
                    && (row == operation_row(OPERATION_BACKUP))
                           == (g_strcmp0(effect->subject, "backup") == 0));
     case EFFECT_MIRROR:
+    case EFFECT_PLUGGED:
         return operation_ends_sync(row) || captures;
     case EFFECT_STARTED:
     case EFFECT_PAUSED:

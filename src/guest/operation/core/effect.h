@@ -16,9 +16,10 @@ typedef enum {
     EFFECT_STREAMED, /* memory goes to a file or another node */
     EFFECT_RESET,
     EFFECT_FROZEN,
-    EFFECT_REBOOT, /* number: the shutdown's deadline on the monotonic clock */
-    EFFECT_FILTER, /* subject: "replica" or "backup" */
-    EFFECT_MIRROR, /* subject: the drive; from volume to target */
+    EFFECT_REBOOT,  /* number: the shutdown's deadline on the monotonic clock */
+    EFFECT_FILTER,  /* subject: "replica" or "backup" */
+    EFFECT_MIRROR,  /* subject: the drive; from volume to target */
+    EFFECT_PLUGGED, /* subject: the drive whose pending change QEMU gets */
     /* These are kept in /etc/pve. */
     EFFECT_VM_CREATED,
     EFFECT_LOCKED,         /* subject: the lock word */
