@@ -610,7 +610,8 @@ guest_size_correct(const GuestCall *call, StorageSet *set, GuestFile *file, cons
     g_autoptr(Operation) recovery = operation_begin_recovery(call);
     for (guint i = 0; i < images->len; i++) {
         const GuestImage *image = images->pdata[i];
-        Disk disk = { call, image->key, .set = set, .running = guest_running(call->vmid) };
+        Disk disk = { call, image->key, .file = file, .set = set,
+                      .running = guest_running(call->vmid) };
         GuestCopy copy = { call, set, .is_live = true };
 
         if (strcmp(image->volume, volume) != 0) {

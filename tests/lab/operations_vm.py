@@ -335,7 +335,10 @@ class Run:
         while self.process.poll() is None and not self.is_reached() and not self.is_in_sync():
             expect(time.monotonic() < end, f"{self.name} hangs: {self.output()}")
             time.sleep(0.03)
-        self.is_reached()
+        try:
+            self.marker.touch(exist_ok=False)  # a session goes on, and must not stop later
+        except FileExistsError:
+            eventually(lambda: expect(self.is_reached(), "the fault's marker is incomplete"), 10)
 
     def is_reached(self):
         text = self.marker.read_text() if self.marker.exists() else ""
