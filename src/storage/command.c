@@ -1,5 +1,6 @@
 #include "storage/command.h"
 #include <stdarg.h>
+#include <time.h>
 #include "base/image_address.h"
 #include "storage/lock.h"
 #include "sys/clock.h"
@@ -20,13 +21,29 @@ keep_locks(const char *out, gpointer data)
     return q_clock_mono_ms() + RENEW_MS < *renewed_ms + STORAGE_COMMAND_MS;
 }
 
+/* A listing of thousands of volumes prints nothing before its end, and /proc does not count its
+ * network traffic as I/O. A client that only waits for its server takes next to no CPU time. */
+static uint64_t
+cpu_seconds(pid_t child, gpointer data)
+{
+    struct timespec used = { 0 };
+    clockid_t clock = 0;
+
+    if (clock_getcpuclockid(child, &clock) == 0) {
+        clock_gettime(clock, &used);
+    }
+    return (uint64_t)used.tv_sec;
+}
+
 bool
 storage_command_argv(const char *const *argv, char **out, GError **error)
 {
     int64_t renewed_ms = q_clock_mono_ms();
-    QRunOptions options = {
-        .stall_ms = STORAGE_COMMAND_MS, .tick = keep_locks, .tick_ms = RENEW_MS, .data = &renewed_ms
-    };
+    QRunOptions options = { .stall_ms = STORAGE_COMMAND_MS,
+                            .tick = keep_locks,
+                            .tick_ms = RENEW_MS,
+                            .progress = cpu_seconds,
+                            .data = &renewed_ms };
 
     return storage_lock_renew(error) && q_run_ok(argv, &options, out, error);
 }

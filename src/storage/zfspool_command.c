@@ -189,7 +189,7 @@ typedef struct {
  * The last line has the pool's name, two sizes, and the reads and writes of the last two seconds.
  */
 static uint64_t
-sample_pool(gpointer data)
+sample_pool(pid_t child, gpointer data)
 {
     PoolActivity *activity = data;
 

@@ -106,7 +106,7 @@ is_stalled(ChildProgress *progress, pid_t pid, const QRunOptions *options, size_
     uint64_t own = q_progress_of_process(pid) + q_progress_in_kernel(pid) + output_bytes;
 
     if (options->progress != NULL && q_progress_is_stalled(&progress->own, own)) {
-        progress->elsewhere = options->progress(options->data);
+        progress->elsewhere = options->progress(pid, options->data);
         progress->own.changed_ms = q_clock_mono_ms();
     }
     return q_progress_is_stalled(&progress->all, own + progress->elsewhere);

@@ -14,9 +14,9 @@ typedef struct {
      * "cancelled". */
     bool (*tick)(const char *out, gpointer data);
     int tick_ms; /* 0: about each second */
-    /* (nullable): a count of work that is done for the child elsewhere. Called while the child
-     * itself shows no progress, four times in @stall_ms. */
-    uint64_t (*progress)(gpointer data);
+    /* (nullable): another count of the child's work. Called while its output and I/O show
+     * no progress, four times in @stall_ms. */
+    uint64_t (*progress)(pid_t child, gpointer data);
     gpointer data;
 } QRunOptions;
 

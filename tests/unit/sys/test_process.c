@@ -178,13 +178,13 @@ test_unkillable(void)
 }
 
 static uint64_t
-count_calls(gpointer data)
+count_calls(pid_t child, gpointer data)
 {
     return ++*(uint64_t *)data;
 }
 
 static uint64_t
-count_nothing(gpointer data)
+count_nothing(pid_t child, gpointer data)
 {
     return 1;
 }
