@@ -4,7 +4,8 @@
 # shellcheck disable=SC2016 # the host's shell expands these
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/backup-lib.sh"
-lab_up 1 --profile steady
+. "$(dirname "$0")/sizes-lib.sh"
+lab_up 1 --profile steady --storage large
 n() { on node1 "$@"; }
 dump=/var/lib/vz/dump work=/var/lib/vz/work
 n mkdir -p $work
@@ -62,6 +63,10 @@ n qm set 101 --sata0 local:0.01 > /dev/null && kept=$(volume_of node1 101 sata0)
 is "$(run node1 qmrestore "$first" 101 --force)" "*exit 0" "which works"
 same "$(volume_of node1 101 unused0) $(volumes | grep -c "^$old ")" "$kept 0" "replaced disks are deleted, and others become unused"
 
+# Meanwhile, a sparse disk with data beyond 2 TiB.
+{ guest_create_sparse node1 120 2049 raw && n bash -o pipefail -c 'vzdump 120 --stdout | qmrestore - 121'; } > /dev/null 2>&1 &
+large=$!
+
 # --- the archive is untrusted input -----------------------------------------------------------------
 n sh -c 'pveum user add ada@pve && pveum acl modify /vms/200 --users ada@pve --roles PVEVMAdmin &&
     pveum acl modify /vms/101 --users ada@pve --roles PVEVMUser &&
@@ -91,6 +96,8 @@ is "$(restore_as_ada 'colour: red\nvmstate: local:100/x.raw\n[snap]\nargs: -S')"
 within 60 is_unlocked node1 200
 same "$(n cat /etc/pve/qemu-server/200.conf)" $'#colour%3A red\nscsi0: local:200/vm-200-disk-0.raw,size=528K' "the key becomes a comment, and the rest is dropped"
 n cmp $work/x/drive-efidisk0.raw "$(path_of node1 200 scsi0)"; ok "clusters in random order are restored correctly"
+wait $large && has_sparse_data node1 "$(disk_path node1 121)" 2049 && n qm destroy 120 && n qm destroy 121
+ok "a disk of 2,049 GiB is restored with its data, and thin"
 is "$(as_ada /nodes/node1/vzdump -d vmid=101)" "*:vzdump:101:* 200" "a user with VM.Backup makes a backup"
 within 60 lab_says "local:*" newest node1 local 101 && within 60 is_unlocked node1 101 && old=$(volume_of node1 101 scsi0)
 is "$(as_ada /nodes/node1/qemu -d vmid=101 -d force=1 -d "archive=$(newest node1 local 101)")" "* 200" "and restores it, although it has options for root"
