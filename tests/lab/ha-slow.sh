@@ -1,8 +1,8 @@
 #!/bin/bash
-# Slow is not dead: failovers beside a slow disk and a restart of cfsd. The grace follows only an outage, is shown, and can be ended.
+# Slow is not dead: failovers beside a slow disk, a disk stall and a restart of cfsd. The grace follows only an outage, is shown, and can be ended.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
-lab_up 3 --profile steady
+lab_up 3 --profile steady --system-disk 256
 
 grace() { on "$1" pvesh get /cluster/ha/status/grace --output-format json | jq -r '"\(.nodes | join(",")) \(.left)"'; }
 runs_on_node3() { within 90 ha_has_started node3 100 && within 60 guest_runs_on 100 node3; }
@@ -30,6 +30,13 @@ lab power off node3
 sleep 3
 lab daemon restart node2 cfsd
 within 40 guest_runs_on 100 node1 node2; ok "a restart of cfsd during a failover starts no grace"
+lab power on node3
+bring_back; ok "node3 has the VM again" || exit
+
+lab power off node3
+sleep 1.5
+lab disk hang node2 && sleep 3 && lab disk heal node2
+within 40 guest_runs_on 100 node1 node2; ok "nor does a disk stall"
 lab power on node3
 bring_back; ok "node3 has the VM again" || exit
 
