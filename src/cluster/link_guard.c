@@ -39,7 +39,8 @@ struct LinkGuard {
     char *script;     /* the last one; NULL: nothing is blocked */
     int64_t renew_at_ms;
     bool is_out;
-    char *conditions; /* as last reported */
+    uint32_t limit_bytes; /* as last logged */
+    char *conditions;     /* as last reported */
 };
 
 static const GuardPeer *
@@ -211,6 +212,20 @@ log_new_faults(const LinkGuard *guard, const GPtrArray *conditions)
 }
 
 static void
+log_limit(LinkGuard *guard)
+{
+    uint32_t bytes = link_health_limit_bytes(guard->health);
+
+    if (bytes != guard->limit_bytes && bytes != 0) {
+        q_notice("limiting Corosync to an MTU of %u bytes, unless corosync.conf sets knet_mtu",
+                 bytes + IPV4_HEADER_BYTES);
+    } else if (bytes != guard->limit_bytes) {
+        q_notice("no longer limiting Corosync's MTU");
+    }
+    guard->limit_bytes = bytes;
+}
+
+static void
 report_faults(LinkGuard *guard, int64_t now_ms)
 {
     g_autoptr(GArray) faults = link_health_faults(guard->health, now_ms);
@@ -267,6 +282,7 @@ poll_links(gpointer data)
     guard->source =
         g_timeout_add((guint)link_health_poll(guard->health, now_ms), poll_links, guard);
     apply_blocks(guard, now_ms);
+    log_limit(guard);
     report_faults(guard, now_ms);
     return G_SOURCE_REMOVE;
 }

@@ -33,6 +33,7 @@ struct PartialPartition {
     int64_t sent_ms; /* the first message since the last delivery; 0: none */
     int64_t peer_stalled_until_ms;
     bool polls_for_links; /* at least every RETRY_MS, because probes are being lost */
+    uint32_t limit_bytes; /* of Corosync's packets, as last requested; 0: none */
 };
 
 /* ------------------------------------------------------------------ leaving */
@@ -193,7 +194,7 @@ look_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellab
 {
     /* On a busy machine an ordinary thread would wait for each of the answers. */
     q_realtime_thread(PRIORITY);
-    Sight *sight = sight_take();
+    Sight *sight = sight_take(GPOINTER_TO_UINT(data));
     q_realtime_thread_leave();
     g_task_return_pointer(task, sight, (GDestroyNotify)sight_free);
 }
@@ -230,7 +231,8 @@ on_looked(GObject *source, GAsyncResult *result, gpointer data)
     excuse_faulty_members(link_guard_health(partition->links), &sight->view);
     StepBackDecision decision = step_back_poll(partition->step_back, &sight->view, stalled, now_ms);
     carry_out(partition, decision);
-    partition->polls_for_links = link_health_has_trouble(link_guard_health(partition->links));
+    partition->polls_for_links =
+        partition->limit_bytes != 0 || link_health_has_trouble(link_guard_health(partition->links));
     if (partition->look_source == 0) {
         bool is_calm = sight->is_complete && !partition->polls_for_links;
 
@@ -251,6 +253,8 @@ look(gpointer data)
     partition->look_source = 0;
     partition->looking = g_cancellable_new();
     g_autoptr(GTask) task = g_task_new(NULL, partition->looking, on_looked, partition);
+    partition->limit_bytes = link_health_limit_bytes(link_guard_health(partition->links));
+    g_task_set_task_data(task, GUINT_TO_POINTER(partition->limit_bytes), NULL);
     g_task_run_in_thread(task, look_thread);
     return G_SOURCE_REMOVE;
 }

@@ -121,7 +121,7 @@ ping_encode_probe(const LinkProbe *probe, GBytes *key)
     q_put_u64(header, probe->nonce);
     q_put_u32(header, probe->round);
     q_put_u32(header, (uint32_t)length);
-    q_put_u8(header, probe->hears);
+    q_put_u8(header, probe->is_echo ? probe->hears : probe->fits);
     q_put_u8(header, probe->own_faults);
     q_put_u8(header, probe->troubled);
     g_assert(header->len == PROBE_HEADER_BYTES);
@@ -148,7 +148,8 @@ ping_decode_probe(LinkProbe *probe, const void *data, size_t length, GBytes *key
     probe->nonce = q_get_u64(&reader);
     probe->round = q_get_u32(&reader);
     probe->bytes = q_get_u32(&reader);
-    probe->hears = q_get_u8(&reader);
+    probe->hears = probe->fits = 0;
+    *(probe->is_echo ? &probe->hears : &probe->fits) = q_get_u8(&reader);
     probe->own_faults = q_get_u8(&reader);
     probe->troubled = q_get_u8(&reader);
     probe->link_works = false;

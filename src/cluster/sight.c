@@ -3,6 +3,7 @@
 #include "cluster/cluster_paths.h"
 #include "cluster/connect.h"
 #include "cluster/heartbeat.h"
+#include "cluster/knet_mtu.h"
 #include "cluster/link_mode.h"
 
 enum {
@@ -211,7 +212,7 @@ peer_clear(gpointer data)
 }
 
 Sight *
-sight_take(void)
+sight_take(uint32_t limit_bytes)
 {
     Sight *sight = g_new0(Sight, 1);
     Reader reader = { 0 };
@@ -220,6 +221,7 @@ sight_take(void)
     g_array_set_clear_func(sight->peers, peer_clear);
     if (CLUSTER_CONNECT(cmap_initialize(&reader.map)) == CS_OK) {
         if (CLUSTER_CONNECT(cmap_initialize_map(&reader.stats, CMAP_MAP_STATS)) == CS_OK) {
+            has_read(&reader, knet_mtu_limit(reader.map, limit_bytes));
             see_settings(sight, &reader);
             see_nodes(sight, &reader);
             sight->token_losses = count_token_losses(&reader);

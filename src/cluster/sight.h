@@ -30,8 +30,8 @@ typedef struct {
 } Sight;
 
 /** sight_take: some forty questions, and each waits for a stopped Corosync: for a thread.
- *  Returns: (transfer full): never NULL */
-Sight *sight_take(void);
+ *  @limit_bytes: is applied first; see knet_mtu_limit(). Returns: (transfer full): never NULL */
+Sight *sight_take(uint32_t limit_bytes);
 void sight_free(Sight *sight); /* NULL is fine */
 
 /** sight_peer: Returns: (transfer none) (nullable) */

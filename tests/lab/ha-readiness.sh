@@ -58,8 +58,8 @@ if [ "$(cat /proc/sys/vm/overcommit_memory)" = 0 ]; then
     on node1 qm set 100 --revert memory > /dev/null
 fi
 
-# The node stays in the ring for as long as that sends no large message.
-lab mtu node3 1300
+# The node stays in the ring for as long as that sends no large message. Corosync cannot be limited to this size.
+lab mtu node3 560
 soon 60 "admission [iN]*" "a node without a sound link takes the promise away" admission
 echo "# $lab_said"
 lab heal > /dev/null

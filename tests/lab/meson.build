@@ -27,7 +27,7 @@ endforeach
 # Tests of the same kind that do not fit into the 30 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
-  'link-faults-passive', 'link-mode', 'link-busy', 'join-mtu',
+  'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
   'large-disks', 'many-jobs',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',

@@ -16,6 +16,8 @@ enum {
     VANISHED_MS = 600,      /* nothing from a peer for so long: it may have died */
     VANISHED_TOKENS = 8,    /* until the ring has recovered from that, and has forgotten it */
     REPORT_MS = 2000,       /* time for the peer to find that the fault is its own */
+    LIMIT_AFTER_MS = 15000,
+    LIMIT_MIN_BYTES = 548, /* the smallest MTU of IPv4, less its headers */
 };
 
 typedef struct {
@@ -32,6 +34,7 @@ typedef struct {
     int64_t sent_ms, echo_ms; /* 0: never */
     bool alive;
     LinkProbe view; /* its last echo */
+    uint8_t fits;   /* from its last probe */
     LinkPath paths[LINKS];
     int64_t heard_ms[LINKS]; /* its last probe */
     LinkFaultKind faults[LINKS];
@@ -49,6 +52,7 @@ struct LinkHealth {
     uint32_t token_ms;
     int64_t leaves_since_ms; /* 0: there is no reason */
     bool is_out;
+    uint32_t limit_bytes;
     bool compares; /* trouble with a peer has begun, so all are probed quickly to find its cause */
 };
 
@@ -71,6 +75,13 @@ static bool
 has_link(const Peer *peer, int link)
 {
     return peer->facts.full_bytes[link] != 0;
+}
+
+static bool
+has_adapted(const Peer *peer, int link)
+{
+    return peer->paths[link].fault == LINK_FAULT_MTU
+           && peer->facts.full_bytes[link] <= peer->paths[link].passes_bytes;
 }
 
 static void
@@ -132,6 +143,7 @@ echo(const LinkHealth *health, Peer *peer, const LinkProbe *probe, int64_t now_m
     LinkProbe reply = *probe;
 
     peer->heard_ms[probe->link] = now_ms;
+    peer->fits = probe->fits;
     reply.from = probe->to;
     reply.to = probe->from;
     reply.is_echo = true;
@@ -220,6 +232,11 @@ send_round(const LinkHealth *health, Peer *peer, bool all_well, int64_t now_ms)
 
     *round = (Round){ .sent_ms = now_ms };
     peer->sent_ms = now_ms;
+    for (int link = 0; link < LINKS; link++) {
+        bool fits = has_adapted(peer, link) || link_path_is_clean(&peer->paths[link]);
+
+        probe.fits |= (uint8_t)(fits << link);
+    }
     for (probe.link = 0; probe.link < LINKS; probe.link++) {
         const uint32_t sizes[LINK_PROBE_KINDS] = {
             [LINK_PROBE_SMALL] = all_well ? 0 : LINK_PROBE_SMALL_BYTES,
@@ -327,15 +344,14 @@ link_sets(const Peer *peer)
         const LinkPath *path = &peer->paths[link];
         unsigned bit = has_link(peer, link) ? 1U << link : 0;
         bool faulty = path->fault != LINK_FAULT_NONE;
-        bool has_adapted =
-            path->fault == LINK_FAULT_MTU && peer->facts.full_bytes[link] <= path->passes_bytes;
+        bool both_fit = has_adapted(peer, link) && (peer->fits & bit) != 0;
 
         sets.faulty |= faulty ? bit : 0;
         sets.losing |= faulty && path->is_losing ? bit : 0;
         sets.silent |= path->is_silent ? bit : 0;
         sets.sound |= !faulty && !path->is_silent ? bit : 0;
         sets.clean |= !faulty && link_path_is_clean(path) ? bit : 0;
-        sets.bearable |= (!path->is_heavy || has_adapted) && !path->is_silent ? bit : 0;
+        sets.bearable |= (!path->is_heavy || both_fit) && !path->is_silent ? bit : 0;
     }
     return sets;
 }
@@ -452,6 +468,54 @@ has_peer_vanished(const LinkHealth *health, int64_t now_ms)
     return false;
 }
 
+/* A limit does not help the node's TCP connections. So while the others could do without it, a node
+ * whose fault stalls the ring has time to leave, and its VMs are recovered elsewhere. */
+static int
+limit_after_ms(const LinkHealth *health)
+{
+    for (guint i = 0; i < health->peers->len; i++) {
+        if (!((const Peer *)health->peers->pdata[i])->alive) {
+            return REPORT_MS;
+        }
+    }
+    return health->peers->len > 1 ? LIMIT_AFTER_MS : REPORT_MS;
+}
+
+/* A limit holds for all links and replaces Corosync's discovery, so it starts from the smallest
+ * size of any link. It lasts until no link to a live peer has a small MTU, and only falls. */
+static void
+update_limit(LinkHealth *health, int64_t now_ms)
+{
+    uint32_t bytes = health->limit_bytes != 0 ? health->limit_bytes : LINK_PROBE_MAX_BYTES;
+    int64_t begun_by_ms = now_ms - limit_after_ms(health);
+    bool is_needed = false;
+
+    for (guint i = 0; i < health->peers->len; i++) {
+        const Peer *peer = health->peers->pdata[i];
+        bool has_no_other = link_sets(peer).sound == 0;
+
+        for (int link = 0; link < LINKS && peer->alive; link++) {
+            const LinkPath *path = &peer->paths[link];
+
+            if (path->fault == LINK_FAULT_MTU && path->passes_bytes >= LIMIT_MIN_BYTES) {
+                bytes = MIN(bytes, path->passes_bytes);
+                is_needed =
+                    is_needed || (has_no_other && peer->fault_since_ms[link] <= begun_by_ms);
+            } else if (health->limit_bytes == 0 && has_link(peer, link)) {
+                bytes = MIN(bytes, peer->facts.full_bytes[link]);
+            }
+            is_needed = is_needed || (health->limit_bytes != 0 && path->fails_bytes != 0);
+        }
+    }
+    health->limit_bytes = is_needed ? bytes : 0;
+}
+
+uint32_t
+link_health_limit_bytes(const LinkHealth *health)
+{
+    return health->limit_bytes;
+}
+
 int
 link_health_poll(LinkHealth *health, int64_t now_ms)
 {
@@ -470,6 +534,7 @@ link_health_poll(LinkHealth *health, int64_t now_ms)
         next_ms = MIN(next_ms, peer->sent_ms + (awaits_echo ? MIN(interval, ECHO_MS) : interval));
     }
     count_trouble(health);
+    update_limit(health, now_ms);
 
     int after_ms = leave_after_ms(health);
     if (after_ms < 0 || health->leaves_since_ms == 0) {

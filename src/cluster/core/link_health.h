@@ -11,7 +11,8 @@
  * Where Corosync uses one link at a time, a faulty link to a peer is blocked while another link to
  * that peer is sound. A node that has no sound link to its peers leaves the ring if the ring
  * suffers and the rest has quorum without it. Probes are never blocked, so they also show when the
- * fault ends. No safety rule depends on this.
+ * fault ends. Where a peer is reached only with small packets, Corosync is limited to their size.
+ * No safety rule depends on this.
  */
 typedef struct LinkHealth LinkHealth;
 
@@ -37,6 +38,8 @@ typedef struct {
     uint32_t round;
     uint32_t bytes;  /* of the UDP payload */
     bool link_works; /* not sent: the last probe on this link was echoed */
+    uint8_t fits;    /* not in an echo: a bit for each link that passes what the sender's Corosync
+                        sends; always 0 from 0.3.0 and earlier */
     /* In an echo, the view of its sender: */
     uint8_t hears;      /* a bit for each link on which probes of @to arrive */
     uint8_t own_faults; /* a bit for each link whose fault it has found to be its own */
@@ -96,6 +99,9 @@ unsigned link_health_unusable(const LinkHealth *health, uint32_t peer);
 /** link_health_lacks_link: @peer is alive, and every link to it has a serious fault. An idle ring
  *  may cope with that, but the next membership may not form. */
 bool link_health_lacks_link(const LinkHealth *health, uint32_t peer);
+/** link_health_limit_bytes: the largest UDP payload that Corosync may send; 0: there is no limit.
+ *  Its own discovery takes minutes if a link drops large packets silently. */
+uint32_t link_health_limit_bytes(const LinkHealth *health);
 /** link_health_blames: a link to @peer is faulty, and @peer has trouble with more nodes than we do
  */
 bool link_health_blames(const LinkHealth *health, uint32_t peer);

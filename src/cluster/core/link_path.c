@@ -119,6 +119,9 @@ link_path_is_searching(const LinkPath *path)
 uint32_t
 link_path_search_bytes(const LinkPath *path, uint32_t round)
 {
+    if (path->fault == LINK_FAULT_MTU) {
+        return path->passes_bytes;
+    }
     if (!link_path_is_searching(path)) {
         return 0;
     }
@@ -128,9 +131,26 @@ link_path_search_bytes(const LinkPath *path, uint32_t round)
     return round % 2 == 0 ? path->passes_bytes : path->fails_bytes;
 }
 
+/* The MTU may fall further, which a limited Corosync does not discover. */
+static void
+check_result(LinkPath *path, bool passed)
+{
+    path->relapses = passed ? 0 : path->relapses + 1;
+    if (path->relapses >= MTU_ROUNDS) {
+        path->fault = LINK_FAULT_LOSS;
+        path->fails_bytes = path->passes_bytes;
+        path->passes_bytes = LINK_PROBE_SMALL_BYTES;
+        path->confirmations = path->relapses = 0;
+    }
+}
+
 void
 link_path_note_search(LinkPath *path, uint32_t bytes, bool passed)
 {
+    if (path->fault == LINK_FAULT_MTU && bytes == path->passes_bytes) {
+        check_result(path, passed);
+        return;
+    }
     if (bytes == 0 || !link_path_is_searching(path)) {
         return;
     }

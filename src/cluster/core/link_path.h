@@ -22,6 +22,7 @@ typedef struct {
      * size that always passes, while one byte more never does. */
     uint32_t passes_bytes, fails_bytes; /* the bounds of the search; 0: there is none */
     int confirmations;                  /* probes of these two sizes that went as expected */
+    int relapses;                       /* MTU: probes of @passes_bytes that were lost in a row */
     bool search_failed;
 } LinkPath;
 
@@ -31,7 +32,8 @@ void link_path_judge(LinkPath *path, const LinkPathRound *rounds, int count, uin
 
 bool link_path_is_clean(const LinkPath *path);
 
-/** link_path_search_bytes: the size to try in the round @round; 0: there is no search */
+/** link_path_search_bytes: the size to try in the round @round; 0: none. After a search,
+ *  its result is checked for as long as the fault lasts. */
 uint32_t link_path_search_bytes(const LinkPath *path, uint32_t round);
 bool link_path_is_searching(const LinkPath *path);
 /** link_path_note_search: once for each probe, and only if the small one of its round passed */

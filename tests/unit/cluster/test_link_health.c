@@ -405,23 +405,86 @@ test_stall_by_dead_node(void)
     }
 }
 
+/* Corosync on node @id applies its limit. */
+static void
+apply_limit(World *world, int id, uint32_t expected_bytes)
+{
+    LinkHealthPeer peers[NODES_MAX];
+    size_t count = 0;
+
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[id].health), ==, expected_bytes);
+    for (int peer = 1; peer <= world->count; peer++) {
+        if (peer != id) {
+            peers[count++] = (LinkHealthPeer){
+                .id = peer, .votes = 1, .member = true, .full_bytes = { expected_bytes - 10 }
+            };
+        }
+    }
+    link_health_configure(world->nodes[id].health, id, 1, peers, count);
+}
+
 static void
 test_corosync_adapts(void)
 {
     g_autoptr(World) world = world_new(3, 1, 0);
-    const LinkHealthPeer peers[] = { { .id = 1, .votes = 1, .full_bytes = { 990 } },
-                                     { .id = 2, .votes = 1, .full_bytes = { 990 } } };
 
     world->ring_copes = true;
     run(world, 5000);
-    world->nodes[3].ports[0].mtu_bytes = 1000;
-    run(world, 15000);
-    link_health_configure(world->nodes[3].health, 3, 1, peers, G_N_ELEMENTS(peers));
+    for (uint32_t bytes = 1200; bytes >= 1000; bytes -= 200) {
+        world->nodes[3].ports[0].mtu_bytes = bytes;
+        run(world, 25000);
+        apply_limit(world, 3, bytes);
+        apply_limit(world, 2, bytes);
+        run(world, 1000);
+        g_assert_false(link_health_lacks_link(world->nodes[3].health, 2));
+        g_assert_true(link_health_lacks_link(world->nodes[3].health, 1));
+        apply_limit(world, 1, bytes);
+        run(world, 1000);
+        g_assert_false(link_health_lacks_link(world->nodes[3].health, 1));
+    }
     world->ring_copes = false;
     run(world, 30000);
     g_assert_cmpint(fault_of(world, 3).kind, ==, LINK_FAULT_MTU);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[1].health), ==, 1000);
     assert_only_left(world, 0);
     assert_recovers(world);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[1].health), ==, 0);
+}
+
+static void
+test_limit_after_a_death(void)
+{
+    g_autoptr(World) world = world_new(3, 1, 0);
+
+    world->nodes[3].ports[0].mtu_bytes = 1200;
+    run(world, 8000);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[3].health), ==, 0);
+    world->nodes[1].stalled = true;
+    run(world, 4000);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[2].health), ==, 1200);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[3].health), ==, 1200);
+    world->nodes[3].ports[0].mtu_bytes = 0;
+    run(world, 25000);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[3].health), ==, 0);
+}
+
+static void
+test_limit_fits_all_links(void)
+{
+    g_autoptr(World) world = world_new(3, 2, 0);
+    const LinkHealthPeer peers[] = {
+        { .id = 2, .votes = 1, .full_bytes = { FULL_BYTES, 900 } },
+        { .id = 3, .votes = 1, .full_bytes = { FULL_BYTES, FULL_BYTES } }
+    };
+
+    link_health_configure(world->nodes[1].health, 1, 1, peers, G_N_ELEMENTS(peers));
+    world->nodes[3].ports[0].mtu_bytes = 1200;
+    run(world, 25000);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[2].health), ==, 0);
+    world->nodes[3].ports[1] = (Port){ .in_percent = 100, .out_percent = 100 };
+    run(world, 8000);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[2].health), ==, 1200);
+    g_assert_cmpuint(link_health_limit_bytes(world->nodes[1].health), ==, 900);
 }
 
 int
@@ -440,5 +503,7 @@ main(int argc, char **argv)
     g_test_add_func("/link-health/congestion-is-no-mtu", test_congestion_is_no_mtu);
     g_test_add_func("/link-health/stall-by-dead-node", test_stall_by_dead_node);
     g_test_add_func("/link-health/corosync-adapts", test_corosync_adapts);
+    g_test_add_func("/link-health/limit-fits-all-links", test_limit_fits_all_links);
+    g_test_add_func("/link-health/limit-after-a-death", test_limit_after_a_death);
     return g_test_run();
 }

@@ -79,6 +79,11 @@ test_probe(void)
     g_assert_false(ping_decode_probe(&probe, data, length - 1, key));
     data[5] ^= 1;
     g_assert_false(ping_decode_probe(&probe, data, length, key));
+
+    g_autoptr(GBytes) request = ping_encode_probe(&(LinkProbe){ .fits = 5 }, key);
+    g_assert_true(
+        ping_decode_probe(&probe, g_bytes_get_data(request, NULL), g_bytes_get_size(request), key));
+    g_assert_true(probe.fits == 5 && probe.hears == 0);
 }
 
 int
