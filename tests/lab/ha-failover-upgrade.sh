@@ -55,6 +55,11 @@ fails_over node2 1 "an old master, and a new node fails"
 fails_over node2 2 "an old master fails"
 survives_outage
 upgrade node2; ok "node2 is upgraded"
-fails_over node1 1 "a new master fails"
 fails_over node1 3 "the last old node fails"
 survives_outage
+
+# This comes last: node1 then counts as flapping, and its VM would not return for ten minutes.
+within 120 all_at_home && with_master node1 true && before=$(pids 101) && lab power off node1 > /dev/null &&
+    within 45 guest_runs_on 101 node2 node3
+ok "a new master fails, and its VM is recovered without a grace ($took_ms ms)"
+same "$(pids 101)" "$before" "the other VMs have run throughout"
