@@ -49,13 +49,18 @@ nbdcopy_cpu_ms() { # PATH
     on node2 rm /var/lib/vz/copy.raw
 }
 
+# The cgroup of a node counts all its processes, also those that have exited, unless one has left it.
+all_are_counted() { on "$1" sh -c '! grep -qs "^0::/\.\." /proc/[0-9]*/cgroup'; } # NODE
+
 full_sync_cpu_ms() {
-    local before
+    local before sent
+    sent=$(node_sent node1 bytes)
     on node1 rm -f /var/log/pve/replicate/100-0
     before=$(both_cpu_ms)
     on node1 pvesr create-local-job 100-0 node2 --schedule yearly &&
         on node1 timeout 300 sh -c 'until grep -qs "end replication job$" /var/log/pve/replicate/100-0; do sleep 0.5; done' &&
-        echo $(($(both_cpu_ms) - before))
+        before=$(($(both_cpu_ms) - before)) && [ $(($(node_sent node1 bytes) - sent)) -ge $((1 << 30)) ] &&
+        all_are_counted node1 && all_are_counted node2 && echo "$before"
     on node1 pvesr delete 100-0 > /dev/null && within 120 on node1 sh -c '! grep -qs 100-0 /etc/pve/replication.cfg' >&2
 }
 

@@ -44,4 +44,4 @@ has_sparse_data() {
 }
 
 node_cpu_ms() { on "$1" sh -c 'awk "/^usage_usec/ { print int(\$2 / 1000) }" "$(findmnt -nft cgroup2 -o TARGET)/cpu.stat"'; } # with its VMs
-node_sent() { on "$1" sh -c 'cat /sys/class/net/eth*/statistics/tx_"$0"' "$2" | awk '{ sum += $1 } END { print sum }'; } # NODE bytes|packets
+node_sent() { on "$1" sh -c 'cat /sys/class/net/eth*/statistics/tx_"$0"' "$2" | awk '{ sum += $1 } END { printf "%.0f\n", sum }'; } # NODE bytes|packets
