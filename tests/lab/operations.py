@@ -168,7 +168,7 @@ def report(title, work):
     except (Wrong, OSError, ValueError, subprocess.SubprocessError) as wrong:
         print(f"not ok - {title}\n" + "".join(f"#   {line}\n" for line in str(wrong).splitlines()), end="", flush=True)
         return ""
-    print(f"ok - {title}", flush=True)
+    print(f"ok - {title}\n", end="", flush=True)  # one write: other threads print too
     return result
 
 
