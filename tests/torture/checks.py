@@ -9,7 +9,7 @@ import copies
 import predictions
 import settle
 from cluster import Refused, Unknown
-from model import SCRATCH_VMID
+from model import FAR_DATA, SCRATCH_VMID, has_large_disk
 from observers import seconds_after
 from setup import until_done
 
@@ -46,7 +46,7 @@ class Checks:
         found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *self.failures(), *problems,
                  *unnotified, *predictions.check(world)]
         if not problems:
-            for check in (self.files, self.survivors, self.restores, self.leftovers, self.growth):
+            for check in (self.files, self.survivors, self.large_disks, self.restores, self.leftovers, self.growth):
                 found += check()
             found += self.reachable(seen)
             found += self.notified(list(self.expected_notifications()))
@@ -170,6 +170,23 @@ class Checks:
                 if stored.get(name, 0) < number:
                     yield 1, f"{node} has {stored.get(name)} in /etc/pve/torture/{name}, but {number} was acknowledged"
 
+    def read_disk(self, node, vmid, arguments):
+        volume = self.cluster.get(f"/nodes/{node}/qemu/{vmid}/config", node)["virtio0"].split(",")[0]
+        path = self.cluster.on(node, "pvesm", "path", volume).strip()
+        return self.cluster.on(node, "qemu-io", "-r", "-U", "-f", volume.rpartition(".")[2], "-c", f"read {arguments}", path)
+
+    def far_data(self, node, vmid):
+        if re.search(r"size=(\d+T|\d{7}M)", self.cluster.get(f"/nodes/{node}/qemu/{vmid}/config", node).get("virtio0", "")):
+            try:
+                self.read_disk(node, vmid, FAR_DATA)
+            except Refused as error:
+                yield 1, f"the disk of VM {vmid} on {node} lacks its data beyond 2 TiB: {error}"
+
+    def large_disks(self):
+        for vmid, vm in self.world.vms.items():
+            if vm.seen.get("storage") == "large" and vm.seen.get("power") == "running":
+                yield from self.far_data(self.world.node_of(vmid), vmid)
+
     def restores(self):
         listed = {row["volid"]: row["vmid"] for row in self.cluster.get("/nodes/node1/storage/backups/content")}
         new = {volume: vmid for volume, vmid in listed.items() if volume not in self.archives}
@@ -180,10 +197,9 @@ class Checks:
         for volume, vmid in new.items():
             try:
                 self.cluster.change("node1", "POST", "/nodes/node1/qemu", vmid=SCRATCH_VMID, archive=volume,
-                                    storage="shared", unique=1)
-                disk = self.cluster.get(f"/nodes/node1/qemu/{SCRATCH_VMID}/config", "node1")["virtio0"].split(",")[0]
-                dump = self.cluster.on("node1", "qemu-io", "-r", "-f", disk.rpartition(".")[2], "-c", "read -v 0 16",
-                                       f"/mnt/shared/images/{disk.partition(':')[2]}")
+                                    storage="large" if has_large_disk(self.world.setup) else "shared", unique=1)
+                dump = self.read_disk("node1", SCRATCH_VMID, "-v 0 16")
+                yield from self.far_data("node1", SCRATCH_VMID)
                 if code[:16].hex(" ") not in dump and b"BEAT".hex(" ") not in dump:
                     yield 4, f"the disk that {volume} restores is not that of VM {vmid}"
                 self.cluster.change("node1", "DELETE", f"/nodes/node1/qemu/{SCRATCH_VMID}")

@@ -14,7 +14,7 @@ __all__ = ["FAULTS"]  # with those of this file
 WAIT_S = 120
 TWO_RUNS_S = 30
 ERASE_SCRIPT = """
-find /var/lib/vz/images/$0 /mnt/btrfs/images/$0 /mnt/zfs/tank/vm-$0-* -type f -delete
+find /var/lib/vz/images/$0 /mnt/large/images/$0 /mnt/btrfs/images/$0 /mnt/zfs/tank/vm-$0-* -type f -delete
 pkill -KILL -F /run/qemu-server/$0.pid && sleep 0.5
 for path in /mnt/btrfs/images/$0/*; do [ ! -d "$path" ] || btrfs subvolume delete "$path"; done
 for path in /mnt/zfs/tank/vm-$0-*; do [ ! -d "$path" ] || zfs destroy -r "${path#/mnt/zfs/}"; done
@@ -156,7 +156,8 @@ def empty_pool(world, node, _dice, event):
 def power_off_disks(world, node):
     """Returns the files that hold the node's database, records and pools."""
     directory = world.cluster.directory / "nodes" / node
-    disks = [path for name in ("system-disk", "disk/btrfs.img", "disk/zfs/tank.img") if (path := directory / name).exists()]
+    names = ("system-disk", "disk/btrfs.img", "disk/large.img", "disk/zfs/tank.img")
+    disks = [path for name in names if (path := directory / name).exists()]
     lab(world, "power", "off", node)
     wait_until(lambda: not any(subprocess.check_output(["losetup", "-j", disk]) for disk in disks))
     return disks

@@ -7,7 +7,9 @@ FIRST_VMID, CLONE_VMIDS, SCRATCH_VMID = 101, (151, 152), 199
 HOOK = "shared:snippets/hook"
 SCHEDULE_S = 15
 SCHEDULE = f"*:*:0/{SCHEDULE_S}"
-FILE_STORAGES = ("shared", "local", "nfs")
+FILE_STORAGES = ("shared", "local", "nfs", "large")
+LARGE_MIB = 3 << 20  # of a disk on the storage "large"
+FAR_DATA = "-P 57 2049G 64k"  # its data beyond 2 TiB, as arguments of qemu-io's read and write
 
 
 @dataclasses.dataclass
@@ -86,3 +88,7 @@ def facts_of(node, config, snapshots, is_ha):
     return facts | {"storage": disk.partition(":")[0], "size": size and size[1],
                     "description": (config or {}).get("description", "").strip(),
                     **{key: key in (config or {}) for key in ("virtio1", "net1", "hookscript")}}
+
+
+def has_large_disk(setup):
+    return any(vm["storage"] == "large" for vm in setup["vms"])

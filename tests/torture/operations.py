@@ -6,7 +6,7 @@ import re
 import time
 
 from cluster import Refused, Unknown
-from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, HOOK, SNAPSHOTS, Event
+from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, HOOK, LARGE_MIB, SNAPSHOTS, Event
 
 OPERATIONS = {}
 API = json.loads((pathlib.Path(__file__).parent / "../../docs/reference/openapi.json").read_text())["paths"]
@@ -93,6 +93,14 @@ class Act:
 
     def storage(self):
         return self.dice.choice([name for name in self.world.setup["storages"] if name != "iscsi"])
+
+    def is_large(self):
+        return "large" in (self.vm.setup.get("storage"), self.vm.seen.get("storage"))
+
+    def storage_for_copy(self):
+        """No other storage has room for a large disk."""
+        storage = self.storage()
+        return "large" if self.is_large() else storage
 
     def other_vm(self):
         others = [vm for vm in self.world.vms.values() if vm.setup and not vm.setup["owned"] and vm is not self.vm]
@@ -204,7 +212,7 @@ def roll_back(act):
 
 @operation(3, f"POST {VM}/clone", allowed="never")
 def clone(act):
-    options = {"full": 1, "storage": act.storage()}
+    options = {"full": 1, "storage": act.storage_for_copy()}
     if act.get(f"{VM}/config").get("template") and act.dice.random() < 0.7:
         options = {}  # a linked clone
     elif act.dice.random() < 0.3:
@@ -238,18 +246,22 @@ def make_template(act):
 
 @operation(3, f"PUT {VM}/resize")
 def resize(act):
-    size = f"{act.world.next_size_mib()}M"
+    size = f"{act.world.next_size_mib() + (LARGE_MIB if act.is_large() else 0)}M"
     act.expect(size=size)
     act.ask(disk="virtio0", size=size)
 
 
 @operation(5, f"POST {VM}/move_disk")
 def move_disk(act):
-    storage = act.storage()
-    act.expect(storage=storage, size=...)
+    storage = act.storage_for_copy()
     options = act.dice.choice([{}, {"bwlimit": 4096}])
     if storage in FILE_STORAGES and act.dice.random() < 0.5:
         options["format"] = act.dice.choice(["raw", "qcow2"])
+    if storage == "large":
+        if ".qcow2" not in act.get(f"{VM}/config").get("virtio0", ""):
+            raise NotPossible  # from raw to qcow2, QEMU's mirror writes all tables of the image, which outlasts a round
+        options["format"] = "raw"
+    act.expect(storage=storage, size=...)
     act.ask(disk="virtio0", storage=storage, delete=1, **options)
 
 
@@ -309,14 +321,14 @@ def restore_in_place(act):
     act.expect(exists=True, **ANY_CONFIG, **ANY_SNAPSHOTS)  # a destroy may come first
     if act.user != "root":
         del act.event.effects["hookscript"]  # only root may change it
-    act.ask(vmid=act.vm.vmid, archive=archive, force=1, storage=act.storage())
+    act.ask(vmid=act.vm.vmid, archive=archive, force=1, storage=act.storage_for_copy())
     act.first("start")
 
 
 @operation(2, "POST /nodes/{node}/qemu", allowed="never", after=("back_up",))
 def restore_as_new(act):
     archive = act.archive(act.vm.vmid)
-    act.ask(vmid=act.new_vm(), archive=archive, unique=1, storage=act.storage())
+    act.ask(vmid=act.new_vm(), archive=archive, unique=1, storage=act.storage_for_copy())
 
 
 @operation(1, f"PUT {VOLUME}", after=("back_up",))

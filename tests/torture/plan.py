@@ -45,6 +45,12 @@ def draw_options(dice, setup):
     return {name: dice.choice(values) for name, values in choices.items() if values and dice.random() < 0.3}
 
 
+def draw_large_disk(dice, setup):
+    """One VM of the storage "local" gets a sparse disk of several TiB instead."""
+    if vms := [vm for vm in setup["vms"] if vm["storage"] == "local" and not vm["agent"]]:
+        dice.choice(vms)["storage"] = "large"
+
+
 def draw_setup(dice):
     setup = {"nodes": dice.choice([2, 3, 3, 3, 4, 5]), "fencing": dice.choice(["--watchdog-only", "--power-fencing"])}
     network = dice.choice([[], ["nfs"], ["nfs"], ["iscsi"], ["rbd"]])
@@ -53,6 +59,7 @@ def draw_setup(dice):
     # Swarm testing: a seed that repeats a few operations and faults reaches combinations that an even mix misses.
     setup["emphasis"] = {name: dice.choice([0.5, 1, 1, 1, 4]) for name in sorted(OPERATIONS | FAULTS)}
     setup["options"] = draw_options(random.Random(str(setup)), setup)
+    draw_large_disk(random.Random(str(setup)), setup)
     return setup
 
 

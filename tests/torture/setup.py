@@ -4,7 +4,7 @@ import subprocess
 import time
 
 from cluster import Refused, Unknown
-from model import HOOK, SCHEDULE
+from model import FAR_DATA, HOOK, LARGE_MIB, SCHEDULE, has_large_disk
 
 SYSTEM_DISK_MIB = 512
 LUN_NAME = "iscsi:0.0.{0}.lun{0}"
@@ -75,6 +75,10 @@ def create_vm(world, root, vm):
             lun.write((cluster.directory / "shared/records.raw").read_bytes())
         options["virtio0"] = f"{LUN_NAME.format(number)},cache=none"
     root("POST", f"/nodes/{node}/qemu", vmid=vmid, **options)
+    if vm["storage"] == "large":
+        root("PUT", f"/nodes/{node}/qemu/{vmid}/resize", disk="virtio0", size=f"{LARGE_MIB}M")
+        volume = cluster.get(f"/nodes/{node}/qemu/{vmid}/config")["virtio0"].split(",")[0]
+        cluster.on(node, "qemu-io", "-f", vm["format"], "-c", f"write {FAR_DATA}", cluster.on(node, "pvesm", "path", volume).strip())
     if vm["firewall"]:
         root("POST", f"/nodes/{node}/qemu/{vmid}/firewall/rules", type="in", action="DROP", proto="udp", dport=9, enable=1)
         root("PUT", f"/nodes/{node}/qemu/{vmid}/firewall/options", enable=1, policy_in="ACCEPT")
@@ -100,6 +104,7 @@ def create_vm(world, root, vm):
 def build(world):
     cluster, setup = world.cluster, world.setup
     servers = [name for name in setup["storages"] if name not in ("shared", "local")]
+    servers += ["large"] if has_large_disk(setup) else []
     cluster.lab("up", "--nodes", setup["nodes"], setup["fencing"], "--system-disk", SYSTEM_DISK_MIB, "--clocks",
                 "--boot-delay", 2, *(["--storage", ",".join(servers)] if servers else []), timeout=600)
     until_done(cluster.log_in)
