@@ -7,7 +7,8 @@ slack=5
 image=/var/lib/vz/images/100/vm-100-cloudinit.raw
 has_no() { ! on "$1" sh -c "ls /run/quorate/migrate-$2 2> /dev/null || pgrep -f '[g]uest=guest$2'" | grep -q .; }
 
-lab_up 3
+. "$(dirname "$0")/sizes-lib.sh"
+lab_up 3 --storage large
 guest_create node1 100
 on node1 qm set 100 --ide2 local:cloudinit --ciuser ada
 # shellcheck disable=SC2016 # for the hook
@@ -202,7 +203,8 @@ caught_up node2; on node2 qm destroy 110 > /dev/null
 
 # The look before knows what the move would be refused for.
 look() { on node1 qm migrate 103 node2 --dry-run 1 "$@" 2>&1; }
-on node1 qm create 103 --memory 32 --cpuunits 200 --scsi0 local:0.01 --scsi1 local:0.01 "${guest_idle[@]}" > /dev/null
+on node1 qm create 103 --memory 32 --cpuunits 200 --scsi0 large:4096 --scsi1 local:0.01 "${guest_idle[@]}" > /dev/null
+write_sparse_data node1 "$(disk_path node1 103 scsi0)" 4096
 on node1 qm set 103 --delete scsi1 --lock backup
 is "$(look)" "*node2: no: VM is locked (backup)*" "the look before knows of a lock"
 on node1 qm unlock 103
@@ -246,7 +248,8 @@ same "$(on node2 qm status 103)" "status: paused"  "it stays paused"
 on node2 qm resume 103
 same "$(on node2 qm status 103)" "status: running" "until it is resumed"
 on node2 qm stop 103 > /dev/null
-on node2 qm create 104 --scsi0 local:103/vm-103-disk-1.raw > /dev/null
+has_sparse_data node2 "$(disk_path node2 103 scsi0)" 4096; ok "its disk of 4 TiB has its data, and is still thin"
+on node2 qm create 104 --scsi0 local:103/vm-103-disk-0.raw > /dev/null
 log=$(on node2 qm migrate 104 node1 2>&1)
 is "$log" "*can't migrate local disk*not owned by VM 104*" "a local disk of another guest is not left behind"
 is "$log" "*can't migrate VM - check log*ERROR: migration aborted (duration *): can't*" "which ends the log"

@@ -2,12 +2,14 @@
 # A guest on a node's own disk, copied to another node every few seconds: it moves there alive, and when
 # its node loses power it goes on from the copy; the node that comes back gets copies, and keeps what it alone had.
 . "$(dirname "$0")/lib.sh"
-lab_up 3
+. "$(dirname "$0")/sizes-lib.sh"
+lab_up 3 --storage large
 
 copied_since() { job_copied_since "$1" 100-0 "$2"; } # NODE SECOND
 
 on node1 qm create 100 --name db --memory 128 --cpu Nehalem --serial0 socket --virtio0 local:1,cache=none,iothread=1 \
-    --virtio1 local:1 --net0 virtio,bridge=vmbr0 --args "$(guest_boot 100)" > /dev/null
+    --virtio1 local:1 --virtio2 large:4096 --net0 virtio,bridge=vmbr0 --args "$(guest_boot 100)" > /dev/null
+write_sparse_data node1 "$(disk_path node1 100 virtio2)" 4096
 events=/tmp/lab-$LAB_NAME.events
 on node3 pvesh get /cluster/events --types replication > "$events" 2>&1 &
 on node1 pvesr create-local-job 100-0 node2 --schedule '*:*:0/5'
@@ -121,3 +123,4 @@ within 30 guest_runs_on 100 node1
 ok "and what to do, which starts it from its copy"
 within 120 guest_beats 100
 is "$(guest_read 100)" "paid 17 EUR" "with its data"
+has_sparse_data node1 "$(disk_path node1 100 virtio2)" 4096; ok "its disk of 4 TiB has its data, and is still thin"
