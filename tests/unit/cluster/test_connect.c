@@ -31,7 +31,7 @@ read_maps(gpointer unused)
 {
     cluster_running_version();
     g_array_unref(link_peers_read());
-    sight_free(sight_take());
+    sight_free(sight_take(0));
     return NULL;
 }
 
