@@ -429,8 +429,13 @@ guest_check_recorded(CfsClient *cfs, uint32_t vmid, GError **error)
     if (!guest_record_read(cfs, vmid, &record, error)) {
         return false;
     }
-    return (record.kind == GUEST_RECORD_OURS && !record.migrating && !record.is_void
-            && g_strcmp0(record.start_id, start_id) == 0)
+    bool is_recorded = record.kind == GUEST_RECORD_OURS && !record.is_void
+                       && g_strcmp0(record.start_id, start_id) == 0;
+    if (is_recorded && record.migrating) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "VM %u is being migrated: try again when that has ended", vmid);
+    }
+    return is_recorded
            || q_set_error(error, Q_ERROR_CONFLICT,
                           "VM %u: the QEMU process on this node is not the recorded one: it can "
                           "only be stopped",

@@ -19,12 +19,14 @@
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
+#include "sys/clock.h"
 
 #define NO_RECORD "left" /* a generation with which no record of changes has begun */
 
 enum {
     ROUNDS_MAX = 5,
     REST_BYTES = 16 * 1024 * 1024, /* so much follows the guest while its memory moves */
+    SHORT_ROUND_MS = 5000,
     REPLICA_MS = 10000,
     BEFORE_MS = 20000, /* an earlier move still cleans up */
 };
@@ -324,10 +326,14 @@ copy_all(ReplicationMove *move, GError **error)
 
     move->run.changed_bytes = &move->changed_bytes;
     for (int round = 0; round < ROUNDS_MAX; round++) {
+        int64_t began_ms = q_clock_mono_ms();
+
         if (!replication_run(&move->run, error)) {
             return false;
         }
-        if (!running || move->changed_bytes < REST_BYTES) {
+        /* The VM may have written much during a slow round, however little that round has sent. */
+        bool was_short = round > 0 || q_clock_mono_ms() - began_ms < SHORT_ROUND_MS;
+        if (!running || (move->changed_bytes < REST_BYTES && was_short)) {
             break;
         }
     }

@@ -15,7 +15,8 @@
 #define NFS_PORT 2049
 #define PORTMAPPER_PORT 111
 #define REACH_MS 2000
-#define REPLY_MS 5000 /* a server that is slower than that is not there */
+#define REPLY_MS 5000    /* a server that is slower than that is not there */
+#define REMOVE_MS 600000 /* it replies when it has freed the whole image */
 #define FOLDER_MODE 0740
 #define FILE_MODE 0640
 
@@ -237,7 +238,10 @@ nfs_files_rename(NfsFiles *files, const char *from, const char *to)
 int
 nfs_files_remove(NfsFiles *files, const char *path)
 {
-    return -nfs_unlink(files->context, remote(files, path));
+    nfs_set_timeout(files->context, REMOVE_MS);
+    int result = -nfs_unlink(files->context, remote(files, path));
+    nfs_set_timeout(files->context, REPLY_MS);
+    return result;
 }
 
 int

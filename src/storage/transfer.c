@@ -72,15 +72,26 @@ pour(int from, int to, uint64_t length, bool sparse, GError **error)
 static bool
 pour_rest(int from, int to, GError **error)
 {
-    g_autofree char *block = g_malloc(BLOCK_BYTES);
+    g_autofree char *block = g_malloc(BLOCK_BYTES), *zeroes = g_malloc0(BLOCK_BYTES);
+    off_t length = 0;
 
-    for (ssize_t got; (got = read(from, block, BLOCK_BYTES)) != 0;) {
+    /* @to is an empty file, so zeroes stay holes. */
+    for (ssize_t got; (got = read(from, block, BLOCK_BYTES)) != 0; length += MAX(got, 0)) {
         if (got < 0 && errno != EINTR) {
             return q_set_error_errno(error, errno, "reading the stream");
         }
-        if (got > 0 && !write_all(to, block, got, error)) {
+        if (got <= 0 || memcmp(block, zeroes, got) == 0) {
+            continue;
+        }
+        if (lseek(to, length, SEEK_SET) < 0) {
+            return q_set_error_errno(error, errno, "writing the image");
+        }
+        if (!write_all(to, block, got, error)) {
             return false;
         }
+    }
+    if (ftruncate(to, length) != 0) {
+        return q_set_error_errno(error, errno, "writing the image");
     }
     return true;
 }

@@ -32,7 +32,7 @@ more_lab_tests = [
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
-  'streams', 'migrate-throttle',
+  'streams', 'migrate-throttle', 'migrate-catch-up',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',

@@ -7,7 +7,8 @@
 /* Before anything moves: what runs here, what the target offers, and the records of it. */
 
 #define TARGET_READY_MS 60000  /* without a sign of its task */
-#define TARGET_START_MS 600000 /* a hook script there may take long, and much memory */
+#define TARGET_START_MS 600000 /* a hook script there may take long */
+#define TARGET_GIB_MS 1000     /* more for each GiB of memory, as in a start */
 #define LEASE_WAIT_MS 10000    /* until the target has its HA lease */
 #define LEASE_AGAIN_US 200000
 #define TARGET_POLL_MS 50
@@ -203,6 +204,8 @@ bool
 migrate_wait_for_target(Source *source, GError **error)
 {
     int64_t began_ms = q_clock_mono_ms(), deadline_ms = began_ms + TARGET_READY_MS;
+    int64_t memory_gib = guest_config_memory_mib(guest_config_main(source->file->config)) / 1024;
+    int64_t last_ms = began_ms + TARGET_START_MS + memory_gib * TARGET_GIB_MS;
 
     /* Had a dead run of replication stopped it, the copy of its disks has let it go on. */
     if (source->paused && !look_at_state(source, error)) {
@@ -233,7 +236,7 @@ migrate_wait_for_target(Source *source, GError **error)
                                q_json_string(task, "error", "failed"));
         }
         if (strcmp(state, "starting") == 0) {
-            deadline_ms = MIN(q_clock_mono_ms() + TARGET_READY_MS, began_ms + TARGET_START_MS);
+            deadline_ms = MIN(q_clock_mono_ms() + TARGET_READY_MS, last_ms);
         }
         wait_a_little();
     }

@@ -447,7 +447,11 @@ target_look_at_source(Target *target)
     int64_t now_ms = q_clock_mono_ms();
     const GuestIncoming *job = target->job;
 
-    target->view.stalled = !target->streaming && now_ms - target->began_ms > LISTEN_WAIT_MS;
+    /* The source first catches up with the writes to local disks, for as long as that takes. If it
+     * fails or dies meanwhile, its node records the ABORT. */
+    bool has_disks = job->volumes != NULL && job->volumes[0] != '\0';
+    target->view.stalled =
+        !target->streaming && !has_disks && now_ms - target->began_ms > LISTEN_WAIT_MS;
     if (now_ms - target->members_ms < MEMBERS_EACH_MS) {
         return;
     }
