@@ -2,9 +2,9 @@
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
   'migrate', 'replication', 'partition', 'cfs-stored', 'edited-files',
-  'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-migrate', 'ha-freeze', 'ha-times',
+  'ha-behaviour', 'ha-daemons', 'ha-rules', 'ha-migrate', 'ha-freeze', 'ha-times',
   'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'api-rights', 'api-clients', 'api-cluster',
-  'api-edges', 'api-compat', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'firewall-packets', 'firewall-api',
+  'api-edges', 'api-compat', 'guest-life', 'storage', 'firewall-packets', 'firewall-api',
   'backup', 'sdn', 'privileges', 'volumes-in-use',
   'newest-copy', 'replication-sync-short', 'witness-short', 'rolling-update-short', 'import-short',
 ]
@@ -16,7 +16,7 @@ foreach name : shared_lab_tests + lab_tests
     priority: name in shared_lab_tests ? 1 : -1, timeout: 900)
 endforeach
 test('migrate-faults', find_program('migrate-faults'), args: [meson.project_build_root(), 'short'],
-  suite: 'lab', priority: 2, timeout: 600)
+  suite: 'lab-more', timeout: 600)
 journal_fault = shared_module('journal-fault', 'journal_fault.c', name_prefix: '', override_options: ['b_sanitize=none'])
 test('operations', find_program('operations.sh'), args: [meson.project_build_root()], depends: journal_fault,
   suite: 'lab', priority: 2, timeout: 900)
@@ -24,11 +24,11 @@ foreach part : ['interrupt', 'pairs', 'failover']
   test('operations-' + part, find_program('operations.sh'), args: [meson.project_build_root(), part], depends: journal_fault,
     suite: 'lab-more', timeout: 3 * 3600)
 endforeach
-# Tests of the same kind that do not fit into the 30 minutes of `make check`: `make check-more`.
+# Tests of the same kind that do not fit into the 20 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
-  'large-disks', 'many-jobs',
+  'large-disks', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',

@@ -86,7 +86,7 @@ if [ "$storage" = local ]; then
 
     vm_create node1 105 --virtio1 local:0.01 && edit node1 105 11 && on node1 pvesr create-local-job 105-0 node2 --schedule yearly && run_job node1 105-0
     on node1 rm /var/lib/vz/images/105/vm-105-disk-0.raw && on node1 qm set 105 --delete virtio0 > /dev/null && run_job node1 105-0
-    on node1 pvesr delete 105-0 > /dev/null
+    within 90 on node1 pvesr delete 105-0 > /dev/null 2>&1 # refused until node1 has reported its disks again
     soon 60 11 "the removal of a job keeps the replica of a lost disk that was detached" content_of node2 105 diverged
 
     on node1 pvesm add dir same --path /mnt/shared/same --content images > /dev/null && storage=same vm_create node1 104 &&

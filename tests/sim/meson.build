@@ -1,9 +1,9 @@
 quorate_sim = meson.project_build_root() / 'quorate-sim'
-test('sim-ha', find_program('ha-fuzz'), args: [quorate_sim, '500'], suite: 'sim', timeout: 900)
-test('sim-ha-exhaustive', find_program('ha-exhaustive'), args: [quorate_sim, '48'], suite: 'sim', timeout: 600)
+test('sim-ha', find_program('ha-fuzz'), args: [quorate_sim, '200'], suite: 'sim', timeout: 900)
+test('sim-ha-exhaustive', find_program('ha-exhaustive'), args: [quorate_sim, '96'], suite: 'sim', timeout: 600)
 test('sim-ha-mutants-match', find_program('ha-mutants'), args: ['--check'], suite: 'sim', timeout: 120)
 # Histories of the filesystem's core with all faults; the seeds are fixed, so a failure repeats.
-test('sim-cfs', find_program('cfs-seeds'), args: [quorate_sim, '100'], suite: 'sim', timeout: 900)
+test('sim-cfs', find_program('cfs-seeds'), args: [quorate_sim, '40'], suite: 'sim', timeout: 900)
 # More histories than fit into `make check`.
 test('more-sim-ha', find_program('ha-fuzz'), args: [quorate_sim], suite: 'lab-more', timeout: 900)
 test('more-sim-ha-exhaustive', find_program('ha-exhaustive'), args: [quorate_sim], suite: 'lab-more', timeout: 600)
