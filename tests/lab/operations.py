@@ -69,7 +69,8 @@ def complete_held(vm, names):
         eventually(lambda: expect(any(call(*words)[0] == 0 for words in repeats), f"it cannot be repeated: {repeats}"))
     if lock == "destroyed":
         must("qm", "destroy", vm.id, "--purge", 1)
-    expect(lock not in ("rollback", "destroyed") or {"rollback", "restore-diverged", "destroy"} & set(names), f"locked: {lock}")
+    expect(lock not in ("rollback", "destroyed") or {"rollback", "restore-diverged", "destroy"} & set(names),
+           f"locked: {lock}")
 
 
 def check(vm, names, before, pid):

@@ -78,7 +78,8 @@ def create_vm(world, root, vm):
     if vm["storage"] == "large":
         root("PUT", f"/nodes/{node}/qemu/{vmid}/resize", disk="virtio0", size=f"{LARGE_MIB}M")
         volume = cluster.get(f"/nodes/{node}/qemu/{vmid}/config")["virtio0"].split(",")[0]
-        cluster.on(node, "qemu-io", "-f", vm["format"], "-c", f"write {FAR_DATA}", cluster.on(node, "pvesm", "path", volume).strip())
+        path = cluster.on(node, "pvesm", "path", volume).strip()
+        cluster.on(node, "qemu-io", "-f", vm["format"], "-c", f"write {FAR_DATA}", path)
     if vm["firewall"]:
         root("POST", f"/nodes/{node}/qemu/{vmid}/firewall/rules", type="in", action="DROP", proto="udp", dport=9, enable=1)
         root("PUT", f"/nodes/{node}/qemu/{vmid}/firewall/options", enable=1, policy_in="ACCEPT")
