@@ -1,7 +1,8 @@
 /*
  * Preloaded by tests/lab/operations.py. JOURNAL_FAULT is "N ACTION FILE": at the process's N-th
  * write to a VM's journal, it writes its pid and that line to FILE. Then the write fails ("fail"),
- * or the process stops after it ("stop").
+ * or the process stops after it ("stop"). "hold" also stops it, but does not count the entry of a
+ * new volume: that is written under the storage's lock, which other cases need meanwhile.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -34,7 +35,10 @@ write(int fd, const void *data, size_t length)
     const char *fault = getenv("JOURNAL_FAULT");
     char *rest = NULL;
 
-    if (fault == NULL || !is_journal(fd, data, length) || ++count != strtol(fault, &rest, 10)) {
+    bool is_skipped = fault != NULL && strstr(fault, " hold ") != NULL
+                      && memmem(data, length, "volume-created", strlen("volume-created")) != NULL;
+    if (fault == NULL || is_skipped || !is_journal(fd, data, length)
+        || ++count != strtol(fault, &rest, 10)) {
         return next(fd, data, length);
     }
     bool fails = strncmp(rest, " fail", strlen(" fail")) == 0;

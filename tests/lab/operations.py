@@ -144,7 +144,7 @@ def pair(options, first, second, state, entry):
     vm = make_vm([first, second], state)
     try:
         pid = vm.pid()
-        held = Run(vm, first, entry, "stop", options.library)
+        held = Run(vm, first, entry, "hold", options.library)
         other = Run(vm, second, 0, "stop", options.library) if (first, second) != ("sync", "sync") else held
         said = other.output()
         if held.worker:

@@ -322,7 +322,8 @@ class Run:
         with scheduler:  # which would start a session of its own
             signal_scheduler(signal.SIGSTOP)
             try:
-                must("pvesr", "update", f"{vm.id}-0", "--sync", 1)
+                status, said = call("pvesr", "update", f"{vm.id}-0", "--sync", 1)
+                expect(status == 0 or vm.config().get("lock") == "destroyed" or not vm.config_path(), said)
                 self.launch(env)
             finally:
                 signal_scheduler(signal.SIGCONT)
@@ -332,7 +333,7 @@ class Run:
             self.process = subprocess.Popen(DRIVERS[self.name].command(self.vm), env=env, stdin=subprocess.DEVNULL,
                     stdout=log, stderr=log)
         end = time.monotonic() + 200
-        while self.process.poll() is None and not self.is_reached() and not self.is_in_sync():
+        while self.process.poll() is None and not self.is_reached() and not self.is_in_sync() and not self.is_queued():
             expect(time.monotonic() < end, f"{self.name} hangs: {self.output()}")
             time.sleep(0.03)
         try:
@@ -349,6 +350,10 @@ class Run:
 
     def is_in_sync(self):
         return self.name == "sync" and self.vm.is_in_sync()
+
+    def is_queued(self):
+        """A verification waits for another operation much longer than the rest do."""
+        return self.name == "verify" and re.search(r"waiting for .*\((task UPID:|process \d)", self.output())
 
     def output(self):
         return self.log.read_text(errors="replace")
