@@ -221,7 +221,7 @@ def hold(options, chosen):
         must("ha-manager", "add", f"vm:{vm.id}", "--state", "stopped" if state == "stopped" else "started")
         eventually(lambda: expect(f"vm:{vm.id} ({NODE}, {'stopped' if state == 'stopped' else 'started'})"
                 in must("ha-manager", "status"), "not in HA"))
-        run = Run(vm, name, entry, "stop", options.library)
+        run = Run(vm, name, entry, "hold", options.library)
         return {"name": name, "state": state, "entry": entry, "vmid": vm.id, "value": vm.value, "held": run.line}
 
     with ThreadPoolExecutor(options.jobs) as pool:
