@@ -13,6 +13,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -60,11 +61,22 @@ def remove_vm(vm):
     shutil.rmtree(f"/var/tmp/{vm.id}", ignore_errors=True)
 
 
+def stays_stopped_under_ha(vm):
+    """There, `qm start` only makes a request."""
+    if f"vm:{vm.id} " not in must("ha-manager", "status"):
+        return False
+    time.sleep(10)
+    is_stopped = not vm.pid()
+    for state in ("disabled", "stopped"):  # out of the state `error`
+        eventually(lambda state=state: must("ha-manager", "set", f"vm:{vm.id}", "--state", state))
+    return is_stopped
+
+
 def complete_held(vm, names):
     """What the table says is held stays until the administrator repeats it."""
     lock = vm.config().get("lock")
     if lock == "rollback":
-        expect(call("qm", "start", vm.id)[0] != 0, "the VM starts during a rollback")
+        expect(call("qm", "start", vm.id)[0] != 0 or stays_stopped_under_ha(vm), "the VM starts during a rollback")
         repeats = [DRIVERS[name].command(vm) for name in names if name in ("rollback", "restore-diverged")]
         eventually(lambda: expect(any(call(*words)[0] == 0 for words in repeats), f"it cannot be repeated: {repeats}"))
     if lock == "destroyed":
@@ -156,6 +168,8 @@ def pair(options, first, second, state, entry):
                 expect(not waited or re.search(r"\((task UPID:|process \d)", said),
                         "the refusal does not name the other operation")
             other.finish()
+            if f"qm delsnapshot {vm.id} old" in held.output() + other.output():  # restored data that predates it
+                call("qm", "delsnapshot", vm.id, "old", "--force", 1)
             check(vm, [first, second], state, pid)
         except Wrong as wrong:
             raise Wrong(f"{wrong}\nheld at {held.line}\n{held.output()}\nthen:\n{other.output()}") from wrong

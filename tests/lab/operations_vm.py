@@ -62,7 +62,7 @@ class Vm:
         self.id, self.other, self.storage = vmid, vmid + 1, storage
         self.value = 1
         self.values = {1}  # that a disk may have at 1 MiB: all have the same
-        self.has_job = False
+        self.has_job = self.has_session = False
 
     def config_path(self, vmid=None):
         return next(Path("/etc/pve/nodes").glob(f"*/qemu-server/{vmid or self.id}.conf"), None)
@@ -314,11 +314,12 @@ class Run:
         self.vm, self.name = vm, name
         self.marker = Path(f"/run/fault-{vm.id}-{time.monotonic_ns()}")
         self.log = self.marker.with_suffix(".log")
-        self.worker, self.line = None, ""
+        self.worker, self.line, self.began = None, "", time.monotonic()
         env = {**os.environ, "LD_PRELOAD": library, "JOURNAL_FAULT": f"{entry} {action} {self.marker}"}
         if name != "sync":
             self.launch(env)
             return
+        vm.has_session = True
         with scheduler:  # which would start a session of its own
             signal_scheduler(signal.SIGSTOP)
             try:
@@ -352,7 +353,9 @@ class Run:
         return self.name == "sync" and self.vm.is_in_sync()
 
     def is_queued(self):
-        """A verification waits for another operation much longer than the rest do."""
+        """These wait for a held operation much longer than the rest do: a verification, and a run for its session."""
+        if self.name == "replicate":
+            return self.vm.has_session and time.monotonic() > self.began + 20
         return self.name == "verify" and re.search(r"waiting for .*\((task UPID:|process \d)", self.output())
 
     def output(self):
