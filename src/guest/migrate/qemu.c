@@ -253,7 +253,7 @@ migrate_tls_add(Qmp *qmp, CfsClient *cfs, uint32_t vmid, bool server, GError **e
     json_object_set_string_member(arguments, "dir", folder);
     json_object_set_boolean_member(arguments, "verify-peer", TRUE);
     /* GnuTLS changes an AES key after 2^24 records (about 64 GB), which can crash a QEMU whose
-     * return path reads at that moment (QEMU issue 1937). ChaCha20 needs no new key. */
+     * return path reads at that moment. ChaCha20 needs no new key. */
     json_object_set_string_member(arguments, "priority",
                                   "NORMAL:-AES-256-GCM:-AES-128-GCM:-AES-128-CCM");
     bool added = qmp_do(qmp, "object-add", arguments, QMP_COMMAND_MS, error);
