@@ -4,6 +4,8 @@ replication = static_library('replication',
   'capture.c', 'claim.c', 'device_mark.c', 'diverged.c', 'files.c', 'follow.c', 'holes.c', 'image.c', 'left.c', 'libnbd_loader.c', 'live.c', 'move.c', 'orphan.c',
   'points.c', 'progress.c', 'receive.c', 'receive_images.c', 'receive_snapshots.c', 'report.c', 'run.c', 'run_snapshots.c', 'schedule.c', 'stale.c', 'status.c', 'store.c', 'stream.c', 'target_watch.c',
   'shutdown.c',
+  'receive_write.c',
+
   'receive_sync.c', 'sync_mirror.c', 'sync_nbd.c', 'sync_record.c', 'sync_relay.c', 'sync_schedule.c', 'sync_session.c',
   'inspect.c', 'labels.c', 'own_check.c', 'own_disks.c', 'receive_position.c', 'run_position.c',
   'transfer.c', 'volumes.c',

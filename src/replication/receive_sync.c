@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include "replication/labels.h"
 #include "replication/receive_priv.h"
-#include "sys/space.h"
+#include "replication/receive_write.h"
 
 /*
  * The target of a synchronous session. It writes to the replica in place, and acknowledges a write
@@ -16,9 +16,8 @@
 enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 256 };
 
 typedef struct {
-    int fd; /* of a raw image, which needs no qemu-nbd; -1: not open */
-    bool dirty;
-    struct stat image; /* when the session began; all zero if it has no path on this node */
+    ReplicaWriter *writer;
+    struct stat *images; /* when the session began; all zero for one that has no path here */
 } Target;
 
 bool
@@ -40,78 +39,6 @@ receive_sync_begin(Receiver *receiver, GError **error)
     return replica_write(receiver->replica, error);
 }
 
-static bool
-write_raw(const Volume *volume, Target *target, const ReplicationMessage *message, GError **error)
-{
-    const char *data = g_bytes_get_data(message->payload, NULL);
-
-    if (target->fd < 0 && (target->fd = open(volume->path, O_WRONLY | O_CLOEXEC)) < 0) {
-        return q_set_error_errno(error, errno, "cannot open '%s'", volume->path);
-    }
-    for (uint64_t done = 0; done < message->length;) {
-        ssize_t written = pwrite(target->fd, data + done, message->length - done,
-                                 (off_t)(message->offset + done));
-
-        if (written <= 0) {
-            return q_set_error_errno(error, written < 0 ? errno : ENOSPC, "cannot write to '%s'",
-                                     volume->path);
-        }
-        done += (uint64_t)written;
-    }
-    return true;
-}
-
-static bool
-write_blocks(Receiver *receiver, Target *targets, const ReplicationMessage *message, GError **error)
-{
-    Volume *volume =
-        message->volume < receiver->volumes->len ? receiver->volumes->pdata[message->volume] : NULL;
-    bool has_data = message->kind == REPLICATION_DATA;
-
-    if (volume == NULL || message->offset > volume->size
-        || message->length > volume->size - message->offset) {
-        return q_set_error(error, Q_ERROR_INVALID, "a write is outside of the VM's volumes");
-    }
-    if (has_data && q_space_is_due(&volume->unchecked_bytes, message->length)
-        && !q_space_check(volume->path, message->length, 0, error)) {
-        return false;
-    }
-    targets[message->volume].dirty = true;
-    if (has_data && volume->path[0] == '/' && strcmp(volume->format, "raw") == 0) {
-        return write_raw(volume, &targets[message->volume], message, error);
-    }
-    if (volume->image == NULL) {
-        volume->image = replication_image_open(volume->path, volume->format, true, error);
-    }
-    if (volume->image == NULL) {
-        return false;
-    }
-    return has_data
-               ? replication_image_write(volume->image, g_bytes_get_data(message->payload, NULL),
-                                         message->length, message->offset, error)
-               : replication_image_zero(volume->image, message->length, message->offset, error);
-}
-
-static bool
-flush(Receiver *receiver, Target *targets, GError **error)
-{
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        const Volume *volume = receiver->volumes->pdata[i];
-
-        if (!targets[i].dirty) {
-            continue;
-        }
-        /* A raw image that qemu-nbd has zeroed is the same file, in the same page cache. */
-        if (targets[i].fd >= 0 ? fdatasync(targets[i].fd) != 0
-                               : !replication_image_flush(volume->image, error)) {
-            return targets[i].fd >= 0
-                   && q_set_error_errno(error, errno, "cannot write '%s' to disk", volume->path);
-        }
-        targets[i].dirty = false;
-    }
-    return true;
-}
-
 /* G9: writes to a deleted image still succeed. */
 static bool
 check_images(Receiver *receiver, const Target *targets, GError **error)
@@ -120,11 +47,11 @@ check_images(Receiver *receiver, const Target *targets, GError **error)
         const Volume *volume = receiver->volumes->pdata[i];
         struct stat now;
 
-        if (S_ISREG(targets[i].image.st_mode)
-            && (stat(volume->path, &now) != 0 || now.st_ino != targets[i].image.st_ino
-                || now.st_dev != targets[i].image.st_dev
+        if (S_ISREG(targets->images[i].st_mode)
+            && (stat(volume->path, &now) != 0 || now.st_ino != targets->images[i].st_ino
+                || now.st_dev != targets->images[i].st_dev
                 || (strcmp(volume->format, "raw") == 0
-                    && now.st_size < targets[i].image.st_size))) {
+                    && now.st_size < targets->images[i].st_size))) {
             replica_lose(receiver->replica, volume->volid);
             /* With a generation to build on, release 0.3.0 would refill it from its bitmap alone.
              */
@@ -144,7 +71,7 @@ take_mark(Receiver *receiver, Target *targets, const ReplicationMessage *message
     const char *generation = message->length > 0 ? g_bytes_get_data(message->payload, NULL) : NULL;
 
     if (!check_images(receiver, targets, error)
-        || (generation != NULL && !flush(receiver, targets, error))) {
+        || (generation != NULL && !replica_writer_flush(targets->writer, error))) {
         return false;
     }
     receiver->replica->now.position.tick =
@@ -172,13 +99,14 @@ take_batch(Receiver *receiver, Target *targets, uint64_t *number, GError **error
         if (!is_write && message.kind != REPLICATION_MARK) {
             return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the source");
         }
-        if (!(is_write ? write_blocks : take_mark)(receiver, targets, &message, error)) {
+        if (!(is_write ? replica_writer_write(targets->writer, &message, error)
+                       : take_mark(receiver, targets, &message, error))) {
             return false;
         }
         bytes += message.length;
     } while (++*number < last && bytes < BATCH_BYTES
              && replication_stream_wait(receiver->stream, 0));
-    return flush(receiver, targets, error)
+    return replica_writer_flush(targets->writer, error)
            && replication_send(receiver->stream, REPLICATION_ACKNOWLEDGE, 0, *number, 0, NULL,
                                error);
 }
@@ -201,14 +129,14 @@ write_labels(gpointer data)
 bool
 receive_sync_serve(Receiver *receiver, GError **error)
 {
-    g_autofree Target *targets = g_new0(Target, receiver->volumes->len);
+    g_autofree struct stat *images = g_new0(struct stat, receiver->volumes->len);
+    Target *targets = &(Target){ replica_writer_new(receiver->volumes), images };
     g_autoptr(GError) cause = NULL;
     uint64_t number = 0;
     bool synced = true;
 
     for (guint i = 0; i < receiver->volumes->len; i++) {
-        targets[i].fd = -1;
-        stat(((Volume *)receiver->volumes->pdata[i])->path, &targets[i].image);
+        stat(((Volume *)receiver->volumes->pdata[i])->path, &targets->images[i]);
     }
     g_autofree char *text = replica_text(receiver->replica);
     g_autoptr(Replica) labelled = replica_parse(text, NULL);
@@ -218,12 +146,10 @@ receive_sync_serve(Receiver *receiver, GError **error)
     }
     g_thread_join(thread);
     check_images(receiver, targets, NULL);
+    replica_writer_free(targets->writer);
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
-        if (targets[i].fd >= 0) {
-            close(targets[i].fd);
-        }
         g_clear_pointer(&volume->image, replication_image_close);
         synced = replication_image_sync(volume->path, NULL) && synced;
     }
