@@ -102,12 +102,18 @@ check_zvol(const char *path, uint64_t bytes, uint64_t rest_bytes, GError **error
 }
 
 bool
+q_space_check_is_slow(const char *path)
+{
+    return path != NULL && g_str_has_prefix(path, ZVOL_DIR);
+}
+
+bool
 q_space_check(const char *path, uint64_t bytes, uint64_t rest_bytes, GError **error)
 {
     g_autofree char *existing = g_strdup(path);
     struct statvfs fs;
 
-    if (path != NULL && g_str_has_prefix(path, ZVOL_DIR)) {
+    if (q_space_check_is_slow(path)) {
         return check_zvol(path, bytes, rest_bytes, error);
     }
     if (path == NULL || path[0] != '/' || g_str_has_prefix(path, "/dev/")) {

@@ -19,6 +19,9 @@ uint64_t q_space_reserve_bytes(uint64_t total_bytes);
  */
 bool q_space_check(const char *path, uint64_t bytes, uint64_t rest_bytes, GError **error);
 
+/** q_space_check_is_slow: whether q_space_check() runs commands for @path */
+bool q_space_check_is_slow(const char *path);
+
 /** q_space_check_fd: likewise; only a regular file is limited */
 bool q_space_check_fd(int fd, uint64_t bytes, uint64_t rest_bytes, GError **error);
 
