@@ -20,7 +20,6 @@
  */
 
 #define COMMAND_MS 60000
-#define DISK_FILE "disk.raw"
 
 void
 btrfs_subvolume_clear(Subvolume *subvolume)
@@ -103,7 +102,7 @@ btrfs_path(const QSection *section, const char *name, char **format, uint32_t *v
 
     if (path != NULL && btrfs_locate(section, name, &subvolume)) {
         g_free(path);
-        return g_build_filename(subvolume.path, DISK_FILE, NULL);
+        return g_build_filename(subvolume.path, BTRFS_DISK_FILE, NULL);
     }
     return path;
 }
@@ -117,7 +116,7 @@ btrfs_stat(const QSection *section, const char *name, GError **error)
     if (!btrfs_locate(section, name, &subvolume)) {
         return dir_stat(section, name, error);
     }
-    g_autofree char *path = g_build_filename(subvolume.path, DISK_FILE, NULL);
+    g_autofree char *path = g_build_filename(subvolume.path, BTRFS_DISK_FILE, NULL);
     if (stat(path, &info) < 0) {
         if (errno == ENOENT) {
             q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist",
@@ -197,7 +196,7 @@ btrfs_list(const QSection *section, const char *content, uint32_t vmid, GPtrArra
 static bool
 make_disk(const Subvolume *subvolume, bool nocow, GError **error)
 {
-    g_autofree char *path = g_build_filename(subvolume->path, DISK_FILE, NULL);
+    g_autofree char *path = g_build_filename(subvolume->path, BTRFS_DISK_FILE, NULL);
 
     if (!btrfs_run(error, "subvolume", "create", subvolume->path, NULL, NULL)) {
         return false;
@@ -272,7 +271,7 @@ btrfs_resize(const QSection *section, const char *name, uint64_t size_bytes, GEr
     if (!btrfs_locate(section, name, &subvolume)) {
         return dir_resize(section, name, size_bytes, error);
     }
-    g_autofree char *path = g_build_filename(subvolume.path, DISK_FILE, NULL);
+    g_autofree char *path = g_build_filename(subvolume.path, BTRFS_DISK_FILE, NULL);
     return truncate(path, size_bytes) == 0
            || q_set_error_errno(error, errno, "cannot resize '%s' to %" G_GUINT64_FORMAT " bytes",
                                 path, size_bytes);
@@ -474,7 +473,7 @@ btrfs_open_snapshot(const QSection *section, const char *name, const char *snaps
         return dir_open_snapshot(section, name, snapshot, inside, error);
     }
     g_autofree char *path = btrfs_snapshot_path(&subvolume, snapshot);
-    return g_build_filename(path, DISK_FILE, NULL);
+    return g_build_filename(path, BTRFS_DISK_FILE, NULL);
 }
 
 /* ------------------------------------------------------------------ templates, clones, names */
@@ -601,5 +600,6 @@ const StoragePlugin storage_btrfs = {
     .send = btrfs_send,
     .receive = btrfs_receive,
     .stage = &btrfs_stage,
+    .changes = btrfs_changes,
 };
 /* clang-format on */

@@ -1,7 +1,9 @@
 #pragma once
 #include "storage/dir_priv.h"
 
-/* What btrfs.c and btrfs_stream.c share: subvolumes that are raw images. */
+/* What the files btrfs*.c share: subvolumes that are raw images. */
+
+#define BTRFS_DISK_FILE "disk.raw"
 
 typedef struct {
     FileVolume parsed;
@@ -26,6 +28,10 @@ StorageSnapshot *btrfs_read_snapshot(const char *path, const char *name);
 
 /** btrfs_adopt: the volume becomes a writable copy of the snapshot at @path, at once */
 bool btrfs_adopt(const Subvolume *subvolume, const char *path, GError **error);
+
+/* btrfs_changes.c */
+bool btrfs_changes(const QSection *section, const char *name, const char *base,
+                   const char *snapshot, ChangeSet *changes, GError **error);
 
 /* btrfs_stream.c */
 bool btrfs_send(const QSection *section, const char *name, const char *base, const char *snapshot,

@@ -1,4 +1,5 @@
 #pragma once
+#include "storage/core/change_set.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/volume.h"
 
@@ -102,6 +103,9 @@ typedef struct {
     bool (*receive)(const QSection *section, const char *name, const char *base,
                     const char *snapshot, int fd, GError **error);
     const StorageStage *stage;
+    /** changes: (nullable): as storage_changes(); it fills @changes and finishes the set. */
+    bool (*changes)(const QSection *section, const char *name, const char *base,
+                    const char *snapshot, ChangeSet *changes, GError **error);
 } StoragePlugin;
 
 const StoragePlugin *storage_plugin_find(const char *type); /* or NULL */

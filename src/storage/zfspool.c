@@ -696,5 +696,6 @@ const StoragePlugin storage_zfspool = {
     .send = zfs_send,
     .receive = zfs_receive,
     .stage = &zfs_stage,
+    .changes = zfs_changes,
 };
 /* clang-format on */

@@ -34,6 +34,8 @@ bool zfs_is_file(const QSection *section, const char *name);
 bool zfs_open(const QSection *section, const char *name, GError **error);
 bool zfs_send(const QSection *section, const char *name, const char *base, const char *snapshot,
               int fd, GError **error);
+bool zfs_changes(const QSection *section, const char *name, const char *base, const char *snapshot,
+                 ChangeSet *changes, GError **error);
 
 /* A stage that is the zvol @what itself; see zfspool_direct.c. */
 

@@ -8,6 +8,7 @@ fuzz_deps = {
   'login': [access_core_dep],
   'notify': [notify_core_dep],
   'backup': [backup_core_dep],
+  'storage': [storage_core_dep],
   'network': [sdn_core_dep, network_core_dep],
   'import': [import_dep, backup_dep, stats_dep],
   'cfs': [cfs_dep, cfs_core_dep],

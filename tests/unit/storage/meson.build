@@ -1,4 +1,4 @@
-foreach name : ['ability', 'block_name', 'chain', 'disk_health', 'disk_layout', 'endpoints', 'file_name', 'health', 'iscsi_text', 'mount_command', 'prune', 'secret', 'snapshot', 'storage_cfg', 'storage_key', 'type', 'volume_id']
+foreach name : ['ability', 'block_name', 'btrfs_send_parser', 'chain', 'change_set', 'disk_health', 'disk_layout', 'endpoints', 'file_name', 'health', 'iscsi_text', 'mount_command', 'prune', 'secret', 'snapshot', 'storage_cfg', 'storage_key', 'type', 'volume_id', 'zfs_send_parser']
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
@@ -6,6 +6,8 @@ foreach name : ['btrfs', 'dir', 'identity', 'image', 'state', 'transfer', 'uploa
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
+test('storage-changes', executable('test-storage-changes', 'test_changes.c', kwargs: test_build, dependencies: storage_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 180)
 if is_variable('socket_world')
   test('storage-lock', if_allowed,
     args: ['root', executable('test-storage-lock', 'test_lock.c', kwargs: test_build, dependencies: [storage_dep, cfs_host_dep], link_with: socket_world)],
