@@ -92,16 +92,21 @@ sync_record_holds(const SyncRecord *record, const SyncFacts *facts)
 /* ------------------------------------------------------------------ the source of a session */
 
 SyncSource
-sync_source_new(bool inherited)
+sync_source_new(SyncBegin begin)
 {
-    return (SyncSource){ .phase = inherited ? SYNC_LEAVING : SYNC_COPYING };
+    return (SyncSource){ .phase = begin == SYNC_BEGIN_INHERITED ? SYNC_LEAVING : SYNC_COPYING,
+                         .holds = begin != SYNC_BEGIN_BEHIND };
 }
 
 SyncAction
 sync_source_next(SyncSource *source, const SyncView *view)
 {
-    bool leaves = view->must_leave || view->waited_ms >= view->timeout_ms;
+    bool leaves = view->must_leave || (!source->holds && view->waited_ms >= view->timeout_ms);
 
+    if (source->holds && source->phase < SYNC_LEAVING && view->waited_ms >= view->hold_ms) {
+        source->holds = false;
+        return SYNC_STOP_HOLDING;
+    }
     if (view->vm_exited) {
         source->phase = SYNC_ALONE; /* no write can complete any more, so the record stays true */
     }
@@ -120,6 +125,7 @@ sync_source_next(SyncSource *source, const SyncView *view)
     case SYNC_ALONE:
         return SYNC_RELEASE;
     case SYNC_COPYING:
+    case SYNC_FINISHING:
     case SYNC_IN_SYNC:
         break;
     }
@@ -127,11 +133,25 @@ sync_source_next(SyncSource *source, const SyncView *view)
 }
 
 void
-sync_source_caught_up(SyncSource *source)
+sync_source_copied(SyncSource *source)
 {
     if (source->phase == SYNC_COPYING) {
+        source->phase = SYNC_FINISHING;
+    }
+}
+
+void
+sync_source_caught_up(SyncSource *source)
+{
+    if (source->phase == SYNC_FINISHING) {
         source->phase = SYNC_CAUGHT_UP;
     }
+}
+
+void
+sync_source_committed(SyncSource *source)
+{
+    source->holds = false;
 }
 
 void
@@ -141,10 +161,16 @@ sync_source_left(SyncSource *source)
 }
 
 /* After one write has completed without the target, a later one would tear the replica (Y6). */
+bool
+sync_source_forwards(const SyncSource *source)
+{
+    return source->phase != SYNC_ALONE;
+}
+
 uint64_t
 sync_source_send(SyncSource *source)
 {
-    return source->phase == SYNC_COPYING || source->phase == SYNC_ALONE ? 0 : ++source->sent;
+    return source->phase != SYNC_COPYING && sync_source_forwards(source) ? ++source->sent : 0;
 }
 
 bool
@@ -161,7 +187,16 @@ bool
 sync_source_may_complete(const SyncSource *source, uint64_t number)
 {
     g_assert(source->acknowledged <= source->sent);
-    return source->phase == SYNC_ALONE || (number != 0 && number <= source->acknowledged);
+    return source->phase == SYNC_ALONE || (!source->holds && number <= source->acknowledged);
+}
+
+GArray *
+sync_copy_parts(uint64_t offset, uint64_t length, const GArray *written)
+{
+    g_autoptr(GArray) read = q_ranges_new();
+
+    q_ranges_add(read, offset, offset + length);
+    return q_ranges_subtract(read, written);
 }
 
 int64_t
