@@ -25,6 +25,8 @@ struct GuestCall {
     bool (*check_disks)(const GuestCall *call, GError **error);
     /** begin_writes: (nullable): G1, Y1: under the run record @start_id, before the disks change */
     bool (*begin_writes)(const GuestCall *call, const char *start_id, GError **error);
+    /** protect: (nullable): lets a synchronous job attach its mirrors before the guest runs */
+    const struct GuestProtect *protect;
     bool replaces_disks; /* a hold skips both: its caller begins the branch once the new disks are
                             in place */
     void (*say)(const char *line,

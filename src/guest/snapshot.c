@@ -7,6 +7,7 @@
 #include "guest/import_hold.h"
 #include "guest/operation/stored.h"
 #include "guest/state.h"
+#include "guest/sync.h"
 #include "guest/tpm.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -289,11 +290,15 @@ snapshot_running(Work *work, const GuestSection *section, const char *state, GEr
     }
     bool done =
         state != NULL ? snapshot_with_ram(work, state, error) : snapshot_paused(work, error);
+    bool keeps_sync = !done || guest_sync_snapshot(call->cfs, call->vmid, work->name);
     g_autoptr(GError) paused = NULL;
     if (!operation_undo(call->vmid, EFFECT_STREAMED, NULL, &paused)) {
         guest_say(call, "WARN: VM %u: %s", call->vmid, paused->message);
     }
     guest_resume_after_copy(call);
+    if (!keeps_sync) {
+        q_file_unlock(guest_sync_suspend(call->vmid, "a snapshot", NULL));
+    }
     return done;
 }
 
@@ -490,7 +495,13 @@ delete_snapshot(const GuestCall *call, const char *name, bool force, GError **er
         || !work_open(&work, file, section, error) || !guest_file_write(call->cfs, file, error)) {
         return false;
     }
-    hold = guest_hold_beside(call, error);
+    bool in_qemu = false;
+    for (guint i = 0; i < work.disks->len; i++) {
+        in_qemu = in_qemu || key_in_qemu(&work, work.disks->pdata[i]) != NULL;
+    }
+    g_autoptr(QFileLock) suspended =
+        in_qemu ? guest_sync_suspend(call->vmid, "the removal of a snapshot", error) : NULL;
+    hold = !in_qemu || suspended != NULL ? guest_hold_beside(call, error) : NULL;
     if (hold != NULL && remove_disks(&work, force, error)
         && guest_history_record(call->cfs, call->vmid, DISK_EVENT_SNAPSHOT_DELETED, name, error)) {
         return write_end(&work, guest_snapshot_forget, error);

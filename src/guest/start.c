@@ -27,6 +27,7 @@
 #include "guest/qmp.h"
 #include "guest/resources.h"
 #include "guest/state.h"
+#include "guest/sync.h"
 #include "storage/activation.h"
 #include "storage/state.h"
 #include "sys/clock.h"
@@ -57,6 +58,7 @@ typedef struct {
     char *start_id;
     char *outside; /* the cgroup that we came from; NULL: no gates here */
     bool prioritized;
+    QFileLock *expected; /* by a synchronous job */
 
     /* Of a saved state; NULL: a cold start */
     char *state;    /* volume */
@@ -72,6 +74,7 @@ start_clear(Start *start)
     g_free(start->start_id);
     g_free(start->outside);
     g_free(start->state);
+    q_file_unlock(start->expected);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Start, start_clear)
 
@@ -507,7 +510,7 @@ load_state(const Start *start, Qmp *qmp, GError **error)
 }
 
 static bool
-let_run(const Start *start, GError **error)
+let_run(Start *start, GError **error)
 {
     bool frozen = guest_get_bool(guest_config_main(start->config), "freeze", false);
     g_autoptr(Qmp) qmp = qmp_connect(start->call->vmid, QMP_CONNECT_MS, error);
@@ -516,6 +519,14 @@ let_run(const Start *start, GError **error)
         return false;
     }
     guest_changes_go_on(qmp, start->call->vmid);
+    if (start->expected != NULL) {
+        g_clear_pointer(&qmp, qmp_free);
+        guest_sync_attach(start->call, false, &start->expected);
+        qmp = qmp_connect(start->call->vmid, QMP_CONNECT_MS, error);
+    }
+    if (qmp == NULL) {
+        return false;
+    }
     guest_watch_memory(qmp);
     Effect paused = { EFFECT_PAUSED, .owner = "", .subject = "running" };
     return guest_set_links(qmp, start->build.command, error) && set_balloon(qmp, start, error)
@@ -613,6 +624,9 @@ prioritize(Start *start, bool high)
 static bool
 run(Start *start, GError **error)
 {
+    if (start->call->protect != NULL && !start->call->paused) {
+        start->expected = start->call->protect->expect(start->call, false);
+    }
     guest_addresses_prepare(start->call);
     take_disks(start);
     bool done = operation_record(start->call->vmid,

@@ -1,10 +1,16 @@
 #include "guest/sync.h"
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 #include "cfs/queries.h"
+#include "guest/lifecycle_priv.h"
 #include "sys/clock.h"
+#include "sys/fd.h"
 #include "sys/file_shared.h"
 
-enum { LOCK_MS = 5000, LEAVE_MS = 30000, POLL_MS = 10, REASON_MAX_BYTES = 256 };
+enum { LOCK_MS = 5000, LEAVE_MS = 30000, ANSWER_MS = 150000, POLL_MS = 10, REASON_MAX_BYTES = 256 };
 
 char *
 guest_sync_path(uint32_t vmid, const char *suffix)
@@ -63,6 +69,56 @@ guest_sync_lock(uint32_t vmid, char **reason)
             g_strconcat("suspended for ", operation != NULL ? operation : "an operation", NULL);
     }
     return lock;
+}
+
+/* One packet each way. The answer is "ok", or the reason of a failure. */
+bool
+guest_sync_ask(uint32_t vmid, JsonObject *request, GError **error)
+{
+    g_autofree char *path = guest_sync_path(vmid, GUEST_SYNC_CONTROL);
+    g_autofree char *text = q_json_object_text(request, Q_JSON_COMPACT);
+    g_autofree char *answer = g_malloc0(GUEST_SYNC_MESSAGE_BYTES + 1);
+    int fd = q_unix_connect(path, SOCK_SEQPACKET), ready = -1;
+
+    json_object_unref(request);
+    if (fd < 0) {
+        return q_set_error(error, Q_ERROR_UNREACHABLE, "the replica is not in sync");
+    }
+    if (send(fd, text, strlen(text), MSG_NOSIGNAL) > 0) {
+        while ((ready = poll(&(struct pollfd){ fd, POLLIN }, 1, ANSWER_MS)) < 0 && errno == EINTR) {
+        }
+    }
+    bool answered = ready > 0 && recv(fd, answer, GUEST_SYNC_MESSAGE_BYTES, 0) > 0;
+    close(fd);
+    if (!answered) {
+        return q_set_error(error, ready > 0 ? Q_ERROR_UNREACHABLE : Q_ERROR_TIMEOUT,
+                           "synchronous replication has ended");
+    }
+    return strcmp(answer, "ok") == 0 || q_set_error(error, Q_ERROR_IO, "%s", answer);
+}
+
+bool
+guest_sync_snapshot(CfsClient *cfs, uint32_t vmid, const char *name)
+{
+    if (!guest_sync_is_mirrored(vmid)
+        || guest_sync_ask(vmid, q_json_with_string("snapshot", name), NULL)) {
+        return true;
+    }
+    /* A session that is still copying notices the snapshot later. */
+    g_autoptr(SyncRecord) record = guest_sync_read(cfs, vmid, NULL, NULL);
+    return record != NULL && !record->in_sync;
+}
+
+void
+guest_sync_attach(const GuestCall *call, bool incoming, QFileLock **expected)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (!call->protect->attach(call, incoming, &error)) {
+        guest_say(call, "the VM's first writes are not replicated synchronously: %s",
+                  error->message);
+    }
+    g_clear_pointer(expected, q_file_unlock);
 }
 
 SyncRecord *

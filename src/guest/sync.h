@@ -6,8 +6,8 @@
 
 /*
  * What operations on a VM must know of synchronous replication (replication/sync_session.h). Its
- * mirrors in QEMU block resizes, snapshots and other block jobs, and its record is true only while
- * all writes pass through them.
+ * mirrors in QEMU block resizes, qcow2 snapshots and other block jobs, and its record is true only
+ * while all writes pass through them.
  */
 
 #define GUEST_SYNC_DIR Q_RUN_DIR "/sync"
@@ -22,6 +22,33 @@ QFileLock *guest_sync_suspend(uint32_t vmid, const char *operation, GError **err
 /** guest_sync_lock: the session's side of that. Returns: NULL while an operation needs the disks;
  *  @reason: (out) (optional) (transfer full) names it */
 QFileLock *guest_sync_lock(uint32_t vmid, char **reason);
+
+/**
+ * guest_sync_ask: sends @request (transfer full) to the VM's session, which listens while it is in
+ * sync, or waits for a start. Call it without a connection to the monitor.
+ *
+ * Errors: Q_ERROR_UNREACHABLE: no session listens
+ */
+bool guest_sync_ask(uint32_t vmid, JsonObject *request, GError **error);
+
+/** guest_sync_snapshot: the replica takes the snapshot @name too. While the VM is paused for it.
+ *  Returns: false if the VM has to leave sync instead */
+bool guest_sync_snapshot(CfsClient *cfs, uint32_t vmid, const char *name);
+
+/* For a start and an incoming migration. After a failure the VM runs out of sync. */
+typedef struct GuestProtect {
+    /** expect: early, so that the session is ready in time. Returns: (transfer full) (nullable):
+     *  to be held until attach() has returned */
+    QFileLock *(*expect)(const GuestCall *call, bool incoming);
+    /** attach: before `cont`, and without a connection to the monitor */
+    bool (*attach)(const GuestCall *call, bool incoming, GError **error);
+} GuestProtect;
+
+/** guest_sync_attach: calls attach(), says its failure, and unlocks @expected (inout). */
+void guest_sync_attach(const GuestCall *call, bool incoming, QFileLock **expected);
+
+#define GUEST_SYNC_CONTROL ".control"
+enum { GUEST_SYNC_MESSAGE_BYTES = 64 * 1024 };
 
 char *guest_sync_path(uint32_t vmid, const char *suffix); /* (transfer full) */
 bool guest_sync_is_mirrored(uint32_t vmid);

@@ -476,7 +476,7 @@ replication_capture(const ReplicationAsk *ask, GError **error)
 {
     ReplicationCapture *capture = g_new0(ReplicationCapture, 1);
 
-    operation_wait_for_start(ask->vmid, QMP_CONNECT_MS);
+    operation_wait_for_start(ask->vmid, ask->starting ? 0 : QMP_CONNECT_MS);
     capture->running = guest_running(ask->vmid);
     capture->ask = *ask;
     capture->served = g_ptr_array_new();

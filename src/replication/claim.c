@@ -69,7 +69,7 @@ replica_end_session_receiver(uint32_t vmid)
     for (guint i = 0; i < replicas->len; i++) {
         const Replica *replica = replicas->pdata[i];
 
-        if (replica->in_session && replica->state == REPLICA_IDLE) {
+        if (replica->in_session && (replica->state == REPLICA_IDLE || replica->undo != NULL)) {
             replica_end_receiver(vmid);
         }
     }

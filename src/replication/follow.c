@@ -1,5 +1,4 @@
 #include "replication/follow.h"
-#include "replication/live.h"
 #include "replication/run_priv.h"
 #include "sys/clock.h"
 
@@ -111,51 +110,6 @@ replication_follow_rest(ReplicationFollow *follow, GError **error)
     return true;
 }
 
-bool
-replication_follow_record(ReplicationFollow *follow, GError **error)
-{
-    bool due = follow->complete;
-
-    follow->complete = false;
-    return !due || run_record(&follow->run, error);
-}
-
-GPtrArray *
-replication_follow_volumes(const ReplicationFollow *follow)
-{
-    return follow->run.volumes;
-}
-
-ReplicationStream *
-replication_follow_stream(const ReplicationFollow *follow)
-{
-    return follow->run.stream;
-}
-
-const char *
-replication_follow_boot(const ReplicationFollow *follow)
-{
-    return q_json_string(follow->run.begun, "boot", "");
-}
-
-int64_t
-replication_follow_branch(const ReplicationFollow *follow)
-{
-    return follow->run.position.branch;
-}
-
-GPtrArray *
-replication_follow_bitmaps(const ReplicationFollow *follow)
-{
-    GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
-
-    g_ptr_array_add(names, live_bitmap_name(follow->run.job->id, follow->run.generation));
-    if (follow->whole != NULL) {
-        g_ptr_array_add(names, live_bitmap_name(follow->run.job->id, follow->whole));
-    }
-    return names;
-}
-
 void
 replication_follow_free(ReplicationFollow *follow)
 {
@@ -164,7 +118,7 @@ replication_follow_free(ReplicationFollow *follow)
     if (follow == NULL) {
         return;
     }
-    if (!replication_follow_record(follow, &error)) {
+    if (follow->complete && !run_record(&follow->run, &error)) {
         run_say(error->message, &follow->run);
     }
     run_clear(&follow->run);

@@ -18,18 +18,5 @@ bool replication_follow_pass(ReplicationFollow *follow, GError **error);
 /** replication_follow_rest: the guest stands still: the target's copy is complete after it. */
 bool replication_follow_rest(ReplicationFollow *follow, GError **error);
 
-/** replication_follow_record: after the rest: puts it into the job's state now. */
-bool replication_follow_record(ReplicationFollow *follow, GError **error);
-
-/* For a synchronous session, which continues on the same stream. All borrowed. */
-GPtrArray *replication_follow_volumes(const ReplicationFollow *follow); /* in the stream's order */
-ReplicationStream *replication_follow_stream(const ReplicationFollow *follow);
-const char *replication_follow_boot(const ReplicationFollow *follow); /* the target's */
-
-/** replication_follow_bitmaps: (transfer full): the names of the job's dirty bitmaps in QEMU */
-GPtrArray *replication_follow_bitmaps(const ReplicationFollow *follow);
-
 /** replication_follow_free: NULL is fine. What was completed is in the job's state from now on. */
 void replication_follow_free(ReplicationFollow *follow);
-
-int64_t replication_follow_branch(const ReplicationFollow *follow); /* of the replica's position */

@@ -8,6 +8,7 @@
 #include "guest/lifecycle.h"
 #include "guest/migrate/migrate.h"
 #include "guest/release.h"
+#include "guest/sync.h"
 #include "replication/files.h"
 #include "replication/follow.h"
 #include "replication/left.h"
@@ -33,6 +34,7 @@ enum {
 
 struct ReplicationMove {
     QFileLock *lock;
+    QFileLock *suspended; /* synchronous replication is; NULL: its session carries the disks */
     ReplicationRun run;
     ReplicationJob *job;
     StorageSet *set;
@@ -57,6 +59,7 @@ move_free(ReplicationMove *move)
     g_clear_pointer(&move->names, g_hash_table_unref);
     g_clear_pointer(&move->files, g_hash_table_unref);
     g_free(move->names_text);
+    q_file_unlock(move->suspended);
     q_file_unlock(move->lock);
     g_free(move);
 }
@@ -293,13 +296,39 @@ plan_move(const ReplicationRun *run, uint32_t vmid, const char *target, const ch
     return move;
 }
 
+/* @step: as sync_steady.c knows them */
+static bool
+ask_session(const ReplicationMove *move, const char *step, GError **error)
+{
+    JsonObject *request = q_json_with_string("migration", step);
+    JsonArray *volumes = json_array_new();
+
+    for (guint i = 0; i < move->volumes->len; i++) {
+        json_array_add_string_element(volumes, move->volumes->pdata[i]);
+    }
+    json_object_set_array_member(request, "volumes", volumes);
+    json_object_set_string_member(request, "job", move->job->id);
+    return guest_sync_ask(move->job->vmid, request, error);
+}
+
+static bool
+suspend_sync(ReplicationMove *move, GError **error)
+{
+    move->suspended = guest_sync_suspend(move->job->vmid, "a migration", error);
+    return move->suspended != NULL;
+}
+
 ReplicationMove *
 replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *target,
-                     const char *targetstorage, int64_t kib_s, GError **error)
+                     const char *targetstorage, int64_t kib_s, bool may_stay_in_sync,
+                     GError **error)
 {
     ReplicationMove *move = plan_move(run, vmid, target, targetstorage, kib_s, error);
 
-    if (move != NULL && (move->lock = left_lock(vmid, BEFORE_MS, error)) == NULL) {
+    if (move != NULL
+        && ((move->lock = left_lock(vmid, BEFORE_MS, error)) == NULL
+            || !((may_stay_in_sync && ask_session(move, "check", NULL))
+                 || suspend_sync(move, error)))) {
         g_clear_pointer(&move, move_free);
     }
     return move;
@@ -341,8 +370,36 @@ copy_all(ReplicationMove *move, GError **error)
 }
 
 static bool
+copy_by_session(ReplicationMove *move, GuestCopyPhase phase)
+{
+    static const char *const steps[] = { [GUEST_COPY_ALL] = "check",
+                                         [GUEST_COPY_CHANGES] = "reserve",
+                                         [GUEST_COPY_REST] = "hand-over" };
+    g_autoptr(GError) error = NULL;
+    bool done = ask_session(move, steps[phase], &error);
+    g_autofree char *line =
+        !done ? g_strconcat("disks: ", error->message, NULL)
+              : g_strdup("disks: the replica is in sync, so nothing needs to be sent");
+
+    if (!done || phase == GUEST_COPY_ALL) {
+        move->run.say(line, move->run.data);
+    }
+    return done;
+}
+
+static bool
 copy(ReplicationMove *move, GuestCopyPhase phase, GError **error)
 {
+    if (move->suspended == NULL && copy_by_session(move, phase)) {
+        return true;
+    }
+    /* A paused VM does not wait for what an unknown number of changes may take. */
+    if (move->suspended == NULL && phase == GUEST_COPY_REST) {
+        return q_set_error(error, Q_ERROR_IO, "the replica has left sync during the switchover");
+    }
+    if (move->suspended == NULL && !suspend_sync(move, error)) {
+        return false;
+    }
     if (phase == GUEST_COPY_ALL) {
         return copy_all(move, error);
     }

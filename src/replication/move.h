@@ -11,9 +11,11 @@ typedef struct ReplicationMove ReplicationMove;
 
 /** replication_move_new: @run: cfs, open, data, say, pace and cancel; nothing else is used.
  *  @targetstorage: (nullable): as `qm migrate` takes it
+ *  @may_stay_in_sync: a synchronous job to the target may continue until the switchover
  *  Returns: NULL without an error: the target reaches all disks, nothing has to be copied */
 ReplicationMove *replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *target,
-                                      const char *targetstorage, int64_t kib_s, GError **error);
+                                      const char *targetstorage, int64_t kib_s,
+                                      bool may_stay_in_sync, GError **error);
 
 /** replication_move_obstacle: (transfer full): why replication_move_new() would refuse, or NULL */
 char *replication_move_obstacle(CfsClient *cfs, uint32_t vmid, const char *target,

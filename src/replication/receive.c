@@ -2,15 +2,13 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/changes.h"
-#include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/history.h"
 #include "guest/lifecycle.h"
 #include "replication/diverged.h"
 #include "replication/diverged_restore.h"
 #include "replication/files.h"
-#include "replication/live.h"
+#include "replication/left.h"
 #include "replication/orphan.h"
 #include "replication/points.h"
 #include "replication/claim.h"
@@ -40,6 +38,8 @@ static void
 volume_free(Volume *volume)
 {
     replication_image_close(volume->image);
+    undo_file_close(volume->undo);
+    g_clear_pointer(&volume->twins, g_ptr_array_unref);
     g_free(volume->volid);
     g_free(volume->path);
     g_free(volume->changes);
@@ -89,8 +89,8 @@ receive_work_long(Receiver *receiver, ReceiveWork work, GError **error)
 /* ------------------------------------------------------------------ may it? */
 
 /* A migration to this node is on record. */
-static bool
-is_expected(const Receiver *receiver)
+bool
+receive_is_expected(const Receiver *receiver)
 {
     g_autoptr(GPtrArray) migs = cfs_migs(receiver->cfs, receiver->vmid, NULL, NULL);
     const CfsMig *mig = migs != NULL && migs->len > 0 ? migs->pdata[0] : NULL;
@@ -105,7 +105,7 @@ check_migration(const Receiver *receiver, bool removes, GError **error)
 {
     int64_t end_ms = q_clock_mono_ms() + HEARD_MS;
 
-    while (receiver->number == REPLICATION_MOVING && is_expected(receiver) == removes) {
+    while (receiver->number == REPLICATION_MOVING && receive_is_expected(receiver) == removes) {
         if (q_clock_mono_ms() > end_ms) {
             return q_set_error(error, Q_ERROR_CONFLICT, "guest %u %s", receiver->vmid,
                                removes ? "is migrating here again: keeping its disks"
@@ -118,8 +118,8 @@ check_migration(const Receiver *receiver, bool removes, GError **error)
 
 /* Only the node that has the guest, by committed state, may change its copies (S51). @arrived: or
  * it is here already: then nothing is changed. */
-static bool
-check_source(Receiver *receiver, bool arrived, GError **error)
+bool
+receive_check_source(Receiver *receiver, bool arrived, GError **error)
 {
     g_autofree char *why = NULL;
     g_autoptr(GError) unknown = NULL;
@@ -138,7 +138,7 @@ check_source(Receiver *receiver, bool arrived, GError **error)
                                          .quorate = quorate,
                                          .owner = owner,
                                          .runs_here = runs_here,
-                                         .expected = runs_here && is_expected(receiver) });
+                                         .expected = runs_here && receive_is_expected(receiver) });
 
     receiver->arrived = admission == REPLICA_ARRIVED;
     switch (admission) {
@@ -201,9 +201,11 @@ add_volume(Receiver *receiver, JsonObject *row, GError **error)
         return q_set_error(error, Q_ERROR_INVALID,
                            "volume '%s' cannot be received with its snapshots", volume->volid);
     }
-    return (owner == receiver->vmid && volume->volid[0] != '/')
-           || q_set_error(error, Q_ERROR_DENIED, "volume '%s' does not belong to the VM",
-                          volume->volid);
+    if (owner != receiver->vmid || volume->volid[0] == '/') {
+        return q_set_error(error, Q_ERROR_DENIED, "volume '%s' does not belong to the VM",
+                           volume->volid);
+    }
+    return receive_read_twins(receiver, volume, row, error);
 }
 
 static bool
@@ -242,6 +244,9 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     }
     json_object_set_array_member(answer, "volumes", rows);
     json_object_set_object_member(answer, "snapshots", receive_answer_offers(receiver));
+    if (receiver->resync) {
+        json_object_set_object_member(answer, "twins", receive_answer_twins(receiver));
+    }
     if (receiver->session != NULL) {
         json_object_set_string_member(answer, "boot", cfs_client_boot(receiver->cfs));
     }
@@ -249,16 +254,6 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
         json_object_set_string_member(answer, "diverged", receiver->aside);
     }
     return answer;
-}
-
-static bool
-settle(Receiver *receiver, GError **error)
-{
-    bool vm_waits =
-        receiver->session != NULL || (receiver->history != NULL && guest_running(receiver->vmid));
-
-    return (vm_waits ? replica_settle_unlabelled : replica_settle)(receiver->replica, receiver->set,
-                                                                   error);
 }
 
 /* The source may have seen an event that is not visible on this node yet. A source of an older
@@ -387,7 +382,7 @@ begin(Receiver *receiver, GError **error)
         return q_set_error(error, Q_ERROR_INVALID,
                            "unexpected first message of the replication stream");
     }
-    if (!receive_work_long(receiver, settle, error)) {
+    if (!receive_work_long(receiver, receive_settle, error)) {
         return false;
     }
     receiver->request = request;
@@ -398,7 +393,7 @@ begin(Receiver *receiver, GError **error)
     }
     /* Waiting for the end of a migration may have been waiting for the guest. */
     if (!check_migration(receiver, removes != NULL, error)
-        || !check_source(receiver, false, error)) {
+        || !receive_check_source(receiver, false, error)) {
         return false;
     }
     if (removes != NULL) {
@@ -415,10 +410,20 @@ begin(Receiver *receiver, GError **error)
         receiver->number == REPLICATION_MOVING && q_json_bool(request, "in-place", false);
     receiver->session = g_strdup(q_json_string(request, "session", NULL));
     receiver->sign = q_json_string(request, "sign", NULL);
-    if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, request, error)
-        || !receive_work_long(receiver, receive_set_aside, error)) {
+    receiver->resync = q_json_bool(request, "resync", false);
+    if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, request, error)) {
         return false;
     }
+    if (q_json_bool(request, "may-need-run", false) && receive_needs_run(receiver)) {
+        g_autoptr(JsonObject) answer = q_json_with_int("needs-run", 1);
+
+        receiver->over = true;
+        return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
+    }
+    if (!receive_work_long(receiver, receive_set_aside, error)) {
+        return false;
+    }
+    receive_choose_twins(receiver);
     g_autoptr(GPtrArray) volids = g_ptr_array_new();
     for (guint i = 0; i < receiver->volumes->len; i++) {
         g_ptr_array_add(volids, ((Volume *)receiver->volumes->pdata[i])->volid);
@@ -431,9 +436,11 @@ begin(Receiver *receiver, GError **error)
     replica_begin(receiver->replica, receiver->source, volids);
     replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
     if (!replica_write(receiver->replica, error)
-        || !receive_work_long(receiver, receive_prepare_images, error)) {
+        || !receive_work_long(receiver, receive_prepare_images, error)
+        || !receive_work_long(receiver, receive_keep_previous, error)) {
         return false;
     }
+    receive_sync_note_images(receiver);
     g_autoptr(JsonObject) answer =
         begin_answer(receiver, receiver->is_other ? NULL : generation, seq);
     return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
@@ -479,7 +486,9 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
     uint64_t end = MIN(message->offset + message->length, volume->size);
     if (message->kind == REPLICATION_DATA
         && q_space_is_due(&volume->unchecked_bytes, message->length)
-        && !q_space_check(volume->known && !receiver->in_place ? volume->changes : volume->path,
+        && !q_space_check(volume->known && !receiver->in_place && !receiver->resync
+                              ? volume->changes
+                              : volume->path,
                           message->length, volume->size - end, error)) {
         return false;
     }
@@ -487,105 +496,6 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
                ? replication_image_zero(image, message->length, message->offset, error)
                : replication_image_write(image, g_bytes_get_data(message->payload, NULL),
                                          message->length, message->offset, error);
-}
-
-static bool
-close_images(Receiver *receiver, GError **error)
-{
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        Volume *volume = receiver->volumes->pdata[i];
-        if (volume->image != NULL && !replication_image_flush(volume->image, error)) {
-            return false;
-        }
-        g_clear_pointer(&volume->image, replication_image_close);
-    }
-    return true;
-}
-
-/* Disks that the guest has no more. What fails is done after the next run. */
-static bool
-shed(Receiver *receiver, GError **error)
-{
-    g_autoptr(GError) cause = NULL;
-
-    if (receiver->replica->partial->len == 0) {
-        return true; /* a guest may stand still until we answer */
-    }
-    g_autoptr(GuestFile) file =
-        guest_file_read(receiver->cfs, receiver->source, receiver->vmid, &cause);
-    g_autoptr(GPtrArray) named =
-        file != NULL ? guest_disks_owned(file->config, receiver->vmid) : NULL;
-
-    if (named == NULL
-        || !replica_shed(receiver->replica, receiver->set, receiver->cfs, named, &cause)) {
-        q_notice("VM %u: cannot remove the replicas of deleted disks: %s", receiver->vmid,
-                 cause->message);
-    }
-    return true;
-}
-
-/* If the guest moves here, the node that it leaves has this generation, too: only changes go back.
- */
-static bool
-count_changes(Receiver *receiver, GError **error)
-{
-    const Replica *replica = receiver->replica;
-    g_autofree char *prefix = live_bitmap_name(receiver->job, "");
-    g_autofree char *name = live_bitmap_name(receiver->job, replica->now.id);
-
-    guest_changes_forget(receiver->vmid, prefix, NULL);
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        const Volume *volume = receiver->volumes->pdata[i];
-        g_autofree char *mark = guest_changes_mark(volume->path);
-
-        if (replica_has(replica, volume->volid)
-            && replica_is_as_left(replica, volume->volid, volume->path)) {
-            guest_changes_begin(receiver->vmid, name, volume->path, mark);
-        }
-    }
-    return true;
-}
-
-/* From here on the new generation is what counts, whatever happens. */
-static bool
-finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
-{
-    g_autoptr(JsonObject) request = replication_payload_json(message, error);
-
-    if (request == NULL || !receive_work_long(receiver, close_images, error)
-        || !check_source(receiver, false, error)
-        || !receive_check_point(receiver, q_json_string(request, "point", ""), error)
-        || !replica_check_room(receiver->replica, receiver->set, error)) {
-        return false;
-    }
-    replica_complete(receiver->replica, q_json_int(request, "seq", 0),
-                     q_json_string(request, "generation", ""), q_json_int(request, "time", 0));
-    receiver->replica->next.position =
-        data_position_parse(q_json_string(request, "position", NULL));
-    if (receiver->in_place) {
-        replica_applied(receiver->replica); /* there is nothing beside it */
-        replica_mark(receiver->replica, receiver->set);
-    }
-    if (!replica_write(receiver->replica, error)) {
-        /* Which of the two is on disk decides at the next look; until then nothing is touched. */
-        g_clear_pointer(&receiver->replica, replica_record_free);
-        return false;
-    }
-    if (!receive_work_long(receiver, settle, error) || !receive_work_long(receiver, shed, error)
-        || !receive_work_long(receiver, receive_prune, error)
-        || (is_expected(receiver) && !replica_is_of_move(receiver->replica)
-            && !receive_work_long(receiver, count_changes, error))) {
-        return false;
-    }
-    bool is_same = !receiver->aside_is_more && !q_json_bool(request, "differed", true);
-    if (receiver->aside != NULL && is_same) {
-        /* The comparison has shown that it is equal to the new replica. */
-        diverged_discard(receiver->set, receiver->cfs, receiver->aside, NULL);
-    }
-    g_autoptr(JsonObject) answer = json_object_new();
-    return (receiver->session == NULL || receive_sync_begin(receiver, error))
-           && replication_send_json(receiver->stream, REPLICATION_OK, answer, error)
-           && (receiver->session == NULL || receive_sync_serve(receiver, error));
 }
 
 static bool
@@ -600,7 +510,7 @@ receive(Receiver *receiver, GError **error)
     for (;;) {
         g_auto(ReplicationMessage) message = { 0 };
 
-        if (!replication_receive(receiver->stream, &message, error)) {
+        if (!receive_next(receiver, &message, error)) {
             return false;
         }
         switch (message.kind) {
@@ -616,8 +526,13 @@ receive(Receiver *receiver, GError **error)
                 return false;
             }
             break;
+        case REPLICATION_TWIN:
+            if (!receive_twin(receiver, &message, error)) {
+                return false;
+            }
+            break;
         case REPLICATION_FINISH:
-            return finish(receiver, &message, error);
+            return receive_finish(receiver, &message, error);
         default:
             return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the source");
         }
@@ -630,7 +545,12 @@ static bool
 open_store(Receiver *receiver, GError **error)
 {
     receiver->cfs = cfs_client_connect("quorate-replica", error);
-    if (receiver->cfs == NULL || !check_source(receiver, true, error)
+    if (receiver->cfs != NULL && receiver->number != REPLICATION_MOVING
+        && left_is_noted(receiver->vmid)) {
+        /* The VM has just migrated away, and that task makes the disks here its replica. */
+        q_file_unlock(left_lock(receiver->vmid, LOCK_MS, NULL));
+    }
+    if (receiver->cfs == NULL || !receive_check_source(receiver, true, error)
         || (!receiver->arrived && !check_job(receiver, error))) {
         return false;
     }
@@ -646,7 +566,7 @@ open_store(Receiver *receiver, GError **error)
     zfs_cache_enable(receiver->number != REPLICATION_MOVING);
     /* Again, now that nobody else can promote it. */
     receiver->replica = replica_read(receiver->vmid, receiver->job);
-    return check_source(receiver, true, error);
+    return receive_check_source(receiver, true, error);
 }
 
 static void
@@ -687,7 +607,8 @@ remove_given_up(Receiver *receiver)
     int64_t end_ms = q_clock_mono_ms() + GIVEN_UP_MS;
     g_autoptr(GPtrArray) none = g_ptr_array_new();
 
-    while ((is_expected(receiver) || guest_running(receiver->vmid)) && q_clock_mono_ms() < end_ms) {
+    while ((receive_is_expected(receiver) || guest_running(receiver->vmid))
+           && q_clock_mono_ms() < end_ms) {
         g_usleep(LOOK_MS * 1000);
     }
     if (source_lives(receiver)) { /* else it is seen to later, with more patience */
@@ -730,6 +651,13 @@ written_volumes(const Receiver *receiver)
     return volids;
 }
 
+static void
+message_free(gpointer message)
+{
+    replication_message_clear(message);
+    g_free(message);
+}
+
 int
 replication_receive_main(const char *job, const char *source, GIOStream *connection)
 {
@@ -750,6 +678,7 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
     }
     zfs_cache_enable(false);
     g_autoptr(GPtrArray) written = written_volumes(&receiver);
+    g_queue_clear_full(&receiver.batch, message_free);
     g_ptr_array_unref(receiver.volumes); /* images are closed before their parts are dropped */
     if (!done && receiver.replica != NULL && replica_settle(receiver.replica, receiver.set, NULL)
         && g_error_matches(error, Q_ERROR, Q_ERROR_FULL) && receiver.number != REPLICATION_MOVING) {

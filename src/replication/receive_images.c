@@ -324,14 +324,14 @@ receive_prepare_images(Receiver *receiver, GError **error)
 /* Changes to a complete copy are written beside it. Applying them takes a step for each L2 table
  * that the file could have. With these clusters one covers 4 GiB, and a block still needs no data
  * of the backing file. */
-static bool
-make_changes_file(const Volume *volume, GError **error)
+bool
+receive_make_overlay(const Volume *volume, const char *path, GError **error)
 {
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, volume->size);
     const char *layout =
         volume->size >= WIDE_TABLES_FROM_BYTES ? "-ocluster_size=256k,extended_l2=on" : NULL;
     const char *const argv[] = { "qemu-img", "create",       "-q", "-f",         "qcow2",
-                                 "-F",       volume->format, "-b", volume->path, volume->changes,
+                                 "-F",       volume->format, "-b", volume->path, path,
                                  size,       layout,         NULL };
     QRunOptions options = { .timeout_ms = FORMAT_MS };
 
@@ -341,9 +341,9 @@ make_changes_file(const Volume *volume, GError **error)
 ReplicationImage *
 receive_open_image(const Receiver *receiver, Volume *volume, GError **error)
 {
-    bool beside = volume->known && !receiver->in_place;
+    bool beside = volume->known && !receiver->in_place && !receiver->resync;
 
-    if (volume->image == NULL && beside && !make_changes_file(volume, error)) {
+    if (volume->image == NULL && beside && !receive_make_overlay(volume, volume->changes, error)) {
         return NULL;
     }
     if (volume->image == NULL) {

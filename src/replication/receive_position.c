@@ -6,6 +6,7 @@
 #include "replication/orphan.h"
 #include "replication/own_disks.h"
 #include "replication/receive_priv.h"
+#include "replication/twins.h"
 #include "storage/core/chain.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -123,7 +124,7 @@ has_more_than_position(const Receiver *receiver, const Volume *volume)
     if (!volume->known || found->size_bytes > volume->size) {
         return true;
     }
-    if (volume->offered != NULL) {
+    if (volume->offered != NULL || volume->twins != NULL) {
         return false;
     }
     g_autoptr(GPtrArray) snapshots = storage_snapshots(receiver->set, volume->volid, NULL);
@@ -137,18 +138,21 @@ source_was_rolled_back(const Receiver *receiver, const Volume *volume)
 {
     const DiskEvent *rollback =
         disk_history_find(receiver->context.history, DISK_EVENT_ROLLBACK, NULL);
+    GPtrArray *offered = volume->twins != NULL ? volume->twins : volume->offered;
 
-    if (volume->offered == NULL || strcmp(receiver->replica->source, receiver->source) != 0
+    if (offered == NULL || strcmp(receiver->replica->source, receiver->source) != 0
         || (rollback != NULL && rollback->serial > receiver->replica->now.serial)) {
         return false;
     }
-    g_autoptr(GPtrArray) chain = storage_snapshots_and_points(receiver->set, volume->volid, NULL);
-    if (chain == NULL || chain_base(volume->offered, chain) < 0) {
+    g_autoptr(GPtrArray) chain =
+        twins_chain(receiver->set, receiver->vmid, volume->volid, NULL, NULL);
+    if (chain == NULL || chain_twin_base(offered, chain) < 0) {
         return false;
     }
     const StorageSnapshot *last = chain->pdata[chain->len - 1];
     g_autofree char *job = storage_point_job(last->name);
-    return g_strcmp0(job, receiver->job) == 0 && !chain_has(volume->offered, last);
+    bool is_confirmed = volume->twins == NULL || last->twin != NULL;
+    return g_strcmp0(job, receiver->job) == 0 && is_confirmed && !chain_has_twin(offered, last);
 }
 
 /* @extras: a greater size and snapshots count too, although they leave the position true */
@@ -207,6 +211,13 @@ may_overwrite(const Receiver *receiver, bool doubtful)
     return newest_target_action(receiver->history, target, doubtful, source) == TARGET_OVERWRITE
            || (!doubtful && data_compare(receiver->history, target, source) == DATA_UNKNOWN
                && is_known_ancestor(receiver));
+}
+
+bool
+receive_may_overwrite(const Receiver *receiver)
+{
+    return receiver->replica->state == REPLICA_IDLE
+           && may_overwrite(receiver, is_doubtful(receiver, true));
 }
 
 GPtrArray *

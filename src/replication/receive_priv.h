@@ -1,9 +1,11 @@
 #pragma once
+#include <sys/stat.h>
 #include "base/data_history.h"
 #include "replication/core/validity.h"
 #include "replication/image.h"
 #include "replication/store.h"
 #include "replication/stream.h"
+#include "replication/undo.h"
 
 /* The target's side of a run: receive.c talks with the source, receive_images.c prepares what the
  * volumes are written to, receive_snapshots.c takes those that come as snapshots. */
@@ -21,6 +23,12 @@ typedef struct {
     const char *declined;     /* why it comes as blocks though snapshots were offered */
     uint64_t unchecked_bytes; /* see q_space_is_due() */
     bool is_written;          /* in this run, and in place: there was no complete replica */
+    /* Of a synchronous job. */
+    GPtrArray *twins;   /* (nullable): the source's snapshots that a replica must have */
+    const char *base;   /* (nullable): the newest of them that has its twin here */
+    bool has_snapshots; /* all of the VM's */
+    struct stat noted;  /* its file before it was written; else all zero */
+    UndoFile *undo;     /* (nullable) */
 } Volume;
 
 typedef struct {
@@ -38,6 +46,8 @@ typedef struct {
     const char *sign;    /* that the source has left beside its disks, while we begin */
     char *session;       /* (nullable): of a synchronous job, whose writes follow the run */
     JsonObject *request; /* the first message, while we begin */
+    JsonObject *answer;  /* to a TWIN */
+    GQueue batch;        /* ReplicationMessage: read ahead */
     DataHistory *history;
     DataPosition aside_position;
     int64_t aside_time_s;
@@ -45,6 +55,7 @@ typedef struct {
     bool arrived;  /* the guest is on this node already */
     bool over;     /* nothing comes after the first word */
     bool in_place; /* a guest moves here: nobody needs the copy as it was before */
+    bool resync;   /* of a synchronous job: blocks are written in place, with an undo */
     bool is_other; /* the complete copy is not as it was left: no record of changes fits it */
     struct Arrival *arrival; /* the snapshot that comes right now */
 } Receiver;
@@ -65,10 +76,26 @@ bool receive_prepare_images(Receiver *receiver, GError **error);
  *  Returns: (transfer none) */
 ReplicationImage *receive_open_image(const Receiver *receiver, Volume *volume, GError **error);
 
+/** receive_make_overlay: an empty qcow2 file at @path, over the image of @volume. */
+bool receive_make_overlay(const Volume *volume, const char *path, GError **error);
+
+bool receive_is_expected(const Receiver *receiver); /* a migration to this node is recorded */
+bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
+
+/* receive_finish.c */
+bool receive_settle(Receiver *receiver, GError **error);
+bool receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **error);
+/** receive_drop_equal_aside: if the comparison has shown that it is equal to the new replica. */
+void receive_drop_equal_aside(Receiver *receiver);
+/** receive_count_changes: if the VM moves here, the node that it leaves has this generation too:
+ *  only changes go back. */
+void receive_count_changes(Receiver *receiver);
+
 /* receive_position.c, in the order of a run */
 /** receive_check_position: before anything is changed. Errors: Q_ERROR_CONFLICT: the copy on this
  *  node is newer than the source */
 bool receive_check_position(Receiver *receiver, GError **error);
+bool receive_may_overwrite(const Receiver *receiver); /* the complete copy, if there is one */
 /** receive_weigh_copy: the record gives up a copy that may not be overwritten.
  *  Returns: (transfer full) (nullable) (element-type utf8): its volumes that this run does not send
  */
@@ -90,8 +117,32 @@ bool receive_snapshot(Receiver *receiver, const ReplicationMessage *message, GEr
 bool receive_check_point(const Receiver *receiver, const char *point,
                          GError **error); /* all have it */
 /** receive_prune: when the new generation is in place: snapshots that the source has no more. */
-bool receive_prune(Receiver *receiver, GError **error);
+void receive_prune(Receiver *receiver);
+
+/* receive_resync.c, in the order of a run */
+bool receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GError **error);
+/** receive_needs_run: a session cannot begin before a run has brought the source's snapshots,
+ *  or removed a disk. */
+bool receive_needs_run(const Receiver *receiver);
+void receive_choose_twins(Receiver *receiver); /* volumes with a base come as blocks */
+bool receive_keep_previous(Receiver *receiver, GError **error);
+/** receive_answer_twins: (transfer full): by volume, the name of its base, or "" */
+JsonObject *receive_answer_twins(const Receiver *receiver);
+/** receive_next: the next message. What a write replaces has been saved. */
+bool receive_next(Receiver *receiver, ReplicationMessage *message, GError **error);
+bool receive_flush_images(Receiver *receiver, GError **error);
+bool receive_twin(Receiver *receiver, const ReplicationMessage *message, GError **error);
+bool receive_take_twin(StorageSet *set, const Volume *volume, const char *name, GError **error);
+/** receive_prune_twins: removes the points and the deleted snapshots of the VM, except @keep. */
+void receive_prune_twins(Receiver *receiver, const Volume *volume, const char *const *keep);
+/** receive_end_resync: the record has the new generation. @point: (nullable): its snapshot */
+void receive_end_resync(Receiver *receiver, const char *point);
 
 /* receive_sync.c */
+/** receive_is_mirrored: the guest's writes come among those of the copy, and follow it at once. */
+bool receive_is_mirrored(const Receiver *receiver);
+void receive_sync_note_images(Receiver *receiver);
+/** receive_sync_check_images: G9: they are still the files that were noted. */
+bool receive_sync_check_images(Receiver *receiver, GError **error);
 bool receive_sync_begin(Receiver *receiver, GError **error); /* when the run is applied */
 bool receive_sync_serve(Receiver *receiver, GError **error); /* until the session ends */

@@ -219,8 +219,8 @@ receive_check_point(const Receiver *receiver, const char *point, GError **error)
     return true;
 }
 
-bool
-receive_prune(Receiver *receiver, GError **error)
+void
+receive_prune(Receiver *receiver)
 {
     for (guint i = 0; i < receiver->volumes->len; i++) {
         const Volume *volume = receiver->volumes->pdata[i];
@@ -234,5 +234,4 @@ receive_prune(Receiver *receiver, GError **error)
             }
         }
     }
-    return true;
 }

@@ -1,24 +1,60 @@
-#include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 #include "replication/labels.h"
 #include "replication/receive_priv.h"
 #include "replication/receive_write.h"
+#include "replication/twins.h"
+#include "storage/zfs_cache.h"
+#include "sys/clock.h"
 
 /*
  * The target of a synchronous session. It writes to the replica in place, and acknowledges a write
  * only when that is durable (Y5). Unacknowledged writes are in flight for the guest, so any subset
  * of them leaves a state that a power cut could have left.
+ *
+ * Whatever may take longer than a write can wait is left to a second thread: the record, labels and
+ * snapshots. The source's TWIN asks for a "step", and is answered when that is done:
+ *
+ *   store     the record has the generation of the last MARK
+ *   take      the snapshot "name" of the volumes in "ids"
+ *   confirm   those are the twins of "ids", outside of "uncertain"; all but "keep" are pruned
+ *
+ * A second FINISH ends the session, and gives the replica the position of a migration's target.
  */
 
-enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 256 };
+enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 256, BUSY_POLL_MS = 2 };
 
 typedef struct {
+    Receiver *receiver;
     ReplicaWriter *writer;
-    struct stat *images; /* when the session began; all zero for one that has no path here */
+    uint64_t number;      /* of the last message */
+    JsonObject *handover; /* the second FINISH */
+
+    GThread *worker;
+    GAsyncQueue *tasks;   /* Task */
+    GAsyncQueue *answers; /* JsonObject */
+    guint unanswered;
 } Target;
+
+typedef struct {
+    Replica *record;     /* (nullable): a copy; the session changes the original */
+    JsonObject *request; /* (nullable): a TWIN. With neither, the worker ends */
+} Task;
+
+bool
+receive_is_mirrored(const Receiver *receiver)
+{
+    return receiver->session != NULL && receiver->resync;
+}
+
+void
+receive_sync_note_images(Receiver *receiver)
+{
+    for (guint i = 0; receiver->session != NULL && i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        stat(volume->path, &volume->noted);
+    }
+}
 
 bool
 receive_sync_begin(Receiver *receiver, GError **error)
@@ -35,29 +71,35 @@ receive_sync_begin(Receiver *receiver, GError **error)
                                volume->volid);
         }
     }
+    receive_sync_note_images(receiver);
     replica_begin_session(receiver->replica, receiver->session);
     return replica_write(receiver->replica, error);
 }
 
-/* G9: writes to a deleted image still succeed. */
+/* Writes to a deleted image still succeed. */
 static bool
-check_images(Receiver *receiver, const Target *targets, GError **error)
+is_replaced(const Volume *volume)
+{
+    struct stat now;
+
+    return S_ISREG(volume->noted.st_mode)
+           && (stat(volume->path, &now) != 0 || now.st_ino != volume->noted.st_ino
+               || now.st_dev != volume->noted.st_dev
+               || (strcmp(volume->format, "raw") == 0 && now.st_size < volume->noted.st_size));
+}
+
+bool
+receive_sync_check_images(Receiver *receiver, GError **error)
 {
     for (guint i = 0; i < receiver->volumes->len; i++) {
         const Volume *volume = receiver->volumes->pdata[i];
-        struct stat now;
 
-        if (S_ISREG(targets->images[i].st_mode)
-            && (stat(volume->path, &now) != 0 || now.st_ino != targets->images[i].st_ino
-                || now.st_dev != targets->images[i].st_dev
-                || (strcmp(volume->format, "raw") == 0
-                    && now.st_size < targets->images[i].st_size))) {
+        if (is_replaced(volume)) {
             replica_lose(receiver->replica, volume->volid);
             /* With a generation to build on, release 0.3.0 would refill it from its bitmap alone.
              */
             g_clear_pointer(&receiver->replica->now.id, g_free);
             replica_set_mark(receiver->replica, volume->volid, NULL);
-            replica_write(receiver->replica, NULL);
             return q_set_error(error, Q_ERROR_IO, "the replica of '%s' was deleted or replaced",
                                volume->volid);
         }
@@ -65,99 +107,245 @@ check_images(Receiver *receiver, const Target *targets, GError **error)
     return true;
 }
 
+/* ------------------------------------------------------------------ the second thread */
+
 static bool
-take_mark(Receiver *receiver, Target *targets, const ReplicationMessage *message, GError **error)
+confirm_twin(Receiver *receiver, const Volume *volume, JsonObject *request, GError **error)
 {
+    JsonObject *all = q_json_object(request, "uncertain");
+    g_autoptr(GArray) uncertain =
+        q_ranges_parse(all != NULL ? q_json_array(all, volume->volid) : NULL, error);
+    g_auto(GStrv) keep = g_strsplit(q_json_string(request, "keep", ""), " ", -1);
+    const char *id = q_json_string(q_json_object(request, "ids"), volume->volid, "");
+
+    if (uncertain == NULL
+        || !twins_add(receiver->set, receiver->vmid, volume->volid,
+                      q_json_string(request, "name", ""), id, uncertain, error)) {
+        return false;
+    }
+    receive_prune_twins(receiver, volume, (const char *const *)keep);
+    return true;
+}
+
+static bool
+take_step(Receiver *receiver, JsonObject *request, GError **error)
+{
+    JsonObject *ids = q_json_object(request, "ids");
+    bool takes = strcmp(q_json_string(request, "step", ""), "take") == 0;
+
+    for (guint i = 0; ids != NULL && i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (json_object_has_member(ids, volume->volid)
+            && !(takes ? receive_take_twin(receiver->set, volume,
+                                           q_json_string(request, "name", ""), error)
+                       : confirm_twin(receiver, volume, request, error))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The first task has the record with which the session began. */
+static gpointer
+work(gpointer data)
+{
+    const Target *target = data;
+    Receiver *receiver = target->receiver;
+    g_autofree Task *first = g_async_queue_pop(target->tasks);
+
+    copy_labels_write(first->record, receiver->set, first->record->now.volumes, NULL);
+    replica_record_free(first->record);
+    if (receive_is_mirrored(receiver)) {
+        receive_end_resync(receiver, NULL);
+        receive_drop_equal_aside(receiver);
+    }
+    for (;;) {
+        g_autofree Task *task = g_async_queue_pop(target->tasks);
+        g_autoptr(Replica) record = task->record;
+        g_autoptr(JsonObject) request = task->request;
+        g_autoptr(GError) error = NULL;
+
+        if (request == NULL) {
+            return NULL;
+        }
+        bool done =
+            record != NULL ? replica_write(record, &error) : take_step(receiver, request, &error);
+        g_async_queue_push(target->answers,
+                           done ? json_object_new() : q_json_with_string("error", error->message));
+    }
+}
+
+static void
+add_task(Target *target, bool with_record, JsonObject *request)
+{
+    g_autofree char *text = with_record ? replica_text(target->receiver->replica) : NULL;
+    Task task = { text != NULL ? replica_parse(text, NULL) : NULL, request };
+
+    target->unanswered += request != NULL;
+    g_async_queue_push(target->tasks, g_memdup2(&task, sizeof task));
+}
+
+/* ------------------------------------------------------------------ messages */
+
+/* A source of an earlier release takes the acknowledgement for the proof that it is stored. */
+static bool
+take_mark(Target *target, const ReplicationMessage *message, GError **error)
+{
+    Receiver *receiver = target->receiver;
     const char *generation = message->length > 0 ? g_bytes_get_data(message->payload, NULL) : NULL;
 
-    if (!check_images(receiver, targets, error)
-        || (generation != NULL && !replica_writer_flush(targets->writer, error))) {
+    if (!receive_sync_check_images(receiver, error)
+        || (generation != NULL && !replica_writer_flush(target->writer, error))) {
         return false;
     }
     receiver->replica->now.position.tick =
         MAX(receiver->replica->now.position.tick, message->volume);
     replica_advance(receiver->replica, generation, (int64_t)message->offset);
-    return generation == NULL || replica_write(receiver->replica, error);
+    return generation == NULL || receiver->resync || replica_write(receiver->replica, error);
 }
 
-/* All writes that have arrived share one flush. @number: (inout): of the last message */
 static bool
-take_batch(Receiver *receiver, Target *targets, uint64_t *number, GError **error)
+take_request(Target *target, const ReplicationMessage *message, GError **error)
 {
-    uint64_t bytes = 0, last = *number + BATCH_MESSAGES;
+    g_autoptr(JsonObject) request = replication_payload_json(message, error);
 
-    if (!replication_stream_wait(receiver->stream, REPLICATION_SILENCE_S * 1000)) {
-        return q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
+    if (request == NULL || !replica_writer_flush(target->writer, error)) {
+        return false;
+    }
+    if (message->kind == REPLICATION_FINISH) {
+        target->handover = g_steal_pointer(&request);
+        return true;
+    }
+    bool stores = strcmp(q_json_string(request, "step", ""), "store") == 0;
+    add_task(target, stores, g_steal_pointer(&request));
+    return true;
+}
+
+static bool
+take_message(Target *target, const ReplicationMessage *message, GError **error)
+{
+    switch (message->kind) {
+    case REPLICATION_DATA:
+    case REPLICATION_ZERO:
+        return replica_writer_write(target->writer, message, error);
+    case REPLICATION_MARK:
+        return take_mark(target, message, error);
+    case REPLICATION_TWIN:
+    case REPLICATION_FINISH:
+        return take_request(target, message, error);
+    default:
+        return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the source");
+    }
+}
+
+/* Sends the answers of the second thread meanwhile. */
+static bool
+wait_for_message(Target *target, GError **error)
+{
+    ReplicationStream *stream = target->receiver->stream;
+    int64_t end_ms = q_clock_mono_ms() + (REPLICATION_SILENCE_S * (int64_t)1000);
+
+    do {
+        g_autoptr(JsonObject) answer =
+            target->unanswered > 0 ? g_async_queue_try_pop(target->answers) : NULL;
+
+        target->unanswered -= answer != NULL;
+        if (answer != NULL && !replication_send_json(stream, REPLICATION_OK, answer, error)) {
+            return false;
+        }
+        if (replication_stream_wait(stream, target->unanswered > 0 ? BUSY_POLL_MS : 1000)) {
+            return true;
+        }
+    } while (q_clock_mono_ms() < end_ms);
+    return q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
+}
+
+/* All writes that have arrived share one flush. */
+static bool
+take_batch(Target *target, GError **error)
+{
+    ReplicationStream *stream = target->receiver->stream;
+    uint64_t bytes = 0, last = target->number + BATCH_MESSAGES;
+
+    if (!wait_for_message(target, error)) {
+        return false;
     }
     do {
         g_auto(ReplicationMessage) message = { 0 };
 
-        if (!replication_receive(receiver->stream, &message, error)) {
-            return false;
-        }
-        bool is_write = message.kind == REPLICATION_DATA || message.kind == REPLICATION_ZERO;
-        if (!is_write && message.kind != REPLICATION_MARK) {
-            return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the source");
-        }
-        if (!(is_write ? replica_writer_write(targets->writer, &message, error)
-                       : take_mark(receiver, targets, &message, error))) {
+        if (!replication_receive(stream, &message, error)
+            || !take_message(target, &message, error)) {
             return false;
         }
         bytes += message.length;
-    } while (++*number < last && bytes < BATCH_BYTES
-             && replication_stream_wait(receiver->stream, 0));
-    return replica_writer_flush(targets->writer, error)
-           && replication_send(receiver->stream, REPLICATION_ACKNOWLEDGE, 0, *number, 0, NULL,
-                               error);
+    } while (++target->number < last && bytes < BATCH_BYTES && target->handover == NULL
+             && replication_stream_wait(stream, 0));
+    return replica_writer_flush(target->writer, error)
+           && replication_send(stream, REPLICATION_ACKNOWLEDGE, 0, target->number, 0, NULL, error);
 }
 
-typedef struct {
-    Replica *record; /* a copy: the session changes the original */
-    StorageSet *set;
-} Labelling;
+/* ------------------------------------------------------------------ the session */
 
-/* In a thread, because ZFS may take longer than the guest's writes can wait. */
-static gpointer
-write_labels(gpointer data)
+/* After a failure the record stays as after a crash. */
+static bool
+end_session(Receiver *receiver, JsonObject *handover, GError **error)
 {
-    const Labelling *labelling = data;
+    Replica *replica = receiver->replica;
+    bool synced = true;
 
-    copy_labels_write(labelling->record, labelling->set, labelling->record->now.volumes, NULL);
-    return NULL;
+    if (!receive_sync_check_images(receiver, error)) {
+        replica_write(replica, NULL);
+        return false;
+    }
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        g_clear_pointer(&volume->image, replication_image_close);
+        synced = replication_image_sync(volume->path, synced ? error : NULL) && synced;
+    }
+    if (!synced) {
+        return false;
+    }
+    if (handover != NULL) {
+        replica_advance(replica, q_json_string(handover, "generation", ""),
+                        q_json_int(handover, "time", 0));
+        replica->now.position = data_position_parse(q_json_string(handover, "position", NULL));
+    }
+    replica_end_session(replica);
+    replica_mark(replica, receiver->set);
+    return replica_write(replica, error);
 }
 
 bool
 receive_sync_serve(Receiver *receiver, GError **error)
 {
-    g_autofree struct stat *images = g_new0(struct stat, receiver->volumes->len);
-    Target *targets = &(Target){ replica_writer_new(receiver->volumes), images };
+    Target target = { .receiver = receiver,
+                      .writer = replica_writer_new(receiver->volumes),
+                      .tasks = g_async_queue_new(),
+                      .answers = g_async_queue_new_full((GDestroyNotify)json_object_unref) };
+    g_autoptr(JsonObject) answer = json_object_new();
     g_autoptr(GError) cause = NULL;
-    uint64_t number = 0;
-    bool synced = true;
 
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        stat(((Volume *)receiver->volumes->pdata[i])->path, &targets->images[i]);
+    zfs_cache_enable(false);
+    add_task(&target, true, NULL);
+    target.worker = g_thread_new("slow work", work, &target);
+    while (target.handover == NULL && take_batch(&target, &cause)) {
     }
-    g_autofree char *text = replica_text(receiver->replica);
-    g_autoptr(Replica) labelled = replica_parse(text, NULL);
-    Labelling labelling = { labelled, receiver->set };
-    GThread *thread = g_thread_new("labels", write_labels, &labelling);
-    while (take_batch(receiver, targets, &number, &cause)) {
+    add_task(&target, false, NULL);
+    g_thread_join(target.worker);
+    g_async_queue_unref(target.tasks);
+    g_async_queue_unref(target.answers);
+    replica_writer_free(target.writer);
+    g_autoptr(JsonObject) handover = target.handover;
+    if (cause != NULL) {
+        end_session(receiver, NULL, NULL);
+        /* The source ends a session by closing the stream. */
+        return cause->code == Q_ERROR_UNREACHABLE || q_propagate_error(error, &cause);
     }
-    g_thread_join(thread);
-    check_images(receiver, targets, NULL);
-    replica_writer_free(targets->writer);
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        Volume *volume = receiver->volumes->pdata[i];
-
-        g_clear_pointer(&volume->image, replication_image_close);
-        synced = replication_image_sync(volume->path, NULL) && synced;
+    if (!end_session(receiver, handover, error)) {
+        return false;
     }
-    if (synced) { /* else the record stays as after a crash */
-        replica_end_session(receiver->replica);
-        replica_mark(receiver->replica, receiver->set);
-        replica_write(receiver->replica, NULL);
-    }
-    /* The source ends a session by closing the stream. */
-    return cause->code == Q_ERROR_UNREACHABLE || q_propagate_error(error, &cause);
+    receive_count_changes(receiver);
+    return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }

@@ -293,7 +293,8 @@ run_ask_target(Run *run, GError **error)
             return false;
         }
         json_array_add_object_element(rows, row);
-        if (run->chains != NULL && !run_offer_snapshots(run, i, row, error)) {
+        if ((run->chains != NULL && !run_offer_snapshots(run, i, row, error))
+            || (run->resyncs && !run_offer_twins(run, i, row, error))) {
             return false;
         }
     }
@@ -308,9 +309,11 @@ run_ask_target(Run *run, GError **error)
     json_object_set_boolean_member(request, "in-place", run->in_place);
     json_object_set_int_member(request, "serial", run->serial);
     q_json_set_optional(request, "session", run->run->session);
+    json_object_set_boolean_member(request, "resync", run->resyncs);
+    json_object_set_boolean_member(request, "may-need-run", run->may_need_run);
     run->begun = ask_with_sign(run, request, error);
-    if (run->begun == NULL) {
-        return false;
+    if (run->begun == NULL || json_object_has_member(run->begun, "needs-run")) {
+        return run->begun != NULL;
     }
     if (q_json_string(run->begun, "diverged", NULL) != NULL) {
         run_sayf(run, "node '%s' had disks of its own: set aside there as %s", run->job->target,
@@ -367,7 +370,8 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
     ReplicationMethod method = REPLICATION_COMPARE;
     ReplicationFigures figures = { 0 };
     g_autoptr(GError) failed = NULL;
-    bool has_base = agree_on(run, n, REPLICATION_INCREMENT) == REPLICATION_INCREMENT;
+    bool has_base =
+        !run->lacks_base && agree_on(run, n, REPLICATION_INCREMENT) == REPLICATION_INCREMENT;
     ReplicationImage *image = replication_capture_open(capture, n, has_base, &method, &failed);
 
     if (failed == NULL && !run_repair_blocks(run, capture, n, image, error)) {
@@ -381,9 +385,12 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
         return true;
     }
     method = agree_on(run, n, method);
+    bool scans = method == REPLICATION_COMPARE && run->run->session != NULL
+                 && run_twin_base(run, volid) != NULL;
     if (!run->in_place && !run->goes_on) {
         run_sayf(run, "%s '%s' (%s%s%s)",
                  method == REPLICATION_INCREMENT ? "incremental sync"
+                 : scans                         ? "checking the changes of"
                  : method == REPLICATION_COMPARE ? "comparing"
                                                  : "full sync",
                  volid, method == REPLICATION_INCREMENT ? run->base : "",
@@ -393,31 +400,37 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
         !run->in_place && !run->goes_on ? replication_progress_new(
             run->file->config, volid, run->run->moving ? run_say : run_tell, run)
                                         : NULL;
-    run->reads_all = method != REPLICATION_INCREMENT;
+    run->reads_all = method != REPLICATION_INCREMENT && run_twin_base(run, volid) == NULL;
     figures.progress = progress;
     if (run->changed_regions == NULL) {
         run->changed_regions = g_hash_table_new(NULL, NULL);
     }
-    ReplicationHints hints = { replication_capture_changed_bytes(capture, n),
-                               run->changed_regions };
+    g_autoptr(GArray) only = scans ? run_scan_twins(run, n, error) : NULL;
+    if (scans && only == NULL) {
+        return false;
+    }
+    ReplicationHints hints = { replication_capture_changed_bytes(capture, n), run->changed_regions,
+                               only };
     if (!replication_transfer(run->stream, n, image, method, &hints, &figures, error)) {
         return q_prefix_error(error, "volume '%s': ", volid);
     }
     run->figures.changed_bytes += figures.changed_bytes;
     run->figures.looked_bytes += figures.looked_bytes;
-    run->method = worse(run->method, method_names[method]);
+    run->method = worse(run->method, method_names[scans ? REPLICATION_INCREMENT : method]);
     return true;
 }
 
 static bool
 send_volume(Run *run, ReplicationCapture *capture, guint n, GError **error)
 {
-    ReplicationMethod method;
+    ReplicationMethod method = REPLICATION_INCREMENT;
 
     if (run->chains == NULL || !g_hash_table_contains(run->chains, run->volumes->pdata[n])) {
         return send_blocks(run, capture, n, error);
     }
-    if (!run_send_snapshots(run, n, &method, error)) {
+    if (!(run_twin_base(run, run->volumes->pdata[n]) != NULL
+              ? run_send_twins(run, n, error)
+              : run_send_snapshots(run, n, &method, error))) {
         return false;
     }
     run->method = worse(run->method, method_names[method]);
@@ -611,6 +624,7 @@ work(Run *run, GError **error)
         return false;
     }
     say_start(run);
+    run->resyncs = run->job->sync;
     if (!run_repair_begin(run, error)) {
         return false;
     }
@@ -665,14 +679,20 @@ run_record(Run *run, GError **error)
     return replication_change_state(run->job->id, note_end, run, error);
 }
 
-static void
-open_log(Run *run)
+bool
+run_begin(Run *run, GError **error)
 {
-    g_autofree char *path = replication_log_path(run->job->id);
+    g_autofree char *path = replication_log_path(run->job->id), *id = g_uuid_string_random();
 
+    run->generation = g_strndup(id, strcspn(id, "-"));
+    replication_read_state(run->job->id, &run->state);
+    if (!replication_change_state(run->job->id, note_begin, run, error)) {
+        return false;
+    }
     if (q_file_make_dir(REPLICATION_LOG_DIR, 0755, NULL)) {
         run->log = fopen(path, run->run->continues ? "ae" : "we");
     }
+    return true;
 }
 
 /* A migration has somebody who watches over it. */
@@ -749,19 +769,15 @@ replication_run(const ReplicationRun *request, GError **error)
     g_autoptr(Operation) operation =
         request->moving ? NULL : operation_begin(&call, OPERATION_REPLICATE, error);
     g_autoptr(GError) failed = NULL;
-    g_autofree char *id = g_uuid_string_random();
     GuestProcess before;
 
     if (operation == NULL && !request->moving) {
         return false;
     }
     guest_process(request->job->vmid, &before);
-    run.generation = g_strndup(id, strcspn(id, "-"));
-    replication_read_state(request->job->id, &run.state);
-    if (!replication_change_state(request->job->id, note_begin, &run, error)) {
+    if (!run_begin(&run, error)) {
         return false;
     }
-    open_log(&run);
     run_sayf(&run, "start replication job");
     if (work_watched(&run, &failed)) {
         if (request->job->remove_job != NULL) {

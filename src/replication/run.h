@@ -1,5 +1,6 @@
 #pragma once
 #include <gio/gio.h>
+#include "base/data_position.h"
 #include "cfs/client.h"
 #include "guest/migrate/pace.h"
 #include "guest/operation/operation.h"
@@ -25,8 +26,8 @@ typedef struct {
     GCancellable *cancel;    /* (nullable) */
     uint64_t *changed_bytes; /* (out) (optional) */
     /* Of a synchronous job. */
-    bool as_blocks; /* no storage snapshots: the target has them, and QEMU has a dirty bitmap */
-    bool continues; /* the job's log is appended to */
+    bool as_blocks;      /* no storage snapshots are sent */
+    bool continues;      /* the job's log is appended to */
     const char *session; /* (nullable): the stream stays open for the guest's writes */
 } ReplicationRun;
 
@@ -39,6 +40,11 @@ typedef struct {
  * Errors: Q_ERROR_BUSY: another run or a migration of the guest is under way (nothing is recorded)
  */
 bool replication_run(const ReplicationRun *run, GError **error);
+
+/** replication_reserve_position: for the target of the VM's live migration.
+ *  @position: (inout): the one that its disks have if the migration is aborted */
+bool replication_reserve_position(CfsClient *cfs, uint32_t vmid, DataPosition *position,
+                                  GError **error);
 
 GuestCall replication_call(CfsClient *cfs,
                            uint32_t vmid); /* for background work, which only logs */

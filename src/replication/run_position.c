@@ -180,15 +180,22 @@ run_follow_position(Run *run, GError **error)
     if (!run->is_written || !run->run->moving || !q_json_bool(run->begun, "positions", false)) {
         return true;
     }
-    g_autoptr(GPtrArray) migs = cfs_migs(run->run->cfs, run->job->vmid, NULL, error);
+    return replication_reserve_position(run->run->cfs, run->job->vmid, &run->position, error);
+}
+
+bool
+replication_reserve_position(CfsClient *cfs, uint32_t vmid, DataPosition *position, GError **error)
+{
+    g_autoptr(GPtrArray) migs = cfs_migs(cfs, vmid, NULL, error);
+
     if (migs == NULL || migs->len == 0) {
         return migs != NULL && q_set_error(error, Q_ERROR_CONFLICT, "the migration was aborted");
     }
-    Reservation reservation = { ((CfsMig *)migs->pdata[0])->id, run->position };
-    if (!guest_branches_update(run->run->cfs, run->job->vmid, reserve, &reservation, error)) {
+    Reservation reservation = { ((CfsMig *)migs->pdata[0])->id, *position };
+    if (!guest_branches_update(cfs, vmid, reserve, &reservation, error)) {
         return false;
     }
-    run->position = reservation.position;
+    *position = reservation.position;
     return true;
 }
 

@@ -33,13 +33,16 @@ typedef struct {
     GHashTable *changed_regions; /* (nullable): see ReplicationHints */
     Verification *verification;  /* (nullable): what this run repairs */
     FILE *log;
-    int64_t told_ms; /* monotonic: when its progress was noted last; 0: never */
-    bool reads_all;  /* of the volume that goes now */
-    bool froze;      /* the guest's agent, if it runs, was asked to */
-    bool quiesced;   /* and did */
-    bool uncaptured; /* it has failed for not getting hold of the guest's disks */
-    bool in_place;   /* the target writes over what it has: nobody needs it any more */
-    bool goes_on;    /* the target has what this run itself has sent: only changes go */
+    int64_t told_ms;   /* monotonic: when its progress was noted last; 0: never */
+    bool reads_all;    /* of the volume that goes now */
+    bool froze;        /* the guest's agent, if it runs, was asked to */
+    bool quiesced;     /* and did */
+    bool uncaptured;   /* it has failed for not getting hold of the guest's disks */
+    bool in_place;     /* the target writes over what it has: nobody needs it any more */
+    bool goes_on;      /* the target has what this run itself has sent: only changes go */
+    bool resyncs;      /* of a synchronous job: the target writes in place, and knows twins */
+    bool lacks_base;   /* the capture counts changes from another generation than the target has */
+    bool may_need_run; /* a session's target may ask for an ordinary run first */
     /* run_position.c */
     DataPosition position; /* of the source; after the capture, the one that the replica gets */
     bool is_tracked;       /* the VM has positions */
@@ -57,6 +60,8 @@ void run_sayf(Run *run, const char *format, ...) G_GNUC_PRINTF(2, 3);
 void run_tell(const char *line, gpointer run);
 const char *run_name_there(const Run *run, const char *volid);
 
+/** run_begin: names its generation, notes it in the job's state, and opens the log. */
+bool run_begin(Run *run, GError **error);
 bool run_find_volumes(Run *run, GError **error);
 bool run_ask_target(Run *run, GError **error); /* opens the stream */
 ReplicationAsk run_capture_ask(Run *run);
@@ -83,6 +88,13 @@ const DamagedVolume *run_damage(const Run *run, guint n); /* (nullable) */
 bool run_repair_blocks(Run *run, ReplicationCapture *capture, guint n, ReplicationImage *image,
                        GError **error);
 void run_repair_end(Run *run); /* when the target has the new generation */
+
+/* run_twins.c */
+bool run_offer_twins(const Run *run, guint n, JsonObject *row, GError **error);
+const char *run_twin_base(const Run *run, const char *volid); /* (nullable): by the answer */
+/** run_scan_twins: (transfer full): where volume @n may differ from its replica by now. */
+GArray *run_scan_twins(Run *run, guint n, GError **error);
+bool run_send_twins(Run *run, guint n, GError **error); /* the snapshots up to the run's point */
 
 /* run_snapshots.c: volumes that go as the snapshots of their storage, in the order of a run */
 bool run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error);

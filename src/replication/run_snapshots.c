@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "replication/points.h"
 #include "replication/run_priv.h"
+#include "replication/twins.h"
 #include "replication/volumes.h"
 #include "storage/core/chain.h"
 #include "storage/pump.h"
@@ -26,7 +27,7 @@ run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error)
     if (kind == NULL) {
         return true;
     }
-    g_autoptr(GPtrArray) chain = storage_snapshots_and_points(run->set, volid, error);
+    g_autoptr(GPtrArray) chain = twins_chain(run->set, run->job->vmid, volid, NULL, error);
     /* A disk without any that moves gains nothing, and may have a copy there to go on from. */
     if (chain != NULL && (chain->len > 0 || !run->run->moving)) {
         if (run_damage(run, n) != NULL) {
@@ -73,7 +74,18 @@ may_remove(const Run *run, const char *snapshot)
     return jobs != NULL && replication_jobs_find(jobs, job) == NULL;
 }
 
-/* Points that never arrived. @taken: gets all snapshots that were here. */
+/* Its session replaces such a point every few minutes. */
+static bool
+is_of_sync_job(const Run *run, const char *snapshot)
+{
+    g_autofree char *id = storage_point_job(snapshot);
+    g_autoptr(GPtrArray) jobs = id != NULL ? replication_read_jobs(run->run->cfs, NULL) : NULL;
+    const ReplicationJob *job = jobs != NULL ? replication_jobs_find(jobs, id) : NULL;
+
+    return job != NULL && job->sync;
+}
+
+/* Points that never arrived. @theirs: NULL for twins. @taken: gets all snapshots that were here. */
 static bool
 remove_stale(Run *run, const char *volid, GPtrArray *theirs, GPtrArray *taken, GError **error)
 {
@@ -84,8 +96,10 @@ remove_stale(Run *run, const char *volid, GPtrArray *theirs, GPtrArray *taken, G
     }
     for (guint i = 0; i < ours->len; i++) {
         const StorageSnapshot *snapshot = ours->pdata[i];
+        bool has_arrived = theirs != NULL ? chain_has(theirs, snapshot)
+                                          : strcmp(snapshot->name, run_twin_base(run, volid)) == 0;
 
-        if (!chain_has(theirs, snapshot) && may_remove(run, snapshot->name)
+        if (!has_arrived && may_remove(run, snapshot->name)
             && points_remove(run->set, volid, snapshot->name)) {
             run_sayf(run, "delete stale replication snapshot '%s' on %s", snapshot->name, volid);
         }
@@ -106,7 +120,15 @@ run_agree_on_snapshots(Run *run, GError **error)
         JsonArray *rows = answers != NULL ? q_json_array(answers, there) : NULL;
         const char *why = answers != NULL ? q_json_string(answers, there, "") : "upgrade it";
         g_autoptr(GPtrArray) theirs = chain_parse(rows, error);
+        const char *twin = run_twin_base(run, volid);
 
+        if (twin != NULL) {
+            g_hash_table_insert(run->chains, volid, g_steal_pointer(&theirs));
+            if (!remove_stale(run, volid, NULL, taken, error)) {
+                return false;
+            }
+            continue;
+        }
         if (theirs == NULL
             || !(rows != NULL ? remove_stale(run, volid, theirs, taken, error)
                               : go_without(run, volid, why, error))) {
@@ -224,8 +246,9 @@ run_send_snapshots(Run *run, guint n, ReplicationMethod *method, GError **error)
     for (guint i = (guint)(base + 1); i < ours->len && g_strcmp0(sending.base, run->point) != 0;
          i++) {
         sending.snapshot = ((StorageSnapshot *)ours->pdata[i])->name;
-        if (run_damage(run, n) != NULL && strcmp(sending.snapshot, run->point) != 0
-            && may_remove(run, sending.snapshot)) {
+        if (strcmp(sending.snapshot, run->point) != 0
+            && (is_of_sync_job(run, sending.snapshot)
+                || (run_damage(run, n) != NULL && may_remove(run, sending.snapshot)))) {
             continue;
         }
         if (!send_snapshot(&sending, error)) {

@@ -142,6 +142,18 @@ any_moved(GPtrArray *jobs, const Turn *turn)
     return false;
 }
 
+bool
+replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autoptr(GArray) here = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, error);
+    Turn turn = { cfs_client_node(cfs), g_array_append_val(here, vmid) };
+
+    return jobs != NULL
+           && (!any_moved(jobs, &turn)
+               || cfs_modify(cfs, REPLICATION_CFG, turn_round, &turn, error));
+}
+
 /* ------------------------------------------------------------------ what is due */
 
 static void
@@ -641,6 +653,7 @@ replication_schedule_new(void)
     schedule->requested = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     schedule->house_ms = q_clock_mono_ms(); /* the first look after a while */
     schedule->inspection = inspection_new();
+    sync_schedule_listen();
     on_tick(schedule);
     on_watch(schedule);
     return schedule;

@@ -16,6 +16,8 @@
 #include "replication/own_disks.h"
 #include "replication/points.h"
 #include "replication/stale.h"
+#include "replication/twins.h"
+#include "replication/undo.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -307,6 +309,9 @@ settle_volume(const Replica *replica, StorageSet *set, const char *volid, bool *
 {
     const char *point = replica_staged(replica, volid);
 
+    if (replica_needs_undo(replica, volid)) {
+        return undo_apply(replica, set, volid, there, error);
+    }
     if (replica_duty(replica) == REPLICA_DROP_PARTS) {
         return point != NULL ? storage_stage_drop(set, volid, error)
                              : drop_volume(set, volid, error);
@@ -375,6 +380,26 @@ keep_mark(JsonObject *old, const char *volid, JsonNode *mark, gpointer marks)
     json_object_set_member(marks, volid, json_node_copy(mark));
 }
 
+/* The record comes first: until it is written, the undo may be applied again. */
+static bool
+end_undo(Replica *replica, StorageSet *set, GError **error)
+{
+    g_autoptr(GPtrArray) volids = g_ptr_array_ref(replica->undo);
+
+    replica_dropped(replica);
+    replica_mark(replica, set);
+    if (replica->now.position.branch != 0) {
+        copy_labels_write(replica, set, replica->now.volumes, NULL);
+    }
+    if (!replica_write(replica, error)) {
+        return false;
+    }
+    for (guint i = 0; i < volids->len; i++) {
+        undo_discard(set, replica->job, volids->pdata[i]);
+    }
+    return true;
+}
+
 static bool
 settle(Replica *replica, StorageSet *set, bool labels, GError **error)
 {
@@ -410,6 +435,8 @@ settle(Replica *replica, StorageSet *set, bool labels, GError **error)
                                               : json_object_get_size(replica->labels) > 0) {
             copy_labels_write(replica, set, replica->now.volumes, points);
         }
+    } else if (replica->undo != NULL) {
+        return end_undo(replica, set, error);
     } else {
         replica_dropped(replica);
     }
@@ -458,7 +485,11 @@ free_copy(const Replica *replica, const char *volid, StorageSet *set, CfsClient 
           GError **error)
 {
     g_autoptr(GError) cause = NULL;
+    g_autofree char *undo = undo_path(set, volid, NULL);
 
+    if (undo != NULL) {
+        unlink(undo); /* left by a receiver that died just after a resynchronization */
+    }
     if (is_guests_own(replica, volid, set, cfs)
         || guest_free_volume(set, cfs, replica->vmid, volid, &cause)
         || cause->code == Q_ERROR_NOT_FOUND) {
@@ -514,6 +545,7 @@ replica_remove(Replica *replica, StorageSet *set, CfsClient *cfs, GError **error
         return false;
     }
     replica_forget(replica->vmid, replica->job);
+    twins_forget(replica->vmid);
     return true;
 }
 

@@ -25,6 +25,7 @@ struct ReplicationStream {
     int64_t sent_ms;
     uint64_t limit_bytes_s, limited_bytes;
     int64_t limited_since_ms;
+    ReplicationSink sink; /* of a diverted stream */
 };
 
 void
@@ -45,13 +46,36 @@ replication_stream_of(GIOStream *whole)
     return stream;
 }
 
+ReplicationStream *
+replication_stream_divert(ReplicationStream *stream, ReplicationSink sink)
+{
+    ReplicationStream *diverted = replication_stream_of(g_object_ref(stream->whole));
+
+    diverted->sink = sink;
+    g_set_object(&diverted->cancel, stream->cancel);
+    replication_stream_limit(diverted, stream->limit_bytes_s);
+    replication_stream_limit(stream, 0);
+    return diverted;
+}
+
+void
+replication_stream_begin_read(ReplicationStream *stream, uint32_t volume, uint64_t offset,
+                              uint64_t end)
+{
+    if (stream->sink.begin_read != NULL) {
+        stream->sink.begin_read(volume, offset, end, stream->sink.data);
+    }
+}
+
 void
 replication_stream_free(ReplicationStream *stream)
 {
     if (stream != NULL) {
         g_cancellable_disconnect(stream->cancel, stream->hang_up);
         /* Who was cancelled does not wait for a good-bye either. */
-        g_io_stream_close(stream->whole, stream->cancel, NULL);
+        if (stream->sink.send == NULL) {
+            g_io_stream_close(stream->whole, stream->cancel, NULL);
+        }
         g_object_unref(stream->whole);
         g_clear_object(&stream->cancel);
         g_free(stream);
@@ -181,6 +205,19 @@ prefer_complaint(ReplicationStream *stream, GError **error)
     }
 }
 
+static bool
+send_diverted(ReplicationStream *stream, const ReplicationMessage *head, const void *payload,
+              GError **error)
+{
+    if (!stream->sink.send(head, payload, stream->sink.data)) {
+        q_set_error(error, Q_ERROR_UNREACHABLE, "the connection to the other node has ended");
+        prefer_complaint(stream, error);
+        return false;
+    }
+    keep_limit(stream, HEAD_BYTES + (payload != NULL ? head->length : 0));
+    return true;
+}
+
 bool
 replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t volume, uint64_t offset,
                  uint64_t length, const void *payload, GError **error)
@@ -189,6 +226,10 @@ replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t volum
     size_t joined = payload != NULL && length <= sizeof head - HEAD_BYTES ? length : 0;
     g_autoptr(GError) cause = NULL;
 
+    if (stream->sink.send != NULL) {
+        return send_diverted(stream, &(ReplicationMessage){ kind, volume, offset, length }, payload,
+                             error);
+    }
     put(head, kind, 4);
     put(head + 4, volume, 4);
     put(head + 8, offset, 8);
@@ -203,7 +244,8 @@ replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t volum
                                           &cause))) {
         q_set_error(error, code_of(cause), "the other node has closed the connection: %s",
                     cause->message);
-        bool of_source = kind < REPLICATION_OK || kind == REPLICATION_SNAPSHOT;
+        bool of_source =
+            kind < REPLICATION_OK || kind == REPLICATION_SNAPSHOT || kind == REPLICATION_TWIN;
         if (of_source && error != NULL && code_of(cause) != Q_ERROR_TIMEOUT) {
             prefer_complaint(stream, error);
         }
@@ -275,7 +317,7 @@ replication_receive(ReplicationStream *stream, ReplicationMessage *message, GErr
                                      .volume = (uint32_t)take(head + 4, 4),
                                      .offset = take(head + 8, 8),
                                      .length = take(head + 16, 8) };
-    if (message->kind < REPLICATION_BEGIN || message->kind > REPLICATION_ACKNOWLEDGE
+    if (message->kind < REPLICATION_BEGIN || message->kind > REPLICATION_TWIN
         || (has_payload(message->kind) && message->length > REPLICATION_PAYLOAD_MAX)) {
         return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the other node");
     }
@@ -345,7 +387,8 @@ replication_answer_json(ReplicationStream *stream, GError **error)
 }
 
 bool
-replication_acknowledgement(ReplicationStream *stream, uint64_t *number, GError **error)
+replication_acknowledgement(ReplicationStream *stream, uint64_t *number, JsonObject **answer,
+                            GError **error)
 {
     g_auto(ReplicationMessage) message = { 0 };
 
@@ -354,6 +397,10 @@ replication_acknowledgement(ReplicationStream *stream, uint64_t *number, GError 
     }
     if (message.kind == REPLICATION_FAILED) {
         return take_complaint(&message, error);
+    }
+    if (message.kind == REPLICATION_OK) {
+        *answer = replication_payload_json(&message, error);
+        return *answer != NULL;
     }
     *number = message.offset;
     return message.kind == REPLICATION_ACKNOWLEDGE

@@ -29,6 +29,10 @@ typedef enum {
     REPLICATION_MARK, /* from the source. Offset: its time; payload: a new generation, or empty;
                          volume: the tick of its position */
     REPLICATION_ACKNOWLEDGE, /* from the target. Offset: the last message on disk; no payload */
+    /* From the source, if the target has accepted "resync"; JSON, and answered by an OK. Before
+     * FINISH: volume, and name and id of a twin snapshot to take; without a name, it asks for the
+     * changes since the base. In a session it is numbered: see receive_sync.c. */
+    REPLICATION_TWIN,
 } ReplicationKind;
 
 enum {
@@ -50,6 +54,21 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(ReplicationMessage, replication_message_clear)
 ReplicationStream *replication_stream_of(GIOStream *stream); /* (transfer full) @stream */
 void replication_stream_free(ReplicationStream *stream);     /* closes it */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationStream, replication_stream_free)
+
+/* Sends messages among those of other threads. */
+typedef struct {
+    /* What follows lies in this range, and is read after this call. */
+    void (*begin_read)(uint32_t volume, uint64_t offset, uint64_t end, gpointer data);
+    bool (*send)(const ReplicationMessage *head, const void *payload, gpointer data);
+    gpointer data;
+} ReplicationSink;
+
+/** replication_stream_divert: (transfer full): a stream that sends through @sink, and takes over
+ *  the limit of @stream. Both receive from the same connection. */
+ReplicationStream *replication_stream_divert(ReplicationStream *stream, ReplicationSink sink);
+/** replication_stream_begin_read: before a disk that may change is mapped or read for @stream. */
+void replication_stream_begin_read(ReplicationStream *stream, uint32_t volume, uint64_t offset,
+                                   uint64_t end);
 
 /** replication_stream_limit: what is sent from now on is held to @bytes_s; 0: no limit. */
 void replication_stream_limit(ReplicationStream *stream, uint64_t bytes_s);
@@ -86,8 +105,10 @@ bool replication_receive(ReplicationStream *stream, ReplicationMessage *message,
 GBytes *replication_answer(ReplicationStream *stream, ReplicationKind kind, GError **error);
 JsonObject *replication_answer_json(ReplicationStream *stream, GError **error); /* of an OK */
 
-/** replication_acknowledgement: waits for the next ACKNOWLEDGE. Another thread may send. */
-bool replication_acknowledgement(ReplicationStream *stream, uint64_t *number, GError **error);
+/** replication_acknowledgement: waits for the next ACKNOWLEDGE, or for an OK, which sets @answer
+ *  (transfer full) instead. Another thread may send. */
+bool replication_acknowledgement(ReplicationStream *stream, uint64_t *number, JsonObject **answer,
+                                 GError **error);
 
 /** replication_drain: throws away what still comes, for a while: the other side reads a complaint
  *  only when it has said what it was about to say. */

@@ -113,6 +113,11 @@ wait_for_jobs(Qmp *qmp, guint count, GError **error)
 bool
 sync_mirror_attach(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GPtrArray *volumes, GError **error)
 {
+    g_autofree char *status = qmp_status(qmp, QMP_COMMAND_MS, error);
+
+    if (status == NULL || strcmp(status, "running") == 0) {
+        return status != NULL && q_set_error(error, Q_ERROR_BUSY, "the VM was resumed meanwhile");
+    }
     for (guint i = 0; i < disks->len; i++) {
         const LiveDisk *disk = disks->pdata[i];
         guint volume = 0;
@@ -123,6 +128,29 @@ sync_mirror_attach(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GPtrArray *volumes
         }
     }
     return wait_for_jobs(qmp, disks->len, error);
+}
+
+/* Before version 10, only an export does that. */
+bool
+sync_mirror_activate(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GError **error)
+{
+    g_autofree char *socket = live_socket_path(vmid), *directory = g_path_get_dirname(socket);
+    g_autoptr(GPtrArray) drives = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
+
+    for (guint i = 0; i < disks->len; i++) {
+        LiveDisk *drive = g_memdup2(disks->pdata[i], sizeof *drive);
+
+        drive->owner = LIVE_REPLICATION;
+        drive->thread = NULL;
+        drive->format = g_strconcat("drive-", drive->drive->id, NULL);
+        g_ptr_array_add(names, drive->format);
+        g_ptr_array_add(drives, drive);
+    }
+    bool done = q_file_make_dir(directory, 0700, error)
+                && live_serve(qmp, drives, false, socket, NULL, error);
+    live_release(qmp, drives, false, NULL);
+    return done;
 }
 
 /* QEMU drains all disks before any transaction. */

@@ -11,9 +11,13 @@
 GPtrArray *sync_mirror_disks(Qmp *qmp, const GuestSection *config, GPtrArray *volumes,
                              GError **error);
 
-/** sync_mirror_attach: pause the VM first: QEMU 7.2 mishandles a write while the job starts. */
+/** sync_mirror_attach: fails unless the VM is paused: QEMU 7.2 mishandles a write while the job
+ *  starts. */
 bool sync_mirror_attach(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GPtrArray *volumes,
                         GError **error);
+
+/** sync_mirror_activate: takes over the images after an incoming migration, as `cont` would. */
+bool sync_mirror_activate(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GError **error);
 
 /** sync_mirror_count: of the running mirrors; -1 on failure */
 int sync_mirror_count(Qmp *qmp, GError **error);

@@ -30,6 +30,14 @@ sync_check_nodes(CfsClient *cfs, GError **error)
     return true;
 }
 
+bool
+sync_node_knows_twins(CfsClient *cfs, const char *node)
+{
+    g_autofree char *value = cfs_status_get(cfs, node, SYNC_TWINS_KEY, NULL);
+
+    return value != NULL && *value != '\0';
+}
+
 static CfsTxn *
 update_to(uint32_t vmid, const SyncRecord *record)
 {
@@ -99,6 +107,19 @@ bool
 sync_job_is_active(const ReplicationJob *job)
 {
     return job != NULL && job->sync && !job->disabled && job->remove_job == NULL;
+}
+
+const ReplicationJob *
+sync_job_find_active(GPtrArray *jobs, uint32_t vmid)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (job->vmid == vmid && sync_job_is_active(job)) {
+            return job;
+        }
+    }
+    return NULL;
 }
 
 static bool

@@ -7,10 +7,13 @@
 /* The status key by which a node reports that it can take part in synchronous replication. */
 #define SYNC_SUPPORT_KEY "replication-sync"
 #define SYNC_SUPPORT_LEVEL "2"
-#define SYNC_SUPPORT_NO_POSITIONS "1" /* release 0.3.0 */
+#define SYNC_SUPPORT_NO_POSITIONS "1"      /* release 0.3.0 */
+#define SYNC_TWINS_KEY "replication-twins" /* "1": it resynchronizes in place, and knows twins */
 
 /** sync_check_nodes: Errors: Q_ERROR_UNSUPPORTED: an online node runs an older version */
 bool sync_check_nodes(CfsClient *cfs, GError **error);
+
+bool sync_node_knows_twins(CfsClient *cfs, const char *node);
 
 /* Both updates fail unless the VM's run record has the start ID of @record, or both have none. */
 
@@ -25,6 +28,7 @@ bool sync_record_withdraw(CfsClient *cfs, uint32_t vmid, const SyncRecord *recor
 
 /** sync_job_is_active: whether @job (nullable) is to be kept in sync. */
 bool sync_job_is_active(const ReplicationJob *job);
+const ReplicationJob *sync_job_find_active(GPtrArray *jobs, uint32_t vmid); /* (nullable) */
 
 /** sync_job_status: (transfer full): the record as it applies to @job now. It has a reason unless
  *  it is in sync. */

@@ -1,11 +1,19 @@
 #include "replication/sync_schedule.h"
+#include <fcntl.h>
+#include <glib-unix.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 #include "guest/file.h"
 #include "replication/files.h"
 #include "replication/sync_record.h"
 #include "replication/sync_session.h"
 #include "sys/clock.h"
 #include "sys/log.h"
+
+#define REQUESTS GUEST_SYNC_DIR "/requests" /* a FIFO of job IDs, each of ID_BYTES */
+
+enum { ID_BYTES = 32 };
 
 static void
 start_session(const char *job)
@@ -20,17 +28,52 @@ start_session(const char *job)
     }
 }
 
-static const ReplicationJob *
-find_active(GPtrArray *jobs, uint32_t vmid)
+static gboolean
+on_request(int fd, GIOCondition condition, gpointer data)
 {
-    for (guint i = 0; i < jobs->len; i++) {
-        const ReplicationJob *job = jobs->pdata[i];
+    char text[ID_BYTES + 1] = "";
 
-        if (job->vmid == vmid && sync_job_is_active(job)) {
-            return job;
+    while (read(fd, text, ID_BYTES) == ID_BYTES) {
+        uint32_t vmid = 0;
+        g_autofree char *job = replication_id_parse(text, &vmid, NULL);
+
+        if (job != NULL && !sync_session_exists(vmid)) {
+            start_session(job);
         }
     }
-    return NULL;
+    return G_SOURCE_CONTINUE;
+}
+
+void
+sync_schedule_listen(void)
+{
+    q_file_make_dir(GUEST_SYNC_DIR, 0700, NULL);
+    mkfifo(REQUESTS, 0600);
+    int fd = open(REQUESTS, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+    if (fd >= 0) {
+        g_unix_fd_add(fd, G_IO_IN, on_request, NULL);
+    } else {
+        q_warn("cannot open '" REQUESTS "': VMs with a synchronous job start out of sync");
+    }
+}
+
+bool
+sync_schedule_request(const char *job)
+{
+    int probe = open(REQUESTS, O_WRONLY | O_NONBLOCK | O_CLOEXEC);
+    /* As its own reader, this process gets no SIGPIPE. */
+    int fd = probe >= 0 ? open(REQUESTS, O_RDWR | O_NONBLOCK | O_CLOEXEC) : -1;
+    char text[ID_BYTES] = "";
+
+    g_strlcpy(text, job, sizeof text);
+    bool sent = fd >= 0 && write(fd, text, sizeof text) == sizeof text;
+    if (fd >= 0) {
+        close(fd);
+    }
+    if (probe >= 0) {
+        close(probe);
+    }
+    return sent;
 }
 
 static bool
@@ -80,7 +123,7 @@ is_obsolete(CfsClient *cfs, GPtrArray *jobs, GArray *here, uint32_t vmid)
 {
     g_autoptr(GError) error = NULL;
 
-    if (vmid == 0 || find_active(jobs, vmid) != NULL) {
+    if (vmid == 0 || sync_job_find_active(jobs, vmid) != NULL) {
         return false;
     }
     if (is_here(here, vmid)) {
@@ -133,14 +176,16 @@ sync_schedule_orphans(CfsClient *cfs, GPtrArray *jobs)
 
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
-        const ReplicationJob *job = find_active(jobs, vmid);
+        const ReplicationJob *job = sync_job_find_active(jobs, vmid);
         g_autofree char *id = job != NULL ? g_strdup(job->id) : g_strdup_printf("%u-0", vmid);
 
         if (!sync_session_exists(vmid)) {
             start_session(id);
         }
     }
-    if (g_strcmp0(level, SYNC_SUPPORT_LEVEL) != 0) {
+    if (g_strcmp0(level, SYNC_SUPPORT_LEVEL) != 0
+        || !sync_node_knows_twins(cfs, cfs_client_node(cfs))) {
+        cfs_status_set(cfs, SYNC_TWINS_KEY, "1", NULL);
         cfs_status_set(cfs, SYNC_SUPPORT_KEY, SYNC_SUPPORT_LEVEL, NULL);
     }
 }

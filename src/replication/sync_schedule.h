@@ -15,3 +15,8 @@ void sync_schedule(CfsClient *cfs, GPtrArray *jobs, GArray *here, GHashTable *on
 /** sync_schedule_orphans: starts a session for each VM whose writes wait for one that was killed.
  *  Also publishes that this node supports synchronous replication. */
 void sync_schedule_orphans(CfsClient *cfs, GPtrArray *jobs);
+
+/** sync_schedule_listen: in the main loop: starts the sessions that sync_schedule_request() asks
+ * for. */
+void sync_schedule_listen(void);
+bool sync_schedule_request(const char *job); /* Returns: false if the scheduler does not listen */

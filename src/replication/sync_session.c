@@ -1,88 +1,64 @@
 #include "replication/sync_session.h"
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "cfs/datacenter.h"
 #include "cfs/queries.h"
-#include "guest/changes.h"
 #include "guest/copy.h"
-#include "guest/core/volumes.h"
-#include "guest/file.h"
-#include "guest/operation/operation.h"
-#include "guest/record.h"
+#include "replication/capture.h"
 #include "replication/files.h"
-#include "replication/follow.h"
 #include "replication/own_check.h"
 #include "replication/report.h"
+#include "replication/schedule.h"
+#include "replication/store.h"
 #include "replication/sync_mirror.h"
+#include "replication/sync_queue.h"
 #include "replication/sync_record.h"
-#include "replication/sync_relay.h"
+#include "replication/sync_session_priv.h"
+#include "replication/sync_start.h"
+#include "replication/target_watch.h"
+#include "replication/verify_record.h"
 #include "replication/volumes.h"
+#include "guest/record.h"
+#include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/process.h"
 
 enum {
-    ROUNDS_MAX = 8,
-    REST_BYTES = 16 * 1024 * 1024, /* a run that sends less is the last before the pause */
-    TICK_MS = 50,
-    CHECK_MS = 1000,
-    /* A checkpoint limits what a resynchronization sends again, and drains the disks. */
-    CHECKPOINT_MS = 5000,
-    CHECKPOINT_BLOCKS = 64,
-    IDLE_CHECKPOINT_MS = 30000,
-    SYNC_POINT_MS = 30000,  /* storing a position makes ZFS commit a transaction group */
-    TPM_BYTES = 512 * 1024, /* swtpm uses less, at the start of the volume */
+    CHECK_MS = SYNC_CHECK_MS,
+    POLL_MS = 50,
+    COPIES_AT_ONCE = 4, /* on this node, unless datacenter.cfg has max_workers */
+    /* For a target that has accepted the copy. Guests give up on a disk after 30 s. */
+    HOLD_MS = 15000,
     START_ID_MAX_BYTES = 256,
 };
 
+/* A start that waits for the mirrors. */
 typedef struct {
-    ReplicationRun run;
-    uint32_t vmid;
-    GuestProcess qemu;
-    SyncRecord *record; /* as it is committed once the replica is in sync */
-    uint64_t version;   /* of the committed record, which says that it is not */
-    int fail_count;     /* before this session */
-    char *key;          /* snapshot_key() of the VM */
-
-    GCancellable *cancel;
-    ReplicationFollow *follow;
-    SyncRelay *relay;
-    GPtrArray *disks;     /* LiveDisk: mirrored */
-    GPtrArray *bitmaps;   /* char *: of this job, that these may have */
-    char *volumes;        /* volumes_key() when the session began */
-    char *tpm, *tpm_mark; /* the path of its state, and what that was at the last copy */
-    char *generation;     /* of the last checkpoint */
-    int64_t checkpoint_ms;
-    uint64_t checkpoint_blocks;
-    DataPosition point; /* the last sync point that the target was given */
-    int64_t point_ms;
-    uint64_t point_blocks;
-} Session;
+    int client; /* of the control socket; -1: it has its answer */
+    bool incoming;
+    bool reverses; /* the job still names this node as its target */
+} Start;
 
 static void
-session_clear(Session *session)
+session_clear(SyncSession *session)
 {
-    replication_follow_free(session->follow);
+    sync_control_close(session);
+    sync_copy_free(session->copy);
     sync_record_free(session->record);
     g_clear_object(&session->cancel);
     g_clear_pointer(&session->disks, g_ptr_array_unref);
-    g_clear_pointer(&session->bitmaps, g_ptr_array_unref);
-    g_free(session->key);
-    g_free(session->volumes);
-    g_free(session->tpm);
-    g_free(session->tpm_mark);
-    g_free(session->generation);
 }
-G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Session, session_clear)
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(SyncSession, session_clear)
 
 static bool
-vm_lives(const Session *session)
+vm_lives(const SyncSession *session)
 {
     return session->qemu.pid != 0 && q_process_alive(session->qemu.pid, session->qemu.start_ticks);
 }
 
-static void
-log_event(const Session *session, const char *text)
+void
+sync_session_log(const SyncSession *session, const char *text)
 {
     q_notice("VM %u: %s", session->vmid, text);
     if (session->run.job != NULL) {
@@ -90,212 +66,25 @@ log_event(const Session *session, const char *text)
     }
 }
 
-/* ------------------------------------------------------------------ what must not change */
-
-static char *
-volumes_key(StorageSet *set, const GuestFile *file)
+bool
+sync_session_has_volumes(const SyncSession *session, StorageSet *set, const GuestFile *file)
 {
-    g_autoptr(GPtrArray) volumes = replication_volumes(set, file->config, file->vmid, false, NULL);
-    GString *key = g_string_new(NULL);
+    const GuestFile *before = sync_copy_file(session->copy);
+    g_autoptr(GPtrArray) had = replication_volumes(set, before->config, file->vmid, false, NULL);
+    g_autoptr(GPtrArray) has = replication_volumes(set, file->config, file->vmid, false, NULL);
+    bool same = had != NULL && has != NULL && had->len == has->len;
 
-    for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
-        g_string_append_printf(key, "%s ", (char *)volumes->pdata[i]);
+    for (guint i = 0; same && i < has->len; i++) {
+        same = strcmp(had->pdata[i], has->pdata[i]) == 0;
     }
-    return g_string_free(key, FALSE);
+    return same;
 }
 
-/* While this stays the same, the target has the VM's snapshots, and QEMU has a dirty bitmap. */
-static char *
-snapshot_key(const Session *session, const GuestFile *file)
-{
-    const char *snapshots = strstr(file->text, "\n[");
-    g_autofree char *all = g_strjoin(" ", session->record->start_id, session->record->target,
-                                     session->volumes, snapshots, NULL);
-
-    return g_compute_checksum_for_string(G_CHECKSUM_SHA256, all, -1);
-}
-
-/* A device has no modification time. */
-static char *
-tpm_mark(const char *path)
-{
-    char *mark = path != NULL ? guest_changes_mark(path) : NULL;
-    int fd = path != NULL && mark == NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-
-    if (fd < 0) {
-        return mark;
-    }
-    g_autofree guchar *bytes = g_malloc(TPM_BYTES);
-    ssize_t length = read(fd, bytes, TPM_BYTES);
-    close(fd);
-    return g_compute_checksum_for_data(G_CHECKSUM_MD5, bytes, (gsize)MAX(length, 0));
-}
-
-/* Without quorum nothing is known to have changed, and the session continues: a cfsd that has just
- * started can show an older state than the session knows. */
-static const char *
-find_change(Session *session)
-{
-    g_autofree char *mark = tpm_mark(session->tpm);
-
-    if (g_strcmp0(mark, session->tpm_mark) != 0) {
-        return "the TPM state has changed";
-    }
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", NULL);
-    g_autoptr(GPtrArray) jobs =
-        cfs != NULL && cfs_quorate(cfs, NULL) ? replication_read_jobs(cfs, NULL) : NULL;
-    if (jobs == NULL) {
-        return NULL;
-    }
-    const ReplicationJob *job = replication_jobs_find(jobs, session->record->job);
-    if (!sync_job_is_active(job) || strcmp(job->target, session->record->target) != 0) {
-        return "the job was changed";
-    }
-    sync_relay_set_timeout(session->relay, job->sync_timeout_s * (int64_t)1000);
-    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, session->vmid, NULL);
-    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
-    g_autofree char *volumes = set != NULL ? volumes_key(set, file) : NULL;
-    if (volumes != NULL && strcmp(volumes, session->volumes) != 0) {
-        return "the VM's disks have changed";
-    }
-    g_autoptr(SyncRecord) record = guest_sync_read(cfs, session->vmid, NULL, NULL);
-    return record != NULL && !record->in_sync ? "the cluster's record has changed" : NULL;
-}
-
-/* ------------------------------------------------------------------ checkpoints */
-
-static void
-note_checkpoint(ReplicationState *state, gpointer data)
-{
-    const Session *session = data;
-
-    state->last_try_s = state->last_sync_s = q_clock_wall_s();
-    g_free(state->generation);
-    state->generation = g_strdup(session->generation);
-}
-
-/* In this order: after the drain, a write that the new bitmap lacks is on the target. */
-static bool
-begin_bitmaps(Session *session, const char *name)
-{
-    g_autoptr(Qmp) qmp = qmp_connect(session->vmid, CHECK_MS, NULL);
-    bool done = qmp != NULL;
-
-    if (done) {
-        g_ptr_array_add(session->bitmaps, g_strdup(name));
-    }
-    for (guint i = 0; done && i < session->disks->len; i++) {
-        done = live_bitmap_add(qmp, session->disks->pdata[i], name, true, NULL);
-    }
-    int count = done && sync_mirror_drain(qmp, NULL) ? sync_mirror_count(qmp, NULL) : -1;
-    if (count >= 0 && count != (int)session->disks->len) {
-        sync_relay_leave(session->relay, "a mirror job in QEMU has exited", true);
-    }
-    return count == (int)session->disks->len;
-}
-
-static void
-remove_bitmaps(Session *session, const char *keep)
-{
-    g_autoptr(Qmp) qmp = qmp_connect(session->vmid, CHECK_MS, NULL);
-
-    for (guint n = session->bitmaps->len; qmp != NULL && n-- > 0;) {
-        if (strcmp(session->bitmaps->pdata[n], keep) == 0) {
-            continue;
-        }
-        for (guint i = 0; i < session->disks->len; i++) {
-            live_bitmap_remove(qmp, session->disks->pdata[i], session->bitmaps->pdata[n]);
-        }
-        g_ptr_array_remove_index(session->bitmaps, n);
-    }
-}
-
-/* G2: an image of this node from before now must compare as older than the replica. */
-static void
-advance_if_due(Session *session, uint64_t blocks)
-{
-    if (blocks == session->point_blocks || q_clock_mono_ms() - session->point_ms < SYNC_POINT_MS) {
-        return;
-    }
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", NULL);
-    session->point_ms = q_clock_mono_ms();
-    if (cfs != NULL
-        && own_disks_advance(cfs, session->vmid, replication_follow_branch(session->follow), true,
-                             &session->point, NULL)) {
-        session->point_blocks = blocks;
-    }
-}
-
-/* The replica gets a new generation, and QEMU counts changes from there. */
-static void
-checkpoint_if_due(Session *session, uint64_t blocks)
-{
-    bool busy = blocks - session->checkpoint_blocks >= CHECKPOINT_BLOCKS;
-
-    if (q_clock_mono_ms() - session->checkpoint_ms < (busy ? CHECKPOINT_MS : IDLE_CHECKPOINT_MS)) {
-        return;
-    }
-    g_autofree char *generation = g_strdup_printf("%08x", g_random_int());
-    g_autofree char *name = live_bitmap_name(session->record->job, generation);
-    session->checkpoint_ms = q_clock_mono_ms();
-    advance_if_due(session, blocks);
-    if (!begin_bitmaps(session, name)
-        || !sync_relay_mark(session->relay, generation, session->point.tick)) {
-        return;
-    }
-    session->checkpoint_blocks = blocks;
-    g_free(session->generation);
-    session->generation = g_steal_pointer(&generation);
-    replication_change_state(session->record->job, note_checkpoint, session, NULL);
-    remove_bitmaps(session, name);
-}
-
-/* ------------------------------------------------------------------ in sync */
-
-static void
-check(Session *session, uint64_t blocks)
-{
-    const char *change = find_change(session);
-
-    if (change != NULL) {
-        sync_relay_leave(session->relay, change, false);
-        return;
-    }
-    sync_relay_mark(session->relay, NULL, 0);
-    checkpoint_if_due(session, blocks);
-}
-
-static void
-stay_in_sync(Session *session)
-{
-    int64_t checked_ms = session->checkpoint_ms = q_clock_mono_ms();
-    bool logged = false;
-
-    while (!sync_relay_wait(session->relay, TICK_MS)) {
-        SyncRelayStatus status = sync_relay_status(session->relay);
-        g_autofree char *operation = NULL;
-
-        if (!status.in_sync) {
-            continue;
-        }
-        if (!logged) {
-            log_event(session, "the replica is in sync");
-            logged = true;
-            session->fail_count = 0;
-        }
-        q_file_unlock(guest_sync_lock(session->vmid, &operation));
-        if (operation != NULL) {
-            sync_relay_leave(session->relay, operation, false);
-        } else if (q_clock_mono_ms() - checked_ms >= CHECK_MS) {
-            check(session, status.blocks);
-            checked_ms = q_clock_mono_ms();
-        }
-    }
-}
+/* ------------------------------------------------------------------ the mirrors */
 
 /* The relay completes all writes until the mirrors are gone. */
 static bool
-detach(Session *session, GError **error)
+detach(SyncSession *session, GError **error)
 {
     g_autofree char *marker = guest_sync_path(session->vmid, GUEST_SYNC_MIRRORED);
 
@@ -319,14 +108,15 @@ detach(Session *session, GError **error)
                                 : NULL;
     sync_relay_free(g_steal_pointer(&session->relay));
     if (text != NULL) {
-        log_event(session, text);
+        sync_session_log(session, text);
     }
     return !status.is_fault || q_set_error(error, Q_ERROR_IO, "%s", text);
 }
 
 static bool
-start_relay(Session *session, bool inherited, GError **error)
+start_relay(SyncSession *session, SyncBegin begin, GError **error)
 {
+    bool inherited = begin == SYNC_BEGIN_INHERITED;
     SyncRelayOptions options = {
         .vmid = session->vmid,
         .qemu = session->qemu,
@@ -334,47 +124,17 @@ start_relay(Session *session, bool inherited, GError **error)
         .version = session->version,
         .timeout_ms = inherited ? G_MAXINT : session->run.job->sync_timeout_s * (int64_t)1000,
         .cancel = session->cancel,
-        .inherited = inherited,
+        .begin = begin,
+        .unserved = inherited ? -1 : sync_copy_unserved(session->copy),
     };
 
     session->relay = sync_relay_new(&options, error);
     return session->relay != NULL;
 }
 
-/* ------------------------------------------------------------------ getting there */
-
-static void
-note_key(ReplicationState *state, gpointer key)
-{
-    g_free(state->sync_key);
-    state->sync_key = g_strdup(key);
-}
-
-/* Ordinary runs keep the previous replica until the new one is complete (Y6). */
-static bool
-catch_up(Session *session, GError **error)
-{
-    g_auto(ReplicationState) state = { 0 };
-    uint64_t changed_bytes = G_MAXUINT64;
-    ReplicationRun run = session->run;
-
-    replication_read_state(run.job->id, &state);
-    run.changed_bytes = &changed_bytes;
-    run.as_blocks = g_strcmp0(state.sync_key, session->key) == 0;
-    for (int round = 0; round < ROUNDS_MAX && changed_bytes >= REST_BYTES; round++) {
-        if (!replication_run(&run, error)
-            || (!run.as_blocks
-                && !replication_change_state(run.job->id, note_key, session->key, error))) {
-            return false;
-        }
-        run.as_blocks = run.continues = true;
-    }
-    return true;
-}
-
 /* From here on an operation waits for us, and a successor knows that there may be mirrors. */
 static bool
-set_marker(const Session *session, GError **error)
+set_marker(const SyncSession *session, GError **error)
 {
     g_autofree char *reason = NULL, *marker = guest_sync_path(session->vmid, GUEST_SYNC_MIRRORED);
     g_autoptr(QFileLock) lock = guest_sync_lock(session->vmid, &reason);
@@ -386,121 +146,306 @@ set_marker(const Session *session, GError **error)
 
 /* The disks as the target was told, which the marker now keeps from changing. */
 static bool
-read_vm(Session *session, GuestFile **file, GError **error)
-{
-    g_autoptr(StorageSet) set = storage_set_read(session->run.cfs, error);
-
-    *file = set != NULL ? guest_file_read(session->run.cfs, NULL, session->vmid, error) : NULL;
-    if (*file == NULL) {
-        return false;
-    }
-    const GuestSection *main = guest_config_main((*file)->config);
-    g_autofree char *volumes = volumes_key(set, *file), *key = snapshot_key(session, *file);
-    g_autofree char *tpm = guest_volume_of(main, "tpmstate0");
-    if (strcmp(volumes, session->volumes) != 0 || strcmp(key, session->key) != 0) {
-        return q_set_error(error, Q_ERROR_BUSY, "the VM's disks have changed");
-    }
-    if (tpm != NULL && strstr(volumes, tpm) != NULL) {
-        session->tpm = storage_path(set, tpm, NULL, NULL, NULL, NULL);
-    }
-    return guest_disks_answer(set, main, error);
-}
-
-static bool
-attach(Session *session, const GuestFile *file, GError **error)
-{
-    g_autoptr(Qmp) qmp = qmp_connect(session->vmid, QMP_CONNECT_MS, error);
-    GPtrArray *volumes = replication_follow_volumes(session->follow);
-
-    session->disks = qmp != NULL
-                         ? sync_mirror_disks(qmp, guest_config_main(file->config), volumes, error)
-                         : NULL;
-    g_clear_pointer(&qmp, qmp_free);
-    qmp = session->disks != NULL && operation_pause(session->vmid, error)
-              ? qmp_connect(session->vmid, QMP_CONNECT_MS, error)
-              : NULL;
-    return qmp != NULL
-           && (vm_lives(session) || q_set_error(error, Q_ERROR_BUSY, "the VM was restarted"))
-           && sync_mirror_attach(qmp, session->vmid, session->disks, volumes, error);
-}
-
-/* The mirrors come before the last copy, so each write is in that copy or waits in the relay, even
- * if the VM is resumed meanwhile. The relay's timeout limits the pause. */
-static bool
-copy_rest(Session *session, const GuestFile *file, GError **error)
-{
-    bool done = attach(session, file, error);
-
-    session->tpm_mark = tpm_mark(session->tpm);
-    done = done && replication_follow_rest(session->follow, error);
-    if (done) {
-        session->record->target_boot = g_strdup(replication_follow_boot(session->follow));
-        session->bitmaps = replication_follow_bitmaps(session->follow);
-        sync_relay_caught_up(session->relay, replication_follow_stream(session->follow));
-    }
-    operation_resume(session->vmid, NULL);
-    return done && replication_follow_record(session->follow, error);
-}
-
-/* If this has started the relay, the caller must call detach(). */
-static bool
-enter(Session *session, GError **error)
-{
-    GuestCall call = replication_call(session->run.cfs, session->vmid);
-    g_autoptr(Operation) moving = operation_begin(&call, OPERATION_REPLICATE, error);
-    g_autofree char *marker = guest_sync_path(session->vmid, GUEST_SYNC_MIRRORED);
-    g_autoptr(GuestFile) file = NULL;
-    ReplicationRun run = session->run;
-
-    run.cancel = session->cancel;
-    run.session = session->record->session;
-    if (moving == NULL || !set_marker(session, error)) {
-        return false;
-    }
-    session->follow =
-        read_vm(session, &file, error) ? replication_follow_new(&run, false, error) : NULL;
-    if (session->follow == NULL || !replication_follow_pass(session->follow, error)
-        || !start_relay(session, false, error)) {
-        unlink(marker);
-        return false;
-    }
-    return copy_rest(session, file, error);
-}
-
-static bool
-mirror_running(Session *session, GError **error)
+check_vm(const SyncSession *session, GError **error)
 {
     g_autoptr(StorageSet) set = storage_set_read(session->run.cfs, error);
     g_autoptr(GuestFile) file =
         set != NULL ? guest_file_read(session->run.cfs, NULL, session->vmid, error) : NULL;
+
+    return file != NULL
+           && (sync_session_has_volumes(session, set, file)
+               || q_set_error(error, Q_ERROR_BUSY, "the VM's disks have changed"))
+           && guest_disks_answer(set, guest_config_main(file->config), error);
+}
+
+/* Leaves little for the flush that a pause includes. */
+static void
+write_out(const SyncSession *session)
+{
+    for (guint i = 0; i < session->disks->len; i++) {
+        replication_image_sync(((const LiveDisk *)session->disks->pdata[i])->path, NULL);
+    }
+}
+
+/* The guest has not run since the migration made both copies the generation @base. */
+static void
+count_from_arrival(const SyncSession *session, Qmp *qmp, const char *base)
+{
+    g_autofree char *name = live_bitmap_name(session->record->job, base);
+
+    for (guint i = 0; i < session->disks->len; i++) {
+        live_bitmap_add(qmp, session->disks->pdata[i], name, true, NULL); /* an image file has it */
+    }
+}
+
+static bool
+add_mirrors(SyncSession *session, const Start *start, const char *base, GError **error)
+{
+    const GuestSection *config = guest_config_main(sync_copy_file(session->copy)->config);
+    GPtrArray *volumes = sync_copy_volumes(session->copy);
+    g_autoptr(Qmp) qmp = qmp_connect(session->vmid, QMP_CONNECT_MS, error);
+
+    session->disks = qmp != NULL ? sync_mirror_disks(qmp, config, volumes, error) : NULL;
+    if (session->disks == NULL) {
+        return false;
+    }
+    if (start == NULL) {
+        g_clear_pointer(&qmp, qmp_free);
+        write_out(session);
+        qmp = operation_pause(session->vmid, error)
+                  ? qmp_connect(session->vmid, QMP_CONNECT_MS, error)
+                  : NULL;
+    }
+    bool incoming = start != NULL && start->incoming;
+    if (qmp == NULL
+        || !(vm_lives(session) || q_set_error(error, Q_ERROR_BUSY, "the VM was restarted"))
+        || (incoming && !sync_mirror_activate(qmp, session->vmid, session->disks, error))
+        || !sync_mirror_attach(qmp, session->vmid, session->disks, volumes, error)) {
+        return false;
+    }
+    if (incoming && base != NULL) {
+        count_from_arrival(session, qmp, base);
+    }
+    return true;
+}
+
+/* (transfer full) (nullable): the generation that the target has had before the start */
+static char *
+expected_base(const SyncSession *session, const Start *start)
+{
+    g_autoptr(Replica) replica = replica_read(session->vmid, session->record->job);
+    g_auto(ReplicationState) state = { 0 };
+
+    replication_read_state(session->record->job, &state);
+    return g_strdup(start->incoming ? replica->now.id : state.generation);
+}
+
+/* The mirrors come before the copy, so each write is in that copy or passes the relay.
+ * @start: (nullable). If this has started the relay, the caller must call detach(). */
+static bool
+attach(SyncSession *session, const Start *start, GError **error)
+{
+    g_autofree char *marker = guest_sync_path(session->vmid, GUEST_SYNC_MIRRORED);
+    g_autofree char *base = start != NULL ? expected_base(session, start) : NULL;
+
+    if (!set_marker(session, error)) {
+        return false;
+    }
+    if (!check_vm(session, error)
+        || !start_relay(session, start != NULL ? SYNC_BEGIN_HOLDING : SYNC_BEGIN_BEHIND, error)) {
+        unlink(marker);
+        return false;
+    }
+    bool added = add_mirrors(session, start, base, error);
+    if (start == NULL) {
+        operation_resume(session->vmid, NULL);
+    }
+    return added && sync_copy_capture(session->copy, base, error);
+}
+
+/* ------------------------------------------------------------------ getting in sync */
+
+/* A node that the VM has just left refuses until it has seen that. */
+static bool
+connect_after_start(SyncSession *session, const Start *start, bool *needs_run, GError **error)
+{
+    int64_t timeout_ms = session->run.job->sync_timeout_s * (int64_t)1000;
+    int64_t end_ms = q_clock_mono_ms() + (start->reverses ? timeout_ms : 0);
     g_autoptr(GError) cause = NULL;
 
-    if (file == NULL) {
+    if (!replication_turn_jobs(session->run.cfs, session->vmid, error)) {
         return false;
     }
-    session->volumes = volumes_key(set, file);
-    session->key = snapshot_key(session, file);
-    if (!catch_up(session, error)) {
+    while (!sync_copy_connect(session->copy, needs_run, &cause)) {
+        if (q_clock_mono_ms() >= end_ms || g_cancellable_is_cancelled(session->cancel)) {
+            return q_propagate_error(error, &cause);
+        }
+        g_clear_error(&cause);
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+    if (*needs_run) {
+        return q_set_error(error, Q_ERROR_BUSY, "the replica needs a run first");
+    }
+    sync_relay_set_hold(session->relay,
+                        sync_copy_is_first(session->copy) ? 0 : MAX(timeout_ms, HOLD_MS));
+    return true;
+}
+
+static bool
+copy_mirrored(SyncSession *session, Start *start, bool *needs_run, GError **error)
+{
+    if (start != NULL) {
+        if (!attach(session, start, error)) {
+            return false;
+        }
+        sync_control_answer(&start->client, NULL);
+    }
+    if (start != NULL ? !connect_after_start(session, start, needs_run, error)
+                      : !sync_copy_connect(session->copy, needs_run, error)) {
         return false;
     }
-    if (enter(session, &cause)) {
-        stay_in_sync(session);
-    } else if (session->relay != NULL) {
-        sync_relay_leave(session->relay, cause->message, cause->code != Q_ERROR_BUSY);
-    } else {
+    if (needs_run != NULL && *needs_run) {
+        return true;
+    }
+    session->record->target_boot = g_strdup(sync_copy_boot(session->copy));
+    return (start != NULL || attach(session, NULL, error))
+           && sync_copy_send(session->copy, session->relay, error)
+           && sync_control_listen(session, error)
+           && sync_copy_finish(session->copy, session->relay, error);
+}
+
+/* Ending the copy drains the disks, which would stop the whole VM while a write waits. */
+static void
+wait_for_writes(const SyncSession *session, const GError *failure)
+{
+    if (failure != NULL) {
+        sync_relay_leave(session->relay, failure->message, failure->code != Q_ERROR_BUSY);
+    }
+    while (!sync_relay_status(session->relay).in_sync
+           && !sync_relay_wait(session->relay, POLL_MS)) {
+    }
+    if (sync_relay_status(session->relay).has_given_up) {
+        sync_session_log(session,
+                         "the VM's first writes could not wait until the replica was in sync");
+    }
+}
+
+/* @start: (nullable). @needs_run: (out) (optional): set instead of starting the relay */
+static bool
+enter(SyncSession *session, Start *start, bool *needs_run, GError **error)
+{
+    GuestCall call = replication_call(session->run.cfs, session->vmid);
+    g_autoptr(Operation) operation = operation_begin(&call, OPERATION_REPLICATE, error);
+    g_autoptr(GError) cause = NULL;
+    ReplicationRun run = session->run;
+
+    run.cancel = session->cancel;
+    run.session = session->record->session;
+    g_clear_pointer(&session->copy, sync_copy_free);
+    session->copy = operation != NULL ? sync_copy_new(&run, start != NULL, error) : NULL;
+    if (session->copy == NULL) {
+        return false;
+    }
+    TargetWatch *watch = target_watch_new(run.job->target, session->vmid, session->cancel);
+    g_cancellable_push_current(session->cancel);
+    bool done = copy_mirrored(session, start, needs_run, &cause);
+    g_cancellable_pop_current(session->cancel);
+    if (!done && target_watch_has_yielded(watch)) {
+        g_clear_error(&cause);
+        q_set_error(&cause, Q_ERROR_BUSY, "interrupted for another operation");
+    }
+    target_watch_free(watch);
+    if (session->relay != NULL) {
+        wait_for_writes(session, cause);
+    }
+    sync_copy_end(session->copy);
+    if (start != NULL) {
+        sync_control_answer(&start->client, cause);
+    }
+    return done || q_propagate_error(error, &cause);
+}
+
+static bool
+is_wanted(gpointer data)
+{
+    const SyncSession *session = data;
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(session->run.cfs, NULL);
+
+    return vm_lives(session) && jobs != NULL
+           && sync_job_is_active(replication_jobs_find(jobs, session->record->job));
+}
+
+/* @streams: (out): a volume is on ZFS or btrfs */
+static uint64_t
+estimate_bytes(const SyncSession *session, bool *streams)
+{
+    g_autoptr(StorageSet) set = storage_set_read(session->run.cfs, NULL);
+    g_autoptr(GuestFile) file =
+        set != NULL ? guest_file_read(session->run.cfs, NULL, session->vmid, NULL) : NULL;
+    g_autoptr(GPtrArray) volumes =
+        file != NULL ? replication_volumes(set, file->config, session->vmid, false, NULL) : NULL;
+    g_auto(ReplicationState) state = { 0 };
+    uint64_t bytes = 0;
+
+    replication_read_state(session->record->job, &state);
+    bool is_counted =
+        volumes != NULL && state.generation != NULL
+        && replication_capture_lag(session->vmid, set, guest_config_main(file->config),
+                                   session->record->job, state.generation, &bytes);
+    for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
+        g_autoptr(StorageVolume) volume =
+            is_counted ? NULL : storage_volume_stat(set, volumes->pdata[i], NULL);
+
+        bytes += volume != NULL ? volume->used_bytes : 0;
+        *streams = *streams || storage_streams(set, volumes->pdata[i], NULL);
+    }
+    return bytes;
+}
+
+static bool
+needs_repair(const SyncSession *session)
+{
+    g_autoptr(Verification) verification =
+        verify_record_read(session->run.cfs, session->run.job, NULL);
+
+    return verification != NULL && verification_needs_repair(verification);
+}
+
+/* An ordinary run brings what the mirrors cannot: snapshots, repairs, the removal of a disk. */
+static bool
+run_first(SyncSession *session, bool as_blocks, GError **error)
+{
+    ReplicationRun run = session->run;
+
+    run.as_blocks = as_blocks;
+    session->run.continues = true;
+    return replication_run(&run, error);
+}
+
+static bool
+resynchronize(SyncSession *session, GError **error)
+{
+    CfsClient *cfs = session->run.cfs;
+    bool streams = false, needs_run = false;
+    uint64_t bytes = estimate_bytes(session, &streams);
+    g_autoptr(SyncTurn) turn =
+        sync_turn_wait(session->vmid, bytes, datacenter_max_workers(cfs, COPIES_AT_ONCE), is_wanted,
+                       session, error);
+    bool lacks_twins = streams && !sync_node_knows_twins(cfs, session->record->target);
+
+    if (turn == NULL
+        || ((lacks_twins || needs_repair(session)) && !run_first(session, !lacks_twins, error))
+        || !enter(session, NULL, &needs_run, error)) {
+        return false;
+    }
+    return !needs_run || (run_first(session, false, error) && enter(session, NULL, NULL, error));
+}
+
+/* @start: (nullable) */
+static bool
+mirror_running(SyncSession *session, Start *start, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    bool needs_run = false;
+
+    if (start != NULL ? enter(session, start, &needs_run, &cause)
+                      : resynchronize(session, &cause)) {
+        sync_steady_run(session);
+    } else if (session->relay == NULL) {
         return q_propagate_error(error, &cause);
     }
+    sync_control_close(session);
     bool done = detach(session, error);
     g_autoptr(CfsClient) cfs = vm_lives(session) ? NULL : cfs_client_connect("quorate-sync", NULL);
     if (cfs != NULL) {
-        own_disks_finish(cfs, session->vmid, replication_follow_branch(session->follow));
+        own_disks_finish(cfs, session->vmid, sync_copy_branch(session->copy));
     }
     return done;
 }
 
 /* Whatever writes to the disks takes a run record first, and so changes the record's version. */
 static bool
-copy_stopped(Session *session, GError **error)
+copy_stopped(SyncSession *session, GError **error)
 {
     g_auto(ReplicationState) state = { 0 };
 
@@ -518,7 +463,7 @@ copy_stopped(Session *session, GError **error)
 
 /* @start_id: (nullable) */
 static void
-prepare_record(Session *session, const char *start_id)
+prepare_record(SyncSession *session, const char *start_id)
 {
     const ReplicationJob *job = session->run.job;
 
@@ -531,7 +476,7 @@ prepare_record(Session *session, const char *start_id)
 }
 
 static bool
-synchronize(Session *session, GError **error)
+synchronize(SyncSession *session, Start *start, GError **error)
 {
     CfsClient *cfs = session->run.cfs;
     g_auto(GuestRecord) run = { 0 };
@@ -553,12 +498,12 @@ synchronize(Session *session, GError **error)
                               &cause)) {
         return cause->code == Q_ERROR_CONFLICT || q_propagate_error(error, &cause);
     }
-    return running ? mirror_running(session, error) : copy_stopped(session, error);
+    return running ? mirror_running(session, start, error) : copy_stopped(session, error);
 }
 
 /* The record may say that the replica is in sync, and writes may be waiting. */
 static bool
-take_over(Session *session, GError **error)
+take_over(SyncSession *session, GError **error)
 {
     g_autofree char *marker = guest_sync_path(session->vmid, GUEST_SYNC_MIRRORED);
     g_autofree char *start_id = q_file_read(marker, START_ID_MAX_BYTES, NULL, error);
@@ -572,7 +517,7 @@ take_over(Session *session, GError **error)
         return true;
     }
     prepare_record(session, start_id);
-    return start_relay(session, true, error) && detach(session, error);
+    return start_relay(session, SYNC_BEGIN_INHERITED, error) && detach(session, error);
 }
 
 /* ------------------------------------------------------------------ the process */
@@ -595,7 +540,7 @@ note_failure(ReplicationState *state, gpointer data)
 }
 
 static bool
-is_failure(const Session *session, const GError *error)
+is_failure(const SyncSession *session, const GError *error)
 {
     GuestProcess now;
 
@@ -619,11 +564,41 @@ sync_session_exists(uint32_t vmid)
     return lock == NULL;
 }
 
+/* @reversed: room for the job as it will be. Returns: false without an error: there is no start */
+static bool
+wait_for_start(SyncSession *session, Start *start, ReplicationJob *reversed, GError **error)
+{
+    const ReplicationJob *job = session->run.job;
+    g_autoptr(JsonObject) request = NULL;
+
+    if (!sync_control_listen(session, error)) {
+        return false;
+    }
+    while (request == NULL && sync_start_is_expected(session->vmid)) {
+        request = sync_control_wait(session, POLL_MS, &start->client);
+    }
+    sync_control_close(session);
+    if (request == NULL || !json_object_has_member(request, "incoming")) {
+        return false;
+    }
+    start->incoming = q_json_int(request, "incoming", 0) != 0;
+    start->reverses = strcmp(job->target, cfs_client_node(session->run.cfs)) == 0;
+    if (start->reverses && job->source != NULL) {
+        *reversed = *job;
+        reversed->source = job->target;
+        reversed->target = job->source;
+        session->run.job = reversed;
+    }
+    return true;
+}
+
 bool
 sync_session_run(const ReplicationRun *run, uint32_t vmid, GError **error)
 {
     g_autoptr(QFileLock) lock = lock_session(vmid, CHECK_MS, error);
-    g_auto(Session) session = { .run = *run, .vmid = vmid, .cancel = g_cancellable_new() };
+    ReplicationJob reversed;
+    g_auto(SyncSession)
+        session = { .run = *run, .vmid = vmid, .control = -1, .cancel = g_cancellable_new() };
     g_auto(ReplicationState) state = { 0 };
     g_autoptr(GError) cause = NULL;
     const ReplicationJob *job = run->job;
@@ -633,16 +608,29 @@ sync_session_run(const ReplicationRun *run, uint32_t vmid, GError **error)
     if (operation == NULL) {
         return false;
     }
-    operation_wait_for_start(vmid, QMP_CONNECT_MS);
+    Start start = { .client = -1 };
+    bool is_starting = sync_job_is_active(job) && sync_start_is_expected(vmid);
+    if (is_starting && !wait_for_start(&session, &start, &reversed, &cause)) {
+        return cause == NULL || q_propagate_error(error, &cause);
+    }
+    operation_wait_for_start(vmid, is_starting ? 0 : QMP_CONNECT_MS);
     guest_process(vmid, &session.qemu);
     if (job != NULL) {
         replication_read_state(job->id, &state);
         session.fail_count = state.fail_count;
     }
-    if (guest_sync_is_mirrored(vmid) ? take_over(&session, &cause)
-                                     : !sync_job_is_active(job)
-                                           || (replication_check_here(run->cfs, job, &cause)
-                                               && synchronize(&session, &cause))) {
+    bool done = !is_starting && guest_sync_is_mirrored(vmid)
+                    ? take_over(&session, &cause)
+                    : !sync_job_is_active(job)
+                          || (replication_check_here(run->cfs, session.run.job, &cause)
+                              && synchronize(&session, is_starting ? &start : NULL, &cause));
+    if (start.client >= 0) {
+        g_autoptr(GError) refusal = g_error_new_literal(
+            Q_ERROR, Q_ERROR_BUSY, done ? "the VM is not recorded as running" : cause->message);
+
+        sync_control_answer(&start.client, refusal);
+    }
+    if (done) {
         return true;
     }
     if (job != NULL && is_failure(&session, cause)) {

@@ -1,6 +1,7 @@
 #include "replication/transfer.h"
 #include <gnutls/crypto.h>
 #include <string.h>
+#include "base/ranges.h"
 #include "replication/holes.h"
 #include "sys/progress.h"
 
@@ -102,6 +103,7 @@ typedef struct {
     uint8_t *buffer;       /* a piece */
     QProgress silence;
     const ReplicationHints *hints; /* (nullable) */
+    const GArray *only;            /* (nullable) */
     int64_t found_blocks;
 } Window;
 
@@ -183,6 +185,13 @@ send_piece(Window *window, size_t first, size_t count, GError **error)
     return true;
 }
 
+static void
+begin_read(const Window *window)
+{
+    replication_stream_begin_read(window->stream, window->volume, window->offset,
+                                  window->offset + (window->count * (uint64_t)BLOCK));
+}
+
 static bool
 send_window(Window *window, GError **error)
 {
@@ -244,6 +253,7 @@ send_flagged(Window *window, uint8_t flag, uint64_t offset, uint64_t end, GError
             return false;
         }
         window->count = (size_t)MIN((end - window->offset + BLOCK - 1) / BLOCK, WINDOW_BLOCKS);
+        begin_read(window);
         offset = window->offset + window->count * (uint64_t)BLOCK;
         if (window->count > 0
             && (!replication_image_map(window->image, window->offset, window->count, window->flags,
@@ -297,16 +307,32 @@ typedef struct {
     size_t count; /* 0: the end of the image */
 } Range;
 
+/* @end: (out): of the range that has to be compared from the result on */
+static uint64_t
+next_candidate(const Window *window, uint64_t offset, uint64_t *end)
+{
+    uint64_t size = replication_image_size(window->image);
+    const QRange *range = window->only != NULL ? q_ranges_next(window->only, offset) : NULL;
+
+    *end = range != NULL ? MIN(range->end, size) : size;
+    return window->only == NULL ? offset
+           : range != NULL      ? MIN(MAX(range->start, offset), size)
+                                : size;
+}
+
 /* Asks for the hashes of the first blocks behind @offset in which either side may have data. */
 static bool
 ask_hashes(const Window *window, Holes *holes, uint64_t offset, Range *range, GError **error)
 {
     uint8_t flags[WINDOW_BLOCKS];
+    uint64_t end;
 
+    offset = next_candidate(window, offset, &end);
     if (!holes_skip(holes, &offset, error)) {
         return false;
     }
-    size_t count = blocks_from(window->image, offset, WINDOW_BLOCKS);
+    offset = next_candidate(window, offset, &end);
+    size_t count = (size_t)MIN((end - offset + BLOCK - 1) / BLOCK, WINDOW_BLOCKS);
     if (!replication_image_map(window->image, offset, count, flags, error)) {
         return false;
     }
@@ -330,6 +356,7 @@ compare_range(Window *window, const Range *range, GError **error)
     window->offset = range->offset;
     window->count = range->count;
     window->hashes = g_bytes_get_data(hashes, NULL);
+    begin_read(window);
     return replication_image_map(window->image, range->offset, range->count, window->flags, error)
            && send_window(window, error);
 }
@@ -346,9 +373,10 @@ send_different(Window *window, GError **error)
     }
     for (; range.count > 0; range = next) {
         uint64_t end = range.offset + bytes_of(window->image, range.offset, range.count);
+        uint64_t unused;
         bool asks;
 
-        if (!holes_skip_asks(&holes, end, &asks, error)
+        if (!holes_skip_asks(&holes, next_candidate(window, end, &unused), &asks, error)
             || (!asks && !ask_hashes(window, &holes, end, &next, error))
             || !compare_range(window, &range, error)
             || (asks && !ask_hashes(window, &holes, end, &next, error))) {
@@ -373,6 +401,7 @@ replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImag
                         .volume = volume,
                         .is_new = method == REPLICATION_FULL,
                         .buffer = buffer,
+                        .only = hints->only,
                         .silence = q_progress_start(SILENCE_MS) };
     bool sent = method == REPLICATION_COMPARE ? send_different(window, error)
                 : method == REPLICATION_FULL

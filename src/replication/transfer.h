@@ -24,6 +24,7 @@ typedef struct {
 typedef struct {
     int64_t changed_bytes; /* in the bitmap; -1: unknown */
     GHashTable *regions;   /* a set for all volumes, to which each transfer adds */
+    const GArray *only; /* (nullable): ranges of whole blocks; a comparison leaves out the rest */
 } ReplicationHints;
 
 /** replication_transfer: @volume: its place in the list. @figures: added to. */

@@ -209,6 +209,27 @@ storage_snapshot_remove(StorageSet *set, const char *volid, const char *name, GE
                || q_prefix_error(error, "removing snapshot '%s' of '%s': ", name, volid));
 }
 
+char *
+storage_snapshot_open(StorageSet *set, const char *volid, const char *name, GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+    g_autofree char *inside = NULL;
+
+    return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "read", &volume, error)
+               ? volume.plugin->open_snapshot(volume.section, volume.name, name, &inside, error)
+               : NULL;
+}
+
+void
+storage_snapshot_close(StorageSet *set, const char *volid, const char *name)
+{
+    g_auto(Volume) volume = { 0 };
+
+    if (find(set, volid, &volume, NULL) && volume.plugin->close_snapshot != NULL) {
+        volume.plugin->close_snapshot(volume.section, volume.name, name);
+    }
+}
+
 static bool
 open_to_roll_back(StorageSet *set, const char *volid, const char *name, Volume *volume,
                   GError **error)

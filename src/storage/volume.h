@@ -26,6 +26,10 @@ GPtrArray *storage_snapshots_and_points(StorageSet *set, const char *volid, GErr
 bool storage_snapshot(StorageSet *set, const char *volid, const char *name, GError **error);
 /** storage_snapshot_remove: a snapshot that is not there is fine. */
 bool storage_snapshot_remove(StorageSet *set, const char *volid, const char *name, GError **error);
+/** storage_snapshot_open: (transfer full): the path of a raw image that reads as the snapshot,
+ * until storage_snapshot_close(). Only where storage_streams(). */
+char *storage_snapshot_open(StorageSet *set, const char *volid, const char *name, GError **error);
+void storage_snapshot_close(StorageSet *set, const char *volid, const char *name);
 /** storage_check_rollback: whether storage_rollback() can do it. Errors: Q_ERROR_NOT_FOUND;
  *  Q_ERROR_CONFLICT where younger snapshots stand in the way; they are named. */
 bool storage_check_rollback(StorageSet *set, const char *volid, const char *name, GError **error);

@@ -483,11 +483,28 @@ zfs_snapshot_together(const QSection *const *sections, const char *const *names,
     return zfs_run((const char *const *)argv->pdata, NULL, error);
 }
 
+/* A snapshot is read through a clone: neither zvols nor datasets show theirs everywhere. */
+static char *
+copy_name(const char *name, const char *snapshot)
+{
+    const char *slash = strchr(name, '/');
+
+    return g_strdup_printf(COPY_PREFIX "%s-%s", slash != NULL ? slash + 1 : name, snapshot);
+}
+
 static bool
 zfs_snapshot_remove(const QSection *section, const char *name, const char *snapshot, GError **error)
 {
     g_autofree char *what = snapshot_of(section, name, snapshot);
+    g_autofree char *copy = copy_name(name, snapshot), *clone = zfs_dataset(section, copy);
 
+    /* A reader that was killed leaves its clone. Nothing else reads a point. */
+    if (storage_is_point(snapshot)) {
+        if (ZFS(NULL, "destroy", what)) {
+            return true;
+        }
+        ZFS(NULL, "destroy", clone);
+    }
     return zfs_destroy(what, error);
 }
 
@@ -583,15 +600,6 @@ zfs_clone(const QSection *section, const char *name, const char *snapshot, uint3
     return zfs_clone_dataset(from, to, zfs_is_file(section, name), error)
                ? g_strdup_printf("%s/%s", slash != NULL ? slash + 1 : name, made)
                : NULL;
-}
-
-/* A snapshot is read through a clone: neither zvols nor datasets show theirs everywhere. */
-static char *
-copy_name(const char *name, const char *snapshot)
-{
-    const char *slash = strchr(name, '/');
-
-    return g_strdup_printf(COPY_PREFIX "%s-%s", slash != NULL ? slash + 1 : name, snapshot);
 }
 
 static void

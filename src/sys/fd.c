@@ -70,3 +70,9 @@ q_unix_listen(const char *path)
 {
     return open_unix(path, SOCK_STREAM, true);
 }
+
+int
+q_unix_listen_for_packets(const char *path)
+{
+    return open_unix(path, SOCK_SEQPACKET, true);
+}

@@ -10,3 +10,4 @@ bool q_sync_path(const char *path, int flags, GError **error);
 /* A Unix socket, close-on-exec. Returns: its descriptor, or -1 with errno set */
 int q_unix_connect(const char *path, int type);
 int q_unix_listen(const char *path); /* a stream, for one client */
+int q_unix_listen_for_packets(const char *path);

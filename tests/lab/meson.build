@@ -33,7 +33,7 @@ more_lab_tests = [
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'streams', 'migrate-throttle', 'migrate-catch-up',
-  'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
+  'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
   'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
@@ -99,6 +99,8 @@ endforeach
 test('soak-chaos', find_program('chaos'), args: [meson.project_build_root(), '--runs', '100', '--seed', '0'],
   suite: 'soak', is_parallel: false, timeout: 3 * 3600)
 foreach storage : ['btrfs', 'zfs']
+  test('replication-resync-' + storage, find_program('replication-resync.sh'), args: [meson.project_build_root(), storage],
+    suite: 'lab-more', timeout: 900)
   test('newest-copy-' + storage, find_program('newest-copy.sh'), args: [meson.project_build_root()],
     env: { 'STORAGE': storage }, suite: 'lab-more', timeout: 900)
 endforeach

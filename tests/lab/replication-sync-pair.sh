@@ -23,7 +23,9 @@ records_create node1 --virtio0 "$storage:0.03125" --virtio1 "$storage:0.03125" -
 on node1 pvesr create-local-job 100-0 node2 --sync 1 --sync-timeout 2 && on node1 ha-manager add vm:100 --max-loss 0
 within 120 records_flow && within 60 in_sync node1; ok "the VM runs, and is in sync" || exit
 
-resyncs node1 "a snapshot" on node1 qm snapshot 100 one
+session=$(sync_session node1)
+on node1 qm snapshot 100 one > /dev/null && within 60 records_flow; ok "a snapshot"
+same "$(sync_session node1) $(snapshots node2)" "$session one" "is on the target at once, in the same session"
 resyncs node1 "a snapshot with memory" on node1 qm snapshot 100 two --vmstate 1
 same "$(snapshots node2)" "one two" "both are on the target"
 resyncs node1 "one is deleted" on node1 qm delsnapshot 100 two

@@ -8,6 +8,7 @@
 #include "guest/hook.h"
 #include "guest/migrate/target_priv.h"
 #include "guest/ports.h"
+#include "guest/sync.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/tcp.h"
@@ -38,6 +39,7 @@ target_clear(Target *target)
     qmp_free(target->urgent);
     channels_receiver_free(target->channels);
     g_free(target->outside);
+    q_file_unlock(target->expected);
     g_free(target->source_start);
     g_clear_pointer(&target->lock, operation_end);
 }
@@ -534,10 +536,15 @@ let_run(Target *target, GError **error)
         migrate_stamp(call, "WARN: %s", left->message);
     }
     guest_changes_go_on(target->qmp, call->vmid);
+    if (target->expected != NULL) {
+        g_clear_pointer(&target->qmp, qmp_free);
+        guest_sync_attach(call, true, &target->expected);
+        target->qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, NULL);
+    }
     if (target->view.qemu != MIGRATION_QEMU_COMPLETED) {
         migrate_tls_stop(target->qmp, NULL); /* the last moment when QEMU surely answers */
     }
-    if (!migrate_let_run(target->qmp, target->job->paused, NULL)) {
+    if (target->qmp == NULL || !migrate_let_run(target->qmp, target->job->paused, NULL)) {
         /* It is complete and ours: a lost conversation must not cost the guest its memory. */
         g_clear_pointer(&target->qmp, qmp_free);
         target->qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
@@ -642,6 +649,10 @@ incoming(Target *target, GError **error)
     }
     bool arrived = false;
     if (check_record(target, error) && begin_listening(target, error)) {
+        /* After post-copy's switch, the source cannot be a replica yet. */
+        if (call->protect != NULL && !target->job->postcopy) {
+            target->expected = call->protect->expect(call, true);
+        }
         target->began_ms = q_clock_mono_ms();
         target_tell_state(target, "listening", NULL);
         migrate_stamp(call, "waiting for VM %u at %s, port %d", call->vmid, target->job->address,

@@ -33,6 +33,7 @@ typedef struct {
     int offers;          /* post-copy: of a socket for a new stream */
     const char *why;     /* (nullable): we gave it up */
     int given_up;        /* while QEMU was made ready, says the record (atomic) */
+    QFileLock *expected; /* by a synchronous job */
 } Target;
 
 #define TARGET_MEMORY_MS                                                                           \

@@ -12,6 +12,7 @@
 #include "guest/hook.h"
 #include "replication/claim.h"
 #include "replication/own_check.h"
+#include "replication/sync_start.h"
 #include "replication/store.h"
 
 bool
@@ -200,6 +201,7 @@ ops_guest_call(Ops *ops, uint32_t vmid, GuestCall *guest, GError **error)
                           .claim = qemu_claim_disks,
                           .check_disks = own_disks_check_start,
                           .begin_writes = own_disks_begin_writes,
+                          .protect = &sync_start_protect,
                           .say = ops_say,
                           .data = ops };
     return cfs != NULL;

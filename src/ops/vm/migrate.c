@@ -159,8 +159,8 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
                            .pace = &pace,
                            .cancel = cancel };
     g_autoptr(GError) failed = NULL;
-    ReplicationMove *move =
-        replication_move_new(&run, guest->vmid, target, options->targetstorage, kib_s, &failed);
+    ReplicationMove *move = replication_move_new(&run, guest->vmid, target, options->targetstorage,
+                                                 kib_s, !job.postcopy, &failed);
 
     if (failed != NULL) {
         return q_propagate_error(error, &failed);

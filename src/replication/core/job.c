@@ -236,7 +236,6 @@ replication_state_clear(ReplicationState *state)
     g_free(state->generation);
     g_free(state->method);
     g_free(state->unchanged);
-    g_free(state->sync_key);
     g_free(state->progress);
     *state = (ReplicationState){ 0 };
 }
@@ -276,7 +275,6 @@ replication_state_read(const char *text, ReplicationState *state)
     state->progress = text_or_null(object, "progress");
     state->reads_all = q_json_bool(object, "reads_all", false);
     state->unchanged = text_or_null(object, "unchanged");
-    state->sync_key = text_or_null(object, "sync_key");
 }
 
 void
@@ -332,6 +330,5 @@ replication_state_text(const ReplicationState *state)
     put_text(object, "progress", state->progress);
     json_object_set_boolean_member(object, "reads_all", state->reads_all);
     put_text(object, "unchanged", state->unchanged);
-    put_text(object, "sync_key", state->sync_key);
     return q_json_object_text(object, Q_JSON_PRETTY);
 }

@@ -65,7 +65,6 @@ typedef struct {
     char *progress;  /* of that run, for people, once it has taken a while; or NULL */
     bool reads_all;  /* it copies or compares a whole disk */
     char *unchanged; /* of a stopped guest: what its images looked like when they were sent */
-    char *sync_key;  /* of a synchronous job: the VM when its snapshots were last sent; or NULL */
 } ReplicationState;
 void replication_state_clear(ReplicationState *state);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(ReplicationState, replication_state_clear)

@@ -2,6 +2,8 @@
 #include <string.h>
 
 static const char *const state_names[] = { "empty", "idle", "receive", "apply", "promoted" };
+/* Earlier releases refuse this state, and so take no half-written image for a replica. */
+#define RESYNC "resync"
 
 /* ------------------------------------------------------------------ generations */
 
@@ -141,6 +143,7 @@ replica_record_free(Replica *replica)
         generation_clear(&replica->now);
         generation_clear(&replica->next);
         g_ptr_array_unref(replica->partial);
+        g_clear_pointer(&replica->undo, g_ptr_array_unref);
         json_object_unref(replica->labels);
         json_object_unref(replica->faults);
         g_clear_pointer(&replica->marks, json_object_unref);
@@ -180,6 +183,11 @@ replica_parse(const char *text, GError **error)
         replica->marks = json_object_ref(q_json_object(object, "marks"));
     }
     const char *state = q_json_string(object, "state", "");
+    if (strcmp(state, RESYNC) == 0 && q_json_object(object, "undo") != NULL) {
+        replica->undo = g_ptr_array_new_with_free_func(g_free);
+        volumes_read(q_json_object(object, "undo"), replica->undo);
+        state = state_names[REPLICA_RECEIVE];
+    }
     for (size_t i = 0; i < G_N_ELEMENTS(state_names); i++) {
         if (strcmp(state_names[i], state) == 0) {
             replica->state = (ReplicaState)i;
@@ -198,7 +206,8 @@ replica_text(const Replica *replica)
     json_object_set_string_member(object, "job", replica->job);
     json_object_set_int_member(object, "vmid", replica->vmid);
     json_object_set_string_member(object, "source", replica->source != NULL ? replica->source : "");
-    json_object_set_string_member(object, "state", state_names[replica->state]);
+    json_object_set_string_member(object, "state",
+                                  replica->undo != NULL ? RESYNC : state_names[replica->state]);
     json_object_set_int_member(object, "changed", replica->changed_s);
     json_object_set_int_member(object, "missed", replica->missed);
     if (replica->serial != 0) {
@@ -219,6 +228,10 @@ replica_text(const Replica *replica)
     if (replica->partial->len > 0) {
         ReplicaGeneration partial = { .volumes = replica->partial };
         json_object_set_object_member(object, "partial", generation_json(&partial));
+    }
+    if (replica->undo != NULL) {
+        ReplicaGeneration undo = { .volumes = replica->undo };
+        json_object_set_object_member(object, "undo", generation_json(&undo));
     }
     q_json_set_optional(object, "session", replica->session);
     if (replica->in_session) {
@@ -422,9 +435,25 @@ replica_staged(const Replica *replica, const char *volid)
 }
 
 void
+replica_begin_undo(Replica *replica, GPtrArray *volids)
+{
+    g_assert(replica->state == REPLICA_RECEIVE && replica->undo == NULL);
+    replica->undo = copy_volumes(volids);
+    replica->in_session = true;
+}
+
+bool
+replica_needs_undo(const Replica *replica, const char *volid)
+{
+    return is_in(replica->undo, volid);
+}
+
+void
 replica_dropped(Replica *replica)
 {
     g_assert(replica->state == REPLICA_RECEIVE);
+    replica->in_session = replica->in_session && replica->undo == NULL;
+    g_clear_pointer(&replica->undo, g_ptr_array_unref);
     generation_clear(&replica->next);
     replica->state = replica->now.seq > 0 ? REPLICA_IDLE : REPLICA_EMPTY;
 }
@@ -433,6 +462,7 @@ void
 replica_complete(Replica *replica, int64_t seq, const char *id, int64_t time_s)
 {
     g_assert(replica->state == REPLICA_RECEIVE);
+    g_clear_pointer(&replica->undo, g_ptr_array_unref);
     replica->next.seq = seq;
     replica->next.id = g_strdup(id);
     replica->next.time_s = time_s;

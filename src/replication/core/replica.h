@@ -10,6 +10,7 @@
  *   empty      nothing that counts               it cannot start here
  *   idle       generation g                      start
  *   receive    g, and parts of g+1 beside it     throw the parts away, start from g
+ *   resync     g+1 in part, and the undo of it   undo, start from g (receive, with `undo`)
  *   apply      all of g+1, being put into place  go on with that (it can be repeated), start
  *   promoted   the guest runs here: its disks are no copy any more
  */
@@ -53,6 +54,7 @@ typedef struct {
     /* Of a synchronous job. */
     char *session;   /* (nullable): has written to the complete generation in place */
     bool in_session; /* and has not closed the images: they may be newer than their marks */
+    GPtrArray *undo; /* (nullable): in receive: the volumes that are being written in place */
     /* G2 */
     JsonObject *labels; /* volume ID -> the position that is stored with that volume */
     JsonObject *faults; /* volume ID -> REPLICA_FAULT_…, as the last check has found */
@@ -123,6 +125,11 @@ void replica_identify(Replica *replica, int64_t serial, int64_t vm_created_s);
 void replica_stage(Replica *replica, const char *volid, const char *snapshot);
 const char *replica_staged(const Replica *replica,
                            const char *volid); /* NULL: it comes as blocks */
+
+/** replica_begin_undo: in receive: @volids can return to the complete generation, and are written
+ *  in place from now on. */
+void replica_begin_undo(Replica *replica, GPtrArray *volids);
+bool replica_needs_undo(const Replica *replica, const char *volid);
 
 /** replica_complete: all parts are on disk: receive → apply. */
 void replica_complete(Replica *replica, int64_t seq, const char *id, int64_t time_s);

@@ -12,6 +12,7 @@ chain_json(GPtrArray *chain)
 
         json_object_set_string_member(row, "name", snapshot->name);
         json_object_set_string_member(row, "id", snapshot->id);
+        q_json_set_optional(row, "twin", snapshot->twin);
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -41,6 +42,7 @@ chain_parse(JsonArray *rows, GError **error)
         StorageSnapshot *snapshot = g_new0(StorageSnapshot, 1);
         snapshot->name = g_strdup(name);
         snapshot->id = g_strdup(q_json_string(row, "id", NULL));
+        snapshot->twin = g_strdup(q_json_string(row, "twin", NULL));
         g_ptr_array_add(chain, snapshot);
     }
     return g_steal_pointer(&chain);
@@ -54,19 +56,46 @@ chain_has(GPtrArray *chain, const StorageSnapshot *snapshot)
     return namesake != NULL && snapshot->id != NULL && g_strcmp0(namesake->id, snapshot->id) == 0;
 }
 
-int
-chain_base(GPtrArray *source, GPtrArray *target)
+static bool
+is_known_as(const StorageSnapshot *snapshot, const char *id)
+{
+    return id != NULL && (g_strcmp0(snapshot->id, id) == 0 || g_strcmp0(snapshot->twin, id) == 0);
+}
+
+bool
+chain_has_twin(GPtrArray *chain, const StorageSnapshot *snapshot)
+{
+    const StorageSnapshot *namesake = storage_snapshots_find(chain, snapshot->name);
+
+    return namesake != NULL
+           && (is_known_as(namesake, snapshot->id) || is_known_as(namesake, snapshot->twin));
+}
+
+static int
+find_base(GPtrArray *source, GPtrArray *target, bool (*has)(GPtrArray *, const StorageSnapshot *))
 {
     int base = -1;
 
     for (guint i = 0; i < source->len; i++) {
         const StorageSnapshot *snapshot = source->pdata[i];
 
-        if (chain_has(target, snapshot)) {
+        if (has(target, snapshot)) {
             base = (int)i;
         } else if (!storage_is_point(snapshot->name)) {
             break;
         }
     }
     return base;
+}
+
+int
+chain_base(GPtrArray *source, GPtrArray *target)
+{
+    return find_base(source, target, chain_has);
+}
+
+int
+chain_twin_base(GPtrArray *source, GPtrArray *target)
+{
+    return find_base(source, target, chain_has_twin);
 }

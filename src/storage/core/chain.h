@@ -24,3 +24,7 @@ bool chain_has(GPtrArray *chain, const StorageSnapshot *snapshot);
  * Returns: its place in @source; -1: everything has to go
  */
 int chain_base(GPtrArray *source, GPtrArray *target);
+
+/* The same two for content that is sent as blocks, where a twin counts too. */
+bool chain_has_twin(GPtrArray *chain, const StorageSnapshot *snapshot);
+int chain_twin_base(GPtrArray *source, GPtrArray *target);

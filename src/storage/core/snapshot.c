@@ -10,6 +10,7 @@ storage_snapshot_free(StorageSnapshot *snapshot)
     if (snapshot != NULL) {
         g_free(snapshot->name);
         g_free(snapshot->id);
+        g_free(snapshot->twin);
         g_free(snapshot);
     }
 }

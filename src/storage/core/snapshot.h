@@ -7,6 +7,7 @@ typedef struct {
     char *name;
     /* The same on every copy sent by storage_send(): ZFS guid, btrfs received UUID; or NULL. */
     char *id;
+    char *twin; /* (nullable): the ID of one with the same content that another node has taken */
     int64_t created_s;
     uint64_t order; /* of two in one second */
 } StorageSnapshot;

@@ -60,11 +60,27 @@ test_refused(void)
     }
 }
 
+/* A twin is a base for blocks in both directions, but never for a stream. */
+static void
+test_twins(void)
+{
+    g_autoptr(GPtrArray) original = chain_of("ab"), taken = chain_of("AB");
+
+    g_assert_cmpint(chain_twin_base(original, taken), ==, -1);
+    ((StorageSnapshot *)taken->pdata[0])->twin = g_strdup("a");
+    g_autoptr(JsonArray) rows = chain_json(taken);
+    g_autoptr(GPtrArray) received = chain_parse(rows, NULL);
+    g_assert_cmpint(chain_twin_base(original, received), ==, 0);
+    g_assert_cmpint(chain_twin_base(received, original), ==, 0);
+    g_assert_cmpint(chain_base(original, received), ==, -1);
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/storage/chain/base", test_base);
     g_test_add_func("/storage/chain/refused", test_refused);
+    g_test_add_func("/storage/chain/twins", test_twins);
     return g_test_run();
 }

@@ -26,10 +26,10 @@ static const OperationRow rows[OPERATION_KINDS] = {
     [OPERATION_DISK_MOVE]        = { "disk-move",        "a disk move",                    NULL,              EX, EX, SH, UNDONE,    OPERATION_INTERRUPTS },
     [OPERATION_DISK_REASSIGN]    = { "disk-reassign",    "the reassignment of a disk",     NULL,              EX, SH, NO, UNDONE,    OPERATION_ENDS_SYNC },
     [OPERATION_EFI_KEYS]         = { "efi-keys",         "the enrollment of EFI keys",     NULL,              EX, NO, NO, COMPLETED, OPERATION_HAS_CHILDREN },
-    [OPERATION_SNAPSHOT]         = { "snapshot",         "a snapshot",                     "snapshot",        EX, SH, SH, UNDONE,    OPERATION_ENDS_SYNC },
+    [OPERATION_SNAPSHOT]         = { "snapshot",         "a snapshot",                     "snapshot",        EX, SH, SH, UNDONE },
     [OPERATION_SNAPSHOT_IMAGE]   = { "snapshot-qcow2",   "a snapshot in a qcow2 image",    "snapshot",        EX, EX, SH, UNDONE },
     [OPERATION_SNAPSHOT_MEMORY]  = { "snapshot-memory",  "a snapshot with memory",         "snapshot",        EX, EX, SH, UNDONE,    OPERATION_INTERRUPTS },
-    [OPERATION_SNAPSHOT_DELETE]  = { "snapshot-delete",  "the removal of a snapshot",      "snapshot-delete", EX, EX, NO, COMPLETED },
+    [OPERATION_SNAPSHOT_DELETE]  = { "snapshot-delete",  "the removal of a snapshot",      "snapshot-delete", EX, EX, NO, COMPLETED, OPERATION_MAY_KEEP_SYNC },
     [OPERATION_SNAPSHOT_FORCE]   = { "snapshot-force",   "the forced removal of a snapshot", "snapshot-delete", EX, SH, NO, COMPLETED, OPERATION_ENDS_SYNC },
     [OPERATION_ROLLBACK]         = { "rollback",         "a rollback",                     "rollback",        EX, EX, SH, HELD,      OPERATION_INTERRUPTS },
     [OPERATION_CLONE_STOPPED]    = { "clone-stopped",    "a clone",                        NULL,              SH, NO, NO, UNDONE },
@@ -40,7 +40,7 @@ static const OperationRow rows[OPERATION_KINDS] = {
     [OPERATION_RESTORE_DIVERGED] = { "restore-diverged", "a restore of diverged data",     "rollback",        EX, EX, NO, HELD,      OPERATION_INTERRUPTS },
     [OPERATION_TEMPLATE]         = { "template",         "its conversion to a template",   NULL,              EX, NO, NO, HELD },
     [OPERATION_DESTROY]          = { "destroy",          "its removal",                    "destroyed",       EX, NO, NO, HELD,      OPERATION_OWNS_VM },
-    [OPERATION_MIGRATE]          = { "migrate",          "a migration",                    "migrate",         EX, EX, SH, UNDONE,    OPERATION_INTERRUPTS },
+    [OPERATION_MIGRATE]          = { "migrate",          "a migration",                    "migrate",         EX, EX, SH, UNDONE,    OPERATION_INTERRUPTS | OPERATION_MAY_KEEP_SYNC },
     [OPERATION_INCOMING]         = { "incoming",         "an incoming migration",          NULL,              EX, SH, NO, UNDONE,    POWER | OPERATION_INTERNAL },
     [OPERATION_BACKUP]           = { "backup",           "a backup",                       "backup",          NO, SH, SH, UNDONE,    OPERATION_CAPTURES | OPERATION_HAS_CHILDREN },
     [OPERATION_REPLICATE]        = { "replicate",        "a replication run",              NULL,              NO, SH, SH, UNDONE,    OPERATION_CAPTURES | OPERATION_REPLICATES | OPERATION_URGENT },
@@ -72,7 +72,8 @@ operation_row_named(const char *name)
 bool
 operation_ends_sync(const OperationRow *row)
 {
-    return row->graph == EX || (row->flags & OPERATION_ENDS_SYNC) != 0;
+    return (row->graph == EX && (row->flags & OPERATION_MAY_KEEP_SYNC) == 0)
+           || (row->flags & OPERATION_ENDS_SYNC) != 0;
 }
 
 bool

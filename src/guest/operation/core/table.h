@@ -55,9 +55,10 @@ enum {
     OPERATION_URGENT = 1 << 4,       /* does not wait for the deletion of leftover volumes */
     OPERATION_HAS_CHILDREN = 1 << 5, /* its hook scripts or tools may outlive it */
     OPERATION_DURING_BACKUP = 1 << 6,
-    OPERATION_OWNS_VM = 1 << 7,  /* the VM is incomplete under its lock word */
-    OPERATION_UNLOCKED = 1 << 8, /* declares its use of the block graph, but takes no lock */
-    OPERATION_INTERNAL = 1 << 9, /* not in the manual */
+    OPERATION_OWNS_VM = 1 << 7,        /* the VM is incomplete under its lock word */
+    OPERATION_UNLOCKED = 1 << 8,       /* declares its use of the block graph, but takes no lock */
+    OPERATION_INTERNAL = 1 << 9,       /* not in the manual */
+    OPERATION_MAY_KEEP_SYNC = 1 << 10, /* it calls guest_sync_suspend() itself if it has to */
 };
 
 typedef struct {

@@ -292,6 +292,35 @@ test_marks(void)
     g_assert_cmpint(replica_mark_s("7:100:50.000000001"), ==, 50);
 }
 
+/* The undo survives a crash, and ends with the run in either way. */
+static void
+test_undo(void)
+{
+    g_autoptr(GPtrArray) volumes = volumes_of("a", "b"), known = volumes_of("a", NULL);
+    Replica *replica = replica_record_new("100-0", 100);
+
+    replica_begin(replica, "node1", known);
+    replica_complete(replica, 1, "one", 1000);
+    replica_applied(replica);
+    for (int completes = 0; completes < 2; completes++) {
+        replica_begin(replica, "node1", volumes);
+        replica_begin_undo(replica, known);
+        g_autofree char *text = replica_text(replica);
+        g_assert_true(g_regex_match_simple("\"state\" ?: ?\"resync\"", text, 0, 0));
+        replica = crash(replica);
+        g_assert_true(replica_needs_undo(replica, "a"));
+        g_assert_false(replica_needs_undo(replica, "b"));
+        g_assert_cmpint(replica_duty(replica), ==, REPLICA_DROP_PARTS);
+        if (completes) {
+            replica_complete(replica, 2, "two", 2000);
+        }
+        replica = crash(settle(replica));
+        g_assert_false(replica_needs_undo(replica, "a") || replica->in_session);
+        g_assert_cmpint(replica->now.time_s, ==, completes ? 2000 : 1000);
+    }
+    replica_record_free(replica);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -306,5 +335,6 @@ main(int argc, char **argv)
     g_test_add_func("/replica/nobodys", test_nobodys);
     g_test_add_func("/replica/damaged", test_damaged);
     g_test_add_func("/replica/marks", test_marks);
+    g_test_add_func("/replica/undo", test_undo);
     return g_test_run();
 }

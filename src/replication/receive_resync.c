@@ -1,0 +1,342 @@
+#include <string.h>
+#include <unistd.h>
+#include "guest/history.h"
+#include "replication/labels.h"
+#include "replication/points.h"
+#include "replication/receive_priv.h"
+#include "replication/twins.h"
+#include "storage/core/chain.h"
+#include "sys/fd.h"
+
+/* The target of a synchronous job's resynchronization: it writes in place (undo.h), and takes the
+ * source's snapshots as twins (twins.h). */
+
+enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 1024 };
+
+/* ------------------------------------------------------------------ before the copy */
+
+bool
+receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GError **error)
+{
+    bool there = false;
+
+    if (!receiver->resync || !json_object_has_member(row, "twins")
+        || !storage_streams(receiver->set, volume->volid, NULL)) {
+        return true;
+    }
+    volume->twins = chain_parse(q_json_array(row, "twins"), error);
+    if (volume->twins == NULL
+        || (volume->known && !replica_find(receiver->set, volume->volid, &there, error))) {
+        return false;
+    }
+    g_autoptr(GPtrArray) ours =
+        there ? twins_chain(receiver->set, receiver->vmid, volume->volid, NULL, error) : NULL;
+    if (ours == NULL) {
+        return !there;
+    }
+    int base = chain_twin_base(volume->twins, ours);
+    volume->base = base >= 0 ? ((StorageSnapshot *)volume->twins->pdata[base])->name : NULL;
+    volume->has_snapshots = true;
+    for (guint i = 0; i < volume->twins->len; i++) {
+        const StorageSnapshot *snapshot = volume->twins->pdata[i];
+
+        volume->has_snapshots &= storage_is_point(snapshot->name) || chain_has_twin(ours, snapshot);
+    }
+    return true;
+}
+
+bool
+receive_needs_run(const Receiver *receiver)
+{
+    bool has_twins = false, lacks = false;
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        has_twins = has_twins || volume->twins != NULL;
+        lacks = lacks || (volume->twins != NULL && !volume->has_snapshots);
+    }
+    const GPtrArray *had = receiver->replica->now.volumes;
+    guint known = 0;
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        known += ((const Volume *)receiver->volumes->pdata[i])->known;
+    }
+    bool has_removed_disk = had != NULL && had->len > known;
+    return lacks || has_removed_disk || (has_twins && !receive_may_overwrite(receiver));
+}
+
+void
+receive_choose_twins(Receiver *receiver)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        volume->base = volume->known ? volume->base : NULL;
+        if (volume->base != NULL) {
+            g_clear_pointer(&volume->offered, g_ptr_array_unref);
+        }
+    }
+}
+
+static bool
+keep_previous(Receiver *receiver, Volume *volume, GError **error)
+{
+    g_autofree char *name = twins_undo_name(receiver->job);
+    g_autofree char *file = undo_path(receiver->set, volume->volid, error);
+
+    undo_discard(receiver->set, receiver->job, volume->volid);
+    if (file == NULL || !replication_image_sync(volume->path, error)) {
+        return false;
+    }
+    if (undo_uses_snapshot(receiver->set, volume->volid)) {
+        return storage_snapshot(receiver->set, volume->volid, name, error);
+    }
+    g_autofree char *directory = g_path_get_dirname(file);
+    if (!receive_make_overlay(volume, file, error) || !q_sync_path(file, 0, error)
+        || !q_sync_path(directory, 0, error)) {
+        return false;
+    }
+    volume->undo = undo_file_open(file, volume->size, error);
+    return volume->undo != NULL;
+}
+
+bool
+receive_keep_previous(Receiver *receiver, GError **error)
+{
+    Replica *replica = receiver->replica;
+    g_autoptr(GPtrArray) volids = g_ptr_array_new();
+
+    for (guint i = 0; receiver->resync && i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        if (volume->known && volume->offered == NULL) {
+            if (!keep_previous(receiver, volume, error)) {
+                return q_prefix_error(error,
+                                      "keeping the previous replica of '%s': ", volume->volid);
+            }
+            g_ptr_array_add(volids, volume->volid);
+        }
+    }
+    if (volids->len == 0) {
+        return true;
+    }
+    replica_begin_undo(replica, volids);
+    for (guint i = 0; i < volids->len; i++) {
+        if (copy_label_is_listed(replica, volids->pdata[i])) {
+            copy_label_expect(replica, volids->pdata[i], (DataPosition){ 0 });
+        }
+    }
+    if (!replica_write(replica, error)) {
+        return false;
+    }
+    /* G2: if the record is lost, these volumes must not pass for a complete copy. */
+    g_autofree char *text = replica_text(replica);
+    g_autoptr(Replica) unplaced = replica_parse(text, NULL);
+    unplaced->now.position = (DataPosition){ 0 };
+    copy_labels_write(unplaced, receiver->set, volids, NULL);
+    return true;
+}
+
+JsonObject *
+receive_answer_twins(const Receiver *receiver)
+{
+    JsonObject *bases = json_object_new();
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (volume->known && volume->twins != NULL && volume->offered == NULL) {
+            json_object_set_string_member(bases, volume->volid,
+                                          volume->base != NULL ? volume->base : "");
+        }
+    }
+    return bases;
+}
+
+/* ------------------------------------------------------------------ writes */
+
+static bool
+is_write(const ReplicationMessage *message)
+{
+    return message->kind == REPLICATION_DATA || message->kind == REPLICATION_ZERO;
+}
+
+static bool
+save_for(Receiver *receiver, const ReplicationMessage *message, GError **error)
+{
+    if (message->volume >= receiver->volumes->len) {
+        return q_set_error(error, Q_ERROR_INVALID, "there is no such volume");
+    }
+    Volume *volume = receiver->volumes->pdata[message->volume];
+    if (volume->undo == NULL || message->length == 0) {
+        return true;
+    }
+    if (message->offset > volume->size || message->length > volume->size - message->offset) {
+        return q_set_error(error, Q_ERROR_INVALID, "a write is outside of the VM's volumes");
+    }
+    ReplicationImage *image = receive_open_image(receiver, volume, error);
+    return image != NULL
+           && undo_file_save(volume->undo, image, message->offset, message->length,
+                             message->kind == REPLICATION_ZERO, error);
+}
+
+static bool
+save_batch(Receiver *receiver, GError **error)
+{
+    for (GList *link = receiver->batch.head; link != NULL; link = link->next) {
+        if (is_write(link->data) && !save_for(receiver, link->data, error)) {
+            return false;
+        }
+    }
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (volume->undo != NULL && !undo_file_flush(volume->undo, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+receive_flush_images(Receiver *receiver, GError **error)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (volume->image != NULL && !replication_image_flush(volume->image, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The writes that have arrived share one flush of the undo files. */
+static bool
+read_batch(Receiver *receiver, GError **error)
+{
+    ReplicationMessage *message;
+    uint64_t bytes = 0;
+
+    do {
+        message = g_new0(ReplicationMessage, 1);
+        g_queue_push_tail(&receiver->batch, message);
+        if (!replication_receive(receiver->stream, message, error)) {
+            return false;
+        }
+        bytes += message->payload != NULL ? message->length : 0;
+    } while (is_write(message) && bytes < BATCH_BYTES && receiver->batch.length < BATCH_MESSAGES
+             && replication_stream_wait(receiver->stream, 0));
+    return !is_write(receiver->batch.head->data) || receive_work_long(receiver, save_batch, error);
+}
+
+bool
+receive_next(Receiver *receiver, ReplicationMessage *message, GError **error)
+{
+    if (!receiver->resync) {
+        return replication_receive(receiver->stream, message, error);
+    }
+    /* Little must be left to flush at the end of the copy, when the guest's writes wait. */
+    if (g_queue_is_empty(&receiver->batch)
+        && ((receive_is_mirrored(receiver)
+             && !receive_work_long(receiver, receive_flush_images, error))
+            || !read_batch(receiver, error))) {
+        return false;
+    }
+    g_autofree ReplicationMessage *first = g_queue_pop_head(&receiver->batch);
+    *message = *first;
+    return true;
+}
+
+/* ------------------------------------------------------------------ twins */
+
+bool
+receive_take_twin(StorageSet *set, const Volume *volume, const char *name, GError **error)
+{
+    if (!chain_name_is_valid(name)) {
+        return q_set_error(error, Q_ERROR_INVALID, "snapshot '%s' is not expected", name);
+    }
+    /* One of this name was deleted on the source, and the name given again. */
+    return storage_snapshot_remove(set, volume->volid, name, error)
+           && storage_snapshot(set, volume->volid, name, error);
+}
+
+static bool
+serve_twin(Receiver *receiver, GError **error)
+{
+    uint64_t n = (uint64_t)q_json_int(receiver->request, "volume", -1);
+    const Volume *volume = n < receiver->volumes->len ? receiver->volumes->pdata[n] : NULL;
+    const char *name = q_json_string(receiver->request, "name", NULL);
+    g_autofree char *undo = twins_undo_name(receiver->job);
+    g_autoptr(GError) cause = NULL;
+
+    if (volume == NULL || volume->base == NULL || !volume->known) {
+        return q_set_error(error, Q_ERROR_INVALID, "that volume has no twin snapshots");
+    }
+    if (name != NULL) {
+        receiver->answer = json_object_new();
+        return receive_flush_images(receiver, error)
+               && receive_take_twin(receiver->set, volume, name, error)
+               && twins_add(receiver->set, receiver->vmid, volume->volid, name,
+                            q_json_string(receiver->request, "id", ""), NULL, error);
+    }
+    receiver->answer =
+        twins_changes(receiver->set, receiver->vmid, volume->volid, volume->base, undo, &cause);
+    if (receiver->answer == NULL) {
+        receiver->answer = q_json_with_string("error", cause->message);
+    }
+    return true;
+}
+
+bool
+receive_twin(Receiver *receiver, const ReplicationMessage *message, GError **error)
+{
+    g_autoptr(JsonObject) request = replication_payload_json(message, error);
+
+    receiver->request = request;
+    bool done = request != NULL && receive_work_long(receiver, serve_twin, error)
+                && replication_send_json(receiver->stream, REPLICATION_OK, receiver->answer, error);
+    g_clear_pointer(&receiver->answer, json_object_unref);
+    return done;
+}
+
+void
+receive_prune_twins(Receiver *receiver, const Volume *volume, const char *const *keep)
+{
+    g_autoptr(GPtrArray) ours = storage_snapshots_and_points(receiver->set, volume->volid, NULL);
+    g_autoptr(DiskHistory) history = guest_history_read(receiver->cfs, receiver->vmid, NULL);
+
+    for (guint i = 0; ours != NULL && history != NULL && i < ours->len; i++) {
+        const char *name = ((StorageSnapshot *)ours->pdata[i])->name;
+
+        if (!g_strv_contains(keep, name)
+            && (storage_is_point(name)
+                || disk_history_find(history, DISK_EVENT_SNAPSHOT_DELETED, name) != NULL)) {
+            points_remove(receiver->set, volume->volid, name);
+        }
+    }
+}
+
+void
+receive_end_resync(Receiver *receiver, const char *point)
+{
+    for (guint i = 0; receiver->resync && i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+        g_autoptr(GPtrArray) keep = g_ptr_array_new_null_terminated(0, NULL, TRUE);
+
+        g_clear_pointer(&volume->undo, undo_file_close);
+        undo_discard(receiver->set, receiver->job, volume->volid);
+        if (volume->base == NULL || point == NULL) {
+            continue;
+        }
+        g_ptr_array_add(keep, (char *)point);
+        for (guint k = 0; k < volume->twins->len; k++) {
+            char *name = ((StorageSnapshot *)volume->twins->pdata[k])->name;
+
+            if (!storage_is_point(name)) {
+                g_ptr_array_add(keep, name);
+            }
+        }
+        receive_prune_twins(receiver, volume, (const char *const *)keep->pdata);
+    }
+}

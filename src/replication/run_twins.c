@@ -1,0 +1,151 @@
+#include <string.h>
+#include "replication/points.h"
+#include "replication/run_priv.h"
+#include "replication/twins.h"
+#include "storage/core/chain.h"
+
+/* The source's side of a synchronous job's volumes on ZFS and btrfs (twins.h). Both nodes ask their
+ * storage what has changed since the newest twins, and compare only that. */
+
+bool
+run_offer_twins(const Run *run, guint n, JsonObject *row, GError **error)
+{
+    const char *volid = run->volumes->pdata[n];
+
+    if (!storage_streams(run->set, volid, NULL)
+        || (run->chains != NULL && run_damage(run, n) != NULL)) {
+        return true;
+    }
+    g_autoptr(GPtrArray) chain =
+        twins_chain(run->set, run->job->vmid, volid, run->file->config, error);
+    if (chain != NULL) {
+        json_object_set_array_member(row, "twins", chain_json(chain));
+    }
+    return chain != NULL;
+}
+
+const char *
+run_twin_base(const Run *run, const char *volid)
+{
+    JsonObject *bases = q_json_object(run->begun, "twins");
+    const char *base = bases != NULL ? q_json_string(bases, volid, "") : "";
+
+    return *base != '\0' ? base : NULL;
+}
+
+static bool
+ask(Run *run, guint n, const StorageSnapshot *snapshot, GError **error)
+{
+    g_autoptr(JsonObject) request = q_json_with_int("volume", n);
+
+    if (snapshot != NULL) {
+        json_object_set_string_member(request, "name", snapshot->name);
+        json_object_set_string_member(request, "id", snapshot->id);
+    }
+    return replication_send_json(run->stream, REPLICATION_TWIN, request, error);
+}
+
+static GArray *
+everything(Run *run, guint n, const char *reason)
+{
+    GArray *all = q_ranges_new();
+
+    run_sayf(run, "comparing all of '%s', as its changes are unknown: %s",
+             (char *)run->volumes->pdata[n], reason);
+    q_ranges_add(all, 0, G_MAXUINT64);
+    return all;
+}
+
+/* @theirs: (inout): asked for if it is NULL, while this node reads its own changes */
+static GArray *
+find_candidates(Run *run, guint n, const char *snapshot, JsonObject **theirs, GError **error)
+{
+    const char *volid = run->volumes->pdata[n];
+    g_autoptr(GError) cause = NULL;
+
+    if (*theirs == NULL && !ask(run, n, NULL, error)) {
+        return NULL;
+    }
+    g_autoptr(JsonObject) ours =
+        twins_changes(run->set, run->job->vmid, volid, run_twin_base(run, volid), snapshot, &cause);
+    if (*theirs == NULL && (*theirs = replication_answer_json(run->stream, error)) == NULL) {
+        return NULL;
+    }
+    const char *failure = cause != NULL ? cause->message : q_json_string(*theirs, "error", NULL);
+    return failure != NULL ? everything(run, n, failure) : twins_candidates(ours, *theirs, error);
+}
+
+GArray *
+run_scan_twins(Run *run, guint n, GError **error)
+{
+    const char *volid = run->volumes->pdata[n];
+    g_autofree char *name = twins_scan_name(run->job->id);
+    g_autoptr(JsonObject) theirs = NULL;
+
+    if (!replication_image_sync(run->paths->pdata[n], error)
+        || !storage_snapshot_remove(run->set, volid, name, error)
+        || !storage_snapshot(run->set, volid, name, error)) {
+        return NULL;
+    }
+    GArray *candidates = find_candidates(run, n, name, &theirs, error);
+    points_remove(run->set, volid, name);
+    return candidates;
+}
+
+static bool
+send_snapshot(Run *run, guint n, const StorageSnapshot *snapshot, const GArray *candidates,
+              GError **error)
+{
+    const char *volid = run->volumes->pdata[n];
+    g_autofree char *path =
+        candidates->len > 0 ? storage_snapshot_open(run->set, volid, snapshot->name, error) : NULL;
+    ReplicationImage *image =
+        path != NULL ? replication_image_open(path, "raw", false, error) : NULL;
+    ReplicationHints hints = { .changed_bytes = -1, .only = candidates };
+    bool sent = candidates->len == 0
+                || (image != NULL
+                    && replication_transfer(run->stream, n, image, REPLICATION_COMPARE, &hints,
+                                            &run->figures, error));
+
+    replication_image_close(image);
+    if (path != NULL) {
+        storage_snapshot_close(run->set, volid, snapshot->name);
+    }
+    g_autoptr(JsonObject) answer =
+        sent && ask(run, n, snapshot, error) ? replication_answer_json(run->stream, error) : NULL;
+    return answer != NULL;
+}
+
+bool
+run_send_twins(Run *run, guint n, GError **error)
+{
+    const char *volid = run->volumes->pdata[n], *base = run_twin_base(run, volid);
+    g_autoptr(GPtrArray) chain =
+        twins_chain(run->set, run->job->vmid, volid, run->file->config, error);
+    g_autoptr(JsonObject) theirs = NULL;
+    g_autoptr(GArray) candidates = q_ranges_new();
+    bool is_behind_base = false;
+
+    run_sayf(run, "incremental sync '%s' (%s => %s)", volid, base, run->point);
+    for (guint i = 0; chain != NULL && i < chain->len; i++) {
+        const StorageSnapshot *snapshot = chain->pdata[i];
+        bool is_last = strcmp(snapshot->name, run->point) == 0;
+
+        if (!is_behind_base || (!is_last && storage_is_point(snapshot->name))) {
+            is_behind_base = is_behind_base || strcmp(snapshot->name, base) == 0;
+            continue;
+        }
+        /* What was sent for an earlier snapshot is a change on the target too. */
+        g_autoptr(GArray) earlier = g_steal_pointer(&candidates);
+        g_autoptr(GArray) own = find_candidates(run, n, snapshot->name, &theirs, error);
+        candidates = own != NULL ? q_ranges_union(earlier, own) : NULL;
+        if (candidates == NULL || !send_snapshot(run, n, snapshot, candidates, error)) {
+            return q_prefix_error(error, "snapshot '%s' of '%s': ", snapshot->name, volid);
+        }
+        if (is_last) {
+            return true;
+        }
+    }
+    return chain != NULL
+           && q_set_error(error, Q_ERROR_CONFLICT, "a snapshot of '%s' was removed", volid);
+}

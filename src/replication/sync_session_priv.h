@@ -1,0 +1,38 @@
+#pragma once
+#include "replication/sync_copy.h"
+#include "storage/storage.h"
+
+/* A synchronous session: sync_session.c gets it in sync, and sync_steady.c keeps it there. */
+
+enum { SYNC_CHECK_MS = 1000 };
+
+typedef struct {
+    ReplicationRun run;
+    uint32_t vmid;
+    GuestProcess qemu;
+    SyncRecord *record; /* as it is committed once the replica is in sync */
+    uint64_t version;   /* of the committed record, which says that it is not */
+    int fail_count;     /* before this session */
+    int control;        /* the socket for guest_sync_ask(), or -1 */
+
+    GCancellable *cancel;
+    SyncCopy *copy;
+    SyncRelay *relay;
+    GPtrArray *disks; /* LiveDisk: mirrored */
+} SyncSession;
+
+void sync_session_log(const SyncSession *session, const char *text);
+
+/** sync_session_has_volumes: whether the VM's replicated volumes are still those of the copy. */
+bool sync_session_has_volumes(const SyncSession *session, StorageSet *set, const GuestFile *file);
+
+void sync_steady_run(SyncSession *session); /* until the relay has released the writes */
+
+/* sync_control.c: the session's end of guest_sync_ask() */
+bool sync_control_listen(SyncSession *session, GError **error);
+void sync_control_close(SyncSession *session); /* fine if it does not listen */
+/** sync_control_wait: (transfer full) (nullable): a request. @client: (out): for its answer */
+JsonObject *sync_control_wait(const SyncSession *session, int timeout_ms, int *client);
+/** sync_control_answer: @client: (inout): is -1 afterwards, and ignored if it is.
+ *  @error: (nullable) */
+void sync_control_answer(int *client, const GError *error);

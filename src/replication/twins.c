@@ -1,0 +1,174 @@
+#include "replication/twins.h"
+#include <string.h>
+#include <unistd.h>
+#include "replication/stream.h"
+#include "storage/changes.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+
+/* volume ID -> ID of a snapshot -> { "twin": ID, "uncertain": ranges } */
+#define TWINS_DIR Q_STATE_DIR "/twins"
+
+enum { FILE_MAX_BYTES = 64 * 1024 * 1024, UNDO_TIME = 0, SCAN_TIME = 1 };
+
+char *
+twins_undo_name(const char *job)
+{
+    return storage_point_name(job, UNDO_TIME);
+}
+
+char *
+twins_scan_name(const char *job)
+{
+    return storage_point_name(job, SCAN_TIME);
+}
+
+static char *
+path_of(uint32_t vmid)
+{
+    return g_strdup_printf(TWINS_DIR "/%u.json", vmid);
+}
+
+/* Without the file, a resynchronization only takes longer. */
+static JsonObject *
+read_all(uint32_t vmid)
+{
+    g_autofree char *path = path_of(vmid);
+    g_autofree char *text = q_file_read(path, FILE_MAX_BYTES, NULL, NULL);
+    JsonObject *all = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+
+    return all != NULL ? all : json_object_new();
+}
+
+static JsonObject *
+entry_of(JsonObject *all, const char *volid, const StorageSnapshot *snapshot)
+{
+    JsonObject *entries = q_json_object(all, volid);
+
+    return entries != NULL && snapshot->id != NULL ? q_json_object(entries, snapshot->id) : NULL;
+}
+
+static bool
+counts(const char *name, const GuestConfig *config)
+{
+    return storage_is_point(name) ? !q_matches(".*_[01]__", name)
+                                  : config == NULL || guest_config_snapshot(config, name) != NULL;
+}
+
+GPtrArray *
+twins_chain(StorageSet *set, uint32_t vmid, const char *volid, const GuestConfig *config,
+            GError **error)
+{
+    GPtrArray *chain = storage_snapshots_and_points(set, volid, error);
+    g_autoptr(JsonObject) all = read_all(vmid);
+
+    for (guint i = chain != NULL ? chain->len : 0; i-- > 0;) {
+        StorageSnapshot *snapshot = chain->pdata[i];
+        JsonObject *entry = entry_of(all, volid, snapshot);
+
+        snapshot->twin = entry != NULL ? g_strdup(q_json_string(entry, "twin", NULL)) : NULL;
+        if (!counts(snapshot->name, config)) {
+            g_ptr_array_remove_index(chain, i);
+        }
+    }
+    return chain;
+}
+
+bool
+twins_add(StorageSet *set, uint32_t vmid, const char *volid, const char *name, const char *twin,
+          const GArray *uncertain, GError **error)
+{
+    g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, volid, error);
+    const StorageSnapshot *added = chain != NULL ? storage_snapshots_find(chain, name) : NULL;
+
+    if (added == NULL || added->id == NULL) {
+        return chain != NULL
+               && q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' has no snapshot '%s'", volid, name);
+    }
+    g_autoptr(JsonObject) all = read_all(vmid);
+    JsonObject *entries = json_object_new(), *entry = q_json_with_string("twin", twin);
+    for (guint i = 0; i < chain->len; i++) {
+        const StorageSnapshot *snapshot = chain->pdata[i];
+        JsonObject *kept = entry_of(all, volid, snapshot);
+
+        if (kept != NULL) {
+            json_object_set_object_member(entries, snapshot->id, json_object_ref(kept));
+        }
+    }
+    if (uncertain != NULL) {
+        json_object_set_array_member(entry, "uncertain", q_ranges_json(uncertain));
+    }
+    json_object_set_object_member(entries, added->id, entry);
+    json_object_set_object_member(all, volid, entries);
+    g_autofree char *path = path_of(vmid), *text = q_json_object_text(all, Q_JSON_COMPACT);
+    return q_file_make_dir(TWINS_DIR, 0700, error)
+           && q_file_write_atomic(path, text, strlen(text), 0600, error);
+}
+
+void
+twins_forget(uint32_t vmid)
+{
+    g_autofree char *path = path_of(vmid);
+
+    unlink(path);
+}
+
+static GArray *
+read_uncertain(StorageSet *set, uint32_t vmid, const char *volid, const char *base, GError **error)
+{
+    g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, volid, error);
+    const StorageSnapshot *snapshot = chain != NULL ? storage_snapshots_find(chain, base) : NULL;
+    g_autoptr(JsonObject) all = read_all(vmid);
+    JsonObject *entry = snapshot != NULL ? entry_of(all, volid, snapshot) : NULL;
+
+    if (entry != NULL && json_object_has_member(entry, "uncertain")) {
+        return q_ranges_parse(q_json_array(entry, "uncertain"), error);
+    }
+    return chain != NULL ? q_ranges_new() : NULL;
+}
+
+JsonObject *
+twins_changes(StorageSet *set, uint32_t vmid, const char *volid, const char *base, const char *name,
+              GError **error)
+{
+    g_autoptr(GArray) uncertain = read_uncertain(set, vmid, volid, base, error);
+    g_autoptr(GArray) written = NULL, holes = NULL;
+
+    if (uncertain == NULL || !storage_changes(set, volid, base, name, &written, &holes, error)) {
+        return NULL;
+    }
+    g_autoptr(GArray) all = q_ranges_union(written, uncertain);
+    JsonObject *changes = json_object_new();
+    q_ranges_coarsen(all, REPLICATION_BLOCK_BYTES, TWINS_RANGES_MAX);
+    json_object_set_array_member(changes, "written", q_ranges_json(all));
+    json_object_set_array_member(changes, "holes", q_ranges_json(holes));
+    return changes;
+}
+
+/* @changes: the ranges that count on one side: a hole on both sides is no difference. */
+static GArray *
+side_of(JsonObject *changes, JsonObject *other, GError **error)
+{
+    g_autoptr(GArray) written = q_ranges_parse(q_json_array(changes, "written"), error);
+    g_autoptr(GArray) holes =
+        written != NULL ? q_ranges_parse(q_json_array(changes, "holes"), error) : NULL;
+    g_autoptr(GArray) other_holes =
+        holes != NULL ? q_ranges_parse(q_json_array(other, "holes"), error) : NULL;
+    g_autoptr(GArray) own_holes =
+        other_holes != NULL ? q_ranges_subtract(holes, other_holes) : NULL;
+
+    return own_holes != NULL ? q_ranges_union(written, own_holes) : NULL;
+}
+
+GArray *
+twins_candidates(JsonObject *ours, JsonObject *theirs, GError **error)
+{
+    g_autoptr(GArray) here = side_of(ours, theirs, error);
+    g_autoptr(GArray) there = here != NULL ? side_of(theirs, ours, error) : NULL;
+    GArray *all = there != NULL ? q_ranges_union(here, there) : NULL;
+
+    if (all != NULL) {
+        q_ranges_coarsen(all, REPLICATION_BLOCK_BYTES, G_MAXUINT);
+    }
+    return all;
+}

@@ -1,0 +1,214 @@
+#include "replication/undo.h"
+#include <string.h>
+#include <unistd.h>
+#include "replication/points.h"
+#include "replication/store.h"
+#include "replication/stream.h"
+#include "replication/twins.h"
+#include "sys/process.h"
+#include "sys/space.h"
+
+enum { BLOCK = REPLICATION_BLOCK_BYTES, PIECE_BLOCKS = 32 };
+
+struct UndoFile {
+    char *path;
+    ReplicationImage *image;
+    uint64_t size;
+    uint8_t *saved; /* a bit for each block */
+    uint8_t *buffer;
+    uint64_t unchecked_bytes; /* see q_space_is_due() */
+    bool dirty;
+};
+
+bool
+undo_uses_snapshot(StorageSet *set, const char *volid)
+{
+    return storage_can(set, volid, STORAGE_CAN_SNAPSHOT, NULL)
+           && !storage_snapshot_by_qemu(set, volid);
+}
+
+char *
+undo_path(StorageSet *set, const char *volid, GError **error)
+{
+    g_autofree char *changes = NULL;
+    g_autofree char *path = replica_image(set, volid, &changes, NULL, error);
+
+    return path != NULL
+               ? g_strdup_printf("%.*s.undo", (int)(strrchr(changes, '.') - changes), changes)
+               : NULL;
+}
+
+/* ------------------------------------------------------------------ the file */
+
+/* Without its backing file, whose lock belongs to the writer of the image. */
+UndoFile *
+undo_file_open(const char *path, uint64_t size, GError **error)
+{
+    g_autoptr(JsonObject) top = q_json_with_string("driver", "qcow2");
+    JsonObject *below = q_json_with_string("driver", "file");
+
+    json_object_set_string_member(below, "filename", path);
+    json_object_set_object_member(top, "file", below);
+    json_object_set_null_member(top, "backing");
+    g_autofree char *text = q_json_object_text(top, Q_JSON_COMPACT);
+    g_autofree char *name = g_strconcat("json:", text, NULL);
+    ReplicationImage *image = replication_image_open(name, "qcow2", true, error);
+    if (image == NULL) {
+        return NULL;
+    }
+    UndoFile *file = g_new(UndoFile, 1);
+    *file = (UndoFile){ g_strdup(path), image, size, g_malloc0((size / BLOCK / 8) + 1),
+                        g_malloc((size_t)PIECE_BLOCKS * BLOCK) };
+    return file;
+}
+
+void
+undo_file_close(UndoFile *file)
+{
+    if (file != NULL) {
+        replication_image_close(file->image);
+        g_free(file->path);
+        g_free(file->saved);
+        g_free(file->buffer);
+        g_free(file);
+    }
+}
+
+static bool
+is_saved(const UndoFile *file, uint64_t block)
+{
+    return (file->saved[block / 8] >> (block % 8) & 1) != 0;
+}
+
+static bool
+save_blocks(UndoFile *file, ReplicationImage *image, uint64_t first, size_t count, bool has_data,
+            GError **error)
+{
+    uint64_t offset = first * BLOCK, length = MIN(count * (uint64_t)BLOCK, file->size - offset);
+
+    for (uint64_t block = first; block < first + count; block++) {
+        file->saved[block / 8] |= 1 << (block % 8);
+    }
+    file->dirty = true;
+    if (!has_data) {
+        return replication_image_zero(file->image, length, offset, error);
+    }
+    return (!q_space_is_due(&file->unchecked_bytes, length)
+            || q_space_check(file->path, length, 0, error))
+           && replication_image_read(image, file->buffer, length, offset, error)
+           && replication_image_write(file->image, file->buffer, length, offset, error);
+}
+
+static bool
+save_piece(UndoFile *file, ReplicationImage *image, uint64_t first, size_t count, bool zeroes,
+           GError **error)
+{
+    uint8_t flags[PIECE_BLOCKS];
+
+    if (!replication_image_map(image, first * BLOCK, count, flags, error)) {
+        return false;
+    }
+    for (size_t at = 0, run; at < count; at += MAX(run, 1)) {
+        bool has_data = (flags[at] & REPLICATION_HAS_DATA) != 0;
+
+        for (run = 0;
+             at + run < count && flags[at + run] == flags[at] && !is_saved(file, first + at + run);
+             run++) {
+        }
+        if (run > 0 && (has_data || !zeroes)
+            && !save_blocks(file, image, first + at, run, has_data, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+undo_file_save(UndoFile *file, ReplicationImage *image, uint64_t offset, uint64_t length,
+               bool zeroes, GError **error)
+{
+    uint64_t end = (offset + length + BLOCK - 1) / BLOCK;
+
+    for (uint64_t block = offset / BLOCK; length > 0 && block < end;) {
+        uint64_t next = block * BLOCK;
+
+        if (zeroes && end - block > PIECE_BLOCKS
+            && !replication_image_seek(image, next, REPLICATION_HAS_DATA, &next, error)) {
+            return false;
+        }
+        for (block = (next + BLOCK - 1) / BLOCK; block < end && is_saved(file, block);) {
+            block++;
+        }
+        size_t count = block < end ? MIN(end - block, PIECE_BLOCKS) : 0;
+        if (count > 0 && !save_piece(file, image, block, count, zeroes, error)) {
+            return false;
+        }
+        block += count;
+    }
+    return true;
+}
+
+bool
+undo_file_flush(UndoFile *file, GError **error)
+{
+    file->dirty = file->dirty && !replication_image_flush(file->image, error);
+    return !file->dirty;
+}
+
+/* ------------------------------------------------------------------ after an interruption */
+
+static bool
+roll_back(StorageSet *set, const char *volid, const char *name, bool *restored, GError **error)
+{
+    g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, volid, error);
+    const StorageSnapshot *undo = chain != NULL ? storage_snapshots_find(chain, name) : NULL;
+
+    *restored = undo != NULL;
+    if (undo == NULL) {
+        return chain != NULL;
+    }
+    for (guint i = chain->len; chain->pdata[--i] != undo;) {
+        if (!storage_snapshot_remove(set, volid, ((StorageSnapshot *)chain->pdata[i])->name,
+                                     error)) {
+            return false;
+        }
+    }
+    return storage_rollback(set, volid, name, error);
+}
+
+bool
+undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *restored,
+           GError **error)
+{
+    g_autofree char *file = undo_path(set, volid, error), *name = twins_undo_name(replica->job);
+    const char *const argv[] = { "qemu-img", "commit", "-q", "-d", "-f", "qcow2", file, NULL };
+
+    /* First the storage: while it is not mounted, nothing tells what is there. */
+    if (file == NULL || !replica_find(set, volid, restored, error)) {
+        return false;
+    }
+    g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, error);
+    if (path == NULL || !*restored) {
+        return path != NULL;
+    }
+    if (undo_uses_snapshot(set, volid)) {
+        return roll_back(set, volid, name, restored, error)
+               && (!*restored || storage_open(set, volid, error));
+    }
+    *restored =
+        access(file, F_OK) == 0 && replica_image_now(replica, volid, path) == REPLICA_IMAGE_AS_LEFT;
+    return !*restored || (q_run_ok(argv, NULL, NULL, error) && replication_image_sync(path, error))
+           || q_prefix_error(error, "restoring the previous replica of '%s': ", volid);
+}
+
+void
+undo_discard(StorageSet *set, const char *job, const char *volid)
+{
+    g_autofree char *file = undo_path(set, volid, NULL), *name = twins_undo_name(job);
+
+    if (undo_uses_snapshot(set, volid)) {
+        points_remove(set, volid, name);
+    } else if (file != NULL) {
+        unlink(file);
+    }
+}

@@ -1,0 +1,93 @@
+#include <glib/gstdio.h>
+#include <string.h>
+#include "replication/receive_priv.h"
+#include "replication/twins.h"
+#include "sys/process.h"
+
+enum { SIZE = 24 * 1024 * 1024 + 512, WRITES = 60 };
+
+static void
+run(const char *const *argv)
+{
+    g_autoptr(GError) error = NULL;
+
+    q_run_ok(argv, NULL, NULL, &error);
+    g_assert_no_error(error);
+}
+
+static void
+write_randomly(ReplicationImage *image, UndoFile *undo)
+{
+    g_autofree char *bytes = g_malloc(SIZE);
+
+    for (int i = 0; i < WRITES; i++) {
+        bool zeroes = g_test_rand_bit();
+        uint64_t offset = i == 0 ? SIZE - 1 : g_test_rand_int_range(0, SIZE);
+        uint64_t length = g_test_rand_int_range(1, i % 10 == 5 ? 6 << 20 : 200000);
+
+        length = MIN(length, SIZE - offset);
+        memset(bytes, g_test_rand_int_range(1, 256), length);
+        g_assert_true(undo == NULL || undo_file_save(undo, image, offset, length, zeroes, NULL));
+        g_assert_true(zeroes ? replication_image_zero(image, length, offset, NULL)
+                             : replication_image_write(image, bytes, length, offset, NULL));
+    }
+    g_assert_true(replication_image_flush(image, NULL));
+}
+
+/* Whatever is written over data and holes, committing the undo file restores the image. */
+static void
+test_restores(gconstpointer format)
+{
+    g_autofree char *directory = g_dir_make_tmp("undo-XXXXXX", NULL);
+    g_autofree char *path = g_build_filename(directory, "image", NULL);
+    g_autofree char *file = g_build_filename(directory, "undo", NULL);
+    g_autofree char *size = g_strdup_printf("%d", SIZE);
+    g_autofree char *before = g_malloc(SIZE), *after = g_malloc(SIZE);
+    Volume volume = { .path = path, .format = (char *)format, .size = SIZE };
+
+    run((const char *[]){ "qemu-img", "create", "-q", "-f", format, path, size, NULL });
+    g_assert_true(receive_make_overlay(&volume, file, NULL));
+    ReplicationImage *image = replication_image_open(path, format, true, NULL);
+    write_randomly(image, NULL);
+    g_assert_true(replication_image_read(image, before, SIZE, 0, NULL));
+    UndoFile *undo = undo_file_open(file, SIZE, NULL);
+    write_randomly(image, undo);
+    g_assert_true(undo_file_flush(undo, NULL));
+    g_assert_true(replication_image_read(image, after, SIZE, 0, NULL));
+    g_assert_true(memcmp(before, after, SIZE) != 0);
+    undo_file_close(undo);
+    replication_image_close(image);
+
+    run((const char *[]){ "qemu-img", "commit", "-q", "-d", "-f", "qcow2", file, NULL });
+    image = replication_image_open(path, format, false, NULL);
+    g_assert_true(replication_image_read(image, after, SIZE, 0, NULL));
+    g_assert_true(memcmp(before, after, SIZE) == 0);
+    replication_image_close(image);
+    g_unlink(file);
+    g_unlink(path);
+    g_rmdir(directory);
+}
+
+/* What either side has written counts, and a hole unless the other side has it too. */
+static void
+test_candidates(void)
+{
+    g_autoptr(JsonObject) ours = q_json_parse_object(
+        "{\"written\":[10,20],\"holes\":[131072,262144,1048576,2097152]}", -1, NULL);
+    g_autoptr(JsonObject) theirs = q_json_parse_object(
+        "{\"written\":[1048576,1048577],\"holes\":[196608,262144,1048576,2097152]}", -1, NULL);
+    g_autoptr(GArray) ranges = twins_candidates(ours, theirs, NULL);
+    const QRange expected[] = { { 0, 65536 }, { 131072, 196608 }, { 1048576, 1114112 } };
+
+    g_assert_cmpmem(ranges->data, ranges->len * sizeof(QRange), expected, sizeof expected);
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_test_add_data_func("/undo/restores/raw", "raw", test_restores);
+    g_test_add_data_func("/undo/restores/qcow2", "qcow2", test_restores);
+    g_test_add_func("/twins/candidates", test_candidates);
+    return g_test_run();
+}
