@@ -55,7 +55,8 @@ typedef struct {
     bool arrived;  /* the guest is on this node already */
     bool over;     /* nothing comes after the first word */
     bool in_place; /* a guest moves here: nobody needs the copy as it was before */
-    bool resync;   /* of a synchronous job: blocks are written in place, with an undo */
+    bool
+        resync; /* of a synchronous job, or with twins: blocks are written in place, with an undo */
     bool is_other; /* the complete copy is not as it was left: no record of changes fits it */
     struct Arrival *arrival; /* the snapshot that comes right now */
 } Receiver;

@@ -20,7 +20,7 @@ receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GE
 {
     bool there = false;
 
-    if (!receiver->resync || !json_object_has_member(row, "twins")
+    if (!json_object_has_member(row, "twins")
         || !storage_streams(receiver->set, volume->volid, NULL)) {
         return true;
     }
@@ -35,6 +35,10 @@ receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GE
         return !there;
     }
     int base = chain_twin_base(volume->twins, ours);
+    if (!receiver->resync && base == chain_base(volume->twins, ours)) {
+        g_clear_pointer(&volume->twins, g_ptr_array_unref); /* a stream serves as well */
+        return true;
+    }
     volume->base = base >= 0 ? ((StorageSnapshot *)volume->twins->pdata[base])->name : NULL;
     volume->has_snapshots = true;
     for (guint i = 0; i < volume->twins->len; i++) {
@@ -74,6 +78,7 @@ receive_choose_twins(Receiver *receiver)
         volume->base = volume->known ? volume->base : NULL;
         if (volume->base != NULL) {
             g_clear_pointer(&volume->offered, g_ptr_array_unref);
+            receiver->resync = true;
         }
     }
 }
@@ -332,8 +337,9 @@ receive_end_resync(Receiver *receiver, const char *point)
         g_ptr_array_add(keep, (char *)point);
         for (guint k = 0; k < volume->twins->len; k++) {
             char *name = ((StorageSnapshot *)volume->twins->pdata[k])->name;
+            g_autofree char *job = storage_point_job(name);
 
-            if (!storage_is_point(name)) {
+            if (g_strcmp0(job, receiver->job) != 0) {
                 g_ptr_array_add(keep, name);
             }
         }

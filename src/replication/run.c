@@ -294,7 +294,7 @@ run_ask_target(Run *run, GError **error)
         }
         json_array_add_object_element(rows, row);
         if ((run->chains != NULL && !run_offer_snapshots(run, i, row, error))
-            || (run->resyncs && !run_offer_twins(run, i, row, error))) {
+            || ((run->resyncs || run->chains != NULL) && !run_offer_twins(run, i, row, error))) {
             return false;
         }
     }
@@ -497,7 +497,11 @@ copy(Run *run, GError **error)
     ask.freeze = !run->run->moving && !run->job->sync && guest_agent_may_freeze(ask.config)
                  && replication_should_freeze(&run->state, run->started_s);
     run->froze = ask.freeze;
+    bool shares = run_share_point(run, false);
     ReplicationCapture *capture = replication_capture(&ask, error);
+    if (shares && capture != NULL) {
+        run_share_point(run, true);
+    }
     if (capture == NULL) {
         run->uncaptured = true;
         run_end_snapshots(run, false);

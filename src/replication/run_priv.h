@@ -92,6 +92,9 @@ void run_repair_end(Run *run); /* when the target has the new generation */
 /* run_twins.c */
 bool run_offer_twins(const Run *run, guint n, JsonObject *row, GError **error);
 const char *run_twin_base(const Run *run, const char *volid); /* (nullable): by the answer */
+/** run_share_point: the target of the VM's synchronous job takes a twin of this run's point, on
+ *  which this job continues if the VM moves there. Before it is taken, and then with @is_taken. */
+bool run_share_point(const Run *run, bool is_taken);
 /** run_scan_twins: (transfer full): where volume @n may differ from its replica by now. */
 GArray *run_scan_twins(Run *run, guint n, GError **error);
 bool run_send_twins(Run *run, guint n, GError **error); /* the snapshots up to the run's point */

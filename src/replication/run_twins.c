@@ -1,10 +1,11 @@
 #include <string.h>
+#include "guest/sync.h"
 #include "replication/points.h"
 #include "replication/run_priv.h"
 #include "replication/twins.h"
 #include "storage/core/chain.h"
 
-/* The source's side of a synchronous job's volumes on ZFS and btrfs (twins.h). Both nodes ask their
+/* The source's side of volumes on ZFS and btrfs that have twins (twins.h). Both nodes ask their
  * storage what has changed since the newest twins, and compare only that. */
 
 bool
@@ -18,7 +19,10 @@ run_offer_twins(const Run *run, guint n, JsonObject *row, GError **error)
     }
     g_autoptr(GPtrArray) chain =
         twins_chain(run->set, run->job->vmid, volid, run->file->config, error);
-    if (chain != NULL) {
+    JsonArray *all = q_json_array(row, "snapshots");
+    /* Only streams carry the snapshots of other tools. */
+    if (chain != NULL
+        && (run->resyncs || (all != NULL && json_array_get_length(all) == chain->len))) {
         json_object_set_array_member(row, "twins", chain_json(chain));
     }
     return chain != NULL;
@@ -31,6 +35,15 @@ run_twin_base(const Run *run, const char *volid)
     const char *base = bases != NULL ? q_json_string(bases, volid, "") : "";
 
     return *base != '\0' ? base : NULL;
+}
+
+bool
+run_share_point(const Run *run, bool is_taken)
+{
+    return run->chains != NULL && g_hash_table_size(run->chains) > 0
+           && guest_sync_is_mirrored(run->job->vmid)
+           && guest_sync_ask(run->job->vmid,
+                             q_json_with_string("point", is_taken ? run->point : ""), NULL);
 }
 
 static bool
@@ -130,8 +143,10 @@ run_send_twins(Run *run, guint n, GError **error)
     for (guint i = 0; chain != NULL && i < chain->len; i++) {
         const StorageSnapshot *snapshot = chain->pdata[i];
         bool is_last = strcmp(snapshot->name, run->point) == 0;
+        g_autofree char *job = storage_point_job(snapshot->name);
 
-        if (!is_behind_base || (!is_last && storage_is_point(snapshot->name))) {
+        if (!is_behind_base
+            || (!is_last && job != NULL && (!run->resyncs || strcmp(job, run->job->id) == 0))) {
             is_behind_base = is_behind_base || strcmp(snapshot->name, base) == 0;
             continue;
         }

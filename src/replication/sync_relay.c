@@ -64,8 +64,8 @@ struct SyncRelay {
 
     GHashTable *written; /* volume -> ranges of the guest's writes, as far as they are noted */
     uint32_t read_volume;
-    QRange read; /* by the copy */
-    bool notes_all;
+    QRange read;   /* by the copy */
+    int notes_all; /* for so many snapshots */
 
     JsonObject *answer;
     guint unanswered;
@@ -170,7 +170,7 @@ note_write(SyncRelay *relay, const ReplicationMessage *write)
                        && end > relay->read.start);
 
     relay->blocks += (write->length / REPLICATION_BLOCK_BYTES) + 1;
-    if (relay->notes_all) {
+    if (relay->notes_all > 0) {
         GArray *ranges = written_of(relay, write->volume);
 
         q_ranges_add(ranges, start, end);
@@ -681,8 +681,9 @@ sync_relay_begin_ranges(SyncRelay *relay)
 {
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
 
-    g_hash_table_remove_all(relay->written);
-    relay->notes_all = true;
+    if (relay->notes_all++ == 0) {
+        g_hash_table_remove_all(relay->written);
+    }
 }
 
 GArray *
@@ -698,7 +699,7 @@ sync_relay_end_ranges(SyncRelay *relay)
 {
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
 
-    relay->notes_all = false;
+    relay->notes_all--;
 }
 
 void

@@ -50,7 +50,7 @@ bool sync_relay_mark(SyncRelay *relay, const char *generation, uint32_t tick);
 JsonObject *sync_relay_ask(SyncRelay *relay, ReplicationKind kind, JsonObject *request,
                            GError **error);
 
-/* Once in sync: the ranges that the guest writes between these two calls. */
+/* Once in sync: the ranges that the guest writes between these two calls. They can be nested. */
 void sync_relay_begin_ranges(SyncRelay *relay);
 GArray *sync_relay_ranges(SyncRelay *relay, uint32_t volume); /* (transfer full) */
 void sync_relay_end_ranges(SyncRelay *relay);

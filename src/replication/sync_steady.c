@@ -43,6 +43,7 @@ typedef struct {
     GHashTable *snapshots; /* name -> time: those of the VM that the target has */
     char *twin_name;       /* (nullable): this session's point on both nodes */
     int64_t twin_due_ms;   /* 0: only for new writes */
+    bool expects_point;    /* of another job: the relay notes all writes */
     bool is_locked;        /* the configuration, at the last check */
 
     DataPosition reserved; /* for the target of a migration */
@@ -363,8 +364,36 @@ twin_request(const char *step, const char *name, JsonObject *ids)
     return request;
 }
 
+/* All that the source has, but for the points of this job that @name replaces. */
+static char *
+snapshots_to_keep(const Steady *steady, StorageSet *set, const char *name)
+{
+    const SyncSession *session = steady->session;
+    GPtrArray *volumes = sync_copy_volumes(session->copy);
+    g_autofree char *own = storage_point_job(name);
+    GString *keep = g_string_new(name);
+
+    for (guint i = 0; i < volumes->len; i++) {
+        g_autoptr(GPtrArray) chain =
+            can_twin(session, volumes->pdata[i])
+                ? storage_snapshots_and_points(set, volumes->pdata[i], NULL)
+                : NULL;
+
+        for (guint k = 0; chain != NULL && k < chain->len; k++) {
+            const char *other = ((StorageSnapshot *)chain->pdata[k])->name;
+            g_autofree char *job = storage_point_job(other);
+
+            if (g_strcmp0(job, session->record->job) != 0 || g_strcmp0(own, job) != 0) {
+                g_string_append_printf(keep, " %s", other);
+            }
+        }
+    }
+    return g_string_free(keep, FALSE);
+}
+
 static bool
-confirm_twin(const Steady *steady, const char *name, JsonObject *ids, GError **error)
+confirm_twin(const Steady *steady, StorageSet *set, const char *name, JsonObject *ids,
+             GError **error)
 {
     const SyncSession *session = steady->session;
     GPtrArray *volumes = sync_copy_volumes(session->copy);
@@ -380,18 +409,14 @@ confirm_twin(const Steady *steady, const char *name, JsonObject *ids, GError **e
 
         json_object_set_array_member(uncertain, volumes->pdata[i], q_ranges_json(ranges));
     }
-    g_autofree const char **names =
-        (const char **)g_hash_table_get_keys_as_array(steady->snapshots, NULL);
-    g_autofree char *kept = g_strjoinv(" ", (char **)names);
-    g_autofree char *keep =
-        g_strjoin(" ", kept, name, storage_is_point(name) ? NULL : steady->twin_name, NULL);
+    g_autofree char *keep = snapshots_to_keep(steady, set, name);
     json_object_set_object_member(request, "uncertain", uncertain);
     json_object_set_string_member(request, "keep", keep);
     return ask(session, REPLICATION_TWIN, request, error);
 }
 
 /* The two snapshots differ only in what the guest writes from before the first until after the
- * second. @takes: else the source has its snapshot, and the VM is still paused for that */
+ * second. @takes: else the source has its snapshot; the VM was paused since, or its writes noted */
 static bool
 make_twin(const Steady *steady, StorageSet *set, const char *name, bool takes, GError **error)
 {
@@ -401,7 +426,7 @@ make_twin(const Steady *steady, StorageSet *set, const char *name, bool takes, G
     g_autoptr(JsonObject) ids = snapshot_ids(session, set, name, takes, error);
     bool done = ids != NULL
                 && ask(session, REPLICATION_TWIN, twin_request("take", name, ids), error)
-                && confirm_twin(steady, name, ids, error);
+                && confirm_twin(steady, set, name, ids, error);
     sync_relay_end_ranges(session->relay);
     return done;
 }
@@ -481,8 +506,29 @@ serve_snapshot(Steady *steady, CfsClient *cfs, const char *name, GError **error)
     if (!has_twins(session) || !follow_snapshots(steady, file->config, name)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "the target cannot take the snapshot");
     }
-    steady->twin_due_ms = steady->twin_name == NULL ? q_clock_mono_ms() : steady->twin_due_ms;
     return make_twin(steady, set, name, false, error);
+}
+
+/* @name: empty before another job's run takes its point */
+static bool
+serve_point(Steady *steady, CfsClient *cfs, const char *name, GError **error)
+{
+    const SyncSession *session = steady->session;
+    bool was_expected = steady->expects_point, is_taken = *name != '\0';
+
+    if (!has_twins(session) || (is_taken && !was_expected)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED, "the target cannot take the snapshot");
+    }
+    g_autoptr(StorageSet) set = is_taken ? storage_set_read(cfs, error) : NULL;
+    bool done = !is_taken || (set != NULL && make_twin(steady, set, name, false, error));
+    if (was_expected) {
+        sync_relay_end_ranges(session->relay);
+    }
+    if (!is_taken) {
+        sync_relay_begin_ranges(session->relay);
+    }
+    steady->expects_point = !is_taken;
+    return done;
 }
 
 static bool
@@ -558,15 +604,16 @@ static bool
 serve(Steady *steady, JsonObject *request, GError **error)
 {
     const char *snapshot = q_json_string(request, "snapshot", NULL);
-    const char *step = q_json_string(request, "migration", NULL);
+    const char *point = q_json_string(request, "point", NULL);
+    const char *step = q_json_string(request, "migration", "");
 
-    if (!sync_relay_status(steady->session->relay).in_sync || steady->is_handed_over
-        || (snapshot == NULL && step == NULL)) {
+    if (!sync_relay_status(steady->session->relay).in_sync || steady->is_handed_over) {
         return q_set_error(error, Q_ERROR_CONFLICT, "the replica is not in sync");
     }
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", error);
     return cfs != NULL
            && (snapshot != NULL ? serve_snapshot(steady, cfs, snapshot, error)
+               : point != NULL  ? serve_point(steady, cfs, point, error)
                                 : serve_migration(steady, cfs, step, request, error));
 }
 

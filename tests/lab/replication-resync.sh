@@ -39,7 +39,7 @@ cheap() {
 was_protected() { isnt "$said$(job_log "$1")" "*first writes*" "the mirrors were attached before the guest ran"; }
 fill() { io "$1" "write -q -P $((++byte)) 1M 48M" && sleep 7; } # past a checkpoint
 
-on node1 pvesh set /cluster/options --replication secure,network=10.77.1.0/24
+on node1 pvesh set /cluster/options --replication secure,network=10.77.1.0/24 --migration secure,network=10.77.1.0/24
 guest_create_idle node1 100 --virtio0 "$storage:0.0625,format=$format" && on node1 qm start 100
 volid=$(on node1 qm config 100 | sed -n 's/^virtio0: \([^,]*\).*/\1/p') byte=0
 io node1 'write -q -P 99 0 8M'
@@ -100,6 +100,8 @@ cheap "a crash of QEMU, with a write in flight" node1 'qm start 100'
 equal "the disks are equal"
 
 fill node1
+on node1 pvesr create-local-job 100-1 node3 --schedule '2100-01-01' > /dev/null 2>&1 && on node1 pvesr run --id 100-1 > /dev/null
+ok "a scheduled job to a third node"
 cheap "a live migration to the target" node2 'qm migrate 100 node2 --online'
 is "$said" "*the replica is in sync, so nothing needs to be sent*" "stays in sync until the switchover"
 echo "# $(grep downtime <<< "$said")"
@@ -107,7 +109,12 @@ was_protected node2
 is "$(job_log node2)" "*incremental sync*" "the way back needs no comparison"
 io node2 'write -q -P 92 5M 1M'
 equal "the disks are equal"
+cheap "the scheduled job runs from there" node2 'until pvesr run --id 100-1; do [ $((n += 1)) -lt 9 ] && sleep 1 || exit; done'
+same "$(sum node3)" "$(sum node2)" "its replica is equal too"
 cheap "a migration back" node1 'qm migrate 100 node1 --online'
+cheap "the scheduled job runs again" node1 'until pvesr run --id 100-1; do [ $((n += 1)) -lt 9 ] && sleep 1 || exit; done'
+same "$(sum node3)" "$(sum node1)" "its replica is equal too"
+on node1 pvesr delete 100-1 > /dev/null
 
 # --- the old source is repaired in place ---------------------------------------------------------
 if [ "$storage" = zfs ]; then
