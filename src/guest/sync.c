@@ -10,7 +10,7 @@
 #include "sys/fd.h"
 #include "sys/file_shared.h"
 
-enum { LOCK_MS = 5000, LEAVE_MS = 30000, ANSWER_MS = 150000, POLL_MS = 10, REASON_MAX_BYTES = 256 };
+enum { LOCK_MS = 5000, LEAVE_MS = 30000, POLL_MS = 10, REASON_MAX_BYTES = 256 };
 
 char *
 guest_sync_path(uint32_t vmid, const char *suffix)
@@ -73,7 +73,7 @@ guest_sync_lock(uint32_t vmid, char **reason)
 
 /* One packet each way. The answer is "ok", or the reason of a failure. */
 bool
-guest_sync_ask(uint32_t vmid, JsonObject *request, GError **error)
+guest_sync_ask(uint32_t vmid, JsonObject *request, int timeout_ms, GError **error)
 {
     g_autofree char *path = guest_sync_path(vmid, GUEST_SYNC_CONTROL);
     g_autofree char *text = q_json_object_text(request, Q_JSON_COMPACT);
@@ -85,14 +85,16 @@ guest_sync_ask(uint32_t vmid, JsonObject *request, GError **error)
         return q_set_error(error, Q_ERROR_UNREACHABLE, "the replica is not in sync");
     }
     if (send(fd, text, strlen(text), MSG_NOSIGNAL) > 0) {
-        while ((ready = poll(&(struct pollfd){ fd, POLLIN }, 1, ANSWER_MS)) < 0 && errno == EINTR) {
+        while ((ready = poll(&(struct pollfd){ fd, POLLIN }, 1, timeout_ms)) < 0
+               && errno == EINTR) {
         }
     }
     bool answered = ready > 0 && recv(fd, answer, GUEST_SYNC_MESSAGE_BYTES, 0) > 0;
     close(fd);
     if (!answered) {
         return q_set_error(error, ready > 0 ? Q_ERROR_UNREACHABLE : Q_ERROR_TIMEOUT,
-                           "synchronous replication has ended");
+                           ready > 0 ? "synchronous replication has ended"
+                                     : "the target does not respond");
     }
     return strcmp(answer, "ok") == 0 || q_set_error(error, Q_ERROR_IO, "%s", answer);
 }
@@ -101,7 +103,7 @@ bool
 guest_sync_snapshot(CfsClient *cfs, uint32_t vmid, const char *name)
 {
     if (!guest_sync_is_mirrored(vmid)
-        || guest_sync_ask(vmid, q_json_with_string("snapshot", name), NULL)) {
+        || guest_sync_ask(vmid, q_json_with_string("snapshot", name), GUEST_SYNC_PAUSED_MS, NULL)) {
         return true;
     }
     /* A session that is still copying notices the snapshot later. */

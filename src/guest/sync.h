@@ -29,7 +29,7 @@ QFileLock *guest_sync_lock(uint32_t vmid, char **reason);
  *
  * Errors: Q_ERROR_UNREACHABLE: no session listens
  */
-bool guest_sync_ask(uint32_t vmid, JsonObject *request, GError **error);
+bool guest_sync_ask(uint32_t vmid, JsonObject *request, int timeout_ms, GError **error);
 
 /** guest_sync_snapshot: the replica takes the snapshot @name too. While the VM is paused for it.
  *  Returns: false if the VM has to leave sync instead */
@@ -48,7 +48,11 @@ typedef struct GuestProtect {
 void guest_sync_attach(const GuestCall *call, bool incoming, QFileLock **expected);
 
 #define GUEST_SYNC_CONTROL ".control"
-enum { GUEST_SYNC_MESSAGE_BYTES = 64 * 1024 };
+enum {
+    GUEST_SYNC_MESSAGE_BYTES = 64 * 1024,
+    GUEST_SYNC_PAUSED_MS = 10000, /* for an answer that a paused VM waits for */
+    GUEST_SYNC_ANSWER_MS = 150000,
+};
 
 char *guest_sync_path(uint32_t vmid, const char *suffix); /* (transfer full) */
 bool guest_sync_is_mirrored(uint32_t vmid);

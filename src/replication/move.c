@@ -302,13 +302,15 @@ ask_session(const ReplicationMove *move, const char *step, GError **error)
 {
     JsonObject *request = q_json_with_string("migration", step);
     JsonArray *volumes = json_array_new();
+    bool is_paused = strcmp(step, "hand-over") == 0;
 
     for (guint i = 0; i < move->volumes->len; i++) {
         json_array_add_string_element(volumes, move->volumes->pdata[i]);
     }
     json_object_set_array_member(request, "volumes", volumes);
     json_object_set_string_member(request, "job", move->job->id);
-    return guest_sync_ask(move->job->vmid, request, error);
+    return guest_sync_ask(move->job->vmid, request,
+                          is_paused ? GUEST_SYNC_PAUSED_MS : GUEST_SYNC_ANSWER_MS, error);
 }
 
 static bool

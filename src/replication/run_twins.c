@@ -8,6 +8,8 @@
 /* The source's side of volumes on ZFS and btrfs that have twins (twins.h). Both nodes ask their
  * storage what has changed since the newest twins, and compare only that. */
 
+enum { POLL_MS = 5 };
+
 bool
 run_offer_twins(const Run *run, guint n, JsonObject *row, GError **error)
 {
@@ -43,7 +45,8 @@ run_share_point(const Run *run, bool is_taken)
     return run->chains != NULL && g_hash_table_size(run->chains) > 0
            && guest_sync_is_mirrored(run->job->vmid)
            && guest_sync_ask(run->job->vmid,
-                             q_json_with_string("point", is_taken ? run->point : ""), NULL);
+                             q_json_with_string("point", is_taken ? run->point : ""),
+                             GUEST_SYNC_ANSWER_MS, NULL);
 }
 
 static bool
@@ -69,19 +72,49 @@ everything(Run *run, guint n, const char *reason)
     return all;
 }
 
-/* @theirs: (inout): asked for if it is NULL, while this node reads its own changes */
+typedef struct {
+    const Run *run;
+    const char *volid, *snapshot;
+    JsonObject *changes;
+    GError *error;
+    int is_done; /* atomic */
+} Scan;
+
+static gpointer
+scan_in_thread(gpointer data)
+{
+    Scan *scan = data;
+    const Run *run = scan->run;
+    g_autoptr(GCancellable) cancel =
+        run->run->cancel != NULL ? g_object_ref(run->run->cancel) : g_cancellable_new();
+
+    g_cancellable_push_current(cancel);
+    scan->changes = twins_changes(run->set, run->job->vmid, scan->volid,
+                                  run_twin_base(run, scan->volid), scan->snapshot, &scan->error);
+    g_cancellable_pop_current(cancel);
+    g_atomic_int_set(&scan->is_done, 1);
+    return NULL;
+}
+
+/* Either node may take hours for its changes. @theirs: (inout): asked for if it is NULL */
 static GArray *
 find_candidates(Run *run, guint n, const char *snapshot, JsonObject **theirs, GError **error)
 {
-    const char *volid = run->volumes->pdata[n];
-    g_autoptr(GError) cause = NULL;
+    Scan scan = { run, run->volumes->pdata[n], snapshot };
+    GThread *thread = g_thread_new("scan", scan_in_thread, &scan);
 
-    if (*theirs == NULL && !ask(run, n, NULL, error)) {
-        return NULL;
+    if (*theirs == NULL && ask(run, n, NULL, error)) {
+        *theirs = replication_answer_json(run->stream, error);
     }
-    g_autoptr(JsonObject) ours =
-        twins_changes(run->set, run->job->vmid, volid, run_twin_base(run, volid), snapshot, &cause);
-    if (*theirs == NULL && (*theirs = replication_answer_json(run->stream, error)) == NULL) {
+    bool is_connected = *theirs != NULL;
+    while (is_connected && !g_atomic_int_get(&scan.is_done)) {
+        is_connected = replication_keep_alive(run->stream, n, error);
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+    g_thread_join(thread);
+    g_autoptr(JsonObject) ours = scan.changes;
+    g_autoptr(GError) cause = scan.error;
+    if (!is_connected) {
         return NULL;
     }
     const char *failure = cause != NULL ? cause->message : q_json_string(*theirs, "error", NULL);

@@ -395,7 +395,7 @@ send_copy(const ReplicationMessage *head, const void *payload, gpointer data)
     if (!can_send(relay)) {
         return false;
     }
-    if (head->kind == REPLICATION_DATA || head->kind == REPLICATION_ZERO) {
+    if ((head->kind == REPLICATION_DATA || head->kind == REPLICATION_ZERO) && head->length > 0) {
         enqueue_blocks(relay, head, payload);
     } else {
         enqueue(relay, head, payload, true);

@@ -209,15 +209,25 @@ add_mirrors(SyncSession *session, const Start *start, const char *base, GError *
     return true;
 }
 
-/* (transfer full) (nullable): the generation that the target has had before the start */
+/* (transfer full) (nullable): what the target should have: a generation that QEMU counts from */
 static char *
-expected_base(const SyncSession *session, const Start *start)
+expected_base(const SyncSession *session)
 {
-    g_autoptr(Replica) replica = replica_read(session->vmid, session->record->job);
+    const LiveDisk *disk = session->disks->len > 0 ? session->disks->pdata[0] : NULL;
+    g_autofree char *prefix = live_bitmap_name(session->record->job, "");
     g_auto(ReplicationState) state = { 0 };
+    const char *base = NULL;
 
     replication_read_state(session->record->job, &state);
-    return g_strdup(start->incoming ? replica->now.id : state.generation);
+    for (guint i = 0; disk != NULL && i < disk->bitmaps->len; i++) {
+        const char *name = disk->bitmaps->pdata[i];
+
+        if (g_str_has_prefix(name, prefix)
+            && (base == NULL || g_strcmp0(base, state.generation) != 0)) {
+            base = name + strlen(prefix);
+        }
+    }
+    return g_strdup(base != NULL ? base : state.generation);
 }
 
 /* The mirrors come before the copy, so each write is in that copy or passes the relay.
@@ -226,7 +236,9 @@ static bool
 attach(SyncSession *session, const Start *start, GError **error)
 {
     g_autofree char *marker = guest_sync_path(session->vmid, GUEST_SYNC_MIRRORED);
-    g_autofree char *base = start != NULL ? expected_base(session, start) : NULL;
+    g_autoptr(Replica) arrived =
+        start != NULL && start->incoming ? replica_read(session->vmid, session->record->job) : NULL;
+    g_autofree char *base = arrived != NULL ? g_strdup(arrived->now.id) : NULL;
 
     if (!set_marker(session, error)) {
         return false;
@@ -239,6 +251,8 @@ attach(SyncSession *session, const Start *start, GError **error)
     bool added = add_mirrors(session, start, base, error);
     if (start == NULL) {
         operation_resume(session->vmid, NULL);
+    } else if (added && arrived == NULL) {
+        base = expected_base(session);
     }
     return added && sync_copy_capture(session->copy, base, error);
 }

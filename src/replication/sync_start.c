@@ -61,7 +61,8 @@ attach(const GuestCall *call, bool incoming, GError **error)
     int64_t requested_ms = q_clock_mono_ms(), end_ms = requested_ms + SESSION_MS;
     g_autoptr(GError) cause = NULL;
 
-    while (!guest_sync_ask(call->vmid, q_json_with_int("incoming", incoming), &cause)
+    while (!guest_sync_ask(call->vmid, q_json_with_int("incoming", incoming), GUEST_SYNC_ANSWER_MS,
+                           &cause)
            && cause->code == Q_ERROR_UNREACHABLE && q_clock_mono_ms() < end_ms) {
         g_autofree char *job =
             q_clock_mono_ms() - requested_ms >= REQUEST_MS ? find_job(call, incoming) : NULL;

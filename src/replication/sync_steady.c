@@ -391,9 +391,10 @@ snapshots_to_keep(const Steady *steady, StorageSet *set, const char *name)
     return g_string_free(keep, FALSE);
 }
 
+/* @blocks: the relay's count when the source had its snapshot */
 static bool
-confirm_twin(const Steady *steady, StorageSet *set, const char *name, JsonObject *ids,
-             GError **error)
+confirm_twin(const Steady *steady, StorageSet *set, uint64_t blocks, const char *name,
+             JsonObject *ids, GError **error)
 {
     const SyncSession *session = steady->session;
     GPtrArray *volumes = sync_copy_volumes(session->copy);
@@ -403,6 +404,10 @@ confirm_twin(const Steady *steady, StorageSet *set, const char *name, JsonObject
         return qmp != NULL && q_set_error(error, Q_ERROR_IO, "cannot drain the VM's disks");
     }
     g_clear_pointer(&qmp, qmp_free);
+    if (!storage_is_point(name) && sync_relay_status(session->relay).blocks != blocks) {
+        return q_set_error(error, Q_ERROR_TIMEOUT,
+                           "the VM was resumed before the target's snapshot");
+    }
     JsonObject *request = twin_request("confirm", name, ids), *uncertain = json_object_new();
     for (guint i = 0; i < volumes->len; i++) {
         g_autoptr(GArray) ranges = sync_relay_ranges(session->relay, i);
@@ -421,12 +426,13 @@ static bool
 make_twin(const Steady *steady, StorageSet *set, const char *name, bool takes, GError **error)
 {
     const SyncSession *session = steady->session;
+    uint64_t blocks = sync_relay_status(session->relay).blocks;
 
     sync_relay_begin_ranges(session->relay);
     g_autoptr(JsonObject) ids = snapshot_ids(session, set, name, takes, error);
     bool done = ids != NULL
                 && ask(session, REPLICATION_TWIN, twin_request("take", name, ids), error)
-                && confirm_twin(steady, set, name, ids, error);
+                && confirm_twin(steady, set, blocks, name, ids, error);
     sync_relay_end_ranges(session->relay);
     return done;
 }
@@ -506,7 +512,11 @@ serve_snapshot(Steady *steady, CfsClient *cfs, const char *name, GError **error)
     if (!has_twins(session) || !follow_snapshots(steady, file->config, name)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "the target cannot take the snapshot");
     }
-    return make_twin(steady, set, name, false, error);
+    if (!make_twin(steady, set, name, false, error)) {
+        sync_relay_leave(session->relay, "the target lacks a snapshot", false);
+        return false;
+    }
+    return true;
 }
 
 /* @name: empty before another job's run takes its point */

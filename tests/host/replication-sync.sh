@@ -42,7 +42,7 @@ part_operations() {
     cheap "the job reverses" node2
 
     previous=$(sum node1)
-    on node2 pvesr update 101-0 --rate 0.5 --disable 1 && within 300 on node2 sh -c '! pgrep -f "[p]vesr run"'
+    on node2 pvesr update 101-0 --rate 1 --disable 1 && within 300 on node2 sh -c '! pgrep -f "[p]vesr run"'
     io node2 'write -q -P 4 3T 16M' && on node2 pvesr enable 101-0
     within 600 on node1 grep -q '"resync"' /var/lib/quorate/replica/101/101-0.json && within 300 lab_says "!($previous)" sum node1
     on node2 sh -c 'pvesr update 101-0 --delete rate --disable 1 && pkill -KILL -f "[p]vesr run 101"'

@@ -114,7 +114,11 @@ same "$(sum node3)" "$(sum node2)" "its replica is equal too"
 cheap "a migration back" node1 'qm migrate 100 node1 --online'
 cheap "the scheduled job runs again" node1 'until pvesr run --id 100-1; do [ $((n += 1)) -lt 9 ] && sleep 1 || exit; done'
 same "$(sum node3)" "$(sum node1)" "its replica is equal too"
-on node1 pvesr delete 100-1 > /dev/null
+on node1 pvesr delete 100-1 > /dev/null && within 60 on node1 sh -c '! grep -q 100-1 /etc/pve/replication.cfg'
+fill node1
+cheap "a migration of the stopped VM, and a start" node2 'qm stop 100 && qm migrate 100 node2 && pvesh create /nodes/node2/qemu/100/status/start'
+isnt "$(job_log node2)" "*comparing*" "compares no whole disk"
+cheap "a migration back" node1 'qm migrate 100 node1 --online'
 
 # --- the old source is repaired in place ---------------------------------------------------------
 if [ "$storage" = zfs ]; then

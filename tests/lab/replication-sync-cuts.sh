@@ -31,7 +31,9 @@ fault_start() { # the cut comes during the start, or just after the guest's firs
 }
 fault_snapshot() { on "$source" timeout 60 qm snapshot 100 "cut$cut" > /dev/null 2>&1 & within 30 on "$source" grep -q "^\[cut$cut\]" /etc/pve/qemu-server/100.conf; }
 fault_resync() {
-    on "$source" pvesr update 100-0 --rate 0.2 && signal_receiver "$target" KILL
+    on "$source" pvesr update 100-0 --rate 1 --disable 1 && within 60 on "$source" sh -c '! pgrep -f "[p]vesr run"'
+    on "$source" pvesh create "/nodes/$source/qemu/100/monitor" --command "qemu-io -d virtio0/virtio-backend \"write -q -P $cut 8M 3M\"" > /dev/null
+    on "$source" pvesr enable 100-0
     within 60 on "$target" grep -q '"resync"' /var/lib/quorate/replica/100/100-0.json
     on "$source" pvesr update 100-0 --delete rate
 }
@@ -63,7 +65,7 @@ for ((cut = 1; cut <= ${CUTS:-3}; cut++)); do
     "fault_$fault"
     case $fault in
         none) ;;
-        start | snapshot | resync) random_sleep 800 ;;
+        start | snapshot) random_sleep 800 ;;
         *) random_sleep $((RANDOM % 3 * 2000)) ;;
     esac
     lab power off "$source"
