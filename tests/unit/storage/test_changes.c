@@ -70,7 +70,7 @@ disk_create(Disk *disk, const Kind *kind)
     static const Kind *ready;
     g_autoptr(GError) error = NULL;
 
-    if (ready != kind && !shell(kind->setup)) {
+    if ((ready == NULL || ready != kind) && !shell(kind->setup)) {
         g_test_skip(kind->is_zfs ? "no zfs-fuse on this machine" : "no btrfs on this machine");
         return false;
     }
