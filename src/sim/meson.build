@@ -1,6 +1,7 @@
 sim_deps = [cfs_core_dep, cluster_core_dep, witness_core_dep, ha_core_dep, replication_core_dep, cc.find_library('m')]
 sim = static_library('sim',
-  'command.c', 'differences.c', 'ha.c', 'outcome.c', 'partial.c', 'plan.c', 'replay.c', 'rules_check.c', 'story.c', 'sync.c',
+  'command.c', 'differences.c', 'ha.c', 'outcome.c', 'partial.c', 'plan.c', 'replay.c', 'rules_check.c', 'story.c',
+  'sync/check.c', 'sync/cluster.c', 'sync/main.c', 'sync/session.c', 'sync/target.c', 'sync/vm.c',
   'cfs/adoption.c', 'cfs/cfs.c', 'cfs/change.c', 'cfs/check.c', 'cfs/check_config.c', 'cfs/check_heard.c', 'cfs/disk.c',
   'cfs/failover.c', 'cfs/faults.c', 'cfs/hash.c', 'cfs/load.c', 'cfs/network.c', 'cfs/point.c', 'cfs/recovery.c', 'cfs/run.c',
   'cfs/witness.c', 'cfs/world.c',
