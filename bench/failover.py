@@ -8,6 +8,7 @@ import argparse
 import json
 import math
 import re
+import signal
 import statistics
 import sys
 import time
@@ -280,6 +281,7 @@ def run_case(lab: Lab, name: str, arguments: argparse.Namespace) -> tuple[bool, 
 
 
 def main() -> int:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the lab is taken down
     arguments = parse_arguments()
     lab = Lab(arguments.build, "failover")
     results = [run_case(lab, name, arguments) for name in arguments.cases or ["three-nodes"]]
