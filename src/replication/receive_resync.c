@@ -83,6 +83,24 @@ receive_choose_twins(Receiver *receiver)
     }
 }
 
+/* @point: (nullable): replaces the job's earlier ones */
+static void
+prune_unlisted(Receiver *receiver, const Volume *volume, const char *point)
+{
+    g_autoptr(GPtrArray) keep = g_ptr_array_new_null_terminated(1, NULL, TRUE);
+
+    for (guint i = 0; i < volume->twins->len; i++) {
+        char *name = ((StorageSnapshot *)volume->twins->pdata[i])->name;
+        g_autofree char *job = storage_point_job(name);
+
+        if (point == NULL || g_strcmp0(job, receiver->job) != 0) {
+            g_ptr_array_add(keep, name);
+        }
+    }
+    g_ptr_array_add(keep, (char *)point);
+    receive_prune_twins(receiver, volume, (const char *const *)keep->pdata);
+}
+
 static bool
 keep_previous(Receiver *receiver, Volume *volume, GError **error)
 {
@@ -90,6 +108,9 @@ keep_previous(Receiver *receiver, Volume *volume, GError **error)
     g_autofree char *file = undo_path(receiver->set, volume->volid, error);
 
     undo_discard(receiver->set, receiver->job, volume->volid);
+    if (volume->twins != NULL && receive_is_mirrored(receiver)) {
+        prune_unlisted(receiver, volume, NULL);
+    }
     if (file == NULL || !replication_image_sync(volume->path, error)) {
         return false;
     }
@@ -327,22 +348,11 @@ receive_end_resync(Receiver *receiver, const char *point)
 {
     for (guint i = 0; receiver->resync && i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
-        g_autoptr(GPtrArray) keep = g_ptr_array_new_null_terminated(0, NULL, TRUE);
 
         g_clear_pointer(&volume->undo, undo_file_close);
         undo_discard(receiver->set, receiver->job, volume->volid);
-        if (volume->base == NULL || point == NULL) {
-            continue;
+        if (volume->base != NULL && point != NULL) {
+            prune_unlisted(receiver, volume, point);
         }
-        g_ptr_array_add(keep, (char *)point);
-        for (guint k = 0; k < volume->twins->len; k++) {
-            char *name = ((StorageSnapshot *)volume->twins->pdata[k])->name;
-            g_autofree char *job = storage_point_job(name);
-
-            if (g_strcmp0(job, receiver->job) != 0) {
-                g_ptr_array_add(keep, name);
-            }
-        }
-        receive_prune_twins(receiver, volume, (const char *const *)keep->pdata);
     }
 }
