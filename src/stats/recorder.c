@@ -1,5 +1,7 @@
 #include "stats/recorder.h"
 #include "cfs/client.h"
+#include "guest/file.h"
+#include "guest/history.h"
 #include "stats/archive.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -11,6 +13,7 @@ struct StatsRecorder {
     GCond changed;
     bool ending;
     JsonObject *pruned; /* (nullable): the VMs at the last check */
+    int64_t pruned_s;   /* when that began */
 };
 
 /* Returns: (transfer full): by ID; NULL unless this node's list is current */
@@ -20,28 +23,45 @@ read_vms(CfsClient *cfs)
     g_autofree char *text =
         cfs_quorate(cfs, NULL) ? cfs_read(cfs, ".vmlist", NULL, NULL, NULL) : NULL;
     g_autoptr(JsonObject) list = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-    JsonObject *vms = list != NULL ? json_object_new() : NULL;
     JsonObject *ids = list != NULL ? q_json_object(list, "ids") : NULL;
-    g_autoptr(GList) names = ids != NULL ? json_object_get_members(ids) : NULL;
 
-    for (const GList *name = names; name != NULL; name = name->next) {
-        json_object_set_null_member(vms, name->data);
+    return ids != NULL ? json_object_ref(ids) : list != NULL ? json_object_new() : NULL;
+}
+
+/* Whether the VM of the last check was destroyed, and @vm is a new one with its ID. */
+static bool
+is_replaced(const StatsRecorder *recorder, CfsClient *cfs, const char *vmid, JsonObject *vm)
+{
+    JsonObject *before = q_json_object(recorder->pruned, vmid);
+
+    if (q_json_int(before, "version", 0) == q_json_int(vm, "version", 0)) {
+        return false;
     }
-    return vms;
+    g_autoptr(GuestFile) file = guest_file_read(cfs, q_json_string(vm, "node", ""),
+                                                (uint32_t)g_ascii_strtoull(vmid, NULL, 10), NULL);
+    int64_t created_s = file != NULL ? guest_created_s(guest_config_main(file->config)) : 0;
+    return created_s >= recorder->pruned_s && created_s <= q_clock_wall_s() + STATS_ARCHIVE_STEP_S;
 }
 
 static void
-prune(StatsRecorder *recorder, JsonObject *vms)
+prune(StatsRecorder *recorder, CfsClient *cfs, JsonObject *vms)
 {
     g_autoptr(GList) before =
         recorder->pruned != NULL ? json_object_get_members(recorder->pruned) : NULL;
     g_autoptr(GError) error = NULL;
+    g_autoptr(JsonObject) kept = json_object_new();
     bool is_due = recorder->pruned == NULL;
 
     for (const GList *name = before; name != NULL; name = name->next) {
-        is_due = is_due || !json_object_has_member(vms, name->data);
+        JsonObject *vm = q_json_object(vms, name->data);
+
+        if (vm != NULL && !is_replaced(recorder, cfs, name->data, vm)) {
+            json_object_set_null_member(kept, name->data);
+        } else {
+            is_due = true;
+        }
     }
-    if (is_due && !stats_archive_prune(vms, &error)) {
+    if (is_due && !stats_archive_prune(before != NULL ? kept : vms, &error)) {
         q_warn("statistics of destroyed VMs are kept: %s", error->message);
     }
     g_clear_pointer(&recorder->pruned, json_object_unref);
@@ -51,13 +71,15 @@ prune(StatsRecorder *recorder, JsonObject *vms)
 static void
 note(StatsRecorder *recorder, char **complaint)
 {
+    int64_t began_s = q_clock_wall_s();
     g_autoptr(GError) error = NULL;
     g_autoptr(CfsClient) cfs = cfs_client_connect(recorder->program, &error);
     g_autofree char *text = cfs != NULL ? cfs_read(cfs, ".rrd", NULL, NULL, &error) : NULL;
     g_autoptr(JsonObject) vms = cfs != NULL ? read_vms(cfs) : NULL;
 
     if (vms != NULL) {
-        prune(recorder, vms);
+        prune(recorder, cfs, vms);
+        recorder->pruned_s = began_s;
     } else {
         g_clear_pointer(&recorder->pruned, json_object_unref);
     }

@@ -24,3 +24,9 @@ has_rows /nodes/node1/rrddata memtotal "$before"
 ok "and nothing is lost by that"
 has_rows "/nodes/node1/rrddata" memtotal "$((before + 1))" || within 150 has_rows /nodes/node1/rrddata memtotal "$((before + 1))"
 ok "it goes on behind it"
+
+on node1 qm create 101 --memory 64 && within 180 has_rows /nodes/node1/qemu/101/rrddata maxmem 1 && on node1 qm set 101 --name kept > /dev/null &&
+    on node1 sh -c 'qm destroy 100 && qm create 100 --memory 32' > /dev/null
+has_no_old_rows() { on node1 pvesh get /nodes/node1/qemu/100/rrddata --timeframe hour --output-format json | jq -e 'all(.maxmem < 40e6)' > /dev/null; }
+within 90 has_no_old_rows; ok "a new VM does not inherit the statistics of one that had its ID a moment ago"
+has_rows /nodes/node1/qemu/101/rrddata maxmem 1; ok "a changed VM keeps its own"
