@@ -3,9 +3,9 @@
 #include "replication/stream.h"
 
 /*
- * Lets a comparison skip what is a hole on both nodes. A request for no hashes asks where the
+ * Lets a transfer skip what is a hole on both nodes. A request for no hashes asks where the
  * target's next data may be; the response is that offset. An earlier release responds with nothing,
- * and then all is compared.
+ * and then nothing is skipped.
  */
 typedef struct {
     ReplicationStream *stream;

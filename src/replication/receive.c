@@ -464,6 +464,26 @@ answer_hashes(Receiver *receiver, Volume *volume, const ReplicationMessage *mess
                                message->offset, count * REPLICATION_HASH_BYTES, hashes, error);
 }
 
+/* Some storages write every zero. The source may be waiting for a response meanwhile. */
+static bool
+zero_range(Receiver *receiver, ReplicationImage *image, const ReplicationMessage *message,
+           GError **error)
+{
+    enum { PIECE_BYTES = 16 << 20 };
+
+    for (uint64_t done = 0; done < message->length; done += PIECE_BYTES) {
+        if (!replication_image_zero(image, MIN(message->length - done, PIECE_BYTES),
+                                    message->offset + done, error)) {
+            return false;
+        }
+        if (q_clock_mono_ms() - receiver->waited_ms >= WAIT_EACH_MS) {
+            receiver->waited_ms = q_clock_mono_ms();
+            replication_send(receiver->stream, REPLICATION_WAIT, 0, 0, 0, NULL, NULL);
+        }
+    }
+    return true;
+}
+
 static bool
 take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **error)
 {
@@ -493,7 +513,7 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
         return false;
     }
     return message->kind == REPLICATION_ZERO
-               ? replication_image_zero(image, message->length, message->offset, error)
+               ? zero_range(receiver, image, message, error)
                : replication_image_write(image, g_bytes_get_data(message->payload, NULL),
                                          message->length, message->offset, error);
 }

@@ -51,6 +51,7 @@ typedef struct {
     DataHistory *history;
     DataPosition aside_position;
     int64_t aside_time_s;
+    int64_t waited_ms; /* when zeroing last sent a WAIT */
     uint32_t vmid, number;
     bool arrived;  /* the guest is on this node already */
     bool over;     /* nothing comes after the first word */

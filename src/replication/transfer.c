@@ -10,6 +10,10 @@ enum {
     HASH = REPLICATION_HASH_BYTES,
     WINDOW_BLOCKS = 1024, /* 64 MiB: what is mapped, and compared, at once */
     PIECE_BLOCKS = 32,    /* 2 MiB: what is read and sent at once */
+    /* Searching for the end of a hole can take a second on each node. Fewer windows without data
+     * are cheaper to zero. */
+    EMPTY_WINDOWS_MIN = 16,
+    UNCONFIRMED_ZERO_BYTES = WINDOW_BLOCKS * BLOCK,
     SILENCE_MS = 10000,
     VOLUMES_MAX = 256,
 };
@@ -105,6 +109,9 @@ typedef struct {
     const ReplicationHints *hints; /* (nullable) */
     const GArray *only;            /* (nullable) */
     int64_t found_blocks;
+    Holes holes;
+    int empty_windows;
+    uint64_t zero_bytes; /* sent since the target last responded */
 } Window;
 
 static bool
@@ -115,6 +122,7 @@ send_range(Window *window, size_t first, size_t count, const uint8_t *bytes, GEr
 
     bytes = bytes != NULL && !is_zero(bytes, length) ? bytes : NULL;
     window->figures->changed_bytes += length;
+    window->zero_bytes += bytes == NULL ? length : 0;
     return replication_send(window->stream, bytes != NULL ? REPLICATION_DATA : REPLICATION_ZERO,
                             window->volume, offset, length, bytes, error);
 }
@@ -243,7 +251,36 @@ has_all_changes(const Window *window)
            && window->found_blocks == (window->hints->changed_bytes + BLOCK - 1) / BLOCK;
 }
 
-/* A disk without holes may read as zero for hours, and the target must hear that it is needed. */
+/* A discard, as by fstrim, marks all free space as changed. What is a hole on both nodes needs
+ * nothing. @next: (out): behind that hole, or the window's offset if the window has to be sent */
+static bool
+skip_discarded(Window *window, uint64_t *next, GError **error)
+{
+    size_t empty = 0;
+
+    while (empty < window->count && window->flags[empty] == REPLICATION_CHANGED) {
+        empty++;
+    }
+    *next = window->offset;
+    if (window->is_new || empty < WINDOW_BLOCKS || ++window->empty_windows <= EMPTY_WINDOWS_MIN) {
+        return true;
+    }
+    return holes_skip(&window->holes, next, error);
+}
+
+/* A disk without holes may read as zero for hours, and the target must hear that it is needed. A
+ * ZERO is short but may take the target long, so the socket must not fill with them. */
+static bool
+keep_in_step(Window *window, GError **error)
+{
+    if (window->zero_bytes < UNCONFIRMED_ZERO_BYTES
+        && !q_progress_is_stalled(&window->silence, replication_stream_sent(window->stream))) {
+        return true;
+    }
+    window->zero_bytes = 0;
+    return holes_keep_alive(window->stream, window->volume, error);
+}
+
 static bool
 send_flagged(Window *window, uint8_t flag, uint64_t offset, uint64_t end, GError **error)
 {
@@ -254,18 +291,22 @@ send_flagged(Window *window, uint8_t flag, uint64_t offset, uint64_t end, GError
         }
         window->count = (size_t)MIN((end - window->offset + BLOCK - 1) / BLOCK, WINDOW_BLOCKS);
         begin_read(window);
-        offset = window->offset + window->count * (uint64_t)BLOCK;
-        if (window->count > 0
-            && (!replication_image_map(window->image, window->offset, window->count, window->flags,
-                                       error)
-                || !send_window(window, error))) {
+        if ((window->count > 0
+             && !replication_image_map(window->image, window->offset, window->count, window->flags,
+                                       error))
+            || !skip_discarded(window, &offset, error)) {
             return false;
         }
-        if (window->hints != NULL) {
-            count_changes(window);
+        if (offset == window->offset) {
+            offset += window->count * (uint64_t)BLOCK;
+            if (!send_window(window, error)) {
+                return false;
+            }
+            if (window->hints != NULL) {
+                count_changes(window);
+            }
         }
-        if (q_progress_is_stalled(&window->silence, replication_stream_sent(window->stream))
-            && !holes_keep_alive(window->stream, window->volume, error)) {
+        if (!keep_in_step(window, error)) {
             return false;
         }
     }
@@ -278,6 +319,7 @@ send_regions(Window *window, bool hinted, GError **error)
 {
     uint64_t size = replication_image_size(window->image);
 
+    window->holes = (Holes){ window->stream, window->volume, window->image };
     for (uint64_t from = 0, to = 0; from < size; from = to += REGION_BYTES) {
         while (to < size
                && (bool)g_hash_table_contains(window->hints->regions, region_key(window, to))
@@ -402,6 +444,7 @@ replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImag
                         .is_new = method == REPLICATION_FULL,
                         .buffer = buffer,
                         .only = hints->only,
+                        .holes = { stream, volume, image },
                         .silence = q_progress_start(SILENCE_MS) };
     bool sent = method == REPLICATION_COMPARE ? send_different(window, error)
                 : method == REPLICATION_FULL
