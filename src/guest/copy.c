@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/copy_job.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disk_change.h"
@@ -9,51 +10,23 @@
 #include "guest/operation/filter.h"
 #include "guest/operation/mirror.h"
 #include "guest/operation/operation_priv.h"
+#include "guest/precopy.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
-#include "sys/progress.h"
-#include "sys/space.h"
-#include "sys/stop.h"
 
-#define LOOK_MS 200
-#define SAY_MS 5000
-#define STALL_MS 120000
 #define RESIZE_MS 60000
-#define MONITOR_MS 30000
 
 enum { BUFFER_MIB = 16, BUFFER_MAX_MIB = 256, SPARSE_FROM_GIB = 32 };
 
 /* ------------------------------------------------------------------ stopped */
 
-typedef struct {
-    const GuestCall *call;
-    int64_t said_ms;
-} Teller;
-
-static void
-tell(Teller *teller, const char *what, uint64_t done, uint64_t all)
-{
-    if (q_clock_mono_ms() - teller->said_ms >= SAY_MS) {
-        teller->said_ms = q_clock_mono_ms();
-        guest_say(teller->call, "%s: transferred %.1f GiB of %.1f GiB (%.2f%%)", what,
-                  done / 1073741824.0, all / 1073741824.0, all > 0 ? 100.0 * done / all : 100.0);
-    }
-}
-
-static bool
-on_progress(uint64_t done, uint64_t all, gpointer data)
-{
-    tell(data, "copy", done, all);
-    return true;
-}
-
 bool
 guest_copy_stopped(const GuestCopy *copy, const char *from, const char *snapshot, const char *to,
                    GError **error)
 {
-    Teller teller = { copy->call, q_clock_mono_ms() };
+    CopyLog log = { copy->call, "copy", q_clock_mono_ms() };
 
-    return storage_copy(copy->set, from, snapshot, to, copy->kib_s, on_progress, &teller, error);
+    return storage_copy(copy->set, from, snapshot, to, copy->kib_s, copy_log_progress, &log, error);
 }
 
 /* ------------------------------------------------------------------ QEMU's images */
@@ -85,7 +58,7 @@ ask(const GuestCopy *copy, const char *command, JsonObject *arguments, int timeo
     GError **error)
 {
     g_autoptr(JsonObject) owned = arguments;
-    g_autoptr(Qmp) qmp = qmp_connect(copy->call->vmid, MONITOR_MS, error);
+    g_autoptr(Qmp) qmp = qmp_connect(copy->call->vmid, COPY_MONITOR_MS, error);
 
     return qmp != NULL ? qmp_command(qmp, command, g_steal_pointer(&owned), timeout_ms, error)
                        : NULL;
@@ -259,12 +232,6 @@ unlimit_size(const GuestCopy *copy, const char *key, GError **error)
 
 /* ------------------------------------------------------------------ the mirror */
 
-static char *
-job_id(const char *key)
-{
-    return g_strdup_printf("mirror-%s", key);
-}
-
 /* (transfer full): the node of the drive's image, below its throttle */
 static JsonObject *
 find_image(const GuestCopy *copy, const char *key, GError **error)
@@ -285,7 +252,6 @@ keep_thin(const GuestCopy *copy, const char *volume, JsonObject *target)
     if (storage == NULL || !storage_is_thin(storage, q_json_string(target, "driver", ""))) {
         return;
     }
-    json_object_set_string_member(target, "detect-zeroes", "unmap"); /* devices show no holes */
     for (JsonObject *node = target; node != NULL; node = q_json_object(node, "file")) {
         json_object_set_string_member(node, "discard", "unmap");
     }
@@ -318,14 +284,9 @@ find_base(const GuestCopy *copy, const char *source, JsonObject *image)
  * linked clone, which never changes and is copied here. Returns: the mode; NULL with an error
  */
 static const char *
-prepare_target(const GuestCopy *copy, const char *key, const char *volume, GError **error)
+prepare_target(const GuestCopy *copy, JsonObject *image, const char *source, const char *volume,
+               GError **error)
 {
-    g_autofree char *source = guest_volume_of(copy->section, key);
-    g_autoptr(JsonObject) image = find_image(copy, key, error);
-
-    if (image == NULL) {
-        return NULL;
-    }
     if (!storage_can(copy->set, volume, STORAGE_CAN_SPARSE, NULL)) {
         return "full";
     }
@@ -353,13 +314,15 @@ buffer_bytes(JsonObject *node)
                : 0;
 }
 
+/* @present: the drive's image. @is_open: QEMU has @target open already. @bytes: (out): how much was
+ * copied */
 static bool
-start_job(const GuestCopy *copy, const char *key, JsonObject *target, const char *sync,
-          GError **error)
+run_mirror(const GuestCopy *copy, const char *key, JsonObject *present, JsonObject *target,
+           bool is_open, const char *sync, int64_t *bytes, GError **error)
 {
-    g_autofree char *id = job_id(key);
-    g_autoptr(JsonObject) present = find_image(copy, key, error);
-    g_autoptr(Qmp) qmp = present != NULL ? qmp_connect(copy->call->vmid, MONITOR_MS, error) : NULL;
+    uint32_t vmid = copy->call->vmid;
+    g_autofree char *id = copy_job_id(key);
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, COPY_MONITOR_MS, error);
     MirrorOptions options = { .id = id, .key = key, .sync = sync, .bytes_s = copy->kib_s * 1024 };
 
     if (qmp == NULL) {
@@ -367,87 +330,57 @@ start_job(const GuestCopy *copy, const char *key, JsonObject *target, const char
     }
     options.replaces = q_json_string(present, "node-name", "");
     options.buffer_bytes = buffer_bytes(present);
-    return mirror_start(qmp, json_object_ref(target), &options, error);
+    if (is_open ? !mirror_start_job(qmp, q_json_string(target, "node-name", ""), &options, error)
+                : !mirror_start(qmp, json_object_ref(target), &options, error)) {
+        return false;
+    }
+    g_clear_pointer(&qmp, qmp_free);
+    return nfs_writes_record(vmid, error)
+           && copy_job_wait(copy->call, key, target, COPY_JOB_STALL_MS, bytes, error);
 }
 
-/* @job: (out) (transfer full): NULL if there is none */
+/* QEMU may use only a part of a volume: of an EFI disk, or of one that has grown behind its back.
+ */
 static bool
-find_job(const GuestCall *call, const char *key, JsonObject **job, GError **error)
+has_size(const GuestCopy *copy, const char *volume, int64_t bytes)
 {
-    g_autofree char *id = job_id(key);
-    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, MONITOR_MS, error);
-    g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, id, error) : NULL;
+    g_autoptr(StorageVolume) stat = storage_volume_stat(copy->set, volume, NULL);
 
-    *job = jobs != NULL && jobs->len > 0 ? json_object_ref(jobs->pdata[0]) : NULL;
-    return jobs != NULL;
+    return stat != NULL && stat->size_bytes == (uint64_t)bytes
+           && storage_can(copy->set, volume, STORAGE_CAN_COPY, NULL);
 }
 
-/* A job reports nothing while it zeroes the target and reads the source's tables. */
-static uint64_t
-preparation_progress(const GuestCall *call, const char *target)
-{
-    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, MONITOR_MS, NULL);
-
-    if (qmp == NULL) {
-        return 0;
-    }
-    JsonObject *arguments = json_object_new();
-    json_object_set_boolean_member(arguments, "query-nodes", TRUE);
-    g_autoptr(JsonNode) stats =
-        qmp_command(qmp, "query-blockstats", arguments, QMP_COMMAND_MS, NULL);
-    JsonArray *rows = q_json_rows(stats);
-    uint64_t count = qmp_progress(qmp);
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonObject *row = json_array_get_object_element(rows, i);
-
-        if (strcmp(q_json_string(row, "node-name", ""), target) == 0) {
-            count += (uint64_t)q_json_int(q_json_object(row, "stats"), "wr_highest_offset", 0);
-        }
-    }
-    return count;
-}
-
+/* Returns when the mirror is ready. @bytes: (out): the size of what was copied */
 static bool
-wait_ready(const GuestCopy *copy, const char *key, JsonObject *target, GError **error)
+fill_target(const GuestCopy *copy, const char *key, const char *volume, JsonObject *target,
+            int64_t *bytes, GError **error)
 {
-    JsonObject *file = q_json_object(target, "file");
-    const char *path = file != NULL ? q_json_string(file, "filename", NULL) : NULL;
-    Teller teller = { copy->call, q_clock_mono_ms() };
-    g_autofree char *what = g_strdup_printf("drive-%s", key);
-    QProgress progress = q_progress_start(STALL_MS);
+    g_autofree char *from = guest_volume_of(copy->section, key);
+    g_autoptr(JsonObject) source = target_node(copy, key, guest_get(copy->section, key), "", error);
+    g_autoptr(JsonObject) image = source != NULL ? find_image(copy, key, error) : NULL;
+    bool is_ready = false;
 
-    for (;;) {
-        g_autoptr(JsonObject) job = NULL;
-
-        if (!find_job(copy->call, key, &job, error)) {
-            return false;
-        }
-        if (job == NULL || mirror_failure(job) != NULL) {
-            return q_set_error(error, Q_ERROR_IO, "%s: the copy failed: %s", key,
-                               job != NULL ? mirror_failure(job) : "it ended prematurely");
-        }
-        int64_t done = q_json_int(job, "offset", 0), all = q_json_int(job, "len", 0);
-        if (mirror_is_ready(job)) {
-            guest_say(copy->call, "%s: transferred %.1f GiB of %.1f GiB (100.00%%), ready", what,
-                      done / 1073741824.0, all / 1073741824.0);
-            return true;
-        }
-        if (!q_space_check(path, 1, (uint64_t)MAX(all - done, 0), error)) {
-            return q_prefix_error(error, "%s: ", key);
-        }
-        if (q_stop_take()) { /* who stops the task wants the guest to stay as it is */
-            return q_set_error(error, Q_ERROR_BUSY, "interrupted by signal");
-        }
-        uint64_t count =
-            all > 0 ? (uint64_t)done
-                    : preparation_progress(copy->call, q_json_string(target, "node-name", ""));
-        if (q_progress_is_stalled(&progress, count)) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "%s: nothing was copied for %d s", key,
-                               STALL_MS / 1000);
-        }
-        tell(&teller, what, done, all);
-        g_usleep(LOOK_MS * 1000);
+    if (image == NULL) {
+        return false;
     }
+    *bytes = q_json_int(q_json_object(image, "image"), "virtual-size", 0);
+    if (!precopy_is_possible(source) || !storage_can(copy->set, volume, STORAGE_CAN_SPARSE, NULL)
+        || !has_size(copy, from, *bytes)) {
+        const char *sync = prepare_target(copy, image, from, volume, error);
+
+        return sync != NULL && run_mirror(copy, key, image, target, false, sync, bytes, error);
+    }
+    PrecopyOptions options = { copy, key, from, volume, source, target, image };
+    if (!precopy_run(&options, &is_ready, error)) {
+        return false;
+    }
+    if (!is_ready) {
+        guest_say(copy->call,
+                  "drive-%s: the VM changes too much of the disk: mirroring all of it, which may "
+                  "allocate its holes on the target",
+                  key);
+    }
+    return is_ready || run_mirror(copy, key, image, target, true, "full", bytes, error);
 }
 
 void
@@ -520,22 +453,28 @@ guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, G
     }
     limit_size(copy, key, node);
     keep_thin(copy, volume, node);
-    const char *sync = prepare_target(copy, key, volume, error);
     Effect mirror = { EFFECT_MIRROR, .subject = key, .volume = source, .target = volume };
-    return sync != NULL && operation_record(vmid, &mirror, error)
-           && start_job(copy, key, node, sync, error) && nfs_writes_record(vmid, error)
-           && wait_ready(copy, key, node, error);
+    int64_t bytes = 0;
+    if (!operation_record(vmid, &mirror, error)
+        || !fill_target(copy, key, volume, node, &bytes, error)) {
+        return false;
+    }
+    double gib = (double)bytes / (1 << 30);
+    guest_say(copy->call, "drive-%s: transferred %.1f GiB of %.1f GiB (100.00%%), ready", key, gib,
+              gib);
+    return true;
 }
 
 static bool
 end_job(const GuestCall *call, const char *key, bool pivot, char **failure, GError **error)
 {
-    g_autofree char *id = job_id(key);
+    g_autofree char *id = copy_job_id(key);
     g_autoptr(Qmp) qmp = mirror_end(call->vmid, id, pivot, failure, error)
-                             ? qmp_connect(call->vmid, MONITOR_MS, error)
+                             ? qmp_connect(call->vmid, COPY_MONITOR_MS, error)
                              : NULL;
 
     if (qmp != NULL) {
+        precopy_clean_up(qmp, key);
         guest_close_moved(qmp, key);
     }
     return qmp != NULL;
@@ -547,7 +486,7 @@ guest_mirror_keep(const GuestCall *call, const char *key, GError **error)
     g_autoptr(JsonObject) job = NULL;
     g_autofree char *failure = NULL;
 
-    if (!find_job(call, key, &job, error) || !end_job(call, key, false, &failure, error)) {
+    if (!copy_job_find(call, key, &job, error) || !end_job(call, key, false, &failure, error)) {
         return false;
     }
     operation_forget(call->vmid, EFFECT_MIRROR, key);
@@ -614,7 +553,7 @@ guest_mirror_settle(const GuestCall *call, const Effect *effect, GError **error)
         const char *key = ((const GuestImage *)images->pdata[i])->key;
         g_autoptr(JsonObject) job = NULL;
 
-        if (!find_job(call, key, &job, error)
+        if (!copy_job_find(call, key, &job, error)
             || (job != NULL && !settle_drive(&copy, file, key, effect, error))) {
             return false;
         }

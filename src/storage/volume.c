@@ -433,6 +433,12 @@ typedef struct {
     gpointer data;
 } Progress;
 
+typedef struct {
+    const char *path;
+    const char *snapshot; /* (nullable): inside the image */
+    bool is_in_use, is_direct;
+} CopySource;
+
 /* qemu-img -p prints "    (12.34/100%)" again and again, with carriage returns. */
 static bool
 on_tick(const char *out, gpointer data)
@@ -446,8 +452,8 @@ on_tick(const char *out, gpointer data)
 }
 
 static bool
-convert(const Volume *from, const char *source, const char *inside, const Volume *to,
-        const char *target, int64_t kib_s, Progress *progress, GError **error)
+convert(const Volume *from, const CopySource *source, const Volume *to, const char *target,
+        int64_t kib_s, Progress *progress, GError **error)
 {
     g_autoptr(GPtrArray) argv = g_ptr_array_new_with_free_func(g_free);
     QRunOptions options = { .tick = progress->progress != NULL ? on_tick : NULL, .data = progress };
@@ -465,14 +471,20 @@ convert(const Volume *from, const char *source, const char *inside, const Volume
         g_ptr_array_add(argv, g_strdup("-r"));
         g_ptr_array_add(argv, g_strdup_printf("%" G_GINT64_FORMAT "K", kib_s));
     }
-    if (inside != NULL) {
-        /* A running guest has the image; what it writes leaves the snapshot as it is. */
+    /* A running VM may have the image; what it writes leaves a snapshot as it is. */
+    if (source->is_in_use || source->snapshot != NULL) {
         g_ptr_array_add(argv, g_strdup("-U"));
-        g_ptr_array_add(argv, g_strdup("-l"));
-        g_ptr_array_add(argv, g_strdup_printf("snapshot.name=%s", inside));
     }
-    storage_add_secrets(argv, source, target);
-    g_ptr_array_add(argv, g_strdup(source));
+    if (source->snapshot != NULL) {
+        g_ptr_array_add(argv, g_strdup("-l"));
+        g_ptr_array_add(argv, g_strdup_printf("snapshot.name=%s", source->snapshot));
+    }
+    if (source->is_direct) {
+        g_ptr_array_add(argv, g_strdup("-T"));
+        g_ptr_array_add(argv, g_strdup("none"));
+    }
+    storage_add_secrets(argv, source->path, target);
+    g_ptr_array_add(argv, g_strdup(source->path));
     g_ptr_array_add(argv, g_strdup(target));
     g_ptr_array_add(argv, NULL);
     return q_space_run((const char *const *)argv->pdata, &options, target, progress->size_bytes,
@@ -506,12 +518,38 @@ storage_copy(StorageSet *set, const char *from, const char *snapshot, const char
     }
     const char *write_at = storage_use_path(writing);
     Progress told = { stat->size_bytes, progress, data };
-    bool ok = convert(&source, read_at, inside, &target, write_at, kib_s, &told, error)
-              || q_prefix_error(error, "copying '%s' to '%s': ", from, to);
+    bool ok =
+        convert(&source, &(CopySource){ read_at, inside }, &target, write_at, kib_s, &told, error)
+        || q_prefix_error(error, "copying '%s' to '%s': ", from, to);
     if (snapshot != NULL && source.plugin->close_snapshot != NULL) {
         source.plugin->close_snapshot(source.section, source.name, snapshot);
     }
     return ok;
+}
+
+bool
+storage_copy_in_use(StorageSet *set, const char *from, bool is_direct, const char *to,
+                    int64_t kib_s, bool (*progress)(uint64_t done, uint64_t all, gpointer data),
+                    gpointer data, GError **error)
+{
+    g_auto(Volume) source = { 0 }, target = { 0 };
+
+    if (!open_for(set, from, STORAGE_CAN_COPY, NULL, "copied", &source, error)
+        || !find(set, to, &target, error)) {
+        return false;
+    }
+    g_autoptr(StorageVolume) stat = source.plugin->stat(source.section, source.name, error);
+    g_autofree char *read_at =
+        stat != NULL ? storage_open_path(set, from, NULL, NULL, error) : NULL;
+    g_autofree char *write_at =
+        read_at != NULL ? storage_open_path(set, to, NULL, NULL, error) : NULL;
+    if (write_at == NULL) {
+        return false;
+    }
+    Progress told = { stat->size_bytes, progress, data };
+    CopySource reading = { read_at, .is_in_use = true, .is_direct = is_direct };
+    return convert(&source, &reading, &target, write_at, kib_s, &told, error)
+           || q_prefix_error(error, "copying '%s' to '%s': ", from, to);
 }
 
 bool

@@ -82,6 +82,14 @@ bool storage_copy(StorageSet *set, const char *from, const char *snapshot, const
                   int64_t kib_s, bool (*progress)(uint64_t done, uint64_t all, gpointer data),
                   gpointer data, GError **error);
 
+/** storage_copy_in_use: the same for a raw volume that a VM has open. Blocks that the VM writes
+ *  meanwhile have any content in the copy. Both volumes stay active.
+ *  @is_direct: the VM bypasses the page cache, so the copy has to as well */
+bool storage_copy_in_use(StorageSet *set, const char *from, bool is_direct, const char *to,
+                         int64_t kib_s,
+                         bool (*progress)(uint64_t done, uint64_t all, gpointer data),
+                         gpointer data, GError **error);
+
 /**
  * storage_send, storage_receive: a volume as a stream of the storage's own kind (zfs send, btrfs
  * send) between two nodes; only where STORAGE_CAN_REPLICATE.

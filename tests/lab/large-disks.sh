@@ -49,7 +49,25 @@ on node1 vzdump 101 --storage large --compress zstd > /dev/null &&
     on node1 sh -c 'qmrestore /mnt/large/dump/*.zst 110 --storage large' > /dev/null && is_intact node1 110
 ok "the backup of a running VM restores to a thin disk"
 
-# The mirror of a running VM writes the holes of a raw image as zeroes, and must not allocate them.
+guest_create_sparse node1 115 4096 raw && on node1 qm start 115 && on node1 qm clone 115 116 --full 1 --format qcow2 > /dev/null &&
+    is_intact node1 116 && on node1 qm disk move 115 virtio0 other --format qcow2 --delete 1 > /dev/null && is_intact node1 115
+ok "a running VM's raw disk becomes a qcow2 image without tables for its holes"
+on node1 qm stop 115
+
+# fstrim marks all free space as changed. The replica must lose the data at 100 GiB.
+guest_create_sparse node1 117 256 raw && on node1 qm start 117 && guest_io node1 117 'write -P 7 100G 1M' &&
+    on node1 pvesr create-local-job 117-0 node2 --schedule yearly && within 120 job_copied_since node1 117-0 0
+path=$(disk_path node1 117)
+on node1 python3 -B -c 'import sys; sys.path.insert(0, sys.argv[1]); from operations_vm import Vm
+for gib in [*range(4, 128), *range(129, 255)]:
+    line = f"qemu-io -d /machine/peripheral/virtio0/virtio-backend \"discard -q {gib}G 1G\""
+    assert not Vm(117).qmp("human-monitor-command", **{"command-line": line})' "$(cd "$(dirname "$0")" && pwd)" &&
+    guest_io node1 117 'write -P 8 200G 4k' && on node1 pvesr run 117-0 && has_sparse_data node2 "$path" 256 &&
+    on node2 qemu-io -r -f raw -c 'read -P 0 100G 1M' -c 'read -P 8 200G 4k' "$path" > /dev/null
+ok "a trim reaches the replica"
+is "$(on node1 pvesr log 117-0)" "* for [12].? GiB that had changed*" "but not for the holes that both nodes have"
+on node1 qm stop 117
+
 guest_create_sparse node1 120 4096 raw ignore && on node1 qm start 120 &&
     on node1 qm disk move 120 virtio0 other --delete 1 --bwlimit 10000 > /dev/null && is_intact node1 120
 ok "a disk without discard stays thin when it is moved"

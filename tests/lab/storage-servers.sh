@@ -80,6 +80,9 @@ within 120 n qm create 120 --memory 32 "${guest_idle[@]}" --virtio0 "eight:0,imp
 ok "monhost works without a configuration file, and with one that names only the keyring"
 within 120 n qm start 120 && within 120 n vzdump 120 --quiet && n qm stop 120 > /dev/null && unpack node1 "$(newest node1 local 120)" $work/x &&
     n cmp $work/x/drive-virtio0.raw $work/aaaa; ok "QEMU reads the imported disk"
+within 120 n qm start 120 && n qm disk move 120 virtio0 local --format raw > /dev/null && n qm disk move 120 virtio0 nine > /dev/null &&
+    n qm stop 120 > /dev/null && n sh -c 'qemu-img compare -q "$(pvesm path "$(qm config 120 | sed -n "s/^virtio0: \([^,]*\).*/\1/p")")" "$0"' $work/aaaa
+ok "a running VM's disk is moved out of the pool and back"
 n pvesm remove eight 2> /dev/null && n pvesm set rbd --disable 1
 
 # A stopped process is a client whose node has died: it keeps its watch and its lock.

@@ -258,9 +258,7 @@ def move_disk(act):
     if storage in FILE_STORAGES and act.dice.random() < 0.5:
         options["format"] = act.dice.choice(["raw", "qcow2"])
     if storage == "large":
-        if ".qcow2" not in act.get(f"{VM}/config").get("virtio0", ""):
-            raise NotPossible  # from raw to qcow2, QEMU's mirror writes all tables of the image, which outlasts a round
-        options["format"] = "raw"
+        options["format"] = "raw" if ".qcow2" in act.get(f"{VM}/config").get("virtio0", "") else "qcow2"
     act.expect(storage=storage, size=...)
     act.ask(disk="virtio0", storage=storage, delete=1, **options)
 

@@ -1,18 +1,18 @@
 #include "guest/operation/mirror.h"
 #include <string.h>
 #include "guest/operation/operation.h"
-#include "sys/clock.h"
+#include "sys/progress.h"
 
-enum { END_MS = 60000, POLL_FIRST_MS = 1, POLL_MAX_MS = 100 };
+enum { STALL_MS = 60000, POLL_FIRST_MS = 1, POLL_MAX_MS = 100 };
 
 bool
-mirror_start(Qmp *qmp, JsonObject *target, const MirrorOptions *options, GError **error)
+mirror_start_job(Qmp *qmp, const char *target, const MirrorOptions *options, GError **error)
 {
     g_autofree char *device = g_strconcat("drive-", options->key, NULL);
     g_autoptr(JsonObject) job = q_json_with_string("job-id", options->id);
 
     json_object_set_string_member(job, "device", device);
-    json_object_set_string_member(job, "target", q_json_string(target, "node-name", ""));
+    json_object_set_string_member(job, "target", target);
     q_json_set_optional(job, "replaces", options->replaces);
     json_object_set_string_member(job, "sync", options->sync != NULL ? options->sync : "none");
     json_object_set_string_member(job, "copy-mode", "write-blocking");
@@ -20,8 +20,16 @@ mirror_start(Qmp *qmp, JsonObject *target, const MirrorOptions *options, GError 
     json_object_set_int_member(job, "speed", options->bytes_s);
     json_object_set_int_member(job, "granularity", options->granule_bytes);
     json_object_set_int_member(job, "buf-size", options->buffer_bytes);
+    return qmp_do(qmp, "blockdev-mirror", g_steal_pointer(&job), QMP_COMMAND_MS, error);
+}
+
+bool
+mirror_start(Qmp *qmp, JsonObject *target, const MirrorOptions *options, GError **error)
+{
+    g_autofree char *name = g_strdup(q_json_string(target, "node-name", ""));
+
     return qmp_do(qmp, "blockdev-add", target, QMP_COMMAND_MS, error)
-           && qmp_do(qmp, "blockdev-mirror", g_steal_pointer(&job), QMP_COMMAND_MS, error);
+           && mirror_start_job(qmp, name, options, error);
 }
 
 GPtrArray *
@@ -62,27 +70,33 @@ mirror_is_ready(JsonObject *job)
     return has_status(job, "ready standby") && mirror_failure(job) == NULL;
 }
 
+typedef struct {
+    guint count;
+    uint64_t copied_bytes;
+} JobsLeft;
+
 /* Never with "force": QEMU then frees the job's bitmap before the guest's writes in flight have
  * completed, and crashes. @told: the jobs that have had their command. @left: (out): all others */
 static bool
 advance(uint32_t vmid, const char *pattern, bool pivot, GHashTable *told, char **failure,
-        guint *left, GError **error)
+        JobsLeft *left, GError **error)
 {
     g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
     g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, pattern, error) : NULL;
 
-    *left = 0;
+    *left = (JobsLeft){ 0 };
     for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
         JsonObject *job = jobs->pdata[i];
         const char *id = q_json_string(job, "device", "");
 
         if (has_status(job, "concluded")) {
             *failure = *failure != NULL ? *failure : g_strdup(mirror_failure(job));
-            *left += !qmp_do(qmp, "block-job-dismiss", q_json_with_string("id", id), QMP_COMMAND_MS,
-                             NULL);
+            left->count += !qmp_do(qmp, "block-job-dismiss", q_json_with_string("id", id),
+                                   QMP_COMMAND_MS, NULL);
             continue;
         }
-        (*left)++;
+        left->count++;
+        left->copied_bytes += (uint64_t)q_json_int(job, "offset", 0);
         /* QEMU refuses while the job changes its state: the next round asks again. */
         if (!g_hash_table_contains(told, id)
             && has_status(job, "created running paused ready standby")
@@ -115,18 +129,21 @@ bool
 mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, GError **error)
 {
     g_autoptr(GHashTable) told = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    int64_t deadline_ms = q_clock_mono_ms() + END_MS;
     g_autofree char *why = NULL;
     bool paused = false;
     bool done = pause_if_unready(vmid, pattern, &paused, &why, error);
-    guint left = 1;
+    QProgress progress = q_progress_start(STALL_MS);
+    JobsLeft left = { .count = 1 };
 
-    for (int poll_ms = POLL_FIRST_MS; done && left > 0; poll_ms = MIN(2 * poll_ms, POLL_MAX_MS)) {
+    for (int poll_ms = POLL_FIRST_MS; done && left.count > 0;
+         poll_ms = MIN(2 * poll_ms, POLL_MAX_MS)) {
         done =
             advance(vmid, pattern, pivot, told, &why, &left, error)
-            && (left == 0 || q_clock_mono_ms() < deadline_ms
-                || q_set_error(error, Q_ERROR_TIMEOUT, "QEMU's mirror job did not exit in time"));
-        g_usleep(done && left > 0 ? poll_ms * 1000UL : 0);
+            && (left.count == 0 || !q_progress_is_stalled(&progress, left.copied_bytes + left.count)
+                || q_set_error(error, Q_ERROR_TIMEOUT,
+                               "QEMU's mirror job neither exited nor made progress for %d s",
+                               STALL_MS / 1000));
+        g_usleep(done && left.count > 0 ? poll_ms * 1000UL : 0);
     }
     if (paused) {
         operation_resume(vmid, NULL);

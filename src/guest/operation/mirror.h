@@ -18,6 +18,9 @@ typedef struct {
 /** mirror_start: @target: (transfer full): the arguments of blockdev-add */
 bool mirror_start(Qmp *qmp, JsonObject *target, const MirrorOptions *options, GError **error);
 
+/** mirror_start_job: the same for the node @target, which QEMU has open already. */
+bool mirror_start_job(Qmp *qmp, const char *target, const MirrorOptions *options, GError **error);
+
 /** mirror_list: (transfer full) (element-type JsonObject): the rows of query-block-jobs whose ID
  *  matches the regular expression @pattern. */
 GPtrArray *mirror_list(Qmp *qmp, const char *pattern, GError **error);
