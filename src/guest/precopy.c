@@ -169,6 +169,15 @@ take_changes(Precopy *precopy, GError **error)
 
 /* ------------------------------------------------------------------ rounds */
 
+/* A VM that has stopped cannot be started before this operation has ended. */
+static bool
+on_progress(uint64_t done_bytes, uint64_t total_bytes, gpointer data)
+{
+    const CopyLog *log = data;
+
+    return guest_running(log->call->vmid) && copy_log_progress(done_bytes, total_bytes, data);
+}
+
 static bool
 copy_data(const Precopy *precopy, GError **error)
 {
@@ -176,7 +185,9 @@ copy_data(const Precopy *precopy, GError **error)
     CopyLog log = { precopy->call, precopy->drive, q_clock_mono_ms() };
 
     return storage_copy_in_use(options->copy->set, options->from, is_direct(options->source),
-                               options->to, options->copy->kib_s, copy_log_progress, &log, error);
+                               options->to, options->copy->kib_s, on_progress, &log, error)
+           || (!guest_running(precopy->call->vmid)
+               && q_prefix_error(error, "the VM has stopped: "));
 }
 
 /* A pause flushes all disks, and should find little to do. The mirror's flush reports errors. */

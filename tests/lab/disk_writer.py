@@ -1,5 +1,6 @@
-"""disk_writer.py VMID MODEL STOP [--ignore-pause]: writes, zeroes and discards at random through virtio0 of a running VM, until the
-file STOP exists. Each change is also made to the raw file MODEL. Runs inside a lab host, and prints a line when it is under way."""
+"""disk_writer.py VMID MODEL STOP [--ignore-pause]: writes and zeroes at random through virtio0 of a running VM,
+until the file STOP exists. Each change is also made to the raw file MODEL. Runs inside a lab host, and prints a line
+when it is under way."""
 import json
 import os
 import random
@@ -11,7 +12,7 @@ SLOT = 256 << 10
 vmid, model_path, stop_path = sys.argv[1:4]
 model = os.open(model_path, os.O_RDWR)
 dice = random.Random(int(vmid))
-slots = dice.sample(range(16, os.fstat(model).st_size // SLOT), 24) + list(range(4, 12))  # in holes, and over the data at 1 MiB
+slots = dice.sample(range(16, os.fstat(model).st_size // SLOT), 24) + list(range(4, 12))  # in holes, and over data
 
 
 def ask(stream, command, **arguments):

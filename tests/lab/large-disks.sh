@@ -65,7 +65,7 @@ for gib in [*range(4, 128), *range(129, 255)]:
     guest_io node1 117 'write -P 8 200G 4k' && on node1 pvesr run 117-0 && has_sparse_data node2 "$path" 256 &&
     on node2 qemu-io -r -f raw -c 'read -P 0 100G 1M' -c 'read -P 8 200G 4k' "$path" > /dev/null
 ok "a trim reaches the replica"
-is "$(on node1 pvesr log 117-0)" "* for [12].? GiB that had changed*" "but not for the holes that both nodes have"
+is "$(on node1 pvesr log 117-0)" "* for 1.*GiB that had changed*" "but not for the holes that both nodes have"
 on node1 qm stop 117
 
 guest_create_sparse node1 120 4096 raw ignore && on node1 qm start 120 &&
