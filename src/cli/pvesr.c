@@ -105,7 +105,13 @@ verified_state_text(JsonObject *row)
 {
     g_autofree char *state = state_text(row);
     const char *problem = q_json_string(row, "verify-error", NULL);
+    const char *not_durable = q_json_string(row, "not-durable", NULL);
 
+    if (not_durable != NULL) {
+        g_autofree char *plain = g_steal_pointer(&state);
+
+        state = g_strdup_printf("%s; the target is not durable: %s", plain, not_durable);
+    }
     return g_strjoin("; ", state,
                      problem != NULL && strstr(state, problem) == NULL ? problem : NULL, NULL);
 }

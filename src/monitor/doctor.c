@@ -2,6 +2,7 @@
 #include <string.h>
 #include "backup/core/selection.h"
 #include "base/node_condition.h"
+#include "base/property_string.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/link_report.h"
 #include "ha/core/admission.h"
@@ -11,6 +12,7 @@
 #include "ha/mirror.h"
 #include "ha/watchdog_report.h"
 #include "monitor/checks.h"
+#include "monitor/full_size.h"
 #include "needs/node.h"
 #include "notify/core/config.h"
 #include "notify/core/ledger.h"
@@ -421,6 +423,30 @@ check_vms(Doctor *doctor)
 }
 
 static void
+check_discards(Doctor *doctor, const GPtrArray *jobs)
+{
+    g_autoptr(GPtrArray) rows = full_size_list(doctor->cluster, jobs);
+
+    for (guint i = 0; i < rows->len; i++) {
+        const FullSize *row = rows->pdata[i];
+        g_autofree char *size = q_size_text(row->disk_bytes);
+        bool exceeds = row->total_bytes > 0 && row->disk_bytes > row->total_bytes;
+        g_autofree char *what = g_strdup_printf(
+            "Synchronous jobs drop discards, so disks with discard=on count at their full size of "
+            "%s on storage '%s' of node '%s'%s. VMs",
+            size, row->storage, row->node, exceeds ? ", which is smaller than that" : "");
+        VmList vms = { 0 };
+
+        for (guint k = 0; k < row->vmids->len; k++) {
+            list_add(&vms, g_array_index(row->vmids, uint32_t, k));
+        }
+        list_report(doctor, &vms, "replica-discard", what,
+                    "Keep that much space, or reclaim it regularly: see 'Discards' in the guide to "
+                    "synchronous replication.");
+    }
+}
+
+static void
 check_replication(Doctor *doctor)
 {
     g_autoptr(GPtrArray) jobs = monitor_jobs(doctor->cluster, NULL);
@@ -442,7 +468,16 @@ check_replication(Doctor *doctor)
             set_node(row, job->source);
             json_object_set_int_member(row, "vmid", job->vmid);
         }
+        if (job->sync && job->not_durable != NULL) {
+            row = add_finding(doctor, WARNING, "replica-durability",
+                              "Undo that setting, or use a storage that honors flushes.",
+                              "Writes of the synchronous job %s are not durable on node '%s': %s",
+                              job->id, job->target, job->not_durable);
+            set_node(row, job->target);
+            json_object_set_int_member(row, "vmid", job->vmid);
+        }
     }
+    check_discards(doctor, jobs);
 }
 
 static void

@@ -149,6 +149,7 @@ job_free(gpointer data)
     g_free(job->target);
     g_free(job->sync_reason);
     g_free(job->problem);
+    g_free(job->not_durable);
     g_free(job->source);
     g_free(job);
 }
@@ -283,6 +284,7 @@ take_health(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *con
         job->sync = sync_job_is_active(settings);
         job->in_sync = q_json_bool(row, "in-sync", false);
         job->sync_reason = g_strdup(q_json_string(row, "sync-reason", NULL));
+        job->not_durable = g_strdup(q_json_string(row, "not-durable", NULL));
         job->replica_s = job->in_sync ? cluster->now_s : job->replica_s;
     }
     return reader != NULL;

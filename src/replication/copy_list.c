@@ -187,7 +187,8 @@ add_replica(Listing *listing, const char *node, JsonObject *row)
         && copy_reports_live(listing->reports, node, REPLICATION_STATUS_KEY) == NULL) {
         copy->problem = g_strdup("its node has not reported it since it started");
     }
-    copy->in_sync = copy->problem == NULL && sync_record_holds(listing->sync, &facts);
+    copy->in_sync = copy->problem == NULL && sync_record_holds(listing->sync, &facts)
+                    && (copy->online || !json_object_has_member(row, "not_durable"));
     copy->time_s = MAX(replica_row_time_s(row), copy->in_sync ? own->time_s : 0);
     copy->size_bytes =
         copy->time_s > 0 ? configured_bytes(listing, q_json_string(row, "has", NULL)) : 0;

@@ -5,6 +5,7 @@
 #include "guest/operation/operation.h"
 #include "guest/sync.h"
 #include "replication/diverged_restore.h"
+#include "replication/durability.h"
 #include "replication/files.h"
 #include "replication/labels.h"
 #include "replication/left.h"
@@ -29,6 +30,7 @@ enum {
 struct Inspection {
     GHashTable *turns;  /* VMID -> Turn */
     GHashTable *faults; /* VMID -> OwnFault */
+    int64_t durability_due_ms;
 };
 
 typedef struct {
@@ -61,6 +63,13 @@ inspection_new(void)
     inspection->turns = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     inspection->faults = g_hash_table_new_full(NULL, NULL, NULL, fault_free);
     return inspection;
+}
+
+void
+inspection_watch_durability(Inspection *inspection, StorageSet *set, GPtrArray *replicas,
+                            GPtrArray *jobs)
+{
+    durability_watch(set, replicas, jobs, &inspection->durability_due_ms);
 }
 
 GHashTable *
@@ -221,7 +230,9 @@ inspect_replicas(Step *step, StorageSet *set, const char *owner, uint32_t vmid)
 
         done = copy_labels_check(replica, set, NULL) && done;
         g_autofree char *after = replica_text(replica);
-        done = (strcmp(before, after) == 0 || replica_write(replica, NULL)) && done
+        bool is_stored = strcmp(before, after) == 0
+                         && durability_of(vmid, replica->job, NULL) != DURABILITY_VOID;
+        done = (is_stored || replica_write(replica, NULL)) && done
                && json_object_get_size(replica->faults) == 0;
     }
     return done;

@@ -1,6 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "replication/core/replica.h"
+#include "storage/storage.h"
 
 /*
  * The scheduler's inspection of the copies on this node against their labels. It asks the storages,
@@ -19,6 +20,10 @@ Inspection *inspection_new(void);
 
 /** inspection_step: each second. @jobs: (element-type ReplicationJob): all of the cluster */
 void inspection_step(Inspection *inspection, CfsClient *cfs, GPtrArray *jobs);
+
+/** inspection_watch_durability: each second: see durability_watch(). */
+void inspection_watch_durability(Inspection *inspection, StorageSet *set, GPtrArray *replicas,
+                                 GPtrArray *jobs);
 
 GHashTable *inspection_faults(const Inspection *inspection); /* borrowed: VMID -> OwnFault */
 

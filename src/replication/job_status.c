@@ -97,6 +97,17 @@ put_sync(const SyncRecord *sync, const char *problem, JsonObject *row)
     }
 }
 
+static void
+put_durability(JobStatusReader *reader, const ReplicationJob *job, JsonObject *row)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", job->vmid);
+    JsonObject *replica = q_json_object(
+        copy_reports_last(reader->reports, job->target, REPLICATION_STATUS_KEY), vmid);
+
+    q_json_set_optional(row, "not-durable",
+                        replica != NULL ? q_json_string(replica, "not_durable", NULL) : NULL);
+}
+
 void
 job_status_put(JobStatusReader *reader, const ReplicationJob *job, const ReplicationState *state,
                JsonObject *row)
@@ -114,6 +125,7 @@ job_status_put(JobStatusReader *reader, const ReplicationJob *job, const Replica
     q_json_set_optional(row, "replica-problem", problem);
     if (sync != NULL) {
         put_sync(sync, problem, row);
+        put_durability(reader, job, row);
     }
 }
 
@@ -145,8 +157,8 @@ published_row(JobStatusReader *reader, const ReplicationJob *job)
 static void
 remove_messages(JsonArray *rows, guint index, JsonNode *row, gpointer data)
 {
-    static const char *const names[] = { "error", "replica-problem", "sync-reason",
-                                         "verify-error" };
+    static const char *const names[] = { "error", "replica-problem", "sync-reason", "verify-error",
+                                         "not-durable" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(names); i++) {
         json_object_remove_member(json_node_get_object(row), names[i]);

@@ -1,6 +1,7 @@
 #include "replication/labels.h"
 #include <string.h>
 #include "guest/changes.h"
+#include "replication/durability.h"
 #include "replication/image.h"
 #include "replication/store.h"
 #include "storage/core/chain.h"
@@ -201,7 +202,7 @@ copy_labels_check(Replica *replica, StorageSet *set, GError **error)
     g_autoptr(GArray) array = g_array_new(FALSE, TRUE, sizeof(CopyLabel));
 
     if (replica->state != REPLICA_IDLE) {
-        return true;
+        return durability_check_reboot(replica, set, error);
     }
     g_array_set_clear_func(array, (GDestroyNotify)copy_label_clear);
     CopyLabel *labels = (CopyLabel *)g_array_set_size(array, volids->len)->data;
@@ -209,6 +210,9 @@ copy_labels_check(Replica *replica, StorageSet *set, GError **error)
         if (!copy_label_read(set, replica->vmid, volids->pdata[i], &labels[i], error)) {
             return false;
         }
+    }
+    if (!durability_check_reboot(replica, set, error)) {
+        return false;
     }
     follow_newer_labels(replica, labels);
     json_object_unref(replica->faults);

@@ -8,6 +8,7 @@
 #include "replication/claim.h"
 #include "replication/copy_reports.h"
 #include "replication/core/plan.h"
+#include "replication/durability.h"
 #include "replication/files.h"
 #include "replication/own_disks.h"
 #include "replication/stale.h"
@@ -142,6 +143,23 @@ find_late_images(const Replica *seen, StorageSet *set)
     }
 }
 
+static void
+put_session(JsonObject *row, const Replica *replica)
+{
+    g_autofree char *reason = NULL;
+    Durability durability = durability_of(replica->vmid, replica->job, &reason);
+
+    put_string(row, "not_durable", reason);
+    if (json_object_has_member(row, "wants_run") || durability == DURABILITY_UNCHECKED) {
+        return;
+    }
+    const char *session = durability == DURABILITY_TRUSTED ? replica_session(replica) : NULL;
+    bool is_void =
+        session == NULL && replica->state == REPLICA_IDLE && !replica->accepted && !replica->found;
+    put_string(row, "session", session);
+    put_string(row, "wants_run", is_void ? "void" : NULL); /* a stopped VM has no other trigger */
+}
+
 /* Returns: NULL if the VM is on no node, or unless @own on this one. */
 static JsonObject *
 row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool lost, bool own)
@@ -169,8 +187,8 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
         describe(row, replica, &context, set, file->config);
         json_object_set_int_member(row, "max_loss", max_loss_s(jobs, replica));
         const ReplicationJob *job = replication_jobs_find(jobs, replica->job);
-        if (job != NULL && job->sync && !json_object_has_member(row, "wants_run")) {
-            put_string(row, "session", replica_session(replica));
+        if (job != NULL && job->sync) {
+            put_session(row, replica);
         }
     }
     return row;
@@ -183,6 +201,9 @@ shorten(JsonObject *status, const char *name, JsonNode *node, gpointer data)
     JsonObject *row = json_node_get_object(node);
 
     json_object_remove_member(row, "job");
+    if (json_object_has_member(row, "not_durable")) {
+        json_object_set_string_member(row, "not_durable", "see its log");
+    }
     if (json_object_has_member(row, "time")) {
         json_object_remove_member(row, "has");
     }
@@ -216,13 +237,17 @@ put_faults(JsonObject *status, CfsClient *cfs, StorageSet *set, GPtrArray *jobs,
 }
 
 static char *
-replicas_text(CfsClient *cfs, GPtrArray *jobs, GHashTable *faults)
+replicas_text(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection)
 {
+    GHashTable *faults = inspection_faults(inspection);
     g_autoptr(GPtrArray) replicas = replica_list(0);
     g_autoptr(StorageSet) set =
         replicas->len > 0 || g_hash_table_size(faults) > 0 ? storage_set_read(cfs, NULL) : NULL;
     g_autoptr(JsonObject) status = json_object_new();
 
+    if (set != NULL) {
+        inspection_watch_durability(inspection, set, replicas, jobs);
+    }
     for (guint i = 0; set != NULL && i < replicas->len; i++) {
         Replica *replica = replicas->pdata[i];
         g_autofree char *name = g_strdup_printf("%u", replica->vmid);
@@ -308,7 +333,7 @@ void
 replication_status_publish(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection)
 {
     inspection_step(inspection, cfs, jobs);
-    g_autofree char *replicas = replicas_text(cfs, jobs, inspection_faults(inspection));
+    g_autofree char *replicas = replicas_text(cfs, jobs, inspection);
     g_autofree char *own = own_positions_text(cfs, inspection);
 
     copy_reports_publish(cfs, REPLICATION_STATUS_KEY, replicas);

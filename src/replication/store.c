@@ -11,6 +11,7 @@
 #include "guest/history.h"
 #include "guest/release.h"
 #include "replication/core/job.h"
+#include "replication/durability.h"
 #include "replication/image.h"
 #include "replication/labels.h"
 #include "replication/own_disks.h"
@@ -50,9 +51,13 @@ Replica *
 replica_read(uint32_t vmid, const char *job)
 {
     g_autofree char *path = record_path(vmid, job);
+    bool is_void = durability_of(vmid, job, NULL) == DURABILITY_VOID; /* a write ends that */
     g_autofree char *text = q_file_read(path, RECORD_MAX_BYTES, NULL, NULL);
     Replica *replica = text != NULL ? replica_parse(text, NULL) : NULL;
 
+    if (replica != NULL && is_void) {
+        replica_void(replica);
+    }
     return replica != NULL ? replica : replica_record_new(job, vmid);
 }
 
@@ -65,7 +70,8 @@ replica_write(Replica *replica, GError **error)
     g_autofree char *text = replica_text(replica);
 
     return q_file_make_dir(folder, 0700, error)
-           && q_file_write_atomic(path, text, strlen(text), 0600, error);
+           && q_file_write_atomic(path, text, strlen(text), 0600, error)
+           && durability_note_written(replica->vmid, replica->job, error);
 }
 
 void
@@ -75,6 +81,7 @@ replica_forget(uint32_t vmid, const char *job)
     g_autofree char *folder = g_path_get_dirname(path);
 
     unlink(path);
+    durability_forget(vmid, job);
     rmdir(folder);
 }
 

@@ -77,6 +77,10 @@ attach(Qmp *qmp, uint32_t vmid, const LiveDisk *disk, guint volume, GError **err
     json_object_set_string_member(node, "export", export);
     /* Y2: when this expires, QEMU completes the guest's write without the target. */
     json_object_set_int_member(node, "reconnect-delay", G_MAXINT32);
+    /* The mirror drops discards, so written zeroes are the way to free space on both nodes. */
+    if (strcmp(q_property_get(disk->drive->options, "discard", "ignore"), "on") == 0) {
+        json_object_set_string_member(node, "detect-zeroes", "on");
+    }
     MirrorOptions options = { id, disk->drive->id, .granule_bytes = GRANULE_BYTES,
                               .buffer_bytes = BUFFER_BYTES };
     return mirror_start(qmp, node, &options, error);

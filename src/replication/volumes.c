@@ -166,3 +166,22 @@ replication_storage_is_lost(StorageSet *set, GPtrArray *volids)
     }
     return lost;
 }
+
+GPtrArray *
+replication_discarding_drives(StorageSet *set, const GuestConfig *config, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) volids = replication_needed_volumes(set, config, vmid, false);
+    GPtrArray *drives = guest_drives(guest_config_main(config), NULL);
+
+    for (guint i = drives != NULL ? drives->len : 0; i-- > 0;) {
+        const GuestDrive *drive = drives->pdata[i];
+
+        if (drive->cdrom || q_property_bool(drive->options, "ro", false)
+            || strcmp(q_property_get(drive->options, "discard", "ignore"), "on") != 0
+            || !g_ptr_array_find_with_equal_func(volids, guest_drive_file(drive), g_str_equal,
+                                                 NULL)) {
+            g_ptr_array_remove_index(drives, i);
+        }
+    }
+    return drives != NULL ? drives : g_ptr_array_new();
+}

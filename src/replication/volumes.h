@@ -34,5 +34,9 @@ GPtrArray *replication_present_volumes(StorageSet *set, const GuestConfig *confi
  *  attached to a disk controller. These carry the VM's position. */
 GPtrArray *replication_data_disks(StorageSet *set, const GuestConfig *config, uint32_t vmid);
 
+/** replication_discarding_drives: (transfer full) (element-type GuestDrive): the replicated disks
+ *  with discard=on. A synchronous job drops their discards. */
+GPtrArray *replication_discarding_drives(StorageSet *set, const GuestConfig *config, uint32_t vmid);
+
 /** replication_storage_is_lost: of any of @volids (nullable), as the storage monitor reports. */
 bool replication_storage_is_lost(StorageSet *set, GPtrArray *volids);

@@ -160,6 +160,23 @@ zfs_get_existing(const QSection *section, const char *const *names, const char *
     return g_steal_pointer(&found);
 }
 
+GHashTable *
+zfs_get_if_known(const char *what, const char *property, GError **error)
+{
+    static const char *const env[] = { "LC_ALL=C", NULL };
+    const char *const argv[] = { "zfs",    "get", "-Hp", "-d1", "-o", "name,property,value",
+                                 property, what,  NULL };
+    g_autofree char *out = NULL, *err = NULL;
+    int status = q_run(argv, &(QRunOptions){ .stall_ms = STORAGE_COMMAND_MS, .env = env }, &out,
+                       &err, error);
+
+    if (status > 0 && strstr(err, "invalid property") == NULL) {
+        q_set_error(error, Q_ERROR_IO, "'zfs' failed with status %d: %s", status, g_strchomp(err));
+        return NULL;
+    }
+    return status >= 0 ? parse_properties(out) : NULL;
+}
+
 /* One property of one dataset; NULL if there is no such dataset. (transfer full) */
 char *
 zfs_get_one(const char *what, const char *property, GError **error)

@@ -17,6 +17,8 @@ GHashTable *zfs_get(const char *what, const char *properties, bool children, GEr
  *  Errors: Q_ERROR_IO if the storage's own dataset is missing, so that nothing is known of them */
 GHashTable *zfs_get_existing(const QSection *section, const char *const *names,
                              const char *properties, GError **error);
+/** zfs_get_if_known: as zfs_get() with @children; empty if this ZFS has no such @property. */
+GHashTable *zfs_get_if_known(const char *what, const char *property, GError **error);
 char *zfs_get_one(const char *what, const char *property, GError **error);
 
 /** zfs_run: every `zfs` command that changes something. Empty words are left out.

@@ -34,6 +34,7 @@ more_lab_tests = [
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'streams', 'migrate-throttle', 'migrate-catch-up',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
+  'replication-discards', 'replication-durability',
   'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',

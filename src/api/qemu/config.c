@@ -2,6 +2,7 @@
 #include "api/await.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
+#include "api/replication/cautions.h"
 #include "base/sorted.h"
 #include "guest/attach.h"
 #include "guest/core/cloudinit.h"
@@ -630,6 +631,7 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     }
     g_autoptr(GuestConfig) after = guest_config_effective(file->config);
     qemu_report_no_effect(call, without_effect, guest_config_main(after), args->keys);
+    api_sync_caution_disks(call, args->vmid, after, args->keys);
     return !setting.change.running || plug_in(&setting, error);
 }
 

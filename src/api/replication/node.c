@@ -206,6 +206,8 @@ static const ApiParam status_params[] = {
         { "sync-since", API_INTEGER, .optional = true, .renderer = "timestamp",                    \
           .doc = "When in-sync last changed." },                                                   \
         { "sync-reason", API_STRING, .optional = true, .doc = "Why the replica is not in sync." }, \
+        { "not-durable", API_STRING, .optional = true,                                             \
+          .doc = "Why the target may lose acknowledged writes when it loses power." },             \
         { "verify-state", API_STRING, .optional = true,                                            \
           .doc = "Last verification: running, ok, differs, repaired or failed." },                 \
         { "last-verify", API_INTEGER, .optional = true, .renderer = "timestamp",                   \

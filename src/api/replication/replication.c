@@ -3,6 +3,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
 #include "api/qemu/qemu_priv.h"
+#include "api/replication/cautions.h"
 #include "api/replication/removal.h"
 #include "guest/file.h"
 #include "replication/core/calendar.h"
@@ -481,6 +482,7 @@ create_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     points_warn_staying(cfs, vmid, api_say, call);
+    api_sync_caution_job(call, id);
     return q_json_node_null();
 }
 
@@ -547,11 +549,16 @@ update_run(ApiCall *call, const void *data, GError **error)
         || !ha_delete_keys(call, section, args->delete, optional_keys, error)) {
         return NULL;
     }
+    bool becomes_sync = args->sync && !q_section_get_bool(section, "sync", false);
     apply_settings(call, args, section);
-    if (args->remove_job != NULL && !api_inherit_retain(call, guest_of(args->id), section, error)) {
+    if ((args->remove_job != NULL && !api_inherit_retain(call, guest_of(args->id), section, error))
+        || !ha_sections_commit(jobs, cfs, error)) {
         return NULL;
     }
-    return ha_sections_commit(jobs, cfs, error) ? q_json_node_null() : NULL;
+    if (becomes_sync) {
+        api_sync_caution_job(call, q_section_id(section));
+    }
+    return q_json_node_null();
 }
 
 const ApiMethod api_replication_update = {

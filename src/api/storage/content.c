@@ -6,6 +6,7 @@
 #include "api/storage/storage_priv.h"
 #include "guest/file.h"
 #include "guest/operation/stored.h"
+#include "storage/durability.h"
 #include "guest/release.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
@@ -223,6 +224,56 @@ const ApiMethod api_storage_one = {
     .on_node = "node",
     .as_root = true,
     .run = one_run,
+};
+
+typedef struct {
+    char *node;
+    char *storage;
+    char *volume;
+} DurabilityArgs;
+
+static const ApiParam durability_params[] = {
+    API_PARAM(DurabilityArgs, node, API_NODE, .doc = "Name of the node."),
+    API_PARAM(DurabilityArgs, storage, API_STORAGE, .doc = "Storage."),
+    API_PARAM(DurabilityArgs, volume, API_STRING, .max_length = 256,
+              .doc = "Name of a volume, which need not exist yet."),
+    { 0 },
+};
+
+static const ApiColumn durability_columns[] = {
+    { "durable", API_BOOLEAN, .doc = "No setting keeps a flush from reaching the disk." },
+    { "reason", API_STRING, .optional = true, .doc = "The setting that does." },
+    { 0 },
+};
+
+static JsonNode *
+durability_run(ApiCall *call, const void *data, GError **error)
+{
+    const DurabilityArgs *args = data;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
+    g_autoptr(StorageDurability) durability = set != NULL ? storage_durability_new(set) : NULL;
+    g_autofree char *volid = g_strconcat(args->storage, ":", args->volume, NULL);
+    g_autofree char *reason = NULL;
+
+    if (set == NULL || !storage_durability_check(durability, volid, &reason, error)) {
+        return NULL;
+    }
+    JsonObject *row = q_json_with_int("durable", reason == NULL);
+    q_json_set_optional(row, "reason", reason);
+    return q_json_node_object(row);
+}
+
+static const ApiMethod api_storage_durability = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/storage/{storage}/durability",
+    .doc = "Whether flushed writes to a volume survive a power loss.",
+    .params = durability_params,
+    .returns = API_OBJECT,
+    .columns = durability_columns,
+    .access = "any(/storage/{storage}, Datastore.Audit, Datastore.AllocateSpace)",
+    .on_node = "node",
+    .as_root = true,
+    .run = durability_run,
 };
 
 /* ------------------------------------------------------------------ volumes */
@@ -700,39 +751,22 @@ const ApiMethod api_storage_path = {
 };
 
 const ApiMethod *const api_storage_methods[] = {
-    &api_storage_index,
-    &api_storage_create,
-    &api_storage_read,
-    &api_storage_update,
-    &api_storage_delete,
-    &api_storage_status,
-    &api_storage_one,
-    &api_storage_content,
-    &api_storage_alloc,
-    &api_storage_volume,
-    &api_storage_free,
-    &api_storage_path,
-    &api_storage_upload,
-    &api_storage_upload_target,
-    &api_storage_parts,
-    &api_storage_mark,
-    &api_storage_copy,
-    &api_storage_download,
-    &api_storage_url_metadata,
-    &api_storage_prune_list,
-    &api_storage_prune,
-    &api_storage_prune_command,
-    &api_storage_scan_index,
-    &api_storage_scan_nfs,
-    &api_storage_scan_iscsi,
-    &api_storage_scan_lvm,
-    &api_storage_scan_lvmthin,
-    &api_storage_scan_zfs,
-    &api_storage_scan_cifs,
-    &api_storage_export,
-    &api_storage_import,
-    &api_storage_api_version,
-    &api_storage_extract_config,
-    &api_storage_types,
-    NULL,
+    &api_storage_index,         &api_storage_create,
+    &api_storage_read,          &api_storage_update,
+    &api_storage_delete,        &api_storage_status,
+    &api_storage_one,           &api_storage_durability,
+    &api_storage_content,       &api_storage_alloc,
+    &api_storage_volume,        &api_storage_free,
+    &api_storage_path,          &api_storage_upload,
+    &api_storage_upload_target, &api_storage_parts,
+    &api_storage_mark,          &api_storage_copy,
+    &api_storage_download,      &api_storage_url_metadata,
+    &api_storage_prune_list,    &api_storage_prune,
+    &api_storage_prune_command, &api_storage_scan_index,
+    &api_storage_scan_nfs,      &api_storage_scan_iscsi,
+    &api_storage_scan_lvm,      &api_storage_scan_lvmthin,
+    &api_storage_scan_zfs,      &api_storage_scan_cifs,
+    &api_storage_export,        &api_storage_import,
+    &api_storage_api_version,   &api_storage_extract_config,
+    &api_storage_types,         NULL,
 };

@@ -579,6 +579,18 @@ replica_set_mark(Replica *replica, const char *volid, const char *mark)
 }
 
 void
+replica_void(Replica *replica)
+{
+    ReplicaGeneration *generations[] = { &replica->now, &replica->next };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(generations); i++) {
+        g_clear_pointer(&generations[i]->id, g_free);
+        generations[i]->time_s -= generations[i]->time_s > REPLICA_VOID_S ? REPLICA_VOID_S : 0;
+    }
+    g_clear_pointer(&replica->session, g_free);
+}
+
+void
 replica_keep_only(Replica *replica, GPtrArray *volids)
 {
     GPtrArray *lists[] = { replica->now.volumes, replica->partial };

@@ -164,6 +164,11 @@ void replica_change_position(Replica *replica, DataPosition position, int64_t ti
 void replica_set_mark(Replica *replica, const char *volid,
                       const char *mark); /* @mark: (nullable) */
 
+/** replica_void: Y5: the images may have lost their last writes. No session and no dirty bitmap
+ *  fits them, and they count as REPLICA_VOID_S older. */
+void replica_void(Replica *replica);
+enum { REPLICA_VOID_S = 60 };
+
 /** replica_keep_only: the record gives up all volumes but @volids; they stay on their storage. */
 void replica_keep_only(Replica *replica, GPtrArray *volids);
 

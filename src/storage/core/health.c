@@ -1,6 +1,6 @@
 #include "storage/core/health.h"
-#include <string.h>
 #include "base/property_string.h"
+#include "storage/core/mount_table.h"
 
 enum { FAILURES_TO_LOSE = 2, SUCCESSES_TO_RETURN = 2 };
 
@@ -50,32 +50,11 @@ storage_state_name(StorageState state)
     return names[state];
 }
 
-/* A line is "ID PARENT DEVICE ROOT MOUNTPOINT OPTIONS [TAG…] - TYPE SOURCE OPTIONS" (proc(5)). */
 bool
 storage_path_is_remote(const char *mountinfo, const char *path)
 {
-    g_auto(GStrv) lines = g_strsplit(mountinfo, "\n", -1);
-    size_t longest = 0;
-    bool remote = false;
+    g_auto(MountEntry) mount = { 0 };
 
-    for (char **line = lines; *line != NULL; line++) {
-        g_auto(GStrv) fields = g_strsplit(*line, " ", 6);
-        const char *dash = g_strv_length(fields) == 6 ? strstr(fields[5], " - ") : NULL;
-
-        if (dash == NULL) {
-            continue;
-        }
-        g_autofree char *point = g_strcompress(fields[4]);
-        g_autofree char *type = g_strndup(dash + 3, strcspn(dash + 3, " ."));
-        size_t length = strlen(point);
-
-        /* Of two mounts on one directory the later one counts. */
-        if (length >= longest && g_str_has_prefix(path, point)
-            && (length == 1 || path[length] == '/' || path[length] == '\0')) {
-            longest = length;
-            remote =
-                !q_is_word_of("ext2 ext3 ext4 xfs btrfs zfs f2fs bcachefs tmpfs overlay", type);
-        }
-    }
-    return remote;
+    return mount_table_find(mountinfo, path, &mount)
+           && !q_is_word_of("ext2 ext3 ext4 xfs btrfs zfs f2fs bcachefs tmpfs overlay", mount.type);
 }

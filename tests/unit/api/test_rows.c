@@ -190,6 +190,7 @@ static const struct {
     { NULL, "max-loss", "how much a service may lose by going on from a copy of its disks" },
     { NULL, "sync", "synchronous replication" },
     { NULL, "sync-timeout", "synchronous replication" },
+    { "GET /nodes/{node}/storage/{storage}/durability", NULL, "synchronous replication" },
     { NULL, "verify-schedule", "replica verification" },
     { "POST /nodes/{node}/replication/{id}/verify", NULL, "replica verification" },
     { "PUT /storage/{storage}", "force", "overrides the protection of a VM's newest copy" },

@@ -1,5 +1,6 @@
 #include <glib.h>
 #include "storage/core/health.h"
+#include "storage/core/mount_table.h"
 
 /* Probes: o ok, s slow, f failed, b broken, d delayed. States after each: u unknown, o ok, s slow,
  * l lost. */
@@ -62,6 +63,27 @@ test_remote_paths(void)
     g_assert_false(storage_path_is_remote(mounts, "/srv/disk/images"));
 }
 
+static void
+test_no_flush_options(void)
+{
+    static const char mounts[] = "20 1 8:1 / / rw - ext4 /dev/sda1 rw,errors=remount-ro\n"
+                                 "21 20 8:2 / /fast rw - ext4 /dev/sdb rw,nobarrier\n"
+                                 "22 21 0:5 / /fast/ram rw - tmpfs tmpfs rw,size=8k\n"
+                                 "23 20 0:6 / /tree rw - btrfs /dev/sdc rw,subvol=/nobarrier\n"
+                                 "24 20 0:7 / /top rw - overlay overlay rw,fsync=volatile\n";
+    static const char *const cases[][2] = {
+        { "/var/lib/vz", NULL }, { "/fast/images", "nobarrier" }, { "/fast/ram/images", NULL },
+        { "/tree", NULL },       { "/top", "fsync=volatile" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_auto(MountEntry) mount = { 0 };
+
+        g_assert_true(mount_table_find(mounts, cases[i][0], &mount));
+        g_assert_cmpstr(mount_entry_no_flush_option(&mount), ==, cases[i][1]);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -69,5 +91,6 @@ main(int argc, char **argv)
     g_test_add_func("/storage/health/sequences", test_sequences);
     g_test_add_func("/storage/health/in-time", test_in_time);
     g_test_add_func("/storage/health/remote-paths", test_remote_paths);
+    g_test_add_func("/storage/health/no-flush-options", test_no_flush_options);
     return g_test_run();
 }

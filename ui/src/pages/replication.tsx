@@ -46,6 +46,7 @@ interface JobState extends Copy {
     progress?: string;
     'sync-since'?: number;
     'sync-reason'?: string;
+    'not-durable'?: string;
     'verify-state'?: string;
     'verify-error'?: string;
     'last-verify'?: number;
@@ -110,13 +111,14 @@ function Log({ job }: { job: Job }) {
 const isAway = (job: Job) => !onlineNodes.value.includes(job.target);
 
 function SyncCondition({ job, state }: { job: Job; state: JobState }) {
-    const { 'sync-since': since, 'sync-reason': reason = '' } = state;
+    const { 'sync-since': since, 'sync-reason': reason = '', 'not-durable': notDurable } = state;
     const time = since ? shortTime(since, now.value) : undefined;
     if (!isOutOfSync(state))
         return (
             <>
                 <State of="ok" text={t('in sync')} />
                 {time && <small>{t('since {time}', { time })}</small>}
+                {notDurable && <small>{t('not durable: {reason}', { reason: notDurable })}</small>}
             </>
         );
     const current = isAway(job)

@@ -245,6 +245,7 @@ export const de: Record<string, string> = {
     'Verification times': 'Prüfzeiten',
     'When to compare the replica with its source, for example: sun 3:00':
         'Wann das Replikat mit seiner Quelle verglichen wird, zum Beispiel: sun 3:00',
+    'not durable: {reason}': 'nicht dauerhaft: {reason}',
     'verifying since {time}': 'Prüfung läuft seit {time}',
     'verified {time}': 'geprüft {time}',
     'differences found {time}': 'Unterschiede gefunden {time}',
