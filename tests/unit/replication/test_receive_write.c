@@ -132,7 +132,7 @@ test_thin(gconstpointer directory)
     g_autofree char *create = g_strdup_printf("truncate -s 6G %s", path);
     g_autofree char *data = g_strnfill(MIB, 'x');
     bool has_holes = strcmp(directory, "/run/ramfs") != 0;
-    char byte = 1;
+    uint8_t byte = 1;
     g_auto(Disk) disk;
 
     g_assert_cmpint(place_sh(create), ==, 0);
