@@ -27,6 +27,7 @@ enum {
     LOCK_MS = 5000,
     WAIT_EACH_MS = 3000,
     VOLUMES_MAX = 256,
+    SECTOR_BYTES = 512,
     HEARD_MS = 5000, /* until this node, too, has heard what the source has committed */
     LOOK_MS = 5,
     PROXYD_PORT = 8006,
@@ -184,7 +185,9 @@ add_volume(Receiver *receiver, JsonObject *row, GError **error)
 
     g_ptr_array_add(receiver->volumes, volume);
     volume->volid = g_strdup(q_json_string(row, "volid", ""));
-    volume->size = (uint64_t)q_json_int(row, "size", 0);
+    /* QEMU reads whole sectors, also of a file that ends within one, as that of a TPM does. */
+    volume->size =
+        ((uint64_t)q_json_int(row, "size", 0) + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES;
     uint32_t owner = 0;
     volume->path =
         replica_image(receiver->set, volume->volid, &volume->changes, &volume->format, error);
@@ -506,9 +509,7 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
     uint64_t end = MIN(message->offset + message->length, volume->size);
     if (message->kind == REPLICATION_DATA
         && q_space_is_due(&volume->unchecked_bytes, message->length)
-        && !q_space_check(volume->known && !receiver->in_place && !receiver->resync
-                              ? volume->changes
-                              : volume->path,
+        && !q_space_check(receive_is_staged(receiver, volume) ? volume->changes : volume->path,
                           message->length, volume->size - end, error)) {
         return false;
     }

@@ -338,10 +338,17 @@ receive_make_overlay(const Volume *volume, const char *path, GError **error)
     return q_run_ok(argv, &options, NULL, error);
 }
 
+bool
+receive_is_staged(const Receiver *receiver, const Volume *volume)
+{
+    return volume->known && !receiver->in_place
+           && (!receiver->resync || (volume->has_shrunk && receiver->session == NULL));
+}
+
 ReplicationImage *
 receive_open_image(const Receiver *receiver, Volume *volume, GError **error)
 {
-    bool beside = volume->known && !receiver->in_place && !receiver->resync;
+    bool beside = receive_is_staged(receiver, volume);
 
     if (volume->image == NULL && beside && !receive_make_overlay(volume, volume->changes, error)) {
         return NULL;

@@ -26,6 +26,7 @@ typedef struct {
     /* Of a synchronous job. */
     GPtrArray *twins;   /* (nullable): the source's snapshots that a replica must have */
     const char *base;   /* (nullable): the newest of them that has its twin here */
+    bool has_shrunk;    /* on the source, which cannot be done in place */
     bool has_snapshots; /* all of the VM's */
     struct stat noted;  /* its file before it was written; else all zero */
     UndoFile *undo;     /* (nullable) */
@@ -73,6 +74,9 @@ bool receive_set_aside(Receiver *receiver, GError **error);
 /** receive_prepare_images: for each volume an image of its size and form; a complete copy stays as
  *  it is. */
 bool receive_prepare_images(Receiver *receiver, GError **error);
+
+/** receive_is_staged: whether its blocks are written beside the complete copy. */
+bool receive_is_staged(const Receiver *receiver, const Volume *volume);
 
 /** receive_open_image: what to write @volume to: its image, or the changes beside a complete copy.
  *  Returns: (transfer none) */

@@ -11,15 +11,30 @@
 /* The target of a synchronous job's resynchronization: it writes in place (undo.h), and takes the
  * source's snapshots as twins (twins.h). */
 
-enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 1024 };
+enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 1024, DEVICE_SLACK_BYTES = (1 << 20) - 1 };
 
 /* ------------------------------------------------------------------ before the copy */
+
+/* By a rollback. A device may be larger than it was ordered, and only a stream replaces it. */
+static bool
+has_shrunk(const Receiver *receiver, const Volume *volume)
+{
+    bool is_device = g_str_has_prefix(volume->path, "/dev/");
+    g_autoptr(StorageVolume) found =
+        volume->known && (!is_device || storage_streams(receiver->set, volume->volid, NULL))
+            ? storage_volume_stat(receiver->set, volume->volid, NULL)
+            : NULL;
+
+    return found != NULL && found->size_bytes > volume->size + (is_device ? DEVICE_SLACK_BYTES : 0);
+}
 
 bool
 receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GError **error)
 {
     bool there = false;
 
+    volume->has_shrunk =
+        (receiver->resync || json_object_has_member(row, "twins")) && has_shrunk(receiver, volume);
     if (!json_object_has_member(row, "twins")
         || !storage_streams(receiver->set, volume->volid, NULL)) {
         return true;
@@ -39,7 +54,9 @@ receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GE
         g_clear_pointer(&volume->twins, g_ptr_array_unref); /* a stream serves as well */
         return true;
     }
-    volume->base = base >= 0 ? ((StorageSnapshot *)volume->twins->pdata[base])->name : NULL;
+    volume->base = base >= 0 && !volume->has_shrunk
+                       ? ((StorageSnapshot *)volume->twins->pdata[base])->name
+                       : NULL;
     volume->has_snapshots = true;
     for (guint i = 0; i < volume->twins->len; i++) {
         const StorageSnapshot *snapshot = volume->twins->pdata[i];
@@ -58,7 +75,7 @@ receive_needs_run(const Receiver *receiver)
         const Volume *volume = receiver->volumes->pdata[i];
 
         has_twins = has_twins || volume->twins != NULL;
-        lacks = lacks || (volume->twins != NULL && !volume->has_snapshots);
+        lacks = lacks || volume->has_shrunk || (volume->twins != NULL && !volume->has_snapshots);
     }
     const GPtrArray *had = receiver->replica->now.volumes;
     guint known = 0;
@@ -135,7 +152,7 @@ receive_keep_previous(Receiver *receiver, GError **error)
     for (guint i = 0; receiver->resync && i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
-        if (volume->known && volume->offered == NULL) {
+        if (volume->known && volume->offered == NULL && !receive_is_staged(receiver, volume)) {
             if (!keep_previous(receiver, volume, error)) {
                 return q_prefix_error(error,
                                       "keeping the previous replica of '%s': ", volume->volid);

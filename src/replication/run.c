@@ -694,7 +694,10 @@ run_begin(Run *run, GError **error)
         return false;
     }
     if (q_file_make_dir(REPLICATION_LOG_DIR, 0755, NULL)) {
-        run->log = fopen(path, run->run->continues ? "ae" : "we");
+        run->log = fopen(path, "ae"); /* a session appends to it meanwhile */
+    }
+    if (run->log != NULL && !run->run->continues && ftruncate(fileno(run->log), 0) != 0) {
+        g_clear_pointer(&run->log, fclose);
     }
     return true;
 }

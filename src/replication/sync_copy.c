@@ -222,7 +222,7 @@ marks_without_efi(const SyncCopy *copy)
 {
     g_autofree char *text = replication_capture_marks(copy->capture);
     g_autoptr(JsonObject) marks = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-    int efi = sync_copy_unserved(copy);
+    int efi = sync_copy_efi_disk(copy);
 
     if (marks == NULL || efi < 0) {
         return g_steal_pointer(&text);
@@ -280,7 +280,7 @@ sync_copy_twins(const SyncCopy *copy)
 }
 
 int
-sync_copy_unserved(const SyncCopy *copy)
+sync_copy_efi_disk(const SyncCopy *copy)
 {
     return place_of(copy, "efidisk0");
 }

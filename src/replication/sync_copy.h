@@ -32,7 +32,7 @@ const char *sync_copy_boot(const SyncCopy *copy); /* the target's */
 /** sync_copy_twins: its members are the volumes that can have twins; NULL: an earlier release */
 JsonObject *sync_copy_twins(const SyncCopy *copy);
 
-int sync_copy_unserved(const SyncCopy *copy);         /* for SyncRelayOptions */
+int sync_copy_efi_disk(const SyncCopy *copy);         /* for SyncRelayOptions */
 bool sync_copy_is_first(const SyncCopy *copy);        /* the target lacks a whole volume */
 int64_t sync_copy_branch(const SyncCopy *copy);       /* of the replica's position */
 bool sync_copy_tpm_has_changed(const SyncCopy *copy); /* Y8: since it was sent */

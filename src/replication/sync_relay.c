@@ -28,6 +28,7 @@ typedef struct {
     int64_t since_ms;
     int fd; /* of the mirror that waits for it; -1: none */
     uint64_t cookie;
+    bool is_urgent; /* QEMU does nothing else until it has completed, so it is never held */
 } Pending;
 
 /* A message that has not been sent yet. */
@@ -165,7 +166,7 @@ static void
 note_write(SyncRelay *relay, const ReplicationMessage *write)
 {
     uint64_t start = write->offset, end = start + write->length;
-    bool is_read = (int)write->volume == relay->options.unserved
+    bool is_read = (int)write->volume == relay->options.efi_disk
                    || (write->volume == relay->read_volume && start < relay->read.end
                        && end > relay->read.start);
 
@@ -185,14 +186,25 @@ note_write(SyncRelay *relay, const ReplicationMessage *write)
 static void
 complete_writes(SyncRelay *relay)
 {
-    for (const Pending *first; (first = g_queue_peek_head(&relay->pending)) != NULL
-                               && sync_source_may_complete(&relay->source, first->number);) {
-        if (first->fd >= 0) {
-            sync_nbd_complete(first->fd, first->cookie);
+    SyncSource unheld = relay->source;
+
+    unheld.holds = relay->options.begin == SYNC_BEGIN_INHERITED;
+    for (GList *link = relay->pending.head, *next; link != NULL; link = next) {
+        const Pending *pending = link->data;
+
+        next = link->next;
+        if (!sync_source_may_complete(pending->is_urgent ? &unheld : &relay->source,
+                                      pending->number)) {
+            next = relay->source.holds ? next : NULL;
+            continue;
+        }
+        if (pending->fd >= 0) {
+            sync_nbd_complete(pending->fd, pending->cookie);
         } else {
             g_cond_broadcast(&relay->changed);
         }
-        g_free(g_queue_pop_head(&relay->pending));
+        g_free(link->data);
+        g_queue_delete_link(&relay->pending, link);
     }
 }
 
@@ -233,6 +245,7 @@ forward_write(SyncRelay *relay, const ReplicationMessage *write, const void *pay
         set_reason(relay, "the migration was aborted", false);
     }
     note_write(relay, write);
+    pending.is_urgent = (int)write->volume == relay->options.efi_disk;
     forward(relay, write, payload, pending);
 }
 
@@ -358,7 +371,7 @@ begin_read(uint32_t volume, uint64_t offset, uint64_t end, gpointer data)
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
 
     /* What QEMU has completed may not be in its image file yet. */
-    if ((int)volume != relay->options.unserved) {
+    if ((int)volume != relay->options.efi_disk) {
         g_array_set_size(written_of(relay, volume), 0);
     }
     relay->read_volume = volume;

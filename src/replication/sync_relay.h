@@ -20,7 +20,9 @@ typedef struct {
     int64_t timeout_ms;
     GCancellable *cancel; /* (nullable): is cancelled when the writes are released */
     SyncBegin begin;
-    int unserved; /* the volume that the copy reads behind QEMU's back; -1: none */
+    /* Its place among the volumes, or -1. QEMU writes it in its main loop, also within the `cont`
+     * after a migration, and the copy reads its file instead of asking QEMU. */
+    int efi_disk;
 } SyncRelayOptions;
 
 char *sync_relay_socket(uint32_t vmid); /* (transfer full) */

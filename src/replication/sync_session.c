@@ -125,7 +125,7 @@ start_relay(SyncSession *session, SyncBegin begin, GError **error)
         .timeout_ms = inherited ? G_MAXINT : session->run.job->sync_timeout_s * (int64_t)1000,
         .cancel = session->cancel,
         .begin = begin,
-        .unserved = inherited ? -1 : sync_copy_unserved(session->copy),
+        .efi_disk = inherited ? -1 : sync_copy_efi_disk(session->copy),
     };
 
     session->relay = sync_relay_new(&options, error);
@@ -310,7 +310,7 @@ copy_mirrored(SyncSession *session, Start *start, bool *needs_run, GError **erro
 
 /* Ending the copy drains the disks, which would stop the whole VM while a write waits. */
 static void
-wait_for_writes(const SyncSession *session, const GError *failure)
+wait_for_writes(const SyncSession *session, bool is_start, const GError *failure)
 {
     if (failure != NULL) {
         sync_relay_leave(session->relay, failure->message, failure->code != Q_ERROR_BUSY);
@@ -318,7 +318,8 @@ wait_for_writes(const SyncSession *session, const GError *failure)
     while (!sync_relay_status(session->relay).in_sync
            && !sync_relay_wait(session->relay, POLL_MS)) {
     }
-    if (sync_relay_status(session->relay).has_given_up) {
+    SyncRelayStatus status = sync_relay_status(session->relay);
+    if (is_start && (status.has_given_up || (!status.in_sync && vm_lives(session)))) {
         sync_session_log(session,
                          "the VM's first writes could not wait until the replica was in sync");
     }
@@ -350,7 +351,7 @@ enter(SyncSession *session, Start *start, bool *needs_run, GError **error)
     }
     target_watch_free(watch);
     if (session->relay != NULL) {
-        wait_for_writes(session, cause);
+        wait_for_writes(session, start != NULL, cause);
     }
     sync_copy_end(session->copy);
     if (start != NULL) {
@@ -416,6 +417,15 @@ run_first(SyncSession *session, bool as_blocks, GError **error)
     return replication_run(&run, error);
 }
 
+static char *
+snapshots_text(const SyncSession *session)
+{
+    g_autoptr(GuestFile) file = guest_file_read(session->run.cfs, NULL, session->vmid, NULL);
+    const char *sections = file != NULL ? strstr(file->text, "\n[") : NULL;
+
+    return g_strdup(sections != NULL ? sections : "");
+}
+
 static bool
 resynchronize(SyncSession *session, GError **error)
 {
@@ -428,11 +438,23 @@ resynchronize(SyncSession *session, GError **error)
     bool lacks_twins = streams && !sync_node_knows_twins(cfs, session->record->target);
 
     if (turn == NULL
-        || ((lacks_twins || needs_repair(session)) && !run_first(session, !lacks_twins, error))
-        || !enter(session, NULL, &needs_run, error)) {
+        || ((lacks_twins || needs_repair(session)) && !run_first(session, !lacks_twins, error))) {
         return false;
     }
-    return !needs_run || (run_first(session, false, error) && enter(session, NULL, NULL, error));
+    /* The VM may get a snapshot during a run. Else a second one would bring nothing more. */
+    for (g_autofree char *sent = NULL;; needs_run = false) {
+        g_autofree char *snapshots = snapshots_text(session);
+        bool may_need_run = g_strcmp0(snapshots, sent) != 0;
+
+        if (!enter(session, NULL, may_need_run ? &needs_run : NULL, error)) {
+            return false;
+        }
+        if (!needs_run || !run_first(session, false, error)) {
+            return !needs_run;
+        }
+        g_free(sent);
+        sent = g_steal_pointer(&snapshots);
+    }
 }
 
 /* @start: (nullable) */

@@ -92,6 +92,15 @@ if [ "$storage" != local ]; then
     equal "the disks are equal"
     cheap "a snapshot of the stopped VM" node1 'qm stop 100 && qm snapshot 100 four && pvesr run --id 100-0 && qm start 100'
     same "$(snapshot_sum node2 four)" "$(snapshot_sum node1 four)" "reaches the target"
+    on node1 qm resize 100 virtio0 +8M && within 90 lab_says $((72 << 20)) on node2 stat -c %s "$(path node2)" && within 90 in_sync node1
+    on node1 sh -c 'qm stop 100 && qm rollback 100 four && qm start 100' > /dev/null && within 90 in_sync node1
+    equal "a rollback makes the replica smaller again"
+
+    on node1 pvesr delete 100-0 > /dev/null && within 90 on node1 sh -c '! grep -q 100-0 /etc/pve/replication.cfg'
+    on node1 pvesr create-local-job 100-0 node2 --sync 1 --sync-timeout 30 --rate 8 > /dev/null 2>&1
+    within 60 lab_says '*full sync*' job_log node1 && on node1 qm snapshot 100 five > /dev/null && within 120 in_sync node1
+    is "$(snapshots node2)" "five *" "a snapshot from the time of the first transfer is on the target"
+    on node1 pvesr update 100-0 --delete rate
 fi
 on node1 kill -KILL "$(on node1 cat /run/qemu-server/100.pid)" && within 30 guest_is_nowhere 100
 [ "$format" != raw ] || on node1 dd if=/dev/urandom "of=$(path node1)" bs=4k seek=13000 count=1 conv=notrunc,fsync status=none
@@ -119,6 +128,17 @@ fill node1
 cheap "a migration of the stopped VM, and a start" node2 'qm stop 100 && qm migrate 100 node2 && pvesh create /nodes/node2/qemu/100/status/start'
 isnt "$(job_log node2)" "*comparing*" "compares no whole disk"
 cheap "a migration back" node1 'qm migrate 100 node1 --online'
+
+# --- UEFI and a TPM: QEMU's main loop writes the one, and the other's file ends within a sector ----
+other_in_sync() { job_has "$1" 101-0 '."in-sync" == 1'; }
+guest_create_idle node1 101 --virtio0 "$storage:0.015625" --bios ovmf --efidisk0 "$storage:1,efitype=4m" --tpmstate0 "$storage:1,version=v2.0" > /dev/null
+on node1 sh -c 'qm start 101 && pvesr create-local-job 101-0 node2 --sync 1 --sync-timeout 30' > /dev/null 2>&1 && within 90 other_in_sync node1
+on node1 sh -c 'qm stop 101 && qm start 101' > /dev/null && sleep 3 && within 90 other_in_sync node1
+ok "a VM with UEFI and a TPM gets in sync after a restart" || on node1 pvesr status | sed 's/^/# /'
+said=$(on node1 qm migrate 101 node2 --online 2>&1) && guest_runs_on 101 node2 && within 90 other_in_sync node2
+ok "it migrates to its target" || echo "# ${said//$'\n'/$'\n# '}"
+isnt "$said$(on node2 pvesr log 101-0)" "*@(first writes|not confirmed)*" "and continues there at once"
+on node2 qm stop 101 > /dev/null
 
 # --- the old source is repaired in place ---------------------------------------------------------
 if [ "$storage" = zfs ]; then

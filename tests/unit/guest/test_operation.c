@@ -23,7 +23,8 @@ test_table(void)
     }
     g_assert_true(conflicts(OPERATION_CLONE_RUNNING, OPERATION_REPLICATE));
     g_assert_true(conflicts(OPERATION_HIBERNATE, OPERATION_REPLICATE));
-    g_assert_true(conflicts(OPERATION_SNAPSHOT, OPERATION_SYNC));
+    g_assert_true(conflicts(OPERATION_SNAPSHOT_IMAGE, OPERATION_SYNC));
+    g_assert_false(conflicts(OPERATION_SNAPSHOT, OPERATION_SYNC));
     g_assert_false(conflicts(OPERATION_SNAPSHOT, OPERATION_REPLICATE));
     g_assert_false(conflicts(OPERATION_BACKUP, OPERATION_REPLICATE));
     g_assert_false(conflicts(OPERATION_BACKUP, OPERATION_PAUSE));
