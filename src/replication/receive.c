@@ -697,6 +697,7 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
         q_notice("replication of VM %u from node '%s' (job %s): %s", receiver.vmid, source, job,
                  error->message);
     }
+    g_autoptr(JsonObject) unsent = receive_end_scan(&receiver);
     zfs_cache_enable(false);
     g_autoptr(GPtrArray) written = written_volumes(&receiver);
     g_queue_clear_full(&receiver.batch, message_free);

@@ -47,7 +47,7 @@ typedef struct {
     const char *sign;    /* that the source has left beside its disks, while we begin */
     char *session;       /* (nullable): of a synchronous job, whose writes follow the run */
     JsonObject *request; /* the first message, while we begin */
-    JsonObject *answer;  /* to a TWIN */
+    struct Scan *scan;   /* (nullable): for the changes that a TWIN has asked for */
     GQueue batch;        /* ReplicationMessage: read ahead */
     DataHistory *history;
     DataPosition aside_position;
@@ -138,6 +138,8 @@ JsonObject *receive_answer_twins(const Receiver *receiver);
 bool receive_next(Receiver *receiver, ReplicationMessage *message, GError **error);
 bool receive_flush_images(Receiver *receiver, GError **error);
 bool receive_twin(Receiver *receiver, const ReplicationMessage *message, GError **error);
+/** receive_end_scan: (transfer full) (nullable): its answer. Cancels one that still runs. */
+JsonObject *receive_end_scan(Receiver *receiver);
 bool receive_take_twin(StorageSet *set, const Volume *volume, const char *name, GError **error);
 /** receive_prune_twins: removes the points and the deleted snapshots of the VM, except @keep. */
 void receive_prune_twins(Receiver *receiver, const Volume *volume, const char *const *keep);

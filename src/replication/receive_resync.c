@@ -6,12 +6,19 @@
 #include "replication/receive_priv.h"
 #include "replication/twins.h"
 #include "storage/core/chain.h"
+#include "sys/clock.h"
 #include "sys/fd.h"
 
 /* The target of a synchronous job's resynchronization: it writes in place (undo.h), and takes the
  * source's snapshots as twins (twins.h). */
 
-enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 1024, DEVICE_SLACK_BYTES = (1 << 20) - 1 };
+enum {
+    BATCH_BYTES = 8 * 1024 * 1024,
+    BATCH_MESSAGES = 1024,
+    POLL_MS = 5,
+    WAIT_EACH_MS = 3000,
+    DEVICE_SLACK_BYTES = (1 << 20) - 1
+};
 
 /* ------------------------------------------------------------------ before the copy */
 
@@ -196,6 +203,75 @@ receive_answer_twins(const Receiver *receiver)
     return bases;
 }
 
+/* ------------------------------------------------------------------ the search for changes */
+
+/* It may take hours, so it has a thread while the guest's writes are taken. */
+struct Scan {
+    const Receiver *receiver;
+    const Volume *volume;
+    GThread *thread; /* returns the answer */
+    GCancellable *cancel;
+    int is_done; /* atomic */
+    int64_t waited_ms;
+};
+
+static gpointer
+scan_in_thread(gpointer data)
+{
+    struct Scan *scan = data;
+    const Receiver *receiver = scan->receiver;
+    g_autofree char *undo = twins_undo_name(receiver->job);
+    g_autoptr(GError) error = NULL;
+
+    g_cancellable_push_current(scan->cancel);
+    JsonObject *answer = twins_changes(receiver->set, receiver->vmid, scan->volume->volid,
+                                       scan->volume->base, undo, &error);
+    g_cancellable_pop_current(scan->cancel);
+    g_atomic_int_set(&scan->is_done, 1);
+    return answer != NULL ? answer : q_json_with_string("error", error->message);
+}
+
+static void
+begin_scan(Receiver *receiver, const Volume *volume)
+{
+    struct Scan *scan = g_new(struct Scan, 1);
+
+    *scan = (struct Scan){ receiver, volume, .cancel = g_cancellable_new() };
+    scan->thread = g_thread_new("scan", scan_in_thread, scan);
+    receiver->scan = scan;
+}
+
+JsonObject *
+receive_end_scan(Receiver *receiver)
+{
+    g_autofree struct Scan *scan = g_steal_pointer(&receiver->scan);
+
+    if (scan == NULL) {
+        return NULL;
+    }
+    g_cancellable_cancel(scan->cancel);
+    JsonObject *answer = g_thread_join(scan->thread);
+    g_object_unref(scan->cancel);
+    return answer;
+}
+
+/* Until it has ended, or a message arrives. */
+static bool
+attend_scan(Receiver *receiver, GError **error)
+{
+    while (receiver->scan != NULL && !g_atomic_int_get(&receiver->scan->is_done)) {
+        if (q_clock_mono_ms() - receiver->scan->waited_ms >= WAIT_EACH_MS) {
+            receiver->scan->waited_ms = q_clock_mono_ms();
+            replication_send(receiver->stream, REPLICATION_WAIT, 0, 0, 0, NULL, NULL);
+        }
+        if (replication_stream_wait(receiver->stream, POLL_MS)) {
+            return true;
+        }
+    }
+    g_autoptr(JsonObject) answer = receive_end_scan(receiver);
+    return answer == NULL || replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
+}
+
 /* ------------------------------------------------------------------ writes */
 
 static bool
@@ -283,7 +359,7 @@ receive_next(Receiver *receiver, ReplicationMessage *message, GError **error)
     if (g_queue_is_empty(&receiver->batch)
         && ((receive_is_mirrored(receiver)
              && !receive_work_long(receiver, receive_flush_images, error))
-            || !read_batch(receiver, error))) {
+            || !attend_scan(receiver, error) || !read_batch(receiver, error))) {
         return false;
     }
     g_autofree ReplicationMessage *first = g_queue_pop_head(&receiver->batch);
@@ -305,42 +381,38 @@ receive_take_twin(StorageSet *set, const Volume *volume, const char *name, GErro
 }
 
 static bool
-serve_twin(Receiver *receiver, GError **error)
+take_twin(Receiver *receiver, GError **error)
 {
-    uint64_t n = (uint64_t)q_json_int(receiver->request, "volume", -1);
-    const Volume *volume = n < receiver->volumes->len ? receiver->volumes->pdata[n] : NULL;
-    const char *name = q_json_string(receiver->request, "name", NULL);
-    g_autofree char *undo = twins_undo_name(receiver->job);
-    g_autoptr(GError) cause = NULL;
+    const Volume *volume = receiver->volumes->pdata[q_json_int(receiver->request, "volume", 0)];
+    const char *name = q_json_string(receiver->request, "name", "");
 
-    if (volume == NULL || volume->base == NULL || !volume->known) {
-        return q_set_error(error, Q_ERROR_INVALID, "that volume has no twin snapshots");
-    }
-    if (name != NULL) {
-        receiver->answer = json_object_new();
-        return receive_flush_images(receiver, error)
-               && receive_take_twin(receiver->set, volume, name, error)
-               && twins_add(receiver->set, receiver->vmid, volume->volid, name,
-                            q_json_string(receiver->request, "id", ""), NULL, error);
-    }
-    receiver->answer =
-        twins_changes(receiver->set, receiver->vmid, volume->volid, volume->base, undo, &cause);
-    if (receiver->answer == NULL) {
-        receiver->answer = q_json_with_string("error", cause->message);
-    }
-    return true;
+    return receive_flush_images(receiver, error)
+           && receive_take_twin(receiver->set, volume, name, error)
+           && twins_add(receiver->set, receiver->vmid, volume->volid, name,
+                        q_json_string(receiver->request, "id", ""), NULL, error);
 }
 
 bool
 receive_twin(Receiver *receiver, const ReplicationMessage *message, GError **error)
 {
     g_autoptr(JsonObject) request = replication_payload_json(message, error);
+    g_autoptr(JsonObject) answer = json_object_new();
 
+    if (request == NULL) {
+        return false;
+    }
+    uint64_t n = (uint64_t)q_json_int(request, "volume", -1);
+    const Volume *volume = n < receiver->volumes->len ? receiver->volumes->pdata[n] : NULL;
+    if (volume == NULL || volume->base == NULL || !volume->known || receiver->scan != NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "that volume has no twin snapshots");
+    }
+    if (!json_object_has_member(request, "name")) {
+        begin_scan(receiver, volume);
+        return true;
+    }
     receiver->request = request;
-    bool done = request != NULL && receive_work_long(receiver, serve_twin, error)
-                && replication_send_json(receiver->stream, REPLICATION_OK, receiver->answer, error);
-    g_clear_pointer(&receiver->answer, json_object_unref);
-    return done;
+    return receive_work_long(receiver, take_twin, error)
+           && replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }
 
 void

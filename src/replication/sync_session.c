@@ -24,6 +24,9 @@
 #include "sys/log.h"
 #include "sys/process.h"
 
+#define HELD_BYTES_MAX ((uint64_t)4 << 30) /* more is not sent or compared while writes can wait   \
+                                            */
+
 enum {
     CHECK_MS = SYNC_CHECK_MS,
     POLL_MS = 50,
@@ -277,11 +280,11 @@ connect_after_start(SyncSession *session, const Start *start, bool *needs_run, G
         g_clear_error(&cause);
         g_usleep((gulong)POLL_MS * 1000);
     }
-    if (*needs_run) {
-        return q_set_error(error, Q_ERROR_BUSY, "the replica needs a run first");
+    /* The next session waits for its turn. */
+    if (*needs_run || sync_copy_is_first(session->copy)) {
+        return q_set_error(error, Q_ERROR_BUSY, "the replica needs a longer copy");
     }
-    sync_relay_set_hold(session->relay,
-                        sync_copy_is_first(session->copy) ? 0 : MAX(timeout_ms, HOLD_MS));
+    sync_relay_set_hold(session->relay, MAX(timeout_ms, HOLD_MS));
     return true;
 }
 
@@ -383,10 +386,14 @@ estimate_bytes(const SyncSession *session, bool *streams)
     uint64_t bytes = 0;
 
     replication_read_state(session->record->job, &state);
-    bool is_counted =
-        volumes != NULL && state.generation != NULL
-        && replication_capture_lag(session->vmid, set, guest_config_main(file->config),
-                                   session->record->job, state.generation, &bytes);
+    g_autoptr(Replica) arrived = replica_read(session->vmid, session->record->job);
+    const char *bases[] = { state.generation, arrived->now.id };
+    bool is_counted = false;
+    for (size_t i = 0; volumes != NULL && !is_counted && i < G_N_ELEMENTS(bases); i++) {
+        is_counted = bases[i] != NULL
+                     && replication_capture_lag(session->vmid, set, guest_config_main(file->config),
+                                                session->record->job, bases[i], &bytes);
+    }
     for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
         g_autoptr(StorageVolume) volume =
             is_counted ? NULL : storage_volume_stat(set, volumes->pdata[i], NULL);
@@ -462,8 +469,17 @@ static bool
 mirror_running(SyncSession *session, Start *start, GError **error)
 {
     g_autoptr(GError) cause = NULL;
-    bool needs_run = false;
+    bool needs_run = false, streams = false;
 
+    if (start != NULL && !start->incoming && estimate_bytes(session, &streams) > HELD_BYTES_MAX
+        && !streams) {
+        g_autoptr(GError) refusal = g_error_new_literal(
+            Q_ERROR, Q_ERROR_BUSY, "the replica needs a long resynchronization");
+
+        sync_control_answer(&start->client, refusal);
+        operation_wait_for_start(session->vmid, QMP_CONNECT_MS);
+        start = NULL;
+    }
     if (start != NULL ? enter(session, start, &needs_run, &cause)
                       : resynchronize(session, &cause)) {
         sync_steady_run(session);
