@@ -708,6 +708,9 @@ start_inside(Start *start, GError **error)
         || !guest_settle_record(call, &record, error)) {
         return false;
     }
+    if (call->protect != NULL && !call->paused) {
+        call->protect->catch_up(call);
+    }
     prioritize(start, true);
     start->freed = g_ptr_array_new_with_free_func(g_free);
     change.freed = start->freed;

@@ -37,6 +37,9 @@ bool guest_sync_snapshot(CfsClient *cfs, uint32_t vmid, const char *name);
 
 /* For a start and an incoming migration. After a failure the VM runs out of sync. */
 typedef struct GuestProtect {
+    /** catch_up: before a start's run record: waits a little for the job of a stopped VM that a
+     * task has just used */
+    void (*catch_up)(const GuestCall *call);
     /** expect: early, so that the session is ready in time. Returns: (transfer full) (nullable):
      *  to be held until attach() has returned */
     QFileLock *(*expect)(const GuestCall *call, bool incoming);

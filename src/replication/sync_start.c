@@ -7,7 +7,14 @@
 #include "replication/sync_schedule.h"
 #include "sys/clock.h"
 
-enum { LOCK_MS = 1000, SESSION_MS = 5000, REQUEST_MS = 500, POLL_MS = 5 };
+enum {
+    LOCK_MS = 1000,
+    SESSION_MS = 5000,
+    CATCH_UP_MS = 20000,
+    RECENT_S = 60,
+    REQUEST_MS = 500,
+    POLL_MS = 5
+};
 
 static QFileLock *
 lock_expected(uint32_t vmid, int wait_ms)
@@ -33,12 +40,48 @@ find_job(const GuestCall *call, bool incoming)
     const ReplicationJob *job = jobs != NULL ? sync_job_find_active(jobs, call->vmid) : NULL;
     bool reverses = job != NULL && strcmp(job->target, cfs_client_node(call->cfs)) == 0;
     const char *peer = reverses ? job->source : job != NULL && !incoming ? job->target : NULL;
-    g_autoptr(GHashTable) online = peer != NULL ? cfs_online_nodes(call->cfs) : NULL;
+    /* A rollback that starts the VM still has its disks. */
+    g_autoptr(GHashTable) online =
+        peer != NULL && !operation_has_journal(call->vmid, OPERATION_ROLLBACK)
+            ? cfs_online_nodes(call->cfs)
+            : NULL;
 
     return online != NULL && g_hash_table_contains(online, peer)
                    && sync_node_knows_twins(call->cfs, peer)
                ? g_strdup(job->id)
                : NULL;
+}
+
+static bool
+is_just_behind(const GuestCall *call, const char *job)
+{
+    g_autoptr(SyncRecord) record = guest_sync_read(call->cfs, call->vmid, NULL, NULL);
+    g_auto(ReplicationState) state = { 0 };
+
+    replication_read_state(job, &state);
+    return record != NULL && !record->in_sync && state.fail_count == 0
+           && g_strcmp0(record->source, cfs_client_node(call->cfs)) == 0
+           && g_strcmp0(record->reason, GUEST_SYNC_STARTED) == 0
+           && q_clock_wall_s() - record->since_s < RECENT_S;
+}
+
+/* Only a run brings the target a snapshot of the stopped VM, and it keeps a session from beginning.
+ */
+static void
+catch_up(const GuestCall *call)
+{
+    g_autofree char *job = find_job(call, false);
+    int64_t requested_ms = 0, end_ms = q_clock_mono_ms() + CATCH_UP_MS;
+
+    while (job != NULL && is_just_behind(call, job) && q_clock_mono_ms() < end_ms) {
+        if (q_clock_mono_ms() - requested_ms >= REQUEST_MS) {
+            requested_ms = q_clock_mono_ms();
+            if (!sync_schedule_request(job)) {
+                return;
+            }
+        }
+        g_usleep((gulong)10 * POLL_MS * 1000);
+    }
 }
 
 static QFileLock *
@@ -47,11 +90,7 @@ expect(const GuestCall *call, bool incoming)
     g_autofree char *job = find_job(call, incoming);
     g_autoptr(QFileLock) lock = job != NULL ? lock_expected(call->vmid, LOCK_MS) : NULL;
 
-    /* A rollback that starts the VM still has its disks. */
-    return lock != NULL && !operation_has_journal(call->vmid, OPERATION_ROLLBACK)
-                   && sync_schedule_request(job)
-               ? g_steal_pointer(&lock)
-               : NULL;
+    return lock != NULL && sync_schedule_request(job) ? g_steal_pointer(&lock) : NULL;
 }
 
 /* The session of the VM's previous run may still be ending, and keep the new one from starting. */
@@ -77,4 +116,4 @@ attach(const GuestCall *call, bool incoming, GError **error)
     return cause == NULL || q_propagate_error(error, &cause);
 }
 
-const GuestProtect sync_start_protect = { expect, attach };
+const GuestProtect sync_start_protect = { catch_up, expect, attach };

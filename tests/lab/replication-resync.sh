@@ -90,7 +90,8 @@ if [ "$storage" != local ]; then
     io node1 'write -q -P 93 0 2M'
     cheap "a rollback" node1 'qm stop 100 && qm rollback 100 three && qm start 100'
     equal "the disks are equal"
-    cheap "a snapshot of the stopped VM" node1 'qm stop 100 && qm snapshot 100 four && pvesr run --id 100-0 && qm start 100'
+    cheap "a snapshot of the stopped VM" node1 'qm stop 100 && qm snapshot 100 four && qm start 100'
+    was_protected node1
     same "$(snapshot_sum node2 four)" "$(snapshot_sum node1 four)" "reaches the target"
     on node1 qm resize 100 virtio0 +8M && within 90 lab_says $((72 << 20)) on node2 stat -c %s "$(path node2)" && within 90 in_sync node1
     on node1 sh -c 'qm stop 100 && qm rollback 100 four && qm start 100' > /dev/null && within 90 in_sync node1
