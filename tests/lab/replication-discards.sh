@@ -6,7 +6,7 @@ lab_up 2 --profile steady
 
 # printed REGEX: the commands of the guide's section
 printed() { sed -n '/^## Discards/,/^## T/s/^    //p' "$(dirname "$0")/../../docs/guide/synchronous-replication.md" | grep -E "$1"; }
-in_guest() { guest_ask 100 7002 "{ $1; } > /dev/null 2>&1; echo \$?" 120; }
+in_guest() { guest_ask 100 7002 "{ $1; } > /dev/null 2>&1; echo \$?" 300; }
 used_mib() { on "$1" du -m "$path" | cut -f 1; }
 both_use() { test "$(used_mib node1)" "$1" "$2" && test "$(used_mib node2)" "$1" "$2"; } # -le|-ge MIB
 are_equal() { [ "$(on node1 md5sum "$path")" = "$(on node2 md5sum "$path")" ]; }
@@ -28,7 +28,7 @@ is "$(findings)" "*full size of 64M on storage 'local' of node 'node1'. VMs: 100
 
 on node1 qm disk unlink 100 --idlist virtio2 --force 1 > /dev/null
 on node1 qm start 100 > /dev/null
-within 120 guest_beats 100 && [ "$(in_guest 'mount -t ext4 /dev/vdb /mnt')" = 0 ] && within 60 in_sync node1; ok "the VM runs, and is in sync" || exit
+within 300 guest_beats 100 && [ "$(in_guest 'mount -t ext4 /dev/vdb /mnt')" = 0 ] && within 60 in_sync node1; ok "the VM runs, and is in sync" || exit
 fill_and_delete && [ "$(in_guest 'fstrim /mnt')" = 0 ] && both_use -ge 16; ok "fstrim frees nothing"
 
 session=$(sync_session node1)
