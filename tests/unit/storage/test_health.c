@@ -71,16 +71,16 @@ test_no_flush_options(void)
                                  "22 21 0:5 / /fast/ram rw - tmpfs tmpfs rw,size=8k\n"
                                  "23 20 0:6 / /tree rw - btrfs /dev/sdc rw,subvol=/nobarrier\n"
                                  "24 20 0:7 / /top rw - overlay overlay rw,fsync=volatile\n";
-    static const char *const cases[][2] = {
+    static const char *const paths[][2] = {
         { "/var/lib/vz", NULL }, { "/fast/images", "nobarrier" }, { "/fast/ram/images", NULL },
         { "/tree", NULL },       { "/top", "fsync=volatile" },
     };
 
-    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+    for (size_t i = 0; i < G_N_ELEMENTS(paths); i++) {
         g_auto(MountEntry) mount = { 0 };
 
-        g_assert_true(mount_table_find(mounts, cases[i][0], &mount));
-        g_assert_cmpstr(mount_entry_no_flush_option(&mount), ==, cases[i][1]);
+        g_assert_true(mount_table_find(mounts, paths[i][0], &mount));
+        g_assert_cmpstr(mount_entry_no_flush_option(&mount), ==, paths[i][1]);
     }
 }
 
