@@ -43,6 +43,7 @@ struct ReplicationMove {
     GHashTable *names;         /* volume id -> on the target, where it is another */
     GHashTable *files;         /* volume ids: these go with the snapshots in them */
     char *names_text;
+    char *compared; /* (nullable): the TPM's volume, if the way back always compares it */
     int64_t serial; /* position in the VM's disk history before the migration */
     bool own;       /* no job copies there: ours ends with the move */
     bool begun;
@@ -59,6 +60,7 @@ move_free(ReplicationMove *move)
     g_clear_pointer(&move->names, g_hash_table_unref);
     g_clear_pointer(&move->files, g_hash_table_unref);
     g_free(move->names_text);
+    g_free(move->compared);
     q_file_unlock(move->suspended);
     q_file_unlock(move->lock);
     g_free(move);
@@ -287,6 +289,9 @@ plan_move(const ReplicationRun *run, uint32_t vmid, const char *target, const ch
         return NULL;
     }
     move->job = move->own ? own_job(vmid, target) : move->job;
+    if (move->job->sync && guest_running(vmid)) {
+        move->compared = guest_volume_of(guest_config_main(file->config), "tpmstate0");
+    }
     move->job->rate_mb_s = (double)kib_s * 1024 / 1e6;
     move->run = *run;
     move->run.job = move->job;
@@ -452,7 +457,7 @@ is_as_sent(const ReplicationMove *move, const ReplicationState *state)
         g_autofree char *path = storage_path(move->set, volid, NULL, NULL, NULL, NULL);
         g_autofree char *mark = path != NULL ? guest_changes_mark(path) : NULL;
 
-        same = sent == NULL || g_strcmp0(sent, mark) == 0;
+        same = sent == NULL || g_strcmp0(sent, mark) == 0 || g_strcmp0(volid, move->compared) == 0;
     }
     return same;
 }

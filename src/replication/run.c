@@ -11,6 +11,7 @@
 #include "cluster/peer_stream.h"
 #include "cluster/tunnel_bypass.h"
 #include "guest/agent.h"
+#include "guest/core/volumes.h"
 #include "guest/lifecycle.h"
 #include "replication/claim.h"
 #include "replication/core/plan.h"
@@ -372,6 +373,11 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
     g_autoptr(GError) failed = NULL;
     bool has_base =
         !run->lacks_base && agree_on(run, n, REPLICATION_INCREMENT) == REPLICATION_INCREMENT;
+    g_autofree char *use = guest_volume_use(run->file->config, volid);
+
+    if (has_base && run->has_arrived && (use == NULL || guest_key_find(use, NULL) == NULL)) {
+        return true;
+    }
     ReplicationImage *image = replication_capture_open(capture, n, has_base, &method, &failed);
 
     if (failed == NULL && !run_repair_blocks(run, capture, n, image, error)) {

@@ -33,15 +33,17 @@ typedef struct {
     GHashTable *changed_regions; /* (nullable): see ReplicationHints */
     Verification *verification;  /* (nullable): what this run repairs */
     FILE *log;
-    int64_t told_ms;   /* monotonic: when its progress was noted last; 0: never */
-    bool reads_all;    /* of the volume that goes now */
-    bool froze;        /* the guest's agent, if it runs, was asked to */
-    bool quiesced;     /* and did */
-    bool uncaptured;   /* it has failed for not getting hold of the guest's disks */
-    bool in_place;     /* the target writes over what it has: nobody needs it any more */
-    bool goes_on;      /* the target has what this run itself has sent: only changes go */
-    bool resyncs;      /* of a synchronous job: the target writes in place, and knows twins */
-    bool lacks_base;   /* the capture counts changes from another generation than the target has */
+    int64_t told_ms; /* monotonic: when its progress was noted last; 0: never */
+    bool reads_all;  /* of the volume that goes now */
+    bool froze;      /* the guest's agent, if it runs, was asked to */
+    bool quiesced;   /* and did */
+    bool uncaptured; /* it has failed for not getting hold of the guest's disks */
+    bool in_place;   /* the target writes over what it has: nobody needs it any more */
+    bool goes_on;    /* the target has what this run itself has sent: only changes go */
+    bool resyncs;    /* of a synchronous job: the target writes in place, and knows twins */
+    bool lacks_base; /* the capture counts changes from another generation than the target has */
+    bool
+        has_arrived; /* the VM has just migrated here, so the target has all that is not attached */
     bool may_need_run; /* a session's target may ask for an ordinary run first */
     /* run_position.c */
     DataPosition position; /* of the source; after the capture, the one that the replica gets */

@@ -182,10 +182,11 @@ send_tpm_again(SyncCopy *copy, GError **error)
 
 /* The round trips let the target work off the copy before writes begin to wait for it. */
 bool
-sync_copy_send(SyncCopy *copy, SyncRelay *relay, GError **error)
+sync_copy_send(SyncCopy *copy, SyncRelay *relay, bool arrived, GError **error)
 {
     Run *run = &copy->run;
 
+    run->has_arrived = arrived;
     copy->wire = run->stream;
     run->stream = sync_relay_connect(relay, copy->wire);
     run->lacks_base = run->base == NULL || g_strcmp0(copy->base, run->base) != 0;

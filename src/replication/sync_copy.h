@@ -19,7 +19,9 @@ bool sync_copy_connect(SyncCopy *copy, bool *needs_run, GError **error);
  *  sync_copy_connect(), @base (nullable) is the generation that the target is expected to have. */
 bool sync_copy_capture(SyncCopy *copy, const char *base, GError **error);
 
-bool sync_copy_send(SyncCopy *copy, SyncRelay *relay, GError **error);
+/** sync_copy_send: @arrived: the session has attached its mirrors in a live migration to this node
+ */
+bool sync_copy_send(SyncCopy *copy, SyncRelay *relay, bool arrived, GError **error);
 bool sync_copy_finish(SyncCopy *copy, SyncRelay *relay, GError **error);
 
 /** sync_copy_end: also after a failure; while no write is held. */

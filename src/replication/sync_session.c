@@ -24,8 +24,9 @@
 #include "sys/log.h"
 #include "sys/process.h"
 
-#define HELD_BYTES_MAX ((uint64_t)4 << 30) /* more is not sent or compared while writes can wait   \
-                                            */
+#define HELD_BYTES_MAX                                                                             \
+    ((uint64_t)4 << 30) /* more is not sent or compared while writes can wait                      \
+                         */
 
 enum {
     CHECK_MS = SYNC_CHECK_MS,
@@ -306,7 +307,7 @@ copy_mirrored(SyncSession *session, Start *start, bool *needs_run, GError **erro
     }
     session->record->target_boot = g_strdup(sync_copy_boot(session->copy));
     return (start != NULL || attach(session, NULL, error))
-           && sync_copy_send(session->copy, session->relay, error)
+           && sync_copy_send(session->copy, session->relay, start != NULL && start->incoming, error)
            && sync_control_listen(session, error)
            && sync_copy_finish(session->copy, session->relay, error);
 }

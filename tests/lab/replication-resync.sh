@@ -139,6 +139,7 @@ ok "a VM with UEFI and a TPM gets in sync after a restart" || on node1 pvesr sta
 said=$(on node1 qm migrate 101 node2 --online 2>&1) && guest_runs_on 101 node2 && within 90 other_in_sync node2
 ok "it migrates to its target" || echo "# ${said//$'\n'/$'\n# '}"
 isnt "$said$(on node2 pvesr log 101-0)" "*@(first writes|not confirmed)*" "and continues there at once"
+is "$(on node2 pvesr log 101-0)" "*incremental sync '$(on node2 qm config 101 | sed -n 's/^virtio0: \([^,]*\).*/\1/p')'*" "its disk needs no comparison"
 on node2 qm stop 101 > /dev/null
 
 # --- the old source is repaired in place ---------------------------------------------------------
