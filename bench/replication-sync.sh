@@ -8,6 +8,8 @@
 QUORATE_BUILD=$(realpath "${1:-build}")
 # shellcheck source=tests/lab/replication-sync-lib.sh
 . "$(dirname "$0")/../tests/lab/replication-sync-lib.sh"
+# shellcheck source=tests/lab/sizes-lib.sh
+. "$(dirname "$0")/../tests/lab/sizes-lib.sh"
 new=$QUORATE_BUILD old=${2:--} rounds=${ROUNDS:-3} parts=("${@:3}")
 [ ${#parts[@]} -gt 0 ] || parts=(writes resync many failover)
 link_mbit=100 link_bytes_s=12500000
@@ -29,9 +31,9 @@ new_lab() { # BUILD NODES [options of up]
         -Wl,-Ttext-segment=0x100000,--build-id=none -o /mnt/shared/disk-load "$(realpath "$(dirname "$0")/disk-load.c")"
 }
 
-create_vm() { # VMID GIB
+create_vm() { # VMID GIB [STORAGE]
     must on node1 qm create "$1" --memory 32 --balloon 0 --tablet 0 --serial0 socket --startup down=1 \
-        --virtio0 "local:$2,format=raw,cache=none" --args '-kernel /mnt/shared/disk-load'
+        --virtio0 "${3:-local}:$2,format=raw,cache=none" --args '-kernel /mnt/shared/disk-load'
     must on node1 qm start "$1"
 }
 
@@ -106,7 +108,8 @@ sample_resyncs() { # NAME BUILD GIB ROUNDS
     local stride_kib round before ended
     stride_kib=$(awk -v gib="$3" 'BEGIN { printf "%d", gib * 1024 }')
     new_lab "$2" 2 --profile steady
-    create_vm 100 "$3"
+    must add_large_storage node1 node2
+    create_vm 100 "$3" large
     await_guests 100
     load 100 "1 64 4 1024 1024 $stride_kib 0"
     must on node1 pvesr create-local-job 100-0 node2 --sync 1
