@@ -13,19 +13,19 @@ G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
 enum {
     WRITEBACK_BYTES = 16 * 1024 * 1024,
     FORGET_BYTES = 16 * 1024 * 1024,
-    FORGET_HOLE_BYTES = 1024 * 1024 * 1024
+    LONG_HOLE_BYTES = 1024 * 1024 * 1024
 };
 
 struct BackupDisk {
     ReplicationImage *image; /* NULL: @fd */
     int fd;
     uint64_t size;
-    char *path;               /* NULL: a running VM's */
-    uint64_t unchecked_bytes; /* see q_space_is_due() */
-    uint64_t dirty_bytes;     /* written since writeback was last started */
-    ReadAhead *ahead;         /* during a pass over @image */
-    uint64_t forgotten;       /* the offset up to which it is */
-    uint64_t hole_end;        /* of the last hole that a pass has found */
+    char *path;                    /* NULL: a running VM's */
+    uint64_t unchecked_bytes;      /* see q_space_is_due() */
+    uint64_t dirty_bytes;          /* written since writeback was last started */
+    ReadAhead *ahead;              /* during a pass over @image */
+    uint64_t forgotten;            /* the offset up to which it is */
+    uint64_t hole_start, hole_end; /* of the last hole that a pass has found */
 };
 
 BackupDisk *
@@ -111,10 +111,12 @@ map_file(const BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags)
 static bool
 map_image(BackupDisk *disk, uint64_t offset, size_t count, uint8_t *flags, GError **error)
 {
-    if (disk->hole_end <= offset
-        && !replication_image_seek(disk->image, offset, REPLICATION_HAS_DATA, &disk->hole_end,
-                                   error)) {
-        return false;
+    if (disk->hole_end <= offset) {
+        disk->hole_start = offset;
+        if (!replication_image_seek(disk->image, offset, REPLICATION_HAS_DATA, &disk->hole_end,
+                                    error)) {
+            return false;
+        }
     }
     if (disk->hole_end < MIN(offset + count * VMA_CLUSTER_BYTES, disk->size)) {
         return replication_image_map(disk->image, offset, count, flags, error);
@@ -142,20 +144,24 @@ backup_disk_begin_pass(BackupDisk *disk, bool deep)
 {
     disk->ahead = disk->image != NULL ? read_ahead_new(disk->image, deep) : NULL;
     disk->forgotten = VMA_CLUSTER_BYTES;
-    disk->hole_end = 0;
+    disk->hole_start = disk->hole_end = 0;
 }
 
+/* Long holes are left out: QEMU would take time by their length, and saves no data for them. */
 void
 backup_disk_passed(BackupDisk *disk, uint64_t offset)
 {
-    uint64_t end = MIN(offset, disk->size) / VMA_CLUSTER_BYTES * VMA_CLUSTER_BYTES;
-    uint64_t step = offset < disk->hole_end ? FORGET_HOLE_BYTES : FORGET_BYTES;
+    bool in_hole = offset > disk->hole_start && offset <= disk->hole_end
+                   && disk->hole_end - disk->hole_start >= LONG_HOLE_BYTES;
+    uint64_t passed = MIN(offset, disk->size) / VMA_CLUSTER_BYTES * VMA_CLUSTER_BYTES;
+    uint64_t end = in_hole ? disk->hole_start : passed;
 
     if (disk->image != NULL && end > disk->forgotten
-        && (end - disk->forgotten >= step || offset >= disk->size)) {
+        && (end - disk->forgotten >= FORGET_BYTES || in_hole || offset >= disk->size)) {
         replication_image_forget(disk->image, end - disk->forgotten, disk->forgotten);
         disk->forgotten = end;
     }
+    disk->forgotten = in_hole ? MAX(disk->forgotten, passed) : disk->forgotten;
 }
 
 void
