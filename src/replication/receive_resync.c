@@ -13,8 +13,8 @@
  * source's snapshots as twins (twins.h). */
 
 enum {
-    BATCH_BYTES = 8 * 1024 * 1024,
-    BATCH_MESSAGES = 1024,
+    BATCH_BYTES = 4 * 1024 * 1024,
+    BATCH_MESSAGES = 256,
     POLL_MS = 5,
     WAIT_EACH_MS = 3000,
     DEVICE_SLACK_BYTES = (1 << 20) - 1

@@ -14,6 +14,8 @@
 enum {
     TPM_BYTES = 512 * 1024, /* swtpm uses less, at the start of the volume */
     TPM_TRIES = 5,
+    SHORT_MS = 30,
+    BACKLOG_TRIES = 4,
 };
 
 struct SyncCopy {
@@ -180,7 +182,26 @@ send_tpm_again(SyncCopy *copy, GError **error)
     return true;
 }
 
-/* The round trips let the target work off the copy before writes begin to wait for it. */
+/* The first write that waits for the target also waits for all that is queued. So this lets the
+ * target work that off, until a round trip is short or gets no shorter. */
+static bool
+wait_for_backlog(ReplicationStream *stream, GError **error)
+{
+    int64_t least_ms = G_MAXINT64;
+
+    for (int in_vain = 0; least_ms > SHORT_MS && in_vain < BACKLOG_TRIES;) {
+        int64_t began_ms = q_clock_mono_ms();
+
+        if (!holes_keep_alive(stream, 0, error)) {
+            return false;
+        }
+        int64_t took_ms = q_clock_mono_ms() - began_ms;
+        in_vain = took_ms < least_ms ? 0 : in_vain + 1;
+        least_ms = MIN(least_ms, took_ms);
+    }
+    return true;
+}
+
 bool
 sync_copy_send(SyncCopy *copy, SyncRelay *relay, bool arrived, GError **error)
 {
@@ -190,11 +211,11 @@ sync_copy_send(SyncCopy *copy, SyncRelay *relay, bool arrived, GError **error)
     copy->wire = run->stream;
     run->stream = sync_relay_connect(relay, copy->wire);
     run->lacks_base = run->base == NULL || g_strcmp0(copy->base, run->base) != 0;
-    if (!run_send_volumes(run, copy->capture, error) || !holes_keep_alive(run->stream, 0, error)) {
+    if (!run_send_volumes(run, copy->capture, error)) {
         return false;
     }
     replication_capture_count_from(copy->capture);
-    return send_tpm_again(copy, error) && holes_keep_alive(run->stream, 0, error);
+    return wait_for_backlog(run->stream, error) && send_tpm_again(copy, error);
 }
 
 bool
