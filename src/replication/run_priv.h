@@ -73,6 +73,8 @@ bool run_say_finished(Run *run, GError **error);
 bool run_is_finished(Run *run, GError **error); /* waits: the target has a generation more */
 bool run_record(Run *run, GError **error);      /* in the job's state */
 
+bool run_remove_job(Run *run, GError **error); /* run_remove.c */
+
 /* run_position.c, in the order of a run */
 bool run_offer_position(Run *run, JsonObject *request, GError **error);
 bool run_prepare_position(Run *run, GError **error); /* when the target has accepted */
