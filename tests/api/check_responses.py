@@ -33,6 +33,7 @@ QUERIES = {
     "/cluster/copies": ["vmid=503"],
     "*/vzdump/defaults": ["", "storage=more"],
     "*/feature": ["feature=snapshot"],
+    "*/durability": ["volume=500/vm-500-disk-0.raw"],
     "*/disks/list": ["include-partitions=1"],
     "/cluster/mapping/???": ["check-node=node1"],
     "/access/users": ["", "full=1"],
