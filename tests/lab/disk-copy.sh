@@ -67,6 +67,6 @@ within 60 is_copying && on node1 sh -c 'kill -9 $(ps -o ppid= -p "$(pgrep -x qem
 ok "a killed move leaves nothing in QEMU"
 
 move 111 large raw --bwlimit 10 2> /dev/null & moving=$!
-within 60 is_copying && on node1 qm stop 111 && within 30 on node1 qm start 111 2> /dev/null && ! wait $moving &&
-    [ "$(disk_path node1 111)" = "$before" ]
-ok "a move ends when its VM stops, and does not delay the next start"
+within 60 is_copying && on node1 kill -9 "$(on node1 cat /run/qemu-server/111.pid)" && within 30 guest_is_nowhere 111 &&
+    on node1 qm start 111 2> /dev/null && ! wait $moving && [ "$(disk_path node1 111)" = "$before" ]
+ok "a move ends when its VM exits, and does not delay the next start"
