@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include "base/random.h"
 #include "cluster/core/step_back.h"
+#include "sim/seeds.h"
 #include "sim/usage.h"
 
 /*
@@ -456,31 +457,22 @@ run_history(uint64_t seed, bool trace, guint *absences)
 int
 sim_partial_main(int argc, char **argv)
 {
-    gint64 seeds = 1000;
-    gint64 first = 1;
-    gboolean trace = FALSE;
-    const GOptionEntry entries[] = { { "seeds", 0, 0, G_OPTION_ARG_INT64, &seeds },
-                                     { "first", 0, 0, G_OPTION_ARG_INT64, &first },
-                                     { "trace", 0, 0, G_OPTION_ARG_NONE, &trace },
-                                     { 0 } };
-    g_autoptr(GOptionContext) context = g_option_context_new(NULL);
+    SimSeeds seeds;
     guint absences = 0;
     guint violations = 0;
 
-    g_option_context_set_help_enabled(context, FALSE);
-    g_option_context_add_main_entries(context, entries, NULL);
-    if (!g_option_context_parse(context, &argc, &argv, NULL) || argc > 1 || seeds < 1) {
+    if (!sim_seeds_parse(argc, argv, &seeds)) {
         return SIM_WRONG_USAGE;
     }
-    for (int64_t seed = first; seed < first + seeds; seed++) {
-        const char *violation = run_history((uint64_t)seed, trace, &absences);
+    for (int64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
+        const char *violation = run_history((uint64_t)seed, seeds.trace, &absences);
 
         if (violation != NULL) {
             printf("seed %" PRId64 ": invariant %s\n", seed, violation);
             violations++;
         }
     }
-    printf("%" PRId64 " histories, %u violations, %u times a node stepped back\n", (int64_t)seeds,
-           violations, absences);
+    printf("%" PRId64 " histories, %u violations, %u times a node stepped back\n",
+           (int64_t)seeds.count, violations, absences);
     return violations > 0;
 }

@@ -3,6 +3,7 @@
 #include "ha/core/copies.h"
 #include "sim/copies/copies.h"
 #include "sim/copies/copies_priv.h"
+#include "sim/seeds.h"
 #include "sim/usage.h"
 
 enum { POSITION_CHECK_STEPS = 4 }; /* that check costs more than an event */
@@ -110,23 +111,15 @@ run_history(uint64_t seed, bool trace, Totals *totals)
 int
 sim_copies_main(int argc, char **argv)
 {
-    gint64 seeds = 1000, first = 1;
-    gboolean trace = FALSE;
-    const GOptionEntry entries[] = { { "seeds", 0, 0, G_OPTION_ARG_INT64, &seeds },
-                                     { "first", 0, 0, G_OPTION_ARG_INT64, &first },
-                                     { "trace", 0, 0, G_OPTION_ARG_NONE, &trace },
-                                     { 0 } };
-    g_autoptr(GOptionContext) context = g_option_context_new(NULL);
+    SimSeeds seeds;
     int64_t violations = 0;
     Totals totals = { 0 };
 
-    g_option_context_set_help_enabled(context, FALSE);
-    g_option_context_add_main_entries(context, entries, NULL);
-    if (!g_option_context_parse(context, &argc, &argv, NULL) || argc > 1 || seeds < 1) {
+    if (!sim_seeds_parse(argc, argv, &seeds)) {
         return SIM_WRONG_USAGE;
     }
-    for (int64_t seed = first; seed < first + seeds; seed++) {
-        const char *violation = run_history((uint64_t)seed, trace, &totals);
+    for (int64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
+        const char *violation = run_history((uint64_t)seed, seeds.trace, &totals);
 
         if (violation != NULL) {
             printf("seed %" PRId64 ": invariant %s\n", seed, violation);
@@ -136,7 +129,7 @@ sim_copies_main(int argc, char **argv)
     printf("%" PRId64 " histories, %" PRId64 " violations, %" PRId64 " starts, %" PRId64
            " recoveries without loss, %" PRId64 " others, %" PRId64 " migrations, %" PRId64
            " restored images, %" PRId64 " copies overwritten, %" PRId64 " set aside\n",
-           (int64_t)seeds, violations, totals.starts, totals.lossless, totals.lossy,
+           (int64_t)seeds.count, violations, totals.starts, totals.lossless, totals.lossy,
            totals.migrations, totals.restores, totals.overwritten, totals.set_aside);
     return violations > 0;
 }

@@ -3,6 +3,7 @@
 #include "ha/core/copies.h"
 #include "sim/sync.h"
 #include "sim/sync/world.h"
+#include "sim/seeds.h"
 #include "sim/usage.h"
 
 /* The faults, the table of events, and the command. */
@@ -133,25 +134,17 @@ run_history(World *world, uint64_t seed, bool trace)
 int
 sim_sync_main(int argc, char **argv)
 {
-    gint64 seeds = 1000, first = 1;
-    gboolean trace = FALSE;
-    const GOptionEntry entries[] = { { "seeds", 0, 0, G_OPTION_ARG_INT64, &seeds },
-                                     { "first", 0, 0, G_OPTION_ARG_INT64, &first },
-                                     { "trace", 0, 0, G_OPTION_ARG_NONE, &trace },
-                                     { 0 } };
-    g_autoptr(GOptionContext) context = g_option_context_new(NULL);
+    SimSeeds seeds;
     int64_t violations = 0;
     Counts counts = { 0 };
 
-    g_option_context_set_help_enabled(context, FALSE);
-    g_option_context_add_main_entries(context, entries, NULL);
-    if (!g_option_context_parse(context, &argc, &argv, NULL) || argc > 1 || seeds < 1) {
+    if (!sim_seeds_parse(argc, argv, &seeds)) {
         return SIM_WRONG_USAGE;
     }
-    for (int64_t seed = first; seed < first + seeds; seed++) {
+    for (int64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
         World world = { .counts = &counts };
 
-        run_history(&world, (uint64_t)seed, trace);
+        run_history(&world, (uint64_t)seed, seeds.trace);
         if (world.violation != NULL) {
             printf("seed %" PRId64 ": invariant %s\n", seed, world.violation);
             violations++;
@@ -159,7 +152,7 @@ sim_sync_main(int argc, char **argv)
     }
     printf("%" PRId64 " histories, %" PRId64 " violations, in sync for %" PRId64
            " %% of the steps, %" PRId64 " recoveries without loss, %" PRId64 " others\n",
-           (int64_t)seeds, violations, counts.in_sync_steps * 100 / (seeds * STEPS),
+           (int64_t)seeds.count, violations, counts.in_sync_steps * 100 / (seeds.count * STEPS),
            counts.lossless, counts.lossy);
     printf("protected writes: %" PRId64 " after a start, %" PRId64 " after a snapshot, %" PRId64
            " after a migration\n",
