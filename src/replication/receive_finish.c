@@ -31,14 +31,14 @@ close_images(Receiver *receiver, GError **error)
     return true;
 }
 
-/* Disks that the guest has no more. What fails is done after the next run. */
+/* Deletes the replicas of removed disks. The next run retries a failure. */
 static void
 shed(Receiver *receiver)
 {
     g_autoptr(GError) cause = NULL;
 
     if (receiver->replica->partial->len == 0) {
-        return; /* a guest may stand still until we answer */
+        return; /* the VM may be paused until the response */
     }
     g_autoptr(GuestFile) file =
         guest_file_read(receiver->cfs, receiver->source, receiver->vmid, &cause);
@@ -96,7 +96,7 @@ apply(Receiver *receiver, GError **error)
     return true;
 }
 
-/* From here on the new generation is what counts, whatever happens. */
+/* Once its record is written, the new generation survives any interruption. */
 bool
 receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
 {
@@ -124,7 +124,7 @@ receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **e
         replica_begin_session(receiver->replica, receiver->session);
     }
     if (!replica_write(receiver->replica, error)) {
-        /* Which of the two is on disk decides at the next look; until then nothing is touched. */
+        /* Either record may be on disk, so nothing is changed until it is read again. */
         g_clear_pointer(&receiver->replica, replica_record_free);
         return false;
     }

@@ -364,6 +364,13 @@ twin_request(const char *step, const char *name, JsonObject *ids)
     return request;
 }
 
+/* (transfer full) (nullable): NULL also for a volume without twins */
+static GPtrArray *
+twin_snapshots(const SyncSession *session, StorageSet *set, const char *volid)
+{
+    return can_twin(session, volid) ? storage_snapshots_and_points(set, volid, NULL) : NULL;
+}
+
 /* All that the source has, but for the points of this job that @name replaces. */
 static char *
 snapshots_to_keep(const Steady *steady, StorageSet *set, const char *name)
@@ -374,10 +381,7 @@ snapshots_to_keep(const Steady *steady, StorageSet *set, const char *name)
     GString *keep = g_string_new(name);
 
     for (guint i = 0; i < volumes->len; i++) {
-        g_autoptr(GPtrArray) chain =
-            can_twin(session, volumes->pdata[i])
-                ? storage_snapshots_and_points(set, volumes->pdata[i], NULL)
-                : NULL;
+        g_autoptr(GPtrArray) chain = twin_snapshots(session, set, volumes->pdata[i]);
 
         for (guint k = 0; chain != NULL && k < chain->len; k++) {
             const char *other = ((StorageSnapshot *)chain->pdata[k])->name;
@@ -444,10 +448,7 @@ remove_old_points(const Steady *steady, StorageSet *set)
     GPtrArray *volumes = sync_copy_volumes(session->copy);
 
     for (guint i = 0; i < volumes->len; i++) {
-        g_autoptr(GPtrArray) chain =
-            can_twin(session, volumes->pdata[i])
-                ? storage_snapshots_and_points(set, volumes->pdata[i], NULL)
-                : NULL;
+        g_autoptr(GPtrArray) chain = twin_snapshots(session, set, volumes->pdata[i]);
 
         for (guint k = 0; chain != NULL && k < chain->len; k++) {
             const char *name = ((StorageSnapshot *)chain->pdata[k])->name;

@@ -1,6 +1,7 @@
 #pragma once
 #include <fcntl.h>
 #include <sched.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <unistd.h>
@@ -31,6 +32,16 @@ place_make(void)
            && mount("tmpfs", "/run", "tmpfs", 0, NULL) == 0
            && mount("tmpfs", "/var/lib", "tmpfs", 0, NULL) == 0
            && place_sh("mkdir /run/lock /var/lib/files /var/lib/common /var/lib/tree") == 0;
+}
+
+/* Skips the whole program if place_make() fails. */
+static inline void
+place_require(void)
+{
+    if (!place_make()) {
+        g_print("1..0 # SKIP a mount namespace needs root\n");
+        exit(77);
+    }
 }
 
 static inline bool

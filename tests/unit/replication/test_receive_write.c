@@ -226,10 +226,7 @@ int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
-    if (!place_make()) {
-        g_print("1..0 # SKIP a mount namespace needs root\n");
-        return 77;
-    }
+    place_require();
     g_assert_cmpint(place_sh("mkdir /run/ramfs && mount -t ramfs none /run/ramfs"), ==, 0);
     g_test_add_data_func("/receive-write/tmpfs", "/run", test_file);
     g_test_add_data_func("/receive-write/ramfs", "/run/ramfs", test_file);

@@ -155,10 +155,7 @@ int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
-    if (!place_make()) {
-        g_print("1..0 # SKIP a mount namespace needs root\n");
-        return 77;
-    }
+    place_require();
     shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     g_assert_true(shared != MAP_FAILED);
     g_test_add_func("/replication/sync-queue/order-and-death", test_order_and_death);
