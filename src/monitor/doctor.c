@@ -12,6 +12,7 @@
 #include "ha/mirror.h"
 #include "ha/watchdog_report.h"
 #include "monitor/checks.h"
+#include "monitor/findings.h"
 #include "monitor/full_size.h"
 #include "needs/node.h"
 #include "notify/core/config.h"
@@ -24,21 +25,8 @@
 
 enum { CRM_WAIT_MS = 3000, NAMED_MAX = 10 };
 
-typedef enum { WARNING, FAULT } Severity;
-
-typedef struct {
-    const MonitorCluster *cluster;
-    GPtrArray *vms; /* ViewSample */
-    bool uses_ha;
-    JsonArray *rows[2]; /* by Severity */
-} Doctor;
-
-static JsonObject *add_finding(Doctor *doctor, Severity severity, const char *check,
-                               const char *remedy, const char *format, ...) G_GNUC_PRINTF(5, 6);
-
-/* Returns: the row, borrowed */
-static JsonObject *
-add_finding(Doctor *doctor, Severity severity, const char *check, const char *remedy,
+JsonObject *
+finding_add(Doctor *doctor, Severity severity, const char *check, const char *remedy,
             const char *format, ...)
 {
     JsonObject *row = q_json_with_string("check", check);
@@ -115,7 +103,7 @@ check_conditions(Doctor *doctor)
         const char *vmid = notify_event_field(event, "vmid");
         bool link_down = condition == NULL && strcmp(check, "link") == 0;
         JsonObject *row =
-            add_finding(doctor, event->severity == NOTIFY_ERROR || link_down ? FAULT : WARNING,
+            finding_add(doctor, event->severity == NOTIFY_ERROR || link_down ? FAULT : WARNING,
                         link_down ? "link-down" : check, remedy_of(check), "%s", event->title);
 
         set_node(row, notify_event_field(event, "hostname"));
@@ -134,7 +122,7 @@ check_link_mode(Doctor *doctor, const CorosyncConf *conf)
     const char *mode = corosync_conf_link_mode(conf);
 
     if (strcmp(mode, "active") != 0) {
-        add_finding(doctor, WARNING, "link-mode",
+        finding_add(doctor, WARNING, "link-mode",
                     "Set 'link_mode: active' in corosync.conf, which ignores link priorities, and "
                     "restart Corosync: see 'Link mode' in the guide to faulty links.",
                     "Corosync uses one link at a time (link_mode: %s): a link that fails twice "
@@ -148,7 +136,7 @@ check_link_mode(Doctor *doctor, const CorosyncConf *conf)
         g_autoptr(JsonObject) report = link_report_parse(text, cluster->now_s);
 
         if (node->online && link_report_is_passive(report)) {
-            set_node(add_finding(doctor, WARNING, "link-mode",
+            set_node(finding_add(doctor, WARNING, "link-mode",
                                  "To apply 'link_mode: active', " COROSYNC_RESTART_ADVICE ".",
                                  "Corosync on node '%s' still uses one link at a time", node->name),
                      node->name);
@@ -165,13 +153,13 @@ check_membership(Doctor *doctor)
     g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
 
     if (!cfs_quorate(cfs, &why)) {
-        set_node(add_finding(doctor, FAULT, "quorum",
+        set_node(finding_add(doctor, FAULT, "quorum",
                              "Bring the missing nodes back, or fix this node: pvecm status",
                              "Node '%s' has no quorum: %s", cfs_client_node(cfs), why),
                  cfs_client_node(cfs));
     }
     if (conf != NULL && doctor->cluster->nodes->len > 1 && corosync_conf_link_count(conf) == 1) {
-        add_finding(doctor, WARNING, "single-link", "Add a second one with: pvecm addlink NETWORK",
+        finding_add(doctor, WARNING, "single-link", "Add a second one with: pvecm addlink NETWORK",
                     "Corosync has only one link");
     } else if (conf != NULL && doctor->cluster->nodes->len > 1) {
         check_link_mode(doctor, conf);
@@ -186,7 +174,7 @@ check_watchdog(Doctor *doctor, const char *node)
     g_autoptr(JsonObject) report = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
 
     if (refusal != NULL && refusal[0] != '\0') {
-        set_node(add_finding(doctor, doctor->uses_ha ? FAULT : WARNING, "watchdog",
+        set_node(finding_add(doctor, doctor->uses_ha ? FAULT : WARNING, "watchdog",
                              "Give the node a working watchdog: see the fencing guide.",
                              "Node '%s' takes no part in HA: %s", node, refusal),
                  node);
@@ -195,7 +183,7 @@ check_watchdog(Doctor *doctor, const char *node)
             "Migrate its VMs away, then run (it resets the node): ha-manager watchdog-test %s",
             node);
 
-        set_node(add_finding(doctor, WARNING, "watchdog", remedy,
+        set_node(finding_add(doctor, WARNING, "watchdog", remedy,
                              "The watchdog of node '%s' has not been tested", node),
                  node);
     }
@@ -214,7 +202,7 @@ check_fencing(Doctor *doctor)
     for (guint i = 0; i < problems->len; i++) {
         g_autofree char *text = ha_fence_problem_text(problems->pdata[i]);
 
-        add_finding(doctor, FAULT, "fence-device", "Correct /etc/pve/ha/fence.cfg.", "%s", text);
+        finding_add(doctor, FAULT, "fence-device", "Correct /etc/pve/ha/fence.cfg.", "%s", text);
     }
     for (guint i = 0; cluster->cluster != NULL && i < cluster->nodes->len; i++) {
         const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
@@ -229,7 +217,7 @@ check_fencing(Doctor *doctor)
                                                       node->name);
 
             if (!ha_fence_trusted(config, trust, node->name, try)) {
-                set_node(add_finding(doctor, WARNING, "fence-device", remedy,
+                set_node(finding_add(doctor, WARNING, "fence-device", remedy,
                                      "Fence device '%s' of node '%s' has not passed a test, and is "
                                      "not used",
                                      device, node->name),
@@ -271,7 +259,7 @@ add_losses(Doctor *doctor, JsonArray *losses)
         const char *node = json_array_get_string_element(q_json_array(loss, "nodes"), 0);
 
         if (!q_json_bool(loss, "quorate", true)) {
-            add_finding(doctor, WARNING, "recovery",
+            finding_add(doctor, WARNING, "recovery",
                         "Bring the missing nodes back, add a node, or add a witness: pvecm qdevice "
                         "setup",
                         "If node '%s' fails, no majority is left, and HA VMs stop", node);
@@ -282,7 +270,7 @@ add_losses(Doctor *doctor, JsonArray *losses)
             g_autofree char *remedy = g_strdup_printf(
                 "Make another node fit for it; 'ha-manager explain vm:%u' lists the obstacles.",
                 vmid);
-            JsonObject *row = add_finding(doctor, WARNING, "recovery", remedy,
+            JsonObject *row = finding_add(doctor, WARNING, "recovery", remedy,
                                           "VM %u cannot be recovered if node '%s' fails: %s", vmid,
                                           node, q_json_string(vm, "why", ""));
 
@@ -298,7 +286,7 @@ add_overcommitted(Doctor *doctor, JsonArray *rows)
         JsonObject *row = json_array_get_object_element(rows, i);
         g_autofree char *text = ha_outcome_overcommit_text(row);
 
-        add_finding(
+        finding_add(
             doctor, WARNING, "recovery",
             "Free some memory, or let VMs wait for it: 'ha: overcommit=0' in datacenter.cfg",
             "If node '%s' fails, memory is overcommitted: %s",
@@ -316,14 +304,14 @@ add_readiness(Doctor *doctor, JsonObject *admission)
         JsonObject *fault = json_array_get_object_element(faults, i);
         const char *node = q_json_string(fault, "node", "");
 
-        set_node(add_finding(doctor, WARNING, "recovery",
+        set_node(finding_add(doctor, WARNING, "recovery",
                              "Check that node with: journalctl -u 'quorate-*'",
                              "A failover cannot count on node '%s': %s", node,
                              q_json_string(fault, "text", "")),
                  node);
     }
     for (guint i = 0; i < json_array_get_length(doubts); i++) {
-        add_finding(doctor, WARNING, "recovery",
+        finding_add(doctor, WARNING, "recovery",
                     "Start that node's daemons, complete its upgrade, or repair its links.",
                     "It is unknown whether a failover would work: %s",
                     json_array_get_string_element(doubts, i));
@@ -337,11 +325,11 @@ check_recovery(Doctor *doctor)
     bool responded = storage_within(CRM_WAIT_MS, ask_crm, recovery, recovery_free);
 
     if (!responded || recovery->admission == NULL) {
-        add_finding(doctor, FAULT, "recovery", "Check it with: systemctl status quorate-crmd",
+        finding_add(doctor, FAULT, "recovery", "Check it with: systemctl status quorate-crmd",
                     "quorate-crmd of node '%s' does not respond, so recoveries were not checked",
                     cfs_client_node(doctor->cluster->cfs));
     } else if (recovery->disarmed) {
-        add_finding(doctor, WARNING, "recovery", "Arm it with: ha-manager crm-command arm-ha",
+        finding_add(doctor, WARNING, "recovery", "Arm it with: ha-manager crm-command arm-ha",
                     "HA is disarmed: no VM is recovered");
     } else if (doctor->cluster->cluster != NULL) {
         JsonObject *one = q_json_object(recovery->admission, "one");
@@ -350,7 +338,7 @@ check_recovery(Doctor *doctor)
         add_losses(doctor, q_json_array(one, "losses"));
         add_overcommitted(doctor, q_json_array(one, "overcommitted"));
         if (json_object_has_member(one, "warning")) {
-            add_finding(doctor, WARNING, "recovery",
+            finding_add(doctor, WARNING, "recovery",
                         "Raise the tolerance, or use a closer witness.", "If a node fails, %s",
                         q_json_string(one, "warning", ""));
         }
@@ -385,7 +373,7 @@ list_report(Doctor *doctor, VmList *list, const char *check, const char *what, c
         g_string_append_printf(list->names, " and %d more", list->count - NAMED_MAX);
     }
     if (list->count > 0) {
-        add_finding(doctor, WARNING, check, remedy, "%s: %s", what, list->names->str);
+        finding_add(doctor, WARNING, check, remedy, "%s: %s", what, list->names->str);
         g_string_free(list->names, TRUE);
     }
 }
@@ -456,11 +444,11 @@ check_replication(Doctor *doctor)
         JsonObject *row = NULL;
 
         if (job->fail_count > 0) {
-            row = add_finding(doctor, FAULT, "replication",
+            row = finding_add(doctor, FAULT, "replication",
                               "'pvesr status' on the VM's node shows the error.",
                               "Replication job %s to node '%s' fails", job->id, job->target);
         } else if (job->enabled && job->problem != NULL) {
-            row = add_finding(
+            row = finding_add(
                 doctor, WARNING, "replication", "'pvesr copies VMID' lists the VM's other copies.",
                 "Replication job %s has no usable replica: %s", job->id, job->problem);
         }
@@ -469,7 +457,7 @@ check_replication(Doctor *doctor)
             json_object_set_int_member(row, "vmid", job->vmid);
         }
         if (job->sync && job->not_durable != NULL) {
-            row = add_finding(doctor, WARNING, "replica-durability",
+            row = finding_add(doctor, WARNING, "replica-durability",
                               "Undo that setting, or use a storage that honors flushes.",
                               "Writes of the synchronous job %s are not durable on node '%s': %s",
                               job->id, job->target, job->not_durable);
@@ -504,12 +492,12 @@ check_targets(Doctor *doctor)
             g_autofree char *remedy = g_strdup_printf(
                 "Fix it, then test it: pvesh create /cluster/notifications/targets/%s/test", name);
 
-            add_finding(doctor, WARNING, "notification", remedy,
+            finding_add(doctor, WARNING, "notification", remedy,
                         "The last delivery to notification target '%s' failed", name);
         }
     }
     if (!any_worked) {
-        add_finding(doctor, WARNING, "notification",
+        finding_add(doctor, WARNING, "notification",
                     "Set up a target, then test it: pvesh create "
                     "/cluster/notifications/targets/NAME/test",
                     "No notification target has ever worked, so a fault would go unnoticed");
@@ -523,7 +511,7 @@ add_upgrade(const char *id, const char *text, const char *remedy, gpointer docto
 {
     g_autofree char *check = g_strconcat("upgrade-", id, NULL);
 
-    add_finding(doctor, WARNING, check, remedy, "[%s] %s", id, text);
+    finding_add(doctor, WARNING, check, remedy, "[%s] %s", id, text);
 }
 
 static void
@@ -542,7 +530,7 @@ check_versions(Doctor *doctor)
         if (!node->online || g_strcmp0(version, own) == 0) {
             continue;
         }
-        set_node(add_finding(doctor, WARNING, "version",
+        set_node(finding_add(doctor, WARNING, "version",
                              "Upgrade all nodes to the same version. To list them: pvecm nodes",
                              "Node '%s' runs another version than node '%s': %s", node->name,
                              cfs_client_node(cluster->cfs), is_old ? "before 0.3.0" : version),
