@@ -1,12 +1,15 @@
 #include "ha/core/fence.h"
 #include <string.h>
+#include "base/property_string.h"
 #include "base/text_lines.h"
+#include "ha/core/fence_edit.h"
 
 enum { NODE_NAME_MAX = 63 };
 
 typedef struct {
     char *node;
     char **arguments;
+    int line;
 } Connection;
 
 typedef struct {
@@ -119,6 +122,27 @@ long_name(char letter)
     return NULL;
 }
 
+/* A bare word is a flag, which the agent gets as WORD=1. So "plug = 4" or "plug 4" would switch off
+ * outlet 1. */
+static bool
+has_split_option(char **arguments)
+{
+    static const char outlet_keys[] = "plug port n";
+    static const char value_keys[] =
+        "ip ipaddr a ipport u username login l password passwd p switch s cipher C";
+
+    for (char **word = arguments; *word != NULL; word++) {
+        g_autofree char *key = g_strndup(*word, strcspn(*word, "="));
+        const char *rest = *word + strlen(key);
+
+        if (*key == '\0' || g_ascii_isdigit(*key)
+            || (*rest == '\0' && q_is_word_of(value_keys, key))
+            || (strlen(rest) <= 1 && q_is_word_of(outlet_keys, key)))
+            return true;
+    }
+    return false;
+}
+
 static void
 parse_device(HaFenceConfig *config, int line, char **words)
 {
@@ -134,6 +158,10 @@ parse_device(HaFenceConfig *config, int line, char **words)
     }
     if (!is_agent(words[2])) {
         add_problem(config, line, words[2], "bad-agent");
+        return;
+    }
+    if (has_split_option(words + 3)) {
+        add_problem(config, line, words[1], "bad-option");
         return;
     }
     Device *device = g_new0(Device, 1);
@@ -186,7 +214,12 @@ parse_connect(HaFenceConfig *config, int line, char **words)
         add_problem(config, line, node, "node-connected-twice");
         return;
     }
+    if (has_split_option(words + 3)) {
+        add_problem(config, line, words[1], "bad-option");
+        return;
+    }
     Connection *connection = g_new0(Connection, 1);
+    connection->line = line;
     connection->node = g_strdup(node);
     connection->arguments = g_strdupv(words + 3);
     g_ptr_array_add(device->connections, connection);
@@ -260,6 +293,56 @@ GPtrArray *
 ha_fence_problems(const HaFenceConfig *config)
 {
     return config->problems;
+}
+
+static void
+add_words(GPtrArray *list, char **words)
+{
+    for (char **word = words; *word != NULL; word++) {
+        g_ptr_array_add(list, g_strdup(*word));
+    }
+}
+
+GPtrArray *
+ha_fence_entries(const char *text)
+{
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(text);
+    GPtrArray *entries = g_ptr_array_new_with_free_func((GDestroyNotify)ha_fence_entry_free);
+
+    for (guint i = 0; i < config->devices->len; i++) {
+        const Device *device = config->devices->pdata[i];
+        HaFenceEntry *entry = ha_fence_entry_new(device->name, device->agent);
+
+        add_words(entry->options, device->arguments);
+        for (guint k = 0; k < device->connections->len; k++) {
+            const Connection *connection = device->connections->pdata[k];
+            GPtrArray *words = g_ptr_array_new_with_free_func(g_free);
+
+            g_ptr_array_add(words, g_strconcat("node=", connection->node, NULL));
+            add_words(words, connection->arguments);
+            g_ptr_array_add(entry->connections, words);
+        }
+        g_ptr_array_add(entries, entry);
+    }
+    return entries;
+}
+
+GHashTable *
+ha_fence_connected_nodes(const char *text)
+{
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(text);
+    GHashTable *nodes = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+
+    for (guint i = 0; i < config->devices->len; i++) {
+        const Device *device = config->devices->pdata[i];
+
+        for (guint k = 0; k < device->connections->len; k++) {
+            const Connection *connection = device->connections->pdata[k];
+            g_hash_table_insert(nodes, GINT_TO_POINTER(connection->line),
+                                g_strdup(connection->node));
+        }
+    }
+    return nodes;
 }
 
 static void
@@ -493,6 +576,7 @@ ha_fence_problem_text(const HaFenceProblem *problem)
         { "device-not-declared", "no device of this name is declared above it" },
         { "device-declared-twice", "this device is already declared" },
         { "node-connected-twice", "this node is already connected to the device" },
+        { "bad-option", "write each option as KEY=VALUE, without spaces around '='" },
         { "bad-agent", "not the name of a fence agent, such as fence_ipmilan" },
     };
     /* It may be an option, or the whole line, and auditors read this: no value is shown. */

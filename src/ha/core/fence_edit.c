@@ -69,44 +69,6 @@ words_of(const char *line)
     return g_steal_pointer(&words);
 }
 
-static void
-add_words(GPtrArray *list, char **words)
-{
-    for (char **word = words; *word != NULL; word++) {
-        g_ptr_array_add(list, g_strdup(*word));
-    }
-}
-
-GPtrArray *
-ha_fence_entries(const char *text)
-{
-    GPtrArray *entries = g_ptr_array_new_with_free_func((GDestroyNotify)ha_fence_entry_free);
-    g_auto(GStrv) lines = q_text_lines(text);
-
-    for (char **line = lines; *line != NULL; line++) {
-        g_auto(GStrv) words = words_of(*line);
-
-        if (words == NULL) {
-            continue;
-        }
-        HaFenceEntry *entry = ha_fence_entry_find(entries, words[1]);
-        bool declares = g_ascii_strcasecmp(words[0], "device") == 0;
-        if (declares && entry == NULL) {
-            entry = ha_fence_entry_new(words[1], words[2]);
-            add_words(entry->options, words + 3);
-            g_ptr_array_add(entries, entry);
-        } else if (!declares && entry != NULL
-                   && g_ascii_strncasecmp(words[2], "node=", strlen("node=")) == 0) {
-            GPtrArray *connection = g_ptr_array_new_with_free_func(g_free);
-
-            g_ptr_array_add(connection, g_strconcat("node", strchr(words[2], '='), NULL));
-            add_words(connection, words + 3);
-            g_ptr_array_add(entry->connections, connection);
-        }
-    }
-    return entries;
-}
-
 static gboolean
 has_key(gconstpointer option, gconstpointer key)
 {
@@ -118,7 +80,7 @@ has_key(gconstpointer option, gconstpointer key)
 const char *
 ha_fence_option_get(const GPtrArray *options, const char *key)
 {
-    for (guint i = 0; i < options->len; i++) {
+    for (guint i = options->len; i-- > 0;) { /* an agent takes the last one */
         const char *equals = strchr(options->pdata[i], '=');
 
         if (has_key(options->pdata[i], key)) {
@@ -200,11 +162,27 @@ append_entry(GString *text, const HaFenceEntry *entry)
     }
 }
 
+/* Whether @words are a `connect` line for a node that @entry lacks. */
+static bool
+connects_other_node(char **words, const HaFenceEntry *entry)
+{
+    for (guint i = 0; i < entry->connections->len; i++) {
+        const GPtrArray *connection = entry->connections->pdata[i];
+
+        if (g_ascii_strcasecmp(connection->pdata[0], words[2]) == 0) {
+            return false;
+        }
+    }
+    return g_ascii_strcasecmp(words[0], "connect") == 0;
+}
+
 char *
 ha_fence_replace(const char *text, const char *name, const HaFenceEntry *entry)
 {
     g_auto(GStrv) lines = q_text_lines(text);
+    g_autoptr(GHashTable) valid = ha_fence_connected_nodes(text);
     GString *fresh = g_string_new(NULL);
+    bool pending = entry != NULL;
 
     for (char **line = lines; *line != NULL; line++) {
         g_auto(GStrv) words = words_of(*line);
@@ -213,12 +191,16 @@ ha_fence_replace(const char *text, const char *name, const HaFenceEntry *entry)
             if (line[1] != NULL || **line != '\0') {
                 g_string_append_printf(fresh, "%s\n", *line);
             }
-        } else if (entry != NULL) {
+        } else if (pending) {
             append_entry(fresh, entry);
-            entry = NULL;
+            pending = false;
+        } else if (entry != NULL && !g_hash_table_contains(valid, GINT_TO_POINTER(line - lines + 1))
+                   && connects_other_node(words, entry)) {
+            g_string_append_printf(fresh, "%s\n",
+                                   *line); /* faulty: it stays until it is corrected */
         }
     }
-    if (entry != NULL) {
+    if (pending) {
         append_entry(fresh, entry);
     }
     return g_string_free(fresh, FALSE);

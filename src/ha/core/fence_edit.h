@@ -17,6 +17,10 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaFenceEntry, ha_fence_entry_free)
 /** ha_fence_entries: (transfer full) (element-type HaFenceEntry): in the order of the file */
 GPtrArray *ha_fence_entries(const char *text);
 
+/** ha_fence_connected_nodes: (transfer full): the number of each valid `connect` line -> its node
+ */
+GHashTable *ha_fence_connected_nodes(const char *text);
+
 /** ha_fence_entry_find: (nullable): "bmc" and "bmc:1" are the same device */
 HaFenceEntry *ha_fence_entry_find(GPtrArray *entries, const char *name);
 
