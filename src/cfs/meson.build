@@ -1,7 +1,7 @@
 # Two libraries: cfs, the client that everybody above links, and cfs-host, what quorate-cfsd is made
 # of, so that only that program loads FUSE and SQLite.
 cfs = static_library('cfs',
-  'changes.c', 'client.c', 'client_calls.c', 'client_link.c', 'client_wait.c', 'conditions.c', 'datacenter.c', 'datacenter_merge.c', 'frame.c', 'queries.c', 'read_cache.c', 'txn.c',
+  'changes.c', 'client.c', 'client_calls.c', 'client_link.c', 'client_wait.c', 'conditions.c', 'datacenter.c', 'datacenter_merge.c', 'frame.c', 'queries.c', 'read_cache.c', 'snapshot.c', 'txn.c',
   dependencies: [sys_dep])
 cfs_dep = declare_dependency(link_with: cfs, dependencies: [sys_dep, ha_core_dep, cluster_conf_dep])
 

@@ -90,6 +90,57 @@ op_get(CfsRequest *request, gpointer data)
     }
 }
 
+typedef struct {
+    const Tree *tree;
+    uint64_t since;
+    JsonObject *versions, *changed;
+    size_t changed_bytes;
+} FileList;
+
+static void
+list_files(FileList *list, uint64_t directory, const char *prefix)
+{
+    enum { CHANGED_MAX_BYTES = 4 * 1024 * 1024 };
+    g_autoptr(GPtrArray) entries = tree_list(list->tree, directory);
+
+    for (guint i = 0; i < entries->len; i++) {
+        const TreeEntry *entry = entries->pdata[i];
+        g_autofree char *path = g_build_filename(prefix, entry->name, NULL);
+
+        if (!g_utf8_validate(entry->name, -1, NULL)) {
+            continue; /* no request can name it */
+        }
+        if (entry->type == TREE_DIR) {
+            list_files(list, entry->inode, path);
+            continue;
+        }
+        json_object_set_int_member(list->versions, path, entry->version);
+        if (entry->version > list->since && list->changed_bytes < CHANGED_MAX_BYTES) {
+            gsize length;
+            const void *bytes = g_bytes_get_data(entry->data, &length);
+
+            list->changed_bytes += length;
+            json_object_set_object_member(
+                list->changed, path, content_object(entry->version, entry->mtime_s, bytes, length));
+        }
+    }
+}
+
+static void
+op_files(CfsRequest *request, gpointer data)
+{
+    CfsDaemon *daemon = data;
+    FileList list = { cfs_host_tree(daemon->host),
+                      (uint64_t)q_json_int(cfs_request_arguments(request), "since", -1),
+                      json_object_new(), json_object_new() };
+    JsonObject *ok = q_json_with_int("newest", tree_figures(list.tree).version);
+
+    list_files(&list, TREE_ROOT, "");
+    json_object_set_object_member(ok, "versions", list.versions);
+    json_object_set_object_member(ok, "changed", list.changed);
+    cfs_request_ok(request, ok);
+}
+
 static void
 op_list(CfsRequest *request, gpointer data)
 {
@@ -585,6 +636,7 @@ op_watch(CfsRequest *request, gpointer data)
 const CfsOp cfs_ops[] = {
     { "get",           CFS_OP_ALL,  op_get },
     { "list",          CFS_OP_ALL,  op_list },
+    { "files",         CFS_OP_ROOT, op_files },
     { "guests",        CFS_OP_ROOT, op_guests },
     { "update",        CFS_OP_ROOT, op_update },
     { "quorum",        CFS_OP_ALL,  op_quorum },
