@@ -19,20 +19,14 @@ enum {
 
 /* ------------------------------------------------------------------ where keys are good */
 
-static const QPropertyRow rows[] = {
-    { "allow-subdomains", Q_PROPERTY_BOOL },
-    { "id", Q_PROPERTY_STRING },
-    { "origin", Q_PROPERTY_STRING },
-    { "rp", Q_PROPERTY_STRING },
-    { 0 },
-};
-
 bool
 passkeys_rules(PasskeyRules *rules, GError **error)
 {
     g_autofree char *option = datacenter_get_mounted(KIND);
     QPropertyString *parsed =
-        option != NULL ? q_property_string_parse(rows, option, Q_PROPERTY_LENIENT, NULL) : NULL;
+        option != NULL
+            ? q_property_string_parse(datacenter_properties(KIND), option, Q_PROPERTY_LENIENT, NULL)
+            : NULL;
     const char *domain = parsed != NULL ? q_property_get(parsed, "id", NULL) : NULL;
 
     *rules = (PasskeyRules){ .now_s = q_clock_wall_s(), .parsed = parsed };

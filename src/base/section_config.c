@@ -1,6 +1,7 @@
 #include "base/section_config.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "base/section_lines.h"
 #include "base/section_repeat.h"
 #include "base/section_syntax.h"
 #include "base/text_lines.h"
@@ -19,12 +20,14 @@ typedef struct {
     char *key; /* NULL: a comment or an unreadable line, kept in @value */
     char *value;
     char *written; /* the line as it was read, if that is more than "KEY VALUE"; else NULL */
+    int number;    /* in the parsed text, from 1; 0: added later */
 } Line;
 
 struct QSection {
     GStringChunk *strings; /* the file's */
     char *type;
     char *id;
+    int number; /* of its header, as that of a Line */
     GPtrArray
         *before;   /* lines between it and the section above: comments, and what is no section */
     GArray *lines; /* Line */
@@ -190,6 +193,7 @@ read_header(Reader *reader, const char *text, bool indented)
         warn(reader, "duplicate section '%s'; using the first", id);
     }
     section->remark = remark;
+    section->number = reader->at + 1;
     if (reader->before->len > 0) {
         g_ptr_array_extend_and_steal(section->before, g_ptr_array_ref(reader->before));
     }
@@ -213,16 +217,28 @@ keeps_spelling(const char *text, const Line *line)
     return q_section_line_has_known_key(text) ? has_remark : respelled;
 }
 
+/* Jobs have "target" and "mailto" too, but only once. */
+static bool
+may_repeat(const QSection *section, const char *key)
+{
+    return q_section_key_repeats(key)
+           || (q_is_word_of("matcher sendmail smtp", section->type)
+               && q_is_word_of(
+                   "target mailto mailto-user match-field match-severity match-calendar", key))
+           || (strcmp(section->type, "webhook") == 0 && q_is_word_of("header secret", key));
+}
+
 static void
 read_setting(Reader *reader, const char *text)
 {
-    Line line = { 0 };
+    Line line = { .number = reader->at + 1 };
 
     if (!q_section_line_setting(text, reader->config->strings, &line.key, &line.value)) {
         warn(reader, "'%s' is ignored: expected 'KEY VALUE'", text);
         line.value = stored(reader->section, text);
     } else {
-        if (find_line(reader->section, line.key) != NULL && !q_section_key_repeats(line.key)) {
+        if (find_line(reader->section, line.key) != NULL
+            && !may_repeat(reader->section, line.key)) {
             warn(reader, "duplicate key '%s'; using the first", line.key);
         }
         line.written = keeps_spelling(text, &line) ? stored(reader->section, text) : NULL;
@@ -551,22 +567,25 @@ q_section_get(const QSection *section, const char *key, const char *fallback)
 bool
 q_section_get_bool(const QSection *section, const char *key, bool fallback)
 {
-    static const char *const on[] = { "1", "on", "yes", "true", NULL };
-    static const char *const off[] = { "0", "off", "no", "false", NULL };
     const char *value = q_section_get(section, key, NULL);
+    bool on;
 
-    if (value == NULL) {
-        return fallback;
-    }
-    for (size_t i = 0; on[i] != NULL; i++) {
-        if (g_ascii_strcasecmp(value, on[i]) == 0) {
-            return true;
+    return value != NULL && q_parse_bool(value, &on) ? on : fallback;
+}
+
+int
+q_section_line_number(const QSection *section, const char *key, const char *value)
+{
+    const Line *line = key != NULL ? find_line(section, key) : NULL;
+
+    for (guint i = 0; line != NULL && value != NULL && i < section->lines->len; i++) {
+        const Line *other = &g_array_index(section->lines, Line, i);
+
+        if (g_strcmp0(other->key, key) == 0 && strcmp(other->value, value) == 0) {
+            return other->number;
         }
-        if (g_ascii_strcasecmp(value, off[i]) == 0) {
-            return false;
-        }
     }
-    return fallback;
+    return line != NULL ? line->number : section->number;
 }
 
 int64_t

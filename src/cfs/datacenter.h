@@ -1,14 +1,10 @@
 #pragma once
-#include "base/property_string.h"
+#include "base/datacenter_cfg.h"
 #include "cfs/client.h"
 #include "cluster/corosync_conf.h"
 #include "ha/core/env.h"
 
-/* /etc/pve/datacenter.cfg: its formats, reading it and changing it. */
-#define DATACENTER_FILE "datacenter.cfg"
-#define DATACENTER_DOWNTIME_MAX_S 2000 /* what QEMU accepts */
-#define DATACENTER_TAG "[a-zA-Z0-9_][a-zA-Z0-9_+.-]*"
-#define DATACENTER_TAGS DATACENTER_TAG "(;" DATACENTER_TAG ")*"
+/* /etc/pve/datacenter.cfg: reading it and changing it. */
 
 /** datacenter_read: Returns: (transfer full): datacenter.cfg, as GET answers it. No file:
  * empty.
@@ -28,12 +24,6 @@ HaDatacenter *datacenter_parse_ha(const char *text, GPtrArray *warnings);
 bool datacenter_ha_timing(const HaDatacenter *options, const CorosyncConf *conf, HaTiming *timing,
                           GError **error);
 
-/** datacenter_properties: (nullable): the keys of the option @name, if it is a property string */
-const QPropertyRow *datacenter_properties(const char *name);
-
-/** datacenter_check: whether @value has the format of the option @name. */
-bool datacenter_check(const char *name, const char *value, GError **error);
-
 /** datacenter_update: sets @options (name to text) and removes those in @delete (nullable). */
 bool datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GError **error);
 
@@ -41,7 +31,7 @@ bool datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GErro
 
 char *datacenter_text(CfsClient *cfs); /* (transfer full) (nullable): the file as it is written */
 
-/** datacenter_get: (transfer full) (nullable): the value of the option @key as it is written */
+/** datacenter_get: (transfer full) (nullable): datacenter_value() of the option @key */
 char *datacenter_get(CfsClient *cfs, const char *key);
 
 /** datacenter_get_mounted: the same through /etc/pve, for code that has no client of cfsd */
@@ -59,6 +49,3 @@ bool datacenter_is_insecure(CfsClient *cfs, const char *key);
 bool datacenter_postcopy(CfsClient *cfs);
 double datacenter_max_downtime_s(CfsClient *cfs); /* of a migration that does not converge */
 int datacenter_max_workers(CfsClient *cfs, int fallback); /* at least 1 */
-
-/** datacenter_split_line: as q_text_option_split(), with the key in its canonical spelling */
-char *datacenter_split_line(char *line);

@@ -39,19 +39,17 @@ facts_free(gpointer data)
     g_free(facts);
 }
 
-/* "order=2,up=30", or the order alone. */
 static void
-note_startup(GuestSummary *facts, const char *text)
+note_startup(GuestSummary *facts, const GuestSection *section)
 {
-    g_auto(GStrv) parts = q_split_list(text != NULL ? text : "");
+    g_autoptr(QPropertyString) startup = guest_get_properties(section, "startup", NULL);
 
-    for (int i = 0; parts[i] != NULL; i++) {
-        if (g_str_has_prefix(parts[i], "up=")) {
-            facts->up_s = (int)CLAMP(g_ascii_strtoll(parts[i] + 3, NULL, 10), 0, 3600);
-        } else if (g_str_has_prefix(parts[i], "order=") || g_ascii_isdigit(parts[i][0])) {
-            const char *number = parts[i] + (g_ascii_isdigit(parts[i][0]) ? 0 : strlen("order="));
-            facts->order = 1 + (int)CLAMP(g_ascii_strtoll(number, NULL, 10), 0, G_MAXINT32 - 1);
-        }
+    if (startup == NULL) {
+        return;
+    }
+    facts->up_s = (int)CLAMP(q_property_int(startup, "up", 0), 0, 3600);
+    if (q_property_get(startup, "order", NULL) != NULL) {
+        facts->order = 1 + (int)CLAMP(q_property_int(startup, "order", 0), 0, G_MAXINT32 - 1);
     }
 }
 
@@ -92,7 +90,7 @@ guest_facts(const HaFile *file, const char *path)
         facts->cpus = guest_config_cpus(section);
         facts->memory_bytes = (double)guest_config_memory_mib(section) * 1024 * 1024;
         facts->pending_bytes = pending_memory_bytes(config);
-        note_startup(facts, guest_get(section, "startup"));
+        note_startup(facts, section);
         facts->needs = guest_needs_new(config, ha_sid_vmid(facts->sid));
         ha_file_derive(file, facts, facts_free);
     }

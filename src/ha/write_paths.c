@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
+#include "guest/core/config.h"
 #include "guest/gate_notes.h"
 #include "guest/volume_file.h"
 #include "storage/core/storage_cfg.h"
@@ -110,7 +111,12 @@ storage_map_names_client(const StorageMap *map, const char *text)
             return true;
         }
     }
-    return g_str_has_prefix(text, "args:") || strstr(text, "\nargs:") != NULL;
+    if (strcasestr(text, "args") == NULL) {
+        return false; /* saves parsing most files */
+    }
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    return guest_get(guest_config_main(config), "args") != NULL
+           || guest_get(guest_config_pending(config), "args") != NULL;
 }
 
 /* ------------------------------------------------------------------ addresses, devices, mounts */

@@ -54,8 +54,8 @@ static void
 check_factors(const ImportCheck *check, const char *name, JsonObject *user)
 {
     g_autofree char *options = import_source_text(check->source, DATACENTER_FILE);
-    g_autofree char *webauthn = q_text_option(options, "webauthn");
-    bool has_domain = webauthn != NULL && q_matches("(.*,)?\\s*id=[^,].*", webauthn);
+    g_autoptr(QPropertyString) webauthn = datacenter_parts(options, "webauthn");
+    bool has_domain = q_property_get(webauthn, "id", NULL) != NULL;
     g_autoptr(GString) unusable = g_string_new(NULL);
     bool has_usable = sort_factors(user, has_domain, unusable);
 

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include "base/section_config.h"
 #include "cfs/conditions.h"
 #include "needs/node.h"
 #include "storage/state.h"
@@ -88,15 +89,29 @@ check_pool(Host *host, const char *pool, const char *health)
     }
 }
 
+static bool
+has_zfs_storage(CfsClient *cfs)
+{
+    g_autofree char *text = cfs_read(cfs, "storage.cfg", NULL, NULL, NULL);
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    const GPtrArray *storages = q_section_config_sections(config);
+
+    for (guint i = 0; i < storages->len; i++) {
+        if (strcmp(q_section_type(storages->pdata[i]), "zfspool") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* zfs-fuse has no statistics in /proc. */
 static void
 ask_zpool(Host *host)
 {
     const char *const argv[] = { "zpool", "list", "-H", "-o", "name,health", NULL };
-    g_autofree char *storages = cfs_read(host->cfs, "storage.cfg", NULL, NULL, NULL);
     g_autofree char *out = NULL;
 
-    if (storages == NULL || strstr(storages, "zfspool:") == NULL
+    if (!has_zfs_storage(host->cfs)
         || !q_run_ok(argv, &(QRunOptions){ .timeout_ms = ZPOOL_MS }, &out, NULL)) {
         return;
     }

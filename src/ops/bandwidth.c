@@ -6,22 +6,11 @@
 int64_t
 bandwidth_parse(const char *text, const char *operation)
 {
-    g_auto(GStrv) parts = g_strsplit(text != NULL ? text : "", ",", -1);
-    double own = -1, standard = -1;
+    g_autofree char *value = datacenter_effective("bwlimit", text, NULL);
+    g_autoptr(QPropertyString) limits = q_property_string_parse(
+        datacenter_properties("bwlimit"), value != NULL ? value : "", Q_PROPERTY_LENIENT, NULL);
+    double kib_s = q_property_number(limits, operation, q_property_number(limits, "default", -1));
 
-    for (char **part = parts; *part != NULL; part++) {
-        char *equals = strchr(*part, '=');
-        if (equals == NULL) {
-            continue;
-        }
-        *equals = '\0';
-        if (strcmp(*part, operation) == 0) {
-            own = g_ascii_strtod(equals + 1, NULL);
-        } else if (strcmp(*part, "default") == 0) {
-            standard = g_ascii_strtod(equals + 1, NULL);
-        }
-    }
-    double kib_s = own >= 0 ? own : standard;
     /* Less than one is not "no limit". */
     return kib_s > 0 && kib_s < 1 ? 1 : (int64_t)kib_s;
 }

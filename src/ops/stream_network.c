@@ -3,6 +3,7 @@
 #include <ifaddrs.h>
 #include <netdb.h>
 #include <string.h>
+#include "base/ip.h"
 #include "cfs/conditions.h"
 #include "cluster/tunnel_bypass.h"
 
@@ -23,11 +24,11 @@ address_text(const struct sockaddr *address)
 char *
 stream_address_here(const char *network, GError **error)
 {
-    g_autoptr(GInetAddressMask) mask = g_inet_address_mask_new_from_string(network, NULL);
+    QCidr prefix;
     struct ifaddrs *all = NULL;
     char *found = NULL;
 
-    if (mask == NULL) {
+    if (!q_cidr_parse(network, &prefix)) {
         q_set_error(error, Q_ERROR_INVALID, "'%s' is not a network", network);
         return NULL;
     }
@@ -37,9 +38,9 @@ stream_address_here(const char *network, GError **error)
             one->ifa_addr != NULL
             && (one->ifa_addr->sa_family == AF_INET || one->ifa_addr->sa_family == AF_INET6);
         g_autofree char *text = inet ? address_text(one->ifa_addr) : NULL;
-        g_autoptr(GInetAddress) address =
-            text != NULL ? g_inet_address_new_from_string(text) : NULL;
-        if (address != NULL && g_inet_address_mask_matches(mask, address)) {
+        QIp address;
+
+        if (text != NULL && q_ip_parse(text, &address) && q_cidr_contains(&prefix, &address)) {
             found = g_steal_pointer(&text);
         }
     }
@@ -54,6 +55,15 @@ char *
 stream_address_there(Ops *ops, const char *node, const char *network, GError **error)
 {
     g_autofree char *path = g_strdup_printf("/nodes/%s/stream-address", node);
+    char plain[Q_IP_TEXT_MAX];
+    QCidr prefix;
+
+    /* Releases up to 0.3.0 refuse a network with host bits. */
+    if (q_cidr_parse(network, &prefix)) {
+        prefix = q_cidr_network(&prefix);
+        g_snprintf(plain, sizeof plain, "%s/%d", Q_IP_TEXT(&prefix.address), prefix.length);
+        network = plain;
+    }
     g_autoptr(JsonObject) parameters = q_json_with_string("network", network);
 
     g_autoptr(JsonNode) answer =

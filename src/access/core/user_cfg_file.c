@@ -159,6 +159,18 @@ parse_expiry(const char *text, int64_t *expires_s)
     return true;
 }
 
+/* A flag that is on by default. user_cfg_parse() adds the line number to the warning. */
+static bool
+parse_flag(UserCfg *cfg, const char *text)
+{
+    bool on = true;
+
+    if (*text != '\0' && !q_parse_bool(text, &on)) {
+        g_ptr_array_add(cfg->warnings, g_strdup_printf("'%s' is neither 0 nor 1; using 1", text));
+    }
+    return on;
+}
+
 static bool
 parse_user(UserCfg *cfg, char **field)
 {
@@ -191,8 +203,7 @@ parse_token(UserCfg *cfg, char **field)
     }
     AccessToken *token = g_new0(AccessToken, 1);
     token->expires_s = expires_s;
-    token->separated = true;
-    q_parse_bool(field[3], &token->separated);
+    token->separated = parse_flag(cfg, field[3]);
     token->comment = unescape(field[4]);
     g_hash_table_replace(cfg->tokens, g_strdup(field[1]), token);
     return true;
@@ -251,12 +262,11 @@ parse_acl(UserCfg *cfg, char **field)
     g_autofree char *path = access_path_normalize(field[2]);
     g_autofree char *known = *field[2] != '\0' ? access_path(field[2]) : NULL;
     GPtrArray *entries = g_hash_table_lookup(cfg->acl, path);
-    bool propagate = true;
 
     if (field[2][0] != '/' && known == NULL) {
         return false;
     }
-    q_parse_bool(field[1], &propagate);
+    bool propagate = parse_flag(cfg, field[1]);
     if (entries == NULL) {
         entries = g_ptr_array_new_with_free_func((GDestroyNotify)access_entry_free);
         g_hash_table_insert(cfg->acl, g_strdup(path), entries);
@@ -333,12 +343,16 @@ user_cfg_parse(const char *text)
     cfg->warnings = g_ptr_array_new_with_free_func(g_free);
     for (int i = 0; lines[i] != NULL; i++) {
         const char *line = g_strstrip(lines[i]);
-        guint defined = count_definitions(cfg);
+        guint defined = count_definitions(cfg), warned = cfg->warnings->len;
 
         if (*line == '\0') {
             continue;
         }
         if (parse_line(cfg, line)) {
+            if (cfg->warnings->len > warned) {
+                g_autofree char *warning = cfg->warnings->pdata[warned];
+                cfg->warnings->pdata[warned] = g_strdup_printf("line %d: %s", i + 1, warning);
+            }
             if (count_definitions(cfg) == defined && g_ascii_strncasecmp(line, "acl", 3) != 0) {
                 size_t length = strcspn(line, ":");
 

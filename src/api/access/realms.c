@@ -1,5 +1,6 @@
 #include <string.h>
 #include "access/directory.h"
+#include "access/realm_keys.h"
 #include "access/realms.h"
 #include "api/access/access_priv.h"
 #include "api/access/realms.h"
@@ -10,99 +11,34 @@
 
 enum { TEXT_MAX = 4096, TRIES = 10 };
 
-typedef enum { FOR_LDAP = 1, FOR_AD = 2, FOR_OPENID = 4, FOR_DIRECTORY = 3, FOR_ALL = 15 } For;
-
-/* clang-format off */
-static const struct {
-    const char *name;
-    unsigned types;
-    ApiKind kind;
-    uint16_t max_length;
-    const char *def;
-    const char *doc;
-} keys[] = {
-    { "acr-values",        FOR_OPENID,    API_STRING,  0,    NULL, "Authentication context class references (ACR) to request." },
-    { "audiences",         FOR_OPENID,    API_STRING,  0,    NULL, "Audiences that an ID token may name in addition to client-id. Without it, any are accepted." },
-    { "autocreate",        FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Create users at their first login." },
-    { "base_dn",           FOR_LDAP,      API_STRING,  256,  NULL, "Base DN for user searches." },
-    { "bind_dn",           FOR_DIRECTORY, API_STRING,  256,  NULL, "DN to bind as for searches; its password is 'password'." },
-    { "capath",            FOR_DIRECTORY, API_STRING,  0,    "/etc/ssl/certs", "CA certificates: a directory or a file." },
-    { "case-sensitive",    FOR_DIRECTORY, API_BOOLEAN, 0,    "1",  "User names are case-sensitive." },
-    { "cert",              FOR_DIRECTORY, API_STRING,  0,    NULL, "Client certificate file." },
-    { "certkey",           FOR_DIRECTORY, API_STRING,  0,    NULL, "Key file of the client certificate." },
-    { "client-id",         FOR_OPENID,    API_STRING,  256,  NULL, "OpenID client ID." },
-    { "client-key",        FOR_OPENID,    API_STRING,  256,  NULL, "OpenID client secret." },
-    { "comment",           FOR_ALL,       API_STRING,  4096, NULL, "Free-form description." },
-    { "default",           FOR_ALL,       API_BOOLEAN, 0,    NULL, "Preselect this realm on the login page." },
-    { "domain",            FOR_AD,        API_STRING,  256,  NULL, "Domain of Active Directory." },
-    { "filter",            FOR_DIRECTORY, API_STRING,  2048, NULL, "LDAP filter for users." },
-    { "group_classes",     FOR_DIRECTORY, API_STRING,  0,    DIRECTORY_GROUP_CLASSES, "Object classes of groups." },
-    { "group_dn",          FOR_DIRECTORY, API_STRING,  256,  NULL, "Base DN for group searches." },
-    { "group_filter",      FOR_DIRECTORY, API_STRING,  2048, NULL, "LDAP filter for groups." },
-    { "group_name_attr",   FOR_DIRECTORY, API_STRING,  256,  NULL, "Attribute with a group's name." },
-    { "groups-autocreate", FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Create groups that the provider names." },
-    { "groups-claim",      FOR_OPENID,    API_STRING,  256,  NULL, "Claim that names groups." },
-    { "groups-overwrite",  FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Replace the user's groups with those that the provider names." },
-    { "issuer-url",        FOR_OPENID,    API_STRING,  256,  NULL, "Issuer URL of the provider." },
-    { "mode",              FOR_DIRECTORY, API_ENUM,    0,    "ldap", "Encryption of the connection." },
-    { "port",              FOR_DIRECTORY, API_INTEGER, 0,    NULL, "Port of the servers." },
-    { "prompt",            FOR_OPENID,    API_STRING,  0,    NULL, "Whether the provider prompts for login or consent again." },
-    { "query-userinfo",    FOR_OPENID,    API_BOOLEAN, 0,    "1",  "Query the provider's userinfo endpoint." },
-    { "scopes",            FOR_OPENID,    API_STRING,  0,    "email profile", "Scopes to request, separated by spaces or commas." },
-    { "secure",            FOR_DIRECTORY, API_BOOLEAN, 0,    NULL, "Deprecated form of mode=ldaps." },
-    { "server1",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Server." },
-    { "server2",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Fallback server." },
-    { "sslversion",        FOR_DIRECTORY, API_ENUM,    0,    NULL, "Minimum TLS version." },
-    { "sync-defaults-options", FOR_DIRECTORY, API_STRING, 0, NULL, "Default options of a sync." },
-    { "sync_attributes",   FOR_DIRECTORY, API_STRING,  0,    NULL, "Mapping of LDAP attributes to email, firstname and other user properties." },
-    { "tfa",               FOR_ALL,       API_STRING,  128,  NULL, "Required second factor: type=oath,digits=6,step=30." },
-    { "user_attr",         FOR_LDAP,      API_STRING,  256,  NULL, "Attribute with a user's name." },
-    { "user_classes",      FOR_DIRECTORY, API_STRING,  0,    DIRECTORY_USER_CLASSES, "Object classes of users." },
-    { "username-claim",    FOR_OPENID,    API_STRING,  0,    NULL, "Claim that is the user's name." },
-    { "verify",            FOR_DIRECTORY, API_BOOLEAN, 0,    "0",  "Check the server's certificate." },
-};
-
-static const struct {
-    const char *type;
-    unsigned mark;
-    const char *needed[3];
-} types[] = {
-    { "ad",     FOR_AD,     { "domain", "server1" } },
-    { "ldap",   FOR_LDAP,   { "base_dn", "server1", "user_attr" } },
-    { "openid", FOR_OPENID, { "client-id", "issuer-url" } },
-    { "pam",    8,          { NULL } },
-    { "pve",    8,          { NULL } },
-};
-/* clang-format on */
-
 static bool
 describe(size_t n, ApiParam *param)
 {
-    static const char *const modes[] = { "ldap", "ldaps", "ldap+starttls", NULL };
-    static const char *const versions[] = { "tlsv1", "tlsv1_1", "tlsv1_2", "tlsv1_3", NULL };
+    static const ApiKind kinds[] = { [REALM_STRING] = API_STRING,
+                                     [REALM_BOOLEAN] = API_BOOLEAN,
+                                     [REALM_INTEGER] = API_INTEGER,
+                                     [REALM_ENUM] = API_ENUM };
 
-    if (n >= G_N_ELEMENTS(keys)) {
+    if (n >= realm_key_count) {
         return false;
     }
-    bool port = strcmp(keys[n].name, "port") == 0;
+    bool port = strcmp(realm_keys[n].name, "port") == 0;
     *param = (ApiParam){
-        .field = keys[n].name,
-        .doc = keys[n].doc,
-        .kind = keys[n].kind,
+        .field = realm_keys[n].name,
+        .doc = realm_keys[n].doc,
+        .kind = kinds[realm_keys[n].kind],
         .optional = true,
-        .def = keys[n].def,
-        .max_length = keys[n].max_length,
-        .values = strcmp(keys[n].name, "mode") == 0 ? modes : versions,
+        .def = realm_keys[n].def,
+        .max_length = realm_keys[n].max_length,
+        .values = realm_key_values(&realm_keys[n]),
         .has_min = port,
         .has_max = port,
         .min = 1,
         .max = 65535,
         /* tfa: type=yubico has a key in it */
-        .secret = strcmp(keys[n].name, "client-key") == 0 || strcmp(keys[n].name, "tfa") == 0,
+        .secret =
+            strcmp(realm_keys[n].name, "client-key") == 0 || strcmp(realm_keys[n].name, "tfa") == 0,
     };
-    if (param->kind != API_ENUM) {
-        param->values = NULL;
-    }
     return true;
 }
 
@@ -131,24 +67,8 @@ static void
 warn_about_realm(ApiCall *call, const QSection *section)
 {
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GString) known = g_string_new("comment"), flags = g_string_new("default");
-    unsigned mark = 0;
 
-    for (size_t i = 0; i < G_N_ELEMENTS(types); i++) {
-        mark = strcmp(types[i].type, q_section_type(section)) == 0 ? types[i].mark : mark;
-    }
-    if (mark == 0) {
-        api_warn(call, REALMS_FILE ": realm '%s' has the unknown type '%s'", q_section_id(section),
-                 q_section_type(section));
-        return;
-    }
-    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
-        if ((keys[i].types & mark) != 0) {
-            g_string_append_printf(keys[i].kind == API_BOOLEAN ? flags : known, " %s",
-                                   keys[i].name);
-        }
-    }
-    q_section_check_keys(section, known->str, flags->str, warnings);
+    realm_check(section, warnings);
     for (guint i = 0; i < warnings->len; i++) {
         api_warn(call, REALMS_FILE ": %s", (char *)warnings->pdata[i]);
     }
@@ -231,21 +151,22 @@ read_run(ApiCall *call, const void *data, GError **error)
     }
     JsonObject *row = json_object_new();
     g_autofree char *digest = digest_of(text != NULL ? text : "");
-    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
-        bool secret = strcmp(keys[i].name, "client-key") == 0;
-        g_autofree char *value = secret ? realms_client_key(section)
-                                        : g_strdup(q_section_get(section, keys[i].name, NULL));
+    for (size_t i = 0; i < realm_key_count; i++) {
+        bool secret = strcmp(realm_keys[i].name, "client-key") == 0;
+        g_autofree char *value = secret
+                                     ? realms_client_key(section)
+                                     : g_strdup(q_section_get(section, realm_keys[i].name, NULL));
         if (secret && !api_may(call, "/access/realm", "Realm.Allocate")) {
             continue; /* whoever only looks could pass himself off as this cluster */
         }
-        if (value != NULL && keys[i].kind == API_BOOLEAN) {
-            json_object_set_int_member(row, keys[i].name,
-                                       q_section_get_bool(section, keys[i].name, false));
-        } else if (value != NULL && keys[i].kind == API_INTEGER) {
-            json_object_set_int_member(row, keys[i].name,
-                                       q_section_get_int(section, keys[i].name, 0));
+        if (value != NULL && realm_keys[i].kind == REALM_BOOLEAN) {
+            json_object_set_int_member(row, realm_keys[i].name,
+                                       q_section_get_bool(section, realm_keys[i].name, false));
+        } else if (value != NULL && realm_keys[i].kind == REALM_INTEGER) {
+            json_object_set_int_member(row, realm_keys[i].name,
+                                       q_section_get_int(section, realm_keys[i].name, 0));
         } else if (value != NULL) {
-            json_object_set_string_member(row, keys[i].name, value);
+            json_object_set_string_member(row, realm_keys[i].name, value);
         }
     }
     json_object_set_string_member(row, "type", q_section_type(section));
@@ -270,20 +191,21 @@ const ApiMethod api_access_domain_read = {
 static size_t
 type_index(const char *type)
 {
-    for (size_t i = 0; i < G_N_ELEMENTS(types); i++) {
-        if (strcmp(types[i].type, type) == 0) {
+    for (size_t i = 0; i < realm_type_count; i++) {
+        if (strcmp(realm_types[i].type, type) == 0) {
             return i;
         }
     }
-    return G_N_ELEMENTS(types) - 1; /* of an unknown one in the file: what all have */
+    return realm_type_count - 1; /* of an unknown one in the file: what all have */
 }
 
 bool
 api_realm_has_key(const char *type, const char *name)
 {
-    for (size_t t = 0; t < G_N_ELEMENTS(types); t++) {
-        for (size_t i = 0; strcmp(types[t].type, type) == 0 && i < G_N_ELEMENTS(keys); i++) {
-            if (strcmp(keys[i].name, name) == 0 && (keys[i].types & types[t].mark) != 0) {
+    for (size_t t = 0; t < realm_type_count; t++) {
+        for (size_t i = 0; strcmp(realm_types[t].type, type) == 0 && i < realm_key_count; i++) {
+            if (strcmp(realm_keys[i].name, name) == 0
+                && (realm_keys[i].types & realm_types[t].mark) != 0) {
                 return true;
             }
         }
@@ -296,21 +218,21 @@ apply_keys(QSection *section, const RealmArgs *args, GError **error)
 {
     size_t type = type_index(q_section_type(section));
 
-    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
+    for (size_t i = 0; i < realm_key_count; i++) {
         const char *value =
-            args->keys != NULL ? g_hash_table_lookup(args->keys, keys[i].name) : NULL;
+            args->keys != NULL ? g_hash_table_lookup(args->keys, realm_keys[i].name) : NULL;
         if (value == NULL) {
             continue;
         }
-        if ((keys[i].types & types[type].mark) == 0) {
-            return api_blame(error, keys[i].name, "realms of type '%s' have no such setting",
-                             types[type].type);
+        if ((realm_keys[i].types & realm_types[type].mark) == 0) {
+            return api_blame(error, realm_keys[i].name, "realms of type '%s' have no such setting",
+                             realm_types[type].type);
         }
         if (strpbrk(value, "\r\n") != NULL) {
-            return api_blame(error, keys[i].name, "must be one line");
+            return api_blame(error, realm_keys[i].name, "must be one line");
         }
-        q_section_set(section, keys[i].name,
-                      strcmp(keys[i].name, "client-key") != 0 ? value : NULL);
+        q_section_set(section, realm_keys[i].name,
+                      strcmp(realm_keys[i].name, "client-key") != 0 ? value : NULL);
     }
     for (char **key = args->delete; key != NULL && *key != NULL; key++) {
         bool password = strcmp(*key, "password") == 0;
@@ -319,8 +241,8 @@ apply_keys(QSection *section, const RealmArgs *args, GError **error)
         }
         q_section_set(section, *key, NULL);
     }
-    for (size_t i = 0; i < G_N_ELEMENTS(types[type].needed); i++) {
-        const char *name = types[type].needed[i];
+    for (size_t i = 0; i < G_N_ELEMENTS(realm_types[type].needed); i++) {
+        const char *name = realm_types[type].needed[i];
         if (name != NULL && q_section_get(section, name, NULL) == NULL) {
             api_blame(error, name, "property is missing and it is not optional");
         }
@@ -376,7 +298,7 @@ apply(QSectionConfig *config, const Change *change, GError **error)
     }
     settle_default(config, section);
     if (args->check_connection
-        && (types[type_index(q_section_type(section))].mark & FOR_DIRECTORY)) {
+        && (realm_types[type_index(q_section_type(section))].mark & FOR_DIRECTORY)) {
         return directory_try(section, args->password, error);
     }
     return true;

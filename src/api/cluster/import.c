@@ -33,7 +33,7 @@ static void
 report_unknown_options(const ImportSource *source, ImportReport *report)
 {
     g_autofree char *options = import_source_text(source, DATACENTER_FILE);
-    g_autoptr(GPtrArray) problems = api_cluster_options_problems(options);
+    g_autoptr(GPtrArray) problems = datacenter_problems(options);
     g_autofree char *text = import_source_text(source, REALMS_FILE);
     g_autoptr(QSectionConfig) config = q_section_config_parse(text);
     GPtrArray *realms = q_section_config_sections(config);

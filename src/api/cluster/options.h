@@ -7,7 +7,3 @@ extern const ApiMethod *const api_cluster_options_methods[];
 
 /** api_cluster_options_hide: leaves only what every user may see. */
 void api_cluster_options_hide(JsonObject *answer);
-
-/** api_cluster_options_problems: (transfer full) (element-type utf8): a message for each line of
- *  the file @text (nullable) that is unknown or invalid */
-GPtrArray *api_cluster_options_problems(const char *text);

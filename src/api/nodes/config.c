@@ -13,32 +13,10 @@
 enum { DESCRIPTION_MAX_LENGTH = 65536 };
 
 typedef struct {
-    const char *key;
-    int max; /* of a number; 0: the description */
-} NodeOption;
-
-static const NodeOption options[] = {
-    { "description" },
-    { GUEST_BALLOON_TARGET, 100 },
-    { NODE_CONFIG_ONBOOT_DELAY, NODE_CONFIG_ONBOOT_DELAY_MAX_S },
-};
-
-typedef struct {
     char *node, *description, *digest;
     char **delete;
     int64_t target, delay_s;
 } ConfigArgs;
-
-static const NodeOption *
-find_option(const char *key)
-{
-    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
-        if (q_text_key_equal(options[i].key, key)) {
-            return &options[i];
-        }
-    }
-    return NULL;
-}
 
 /* Returns: (transfer full) (nullable): NULL if it is not set, or invalid */
 static char *
@@ -65,36 +43,13 @@ static const ApiColumn read_columns[] = {
     { 0 },
 };
 
-/* Returns: (transfer full) (nullable): why @line is ignored */
-static char *
-line_problem(const char *line)
-{
-    g_autofree char *key = g_strdup(line);
-
-    if (q_text_option_split(key) == NULL) {
-        return *key == '\0' || *key == '#' ? NULL : g_strdup("expected 'KEY: VALUE'");
-    }
-    const NodeOption *option = find_option(key);
-    if (option == NULL || option->max == 0) {
-        return g_strdup("the option is not supported");
-    }
-    return node_config_number(line, key, option->max) < 0
-               ? g_strdup_printf("expected a number from 0 to %d", option->max)
-               : NULL;
-}
-
 static void
 warn_about_lines(ApiCall *call, const char *path, const char *text)
 {
-    g_auto(GStrv) lines = q_text_lines(text);
+    g_autoptr(GPtrArray) problems = node_config_problems(text);
 
-    for (int i = 0; lines[i] != NULL; i++) {
-        g_autofree char *excerpt = q_text_excerpt(g_strchug(lines[i]));
-        g_autofree char *problem = line_problem(lines[i]);
-
-        if (problem != NULL) {
-            api_warn(call, "%s: line %d: '%s' is ignored: %s", path, i + 1, excerpt, problem);
-        }
+    for (guint i = 0; i < problems->len; i++) {
+        api_warn(call, "%s: %s", path, (char *)problems->pdata[i]);
     }
 }
 
@@ -112,10 +67,10 @@ read_run(ApiCall *call, const void *data, GError **error)
     warn_about_lines(call, path, text);
     JsonObject *answer = json_object_new();
     json_object_set_string_member(answer, "digest", digest);
-    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
-        g_autofree char *value = read_option(text, &options[i]);
+    for (size_t i = 0; i < NODE_OPTIONS; i++) {
+        g_autofree char *value = read_option(text, &node_options[i]);
 
-        q_json_set_optional(answer, options[i].key, value); /* the columns set its type */
+        q_json_set_optional(answer, node_options[i].key, value); /* the columns set its type */
     }
     return q_json_node_object(answer);
 }
@@ -152,7 +107,7 @@ static const ApiParam set_params[] = {
 
 typedef struct {
     const char *digest;
-    const char *values[G_N_ELEMENTS(options)]; /* NULL: unchanged; "": deleted */
+    const char *values[NODE_OPTIONS]; /* NULL: unchanged; "": deleted */
 } Update;
 
 static char *
@@ -165,15 +120,15 @@ change(const char *text, gpointer data, GError **error)
     if (!api_check_digest(update->digest, digest, error)) {
         return NULL;
     }
-    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
+    for (size_t i = 0; i < NODE_OPTIONS; i++) {
         if (update->values[i] == NULL) {
             continue;
         }
         g_autofree char *before = changed;
-        changed = node_config_with(before, options[i].key, update->values[i]);
-        g_autofree char *read = read_option(changed, &options[i]);
+        changed = node_config_with(before, node_options[i].key, update->values[i]);
+        g_autofree char *read = read_option(changed, &node_options[i]);
         if (strcmp(read != NULL ? read : "", update->values[i]) != 0) {
-            q_round_trip_refuse(error, options[i].key, NULL);
+            q_round_trip_refuse(error, node_options[i].key, NULL);
             return NULL;
         }
     }
@@ -187,11 +142,11 @@ set_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *path = g_strdup_printf("nodes/%s/config", call->node);
     Update update = { .digest = args->digest };
 
-    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
-        update.values[i] = api_given_text(call, options[i].key);
+    for (size_t i = 0; i < NODE_OPTIONS; i++) {
+        update.values[i] = api_given_text(call, node_options[i].key);
     }
     for (char **key = args->delete; key != NULL && *key != NULL; key++) {
-        const NodeOption *option = find_option(*key);
+        const NodeOption *option = node_option_find(*key);
 
         if (option == NULL) {
             api_blame(error, "delete", "no such option '%s'", *key);
@@ -201,7 +156,7 @@ set_run(ApiCall *call, const void *data, GError **error)
             api_blame(error, option->key, "cannot be set and deleted at the same time");
             return NULL;
         }
-        update.values[option - options] = "";
+        update.values[option - node_options] = "";
     }
     CfsClient *cfs = api_cfs(call, error);
     return cfs != NULL && cfs_modify(cfs, path, change, &update, error) ? q_json_node_null() : NULL;

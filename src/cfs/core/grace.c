@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/datacenter_cfg.h"
 #include "cfs/core/replica_priv.h"
 
 /*
@@ -30,24 +31,13 @@ text_of(const Tree *tree, const char *path)
     return g_strndup(data != NULL ? data : "", size);
 }
 
-/* The rest of datacenter.cfg is unknown to this layer, and may be invalid. */
 static int64_t
 configured_ms(const Replica *r)
 {
-    g_autofree char *text = text_of(r->accepted->tree, "datacenter.cfg");
-    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-    guint64 grace_s = DEFAULT_GRACE_S;
+    g_autofree char *text = text_of(r->accepted->tree, DATACENTER_FILE);
+    g_autoptr(QPropertyString) ha = datacenter_parts(text, "ha");
 
-    for (char **line = lines; *line != NULL; line++) {
-        g_auto(GStrv) words = g_strsplit_set(*line, ":, \t\r", -1);
-
-        for (char **word = words; g_strcmp0(words[0], "ha") == 0 && *word != NULL; word++) {
-            if (g_str_has_prefix(*word, "grace="))
-                g_ascii_string_to_unsigned(*word + strlen("grace="), 10, 0, GRACE_MAX_S, &grace_s,
-                                           NULL);
-        }
-    }
-    return (int64_t)grace_s * 1000;
+    return q_property_int(ha, "grace", DEFAULT_GRACE_S) * 1000;
 }
 
 /* ------------------------------------------------------------------ the wait for missing nodes */

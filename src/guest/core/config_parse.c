@@ -242,6 +242,9 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
     if (g_hash_table_contains(section->values, name)) {
         warn(config, number, "duplicate key '%s'; using the last", name);
     }
+    if (config->visit != NULL && section->kind != SECTION_SPECIAL) {
+        config->visit(number, name, kept, section->kind == SECTION_SNAPSHOT, config->visit_data);
+    }
     section->was_smp = section->was_smp || was_smp;
     g_hash_table_insert(section->values, g_strdup(name), kept);
     guest_set_remark(section, name, g_steal_pointer(&remark));
@@ -348,9 +351,17 @@ open_disabled_section(GuestConfig *config, const char *line, int number)
 GuestConfig *
 guest_config_parse(const char *text)
 {
+    return guest_config_parse_lines(text, NULL, NULL);
+}
+
+GuestConfig *
+guest_config_parse_lines(const char *text, GuestLineFunc visit, gpointer data)
+{
     GuestConfig *config = g_new0(GuestConfig, 1);
     g_auto(GStrv) lines = q_text_lines(text);
 
+    config->visit = visit;
+    config->visit_data = data;
     config->main = guest_section_new(SECTION_MAIN, "");
     config->pending = guest_section_new(SECTION_PENDING, "PENDING");
     config->deletions = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/core/config.h"
+#include "guest/core/config_lines.h"
 
 /* A VM's configuration in memory, for config.c, config_parse.c and config_write.c. */
 
@@ -33,6 +33,8 @@ struct GuestConfig {
     GHashTable *snapshots; /* name -> section */
     GPtrArray *unknown;    /* sections that we know nothing of */
     GPtrArray *warnings;
+    GuestLineFunc visit; /* (nullable): while reading */
+    gpointer visit_data;
 };
 
 GuestSection *guest_section_new(SectionKind kind, const char *name);

@@ -1,6 +1,7 @@
 #include "guest/core/mapping.h"
 #include <string.h>
 #include "base/text_lines.h"
+#include "guest/core/config_lines.h"
 #include "guest/core/schema.h"
 
 #define ID "[0-9A-Fa-f]{4}:[0-9A-Fa-f]{4}"
@@ -344,6 +345,47 @@ guest_mapping_list(const char *text)
         }
     }
     return mappings;
+}
+
+static void
+visit_option(size_t row, const char *line, int number, GuestMappingLineFunc visit, gpointer data)
+{
+    g_autoptr(GuestMapping) mapping = guest_mapping_new("");
+
+    if (!read_option(mapping, line)) {
+        visit(number, NULL, "unknown option", data);
+    } else if (mapping->map[0] != NULL) {
+        g_auto(GStrv) parts = g_strsplit(mapping->map[0], ",", -1);
+        g_autoptr(GuestMapped) mapped = mapped_new(row, parts);
+        const char *node = mapped != NULL ? part(parts, "node") : NULL;
+        g_autofree char *expected =
+            g_strdup_printf("expected a line such as 'map node=NODE,%s'", kinds[row].example);
+
+        visit(number, node, node == NULL ? expected : NULL, data);
+    }
+}
+
+void
+guest_mapping_visit(const char *file, const char *text, GuestMappingLineFunc visit, gpointer data)
+{
+    g_auto(GStrv) lines = q_text_lines(text);
+    bool inside = false;
+    size_t row = 0;
+
+    while (row < G_N_ELEMENTS(kinds) && strcmp(kinds[row].kind.file, file) != 0) {
+        row++;
+    }
+    for (int i = 0; row < G_N_ELEMENTS(kinds) && lines[i] != NULL; i++) {
+        char first = lines[i][strspn(lines[i], " \t")];
+
+        if (is_header(lines, i)) {
+            inside = first != '#';
+        } else if (first != '\0' && first != '#' && inside) {
+            visit_option(row, lines[i], i + 1, visit, data);
+        } else if (first != '\0' && first != '#') {
+            visit(i + 1, NULL, "the line belongs to no mapping and is ignored", data);
+        }
+    }
 }
 
 static void

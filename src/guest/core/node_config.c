@@ -1,6 +1,7 @@
 #include "guest/core/node_config.h"
 #include <string.h>
 #include "base/text_lines.h"
+#include "guest/core/balloon.h"
 #include "guest/core/config.h"
 
 int
@@ -78,4 +79,57 @@ node_config_with(const char *text, const char *key, const char *value)
         g_string_append_printf(out, "%s: %s\n", key, value);
     }
     return g_string_free(out, FALSE);
+}
+
+const NodeOption node_options[] = {
+    { "description" },
+    { GUEST_BALLOON_TARGET, 100 },
+    { NODE_CONFIG_ONBOOT_DELAY, NODE_CONFIG_ONBOOT_DELAY_MAX_S },
+};
+
+const NodeOption *
+node_option_find(const char *key)
+{
+    for (size_t i = 0; i < NODE_OPTIONS; i++) {
+        if (q_text_key_equal(node_options[i].key, key)) {
+            return &node_options[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns: (transfer full) (nullable): why @line is ignored */
+static char *
+line_problem(const char *line)
+{
+    g_autofree char *key = g_strdup(line);
+
+    if (q_text_option_split(key) == NULL) {
+        return *key == '\0' || *key == '#' ? NULL : g_strdup("expected 'KEY: VALUE'");
+    }
+    const NodeOption *option = node_option_find(key);
+    if (option == NULL || option->max == 0) {
+        return g_strdup("the option is not supported");
+    }
+    return node_config_number(line, key, option->max) < 0
+               ? g_strdup_printf("expected a number from 0 to %d", option->max)
+               : NULL;
+}
+
+GPtrArray *
+node_config_problems(const char *text)
+{
+    GPtrArray *problems = g_ptr_array_new_with_free_func(g_free);
+    g_auto(GStrv) lines = q_text_lines(text);
+
+    for (int i = 0; lines[i] != NULL; i++) {
+        g_autofree char *excerpt = q_text_excerpt(g_strchug(lines[i]));
+        g_autofree char *problem = line_problem(lines[i]);
+
+        if (problem != NULL) {
+            g_ptr_array_add(
+                problems, g_strdup_printf("line %d: '%s' is ignored: %s", i + 1, excerpt, problem));
+        }
+    }
+    return problems;
 }

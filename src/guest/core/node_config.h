@@ -16,3 +16,14 @@ char *node_config_description(const char *text); /* (transfer full) (nullable) *
 /** node_config_with: (transfer full): @text with @key, an option or "description", set to @value.
  *  NULL or "" removes it. All other lines stay. */
 char *node_config_with(const char *text, const char *key, const char *value);
+
+typedef struct {
+    const char *key;
+    int max; /* of a number; 0: the description */
+} NodeOption;
+
+enum { NODE_OPTIONS = 3 };
+extern const NodeOption node_options[NODE_OPTIONS];
+const NodeOption *node_option_find(const char *key); /* or NULL */
+
+GPtrArray *node_config_problems(const char *text); /* (transfer full): char *, "line N: …" */

@@ -1,23 +1,16 @@
 #include "guest/core/tags.h"
 #include <string.h>
-#include "base/property_string.h"
+#include "base/datacenter_cfg.h"
 #include "base/section_config.h"
 #include "base/sorted.h"
-
-/* Colours and shapes are the web page's. */
-static const QPropertyRow style_rows[] = {
-    { .name = "case-sensitive", .type = Q_PROPERTY_BOOL },
-    { .name = "color-map", .type = Q_PROPERTY_STRING },
-    { .name = "ordering", .type = Q_PROPERTY_STRING },
-    { .name = "shape", .type = Q_PROPERTY_STRING },
-    { 0 },
-};
 
 char *
 guest_tags_text(const char *list, const char *text)
 {
     g_autoptr(QPropertyString) style =
-        text != NULL ? q_property_string_parse(style_rows, text, Q_PROPERTY_LENIENT, NULL) : NULL;
+        text != NULL ? q_property_string_parse(datacenter_properties("tag-style"), text,
+                                               Q_PROPERTY_LENIENT, NULL)
+                     : NULL;
     bool cased = style != NULL && q_property_bool(style, "case-sensitive", false);
     bool sorted =
         style == NULL || strcmp(q_property_get(style, "ordering", "alphabetical"), "config") != 0;
@@ -37,12 +30,6 @@ guest_tags_text(const char *list, const char *text)
     g_ptr_array_add(kept, NULL);
     return g_strjoinv(";", (char **)kept->pdata);
 }
-
-static const QPropertyRow access_rows[] = {
-    { .name = "user-allow", .type = Q_PROPERTY_STRING },
-    { .name = "user-allow-list", .type = Q_PROPERTY_STRING },
-    { 0 },
-};
 
 /* (transfer full): as words, in the writing that all tags share */
 static char **
@@ -76,7 +63,8 @@ char *
 guest_tags_refused(const char *before, const char *after, const GuestTagRules *rules)
 {
     g_autoptr(QPropertyString) access = q_property_string_parse(
-        access_rows, rules->access != NULL ? rules->access : "", Q_PROPERTY_LENIENT, NULL);
+        datacenter_properties("user-tag-access"), rules->access != NULL ? rules->access : "",
+        Q_PROPERTY_LENIENT, NULL);
     const char *mode = access != NULL ? q_property_get(access, "user-allow", "free") : "free";
     const char *list = access != NULL ? q_property_get(access, "user-allow-list", "") : "";
     g_auto(GStrv) old = words(before, rules->style), new = words(after, rules->style);

@@ -34,14 +34,13 @@ char *
 qemu_new_mac(Ops *ops)
 {
     g_autofree char *prefix = datacenter_get(ops_cfs(ops, NULL), "mac_prefix");
-    bool usable = prefix != NULL && q_matches("([0-9a-fA-F]{2}:){0,4}[0-9a-fA-F]{2}:?", prefix);
     guint8 bytes[6];
 
     for (int i = 0; i < 6; i++) {
         bytes[i] = g_random_int_range(0, 256);
     }
     bytes[0] = (bytes[0] & 0x3c) | 0x02; /* locally administered, for one: nobody else's address */
-    g_auto(GStrv) given = g_strsplit(usable ? prefix : "", ":", -1);
+    g_auto(GStrv) given = g_strsplit(prefix != NULL ? prefix : "", ":", -1);
     for (int i = 0; i < 6 && given[i] != NULL && given[i][0] != '\0'; i++) {
         bytes[i] = g_ascii_strtoull(given[i], NULL, 16);
     }

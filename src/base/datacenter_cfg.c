@@ -1,0 +1,355 @@
+#include "base/datacenter_cfg.h"
+#include <string.h>
+#include "base/ip.h"
+#include "base/text_lines.h"
+
+enum { TEXT_MAX = 65536, NEXT_ID_LOWER = 100, NEXT_ID_UPPER = 1000000 };
+
+/* clang-format off */
+static const QPropertyRow migration_rows[] = {
+    { "type", Q_PROPERTY_STRING, .is_default = true, .words = "secure insecure", .standard = "secure", .doc = "Transport security." },
+    { "network", Q_PROPERTY_STRING, .pattern = "[0-9a-fA-F.:]+/[0-9]+", .doc = "CIDR of the network to be used." },
+    { 0 },
+};
+static const QPropertyRow moving_rows[] = {
+    { "type", Q_PROPERTY_STRING, .is_default = true, .words = "secure insecure", .standard = "secure", .doc = "Transport security." },
+    { "network", Q_PROPERTY_STRING, .pattern = "[0-9a-fA-F.:]+/[0-9]+", .doc = "CIDR of the network to be used." },
+    { "postcopy", Q_PROPERTY_BOOL, .standard = "0", .doc = "Switch to post-copy if a migration does not converge." },
+    { 0 },
+};
+static const QPropertyRow bwlimit_rows[] = {
+    { "clone", Q_PROPERTY_NUMBER, .min = 0, .max = 1e15, .doc = "KiB/s." },
+    { "default", Q_PROPERTY_NUMBER, .min = 0, .max = 1e15, .doc = "KiB/s." },
+    { "migration", Q_PROPERTY_NUMBER, .min = 0, .max = 1e15, .doc = "KiB/s." },
+    { "move", Q_PROPERTY_NUMBER, .min = 0, .max = 1e15, .doc = "KiB/s." },
+    { "restore", Q_PROPERTY_NUMBER, .min = 0, .max = 1e15, .doc = "KiB/s." },
+    { 0 },
+};
+static const QPropertyRow ha_rows[] = {
+    { "shutdown_policy", Q_PROPERTY_STRING, .words = "freeze failover conditional migrate",
+      .standard = "conditional", .doc = "How HA resources are treated when their node shuts down." },
+    { "profile", Q_PROPERTY_STRING, .words = "fast steady classic", .standard = "fast", .doc = "A preset for the tolerance: 4, 5 or 58 s with up to 8 nodes." },
+    { "overcommit", Q_PROPERTY_BOOL, .standard = "1", .doc = "Recover a VM even if no node has its memory left. With 0, the VMs that are last in the start order wait for memory instead." },
+    { "grace", Q_PROPERTY_INT, .min = 0, .max = 3600, .standard = "60", .doc = "Seconds that the cluster waits for missing nodes after it had lost quorum, before it recovers their VMs." },
+    { "tolerance", Q_PROPERTY_INT, .min = 1, .max = 3600, .doc = "Seconds that HA VMs keep running on a node without quorum. Overrides the profile; failover takes at least 5 s longer than this." },
+    { 0 },
+};
+static const QPropertyRow crs_rows[] = {
+    { "ha", Q_PROPERTY_STRING, .words = "basic static dynamic", .standard = "basic", .doc = "Placement." },
+    { "ha-rebalance-on-start", Q_PROPERTY_BOOL, .standard = "0", .doc = "Select the best node at each start." },
+    { "ha-auto-rebalance", Q_PROPERTY_BOOL, .standard = "0", .doc = "Migrate HA resources when the load is unbalanced." },
+    { "ha-auto-rebalance-threshold", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.3", .doc = "Tolerated imbalance." },
+    { "ha-auto-rebalance-method", Q_PROPERTY_STRING, .words = "bruteforce topsis", .standard = "bruteforce", .doc = "Method that selects a migration." },
+    { "ha-auto-rebalance-hold-duration", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "3", .doc = "Number of rounds that the imbalance must last." },
+    { "ha-auto-rebalance-margin", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.1", .doc = "Minimum improvement that a migration must bring." },
+    { 0 },
+};
+static const QPropertyRow next_id_rows[] = {
+    { "lower", Q_PROPERTY_INT, .min = 100, .max = 999999999, .standard = "100", .doc = "Lowest VM ID to suggest." },
+    { "upper", Q_PROPERTY_INT, .min = 100, .max = 999999999, .standard = "1000000", .doc = "Upper bound (exclusive) of suggested VM IDs." },
+    { 0 },
+};
+
+static const QPropertyRow notify_rows[] = {
+    { "fencing", Q_PROPERTY_STRING, .words = "always never", .doc = "Notify about fencing." },
+    { "package-updates", Q_PROPERTY_STRING, .words = "auto always never", .standard = "auto", .doc = "Notify about package updates." },
+    { "replication", Q_PROPERTY_STRING, .words = "always never", .doc = "Notify about failed replication." },
+    { "target-fencing", Q_PROPERTY_STRING, .doc = "Notification target." },
+    { "target-package-updates", Q_PROPERTY_STRING, .doc = "Notification target." },
+    { "target-replication", Q_PROPERTY_STRING, .doc = "Notification target." },
+    { 0 },
+};
+#define COLORS DATACENTER_TAG "(:[0-9a-fA-F]{6}){1,2}"
+static const QPropertyRow tag_style_rows[] = {
+    { "case-sensitive", Q_PROPERTY_BOOL, .standard = "0", .doc = "Sort case-sensitively." },
+    { "color-map", Q_PROPERTY_STRING, .pattern = COLORS "(;" COLORS ")*", .doc = "TAG:RRGGBB[:RRGGBB of the text];…" },
+    { "ordering", Q_PROPERTY_STRING, .words = "config alphabetical", .standard = "alphabetical", .doc = "Order of a VM's tags." },
+    { "shape", Q_PROPERTY_STRING, .words = "full circle dense none", .standard = "circle", .doc = "Shape of tags in the web console's tree." },
+    { 0 },
+};
+static const QPropertyRow u2f_rows[] = {
+    { "appid", Q_PROPERTY_STRING, .doc = "URL of the application." },
+    { "origin", Q_PROPERTY_STRING, .doc = "Origin of the web console." },
+    { 0 },
+};
+static const QPropertyRow user_tag_access_rows[] = {
+    { "user-allow", Q_PROPERTY_STRING, .words = "none list existing free", .standard = "free", .doc = "Tags that users may set." },
+    { "user-allow-list", Q_PROPERTY_STRING, .pattern = DATACENTER_TAGS, .doc = "The tags for mode 'list', separated by ;" },
+    { 0 },
+};
+static const QPropertyRow webauthn_rows[] = {
+    { "allow-subdomains", Q_PROPERTY_BOOL, .standard = "1", .doc = "Allow subdomains of the origin." },
+    { "id", Q_PROPERTY_STRING, .doc = "Domain that passkeys are for." },
+    { "origin", Q_PROPERTY_STRING, .doc = "Origin of the web console." },
+    { "rp", Q_PROPERTY_STRING, .doc = "Name shown to the user." },
+    { 0 },
+};
+
+#define VALUES(...) .values = (const char *const[]){ __VA_ARGS__, NULL }
+static const DatacenterOption options[] = {
+    { "bwlimit", DATACENTER_PROPERTIES, bwlimit_rows, .doc = "Bandwidth limits: migration=KIB,move=KIB,…" },
+    { "consent-text", DATACENTER_STRING, .max_length = TEXT_MAX, .doc = "Text that users must accept on the login page: one line, or base64." },
+    { "console", DATACENTER_ENUM, .keeps_invalid = true, VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Stored for other tools; the web console has only one console type." },
+    { "crs", DATACENTER_PROPERTIES, crs_rows, .doc = "Placement: ha=basic|static|dynamic,ha-rebalance-on-start=1,…" },
+    { "description", DATACENTER_STRING, .max_length = TEXT_MAX, .doc = "Free-form description." },
+    { "email_from", DATACENTER_STRING, .doc = "Sender of notification mails whose target has no from-address." },
+    { "fencing", DATACENTER_ENUM, .def = "watchdog", VALUES("watchdog", "hardware", "both"), .doc = "Fencing method. The default acts as both; a fence device is used only after it has been tested." },
+    { "ha", DATACENTER_PROPERTIES, ha_rows, .doc = "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic,tolerance=SECONDS,grace=SECONDS,overcommit=0|1" },
+    { "http_proxy", DATACENTER_STRING, .keeps_invalid = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },
+    { "keyboard", DATACENTER_ENUM, .doc = "Default keyboard layout of VMs, from their next start.",
+      VALUES("de", "de-ch", "da", "en-gb", "en-us", "es", "fi", "fr", "fr-be", "fr-ca", "fr-ch", "hu", "is", "it", "ja", "lt", "mk", "nl", "no", "pl", "pt", "pt-br", "sv", "sl", "tr") },
+    { "language", DATACENTER_ENUM, .keeps_invalid = true, .doc = "Default language of the web console. It supports en and de; other values are only stored.",
+      VALUES("ar", "ca", "da", "de", "en", "es", "eu", "fa", "fr", "hr", "he", "it", "ja", "ka", "kr", "nb", "nl", "nn", "pl", "pt_BR", "ru", "sl", "sv", "tr", "ukr", "zh_CN", "zh_TW") },
+    { "mac_prefix", DATACENTER_STRING, .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Prefix of generated MAC addresses. Without it they are random and locally administered." },
+    { "max_workers", DATACENTER_INTEGER, .min = 1, .doc = "Maximum number of VMs that a node starts, stops or migrates in parallel." },
+    { "migration", DATACENTER_PROPERTIES, moving_rows, .doc = "[type=]secure|insecure,network=CIDR,postcopy=0|1" },
+    { "migration_max_downtime", DATACENTER_NUMBER, .min = 0.001, .max = DATACENTER_DOWNTIME_MAX_S, .def = "1", .doc = "Seconds up to which the allowed downtime rises while a migration does not converge." },
+    { "migration_unsecure", DATACENTER_BOOLEAN, .doc = "Deprecated form of migration type=insecure." },
+    { "next-id", DATACENTER_PROPERTIES, next_id_rows, .doc = "lower=N,upper=N" },
+    { "notify", DATACENTER_PROPERTIES, notify_rows, .doc = "Deprecated notification settings; only stored." },
+    { "pve-compat", DATACENTER_BOOLEAN, .def = "0", .doc = "Respond as Proxmox VE does where its clients depend on it, and keep the settings that they do not know." },
+    { "registered-tags", DATACENTER_STRING, .keeps_invalid = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
+    { "replication", DATACENTER_PROPERTIES, migration_rows, .doc = "[type=]secure|insecure,network=CIDR" },
+    { "tag-style", DATACENTER_PROPERTIES, tag_style_rows, .max_length = TEXT_MAX, .doc = "Appearance of tags." },
+    { "u2f", DATACENTER_PROPERTIES, u2f_rows, .doc = "appid=…,origin=…; only stored, see webauthn." },
+    { "user-tag-access", DATACENTER_PROPERTIES, user_tag_access_rows, .max_length = TEXT_MAX, .doc = "user-allow=none|list|existing|free" },
+    { "webauthn", DATACENTER_PROPERTIES, webauthn_rows, .doc = "rp=…,id=…,origin=…" },
+};
+/* clang-format on */
+
+const DatacenterOption *
+datacenter_option_at(size_t n)
+{
+    return n < G_N_ELEMENTS(options) ? &options[n] : NULL;
+}
+
+const DatacenterOption *
+datacenter_option(const char *name)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
+        if (strcmp(options[i].name, name) == 0) {
+            return &options[i];
+        }
+    }
+    return NULL;
+}
+
+const QPropertyRow *
+datacenter_properties(const char *name)
+{
+    const DatacenterOption *option = datacenter_option(name);
+
+    return option != NULL ? option->rows : NULL;
+}
+
+char *
+datacenter_split_line(char *line)
+{
+    char *value = q_text_option_split(line);
+
+    if (value != NULL && datacenter_option(g_strdelimit(line, "-", '_')) == NULL) {
+        g_strdelimit(line, "_", '-');
+    }
+    return value;
+}
+
+/* ------------------------------------------------------------------ checks */
+
+static bool
+check_properties(const QPropertyRow *rows, const char *value, GError **error)
+{
+    g_autoptr(QPropertyString) parsed =
+        q_property_string_parse(rows, value, Q_PROPERTY_STRICT, error);
+    QCidr prefix;
+
+    if (parsed == NULL) {
+        return false;
+    }
+    if (rows == next_id_rows
+        && q_property_int(parsed, "lower", NEXT_ID_LOWER)
+               >= q_property_int(parsed, "upper", NEXT_ID_UPPER)) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "'lower' must be below 'upper': no id would be free");
+    }
+    const char *network = q_property_get(parsed, "network", NULL);
+    return network == NULL || q_cidr_parse(network, &prefix)
+           || q_set_error(error, Q_ERROR_INVALID, "network: '%s' is not a network", network);
+}
+
+static bool
+check_value(const DatacenterOption *option, const char *value, GError **error)
+{
+    char *end;
+    bool yes;
+
+    switch (option->kind) {
+    case DATACENTER_PROPERTIES:
+        return check_properties(option->rows, value, error);
+    case DATACENTER_ENUM: {
+        g_autofree char *values = g_strjoinv(", ", (char **)option->values);
+        return g_strv_contains(option->values, value)
+               || q_set_error(error, Q_ERROR_INVALID, "expected one of %s", values);
+    }
+    case DATACENTER_INTEGER:
+        return g_ascii_string_to_signed(value, 10, (gint64)option->min, G_MAXINT, NULL, NULL)
+               || q_set_error(error, Q_ERROR_INVALID, "expected a number from %g", option->min);
+    case DATACENTER_NUMBER:
+        return (g_ascii_strtod(value, &end) >= option->min && *end == '\0')
+               || q_set_error(error, Q_ERROR_INVALID, "expected a number from %g", option->min);
+    case DATACENTER_BOOLEAN:
+        return q_parse_bool(value, &yes) || q_set_error(error, Q_ERROR_INVALID, "expected 0 or 1");
+    default:
+        return option->pattern == NULL || q_matches(option->pattern, value)
+               || q_set_error(error, Q_ERROR_INVALID, "invalid value");
+    }
+}
+
+bool
+datacenter_check(const char *name, const char *value, GError **error)
+{
+    const DatacenterOption *option = datacenter_option(name);
+
+    if (strpbrk(value, "\r\n") != NULL && strcmp(name, "description") != 0) {
+        return q_set_error(error, Q_ERROR_INVALID, "must be one line");
+    }
+    return option == NULL || check_value(option, value, error);
+}
+
+/* ------------------------------------------------------------------ the values in force */
+
+static void
+report(GPtrArray *problems, const char *message)
+{
+    if (problems != NULL) {
+        g_ptr_array_add(problems, g_strdup(message));
+    }
+}
+
+/* Returns: (nullable): the row of the key that @part sets, if @part is in force */
+static const QPropertyRow *
+effective_row(const QPropertyRow *rows, const char *part, GError **error)
+{
+    g_autoptr(QPropertyString) parsed =
+        q_property_string_parse(rows, part, Q_PROPERTY_LENIENT, error);
+    const QPropertyRow *row = rows;
+
+    while (parsed != NULL && row->name != NULL && q_property_get(parsed, row->name, NULL) == NULL) {
+        row++;
+    }
+    if (parsed == NULL || row->name == NULL) {
+        return NULL;
+    }
+    if (row->pattern != NULL) {
+        return row;
+    }
+    g_autoptr(QPropertyString) valid =
+        q_property_string_parse(rows, part, Q_PROPERTY_STRICT, error);
+    return valid != NULL ? row : NULL;
+}
+
+static char *
+effective_properties(const QPropertyRow *rows, const char *written, GPtrArray *problems)
+{
+    g_auto(GStrv) parts = g_strsplit(written, ",", -1);
+    g_autoptr(GPtrArray) kept = g_ptr_array_new(), kept_rows = g_ptr_array_new();
+    bool has_invalid = false;
+    guint place;
+
+    for (char **part = parts; *part != NULL; part++) {
+        g_autoptr(GError) error = NULL;
+        const QPropertyRow *row = effective_row(rows, g_strstrip(*part), &error);
+
+        if (error != NULL) {
+            report(problems, error->message);
+            has_invalid = true;
+        } else if (row != NULL && g_ptr_array_find(kept_rows, row, &place)) {
+            report(problems, "a key is given twice; the last one counts");
+            kept->pdata[place] = *part;
+        } else if (row != NULL) {
+            g_ptr_array_add(kept_rows, (gpointer)row);
+            g_ptr_array_add(kept, *part);
+        }
+    }
+    /* A mistyped restriction must not permit everything. */
+    if (rows == user_tag_access_rows && has_invalid
+        && !g_ptr_array_find(kept_rows, &rows[0], NULL)) {
+        g_ptr_array_add(kept, (char *)"user-allow=none");
+    }
+    g_ptr_array_add(kept, NULL);
+    return kept->len > 1 ? g_strjoinv(",", (char **)kept->pdata) : NULL;
+}
+
+char *
+datacenter_effective(const char *name, const char *written, GPtrArray *problems)
+{
+    const DatacenterOption *option = datacenter_option(name);
+    g_autoptr(GError) error = NULL;
+
+    if (written == NULL) {
+        return NULL;
+    }
+    if (option == NULL) {
+        report(problems, "unknown option");
+        return g_strdup(written);
+    }
+    if (option->rows != NULL) {
+        char *value = effective_properties(option->rows, written, problems);
+
+        if (problems != NULL && value != NULL && !check_value(option, value, &error)) {
+            report(problems, error->message);
+        }
+        return value;
+    }
+    if (!check_value(option, written, &error)) {
+        report(problems, error->message);
+        return option->keeps_invalid ? g_strdup(written) : NULL;
+    }
+    if (option->max > 0 && g_ascii_strtod(written, NULL) > option->max) {
+        report(problems, "the value is too large; using the maximum");
+        return g_strdup_printf("%.0f", option->max);
+    }
+    return g_strdup(written);
+}
+
+char *
+datacenter_value(const char *text, const char *name)
+{
+    g_autofree char *written = q_text_option(text, name);
+
+    return datacenter_effective(name, written, NULL);
+}
+
+QPropertyString *
+datacenter_parts(const char *text, const char *name)
+{
+    g_autofree char *value = datacenter_value(text, name);
+
+    return q_property_string_parse(datacenter_properties(name), value != NULL ? value : "",
+                                   Q_PROPERTY_LENIENT, NULL);
+}
+
+GPtrArray *
+datacenter_problems(const char *text)
+{
+    GPtrArray *problems = g_ptr_array_new_with_free_func(g_free);
+    g_auto(GStrv) lines = q_text_lines(text);
+    g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
+
+    for (int i = 0; lines[i] != NULL; i++) {
+        g_autofree char *excerpt = q_text_excerpt(g_strchug(lines[i]));
+        const char *value = datacenter_split_line(lines[i]);
+        g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func(g_free);
+
+        if (value == NULL && *excerpt != '\0' && *excerpt != '#') {
+            report(found, "expected 'KEY: VALUE'");
+        } else if (value != NULL && !g_hash_table_add(seen, lines[i])) {
+            report(found, "the option is set twice; the last line counts");
+        }
+        g_free(datacenter_effective(lines[i], value, found));
+        for (guint k = 0; k < found->len; k++) {
+            g_ptr_array_add(problems, g_strdup_printf("line %d: '%s': %s", i + 1, excerpt,
+                                                      (char *)found->pdata[k]));
+        }
+    }
+    return problems;
+}

@@ -1,0 +1,60 @@
+#pragma once
+#include "base/property_string.h"
+
+/* The options of datacenter.cfg and their only parser. It is in this layer because the cluster
+ * filesystem's core reads an option too. cfs/datacenter.h reads and changes the file. */
+#define DATACENTER_FILE "datacenter.cfg"
+#define DATACENTER_DOWNTIME_MAX_S 2000 /* what QEMU accepts */
+#define DATACENTER_TAG "[a-zA-Z0-9_][a-zA-Z0-9_+.-]*"
+#define DATACENTER_TAGS DATACENTER_TAG "(;" DATACENTER_TAG ")*"
+
+typedef enum {
+    DATACENTER_STRING,
+    DATACENTER_PROPERTIES,
+    DATACENTER_ENUM,
+    DATACENTER_INTEGER,
+    DATACENTER_NUMBER,
+    DATACENTER_BOOLEAN,
+} DatacenterKind;
+
+typedef struct {
+    const char *name;
+    DatacenterKind kind;
+    const QPropertyRow *rows;
+    const char *const *values;
+    const char *pattern, *def, *doc;
+    double min, max; /* 0: none */
+    uint32_t max_length;
+    bool secret;
+    bool keeps_invalid; /* an invalid value is reported, but not replaced by the default */
+} DatacenterOption;
+
+const DatacenterOption *datacenter_option_at(size_t n);      /* NULL after the last */
+const DatacenterOption *datacenter_option(const char *name); /* or NULL */
+
+/** datacenter_properties: (nullable): the keys of the option @name, if it is a property string */
+const QPropertyRow *datacenter_properties(const char *name);
+
+/** datacenter_check: whether @value has the format of the option @name. */
+bool datacenter_check(const char *name, const char *value, GError **error);
+
+/** datacenter_split_line: as q_text_option_split(), with the key in its canonical spelling */
+char *datacenter_split_line(char *line);
+
+/**
+ * datacenter_effective:
+ * @written: (nullable): the value of the option @name in the file
+ * @problems: (nullable) (element-type utf8): gets a message for each mistake
+ *
+ * An invalid value is not in force; of a property string, only the invalid parts are left out.
+ * Text that merely fails its pattern stays, so that a mistyped network or proxy is not bypassed.
+ *
+ * Returns: (transfer full) (nullable): the value in force
+ */
+char *datacenter_effective(const char *name, const char *written, GPtrArray *problems);
+
+/* Below, @text is the file, or NULL. Results are (transfer full). */
+
+char *datacenter_value(const char *text, const char *name);            /* in force, or NULL */
+QPropertyString *datacenter_parts(const char *text, const char *name); /* empty if it is not set */
+GPtrArray *datacenter_problems(const char *text);                      /* char *: "line N: …" */
