@@ -6,7 +6,7 @@ folders = [
   'needs', 'sim',
   'sys',
   'lab',
-  'netdev', 'cluster', 'witness', 'cfs', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'guest', 'firewall/daemon', 'replication', 'backup', 'stats', 'ha', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
+  'netdev', 'cluster', 'witness', 'cfs', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'guest', 'firewall/daemon', 'replication', 'backup', 'stats', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

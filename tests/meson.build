@@ -15,7 +15,7 @@ if_allowed = find_program('needs')
 
 unit_folders = [
   'witness', 'witness/core',
-  'backup/core', 'backup',
+  'backup/core', 'backup', 'validate',
   'base', 'sys', 'cfs/core', 'cfs', 'ha/core', 'ha', 'sim', 'guest', 'replication/core', 'replication', 'network/core', 'firewall', 'view', 'monitor', 'stats', 'storage', 'cluster',
   'needs', 'netdev', 'sdn', 'notify', 'access', 'task', 'console', 'ops', 'api', 'http', 'cli', 'lab',
 ]

@@ -1,0 +1,2 @@
+test('validate', executable('test-validate', 'test_validate.c', kwargs: test_build, dependencies: validate_dep),
+  suite: 'unit', env: test_env, protocol: 'tap')
