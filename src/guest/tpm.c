@@ -2,9 +2,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <unistd.h>
 #include "guest/core/block_address.h"
+#include "guest/core/volumes.h"
 #include "guest/launch.h"
 #include "guest/lifecycle_priv.h"
 #include "sys/file.h"
@@ -202,6 +204,43 @@ Qmp *
 guest_tpm_connect(uint32_t vmid, GError **error)
 {
     return qmp_connect_helper(vmid, "qmp-tpm", error);
+}
+
+/* swtpm maps the same pages and may write at any time, so they are dirtied without a change. */
+static bool
+rewrite_export(const char *path, GError **error)
+{
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    void *state =
+        fd >= 0 ? mmap(NULL, STATE_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0) : MAP_FAILED;
+    bool done = (state != MAP_FAILED && madvise(state, STATE_BYTES, MADV_POPULATE_WRITE) == 0
+                 && fsync(fd) == 0)
+                || q_set_error_errno(error, errno, "TPM: cannot allocate the image of its state");
+
+    if (state != MAP_FAILED) {
+        munmap(state, STATE_BYTES);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return done;
+}
+
+bool
+guest_tpm_prepare_migration(CfsClient *cfs, const GuestFile *file, GError **error)
+{
+    g_autofree char *volume = guest_volume_of(guest_config_main(file->config), "tpmstate0");
+    g_autofree char *path = qmp_socket_path(file->vmid, "tpmstate");
+
+    if (volume == NULL || (access(path, F_OK) != 0 && errno == ENOENT)) {
+        return true; /* swtpm has opened a raw file itself */
+    }
+    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+    g_autoptr(StorageSet) set = storage_set_read(cfs, error);
+    Storage *storage = set != NULL ? storage_get(set, id, NULL) : NULL;
+
+    return set != NULL
+           && ((storage != NULL && !storage_is_shared(storage)) || rewrite_export(path, error));
 }
 
 void

@@ -1,4 +1,5 @@
 #pragma once
+#include "guest/file.h"
 #include "guest/core/qemu_args.h"
 #include "guest/lifecycle.h"
 #include "guest/qmp.h"
@@ -14,5 +15,15 @@ bool guest_tpm_start(const GuestCall *call, const GuestCommand *command, GError 
 
 /** guest_tpm_connect: to the storage daemon, where the volume is the node "drive-tpmstate0". */
 Qmp *guest_tpm_connect(uint32_t vmid, GError **error);
+
+/**
+ * guest_tpm_prepare_migration:
+ *
+ * During a live migration, the storage daemons of both nodes have a shared image open, and each
+ * caches its metadata. This rewrites the whole state first, so that every cluster is allocated and
+ * belongs to no snapshot. Later writes then change no metadata, as in a raw image. Call it under
+ * the migration's lock, which excludes snapshots, and before the target starts.
+ */
+bool guest_tpm_prepare_migration(CfsClient *cfs, const GuestFile *file, GError **error);
 
 void guest_tpm_remove_files(uint32_t vmid); /* after the programs have exited */

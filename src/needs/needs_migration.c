@@ -168,14 +168,6 @@ check_volume(const Check *check, const Need *need, bool is_current)
             check_stays(check, need, true);
         }
     } else if (here == NULL || here->shared) {
-        /* Source and target would both cache the image's metadata, and both write it. */
-        if (in_use && options->running && strcmp(need->key, "tpmstate0") == 0
-            && strcmp(format_of(need->volume), "raw") != 0) {
-            REFUSE(check, need,
-                   "can't live migrate TPM state '%s' on shared storage: stop the VM, and migrate "
-                   "it or convert the state (qm disk move --format raw)",
-                   need->volume);
-        }
         check_stays(check, need, in_use);
     } else if (obstacles_check_storage(check->obstacles, options->source, need->key, need->storage)
                == NULL) {

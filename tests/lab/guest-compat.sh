@@ -17,7 +17,7 @@ create 100 --tpmstate0 shared:1,version=v2.0,format=qcow2 && quietly node1 qm st
 image=/mnt/shared/images/100/vm-100-disk-0.qcow2
 quietly node1 qm snapshot 100 one && quietly node1 qm snapshot 100 two --vmstate 1 && quietly node1 qm delsnapshot 100 one
 ok "snapshots while it runs"
-is "$(on node1 qm migrate 100 node2 --online 2>&1)" "*can't live migrate TPM state*" "two nodes never write that image at once"
+quietly node1 qm migrate 100 node2 --online && quietly node2 qm migrate 100 node1 --online; ok "it migrates live"
 quietly node1 qm stop 100 && within 20 has_no_helpers node1; ok "its helpers and their mount end with it"
 is "$(on node1 qemu-img snapshot -l $image | awk 'NR > 2 { print $2 }')" two "the image has the snapshot that was kept"
 quietly node1 qemu-img check $image; ok "and is consistent"

@@ -5,6 +5,7 @@
 #include "guest/core/volumes.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/stored.h"
+#include "guest/tpm.h"
 #include "sys/clock.h"
 
 /*
@@ -156,7 +157,8 @@ migrate_running(Source *source, GError **error)
     if (!job->online) {
         return q_set_error(error, Q_ERROR_INVALID, "can't migrate running VM without --online");
     }
-    if (!migrate_look_here(source, error)) {
+    if (!migrate_look_here(source, error)
+        || !guest_tpm_prepare_migration(job->call.cfs, source->file, error)) {
         return false;
     }
     if (migrate_is_guarded(job->call.generation)
