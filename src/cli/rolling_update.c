@@ -72,8 +72,11 @@ print_vm(JsonObject *vm, bool allow_shutdown)
            q_json_bool(vm, "ha", false) ? ", HA" : "");
     if (json_object_has_member(vm, "target")) {
         printf("migrate to %s\n", q_json_string(vm, "target", ""));
+    } else if (!json_object_has_member(vm, "reason")) {
+        printf("wait for its task (%s)\n", q_json_string(vm, "lock", ""));
     } else {
-        printf("%scannot migrate: %s\n", allow_shutdown ? "shut down, " : "",
+        printf("%scannot migrate: %s\n",
+               allow_shutdown && !json_object_has_member(vm, "lock") ? "shut down, " : "",
                q_json_string(vm, "reason", ""));
     }
 }

@@ -14,6 +14,7 @@
 #include "monitor/checks.h"
 #include "monitor/findings.h"
 #include "monitor/full_size.h"
+#include "monitor/planned_work.h"
 #include "needs/node.h"
 #include "notify/core/config.h"
 #include "notify/core/ledger.h"
@@ -590,6 +591,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_membership(&doctor);
     check_conditions(&doctor);
     check_fencing(&doctor);
+    doctor_check_planned_work(&doctor);
     if (doctor.uses_ha) {
         check_recovery(&doctor);
     }

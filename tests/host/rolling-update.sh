@@ -32,6 +32,7 @@ within 300 state_is node2 '.state == "running"' && within 3600 has_ended
 is "$(on node2 pvecm rolling-update-status)" "*State: done*" "the update ends, though the node that began it has rebooted" || exit
 for node in $(lab_nodes); do
     same "$(on "$node" dpkg-query -W -f '${Version}' quorate)" "$version" "$node has the new package"
+    is "$(on "$node" sh -c 'cat /var/log/pve/tasks/*/*rollingupdate*')" "*Setting up quorate ($version)*" "and apt's output in its task log"
 done
 same "$(comm -12 <(sort <<< "$boots") <(boot_ids | sort))" "" "every host has rebooted"
 guest_runs_on 130 node2 && guest_runs_on 131 node1; ok "the VMs are back on their nodes"
@@ -39,4 +40,5 @@ for vmid in 130 131; do
     counter_advances storage "$(disk $vmid)" 1 && [ "$(counter_read storage "$(disk $vmid)" 0)" = 1 ]
     ok "VM $vmid still writes in its first boot"
 done
+isnt "$(on node1 pvecm doctor)" "*in maintenance*" "no node is left in maintenance"
 same "$(events 'node.' watchdog)" 0 "no host was reset"

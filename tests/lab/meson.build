@@ -35,6 +35,7 @@ more_lab_tests = [
   'streams', 'migrate-throttle', 'migrate-catch-up',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
   'replication-discards', 'replication-durability',
+  'rolling-update-guards', 'migrate-firmware',
   'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',

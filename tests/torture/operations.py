@@ -428,7 +428,7 @@ def disarm_ha(act):
            "POST /cluster/rolling-update/resume", allowed="never")
 def rolling_update(act):
     act.world.updating = True
-    act.ask(nodes=act.node, command="true", reboot=0)
+    act.ask(nodes=act.node, command="true", reboot=0, **{"health-timeout": 20})
     for route in act.function.routes[1:1 + act.dice.randrange(3)]:
         time.sleep(act.dice.uniform(0, 3))
         act.change(route)

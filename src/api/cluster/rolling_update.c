@@ -14,12 +14,13 @@
               .optional = true, .def = "0",                                                        \
               .doc = "Shut down VMs that cannot migrate, and start them again afterwards.")
 
-enum { COMMAND_MAX_LENGTH = 8192 };
+enum { COMMAND_MAX_LENGTH = 8192, TIMEOUT_MAX_S = 7 * 24 * 3600 };
 
 typedef struct {
     char *node, *command;
     char **nodes;
-    bool reboot, allow_shutdown, dry_run;
+    bool reboot, allow_shutdown, dry_run, force, accept;
+    int64_t timeout, health_timeout;
 } UpdateArgs;
 
 /* The workflows act as root, and any VM may be on a node by its turn. */
@@ -55,6 +56,12 @@ static const ApiParam start_params[] = {
     API_PARAM(UpdateArgs, reboot, API_BOOLEAN, .optional = true,
               .doc = "Reboot each node after the command. By default only if it needs that."),
     ALLOW_SHUTDOWN,
+    API_PARAM(UpdateArgs, timeout, API_INTEGER, .optional = true, API_MIN(1),
+              API_MAX(TIMEOUT_MAX_S), .def = G_STRINGIFY(UPDATE_COMMAND_S),
+              .doc = "Time limit of the command on each node, in seconds."),
+    API_PARAM(UpdateArgs, health_timeout, API_INTEGER, API_NAME("health-timeout"), .optional = true,
+              API_MIN(1), API_MAX(TIMEOUT_MAX_S), .def = G_STRINGIFY(UPDATE_HEALTH_S),
+              .doc = "How long each check waits for the cluster to become healthy, in seconds."),
     API_PARAM(UpdateArgs, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0",
               .doc = "Only list the order, the migrations and the VMs that cannot migrate."),
     { 0 },
@@ -64,7 +71,7 @@ static const ApiColumn plan_columns[] = {
     { "node", API_STRING, .doc = "Node, in the order of the update." },
     { "vms", API_ROWS,
       .doc = "Its running VMs: vmid, name, memory, ha, and either the target or the reason why the "
-             "VM cannot migrate." },
+             "VM cannot migrate. A VM whose task is awaited has only its lock." },
     { "problem", API_STRING, .optional = true, .doc = "Why the update would be refused." },
     { 0 },
 };
@@ -77,6 +84,8 @@ start_run(ApiCall *call, const void *data, GError **error)
                               .command = args->command,
                               .reboot = api_given(call, "reboot") ? args->reboot : -1,
                               .allow_shutdown = args->allow_shutdown,
+                              .timeout_s = args->timeout,
+                              .health_timeout_s = args->health_timeout,
                               .user = call->user };
 
     if (args->command != NULL && !api_is_root(call)) {
@@ -111,6 +120,7 @@ static const ApiColumn status_columns[] = {
     { "starttime", API_INTEGER, .optional = true, .doc = "Start time." },
     { "endtime", API_INTEGER, .optional = true, .doc = "When it ended or stopped." },
     { "command", API_STRING, .optional = true, .doc = "Its own command; for root@pam only." },
+    { "timeout", API_INTEGER, .optional = true, .doc = "Time limit of the command, in seconds." },
     { "cancel", API_BOOLEAN, .optional = true, .doc = "It is being cancelled." },
     { "error", API_STRING, .optional = true, .doc = "Why it failed." },
     { "nodes", API_ROWS, .optional = true,
@@ -133,6 +143,10 @@ status_run(ApiCall *call, const void *data, GError **error)
     if (!api_is_root(call)) {
         json_object_remove_member(state, "command");
     }
+    JsonArray *nodes = q_json_array(state, "nodes");
+    for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
+        json_object_remove_member(json_array_get_object_element(nodes, i), "baseline");
+    }
     if (!json_object_has_member(state, "state")) {
         json_object_set_string_member(state, "state", "none");
     }
@@ -150,17 +164,27 @@ const ApiMethod api_rolling_update_status = {
     .run = status_run,
 };
 
+static const ApiParam cancel_params[] = {
+    API_PARAM(UpdateArgs, force, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Stop a running command, or the wait for its node's health. The update then "
+                     "fails, and the node stays in maintenance."),
+    { 0 },
+};
+
 static JsonNode *
 cancel_run(ApiCall *call, const void *data, GError **error)
 {
-    return update_cancel(api_ops(call), error) ? status_run(call, NULL, error) : NULL;
+    const UpdateArgs *args = data;
+
+    return update_cancel(api_ops(call), args->force, error) ? status_run(call, NULL, error) : NULL;
 }
 
 const ApiMethod api_rolling_update_cancel = {
     .verb = API_POST,
     .path = PATH "/cancel",
     .doc = "Cancel the rolling update. The current node ends its migration or command, and takes "
-           "its VMs back.",
+           "its VMs back. A failed update is given up.",
+    .params = cancel_params,
     .returns = API_OBJECT,
     .columns = status_columns,
     .access = "perm(/, Sys.Modify, Sys.PowerMgmt, Sys.Console)",
@@ -169,10 +193,21 @@ const ApiMethod api_rolling_update_cancel = {
     .run = cancel_run,
 };
 
+static const ApiParam resume_params[] = {
+    API_PARAM(UpdateArgs, accept, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Go on although the checks after the current node's update do not pass."),
+    API_PARAM(UpdateArgs, timeout, API_INTEGER, .optional = true, API_MIN(1),
+              API_MAX(TIMEOUT_MAX_S), .doc = "New time limit of the command, in seconds."),
+    { 0 },
+};
+
 static JsonNode *
 resume_run(ApiCall *call, const void *data, GError **error)
 {
-    return require_all_vms(call, error) && update_resume(api_ops(call), api_is_root(call), error)
+    const UpdateArgs *args = data;
+    UpdateResume options = { api_is_root(call), args->accept, args->timeout };
+
+    return require_all_vms(call, error) && update_resume(api_ops(call), &options, error)
                ? status_run(call, NULL, error)
                : NULL;
 }
@@ -181,6 +216,7 @@ const ApiMethod api_rolling_update_resume = {
     .verb = API_POST,
     .path = PATH "/resume",
     .doc = "Continue a rolling update that failed or was cancelled.",
+    .params = resume_params,
     .returns = API_OBJECT,
     .columns = status_columns,
     .access = MAY_UPDATE,

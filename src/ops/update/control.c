@@ -68,7 +68,7 @@ plan_node(Ops *ops, const UpdateOptions *options, JsonArray *members, JsonObject
 
     json_object_set_array_member(row, "vms", vms != NULL ? vms : json_array_new());
     return vms != NULL && evacuation_check_quorum(ops, node, error)
-           && (options->allow_shutdown || evacuation_check_plan(vms, node, error));
+           && evacuation_check_plan(vms, node, options->allow_shutdown, error);
 }
 
 JsonArray *
@@ -115,7 +115,7 @@ refuse_running(JsonObject *state, GError **error)
 }
 
 /* A node that the administrator has put into maintenance stays there. One that an update has left
- * there does not. */
+ * there does not, and is still compared with its state before that update. */
 static JsonObject *
 new_entry(JsonObject *old_state, const HaStatus *ha, const char *node)
 {
@@ -127,6 +127,10 @@ new_entry(JsonObject *old_state, const HaStatus *ha, const char *node)
 
     if (g_hash_table_contains(ha->requests, node) && !is_left_over) {
         json_object_set_int_member(entry, "keep-maintenance", 1);
+    }
+    if (g_hash_table_contains(ha->requests, node) && is_left_over
+        && json_object_has_member(old, "baseline")) {
+        json_object_set_member(entry, "baseline", json_object_dup_member(old, "baseline"));
     }
     return entry;
 }
@@ -159,6 +163,8 @@ begin(JsonObject *state, gconstpointer data, GError **error)
         json_object_set_int_member(state, "reboot", options->reboot);
     }
     json_object_set_int_member(state, "allow-shutdown", options->allow_shutdown);
+    json_object_set_int_member(state, "timeout", options->timeout_s);
+    json_object_set_int_member(state, "health-timeout", options->health_timeout_s);
     json_object_set_string_member(state, "state", "running");
     json_object_set_string_member(state, "step", UPDATE_STEP_WAIT);
     json_object_set_array_member(state, "nodes", nodes);
@@ -186,16 +192,38 @@ update_start(Ops *ops, const UpdateOptions *options, JsonArray *plan, GError **e
     return update_state_change(ops->cfs, begin, &(Start){ options, plan, ha }, error);
 }
 
+typedef struct {
+    GHashTable *online;
+    bool force;
+} Cancel;
+
 static bool
-cancel(JsonObject *state, gconstpointer online, GError **error)
+cancel(JsonObject *state, gconstpointer data, GError **error)
 {
+    const Cancel *request = data;
+
+    if (update_state_is(state, "failed")) {
+        json_object_remove_member(state, "error");
+        update_state_end(state, "cancelled", NULL);
+        update_state_log(state,
+                         "the update is given up. If the node is fit for its VMs, run 'ha-manager "
+                         "crm-command node-maintenance disable %s'.",
+                         update_state_node(state));
+        return true;
+    }
     if (!update_state_is(state, "running")) {
         return q_set_error(error, Q_ERROR_CONFLICT, "no rolling update is running");
     }
-    if (g_hash_table_contains((GHashTable *)online, update_state_node(state))) {
+    if (g_hash_table_contains(request->online, update_state_node(state))) {
         json_object_set_int_member(state, "cancel", 1);
-        update_state_log(state,
-                         "cancelling: the node ends its current action and takes its VMs back");
+        if (request->force) {
+            json_object_set_int_member(state, "force", 1);
+        }
+        update_state_log(state, "cancelling: %s",
+                         !update_step_is(state, UPDATE_STEP_COMMAND)
+                             ? "the node ends its current action and takes its VMs back"
+                         : request->force ? "the command is being stopped"
+                                          : "waiting for the command, which --force 1 would stop");
     } else {
         update_state_end(state, "cancelled", NULL);
         update_state_log(state,
@@ -207,26 +235,41 @@ cancel(JsonObject *state, gconstpointer online, GError **error)
 }
 
 bool
-update_cancel(Ops *ops, GError **error)
+update_cancel(Ops *ops, bool force, GError **error)
 {
     CfsClient *cfs = ops_cfs(ops, error);
     g_autoptr(GHashTable) online = cfs != NULL ? cfs_online_nodes(cfs) : NULL;
 
-    return cfs != NULL && update_state_change(cfs, cancel, online, error);
+    return cfs != NULL && update_state_change(cfs, cancel, &(Cancel){ online, force }, error);
 }
 
 static bool
-resume(JsonObject *state, gconstpointer is_root, GError **error)
+resume(JsonObject *state, gconstpointer data, GError **error)
 {
+    const UpdateResume *options = data;
+    JsonObject *current = update_state_current(state);
+
     if (!refuse_running(state, error)) {
         return false;
     }
-    if (update_state_current(state) == NULL) {
+    if (current == NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT, "there is no unfinished rolling update");
     }
-    if (json_object_has_member(state, "command") && !*(const bool *)is_root) {
+    if (json_object_has_member(state, "command") && !options->is_root) {
         return q_set_error(error, Q_ERROR_DENIED,
                            "only root@pam may resume an update that has its own command");
+    }
+    if (options->accept && !json_object_has_member(current, "checked")) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "there is nothing to accept: the update of %s has not been checked yet",
+                           update_state_node(state));
+    }
+    if (options->accept) {
+        json_object_set_int_member(current, "accepted", 1);
+        update_state_log(state, "the node's health is accepted as it is");
+    }
+    if (options->timeout_s > 0) {
+        json_object_set_int_member(state, "timeout", options->timeout_s);
     }
     json_object_set_string_member(state, "state", "running");
     json_object_set_string_member(state, "step", UPDATE_STEP_WAIT);
@@ -237,9 +280,9 @@ resume(JsonObject *state, gconstpointer is_root, GError **error)
 }
 
 bool
-update_resume(Ops *ops, bool is_root, GError **error)
+update_resume(Ops *ops, const UpdateResume *options, GError **error)
 {
     CfsClient *cfs = ops_cfs(ops, error);
 
-    return cfs != NULL && update_state_change(cfs, resume, &is_root, error);
+    return cfs != NULL && update_state_change(cfs, resume, options, error);
 }

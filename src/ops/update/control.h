@@ -10,6 +10,7 @@ typedef struct {
     const char *command; /* for /bin/sh; NULL: upgrade the packages */
     int reboot;          /* 0, 1, or -1: if the update needs it */
     bool allow_shutdown;
+    int64_t timeout_s, health_timeout_s;
     const char *user;
 } UpdateOptions;
 
@@ -25,8 +26,14 @@ JsonArray *update_plan(Ops *ops, const UpdateOptions *options, GError **error);
  */
 bool update_start(Ops *ops, const UpdateOptions *options, JsonArray *plan, GError **error);
 
-/** update_cancel: the current node ends its migration or command, and takes its VMs back. */
-bool update_cancel(Ops *ops, GError **error);
+/** update_cancel: the current node finishes its migration or command, and takes its VMs back. A
+ *  failed update is given up. @force: a command or a wait for the node's health fails at once */
+bool update_cancel(Ops *ops, bool force, GError **error);
 
-/** update_resume: @is_root: an update with a command of its own is refused without it */
-bool update_resume(Ops *ops, bool is_root, GError **error);
+typedef struct {
+    bool is_root;      /* an update with a command of its own is refused without it */
+    bool accept;       /* the current node counts as healthy */
+    int64_t timeout_s; /* 0: as before */
+} UpdateResume;
+
+bool update_resume(Ops *ops, const UpdateResume *options, GError **error);

@@ -1,10 +1,11 @@
 #include "ops/update/evacuate.h"
 #include <string.h>
-#include "guest/file.h"
+#include "ha/core/env.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "ops/update/plan.h"
 #include "ops/update/request.h"
+#include "ops/update/vms.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -13,6 +14,7 @@ enum {
     HA_IDLE_MAX_MS = 120000, /* HA has work left, but migrates nothing */
     SHUTDOWN_S = 180,        /* as when the host shuts down */
     ROUNDS_MAX = 5,          /* VMs may be started here while others leave */
+    TASK_POLL_MS = 1000,
 };
 
 static void G_GNUC_PRINTF(2, 3) report(const Evacuation *evacuation, const char *format, ...)
@@ -29,6 +31,12 @@ static bool
 is_cancelled(const Evacuation *evacuation)
 {
     return evacuation->is_cancelled != NULL && evacuation->is_cancelled(evacuation->data);
+}
+
+static uint32_t
+id_of(const char *vmid)
+{
+    return (uint32_t)g_ascii_strtoull(vmid, NULL, 10);
 }
 
 static QFileLock *
@@ -75,6 +83,21 @@ record_read(Ops *ops, GError **error)
     return record;
 }
 
+JsonArray *
+evacuation_stopped_vms(Ops *ops, GError **error)
+{
+    g_autoptr(JsonObject) record = record_read(ops, error);
+    g_autoptr(GList) vmids = record != NULL ? json_object_get_members(record) : NULL;
+    JsonArray *stopped = record != NULL ? json_array_new() : NULL;
+
+    for (const GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
+        if (*q_json_string(record, vmid->data, "") == '\0') {
+            json_array_add_int_element(stopped, id_of(vmid->data));
+        }
+    }
+    return stopped;
+}
+
 /* @target: NULL removes the VM */
 static bool
 record_set(Ops *ops, const char *vmid, const char *target, GError **error)
@@ -97,6 +120,46 @@ record_set(Ops *ops, const char *vmid, const char *target, GError **error)
     return cfs_txn_commit(ops->cfs, txn, NULL, error);
 }
 
+/* ------------------------------------------------------------------ waiting for tasks */
+
+/* These two have no time limit, since a backup may take a day. A cancellation ends them. */
+static bool
+await_tasks(Ops *ops, const Evacuation *evacuation, GError **error)
+{
+    g_autofree char *reported = NULL;
+
+    while (evacuation->awaits_all_tasks && !is_cancelled(evacuation)) {
+        g_autofree char *upid = update_awaited_task(ops, error);
+
+        if (upid == NULL || *upid == '\0') {
+            return upid != NULL;
+        }
+        if (g_strcmp0(upid, reported) != 0) {
+            report(evacuation, "waiting for task %s", upid);
+            g_free(reported);
+            reported = g_steal_pointer(&upid);
+        }
+        g_usleep(TASK_POLL_MS * G_TIME_SPAN_MILLISECOND);
+    }
+    return true;
+}
+
+/* Returns: false if it was cancelled while the VM is locked */
+static bool
+await_unlock(Ops *ops, const Evacuation *evacuation, uint32_t vmid)
+{
+    for (bool is_first = true; update_vm_is_busy(ops, vmid); is_first = false) {
+        if (is_cancelled(evacuation)) {
+            return false;
+        }
+        if (is_first) {
+            report(evacuation, "waiting for the task that has locked VM %u", vmid);
+        }
+        g_usleep(TASK_POLL_MS * G_TIME_SPAN_MILLISECOND);
+    }
+    return true;
+}
+
 /* ------------------------------------------------------------------ single steps */
 
 static bool
@@ -112,23 +175,12 @@ migrate(Ops *ops, const Evacuation *evacuation, const char *vmid, const char *so
            || q_prefix_error(error, "cannot migrate VM %s to %s: ", vmid, target);
 }
 
-static int64_t
-shutdown_timeout_s(Ops *ops, const char *vmid)
-{
-    g_autoptr(GuestFile) file =
-        guest_file_read(ops->cfs, NULL, (uint32_t)g_ascii_strtoull(vmid, NULL, 10), NULL);
-    g_autoptr(QPropertyString) startup =
-        file != NULL ? guest_get_properties(guest_config_main(file->config), "startup", NULL)
-                     : NULL;
-
-    return startup != NULL ? q_property_int(startup, "down", SHUTDOWN_S) : SHUTDOWN_S;
-}
-
 static bool
 shut_down(Ops *ops, const Evacuation *evacuation, const char *vmid, const char *reason,
           GError **error)
 {
-    JsonObject *parameters = q_json_with_int("timeout", shutdown_timeout_s(ops, vmid));
+    JsonObject *parameters =
+        q_json_with_int("timeout", update_vm_startup_s(ops, id_of(vmid), "down", SHUTDOWN_S));
 
     json_object_set_int_member(parameters, "forceStop", 1);
     report(evacuation, "shutting down VM %s, which cannot migrate (%s)", vmid, reason);
@@ -148,8 +200,8 @@ set_maintenance(Ops *ops, bool enable, GError **error)
 
 /* ------------------------------------------------------------------ waiting for HA */
 
+/* Of the resources that HA has yet to move. */
 typedef struct {
-    guint remaining;       /* resources that HA has yet to move */
     bool is_moving;        /* one of them migrates now */
     const HaService *last; /* (nullable): one of them; one whose move failed if there is any */
 } HaProgress;
@@ -177,7 +229,6 @@ ha_progress(const HaStatus *status, const char *node, bool leaving)
                     : g_strcmp0(moves ? service->target : service->maintenance_node, node) == 0;
 
         if (remains && !is_down) {
-            progress.remaining++;
             progress.is_moving = progress.is_moving || moves;
             progress.last = has_failed(progress.last) ? progress.last : service;
         }
@@ -190,18 +241,26 @@ static bool
 await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
 {
     int64_t active_ms = q_clock_mono_ms();
+    int64_t excused_until_ms = 0; /* HA has yet to retry a migration that a lock has prevented */
 
     for (;; g_usleep(UPDATE_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
         g_autoptr(HaStatus) status = ha_status_read(ops->cfs);
         HaProgress progress = ha_progress(status, ops->node, leaving);
         bool is_taken = g_hash_table_contains(status->requests, ops->node) == leaving;
 
-        if ((is_taken && progress.remaining == 0) || (leaving && is_cancelled(evacuation))) {
+        if ((is_taken && progress.last == NULL) || (leaving && is_cancelled(evacuation))) {
             return true;
         }
         if (progress.is_moving) {
             active_ms = q_clock_mono_ms();
-        } else if (is_taken && has_failed(progress.last)) {
+        } else if (progress.last != NULL
+                   && update_vm_is_busy(ops, ha_sid_vmid(progress.last->sid))) {
+            if (!await_unlock(ops, evacuation, ha_sid_vmid(progress.last->sid))) {
+                return true;
+            }
+            active_ms = q_clock_mono_ms();
+            excused_until_ms = active_ms + HA_IDLE_MAX_MS + UPDATE_POLL_MS;
+        } else if (is_taken && has_failed(progress.last) && q_clock_mono_ms() > excused_until_ms) {
             return q_set_error(error, Q_ERROR_IO, "HA cannot migrate %s: %s", progress.last->sid,
                                progress.last->own_move->why);
         } else if (q_clock_mono_ms() - active_ms < HA_IDLE_MAX_MS) {
@@ -230,6 +289,11 @@ carry_out(Ops *ops, const Evacuation *evacuation, JsonObject *vm, GError **error
     g_autofree char *vmid = g_strdup_printf("%u", (uint32_t)q_json_int(vm, "vmid", 0));
     const char *target = q_json_string(vm, "target", NULL);
 
+    /* A task may have begun since the plan was made. */
+    if ((target == NULL || !q_json_bool(vm, "ha", false))
+        && !await_unlock(ops, evacuation, id_of(vmid))) {
+        return true;
+    }
     if (target == NULL) {
         return record_set(ops, vmid, "", error)
                && shut_down(ops, evacuation, vmid, q_json_string(vm, "reason", ""), error);
@@ -242,19 +306,50 @@ carry_out(Ops *ops, const Evacuation *evacuation, JsonObject *vm, GError **error
            && migrate(ops, evacuation, vmid, ops->node, target, error);
 }
 
+/* Returns: a VM of @plan that a task has locked, or 0 */
+static uint32_t
+find_busy(JsonArray *plan)
+{
+    for (guint i = 0; i < json_array_get_length(plan); i++) {
+        JsonObject *vm = json_array_get_object_element(plan, i);
+
+        if (!json_object_has_member(vm, "target") && !json_object_has_member(vm, "reason")) {
+            return (uint32_t)q_json_int(vm, "vmid", 0);
+        }
+    }
+    return 0;
+}
+
+/* A locked VM also holds back those that a rule keeps with it, so such a plan is not used.
+ * Returns: (transfer full): empty after a cancellation */
+static JsonArray *
+plan_when_idle(Ops *ops, const Evacuation *evacuation, GError **error)
+{
+    while (await_tasks(ops, evacuation, error)) {
+        g_autoptr(JsonArray) plan =
+            is_cancelled(evacuation) ? json_array_new() : evacuation_plan(ops, ops->node, error);
+
+        if (plan == NULL || find_busy(plan) == 0) {
+            return g_steal_pointer(&plan);
+        }
+        await_unlock(ops, evacuation, find_busy(plan));
+    }
+    return NULL;
+}
+
 bool
 evacuate(Ops *ops, const Evacuation *evacuation, GError **error)
 {
     g_autoptr(QFileLock) lock = lock_evacuation(ops, error);
 
     for (int round = 0; lock != NULL && round < ROUNDS_MAX; round++) {
-        g_autoptr(JsonArray) plan = evacuation_plan(ops, ops->node, error);
+        g_autoptr(JsonArray) plan = plan_when_idle(ops, evacuation, error);
 
         if (plan == NULL
-            || (!evacuation->allow_shutdown && !evacuation_check_plan(plan, ops->node, error))) {
+            || !evacuation_check_plan(plan, ops->node, evacuation->allow_shutdown, error)) {
             return false;
         }
-        if (round > 0 && json_array_get_length(plan) == 0) {
+        if ((round > 0 && json_array_get_length(plan) == 0) || is_cancelled(evacuation)) {
             return true;
         }
         if (!set_maintenance(ops, true, error)) {
@@ -317,6 +412,7 @@ evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error)
     }
     g_autoptr(GList) vmids = json_object_get_members(record);
     for (const GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
+        await_unlock(ops, evacuation, id_of(vmid->data));
         if (!bring_back(ops, evacuation, vmid->data, q_json_string(record, vmid->data, ""), error)
             || !record_set(ops, vmid->data, NULL, error)) {
             return false;

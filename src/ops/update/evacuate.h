@@ -11,6 +11,7 @@ typedef struct {
     void (*progress)(const char *line, gpointer data);
     bool (*is_cancelled)(gpointer data); /* (nullable): checked between two VMs */
     gpointer data;
+    bool awaits_all_tasks; /* of the node; otherwise only while one of its VMs is locked */
 } Evacuation;
 
 /** evacuate: Returns: true if no VM runs on this node, or if it was cancelled */
@@ -21,3 +22,6 @@ bool evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error);
 
 /** evacuation_is_recorded: whether evacuation_return() on @node has VMs to migrate or start */
 bool evacuation_is_recorded(CfsClient *cfs, const char *node);
+
+/** evacuation_stopped_vms: (transfer full): IDs of the VMs that evacuation_return() would start */
+JsonArray *evacuation_stopped_vms(Ops *ops, GError **error);

@@ -1,8 +1,12 @@
 #include "ops/update/node.h"
+#include <inttypes.h>
 #include <string.h>
-#include <unistd.h>
+#include "ops/update/baseline.h"
+#include "ops/update/command.h"
 #include "ops/update/evacuate.h"
-#include "ops/update/health.h"
+#include "ops/update/replicas.h"
+#include "ops/update/vms.h"
+#include "sys/paths.h"
 #include "ops/update/plan.h"
 #include "ops/update/service.h"
 #include "ops/update/state.h"
@@ -10,7 +14,13 @@
 #include "sys/process.h"
 #include "sys/service.h"
 
-enum { COMMIT_WITHIN_MS = 600000, RETRY_MS = 1000, LOCK_WAIT_MS = 2000 };
+enum {
+    COMMIT_WITHIN_MS = 600000,
+    RETRY_MS = 1000,
+    LOCK_WAIT_MS = 2000,
+    CHECK_MS = 2000,
+    REPORT_MS = 10000, /* at least, between two lines about a wait */
+};
 
 /* A failed download of the package lists is an error, and changed configuration files are kept. */
 #define DEFAULT_COMMAND                                                                            \
@@ -18,13 +28,17 @@ enum { COMMIT_WITHIN_MS = 600000, RETRY_MS = 1000, LOCK_WAIT_MS = 2000 };
     "-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold dist-upgrade"
 
 /* This node's turn. Its entry in the state also has, once they are known:
- *   faults       those that the node had before the update
+ *   faults       the turn has begun; empty unless release 0.3.0 began it
+ *   baseline     of update_baseline_record(), until the node is done
+ *   checked      its health has been compared with that; accepted: the result does not count
+ *   restarted    IDs of the VMs that were shut down
  *   updated      the command has succeeded
  *   reboot-from  the boot that has to end before the update goes on */
 typedef struct {
     Ops *ops;
     char *boot;
     JsonObject *state; /* as last committed */
+    JsonObject *jobs;  /* for update_check_replicas() */
 } Turn;
 
 /* One change of the state. Members that are NULL change nothing. */
@@ -68,7 +82,12 @@ apply(JsonObject *state, gconstpointer data, GError **error)
         json_object_set_string_member(state, "boot", turn->boot);
     }
     if (change->remember != NULL) {
-        json_object_foreach_member(change->remember, copy_member, update_state_current(state));
+        JsonObject *entry = update_state_current(state);
+
+        json_object_foreach_member(change->remember, copy_member, entry);
+        if (q_json_bool(entry, "done", false)) {
+            json_object_remove_member(entry, "baseline");
+        }
     }
     if (change->end != NULL) {
         update_state_end(state, change->end, change->why);
@@ -127,13 +146,126 @@ is_cancelled(gpointer data)
     return state != NULL && (!is_turn_of(state, turn) || q_json_bool(state, "cancel", false));
 }
 
+/* With a connection of its own, because the command may restart cfsd. */
+static bool
+is_forced(gpointer data)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate", NULL);
+    g_autoptr(JsonObject) state = cfs != NULL ? update_state_read(cfs, NULL) : NULL;
+
+    return state != NULL && q_json_bool(state, "force", false);
+}
+
+static const CommandWatch command_watch = { .record_path = Q_RUN_DIR "/rolling-update.command",
+                                            .must_stop = is_forced };
+
 static Evacuation
 evacuation_of(Turn *turn)
 {
     return (Evacuation){ .allow_shutdown = q_json_bool(turn->state, "allow-shutdown", false),
                          .progress = on_progress,
                          .is_cancelled = is_cancelled,
-                         .data = turn };
+                         .data = turn,
+                         .awaits_all_tasks = true };
+}
+
+/* ------------------------------------------------------------------ waiting for health */
+
+/* Errors: Q_ERROR_BUSY: a replica is being copied, so the time limit does not apply now */
+typedef bool (*Check)(Turn *turn, GError **error);
+
+/* Repeats @check until it passes, or until @ends. @extra_s: is added to the time limit */
+static bool
+await(Turn *turn, Check check, int64_t extra_s, bool (*ends)(gpointer turn), GError **error)
+{
+    int64_t limit_s = q_json_int(turn->state, "health-timeout", UPDATE_HEALTH_S) + extra_s;
+    int64_t deadline_ms = q_clock_mono_ms() + limit_s * 1000, report_at_ms = 0;
+    g_autofree char *reported = NULL;
+
+    for (;; g_usleep(CHECK_MS * G_TIME_SPAN_MILLISECOND)) {
+        g_autoptr(GError) why = NULL;
+
+        if (ops_cfs(turn->ops, &why) != NULL && check(turn, &why)) {
+            return true;
+        }
+        int64_t now_ms = q_clock_mono_ms();
+        if (g_error_matches(why, Q_ERROR, Q_ERROR_BUSY)) {
+            deadline_ms = MAX(deadline_ms, now_ms + UPDATE_SETTLE_MS);
+        }
+        if (ends(turn)) {
+            return q_set_error(error, Q_ERROR_BUSY, "cancelled while waiting: %s", why->message);
+        }
+        if (now_ms > deadline_ms) {
+            return q_set_error(error, Q_ERROR_TIMEOUT, "not healthy after %" PRId64 " s: %s",
+                               limit_s, why->message);
+        }
+        g_autofree char *line = g_strconcat("waiting: ", why->message, NULL);
+        if (now_ms >= report_at_ms && g_strcmp0(line, reported) != 0) {
+            if (!commit(turn, (Change){ .line = line }, error)) {
+                return false;
+            }
+            g_free(reported);
+            reported = g_steal_pointer(&line);
+            report_at_ms = now_ms + REPORT_MS;
+        }
+        g_clear_pointer(&turn->ops->cfs, cfs_client_free); /* cfsd may have restarted */
+    }
+}
+
+static bool
+is_accepted(const Turn *turn)
+{
+    return q_json_bool(own_entry(turn), "accepted", false);
+}
+
+/* Before the node is touched. A baseline that a failed update has left is kept, and the command may
+ * then be the repair. */
+static bool
+try_to_begin(Turn *turn, GError **error)
+{
+    g_autoptr(JsonObject) remember = json_object_new();
+
+    if (!json_object_has_member(own_entry(turn), "baseline")) {
+        JsonObject *baseline =
+            update_check_sync(turn->ops, error) ? update_baseline_record(turn->ops, error) : NULL;
+
+        if (baseline == NULL) {
+            return false;
+        }
+        json_object_set_object_member(remember, "baseline", baseline);
+    }
+    json_object_set_object_member(remember, "faults", json_object_new());
+    return commit(turn,
+                  (Change){ .line = "emptying the node", .remember = g_steal_pointer(&remember) },
+                  error);
+}
+
+/* Before its VMs return. */
+static bool
+check_node(Turn *turn, GError **error)
+{
+    return is_accepted(turn)
+           || (update_check_replicas(turn->ops, turn->jobs, error)
+               && update_check_sync(turn->ops, error)
+               && update_baseline_check(turn->ops, own_entry(turn), true, error));
+}
+
+/* Before the next node begins. */
+static bool
+check_cluster(Turn *turn, GError **error)
+{
+    JsonArray *vms = q_json_array(own_entry(turn), "restarted");
+
+    if (is_accepted(turn)) {
+        return true;
+    }
+    for (guint i = 0; vms != NULL && i < json_array_get_length(vms); i++) {
+        if (!update_vm_check_up(turn->ops, (uint32_t)json_array_get_int_element(vms, i), error)) {
+            return false;
+        }
+    }
+    return update_check_sync(turn->ops, error)
+           && update_baseline_check(turn->ops, own_entry(turn), false, error);
 }
 
 /* ------------------------------------------------------------------ the steps */
@@ -150,41 +282,32 @@ empty_node(Turn *turn, GError **error)
            && (is_cancelled(turn) || evacuation_check_quorum(turn->ops, turn->ops->node, error));
 }
 
+/* Returns: true also after a cancellation */
 static bool
-remember_faults(Turn *turn, GError **error)
+begin_turn(Turn *turn, GError **error)
 {
-    if (json_object_has_member(own_entry(turn), "faults")) {
-        return true;
-    }
-    JsonObject *faults = update_health_faults(turn->ops, error);
-    if (faults == NULL) {
-        return false;
-    }
-    JsonObject *remember = json_object_new();
-    json_object_set_object_member(remember, "faults", faults);
-    return commit(turn, (Change){ .line = "emptying the node", .remember = remember }, error);
+    g_autoptr(GError) cause = NULL;
+
+    return json_object_has_member(own_entry(turn), "faults")
+           || (commit(turn, (Change){ .step = UPDATE_STEP_HEALTH }, &cause)
+               && await(turn, try_to_begin, 0, is_cancelled, &cause))
+           || is_cancelled(turn) || q_propagate_error(error, &cause);
 }
 
 static bool
 run_command(Turn *turn, GError **error)
 {
-    static const char *const env[] = { "DEBIAN_FRONTEND=noninteractive",
-                                       "APT_LISTCHANGES_FRONTEND=none", NULL };
     g_autofree char *command = g_strdup(q_json_string(turn->state, "command", DEFAULT_COMMAND));
-    const char *const argv[] = { "/bin/sh", "-c", command, NULL };
-    QRunOptions options = { .env = env, .output_fd = STDOUT_FILENO, .outlives = true };
+    int64_t timeout_s = q_json_int(turn->state, "timeout", UPDATE_COMMAND_S);
+    g_autoptr(GError) cause = NULL;
 
     if (!commit(turn, (Change){ .step = UPDATE_STEP_COMMAND, .line = "running the update command" },
                 error)) {
         return false;
     }
-    int status = q_run(argv, &options, NULL, NULL, error);
-    if (status != 0) {
-        return status > 0
-               && q_set_error(error, Q_ERROR_IO,
-                              "the update command failed with status %d; its output is in the task "
-                              "log of %s",
-                              status, turn->ops->node);
+    if (!update_command_run(&command_watch, command, timeout_s, &cause)) {
+        return q_set_error(error, Q_ERROR_IO, "%s; its output is in the task log of %s",
+                           cause->message, turn->ops->node);
     }
     JsonObject *remember = q_json_with_int("updated", 1);
     if (q_json_bool(turn->state, "reboot", update_needs_reboot())) {
@@ -200,14 +323,72 @@ reboot(Turn *turn, GError **error)
            && q_machine_end(true, error);
 }
 
+/* VMs do not return to a damaged node, so only a forced cancellation ends this wait. */
 static bool
-await_health(Turn *turn, GError **error)
+await_node(Turn *turn, bool is_finished, GError **error)
 {
     Change change = { .step = UPDATE_STEP_HEALTH,
-                      .line = "waiting until the node is healthy and its replicas are current" };
+                      .line = "waiting until the node is healthy and its replicas are current",
+                      .remember = is_finished ? q_json_with_int("checked", 1) : NULL };
 
-    return commit(turn, change, error)
-           && update_health_await(turn->ops, q_json_object(own_entry(turn), "faults"), error);
+    if (!commit(turn, change, error)) {
+        return false;
+    }
+    if (!is_accepted(turn)) {
+        g_usleep(UPDATE_SETTLE_MS * G_TIME_SPAN_MILLISECOND);
+    }
+    return await(turn, check_node, 0, is_forced, error);
+}
+
+/* The evacuation forgets a VM once it has started it. Those of a node that stays in maintenance
+ * stay down, which matters only if another node follows. */
+static bool
+remember_restarts(Turn *turn, GError **error)
+{
+    JsonArray *nodes = q_json_array(turn->state, "nodes");
+    JsonObject *entry = own_entry(turn);
+    bool is_last = entry == json_array_get_object_element(nodes, json_array_get_length(nodes) - 1);
+
+    if (json_object_has_member(entry, "restarted")
+        || (is_last && q_json_bool(entry, "keep-maintenance", false))) {
+        return true;
+    }
+    JsonArray *vms = evacuation_stopped_vms(turn->ops, error);
+    if (vms == NULL) {
+        return false;
+    }
+    JsonObject *remember = json_object_new();
+    json_object_set_array_member(remember, "restarted", vms);
+    return commit(turn, (Change){ .remember = remember }, error);
+}
+
+static bool
+end_cancelled(Turn *turn, GError **error)
+{
+    return commit(turn, (Change){ .step = UPDATE_STEP_WAIT, .end = "cancelled" }, error);
+}
+
+static bool
+finish_turn(Turn *turn, GError **error)
+{
+    JsonArray *vms = q_json_array(own_entry(turn), "restarted");
+    g_autoptr(GError) cause = NULL;
+    int64_t longest_s = 0;
+
+    for (guint i = 0; vms != NULL && i < json_array_get_length(vms); i++) {
+        int64_t boot_s = update_vm_boot_s(turn->ops, (uint32_t)json_array_get_int_element(vms, i));
+
+        longest_s = MAX(longest_s, boot_s);
+    }
+    if (!commit(turn, (Change){ .step = UPDATE_STEP_HEALTH }, &cause)
+        || !await(turn, check_cluster, longest_s, is_cancelled, &cause)) {
+        return is_cancelled(turn) ? end_cancelled(turn, error) : q_propagate_error(error, &cause);
+    }
+    return commit(turn,
+                  (Change){ .step = UPDATE_STEP_WAIT,
+                            .line = "the node is updated",
+                            .remember = q_json_with_int("done", 1) },
+                  error);
 }
 
 static bool
@@ -226,14 +407,16 @@ return_vms(Turn *turn, GError **error)
 /* A step that the previous task did not finish is repeated, except where that would hide a fault.
  */
 static bool
-check_interruption(const Turn *turn, GError **error)
+check_interruption(Turn *turn, GError **error)
 {
     bool is_same_boot = strcmp(q_json_string(turn->state, "boot", ""), turn->boot) == 0;
 
     if (update_step_is(turn->state, UPDATE_STEP_COMMAND)) {
-        return q_set_error(error, Q_ERROR_IO,
-                           "the update command was interrupted: check the packages of %s",
-                           turn->ops->node);
+        on_progress("the task was interrupted: waiting until its command has ended", turn);
+        return update_command_await(&command_watch, error)
+               && q_set_error(error, Q_ERROR_IO,
+                              "the update command was interrupted: check the packages of %s",
+                              turn->ops->node);
     }
     return is_same_boot || update_step_is(turn->state, UPDATE_STEP_WAIT)
            || update_step_is(turn->state, UPDATE_STEP_REBOOT)
@@ -251,7 +434,7 @@ advance(Turn *turn, GError **error)
         return false;
     }
     if (!is_finished && !is_cancelled(turn)) {
-        if (!remember_faults(turn, error) || !empty_node(turn, error)) {
+        if (!begin_turn(turn, error) || (!is_cancelled(turn) && !empty_node(turn, error))) {
             return false;
         }
         if (!is_cancelled(turn)) {
@@ -259,17 +442,12 @@ advance(Turn *turn, GError **error)
         }
     }
     bool is_touched = json_object_has_member(own_entry(turn), "faults");
-    if ((is_updated && !await_health(turn, error)) || (is_touched && !return_vms(turn, error))) {
+    if ((is_updated && !await_node(turn, is_finished, error))
+        || (is_finished && !remember_restarts(turn, error))
+        || (is_touched && !return_vms(turn, error))) {
         return false;
     }
-    if (!is_finished) {
-        return commit(turn, (Change){ .step = UPDATE_STEP_WAIT, .end = "cancelled" }, error);
-    }
-    return commit(turn,
-                  (Change){ .step = UPDATE_STEP_WAIT,
-                            .line = "the node is updated",
-                            .remember = q_json_with_int("done", 1) },
-                  error);
+    return is_finished ? finish_turn(turn, error) : end_cancelled(turn, error);
 }
 
 bool
@@ -278,7 +456,8 @@ update_node_run(Ops *ops, GError **error)
     g_autoptr(QFileLock) lock = update_task_lock(LOCK_WAIT_MS, error);
     CfsClient *cfs = lock != NULL ? ops_cfs(ops, error) : NULL;
     g_autofree char *boot = q_boot_id();
-    Turn turn = { ops, boot, cfs != NULL ? update_state_read(cfs, error) : NULL };
+    g_autoptr(JsonObject) jobs = json_object_new();
+    Turn turn = { ops, boot, cfs != NULL ? update_state_read(cfs, error) : NULL, jobs };
     g_autoptr(GError) failure = NULL;
 
     if (turn.state == NULL) {

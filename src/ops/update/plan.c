@@ -3,6 +3,7 @@
 #include "cfs/conditions.h"
 #include "ops/ha/files.h"
 #include "ops/update/request.h"
+#include "ops/update/vms.h"
 
 typedef struct {
     Ops *ops;
@@ -147,7 +148,7 @@ place_managed(const Planner *planner, JsonObject *vm, GError **error)
                                       "HA would not migrate it live: see ha-manager explain");
         return true;
     }
-    /* HA does not predict what only the running VM shows, such as a lock. */
+    /* HA does not predict what only the running VM shows, such as its CPU. */
     g_autoptr(JsonArray) allowed = allowed_nodes(planner, vm, reasons, error);
     if (allowed != NULL && json_array_get_length(allowed) == 0
         && json_array_get_length(q_json_array(planner->prediction, "moves")) <= 1) {
@@ -156,6 +157,34 @@ place_managed(const Planner *planner, JsonObject *vm, GError **error)
         assign(planner, vm, q_json_string(move, "to", ""));
     }
     return allowed != NULL;
+}
+
+/* A lock may begin or end while the VM is checked, so it is read before and after. */
+static bool
+place(const Planner *planner, JsonObject *vm, GError **error)
+{
+    uint32_t vmid = (uint32_t)q_json_int(vm, "vmid", 0);
+    g_autofree char *lock = update_vm_lock(planner->ops, vmid);
+
+    if (lock == NULL) {
+        if (!(q_json_bool(vm, "ha", false) ? place_managed : place_unmanaged)(planner, vm, error)) {
+            return false;
+        }
+        lock = json_object_has_member(vm, "reason") ? update_vm_lock(planner->ops, vmid) : NULL;
+    }
+    if (lock == NULL) {
+        return true;
+    }
+    g_autofree char *stale =
+        update_vm_is_busy(planner->ops, vmid) ? NULL : update_vm_lock(planner->ops, vmid);
+    g_autofree char *reason =
+        stale != NULL ? g_strdup_printf("it is locked (%s) without a task: see qm unlock", stale)
+                      : NULL;
+
+    json_object_set_string_member(vm, "lock", lock);
+    json_object_remove_member(vm, "reason");
+    q_json_set_optional(vm, "reason", reason);
+    return true;
 }
 
 static gint
@@ -247,8 +276,7 @@ evacuation_plan(Ops *ops, const char *node, GError **error)
         for (guint i = 0; i < json_array_get_length(plan); i++) {
             JsonObject *vm = json_array_get_object_element(plan, i);
 
-            if (q_json_int(vm, "ha", 0) == managed
-                && !(managed ? place_managed : place_unmanaged)(&planner, vm, error)) {
+            if (q_json_int(vm, "ha", 0) == managed && !place(&planner, vm, error)) {
                 q_prefix_error(error, "VM %u: ", (uint32_t)q_json_int(vm, "vmid", 0));
                 return NULL;
             }
@@ -258,23 +286,25 @@ evacuation_plan(Ops *ops, const char *node, GError **error)
 }
 
 bool
-evacuation_check_plan(JsonArray *plan, const char *node, GError **error)
+evacuation_check_plan(JsonArray *plan, const char *node, bool allow_shutdown, GError **error)
 {
     g_autoptr(GString) text = g_string_new(NULL);
 
     for (guint i = 0; i < json_array_get_length(plan); i++) {
         JsonObject *vm = json_array_get_object_element(plan, i);
 
-        if (json_object_has_member(vm, "reason")) {
+        if (json_object_has_member(vm, "reason")
+            && (!allow_shutdown || json_object_has_member(vm, "lock"))) {
             g_string_append_printf(text, "VM %u cannot leave %s (%s). ",
                                    (uint32_t)q_json_int(vm, "vmid", 0), node,
                                    q_json_string(vm, "reason", ""));
         }
     }
     return text->len == 0
-           || q_set_error(error, Q_ERROR_CONFLICT,
-                          "%sRemove the cause, shut the VM down, or use --allow-shutdown 1",
-                          text->str);
+           || q_set_error(error, Q_ERROR_CONFLICT, "%s%s", text->str,
+                          allow_shutdown
+                              ? "A locked VM is not shut down"
+                              : "Remove the cause, shut the VM down, or use --allow-shutdown 1");
 }
 
 bool

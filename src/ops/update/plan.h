@@ -7,12 +7,14 @@
  * evacuation_plan:
  *
  * Returns: (transfer full): an object for each VM that runs on @node, largest first, with "vmid",
- *   "name", "ha" (HA moves it), and either "target" or, if it cannot migrate live, "reason"
+ *   "name", "ha" (HA moves it), and "target" or, if it cannot migrate live, "reason". A locked VM
+ *   has "lock", and neither of the two while a task may hold that lock.
  */
 JsonArray *evacuation_plan(Ops *ops, const char *node, GError **error);
 
-/** evacuation_check_plan: Errors: Q_ERROR_CONFLICT names each VM of @plan that cannot migrate */
-bool evacuation_check_plan(JsonArray *plan, const char *node, GError **error);
+/** evacuation_check_plan: Errors: Q_ERROR_CONFLICT names each VM of @plan that cannot migrate,
+ *  and may not be shut down. A locked VM never may. */
+bool evacuation_check_plan(JsonArray *plan, const char *node, bool allow_shutdown, GError **error);
 
 /** evacuation_check_quorum: Errors: Q_ERROR_CONFLICT if the other nodes need @node for quorum */
 bool evacuation_check_quorum(Ops *ops, const char *node, GError **error);

@@ -24,6 +24,7 @@ typedef struct {
     int64_t changed_ms; /* since when it has been so, with quorum */
     int64_t online_ms;  /* when the current node was last online */
     int64_t started_ms; /* the last task for this state; 0: none */
+    int connected_s;    /* atomic: when this process last connected to cfsd */
 } Service;
 
 bool
@@ -98,6 +99,17 @@ record_stall(JsonObject *state, gconstpointer data, GError **error)
     return true;
 }
 
+/* A turn does not begin before this process has published the node's conditions, which would
+ * otherwise count as caused by the update. */
+static bool
+is_too_early(Service *service, JsonObject *state)
+{
+    int64_t connected_ms = (int64_t)g_atomic_int_get(&service->connected_s) * 1000;
+
+    return !json_object_has_member(update_state_current(state), "faults")
+           && q_clock_mono_ms() - connected_ms < UPDATE_SETTLE_MS;
+}
+
 /* Returns: whether an update may be running */
 static bool
 tick(Service *service)
@@ -129,7 +141,7 @@ tick(Service *service)
     if (why != NULL
         && update_state_change(cfs, record_stall, &(Stall){ service->seen, why }, NULL)) {
         update_notify_failure(update_state_node(state), why);
-    } else if (update_is_due(state, cfs_client_node(cfs), boot)) {
+    } else if (update_is_due(state, cfs_client_node(cfs), boot) && !is_too_early(service, state)) {
         start_task(service);
     }
     return true;
@@ -154,13 +166,16 @@ on_connected(CfsClient *client, gpointer data)
 {
     Service *service = data;
 
+    g_atomic_int_set(&service->connected_s, (int)(q_clock_mono_ms() / 1000));
     g_async_queue_push(service->wakeups, service);
 }
 
 static void
-on_changed(CfsClient *client, JsonObject *message, gpointer service)
+on_changed(CfsClient *client, JsonObject *message, gpointer data)
 {
-    on_connected(client, service);
+    Service *service = data;
+
+    g_async_queue_push(service->wakeups, service);
 }
 
 void

@@ -2,6 +2,9 @@
 #include "base/json.h"
 #include "sys/file.h"
 
+/* Until the doctor sees a change: nodes publish their links and conditions every 10 s. */
+enum { UPDATE_SETTLE_MS = 15000 };
+
 /**
  * update_service_start:
  *

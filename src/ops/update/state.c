@@ -9,8 +9,9 @@
 enum { LINE_MAX_BYTES = 2000 };
 
 #define REMEDY                                                                                     \
-    "Fix the cause, then run 'pvecm rolling-update-resume'. To give up instead, bring the node's " \
-    "VMs back with 'ha-manager crm-command node-maintenance disable %s'."
+    "Fix the cause, then run 'pvecm rolling-update-resume'. To give up instead, run 'pvecm "       \
+    "rolling-update-cancel', and bring the node's VMs back with 'ha-manager crm-command "          \
+    "node-maintenance disable %s'."
 
 static bool
 is_list_of_objects(JsonObject *state, const char *name)
@@ -134,6 +135,7 @@ update_state_end(JsonObject *state, const char *name, const char *why)
     json_object_set_string_member(state, "state", name);
     json_object_set_int_member(state, "endtime", q_clock_wall_s());
     json_object_remove_member(state, "cancel");
+    json_object_remove_member(state, "force");
     if (why != NULL) {
         g_autofree char *text = notify_text_shorten(why, LINE_MAX_BYTES);
 

@@ -1,19 +1,25 @@
 #pragma once
 #include "cfs/client.h"
+#include "monitor/planned_work.h"
 
 /*
  * The state of the current or last rolling update: one JSON object in the cluster filesystem. It
  * stays JSON in memory, so members of a newer version survive a change by an older one.
  *
- *   id, user, starttime, endtime; the options command, reboot and allow-shutdown
+ *   id, user, starttime, endtime; the options command, reboot, allow-shutdown, timeout and
+ *           health-timeout
  *   state   running, done, failed or cancelled; error: why it failed; cancel: requested
+ *   force   the cancellation stops the command, and does not wait for the node's health
  *   nodes   in order: [{node, done, ...}] with what node.c remembers about each
  *   step    of the first node that is not done, the current one: an UPDATE_STEP_ name
  *   boot    the boot in which that node began the step
  *   log     [{n, time, node, text}], the newest UPDATE_LOG_MAX lines
  */
-#define UPDATE_STATE_PATH "priv/rolling-update.json" /* a command may contain a secret */
 enum { UPDATE_LOG_MAX = 300 };
+
+/* Defaults of the options timeout and health-timeout. */
+#define UPDATE_COMMAND_S 7200
+#define UPDATE_HEALTH_S 300
 
 #define UPDATE_STEP_WAIT "wait" /* for the node to begin */
 #define UPDATE_STEP_EMPTY "empty"

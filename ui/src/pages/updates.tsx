@@ -2,7 +2,7 @@ import { attempt, call, session } from '../api/call.ts';
 import { dateTime, later, versionText } from '../core/text.ts';
 import { nodeNames, onlineNodes, status } from '../live/store.ts';
 import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
-import { openForm, type Values } from '../parts/form.tsx';
+import { type Field, openForm, type Values } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
@@ -13,9 +13,10 @@ import { t } from '../words/words.ts';
 interface Update {
     state: 'none' | 'running' | 'done' | 'failed' | 'cancelled';
     cancel?: number;
+    timeout?: number;
     error?: string;
     step?: string;
-    nodes?: { node: string; done?: number }[];
+    nodes?: { node: string; done?: number; checked?: number }[];
     log?: { time: number; node: string; text: string }[];
 }
 /** A row of POST /cluster/rolling-update */
@@ -99,7 +100,9 @@ const Plan = ({ of: plan }: { of: NodePlan[] }) => (
                         <div key={vmid}>
                             {target
                                 ? t('VM {vmid} {name} migrates to {target}', { vmid, name, target })
-                                : t('VM {vmid} {name} is shut down: {reason}', { vmid, name, reason })}
+                                : reason
+                                  ? t('VM {vmid} {name} is shut down: {reason}', { vmid, name, reason })
+                                  : t('VM {vmid} {name} is locked by a task, which is awaited', { vmid, name })}
                         </div>
                     )}
                 </First>
@@ -108,9 +111,11 @@ const Plan = ({ of: plan }: { of: NodePlan[] }) => (
     </ol>
 );
 
+const given = (values: Values) => Object.fromEntries(Object.entries(values).filter(([, value]) => value !== ''));
+
 /** The dry run comes first: the user confirms its plan. */
 async function review(values: Values, started: () => void) {
-    const options = Object.fromEntries(Object.entries(values).filter(([, value]) => value !== ''));
+    const options = given(values);
     const plan = (await call('POST /cluster/rolling-update', { ...options, 'dry-run': true })) as unknown as NodePlan[];
     const problem = plan.find((row) => row.problem)?.problem;
     if (problem) throw new Error(problem);
@@ -124,6 +129,14 @@ async function review(values: Values, started: () => void) {
             ),
     });
 }
+
+const timeoutField = (placeholder: string): Field => ({
+    name: 'timeout',
+    label: t('Time limit of the command (s)'),
+    kind: 'number',
+    min: 1,
+    placeholder,
+});
 
 const openStart = (started: () => void) =>
     openForm({
@@ -155,33 +168,57 @@ const openStart = (started: () => void) =>
                 placeholder: 'apt-get update && apt-get dist-upgrade',
                 when: () => session.value?.username === 'root@pam',
             },
+            timeoutField('7200'),
+            { name: 'health-timeout', label: t('Time to become healthy (s)'), kind: 'number', min: 1, placeholder: '300' },
         ],
         submit: (values) => review(values, started),
     });
 
 function Actions({ update, reload }: { update: Update; reload: () => void }) {
-    const cancel = () =>
+    const cancel = (title: string, text: string, force?: boolean) =>
         confirm({
-            title: t('Cancel the update'),
-            text: t('The current node ends its migration or command, and takes its VMs back.'),
-            action: t('Cancel the update'),
-            run: () => call('POST /cluster/rolling-update/cancel').then(reload),
+            title,
+            text,
+            action: title,
+            run: () => call('POST /cluster/rolling-update/cancel', force ? { force } : {}).then(reload),
         });
+    const finish = () =>
+        cancel(t('Cancel the update'), t('The current node ends its migration or command, and takes its VMs back.'));
+    const stop = () =>
+        cancel(t('Stop now'), t('A running command is killed, which can leave packages half installed.'), true);
+    const giveUp = () => cancel(t('Give up the update'), t('A node in maintenance stays there until you end that.'));
     const resume = () =>
-        confirm({
+        openForm({
             title: t('Resume the update'),
-            text: t('The update continues with the first node that is not updated yet.'),
+            intro: t('The update continues with the first node that is not updated yet.'),
             action: t('Resume the update'),
-            run: () => call('POST /cluster/rolling-update/resume').then(reload),
+            fields: [
+                update.nodes?.find((one) => !one.done)?.checked
+                    ? { name: 'accept', label: t('Go on although the checks of this node fail'), kind: 'check' }
+                    : timeoutField(String(update.timeout ?? '')),
+            ],
+            submit: (values) => call('POST /cluster/rolling-update/resume', given(values)).then(reload),
         });
     if (update.state === 'running')
         return (
-            <Button writes off={update.cancel ? t('The update is being cancelled') : undefined} onClick={cancel}>
-                {t('Cancel the update')}
-            </Button>
+            <>
+                <Button writes off={update.cancel ? t('The update is being cancelled') : undefined} onClick={finish}>
+                    {t('Cancel the update')}
+                </Button>
+                {(update.step === 'command' || update.step === 'health') && (
+                    <Button writes onClick={stop}>
+                        {t('Stop now')}
+                    </Button>
+                )}
+            </>
         );
     return (
         <>
+            {update.state === 'failed' && (
+                <Button writes onClick={giveUp}>
+                    {t('Give up the update')}
+                </Button>
+            )}
             {update.nodes?.some((one) => !one.done) && (
                 <Button writes onClick={resume}>
                     {t('Resume the update')}

@@ -40,6 +40,16 @@ export const deUpdates: Record<string, string> = {
     'The update continues with the first node that is not updated yet.':
         'Das Update geht mit dem ersten Knoten weiter, der noch nicht aktualisiert ist.',
     'The update is being cancelled': 'Das Update wird abgebrochen',
+    'VM {vmid} {name} is locked by a task, which is awaited':
+        'VM {vmid} {name} ist durch eine Aufgabe gesperrt, auf die gewartet wird',
+    'Time limit of the command (s)': 'Zeitlimit des Befehls (s)',
+    'Time to become healthy (s)': 'Wartezeit auf fehlerfreien Zustand (s)',
+    'Stop now': 'Sofort stoppen',
+    'A running command is killed, which can leave packages half installed.':
+        'Ein laufender Befehl wird abgebrochen. Pakete können dann halb installiert sein.',
+    'Give up the update': 'Update aufgeben',
+    'A node in maintenance stays there until you end that.': 'Ein Knoten bleibt in Wartung, bis Sie diese beenden.',
+    'Go on although the checks of this node fail': 'Fortfahren, obwohl die Prüfungen dieses Knotens fehlschlagen',
     'Empty the node': 'Knoten leeren',
     'Bring the VMs back': 'VMs zurückholen',
 };

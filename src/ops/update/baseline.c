@@ -1,0 +1,186 @@
+#include "ops/update/baseline.h"
+#include <string.h>
+#include "guest/file.h"
+#include "guest/resources.h"
+#include "ops/update/findings.h"
+#include "ops/update/request.h"
+#include "storage/state.h"
+
+static JsonArray *
+read_findings(Ops *ops, GError **error)
+{
+    g_autoptr(JsonNode) result = ops_check_quorum(ops, error)
+                                     ? update_get(ops, ops->node, NULL, error, "/cluster/doctor")
+                                     : NULL;
+
+    return result != NULL ? json_array_ref(q_json_array(json_node_get_object(result), "findings"))
+                          : NULL;
+}
+
+/* ------------------------------------------------------------------ VMs that can run here */
+
+/* The doctor reports a VM only when no node is left for it, and one update takes away one node.
+ * @states: (nullable): of the storages of @node. Returns: (transfer full) (nullable) */
+static char *
+find_obstacle(const GuestFile *file, const GuestNode *node, JsonObject *states)
+{
+    g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, file->vmid);
+    g_autoptr(GPtrArray) storages = guest_needs_storages(needs, false);
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_host(needs, node, false);
+
+    for (guint i = 0; i < storages->len; i++) {
+        const char *id = storages->pdata[i];
+
+        if (states == NULL || !json_object_has_member(states, id)
+            || !storage_state_check(states, node->name, id, NULL)) {
+            return g_strdup_printf("storage '%s' is not active", id);
+        }
+    }
+    return guest_obstacles_text(obstacles, true);
+}
+
+static bool
+add_obstacles(CfsClient *cfs, const char *home, const GuestNode *node, GHashTable *obstacles,
+              GError **error)
+{
+    g_autoptr(GArray) vmids = guest_list(cfs, home, error);
+    g_autoptr(JsonObject) states = storage_states_read(cfs, node->name);
+
+    for (guint i = 0; vmids != NULL && i < vmids->len; i++) {
+        g_autoptr(GError) cause = NULL;
+        g_autoptr(GuestFile) file =
+            guest_file_read(cfs, home, g_array_index(vmids, uint32_t, i), &cause);
+
+        if (file != NULL) {
+            g_hash_table_insert(obstacles, GUINT_TO_POINTER(file->vmid),
+                                find_obstacle(file, node, states));
+        } else if (!g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+            return q_propagate_error(error, &cause);
+        }
+    }
+    return vmids != NULL;
+}
+
+/* Returns: (transfer full): for each VM ID, why the VM cannot run on this node, or NULL */
+static GHashTable *
+read_obstacles(Ops *ops, GError **error)
+{
+    g_autoptr(StorageSet) set = storage_set_read(ops->cfs, error);
+
+    if (set == NULL) {
+        return NULL;
+    }
+    g_autoptr(GPtrArray) nodes = guest_nodes_read(ops->cfs, set, NULL);
+    g_autoptr(GHashTable) obstacles = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    const GuestNode *own = NULL;
+
+    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+        const GuestNode *node = nodes->pdata[i];
+
+        own = strcmp(node->name, ops->node) == 0 ? node : own;
+    }
+    if (own == NULL || own->facts.cpus == 0) {
+        q_set_error(error, Q_ERROR_CONFLICT, "quorate-schedd of %s has not reported its devices",
+                    ops->node);
+        return NULL;
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        const GuestNode *home = nodes->pdata[i];
+
+        if (!add_obstacles(ops->cfs, home->name, own, obstacles, error)) {
+            return NULL;
+        }
+    }
+    return g_steal_pointer(&obstacles);
+}
+
+static void
+add_if_fit(gpointer vmid, gpointer obstacle, gpointer vms)
+{
+    if (obstacle == NULL) {
+        json_array_add_int_element(vms, GPOINTER_TO_UINT(vmid));
+    }
+}
+
+static bool
+check_vms(Ops *ops, JsonArray *vms, GError **error)
+{
+    g_autoptr(GHashTable) obstacles = read_obstacles(ops, error);
+
+    for (guint i = 0; obstacles != NULL && vms != NULL && i < json_array_get_length(vms); i++) {
+        guint vmid = (guint)json_array_get_int_element(vms, i);
+        const char *why = g_hash_table_lookup(obstacles, GUINT_TO_POINTER(vmid));
+
+        if (why != NULL) {
+            return q_set_error(error, Q_ERROR_CONFLICT, "VM %u can no longer run on %s: %s", vmid,
+                               ops->node, why);
+        }
+    }
+    return obstacles != NULL;
+}
+
+/* ------------------------------------------------------------------ the baseline */
+
+JsonObject *
+update_baseline_record(Ops *ops, GError **error)
+{
+    g_autoptr(JsonArray) findings = read_findings(ops, error);
+    g_autoptr(GHashTable) obstacles = findings != NULL ? read_obstacles(ops, error) : NULL;
+
+    if (obstacles == NULL) {
+        return NULL;
+    }
+    JsonObject *baseline = json_object_new();
+    JsonArray *vms = json_array_new();
+
+    g_hash_table_foreach(obstacles, add_if_fit, vms);
+    json_object_set_object_member(baseline, "findings", update_findings_count(findings));
+    json_object_set_array_member(baseline, "vms", vms);
+    return baseline;
+}
+
+/* Release 0.3.0 has begun this turn, and has recorded only the node's @faults, as "CHECK/SUBJECT".
+ * Returns: (transfer full): the counts of @findings without the node's other faults */
+static JsonObject *
+count_tolerated(JsonArray *findings, JsonObject *faults, const char *node)
+{
+    g_autoptr(GList) keys = faults != NULL ? json_object_get_members(faults) : NULL;
+    g_autoptr(JsonArray) tolerated = json_array_new();
+
+    for (guint i = 0; i < json_array_get_length(findings); i++) {
+        JsonObject *finding = json_array_get_object_element(findings, i);
+        g_autofree char *prefix = g_strconcat(q_json_string(finding, "check", ""), "/", NULL);
+        bool is_new = strcmp(q_json_string(finding, "node", ""), node) == 0
+                      && (strcmp(q_json_string(finding, "severity", ""), "fault") == 0
+                          || q_is_word_of("service/ no-kvm/", prefix));
+
+        for (const GList *key = keys; key != NULL; key = key->next) {
+            is_new = is_new && !g_str_has_prefix(key->data, prefix);
+        }
+        if (!is_new) {
+            json_array_add_object_element(tolerated, json_object_ref(finding));
+        }
+    }
+    return update_findings_count(tolerated);
+}
+
+bool
+update_baseline_check(Ops *ops, JsonObject *entry, bool in_maintenance, GError **error)
+{
+    JsonObject *baseline = q_json_object(entry, "baseline");
+    JsonObject *counts = baseline != NULL ? q_json_object(baseline, "findings") : NULL;
+    g_autoptr(JsonArray) findings = read_findings(ops, error);
+
+    if (findings == NULL) {
+        return false;
+    }
+    g_autoptr(JsonObject) before =
+        counts != NULL ? json_object_ref(counts)
+                       : count_tolerated(findings, q_json_object(entry, "faults"), ops->node);
+    g_autofree char *found = update_findings_new(findings, before, in_maintenance);
+
+    if (found != NULL) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "new findings of pvecm doctor: %s", found);
+    }
+    return baseline == NULL || check_vms(ops, q_json_array(baseline, "vms"), error);
+}

@@ -1,0 +1,18 @@
+#pragma once
+#include "ops/ops.h"
+
+/* Whether this node's update has made the cluster worse, by the judgement of `pvecm doctor` and of
+ * the checks that HA places VMs with. */
+
+/** update_baseline_record: (transfer full): {findings: update_findings_count(), vms: the IDs of the
+ *  cluster's VMs for which this node has the storages, bridges and devices} */
+JsonObject *update_baseline_record(Ops *ops, GError **error);
+
+/**
+ * update_baseline_check:
+ * @entry: of this node in the update's state, with its "baseline"
+ * @in_maintenance: as for update_findings_new()
+ *
+ * Errors: what has become worse, or why that is not known
+ */
+bool update_baseline_check(Ops *ops, JsonObject *entry, bool in_maintenance, GError **error);

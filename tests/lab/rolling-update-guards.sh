@@ -1,0 +1,97 @@
+#!/bin/bash
+# What holds a rolling update back: a command that does not end, a damaged node, a backup, a synchronous job that is not
+# in sync, and a restarted VM that is not up. Usage: rolling-update-guards.sh BUILD [CASE...]
+# shellcheck disable=SC2016 # the host's shell expands these
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+cases=${*:2}
+lab_up 3 --profile steady
+
+run() { on node1 pvecm "$@" 2>&1 || true; }
+update() { run rolling-update --reboot 0 "$@"; }
+start() { on node1 pvesh create /cluster/rolling-update --reboot 0 "$@" > /dev/null; }
+shows() { soon 180 "$1" "$2" run rolling-update-status; }
+command_runs() { on node2 pgrep -fx 'sleep 999' > /dev/null; }
+task() { on node2 pvesh get /nodes/node2/tasks --source active --typefilter rollingupdate --output-format json | jq -r ".[0].$1"; }
+give_up() { run rolling-update-cancel > /dev/null; on node1 ha-manager crm-command node-maintenance disable node2; }
+is_content() { [[ $(run doctor) != *@(rolling update|in maintenance)* ]]; }
+
+for node in $(lab_nodes); do on "$node" ip link add vmbr1 up type bridge; done
+guest_create_idle node2 100 --virtio0 shared:0.03125,format=raw --net0 virtio,bridge=vmbr1 > /dev/null &&
+    on node2 ha-manager add vm:100 && within 90 ha_has_started node2 100
+ok "an HA VM runs" || exit
+
+case_command() {
+    is "$(update --nodes node2 --timeout 2 --command '/bin/echo out$((1)); printf err$((2)) >&2; sleep 999')" \
+        "*exceeded its time limit of 2 s*" "a command has a time limit"
+    ! command_runs; ok "and is gone afterwards"
+    soon 30 "*out1*err2"$'\n'"TASK ERROR*" "its output is in the task's log" on node2 sh -c 'cat /var/log/pve/tasks/*/*rollingupdate*'
+    is "$(run doctor)" "*rolling update has failed on node 'node2'*Node 'node2' is in maintenance*" "the doctor reports what is left"
+    is "$(run rolling-update-resume --accept 1)" "*nothing to accept*" "a failed command cannot be accepted"
+
+    on node1 pvesh create /cluster/rolling-update/resume --timeout 900 > /dev/null && within 60 command_runs &&
+        on node2 pvesh delete "/nodes/node2/tasks/$(task upid)"
+    shows "*command was stopped*State: failed*" "stopping the task stops the command"
+    ! command_runs; ok "with its processes"
+
+    on node1 pvesh create /cluster/rolling-update/resume > /dev/null && within 60 command_runs && on node2 kill -9 "$(task pid)"
+    shows "*waiting until its command has ended*State: running*" "the command of a killed task is still supervised"
+    is "$(run rolling-update-resume)" "*a rolling update is running*" "and is not started again"
+    is "$(run rolling-update-cancel --force 1)" "*command was stopped*" "a forced cancellation stops it"
+    ! command_runs; ok "with its processes"
+    give_up && within 60 is_content && within 90 ha_has_started node2 100; ok "giving up ends both findings"
+}
+
+case_damage() {
+    is "$(update --nodes node2,node3 --health-timeout 10 --command 'ip link del vmbr1; ip link set eth1 down')" \
+        "*node2: the update has stopped*link 1 of node 'node2'*" "a lost link stops the update"
+    on node3 ip link show vmbr1 > /dev/null && guest_runs_on 100 node1 node3; ok "the next node is untouched, and the VM stays away"
+    on node2 ip link set eth1 up
+    soon 120 "" "the link returns" on node2 sh -c 'pvecm doctor | grep -v "rolling update" | grep -i "link 1" || true'
+    is "$(update --nodes node2,node3 --health-timeout 1 --command true)" "*stopped*VM 100 can no longer run on node2*vmbr1*" \
+        "the lost bridge stops a new update too"
+    on node2 ip link add vmbr1 up type bridge && give_up && within 90 ha_has_started node2 100; ok "the node is repaired"
+}
+
+case_backup() {
+    on node2 qemu-io -f raw -c 'write -P 7 0 30M' /mnt/shared/images/100/vm-100-disk-0.raw > /dev/null
+    on node2 vzdump 100 --dumpdir /var/lib/vz --bwlimit 1000 > /dev/null 2>&1 &
+    local backup=$! log
+    soon 60 "*VM 100 (guest100, HA): wait for its task (backup)*" "the dry run shows a backup" update --nodes node2 --dry-run 1
+    log=$(update --nodes node2 --allow-shutdown 1 --command true)
+    is "$log" "*waiting for task UPID:node2:*vzdump*HA migrates VM 100*the update is done*" "the update waits for it"
+    isnt "$log" "*shutting down*" "and shuts nothing down"
+    wait $backup; ok "the backup succeeds"
+}
+
+case_sync() {
+    guest_create_idle node3 101 --virtio0 local:0.01 > /dev/null && on node3 qm start 101 > /dev/null &&
+        unit node3 stop quorate-schedd && on node3 pvesr create-local-job 101-0 node1 --sync 1
+    is "$(update --nodes node1 --health-timeout 1 --command true)" "*stopped*job 101-0 is not in sync*" "a job that is not in sync stops the update"
+    unit node3 start quorate-schedd
+    is "$(update --nodes node3 --health-timeout 90 --command true)" "*migrating VM 101*the update is done*" "it goes on once the job is in sync"
+    on node3 pvesh get /nodes/node3/replication --output-format json | holds '.[0]["in-sync"] == 1'; ok "and leaves it so"
+}
+
+case_restart() {
+    guest_create_idle node2 102 --agent 1 --startup up=15,down=1 > /dev/null && on node2 ha-manager add vm:102 --probe agent,grace=900 &&
+        on node2 ha-manager rules add node-affinity pinned --resources vm:102 --nodes node2 --strict 1 && within 90 ha_has_started node2 102 &&
+        start --nodes node2 --allow-shutdown 1 --command true
+    shows "*starting VM 102*startup delay of VM 102*probe of VM 102 has not succeeded*State: running*" "the update waits for a restarted VM"
+    is "$(run rolling-update-cancel)" "*the update is cancelled*" "that wait can be cancelled"
+    on node1 pvesh create /cluster/rolling-update/resume > /dev/null
+    shows "*is resumed*probe of VM 102 has not succeeded*State: running*" "and continues when the update does"
+    on node2 ha-manager set vm:102 --probe tcp,address=127.0.0.1,port=8006
+    shows "*State: done*" "a successful probe ends it"
+}
+
+case_accept() {
+    start --nodes node1 --health-timeout 1 --command 'until test -e /run/go; do sleep 0.2; done'
+    shows "*at step command*" "a command runs" && unit node1 stop quorate-netd && on node1 touch /run/go
+    shows "*quorate-netd is not running*State: failed*" "a stopped service stops the update"
+    is "$(run rolling-update-resume --accept 1)" "*the update is done*" "a finding can be accepted"
+    unit node1 start quorate-netd
+}
+
+for name in ${cases:-command backup sync restart accept damage}; do "case_$name"; done
+same "$(lab history --overlaps)" "" "no VM ran twice"
