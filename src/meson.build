@@ -6,7 +6,8 @@ folders = [
   'needs', 'sim',
   'sys',
   'lab',
-  'netdev', 'cluster', 'witness', 'cfs', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'guest', 'firewall/daemon', 'replication', 'backup', 'stats', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
+  'history/core', 'history/store',
+  'netdev', 'cluster', 'witness', 'cfs', 'history', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'guest', 'firewall/daemon', 'replication', 'backup', 'stats', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

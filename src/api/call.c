@@ -7,6 +7,7 @@
 #include "api/compat.h"
 #include "api/permission.h"
 #include "api/protection.h"
+#include "cfs/author.h"
 #include "cfs/conditions.h"
 #include "ops/ha/tasks.h"
 #include "sys/log.h"
@@ -610,9 +611,23 @@ run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     return answer;
 }
 
+static CfsAuthor *
+begin_author(const ApiCall *call)
+{
+    if (call->method->path == NULL) {
+        return cfs_author_begin(call->user, call->method->name, NULL);
+    }
+    g_autoptr(JsonObject) rest = json_object_new();
+    g_autofree char *escaped = filled_path(call, NULL, rest);
+    g_autofree char *path = g_uri_unescape_string(escaped, NULL);
+    g_autofree char *command = g_strjoin(" ", api_verb_name(call->method->verb), path, NULL);
+    return cfs_author_begin(call->user, command, NULL);
+}
+
 static JsonNode *
 run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
 {
+    g_autoptr(CfsAuthor) author = begin_author(call);
     CfsClient *cfs = call->method->evacuates ? ops_cfs(api_ops(call), NULL) : NULL;
     bool relayed = cfs != NULL && cfs_client_set_relay(cfs, true);
     JsonNode *answer = run_checked(call, raw, extra, error);
@@ -702,6 +717,7 @@ api_task_run(const TaskWork *work, int *warnings, GError **error)
                      .client = work->client,
                      .is_task = true,
                      .priv = &priv };
+    g_autoptr(CfsAuthor) author = cfs_author_begin(session.user, work->upid->type, work->text);
     g_autoptr(JsonNode) answer = NULL;
 
     init_ops(&call);

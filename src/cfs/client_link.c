@@ -3,6 +3,7 @@
 #include <glib-unix.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include "cfs/author.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/loop.h"
@@ -94,6 +95,9 @@ cfs_link_request(CfsClient *client, const char *op, JsonObject *arguments, CfsRe
 
     json_object_set_int_member(message, "id", id);
     json_object_set_string_member(message, "op", op);
+    if (strcmp(op, "update") == 0) {
+        cfs_author_add(message);
+    }
     if (client->relay) {
         json_object_set_boolean_member(message, "relay", true);
     }

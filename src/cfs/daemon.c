@@ -6,6 +6,7 @@
 #include "base/node_condition.h"
 #include "cfs/change_counter.h"
 #include "cfs/disk_watch.h"
+#include "cfs/history.h"
 #include "cfs/vitals.h"
 #include "cfs/mount.h"
 #include "cfs/propagate.h"
@@ -51,6 +52,7 @@ on_visible(const ReplicaEffect *effect, gpointer data)
 
     cfs_change_counter_tree(daemon->counter);
     cfs_virtual_visible(daemon->virtual, effect);
+    cfs_history_follow(daemon->history, effect);
     cfs_mount_visible(daemon->mount, effect);
     cfs_watches_visible(daemon->watches, effect);
     if (daemon->propagate != NULL) {
@@ -75,6 +77,7 @@ on_quorum(gpointer data)
         cfs_status_follow(daemon->status, daemon->clustered && daemon->corosync);
     }
     cfs_virtual_members(daemon->virtual);
+    cfs_history_follow(daemon->history, NULL);
     cfs_mount_quorum(daemon->mount);
     if (daemon->propagate != NULL) {
         cfs_propagate_look(daemon->propagate);
@@ -232,6 +235,7 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     g_autofree char *version = g_strdup_printf("%s %s", q_version(), q_commit());
     cfs_status_set_own(daemon->status, Q_VERSION_STATUS_KEY, version, NULL); /* within the limits */
     daemon->relay = cfs_relay_new(daemon->host, daemon->status);
+    daemon->history = cfs_history_new(daemon, setup->host.folder);
     CfsHostEvents events = { .visible = on_visible,
                              .quorum = on_quorum,
                              .link_conditions = on_link_conditions,
@@ -246,6 +250,7 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
         daemon->vitals = cfs_vitals_new(daemon->host, daemon->status, daemon->disk_watch);
     }
     wait_until_writable(daemon);
+    cfs_history_follow(daemon->history, NULL);
     if (!open_socket(daemon, setup->socket, error)) {
         return NULL;
     }
@@ -278,6 +283,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     /* Whoever still waits is answered while there is somebody to carry the answer. */
     cfs_host_free(daemon->host);
     cfs_mount_free(daemon->mount);
+    g_clear_pointer(&daemon->history, cfs_history_free);
     cfs_server_free(daemon->server);
     cfs_virtual_free(daemon->virtual);
     cfs_status_free(daemon->status);

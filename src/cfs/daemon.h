@@ -19,6 +19,7 @@ typedef struct {
     CfsWatches *watches;
     CfsServer *server;
     CfsRelay *relay;
+    struct CfsHistory *history;
     CfsChangeCounter *counter; /* (nullable) */
     CfsMount *mount;           /* NULL without one (tests) */
     CfsPropagate *propagate;   /* NULL without one (tests, -l) */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "cfs/guard.h"
+#include "cfs/history.h"
 #include "sys/log.h"
 
 /* Changes of names, and how a request waits for the core. */
@@ -69,7 +70,8 @@ mount_call(fuse_req_t req, Update *update, MountDone done, char *path, fuse_ino_
         call->fi = *fi;
     }
     call->answered = &answered;
-    cfs_host_update(call->mount->daemon->host, update, on_outcome, call, &number);
+    cfs_history_update(call->mount->daemon->history, (CfsWriter){ .pid = fuse_req_ctx(req)->pid },
+                       update, on_outcome, call, &number);
     if (!answered) {
         call->answered = NULL;
         mount_interruptible(req, number);

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cfs/guard.h"
+#include "cfs/history.h"
 
 /*
  * Making a file. The kernel holds the folder's lock until CREATE is answered. Were it answered only
@@ -300,7 +301,8 @@ create_behind(fuse_req_t req, Update *update, char *path, const struct fuse_file
 
     newborn->pending = true;
     newborn->path = path;
-    cfs_host_update(mount->daemon->host, update, on_made, newborn, &newborn->number);
+    cfs_history_update(mount->daemon->history, (CfsWriter){ .pid = newborn->pid }, update, on_made,
+                       newborn, &newborn->number);
     if (!newborn->pending) {
         reply_made(req, newborn->path, &newborn->fi, newborn->errnum);
         newborn_free(newborn);

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include "cfs/guard.h"
+#include "cfs/history.h"
 #include "cfs/secret.h"
 #include "cfs/writing.h"
 
@@ -355,7 +356,8 @@ start_flight(Writing *writing, Update *update, fuse_req_t req, size_t written)
     g_queue_push_tail(&writing->flights, flight);
     hand_over(writing, flight->serial);
     wait_for_flights(writing, req, written);
-    cfs_host_update(writing->mount->daemon->host, update, on_flushed, flight, NULL);
+    CfsWriter writer = { .pid = writing->pids[0], .continues = flight->serial > 1 };
+    cfs_history_update(writing->mount->daemon->history, writer, update, on_flushed, flight, NULL);
 }
 
 /* Shells close a copy of their descriptor before anything is written to the other. An empty

@@ -1,6 +1,7 @@
 #include "cfs/daemon.h"
 #include <string.h>
 #include "base/text_lines.h"
+#include "cfs/history.h"
 #include "cfs/ops_priv.h"
 #include "cfs/secret.h"
 #include "cfs/update_json.h"
@@ -259,7 +260,8 @@ op_update(CfsRequest *request, gpointer data)
     if (is_relayed(request, daemon)) {
         cfs_relay_update(daemon->relay, update, on_update, request);
     } else {
-        cfs_host_update(daemon->host, update, on_update, request, NULL);
+        cfs_history_update(daemon->history, (CfsWriter){ request }, update, on_update, request,
+                           NULL);
     }
 }
 
@@ -653,6 +655,7 @@ const CfsOp cfs_ops[] = {
     { "log",           CFS_OP_ROOT, op_log },
     { "log.get",       CFS_OP_ALL,  op_log_get },
     { "token.check",   CFS_OP_ALL,  op_token_check },
+    { "history.flush", CFS_OP_ROOT, cfs_op_history_flush },
     { "watch",         CFS_OP_ALL,  op_watch },
     { NULL,            CFS_OP_ROOT, NULL },
 };

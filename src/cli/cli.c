@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/helper.h"
+#include "cfs/author.h"
 #include "cli/command.h"
 #include "cli/commands.h"
 #include "cli/complete.h"
@@ -98,6 +99,8 @@ call_method(const CliCommand *command, const CliOptions *options, GError **error
         || (command->prepare != NULL && !command->prepare(options->raw, error))) {
         return NULL;
     }
+    g_autofree char *name = g_strjoin(" ", g_get_prgname(), command->name, NULL);
+    g_autoptr(CfsAuthor) author = cfs_author_begin(cli_session()->user, name, NULL);
     return cli_call(cli_session(), command->method, options->raw, error);
 }
 
