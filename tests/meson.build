@@ -14,6 +14,7 @@ test_build = {
 if_allowed = find_program('needs')
 
 unit_folders = [
+  'history',
   'witness', 'witness/core',
   'backup/core', 'backup', 'validate',
   'base', 'sys', 'cfs/core', 'cfs', 'ha/core', 'ha', 'sim', 'guest', 'replication/core', 'replication', 'network/core', 'firewall', 'view', 'monitor', 'stats', 'storage', 'cluster',

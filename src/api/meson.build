@@ -1,5 +1,6 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
 api_deps = [ops_dep, network_core_dep, monitor_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
+api_deps += history_dep
 api_deps += [firewall_dep, netd_client_dep]
 api_deps += import_dep
 api = static_library('api',
@@ -28,6 +29,8 @@ api = static_library('api',
   'qemu/power.c', 'qemu/shell.c', 'qemu/snapshot.c', 'qemu/status.c',
   'replication/copies.c', 'replication/diverged.c', 'replication/node.c', 'replication/replication.c',
   'replication/cautions.c', 'replication/removal.c', 'replication/run.c', 'replication/verify.c',
+  'revisions/check.c', 'revisions/check_vm.c', 'revisions/commit.c', 'revisions/methods.c', 'revisions/revert.c',
+  'revisions/rights.c', 'revisions/select.c',
   'sdn/cluster.c', 'sdn/common.c', 'sdn/ipam.c', 'sdn/node.c', 'sdn/object_rows.c', 'sdn/objects.c',
   'storage/backups.c', 'storage/config.c', 'storage/content.c', 'storage/files.c', 'storage/scan.c',
   'storage/secrets.c', 'storage/transfer.c', 'storage/types.c', 'storage/upload.c',

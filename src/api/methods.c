@@ -28,6 +28,7 @@
 #include "api/qemu/appliance.h"
 #include "api/qemu/methods.h"
 #include "api/replication/methods.h"
+#include "api/revisions/methods.h"
 #include "api/rrddata.h"
 #include "api/sdn/methods.h"
 #include "api/storage/methods.h"
@@ -88,6 +89,7 @@ static const ApiMethod *const *const tables[] = {
     api_sdn_node_methods,
     api_storage_methods,
     api_replication_methods,
+    api_revisions_methods,
     api_rrddata_methods,
     api_stream_network_methods,
     api_openapi_methods,

@@ -14,6 +14,7 @@ static const struct {
     { VM "/move_disk",                    "target-vmid" },
     { VM "/snapshot/{snapname}/rollback", "vmid" },
     { "/cluster/replication/{id}",        "id" },
+    { "/cluster/revisions",               NULL },
     { "/storage/{storage}",               NULL },
     { "/nodes/{node}/network",            NULL },
 };

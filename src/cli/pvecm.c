@@ -4,6 +4,8 @@
 #include "api/cluster/cpu.h"
 #include "api/cluster/metrics.h"
 #include "api/cluster/rolling_update.h"
+#include "api/revisions/methods.h"
+#include "cli/revisions.h"
 #include "cli/rolling_update.h"
 
 enum { EXIT_NOT_QUORATE = 2 };
@@ -90,6 +92,9 @@ static const CliCommand commands[] = {
     { "delnode", &api_cluster_config_delete_node, CLI_WORDS("node") },
     { "status", &api_pvecm_status, .show = show_status },
     { "doctor", &api_cluster_doctor, .show = show_findings, .exit_status = has_faults },
+    { "history", &api_revisions_list, CLI_WORDS("path"), .show = cli_show_history },
+    { "diff", &api_revisions_diff, CLI_WORDS("revision", "path"), .show = cli_show_diff },
+    { "revert", &api_revisions_revert, CLI_WORDS("revision", "path"), .show = cli_show_revert, .prepare = cli_prepare_revert },
     { "nodes", &api_pvecm_nodes, .show = show_text },
     { "cpu", &api_cluster_cpu_baseline, .show = show_cpu },
     { "expected", &api_pvecm_expected, CLI_WORDS("expected") },

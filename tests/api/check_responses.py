@@ -46,7 +46,7 @@ QUERIES = {
 # Where a list names its objects otherwise than the path does.
 ID_KEYS = ["id", "name", "volid", "userid", "group", "subnet", "service"]
 # Well-formed names of objects that do not exist.
-MISSING = {"vmid": "4242", "sid": "vm:4242", "userid": "nobody@pve", "pos": "99", "cidr": "192.0.2.99",
+MISSING = {"vmid": "4242", "sid": "vm:4242", "userid": "nobody@pve", "pos": "99", "revision": "999999", "cidr": "192.0.2.99",
            "volume": "local:iso/nothing.iso", "upid": "UPID:node1:00000001:00000001:00000001:x::root@pam:"}
 
 

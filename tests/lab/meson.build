@@ -28,6 +28,7 @@ endforeach
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
+  'config-history', 'config-history-faults',
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',

@@ -1,0 +1,127 @@
+/* The checks of the API that concern the configuration as a whole. */
+#include "api/revisions/revisions_priv.h"
+#include <string.h>
+#include "api/firewall/firewall_priv.h"
+#include "api/replication/removal.h"
+#include "firewall/budget.h"
+#include "storage/core/storage_cfg.h"
+
+/* ------------------------------------------------------------------ firewall */
+
+static void
+set_firewall_text(FwInputs *inputs, const HistoryWrite *write)
+{
+    g_autofree char *text = write->result != NULL ? history_text(write->result) : NULL;
+
+    fw_inputs_set_text(inputs, write->path, text);
+    fw_inputs_set_held(inputs, write->path, NULL);
+    fw_inputs_set_good(inputs, write->path, NULL);
+}
+
+static bool
+check_budget(const Revert *revert, const HistoryWrite *write, GError **error)
+{
+    FirewallArgs args = { .vmid = history_vmid(write->key) };
+    g_autoptr(FirewallFile) file = firewall_open(revert->call, &args, error);
+
+    if (file == NULL) {
+        return false;
+    }
+    set_firewall_text(file->inputs, write);
+    const FwFile *parsed = fw_source_text(fw_inputs_source(file->inputs, write->path));
+    FwScope after = fw_scope(file->inputs, parsed, args.vmid != 0 ? file->cluster : parsed);
+    return fw_budget_check_file(file->inputs, file->cfs, write->path, &file->scope, &after, error);
+}
+
+static bool
+check_firewall(const Revert *revert, GError **error)
+{
+    g_autoptr(GPtrArray) of_hosts = g_ptr_array_new();
+
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        HistoryWrite *write = revert->plan->writes->pdata[i];
+        FwFileKind kind;
+
+        if (!fw_path_parse(write->path, &kind, NULL)) {
+            continue;
+        }
+        g_autofree char *vm_key = history_vm_key(history_vmid(write->key));
+        const HistoryWrite *vm = history_plan_find(revert->plan, vm_key);
+        bool has_budget = kind == FW_FILE_CLUSTER
+                          || (kind == FW_FILE_GUEST && (vm == NULL || vm->current != NULL));
+        if (has_budget && write->result != NULL && !write->restores
+            && !check_budget(revert, write, error)) {
+            return false;
+        }
+        if (kind == FW_FILE_CLUSTER || kind == FW_FILE_HOST) {
+            g_ptr_array_add(of_hosts, write);
+        }
+    }
+    if (of_hosts->len == 0 || revert->args->confirm) {
+        return true;
+    }
+    FirewallArgs args = { 0 };
+    g_autoptr(FirewallFile) file = firewall_open(revert->call, &args, error);
+    g_autoptr(FirewallLockout) lockout = file != NULL ? firewall_lockout_new(file, error) : NULL;
+    for (guint i = 0; lockout != NULL && i < of_hosts->len; i++) {
+        set_firewall_text(file->inputs, of_hosts->pdata[i]);
+    }
+    return lockout != NULL && firewall_lockout_check(lockout, error);
+}
+
+/* ------------------------------------------------------------------ storages and SDN */
+
+static bool
+has_storage(const StorageConfig *config, const char *node, const char *volid)
+{
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const QSection *section = storage_config_find(config, id, NULL);
+
+    return section != NULL && storage_section_is_on(section, node);
+}
+
+static bool
+loses_storage(const char *node, const char *volid, gconstpointer data)
+{
+    const StorageConfig *const *configs = data;
+
+    return has_storage(configs[0], node, volid) && !has_storage(configs[1], node, volid);
+}
+
+static bool
+check_copies(const Revert *revert, GError **error)
+{
+    const HistoryWrite *write = history_plan_find(revert->plan, "storage.cfg");
+
+    if (write == NULL || write->restores) {
+        return true;
+    }
+    g_autofree char *old = history_text(write->current), *new = history_text(write->result);
+    g_autoptr(StorageConfig) before = storage_config_parse(old), after = storage_config_parse(new);
+    const StorageConfig *configs[] = { before, after };
+    Removal removal = { "revert storage.cfg", .takes = loses_storage, .data = configs };
+    return api_check_removal(revert->call, &removal, error);
+}
+
+static bool
+check_sdn_lock(const Revert *revert, GError **error)
+{
+    g_autofree char *lock = cfs_read(revert->cfs, "sdn/.lock", NULL, NULL, NULL);
+
+    for (guint i = 0; lock != NULL && *lock != '\0' && i < revert->plan->writes->len; i++) {
+        const HistoryWrite *write = revert->plan->writes->pdata[i];
+
+        if (g_pattern_match_simple("sdn/*.cfg", write->path)) {
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "cannot revert %s: the SDN configuration is locked", write->path);
+        }
+    }
+    return true;
+}
+
+bool
+revert_check_files(Revert *revert, GError **error)
+{
+    return check_sdn_lock(revert, error) && check_copies(revert, error)
+           && check_firewall(revert, error);
+}

@@ -1,0 +1,191 @@
+/* The steps of a revert: plan, check, commit, and what the API does after such changes. */
+#include "api/revisions/revisions_priv.h"
+#include <string.h>
+#include "api/access/access_priv.h"
+#include "api/firewall/firewall_priv.h"
+#include "base/sorted.h"
+#include "guest/attach.h"
+#include "guest/core/cloudinit.h"
+#include "history/core/secrets.h"
+
+const CfsRun *
+revert_run_of(const Revert *revert, const char *key)
+{
+    return history_kind(key) == HISTORY_VM
+               ? g_hash_table_lookup(revert->runs, GUINT_TO_POINTER(history_vmid(key)))
+               : NULL;
+}
+
+char *
+revert_text_after(const Revert *revert, const char *path)
+{
+    const HistoryWrite *write = history_plan_find(revert->plan, path);
+
+    return write != NULL ? history_text(write->result)
+                         : cfs_read(revert->cfs, path, NULL, NULL, NULL);
+}
+
+static bool
+make_plan(Revert *revert, const Selection *selection, GError **error)
+{
+    const char *previous = "";
+
+    for (guint i = 0; i < selection->expired->len; i++) {
+        history_plan_skip(revert->plan, selection->expired->pdata[i],
+                          "a change has expired, or is older than the history");
+    }
+    for (guint i = 0; i < selection->changes->len; i++) {
+        const HistoryVersion *version = g_array_index(selection->changes, HistoryChange, i).after;
+        const char *path = history_log_at(selection->log, version->key, UINT64_MAX)->path;
+        g_autofree char *node = history_node_of(path);
+        HistoryRequest request = { version->key, version->revision,
+                                   .and_later = revert->args->since != NULL,
+                                   .vm_is_running = revert_run_of(revert, version->key) != NULL,
+                                   .may_edit_by_hand = api_is_root(revert->call) };
+
+        if (strcmp(version->key, previous) == 0) {
+            continue;
+        }
+        previous = version->key;
+        if (node != NULL && !json_object_has_member(revert->members, node)) {
+            history_plan_skip(revert->plan, path, "node '%s' is not a member of the cluster", node);
+        } else if (!history_plan_add(revert->plan, selection->log, &request, error)) {
+            return q_prefix_error(error, "cannot revert %s: ", path);
+        }
+    }
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        if (!revisions_check_write(revert->call, revert->plan->writes->pdata[i], error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Otherwise a later user or token of the same name would get the old secrets. */
+static void
+forget_removed_users(ApiCall *call, const HistoryWrite *write)
+{
+    g_autofree char *old = history_text(write->current), *new = history_text(write->result);
+    g_autoptr(UserCfg) before = user_cfg_parse(old), after = user_cfg_parse(new);
+    g_autoptr(GPtrArray) users = q_sorted_keys(before->users),
+                         tokens = q_sorted_keys(before->tokens);
+
+    for (guint i = 0; i < users->len; i++) {
+        if (!g_hash_table_contains(after->users, users->pdata[i])) {
+            access_forget_user(call, before, users->pdata[i]);
+        }
+    }
+    for (guint i = 0; i < tokens->len; i++) {
+        if (!g_hash_table_contains(after->tokens, tokens->pdata[i])) {
+            access_forget_secrets(call, (char *[]){ tokens->pdata[i], NULL });
+        }
+    }
+}
+
+/* Any change through the API makes the VM's node hot-plug what is pending and renew the cloud-init
+ * image. This one changes nothing else, because `lock` is never pending. */
+static void
+apply_to_running_vm(Revert *revert, const HistoryWrite *write, const CfsRun *run)
+{
+    g_autofree char *text = history_text(write->result);
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    g_autofree char *path = g_strdup_printf("/nodes/%s/qemu/%u/config", run->node, run->vmid);
+    g_autoptr(JsonObject) parameters = q_json_with_string("revert", "lock");
+    g_autoptr(GError) error = NULL;
+
+    if (strstr(text, "\n[PENDING]") == NULL && !guest_cloudinit_is_due(config)) {
+        return;
+    }
+    g_autoptr(JsonNode) done =
+        api_as_node(revert->call, run->node, API_PUT, path, parameters, &error);
+    g_autofree char *now = cfs_read(revert->cfs, write->path, NULL, NULL, NULL);
+    if (done == NULL || (now != NULL && strstr(now, "\n[PENDING]") != NULL)) {
+        g_ptr_array_add(
+            revert->warnings,
+            g_strdup_printf("VM %u has changes that are pending until its next start%s%s",
+                            run->vmid, error != NULL ? ": " : "",
+                            error != NULL ? error->message : ""));
+    }
+}
+
+static void
+follow_up(Revert *revert)
+{
+    g_ptr_array_set_size(revert->attached, 0);
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        const HistoryWrite *write = revert->plan->writes->pdata[i];
+        const CfsRun *run = revert_run_of(revert, write->key);
+
+        if (history_kind(write->key) == HISTORY_USERS) {
+            forget_removed_users(revert->call, write);
+        } else if (run != NULL && !write->restores) {
+            apply_to_running_vm(revert, write, run);
+        }
+    }
+}
+
+static JsonNode *
+describe(const Revert *revert)
+{
+    JsonObject *result = q_json_with_int("dry-run", revert->args->dry_run);
+    JsonArray *files = json_array_new();
+    g_autoptr(GString) diff = g_string_new(NULL);
+
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        const HistoryWrite *write = revert->plan->writes->pdata[i];
+        g_autofree char *text = history_show((HistorySide){ write->path, write->current },
+                                             (HistorySide){ write->path, write->result });
+
+        json_array_add_string_element(files, write->path);
+        g_string_append(diff, text);
+    }
+    json_object_set_array_member(result, "files", files);
+    json_object_set_string_member(result, "diff", diff->str);
+    json_object_set_array_member(result, "skipped", q_json_strings(revert->plan->skipped));
+    json_object_set_array_member(result, "warnings", q_json_strings(revert->warnings));
+    return q_json_node_object(result);
+}
+
+JsonNode *
+revert_run(ApiCall *call, const void *data, GError **error)
+{
+    const RevisionArgs *args = data;
+
+    if ((args->revision != 0) == (args->since != NULL)) {
+        api_blame(error, "revision", "give either a revision or 'since'");
+        return NULL;
+    }
+    g_autoptr(Selection) selection = selection_read(call, args, error);
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autoptr(GPtrArray) records = selection != NULL ? cfs_runs(cfs, 0, error) : NULL;
+    g_autoptr(JsonObject) members = records != NULL ? firewall_nodes(cfs, error) : NULL;
+    if (members == NULL) {
+        return NULL;
+    }
+    if (selection->problem != NULL) {
+        q_set_error(error, Q_ERROR_BUSY,
+                    "cannot revert with an incomplete history (%s); use another node",
+                    selection->problem);
+        return NULL;
+    }
+    g_autoptr(HistoryPlan) plan = history_plan_new();
+    g_autoptr(GHashTable) runs = g_hash_table_new(NULL, NULL);
+    g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GPtrArray) attached =
+        g_ptr_array_new_with_free_func((GDestroyNotify)guest_attach_end);
+    Revert revert = { call, args, cfs, plan, runs, members, warnings, attached };
+    for (guint i = 0; i < records->len; i++) {
+        g_hash_table_insert(runs, GUINT_TO_POINTER(((CfsRun *)records->pdata[i])->vmid),
+                            records->pdata[i]);
+    }
+    if (!make_plan(&revert, selection, error)
+        || (plan->writes->len > 0
+            && !(revert_check_vms(&revert, error) && revert_check_files(&revert, error)
+                 && revert_commit(&revert, error)))) {
+        return NULL;
+    }
+    if (!args->dry_run) {
+        follow_up(&revert);
+    }
+    return describe(&revert);
+}

@@ -1,0 +1,50 @@
+#pragma once
+#include "api/revisions/methods.h"
+#include "history/reader.h"
+#include "history/revert.h"
+
+typedef struct {
+    char *path, *since;
+    uint32_t vmid;
+    int64_t revision, start, limit;
+    bool dry_run, confirm;
+} RevisionArgs;
+
+/* select.c: the changes that the arguments name, as far as the caller may read them */
+typedef struct {
+    HistoryStore *store;
+    HistoryLog *log;
+    GArray *changes;    /* HistoryChange, by file, oldest first */
+    GPtrArray *expired; /* paths, borrowed: files with further such changes that are not kept */
+    char *problem;      /* (nullable): of history_read() */
+} Selection;
+
+/** selection_read: Errors: Q_ERROR_NOT_FOUND if a revision is given, and nothing of it is left */
+Selection *selection_read(ApiCall *call, const RevisionArgs *args, GError **error);
+void selection_free(Selection *selection);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(Selection, selection_free)
+
+/* rights.c */
+bool revisions_may_read(ApiCall *call, const char *key);
+bool revisions_check_write(ApiCall *call, const HistoryWrite *write, GError **error);
+
+/* A revert in progress. */
+typedef struct {
+    ApiCall *call;
+    const RevisionArgs *args;
+    CfsClient *cfs;
+    HistoryPlan *plan;
+    GHashTable *runs;    /* VM ID -> CfsRun */
+    JsonObject *members; /* by node name */
+    GPtrArray *warnings;
+    GPtrArray *attached; /* GuestAttach: held until the commit */
+} Revert;
+
+JsonNode *revert_run(ApiCall *call, const void *data, GError **error); /* revert.c */
+bool revert_check_files(Revert *revert, GError **error);               /* check.c */
+bool revert_check_vms(Revert *revert, GError **error);                 /* check_vm.c */
+bool revert_commit(Revert *revert, GError **error);                    /* commit.c */
+
+/** revert_text_after: (transfer full) (nullable): the file @path as it will be */
+char *revert_text_after(const Revert *revert, const char *path);
+const CfsRun *revert_run_of(const Revert *revert, const char *key); /* (nullable) */

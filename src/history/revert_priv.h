@@ -1,0 +1,23 @@
+#pragma once
+#include "history/revert.h"
+
+#define SECRET_STAYS "a password, token or key that was revoked or replaced is not brought back"
+
+/* The revert of one file. */
+typedef struct {
+    HistoryPlan *plan;
+    const HistoryLog *log;
+    const HistoryRequest *request;
+    const HistoryChange *first, *last; /* to be undone */
+    const HistoryChange *newest;       /* of the file */
+    GBytes *latest; /* (nullable): the present content, or that before a deletion */
+    HistoryWrite *write;
+} Undo;
+
+/** undo_conflict: @option: (nullable). Returns: false */
+bool undo_conflict(const Undo *undo, const char *option, GError **error);
+
+/** undo_keep_secrets: history_keep_secrets() that reports what it skips */
+char *undo_keep_secrets(const Undo *undo, const char *text);
+
+bool undo_vm(const Undo *undo, GBytes **result, GError **error);
