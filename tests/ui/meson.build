@@ -11,6 +11,7 @@ if node.found() and npm.found()
     'ui-admin': ['admin.browser.ts', '3', '--no-cluster', '--storage', 'zfs'],
     'ui-updates': ['updates.browser.ts'],
     'ui-grace': ['grace.browser.ts', '3', '--profile', 'steady'],
+    'ui-config-history': ['config-history.browser.ts', '1'],
     'ui-stale': ['stale.browser.ts', '2', '--profile', 'steady'],
     'ui-copies': ['copies.browser.ts', '2', '--profile', 'steady'],
   }

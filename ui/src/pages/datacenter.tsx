@@ -29,6 +29,7 @@ import { Timeline } from './timeline.tsx';
 import { WhatIf } from './what-if.tsx';
 
 const BackupJobs = lazy(async () => (await import('./backup-jobs.tsx')).BackupJobs);
+const ConfigHistory = lazy(async () => (await import('./config-history.tsx')).ConfigHistory);
 const Notifications = lazy(async () => (await import('./notifications.tsx')).Notifications);
 const ResourceMappings = lazy(async () => (await import('./mappings.tsx')).ResourceMappings);
 const Updates = lazy(async () => (await import('./updates.tsx')).Updates);
@@ -299,6 +300,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             { id: 'notifications', title: t('Notifications'), render: () => <Notifications part={part} /> },
             { id: 'options', title: t('Options'), render: () => <Options /> },
             { id: 'tasks', title: t('Tasks'), render: () => <ClusterTasks /> },
+            { id: 'changes', title: t('Change History'), render: () => <ConfigHistory /> },
             { id: 'log', title: t('Cluster log'), render: () => <ClusterLogPage /> },
         ]}
     />

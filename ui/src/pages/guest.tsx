@@ -24,6 +24,7 @@ import { Replication } from './replication.tsx';
 import { Snapshots } from './snapshots.tsx';
 import { TaskHistory } from './tasks.tsx';
 
+const ConfigHistory = lazy(async () => (await import('./config-history.tsx')).ConfigHistory);
 const Backups = lazy(async () => (await import('./backups.tsx')).Backups);
 
 interface Current {
@@ -314,6 +315,7 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
                 firewallTab(guest.node, vmid),
                 { id: 'ha', title: t('HA'), render: () => <GuestHa guest={guest} /> },
                 { id: 'tasks', title: t('Task History'), render: () => <TaskHistory node={guest.node!} vmid={vmid} /> },
+                { id: 'changes', title: t('Change History'), render: () => <ConfigHistory vmid={vmid} /> },
                 { id: 'permissions', title: t('Permissions'), render: () => <PermissionsOn path={`/vms/${vmid}`} /> },
             ]}
         />

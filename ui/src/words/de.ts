@@ -1,5 +1,6 @@
 import { deAdmin } from './de-admin.ts';
 import { deFirewall } from './de-firewall.ts';
+import { deHistory } from './de-history.ts';
 import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
 import { deSuspend } from './de-suspend.ts';
@@ -11,6 +12,7 @@ import { deUpdates } from './de-updates.ts';
 export const de: Record<string, string> = {
     ...deAdmin,
     ...deFirewall,
+    ...deHistory,
     ...deBackup,
     ...deNotify,
     ...deSuspend,
