@@ -14,11 +14,11 @@ test_build = {
 if_allowed = find_program('needs')
 
 unit_folders = [
-  'history',
   'witness', 'witness/core',
   'backup/core', 'backup', 'validate',
   'base', 'sys', 'cfs/core', 'cfs', 'ha/core', 'ha', 'sim', 'guest', 'replication/core', 'replication', 'network/core', 'firewall', 'view', 'monitor', 'stats', 'storage', 'cluster',
   'needs', 'netdev', 'sdn', 'notify', 'access', 'task', 'console', 'ops', 'api', 'http', 'cli', 'lab',
+  'history',
 ]
 foreach folder : unit_folders
   if fs.exists('unit' / folder / 'meson.build')

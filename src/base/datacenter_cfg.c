@@ -44,6 +44,11 @@ static const QPropertyRow crs_rows[] = {
     { "ha-auto-rebalance-margin", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.1", .doc = "Minimum improvement that a migration must bring." },
     { 0 },
 };
+static const QPropertyRow history_rows[] = {
+    { "days", Q_PROPERTY_INT, .min = 1, .max = 3650, .standard = "90", .doc = "Days for which changes of the configuration are kept." },
+    { "size", Q_PROPERTY_INT, .min = 1, .max = 256, .standard = "64", .doc = "MiB that earlier versions may take on each node." },
+    { 0 },
+};
 static const QPropertyRow next_id_rows[] = {
     { "lower", Q_PROPERTY_INT, .min = 100, .max = 999999999, .standard = "100", .doc = "Lowest VM ID to suggest." },
     { "upper", Q_PROPERTY_INT, .min = 100, .max = 999999999, .standard = "1000000", .doc = "Upper bound (exclusive) of suggested VM IDs." },
@@ -95,6 +100,7 @@ static const DatacenterOption options[] = {
     { "email_from", DATACENTER_STRING, .doc = "Sender of notification mails whose target has no from-address." },
     { "fencing", DATACENTER_ENUM, .def = "watchdog", VALUES("watchdog", "hardware", "both"), .doc = "Fencing method. The default acts as both; a fence device is used only after it has been tested." },
     { "ha", DATACENTER_PROPERTIES, ha_rows, .doc = "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic,tolerance=SECONDS,grace=SECONDS,overcommit=0|1" },
+    { "history", DATACENTER_PROPERTIES, history_rows, .doc = "Limits of the configuration history: days=N,size=MIB" },
     { "http_proxy", DATACENTER_STRING, .keeps_invalid = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },
     { "keyboard", DATACENTER_ENUM, .doc = "Default keyboard layout of VMs, from their next start.",
       VALUES("de", "de-ch", "da", "en-gb", "en-us", "es", "fi", "fr", "fr-be", "fr-ca", "fr-ch", "hu", "is", "it", "ja", "lt", "mk", "nl", "no", "pl", "pt", "pt-br", "sv", "sl", "tr") },

@@ -252,7 +252,7 @@ select_changes(Undo *undo, const GArray *changes, GError **error)
     return true;
 }
 
-/* Losing a whole file by hand revokes none of the secrets in it. */
+/* Losing a whole file by hand, also to `echo >`, revokes none of the secrets in it. */
 static const HistoryVersion *
 latest_version(const GArray *changes, HistoryKind kind)
 {
@@ -261,7 +261,7 @@ latest_version(const GArray *changes, HistoryKind kind)
     for (guint i = changes->len; i-- > 0;) {
         const HistoryChange *change = &g_array_index(changes, HistoryChange, i);
         bool is_blank =
-            kind >= HISTORY_APPLIED ? change->after->absent : change->after->size_bytes == 0;
+            kind >= HISTORY_APPLIED ? change->after->absent : change->after->size_bytes <= 1;
 
         if (!is_blank || (change->after->source == HISTORY_BY_COMMAND && kind != HISTORY_VM)) {
             return change->after;

@@ -69,3 +69,11 @@ is "$(on node3 pvecm history 2>&1)" "*may be incomplete*" "the node says so"
 on node3 rmdir $log.new
 within 30 histories_agree
 ok "and catches up by itself"
+
+on node1 pvesh set /cluster/options --delete history
+on node1 sh -c 'for i in $(seq 1000 2099); do echo "name: vm$i" > /etc/pve/qemu-server/$i.conf; done'
+since=$(mark)
+on node1 sh -c 'rm /etc/pve/qemu-server/*'
+within 60 histories_agree
+revert --since "$since" | grep -v '^reverted' | sed 's/^/# /'
+same "$(on node1 sh -c 'cat /etc/pve/qemu-server/* | wc -l')" 1100 "more files are restored than fit into one update"

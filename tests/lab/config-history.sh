@@ -100,16 +100,32 @@ is "$(as_ada "$(newest)" | jq -r .data.diff)" "*-cores: 4*" "she reverts it"
 on node1 pveum acl modify / --users ada@pve --roles PVEAuditor
 on node1 pvesh set /cluster/options --keyboard de
 is "$(as_ada "$(newest)")" "*Permission check failed (/, Sys.Modify)*" "an auditor cannot revert"
+on node1 pveum acl modify / --users ada@pve --roles Administrator
+on node1 pveum user add bob@pve --password third-secret
+is "$(as_ada "$(newest)" | jq -c .data.files) $(on node1 grep -c bob /etc/pve/priv/shadow.cfg)" '?"user.cfg"? 0' "an administrator removes a user, whose password goes too"
+on node1 pvesm set extra --content images,iso
+on node1 pveum acl modify /storage/extra --users ada@pve --roles NoAccess
+is "$(as_ada "$(newest storage.cfg)")" "*not in the history*" "one hidden storage hides the file"
 
 # --- running VMs, and the loss of everything
 guest_create_idle node1 110 > /dev/null && guest_create_idle node2 111 > /dev/null && caught_up node1 &&
     on node1 ha-manager add vm:110 && on node1 ha-manager add vm:111 &&
     within 90 ha_has_started node1 110 && within 90 ha_has_started node2 111 && within 60 guest_runs_on 111 node2 && within 60 guest_runs_on 110 node1
 ok "two HA VMs run"
+rule() { on node1 ha-manager rules add resource-affinity "$1" --resources vm:100,vm:103 --affinity "$2"; }
+on node1 ha-manager add vm:100 --state ignored && on node1 ha-manager add vm:103 --state ignored
+rule together positive && on node1 ha-manager rules remove together
+removed=$(newest)
+rule apart negative
+is "$(revert "$removed")" "*cannot revert ha/rules.cfg: rule*" "a rule that contradicts a later one is refused"
 net=$(on node2 qm config 111 | sed -n 's/^net0: //p')
 on node2 qm set 111 --net0 "$net,link_down=1" --cores 2 > /dev/null 2>&1
 revert "$(newest)" > /dev/null
 isnt "$(on node2 cat /etc/pve/qemu-server/111.conf)" "*@(PENDING|link_down)*" "a revert is hot-plugged, and drops a pending change"
+on node1 qm create 112 --memory 32 --virtio0 local:0.01 "${guest_idle[@]}" > /dev/null && on node1 pvesr create-local-job 112-0 node2 &&
+    within 60 job_copied_since node1 112-0 0 && on node1 qm migrate 112 node2 > /dev/null && on node1 ha-manager add vm:112 &&
+    within 90 guest_runs_on 112 node2
+ok "and a replicated one"
 on node2 qm set 100 --scsi1 local:0.01 > /dev/null
 caught_up node1
 files() { on node1 sh -c 'cd /etc/pve && find . -type f | grep -E "\.(cfg|conf|fw|pem|key|pub)$" | grep -v /.good/ | sort | xargs md5sum'; }
@@ -124,7 +140,10 @@ soon 30 '*"running"*' "a token works, and nodes forward calls" api /nodes/node2/
 within 90 ha_has_started node1 110 && within 90 ha_has_started node2 111
 ok "HA manages its VMs again"
 same "$(lab history)" "$processes" "no VM has restarted"
+on node2 pvesr schedule-now 112-0
+within 60 job_copied_since node2 112-0 "${since#@}"
+ok "replication continues"
 lab power off node2
-within 120 guest_runs_on 111 node1 node3
+within 120 guest_runs_on 111 node1 node3 && within 60 guest_runs_on 112 node1
 ok "a failover works afterwards"
 same "$(lab history --overlaps 111)" "" "and the VM never ran twice"

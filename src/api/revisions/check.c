@@ -4,7 +4,112 @@
 #include "api/firewall/firewall_priv.h"
 #include "api/replication/removal.h"
 #include "firewall/budget.h"
+#include "ha/core/rules.h"
+#include "history/core/secrets.h"
 #include "storage/core/storage_cfg.h"
+#include "validate/validate.h"
+
+/* ------------------------------------------------------------------ syntax and references */
+
+/* A lost file returns as it was, even if it had a mistake. */
+static bool
+report_problem(Revert *revert, const char *path, const ConfigProblem *problem, GError **error)
+{
+    g_autofree char *key = history_key(path);
+    g_autofree char *text = history_mask(history_kind(key), problem->text);
+    const HistoryWrite *write = history_plan_find(revert->plan, key);
+
+    if (write != NULL && write->restores) {
+        g_ptr_array_add(revert->warnings, g_strdup_printf("%s:%d: %s", path, problem->line, text));
+        return true;
+    }
+    /* The text may quote a malformed line, in which a secret cannot be recognized. */
+    if (!api_is_root(revert->call)
+        && (problem->kind != CONFIG_DANGLING || !revisions_may_read(revert->call, key))) {
+        return q_set_error(error, Q_ERROR_INVALID, "the revert would make %s invalid",
+                           write != NULL ? path : "another file");
+    }
+    return q_set_error(error, Q_ERROR_INVALID, "the revert would break %s:%d: %s", path,
+                       problem->line, text);
+}
+
+static gboolean
+is_same_problem(gconstpointer a, gconstpointer b)
+{
+    return strcmp(((const ConfigProblem *)a)->text, ((const ConfigProblem *)b)->text) == 0;
+}
+
+static bool
+check_no_new_problem(Revert *revert, GError **error)
+{
+    g_autoptr(ConfigTree) before = config_tree_read(revert->cfs, error);
+    g_autoptr(ConfigTree) after = before != NULL ? config_tree_read(revert->cfs, error) : NULL;
+
+    if (after == NULL) {
+        return false;
+    }
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        const HistoryWrite *write = revert->plan->writes->pdata[i];
+        g_autofree char *text = write->result != NULL ? history_text(write->result) : NULL;
+
+        config_tree_set(after, write->path, text);
+    }
+    g_autoptr(GPtrArray) paths = config_tree_paths(after);
+    for (guint i = 0; i < paths->len; i++) {
+        g_autoptr(GPtrArray) problems = config_validate(after, paths->pdata[i]);
+        g_autoptr(GPtrArray) known =
+            problems->len > 0 ? config_validate(before, paths->pdata[i]) : NULL;
+
+        for (guint k = 0; k < problems->len; k++) {
+            const ConfigProblem *problem = problems->pdata[k];
+
+            if (problem->kind != CONFIG_UNKNOWN
+                && !g_ptr_array_find_with_equal_func(known, problem, is_same_problem, NULL)
+                && !report_problem(revert, paths->pdata[i], problem, error)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ HA rules */
+
+static GPtrArray *
+rule_problems(const Revert *revert, GBytes *content)
+{
+    g_autofree char *text = history_text(content);
+    g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
+
+    return ha_rules_check(rules, json_object_get_size(revert->members));
+}
+
+static gboolean
+is_same_rule(gconstpointer a, gconstpointer b)
+{
+    return strcmp(((const HaRuleProblem *)a)->id, ((const HaRuleProblem *)b)->id) == 0;
+}
+
+static bool
+check_rules(const Revert *revert, GError **error)
+{
+    const HistoryWrite *write = history_plan_find(revert->plan, "ha/rules.cfg");
+
+    if (write == NULL || write->restores) {
+        return true;
+    }
+    g_autoptr(GPtrArray) known = rule_problems(revert, write->current);
+    g_autoptr(GPtrArray) problems = rule_problems(revert, write->result);
+    for (guint i = 0; i < problems->len; i++) {
+        const HaRuleProblem *problem = problems->pdata[i];
+
+        if (!g_ptr_array_find_with_equal_func(known, problem, is_same_rule, NULL)) {
+            return q_set_error(error, Q_ERROR_INVALID, "cannot revert %s: rule '%s': %s",
+                               write->path, problem->id, problem->text);
+        }
+    }
+    return true;
+}
 
 /* ------------------------------------------------------------------ firewall */
 
@@ -122,6 +227,7 @@ check_sdn_lock(const Revert *revert, GError **error)
 bool
 revert_check_files(Revert *revert, GError **error)
 {
-    return check_sdn_lock(revert, error) && check_copies(revert, error)
+    return check_no_new_problem(revert, error) && check_rules(revert, error)
+           && check_sdn_lock(revert, error) && check_copies(revert, error)
            && check_firewall(revert, error);
 }
