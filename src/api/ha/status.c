@@ -562,7 +562,8 @@ static const ApiColumn current_columns[] = {
       .doc = "Seconds until the lease expires, unless it is renewed." },
     { "quorate", API_BOOLEAN, .optional = true, .doc = "The cluster has quorum." },
     { "armed-state", API_STRING, .optional = true, .doc = "armed, standby, disarming, disarmed." },
-    { "resource_mode", API_STRING, .optional = true, .doc = "While disarmed: freeze, ignore." },
+    { "resource_mode", API_STRING, .optional = true,
+      .doc = "While disarmed: freeze, ignore, shutdown." },
     { 0 },
 };
 

@@ -1,4 +1,5 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/shutdown_mode.h"
 #include "ha/core/motion.h"
 #include <string.h>
 
@@ -123,6 +124,13 @@ take_disarm(HaRound *round, char **words)
 {
     HaStatus *status = round->status;
 
+    /* It follows a "disarm-ha freeze", which an older master understands too. */
+    if (g_str_equal(words[1], HA_DISARM_SHUTDOWN) && status->disarm_mode != NULL) {
+        round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND, HA_F_ARGV, words, HA_F_END));
+        g_free(status->disarm_mode);
+        status->disarm_mode = g_strdup(words[1]);
+        return;
+    }
     if (!g_str_equal(words[1], "freeze") && !g_str_equal(words[1], "ignore")) {
         round_report(round, NULL, "disarm-ha %s: expected freeze or ignore", words[1]);
         return;
@@ -143,6 +151,20 @@ take_disarm(HaRound *round, char **words)
     status->disarm_state = g_strdup("disarming");
 }
 
+/* A node that has not returned from a cluster shutdown is lost like any other. Its resources would
+ * otherwise stay frozen, as they still do under the shutdown policy "freeze". */
+static void
+unfreeze_if_missing(HaRound *round, HaService *service)
+{
+    HaMode mode = HA_MODE_ACTIVE;
+
+    round_mode(round, service->node, &mode);
+    if (service->state == HA_STATE_FREEZE && mode != HA_MODE_RESTART
+        && !ha_world_online(round->world, service->node)
+        && round_request(round, service->sid) == HA_REQUEST_STARTED)
+        service_set(round, service, HA_STATE_STARTED, NULL, NULL, -1);
+}
+
 static void
 take_arm(HaRound *round, char **words)
 {
@@ -159,6 +181,8 @@ take_arm(HaRound *round, char **words)
         HaService *service = ha_status_service(status, sids->pdata[i]);
         const HaConfig *config = round_config(round, service->sid);
         service->guarded = false;
+        if (g_str_equal(status->disarm_mode, HA_DISARM_SHUTDOWN))
+            unfreeze_if_missing(round, service);
         if (!ignored || config == NULL || config->node == NULL
             || g_str_equal(config->node, service->node))
             continue;

@@ -1,4 +1,5 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/shutdown_mode.h"
 
 /*
  * HA switched off for a while, watchdogs too (ha.md 14). What is under way is brought to its end
@@ -7,11 +8,16 @@
  */
 
 static bool
-holds_up(const HaService *service)
+is_in_transit(const HaService *service)
 {
     return service->state == HA_STATE_FENCE || service->state == HA_STATE_RECOVERY
-           || service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE
-           || service->awaited;
+           || service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE;
+}
+
+static bool
+holds_up(const HaService *service)
+{
+    return is_in_transit(service) || service->awaited;
 }
 
 static void
@@ -155,9 +161,12 @@ round_disarm(HaRound *round, GPtrArray **held_up)
     bool said = g_str_equal(status->disarm_state, "deferred");
     g_autoptr(GPtrArray) sids = round_sids(round);
     g_autoptr(GPtrArray) deferred = g_ptr_array_new();
+    /* A cluster shutdown cannot wait. Resources in transit keep their state until HA is armed. */
+    bool at_once = g_str_equal(status->disarm_mode, HA_DISARM_SHUTDOWN);
 
-    take_back_ended(round, sids);
-    for (guint i = 0; i < sids->len; i++) {
+    if (!at_once)
+        take_back_ended(round, sids);
+    for (guint i = 0; i < sids->len && !at_once; i++) {
         const HaService *service = ha_status_service(status, sids->pdata[i]);
         if (!holds_up(service))
             continue;
@@ -175,7 +184,9 @@ round_disarm(HaRound *round, GPtrArray **held_up)
         set_state(status, "disarming");
     for (guint i = 0; i < sids->len; i++) {
         HaService *service = ha_status_service(status, sids->pdata[i]);
-        if (g_str_equal(status->disarm_mode, "freeze"))
+        if (is_in_transit(service))
+            continue;
+        if (at_once || g_str_equal(status->disarm_mode, "freeze"))
             freeze(round, service);
         else
             strip(service);

@@ -1,4 +1,5 @@
 #include "ha/core/lrm_priv.h"
+#include "ha/core/shutdown_mode.h"
 
 /*
  * Hosts that go down together, as after a power failure that a battery bridges. Each that is done
@@ -94,7 +95,8 @@ has_stale_mark(HaEnv *env, const HaWorld *world, const HaConfig *config)
 {
     return config->disks.shutdown && g_strcmp0(config->node, env->node) == 0
            && config->disks.owner != HA_OWNER_OTHER && config->disks.fault == NULL
-           && !quorum_may_end(world);
+           && !quorum_may_end(world)
+           && g_strcmp0(world->status->disarm_mode, HA_DISARM_SHUTDOWN) != 0;
 }
 
 void

@@ -1,5 +1,6 @@
 #include <stdarg.h>
 #include "sim/fast/fast_priv.h"
+#include "ha/core/shutdown_mode.h"
 
 /* Faults that are a change of the configuration, as administrators make it: each needs a majority.
  */
@@ -302,6 +303,8 @@ edit_disarm(Fast *fast, State *state, gpointer data)
     const FaultPlan *plan = data;
 
     fault_command(state, "disarm-ha %s", fault_bit(plan->what, 0) ? "freeze" : "ignore");
+    if ((plan->what >> 2) % 4 == 1)
+        fault_command(state, "disarm-ha " HA_DISARM_SHUTDOWN);
     return true;
 }
 

@@ -1,4 +1,5 @@
 #include "sim/fast/fast_priv.h"
+#include "ha/core/shutdown_mode.h"
 #include <string.h>
 
 /* What has to happen in time (invariants 31 and 32 of safety.md): that guests run again, and that a
@@ -265,6 +266,13 @@ has_a_place(Fast *fast, const char *sid)
     return false;
 }
 
+/* This disarm waits for nothing, and HA restarts nothing meanwhile. */
+static bool
+is_cluster_shutdown(const Fast *fast)
+{
+    return g_strcmp0(fast->committed->world.status->disarm_mode, HA_DISARM_SHUTDOWN) == 0;
+}
+
 /* A disarm lets go of guests that run. One that HA ends before it has is HA's to bring back; not so
  * if its node was about to leave in order, or if the guest had been taken out of HA, which a node
  * that is cut off does not hear. */
@@ -290,7 +298,7 @@ is_owed(Fast *fast, const HaConfig *config)
 {
     /* Let go in the very last moment after all, wanted no more, or HA's again as any other is. */
     if (fast->committed->world.status->disarm_mode == NULL || config->state != HA_REQUEST_STARTED
-        || runs_anywhere(fast, config->sid)
+        || is_cluster_shutdown(fast) || runs_anywhere(fast, config->sid)
         || (config->run != NULL && ha_generation_none(config->run->guard)))
         g_hash_table_remove(fast->owed, config->sid);
     return g_hash_table_contains(fast->owed, config->sid);
@@ -421,7 +429,7 @@ is_disarming(Fast *fast)
 {
     const HaStatus *status = fast->committed->world.status;
 
-    if (status->disarm_mode == NULL || holds_up_disarm(fast))
+    if (status->disarm_mode == NULL || (!is_cluster_shutdown(fast) && holds_up_disarm(fast)))
         return false;
     for (guint i = 0; i < fast->count; i++) {
         if (may_be_reset(fast->hosts[i]))
