@@ -10,6 +10,7 @@
 #include "api/cluster/options.h"
 #include "api/cluster/resources.h"
 #include "api/cluster/rolling_update.h"
+#include "api/cluster/shutdown.h"
 #include "api/access/methods.h"
 #include "api/console.h"
 #include "api/firewall/methods.h"
@@ -62,6 +63,7 @@ static const ApiMethod *const *const tables[] = {
     api_tasks_methods,
     api_bulk_methods,
     api_rolling_update_methods,
+    api_cluster_shutdown_methods,
     api_firewall_option_methods,
     api_firewall_rule_methods,
     api_firewall_name_methods,

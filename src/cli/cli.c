@@ -17,6 +17,7 @@
 #include "cli/session.h"
 #include "cli/types.h"
 #include "cluster/tunnel_bypass.h"
+#include "guest/cluster_shutdown.h"
 #include "guest/memory_stream.h"
 #include "guest/migrate/channels.h"
 #include "guest/onboot.h"
@@ -239,6 +240,9 @@ run_guests(char **argv)
     if (with_host && q_service_host_plan() == Q_HOST_STAYS) {
         printf("the host is not shutting down: its VMs keep running\n");
         return 0;
+    }
+    if (g_file_test(SHUTDOWN_OFF_FILE, G_FILE_TEST_EXISTS)) { /* the jobs have had their time */
+        return guest_end_with_host() ? 0 : 1;
     }
     replication_shutdown_mark();
     bool stopped = guest_end_with_host();

@@ -4,9 +4,11 @@
 #include "api/cluster/cpu.h"
 #include "api/cluster/metrics.h"
 #include "api/cluster/rolling_update.h"
+#include "api/cluster/shutdown.h"
 #include "api/revisions/methods.h"
 #include "cli/revisions.h"
 #include "cli/rolling_update.h"
+#include "cli/shutdown.h"
 
 enum { EXIT_NOT_QUORATE = 2 };
 
@@ -111,6 +113,8 @@ static const CliCommand commands[] = {
     { "rolling-update-status", &api_rolling_update_status, .show = cli_show_update_status },
     { "rolling-update-cancel", &api_rolling_update_cancel, .show = cli_follow_update },
     { "rolling-update-resume", &api_rolling_update_resume, .show = cli_follow_update },
+    { "shutdown", &api_cluster_shutdown, .show = cli_show_shutdown },
+    { "shutdown-status", &api_cluster_shutdown_status, .show = cli_show_shutdown_status },
     { "mtunnel", &api_pvecm_mtunnel, CLI_WORDS("extra-args..."), CLI_HIDDEN },
     { "config check", &api_pvecm_config_check, CLI_WORDS("file") },
     { 0 },

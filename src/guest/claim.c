@@ -223,7 +223,9 @@ guest_hold_take(const GuestCall *call, GError **error)
 {
     g_auto(GuestRecord) record = { 0 };
     g_autoptr(GuestHold) hold = g_new0(GuestHold, 1);
-    g_autofree char *start_id = g_uuid_string_random();
+    g_autofree char *uuid = g_uuid_string_random();
+    g_autofree char *start_id =
+        g_strconcat(GUEST_HOLD_PREFIX, uuid + strlen(GUEST_HOLD_PREFIX), NULL);
 
     hold->call = *call;
     /* Not a start: no lease stands for it, so recovery waits until this node is known to be dead.

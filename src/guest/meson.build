@@ -9,6 +9,7 @@ guest_deps += cluster_pki_dep
 guest = static_library('guest',
   'agent.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'copy_job.c', 'precopy.c', 'devices.c', 'disk_change.c',
   'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'gate_end.c', 'hardware.c', 'branches.c', 'history.c', 'hook.c', 'host.c', 'import.c', 'launch.c',
+  'cluster_shutdown.c',
   'import_hold.c', 'lifecycle.c', 'memory_stream.c', 'onboot.c', 'plug.c', 'port_rules.c', 'ports.c', 'process.c', 'qmp.c',
   'reconcile.c', 'reconnect.c', 'record.c', 'release.c', 'snapshot.c', 'sockets.c', 'start.c', 'state.c', 'steward.c', 'suspend.c',
   'volume_file.c', 'watch.c',

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/cluster_shutdown.h"
 #include "guest/core/drive.h"
 #include "guest/core/node_config.h"
 #include "guest/file.h"
@@ -236,6 +237,17 @@ is_ready(const Boot *boot, Entry *entry)
     return false;
 }
 
+bool
+guest_storage_is_ready(CfsClient *cfs, uint32_t vmid, int64_t waited_s)
+{
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(JsonObject) states = storage_states_read(cfs, cfs_client_node(cfs));
+
+    return set != NULL
+           && is_ready(&(Boot){ cfs, set, states, waited_s },
+                       &(Entry){ .vmid = vmid, .waits = true });
+}
+
 /* Returns: the index of the first of @entries that can start now; -1: none */
 static int
 next_ready(CfsClient *cfs, GArray *entries, int64_t waited_s)
@@ -276,6 +288,17 @@ read_mark_since_import(CfsClient *cfs)
     return mark(lines, state) ? g_steal_pointer(&lines) : NULL;
 }
 
+void
+guest_onboot_skip(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(GString) lines = read_mark_since_import(cfs);
+    g_autofree char *line = g_strdup_printf("%u", vmid);
+
+    if (lines != NULL && !is_marked(lines, vmid)) {
+        mark(lines, line);
+    }
+}
+
 /* Once in a boot. Returns: false if that cannot be recorded */
 static bool
 wait_initial_delay(CfsClient *cfs, GString *lines)
@@ -296,6 +319,9 @@ wait_initial_delay(CfsClient *cfs, GString *lines)
 void
 guest_onboot(CfsClient *cfs)
 {
+    if (guest_cluster_shutdown_is_pending()) {
+        return;
+    }
     g_autoptr(GString) lines = read_mark_since_import(cfs);
     g_autoptr(GArray) entries =
         lines != NULL && cfs_quorate(cfs, NULL) ? entries_to_start(cfs, lines) : NULL;
@@ -393,6 +419,12 @@ end_one(gpointer data)
         guest_kill(&call, NULL);
     }
     return NULL;
+}
+
+void
+guest_end_one(uint32_t vmid, int timeout_s)
+{
+    end_one(&(Entry){ .vmid = vmid, .delay_s = timeout_s });
 }
 
 bool

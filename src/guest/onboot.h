@@ -9,8 +9,12 @@
  * `up=` or 3 s after it. Whoever is restarted in the middle goes on there. Waits for as long as
  * that takes: run it in a thread. Does nothing without quorum (S42), then the next call does it.
  * Likewise while an import is not confirmed; its confirmation counts as a boot.
+ * Likewise until the VMs that ran before a cluster shutdown have been started.
  */
 void guest_onboot(CfsClient *cfs);
+
+/** guest_storage_is_ready: whether a start at boot that has waited @waited_s should be tried. */
+bool guest_storage_is_ready(CfsClient *cfs, uint32_t vmid, int64_t waited_s);
 
 /** guest_start_by_task: for a daemon, which cannot start a guest itself. What fails is logged. */
 void guest_start_by_task(CfsClient *cfs, uint32_t vmid);
@@ -25,3 +29,8 @@ void guest_start_by_task(CfsClient *cfs, uint32_t vmid);
  * Returns: true if none is left
  */
 bool guest_end_with_host(void);
+void guest_end_one(uint32_t vmid, int timeout_s); /* the same for one VM */
+
+/** guest_onboot_skip: guest_onboot() leaves this VM alone in this boot. Call it before that runs.
+ */
+void guest_onboot_skip(CfsClient *cfs, uint32_t vmid);

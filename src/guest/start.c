@@ -4,6 +4,7 @@
 #include "guest/addresses.h"
 #include "guest/changes.h"
 #include "guest/cloudinit.h"
+#include "guest/cluster_shutdown.h"
 #include "guest/core/pending.h"
 #include "guest/core/snapshot.h"
 #include "guest/core/volumes.h"
@@ -227,7 +228,7 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     build->host.pci = build->pci;
     build->host.machine = build->machine;
     build->host.nets_mtu = build->nets_mtu;
-    build->host.guarded = guest_is_guarded(call);
+    build->host.guarded = guest_is_guarded(call) || guest_starts_ahead_of_ha(call->cfs, call->vmid);
     build->host.volumes = build->volumes;
     build->host.bridge_mtu = build->mtus;
     build->host.keyboard = guest_default_keyboard(call->cfs);
@@ -752,6 +753,10 @@ guest_start(const GuestCall *call, GError **error)
 {
     g_auto(Start) start = { .call = call, .build.defers_locks = true };
 
+    /* HA would count a refusal as a failed start, and relocate the VM. */
+    if (!guest_is_guarded(call) && !guest_check_no_cluster_shutdown("start", call->vmid, error)) {
+        return false;
+    }
     if (guest_runs_for_backup(call)) {
         return guest_resume(call, error);
     }

@@ -12,6 +12,7 @@
 #include "ha/mirror.h"
 #include "ha/watchdog_report.h"
 #include "monitor/checks.h"
+#include "monitor/doctor_shutdown.h"
 #include "monitor/findings.h"
 #include "monitor/full_size.h"
 #include "monitor/planned_work.h"
@@ -589,6 +590,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
         doctor.uses_ha = doctor.uses_ha || ((const ViewSample *)vms->pdata[i])->ha_state != NULL;
     }
     check_membership(&doctor);
+    doctor_check_shutdown(&doctor);
     check_conditions(&doctor);
     check_fencing(&doctor);
     doctor_check_planned_work(&doctor);

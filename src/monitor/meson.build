@@ -2,6 +2,7 @@ monitor_deps = [validate_dep, notify_dep, view_dep, ha_dep, replication_dep, sto
   cluster_heartbeat_dep]
 monitor = static_library('monitor',
   'planned_work.c',
+  'doctor_shutdown.c',
   'checks.c', 'checks_ha.c', 'checks_lock.c', 'checks_node.c', 'doctor.c', 'exposition.c', 'facts.c', 'full_size.c', 'host_conditions.c', 'metrics.c', 'observer.c', 'samples.c',
   'upgrade_checks.c',
   dependencies: monitor_deps)

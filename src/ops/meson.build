@@ -11,6 +11,8 @@ ops = static_library('ops',
   'update/control.c', 'update/evacuate.c', 'update/node.c', 'update/plan.c', 'update/request.c',
   'update/service.c', 'update/state.c', 'update/baseline.c', 'update/command.c', 'update/findings.c', 'update/replicas.c', 'update/vms.c',
   'sdn/apply.c', 'sdn/apply_nodes.c', 'sdn/check.c',
+  'shutdown/cluster.c', 'shutdown/control.c', 'shutdown/local.c', 'shutdown/order.c', 'shutdown/plan.c',
+  'shutdown/service.c', 'shutdown/start.c', 'shutdown/stop.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
   'vm/recover.c', 'vm/restore.c', 'vm/restore_plan.c', 'vm/retained.c',
   dependencies: ops_deps)

@@ -7,6 +7,7 @@
 #include "guest/facts.h"
 #include "monitor/host_conditions.h"
 #include "monitor/observer.h"
+#include "ops/shutdown/service.h"
 #include "ops/update/service.h"
 #include "replication/schedule.h"
 #include "stats/recorder.h"
@@ -45,6 +46,7 @@ main(int argc, char **argv)
     replication_schedule_new(); /* as long as the process */
     backup_schedule_start("quorate-schedd");
     update_service_start("quorate-schedd");
+    shutdown_service_start("quorate-schedd");
     monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));
     monitor_host_conditions_start("quorate-schedd");
     task_list_keep_published("quorate-schedd");

@@ -45,3 +45,20 @@ journey('maintenance moves a VM outside HA on request, and brings it back', asyn
     await dialog.getByRole('button', { name: 'End', exact: true }).click();
     await eventually('VM 100 is back', () => on('node2', 'qm', 'status', '100').includes('running'));
 });
+
+// Last, because it powers the lab off.
+journey('the cluster is shut down after a review of the plan', async (it) => {
+    const dialog = it.getByRole('dialog');
+    on('node1', 'qm', 'create', '110', '--name', 'db', '--memory', '32', '--args', '-boot reboot-timeout=-1');
+    on('node1', 'qm', 'start', '110');
+    await go(it, '/dc/shutdown');
+    await it.getByRole('button', { name: 'Shut down the cluster' }).click();
+    await dialog.getByRole('button', { name: 'Show the plan' }).click();
+    await dialog.getByText('1. VM 110 db stops on node1').waitFor();
+    await inspect(it, 'shutdown-plan');
+    const name = /cluster_name: (\S+)/.exec(on('node1', 'cat', '/etc/pve/corosync.conf'))?.[1];
+    await dialog.getByRole('textbox').fill(name ?? '');
+    await dialog.getByRole('button', { name: 'Shut down the cluster' }).click();
+    await it.getByRole('row', { name: /node1.*stopping its VMs/ }).waitFor();
+    await inspect(it, 'shutdown');
+});

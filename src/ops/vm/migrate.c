@@ -2,6 +2,7 @@
 #include "cfs/conditions.h"
 #include <string.h>
 #include "cfs/datacenter.h"
+#include "guest/cluster_shutdown.h"
 #include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"
 #include "ops/bandwidth.h"
@@ -118,7 +119,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
 {
     g_autoptr(Operation) operation = operation_begin(guest, OPERATION_MIGRATE, error);
 
-    if (operation == NULL) {
+    if (operation == NULL || !guest_check_no_cluster_shutdown("migrate", guest->vmid, error)) {
         return false;
     }
     const char *target = options->target, *network = options->network;

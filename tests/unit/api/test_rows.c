@@ -234,6 +234,8 @@ static const struct {
     { "POST /cluster/rolling-update", NULL, "likewise" },
     { "POST /cluster/rolling-update/cancel", NULL, "likewise" },
     { "POST /cluster/rolling-update/resume", NULL, "likewise" },
+    { "GET /cluster/shutdown", NULL, "for pvecm shutdown" },
+    { "POST /cluster/shutdown", NULL, "likewise" },
     { "POST /nodes/{node}/evacuate", NULL, "moves all VMs off a node" },
     { "POST /nodes/{node}/return-vms", NULL, "brings them back" },
     { "GET /cluster/links", NULL, "whom each node reaches by each link" },

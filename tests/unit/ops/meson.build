@@ -2,3 +2,5 @@ test('ops', executable('test-ops', 'test_ops.c', kwargs: test_build, dependencie
   args: [lone_cfsd], suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 test('update', executable('test-update', 'test_update.c', kwargs: test_build, dependencies: ops_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('shutdown-order', executable('test-shutdown-order', 'test_shutdown_order.c', kwargs: test_build, dependencies: ops_dep),
+  suite: 'unit', env: test_env, protocol: 'tap')

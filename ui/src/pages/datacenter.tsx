@@ -33,6 +33,7 @@ const ConfigHistory = lazy(async () => (await import('./config-history.tsx')).Co
 const Notifications = lazy(async () => (await import('./notifications.tsx')).Notifications);
 const ResourceMappings = lazy(async () => (await import('./mappings.tsx')).ResourceMappings);
 const Updates = lazy(async () => (await import('./updates.tsx')).Updates);
+const Shutdown = lazy(async () => (await import('./shutdown.tsx')).Shutdown);
 const SdnPage = lazy(async () => (await import('./sdn.tsx')).SdnPage);
 
 const Nodes = () => (
@@ -297,6 +298,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             { id: 'sdn', title: 'SDN', render: () => <SdnPage part={part} /> },
             { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },
             { id: 'updates', title: t('Updates'), render: () => <Updates /> },
+            { id: 'shutdown', title: t('Cluster shutdown'), render: () => <Shutdown /> },
             { id: 'notifications', title: t('Notifications'), render: () => <Notifications part={part} /> },
             { id: 'options', title: t('Options'), render: () => <Options /> },
             { id: 'tasks', title: t('Tasks'), render: () => <ClusterTasks /> },

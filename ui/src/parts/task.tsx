@@ -53,6 +53,8 @@ const TYPES: Record<string, string> = {
     witnessremove: later('Remove the witness'),
     fencetest: later('Test the fence device of'),
     poolcreate: later('Create on several nodes:'),
+    clustershutdown: later('Cluster shutdown'),
+    clusterstartup: later('Cluster startup'),
     rollingupdate: later('Rolling update'),
     evacuate: later('Empty the node'),
     returnvms: later('Bring the VMs back'),

@@ -5,6 +5,7 @@ import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
 import { deSuspend } from './de-suspend.ts';
 import { deSdn } from './de-sdn.ts';
+import { deShutdown } from './de-shutdown.ts';
 import { deTimes } from './de-times.ts';
 import { deUpdates } from './de-updates.ts';
 
@@ -17,6 +18,7 @@ export const de: Record<string, string> = {
     ...deNotify,
     ...deSuspend,
     ...deSdn,
+    ...deShutdown,
     ...deTimes,
     ...deUpdates,
     'VM {vmid} does not exist, or you have no permission to see it.':

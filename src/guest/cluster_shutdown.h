@@ -1,0 +1,22 @@
+#pragma once
+#include "cfs/client.h"
+#include "sys/paths.h"
+
+/* What the lower layers know of a cluster shutdown (ops/shutdown). */
+
+#define SHUTDOWN_REQUEST_FILE Q_RUN_DIR "/cluster-shutdown.request" /* this node is going down */
+#define SHUTDOWN_OFF_FILE Q_RUN_DIR "/cluster-shutdown.off"         /* only the power-off is left */
+#define SHUTDOWN_VMS_FILE Q_STATE_DIR "/cluster-shutdown.json"      /* the VMs to start again */
+#define SHUTDOWN_STARTING_FILE Q_RUN_DIR "/cluster-shutdown.starting" /* they are being started */
+
+#define SHUTDOWN_REPORT_KEY "cluster-shutdown" /* a status key: the progress of a node */
+
+/** guest_check_no_cluster_shutdown: @action: "start". Errors: Q_ERROR_BUSY */
+bool guest_check_no_cluster_shutdown(const char *action, uint32_t vmid, GError **error);
+
+/** guest_cluster_shutdown_is_pending: this node is going down, or has VMs to start after that. */
+bool guest_cluster_shutdown_is_pending(void);
+
+/** guest_starts_ahead_of_ha: after a cluster shutdown, an HA VM starts before HA is armed. Its QEMU
+ *  needs the same options as if HA had started it. */
+bool guest_starts_ahead_of_ha(CfsClient *cfs, uint32_t vmid);

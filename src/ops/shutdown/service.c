@@ -1,0 +1,98 @@
+#include "ops/shutdown/service.h"
+#include <unistd.h>
+#include "ops/shutdown/local.h"
+#include "ops/shutdown/tasks.h"
+#include "sys/log.h"
+#include "task/task.h"
+
+bool
+shutdown_service_launch(GError **error)
+{
+    QFileLock *lock = shutdown_task_lock(0, NULL);
+    bool goes_down = shutdown_is_requested();
+    bool is_free = lock != NULL;
+    TaskSpec spec = { .type = goes_down ? "clustershutdown" : "clusterstartup",
+                      .user = "root@pam",
+                      .method = goes_down ? SHUTDOWN_STOP_METHOD : SHUTDOWN_START_METHOD };
+
+    q_file_unlock(lock);
+    if (!is_free || g_file_test(SHUTDOWN_OFF_FILE, G_FILE_TEST_EXISTS)) {
+        return true;
+    }
+    g_autofree char *upid = task_start(&spec, error);
+    return upid != NULL;
+}
+
+static bool
+has_vms_to_start(void)
+{
+    g_autoptr(JsonObject) report = shutdown_file_read(SHUTDOWN_REPORT_FILE);
+
+    if (shutdown_phase_is(report, "done")) {
+        unlink(SHUTDOWN_VMS_FILE); /* its task may have been killed before that */
+        return false;
+    }
+    return report != NULL || guest_cluster_shutdown_is_pending();
+}
+
+/* Returns: whether to poll. Without quorum, only the other nodes' reports show a shutdown. */
+static bool
+tick(void)
+{
+    g_autoptr(ShutdownCluster) cluster = shutdown_is_requested() ? NULL : shutdown_cluster_read();
+    JsonObject *request = cluster != NULL ? shutdown_in_progress(cluster) : NULL;
+    bool is_due = cluster == NULL || request != NULL
+                  || (cluster->quorate && (shutdown_record_is_open(cluster) || has_vms_to_start()));
+    g_autoptr(GError) error = NULL;
+
+    if ((request != NULL && !shutdown_request_accept(request, &error))
+        || (is_due && !shutdown_service_launch(&error))) {
+        q_warn("cannot take part in the cluster shutdown, will retry: %s", error->message);
+    }
+    return is_due || !cluster->quorate;
+}
+
+static gpointer
+run_service(gpointer wakeups)
+{
+    for (;; g_async_queue_pop(wakeups)) {
+        while (tick()) {
+            sleep(1);
+        }
+    }
+    return NULL;
+}
+
+static void
+on_changed(CfsClient *client, JsonObject *message, gpointer wakeups)
+{
+    if (g_async_queue_length(wakeups) <= 0) {
+        g_async_queue_push(wakeups, wakeups);
+    }
+}
+
+static void
+on_announced(CfsClient *client, JsonObject *ok, const GError *error, gpointer wakeups)
+{
+    on_changed(client, NULL, wakeups);
+}
+
+static void
+on_connected(CfsClient *client, gpointer wakeups)
+{
+    JsonObject *arguments = q_json_with_string("key", SHUTDOWN_SERVICE_KEY);
+
+    json_object_set_string_member(arguments, "text", "1");
+    cfs_client_send(client, "status.set", arguments, on_announced, wakeups);
+}
+
+void
+shutdown_service_start(const char *program)
+{
+    static const char *const paths[] = { SHUTDOWN_RECORD_PATH, NULL };
+    GAsyncQueue *wakeups = g_async_queue_new();
+
+    cfs_client_watch(cfs_client_new_async(program, on_connected, NULL, wakeups), paths, NULL,
+                     on_changed, wakeups);
+    g_thread_unref(g_thread_new("shutdown", run_service, wakeups));
+}

@@ -1,0 +1,35 @@
+#!/bin/bash
+# pvecm shutdown on a single node, and on two nodes with a witness on node3. With OLD_BUILD, node2 runs that release.
+# shellcheck source=tests/lab/newest-copy-lib.sh
+. "$(dirname "$0")/newest-copy-lib.sh"
+# shellcheck source=tests/lab/cluster-shutdown-lib.sh
+. "$(dirname "$0")/cluster-shutdown-lib.sh"
+[ -z "${OLD_BUILD:-}" ] || lab_use_two_releases
+lab_up 3 --no-cluster
+if [ -n "${OLD_BUILD:-}" ]; then
+    on node1 touch /var/lib/quorate/upgraded && lab reboot node1 && within 90 node_has_booted node1 && caught_up node1
+fi
+
+vm_create node1 100 && vm_create node1 101 && on node1 qm start 100 && on node1 qm start 101 &&
+    on node1 qm set 101 --args -no-such-option > /dev/null
+on node1 pvecm shutdown > /dev/null && within 60 all_off node1; ok "a single node powers off" || exit
+power_on node1 && within 90 guest_runs_on 100 node1 && within 90 is_up node1; ok "and starts its VM again"
+is "$(on node1 pvecm doctor)" "*VM 101 did not start after the cluster shutdown*" "the doctor reports a VM that cannot start"
+
+witnessd='quorate-witnessd --state /var/lib/quorate/witness'
+token=$(on node3 sh -c "$witnessd setup 10.77.0.3; setsid $witnessd > /dev/null 2>&1 &")
+on node1 pvecm create pair --link0 10.77.0.1 > /dev/null
+on node2 pvecm add 10.77.0.1 --link0 10.77.0.2 --token "$(on node1 pvecm token)" > /dev/null
+caught_up node1 node2 && on node1 pvecm qdevice setup "$token" > /dev/null &&
+    vm_create node2 102 && on node2 qm start 102 && on node1 ha-manager add vm:100 && within 90 ha_has_started node1 100
+ok "two nodes with a witness run a VM each" || exit
+cycle() {
+    begin_shutdown node1 && within 120 all_off node1 node2 && power_on node2 node1 &&
+        within 120 guest_runs_on 100 node1 && within 90 guest_runs_on 102 node2 && within 60 is_up node1
+}
+cycle && within 60 is_armed node1; ok "they go down and come back"
+
+on node1 ha-manager crm-command disarm-ha freeze && within 60 ha_says node1 disarmed
+[ -n "${OLD_BUILD:-}" ] || unit node2 stop quorate-schedd
+cycle; ok "also with HA disarmed, and a node that takes no part"
+ha_says node1 'disarmed.*freeze'; ok "HA stays disarmed"
