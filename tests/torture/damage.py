@@ -7,7 +7,8 @@ import time
 
 import predictions
 from copies import census
-from copy_faults import ERASE_SCRIPT, FAULTS, note_erased, status_of, wait_until
+from cluster_shutdown import FAULTS
+from copy_faults import ERASE_SCRIPT, note_erased, status_of, wait_until
 from faults import FSYNC_DELAYS_MS, SERVERS, fault, lab
 from model import SCHEDULE_S, Event
 from setup import start_witness, until_done
