@@ -100,6 +100,24 @@ interfaces_get(const Interfaces *file, const char *name, InterfacesFamily family
     return block != NULL ? ((Line *)block->lines->pdata[place])->value : NULL;
 }
 
+char **
+interfaces_words(const Interfaces *file, const char *name, const char *key)
+{
+    const GPtrArray *blocks = name != NULL ? stanzas_of(file, name) : file->blocks;
+    g_autoptr(GString) words = g_string_new(NULL);
+
+    for (guint i = 0; i < blocks->len; i++) {
+        const Block *block = blocks->pdata[i];
+        for (guint j = 0; g_strcmp0(block->name, name) == 0 && j < block->lines->len; j++) {
+            const Line *line = block->lines->pdata[j];
+            if (g_strcmp0(line->key, key) == 0 && *line->value != '\0') {
+                g_string_append_printf(words, "%s%s", words->len > 0 ? " " : "", line->value);
+            }
+        }
+    }
+    return g_strsplit(words->str, " ", -1);
+}
+
 /* Before the comments at the end of the stanza. */
 static void
 add_option(Block *block, Line *line)

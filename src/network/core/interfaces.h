@@ -37,6 +37,10 @@ const char *interfaces_get(const Interfaces *file, const char *name, InterfacesF
 void interfaces_set(Interfaces *file, const char *name, InterfacesFamily family, const char *key,
                     const char *value); /* NULL removes; the stanza must be there */
 
+/** interfaces_words: (transfer full): the words of all lines with @key (spelled with "-") in the
+ *  stanzas of @name, or outside of stanzas if @name is NULL */
+char **interfaces_words(const Interfaces *file, const char *name, const char *key);
+
 /* Comments inside the stanza, without "#". */
 char *interfaces_comment(const Interfaces *file, const char *name, InterfacesFamily family);
 void interfaces_set_comment(Interfaces *file, const char *name, InterfacesFamily family,

@@ -1,2 +1,4 @@
 test('network', executable('test-network', 'test_interfaces.c', kwargs: test_build, dependencies: network_core_dep),
   suite: 'unit', protocol: 'tap')
+test('network-change', executable('test-network-change', 'test_change.c', kwargs: test_build, dependencies: network_core_dep),
+  suite: 'unit', protocol: 'tap')
