@@ -10,6 +10,10 @@ install_data('udev/59-quorate-disks.rules', install_dir: 'lib/udev/rules.d')
 
 install_data('pam/proxmox-ve-auth', install_dir: get_option('sysconfdir') / 'pam.d')
 install_data('network/quorate-vlans', install_dir: get_option('sysconfdir') / 'network' / 'if-up.d', install_mode: 'rwxr-xr-x')
+foreach phase : ['pre-up', 'up', 'post-down'] # the name sorts before the hooks of bridge-utils and ifenslave
+  install_data('network/quorate-devices', rename: '00-quorate-devices', install_mode: 'rwxr-xr-x',
+    install_dir: get_option('sysconfdir') / 'network' / 'if-' + phase + '.d')
+endforeach
 install_data('quorate.conf', install_dir: get_option('sysconfdir') / 'quorate')
 install_data('logrotate', rename: 'quorate', install_dir: get_option('sysconfdir') / 'logrotate.d')
 install_data('prometheus/quorate.rules.yml', install_dir: get_option('datadir') / 'quorate' / 'prometheus')
