@@ -21,6 +21,7 @@
 #include "guest/memory_stream.h"
 #include "guest/migrate/channels.h"
 #include "guest/onboot.h"
+#include "ops/network/apply.h"
 #include "replication/receive.h"
 #include "replication/shutdown.h"
 #include "replication/verify.h"
@@ -297,6 +298,9 @@ run_quorate(char **argv)
     }
     if (strcmp(argv[0], CHANNELS_COMMAND) == 0 && argv[1] == NULL) {
         return channels_relay_main();
+    }
+    if (strcmp(argv[0], INTERFACES_GUARD_COMMAND) == 0 && argv[1] == NULL) {
+        return network_guard_main();
     }
     if (strcmp(argv[0], "guests") == 0) {
         return run_guests(argv + 1);

@@ -2,13 +2,12 @@
 #include <glib-unix.h>
 #include <linux/rtnetlink.h>
 #include "cfs/conditions.h"
+#include "netdev/interfaces_file.h"
 #include "netdev/name.h"
 #include "netdev/netlink.h"
 #include "netdev/uplink.h"
 #include "sys/file.h"
 #include "sys/log.h"
-
-#define INTERFACES_FILE "/etc/network/interfaces"
 
 enum { DELAY_MS = 1000 }; /* a reload of the network passes through states without an uplink */
 

@@ -3,6 +3,7 @@
 #include "firewall/daemon/module.h"
 #include "netd/daemon.h"
 #include "netd/inventory.h"
+#include "netd/network_guard.h"
 #include "netd/uplinks.h"
 #include "sdn/module.h"
 #include "sys/log.h"
@@ -11,7 +12,12 @@
 #include "sys/service.h"
 
 static const NetdModule *const modules[] = {
-    &netd_inventory_module, &netd_uplinks_module, &sdn_module, &fw_netd_module, NULL,
+    &netd_network_guard_module,
+    &netd_inventory_module,
+    &netd_uplinks_module,
+    &sdn_module,
+    &fw_netd_module,
+    NULL,
 };
 
 int

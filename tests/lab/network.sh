@@ -1,18 +1,10 @@
 #!/bin/bash
 # What is planned for a node's network is applied as a whole, by ifupdown2, and the cluster stays.
-# IFUPDOWN2: folder into which the package was unpacked (dpkg -x), where it is not installed.
 . "$(dirname "$0")/lib.sh"
-if [ -z "${IFUPDOWN2:-}" ]; then
-    command -v ifreload > /dev/null || lab_skip "there is no ifupdown2"
-fi
+. "$(dirname "$0")/network-lib.sh"
+network_unpack
 lab_up 2
-# It keeps notes in folders that are the machine's, of which a host cannot write the first.
-on node1 sh -c 'for folder in /etc/iproute2/rt_tables.d /var/tmp; do [ ! -d $folder ] || mount -t tmpfs none $folder; done'
-if [ -n "${IFUPDOWN2:-}" ]; then # for this host alone
-    chmod +x "$IFUPDOWN2/usr/share/ifupdown2/__main__.py"
-    on node1 sh -c 'mount -t tmpfs none /usr/local/sbin && mkdir -p /run/network && cp -r "$1"/etc/network/ifupdown2 /etc/network/ &&
-        for name in ifup ifdown ifquery ifreload; do ln -s "$1/usr/share/ifupdown2/ifupdown2" /usr/local/sbin/$name; done' sh "$IFUPDOWN2"
-fi
+network_install node1 ifupdown2
 api() { on node2 pvesh "$@" --output-format json 2>&1; } # by way of the other node
 has() { on node1 ip -br -4 addr show dev "$1" 2> /dev/null | grep -q " $2 "; }
 

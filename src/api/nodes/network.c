@@ -8,10 +8,9 @@
 #include "base/round_trip.h"
 #include "ops/network/apply.h"
 #include "sys/file.h"
-#include "sys/paths.h"
 #include "sys/process.h"
 
-enum { PREFIX_MAX = 32, LOCK_MS = 10000 };
+enum { PREFIX_MAX = 32 };
 
 typedef struct {
     char *node, *iface, *type;
@@ -105,13 +104,6 @@ check_option(const char *name, const char *value, GError **error)
 static const ApiSplice option_splice = { .describe = describe_option, .check = check_option };
 
 /* ------------------------------------------------------------------ the files */
-
-/* From reading the plan until it is written: tools change ten interfaces at once. */
-static QFileLock *
-lock_plan(GError **error)
-{
-    return q_file_lock(Q_RUN_DIR "/network.lock", LOCK_MS, error);
-}
 
 static bool
 write_plan(const Interfaces *file, GError **error)
@@ -582,7 +574,7 @@ static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
     const NetArgs *args = data;
-    g_autoptr(QFileLock) lock = lock_plan(error);
+    g_autoptr(QFileLock) lock = network_lock_plan(error);
     g_autoptr(Interfaces) file = nodes_network_plan();
     g_autoptr(GPtrArray) names = interfaces_names(file);
 
@@ -654,7 +646,7 @@ static JsonNode *
 update_run(ApiCall *call, const void *data, GError **error)
 {
     const NetArgs *args = data;
-    g_autoptr(QFileLock) lock = lock_plan(error);
+    g_autoptr(QFileLock) lock = network_lock_plan(error);
     g_autoptr(Interfaces) file = nodes_network_plan();
 
     if (lock == NULL || !check_type(args->type, error)
@@ -684,7 +676,7 @@ static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
 {
     const NetArgs *args = data;
-    g_autoptr(QFileLock) lock = lock_plan(error);
+    g_autoptr(QFileLock) lock = network_lock_plan(error);
     g_autoptr(Interfaces) file = nodes_network_plan();
 
     if (lock == NULL || !check_there(file, args->iface, error)) {
@@ -705,6 +697,11 @@ static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 static JsonNode *
 revert_run(ApiCall *call, const void *data, GError **error)
 {
+    g_autoptr(QFileLock) lock = network_lock_plan(error);
+
+    if (lock == NULL) {
+        return NULL;
+    }
     unlink(INTERFACES_PLANNED);
     return q_json_node_null();
 }

@@ -1,94 +1,142 @@
 #include "ops/network/apply.h"
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include "guest/reconnect.h"
-#include "sys/file.h"
+#include "ops/ha/files.h"
+#include "ops/ha/times.h"
+#include "ops/network/tools.h"
 #include "sys/process.h"
+#include "sys/service.h"
 
-/* The planned network of a node put into force, by ifupdown2 or ifupdown; back again if that fails.
- */
-
+#define LOCK_FILE Q_RUN_DIR "/network.lock"
 #define CONDONE "bridge-ports-condone-regex"
 #define VM_PORTS "^(tap|fwpr?)[0-9]+[ip][0-9]+"
 #define TAPS_ONLY                                                                                  \
     "^tap[0-9]+i[0-9]+" /* in existing files; it misses the ports of filtered NICs                 \
                          */
 
-enum { APPLY_MS = 120000 };
+enum {
+    LOCK_MS = 10000,
+    GUARD_LOCK_MS = 3600 * 1000,
+    NETWORK_TIMEOUT_S = 30, /* in passive mode, a link can stay blocked for 20 s after a loss */
+    RECORD_MAX_BYTES = 64 * 1024 * 1024,
+};
 
-static bool
-run(Ops *ops, const char *const *argv, GError **error)
-{
-    g_autofree char *command = g_strjoinv(" ", (char **)argv);
+typedef struct {
+    JsonObject *record; /* of INTERFACES_RECORD: the texts "old" and "new", and the old "state" */
+    Interfaces *before, *after;
+    NetworkChange *change;
+    GuestLinks *links;   /* NULL: cfsd is unreachable */
+    NetworkPeers *peers; /* NULL: connections are not checked */
+} Apply;
 
-    ops_log(ops, "%s", command);
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = APPLY_MS, .outlives = true }, NULL, error);
-}
-
-/* ifupdown takes interfaces down by the old file and up by the new one; those that did not change
- * are left alone. */
-static bool
-apply_one_by_one(Ops *ops, const Interfaces *before, const Interfaces *after, GError **error)
-{
-    g_autoptr(GPtrArray) old = interfaces_names(before);
-    g_autoptr(GPtrArray) new = interfaces_names(after);
-    g_autoptr(GPtrArray) failed = g_ptr_array_new();
-
-    for (guint i = old->len; i > 0; i--) {
-        const char *argv[] = { "ifdown", "--force", old->pdata[i - 1], NULL };
-        if (!interfaces_same(before, after, old->pdata[i - 1])
-            && nodes_network_is_up(old->pdata[i - 1])) {
-            g_autoptr(GError) why = NULL;
-            if (!run(ops, argv, &why)) {
-                ops_warn(ops, "%s", why->message);
-            }
-        }
-    }
-    if (rename(INTERFACES_PLANNED, INTERFACES_FILE) != 0) {
-        return q_set_error(error, Q_ERROR_IO, "cannot replace " INTERFACES_FILE);
-    }
-    for (guint i = 0; i < new->len; i++) {
-        const char *argv[] = { "ifup", new->pdata[i], NULL };
-        g_autoptr(GError) why = NULL;
-        if (!interfaces_same(before, after, new->pdata[i])
-            && interfaces_is_auto(after, new->pdata[i]) && !run(ops, argv, &why)) {
-            ops_warn(ops, "%s", why->message);
-            g_ptr_array_add(failed, new->pdata[i]);
-        }
-    }
-    return failed->len == 0
-           || q_set_error(error, Q_ERROR_IO,
-                          "%u interfaces did not come up, the first is '%s': see above",
-                          failed->len, (char *)failed->pdata[0]);
-}
-
-/* The plan goes back to where it waits, and the file is what the node had: after its next start the
- * node would be as unreachable as the plan makes it. */
 static void
-take_back(Ops *ops, const char *before, const char *const *argv)
+apply_clear(Apply *apply)
 {
-    g_autoptr(GError) why = NULL;
+    network_peers_free(apply->peers);
+    guest_links_free(apply->links);
+    network_change_free(apply->change);
+    interfaces_free(apply->before);
+    interfaces_free(apply->after);
+    g_clear_pointer(&apply->record, json_object_unref);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Apply, apply_clear)
 
-    if (before == NULL || rename(INTERFACES_FILE, INTERFACES_PLANNED) != 0
-        || !q_file_write_atomic(INTERFACES_FILE, before, strlen(before), 0644, &why)) {
-        ops_warn(ops, INTERFACES_FILE " has the changes that failed%s%s", why != NULL ? ": " : "",
-                 why != NULL ? why->message : "");
-        return;
+/* Fills in what follows from the record. */
+static void
+apply_load(Ops *ops, Apply *apply)
+{
+    g_autoptr(GError) no_cfs = NULL;
+    CfsClient *cfs = ops_cfs(ops, &no_cfs);
+
+    apply->before = interfaces_file_expand(q_json_string(apply->record, "old", ""));
+    apply->after = interfaces_file_expand(q_json_string(apply->record, "new", ""));
+    apply->change =
+        network_change_new(apply->before, apply->after, q_json_object(apply->record, "state"));
+    if (cfs != NULL) {
+        apply->links = guest_links_read(cfs);
+    } else {
+        ops_warn(ops, "VMs will not be reconnected, and storages not checked: %s", no_cfs->message);
     }
+}
+
+static bool
+reconnect_vms(Ops *ops, const Apply *apply, GError **error)
+{
+    return apply->links == NULL || guest_links_restore(apply->links, ops_say, ops, error);
+}
+
+/* ------------------------------------------------------------------ rolling back */
+
+/* Can be repeated. After an error the record stays, so that quorate-netd retries. */
+static bool
+roll_back(Ops *ops, const Apply *apply, GError **error)
+{
+    g_autoptr(GError) disconnected = NULL;
+
+    if (!interfaces_file_restore(error)) {
+        return false;
+    }
+    network_tools_undo(ops, apply->change);
+    if (!reconnect_vms(ops, apply, &disconnected)) {
+        ops_warn(ops, "%s", disconnected->message);
+    }
+    unlink(INTERFACES_RECORD);
     ops_log(
         ops,
         "restored the previous configuration; the pending changes remain in " INTERFACES_PLANNED);
-    if (!run(ops, argv, &why)) {
-        ops_warn(ops, "%s", why->message);
-    }
+    return true;
 }
+
+/* Cleans up after a process that died during an apply. The caller holds the lock. */
+static bool
+recover(Ops *ops, GError **error)
+{
+    if (access(INTERFACES_RECORD, F_OK) != 0) {
+        return true;
+    }
+    g_autofree char *text = q_file_read(INTERFACES_RECORD, RECORD_MAX_BYTES, NULL, error);
+    g_auto(Apply) apply = { text != NULL ? q_json_parse_object(text, -1, error) : NULL };
+    if (apply.record == NULL || !interfaces_file_restore(error)) {
+        return false;
+    }
+    g_autofree char *current = interfaces_file_read(INTERFACES_FILE, error);
+    if (current == NULL) {
+        return false;
+    }
+    if (strcmp(current, q_json_string(apply.record, "old", "")) != 0) {
+        unlink(INTERFACES_RECORD); /* it died after the commit */
+        return true;
+    }
+    ops_log(ops, "rolling back an interrupted network change");
+    apply_load(ops, &apply);
+    return roll_back(ops, &apply, error);
+}
+
+int
+network_guard_main(void)
+{
+    g_autofree char *node = q_node_name();
+    g_auto(Ops) ops = { .node = node, .is_cli = true, .log = stderr, .warn = stderr };
+    g_autoptr(GError) error = NULL;
+    g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, GUARD_LOCK_MS, &error);
+
+    if (lock == NULL || !recover(&ops, &error)) {
+        ops_warn(&ops, "cannot roll back the network change: %s", error->message);
+        return EXIT_FAILURE;
+    }
+    return EXIT_SUCCESS;
+}
+
+/* ------------------------------------------------------------------ preparing */
 
 /* ifreload takes every port that the file does not list off its bridge, unless the bridge condones
  * it. The option stays in the file, so that `ifreload -a` by hand spares the VMs too. */
-static bool
-condone_vm_ports(Ops *ops, Interfaces *file, const char *path, GError **error)
+static char *
+condone_vm_ports(Ops *ops, const char *text)
 {
+    g_autoptr(Interfaces) file = interfaces_parse(text);
     g_autoptr(GPtrArray) names = interfaces_names(file);
     bool changed = false;
 
@@ -106,30 +154,7 @@ condone_vm_ports(Ops *ops, Interfaces *file, const char *path, GError **error)
             }
         }
     }
-    g_autofree char *text = interfaces_text(file);
-    return !changed || q_file_write_atomic(path, text, strlen(text), 0644, error);
-}
-
-/* ifupdown2 finds out itself what has changed. */
-static bool
-apply_at_once(Ops *ops, const char *before, Interfaces *after, GError **error)
-{
-    static const char *const argv[] = { "ifreload", "-a", NULL };
-    bool planned = access(INTERFACES_PLANNED, F_OK) == 0;
-
-    if (!condone_vm_ports(ops, after, planned ? INTERFACES_PLANNED : INTERFACES_FILE, error)) {
-        return false;
-    }
-    if (planned && rename(INTERFACES_PLANNED, INTERFACES_FILE) != 0) {
-        return q_set_error(error, Q_ERROR_IO, "cannot replace " INTERFACES_FILE);
-    }
-    if (run(ops, argv, error)) {
-        return true;
-    }
-    if (planned) {
-        take_back(ops, before, argv);
-    }
-    return false;
+    return changed ? interfaces_text(file) : g_strdup(text);
 }
 
 static bool
@@ -155,40 +180,198 @@ check_bridges_stay(const GuestLinks *links, const Interfaces *before, const Inte
     return true;
 }
 
-bool
-network_apply(Ops *ops, GError **error)
+static JsonObject *
+make_record(Ops *ops, const char *path, GError **error)
 {
-    g_autofree char *ifreload = g_find_program_in_path("ifreload");
-    g_autofree char *current = q_file_read(INTERFACES_FILE, INTERFACES_MAX_BYTES, NULL, NULL);
-    g_autoptr(Interfaces) before = interfaces_parse(current);
-    g_autoptr(Interfaces) after = nodes_network_plan();
-    g_autoptr(GError) no_cfs = NULL, disconnected = NULL;
-    CfsClient *cfs = ops_cfs(ops, &no_cfs);
-    g_autoptr(GuestLinks) links = cfs != NULL ? guest_links_read(cfs) : NULL;
-    bool ok;
+    g_autofree char *old = interfaces_file_read(INTERFACES_FILE, error);
+    g_autofree char *planned = old != NULL ? interfaces_file_read(path, error) : NULL;
+    JsonObject *state = planned != NULL ? network_tools_state(error) : NULL;
 
-    if (links == NULL) {
-        ops_warn(ops, "running VMs will not be reconnected: %s", no_cfs->message);
-    } else if (!check_bridges_stay(links, before, after, error)) {
+    if (state == NULL) {
+        return NULL;
+    }
+    g_autofree char *text =
+        network_tools_can_reload() ? condone_vm_ports(ops, planned) : g_strdup(planned);
+    JsonObject *record = q_json_with_string("old", old);
+    json_object_set_string_member(record, "new", text);
+    json_object_set_object_member(record, "state", state);
+    return record;
+}
+
+/* How long this node may be cut off before HA suspends its VMs; 0: it runs none under a lease. */
+static int
+ha_tolerance_ms(Ops *ops)
+{
+    CfsClient *cfs = ops_cfs(ops, NULL);
+    g_autoptr(GPtrArray) runs = cfs != NULL ? cfs_runs(cfs, 0, NULL) : NULL;
+    bool guarded = false;
+
+    for (guint i = 0; runs != NULL && i < runs->len; i++) {
+        const CfsRun *run = runs->pdata[i];
+
+        guarded |= strcmp(run->node, ops->node) == 0 && !run->dead && run->guard.epoch != 0;
+    }
+    if (!guarded) {
+        return 0;
+    }
+    g_autoptr(HaStatus) status = ha_status_read(cfs);
+    g_autoptr(HaTimes) times = ha_times_read(cfs, NULL);
+    const HaNodeTimes *own = times != NULL ? ha_times_node(times, ops->node) : NULL;
+    return own != NULL && g_strcmp0(status->disarm_state, "disarmed") != 0
+               ? own->in_force.local_end_ms
+               : 0;
+}
+
+static bool
+find_peers(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **error)
+{
+    apply->peers = network_peers_find(ops, apply->change, error);
+    if (apply->peers == NULL) {
         return false;
     }
-    if (ifreload != NULL) {
-        ok = apply_at_once(ops, current, after, error);
-    } else if (access(INTERFACES_PLANNED, F_OK) != 0) {
+    /* The other half of the tolerance, and the rest of the lease, are left for the rollback. */
+    int limit_ms = options->timeout_s == 0 ? ha_tolerance_ms(ops) / 2 : 0;
+    if (limit_ms > 0) {
+        ops_log(ops, "HA VMs run here: the node may be cut off from the cluster for %.1f s",
+                limit_ms / 1000.0);
+        network_peers_limit_isolation(apply->peers, limit_ms);
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ applying */
+
+static bool
+check_interfaces(const Apply *apply, GError **error)
+{
+    g_autoptr(JsonObject) state = network_tools_state(error);
+
+    return state != NULL && network_change_check(apply->change, state, error);
+}
+
+static bool
+apply_and_check(Ops *ops, const Apply *apply, int timeout_ms, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (!network_tools_apply(ops, apply->change, apply->peers, error)) {
+        return false;
+    }
+    if (!reconnect_vms(ops, apply, &cause) || !check_interfaces(apply, &cause)) {
+        if (apply->peers != NULL) {
+            return q_propagate_error(error, &cause);
+        }
+        ops_warn(ops, "%s", cause->message);
+    }
+    return apply->peers == NULL || network_peers_wait(apply->peers, ops, timeout_ms, error);
+}
+
+/* The administrator has edited the file itself, so there is no previous one to restore. */
+static bool
+reload(Ops *ops, const Apply *apply, int timeout_ms, GError **error)
+{
+    const char *text = q_json_string(apply->record, "new", "");
+
+    if (strcmp(text, q_json_string(apply->record, "old", "")) != 0
+        && !q_file_write_atomic(INTERFACES_FILE, text, strlen(text), 0644, error)) {
+        return false;
+    }
+    if (apply->peers != NULL) {
+        network_peers_limit_isolation(apply->peers, 0);
+    }
+    if (apply_and_check(ops, apply, timeout_ms, error)) {
+        return true;
+    }
+    reconnect_vms(ops, apply, NULL);
+    return q_prefix_error(error, "there is no previous configuration to restore: ");
+}
+
+static bool
+apply_or_roll_back(Ops *ops, const Apply *apply, int timeout_ms, GError **error)
+{
+    g_autofree char *record = q_json_object_text(apply->record, Q_JSON_COMPACT);
+    g_autoptr(GError) cause = NULL, undo = NULL;
+
+    if (!q_service_running("quorate-netd")) {
+        ops_warn(ops, "quorate-netd is not running: if this task dies, the rollback waits for it");
+    }
+    if (!interfaces_file_begin(q_json_string(apply->record, "new", ""), record, error)) {
+        return false;
+    }
+    if (apply_and_check(ops, apply, timeout_ms, &cause) && interfaces_file_commit(&cause)) {
+        ops_log(ops, "the new network configuration is in force");
+        return true;
+    }
+    ops_log(ops, "rolling back: %s", cause->message);
+    if (apply->peers != NULL) {
+        network_peers_limit_isolation(apply->peers, 0);
+    }
+    if (!roll_back(ops, apply, &undo)
+        || (apply->peers != NULL
+            && !network_peers_wait(apply->peers, ops, MAX(timeout_ms, NETWORK_TIMEOUT_S * 1000),
+                                   &undo))) {
+        return q_set_error(error, Q_ERROR_IO,
+                           "the network change failed: %s; after the rollback: %s", cause->message,
+                           undo->message);
+    }
+    return q_set_error(error, Q_ERROR_IO, "the network change was rolled back: %s%s",
+                       cause->message,
+                       cause->code == Q_ERROR_UNREACHABLE
+                           ? "; use --force 1 if that is intended, or --timeout to wait longer"
+                           : "");
+}
+
+bool
+network_apply(Ops *ops, const NetworkApplyOptions *options, GError **error)
+{
+    g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, LOCK_MS, error);
+
+    if (lock == NULL) {
+        return q_prefix_error(error, "another network change is in progress: ");
+    }
+    if (!network_can_apply(error) || (!options->dry_run && !recover(ops, error))) {
+        return false;
+    }
+    bool pending = access(INTERFACES_PLANNED, F_OK) == 0;
+    g_auto(Apply)
+        apply = { make_record(ops, pending ? INTERFACES_PLANNED : INTERFACES_FILE, error) };
+    if (apply.record == NULL) {
+        return false;
+    }
+    apply_load(ops, &apply);
+    if (!pending && !network_tools_can_reload()) {
         ops_log(ops, "there are no pending changes");
-        ok = true;
-    } else {
-        ok = apply_one_by_one(ops, before, after, error);
+        return options->dry_run || reconnect_vms(ops, &apply, error);
     }
-    if (links == NULL || guest_links_restore(links, ops_say, ops, &disconnected)) {
-        return ok;
+    if ((apply.links != NULL && !check_bridges_stay(apply.links, apply.before, apply.after, error))
+        || !network_tools_check(ops, error)
+        || (!options->force && !find_peers(ops, &apply, options, error))) {
+        return false;
     }
-    if (ok) {
-        g_propagate_error(error, g_steal_pointer(&disconnected));
-    } else {
-        ops_warn(ops, "%s", disconnected->message);
+    if (options->dry_run) {
+        network_tools_describe(ops, apply.change);
+        ops_log(ops, "dry run: nothing was changed");
+        return true;
     }
-    return false;
+    int timeout_ms = (options->timeout_s > 0 ? options->timeout_s : NETWORK_TIMEOUT_S) * 1000;
+    return pending ? apply_or_roll_back(ops, &apply, timeout_ms, error)
+                   : reload(ops, &apply, timeout_ms, error);
+}
+
+QFileLock *
+network_lock_plan(GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, LOCK_MS, &cause);
+
+    if (access(INTERFACES_RECORD, F_OK) == 0) {
+        q_set_error(error, Q_ERROR_BUSY, "a network change is being applied or rolled back");
+        return NULL;
+    }
+    if (lock == NULL) {
+        q_propagate_error(error, &cause);
+    }
+    return g_steal_pointer(&lock);
 }
 
 bool

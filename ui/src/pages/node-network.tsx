@@ -123,14 +123,32 @@ function Pending({ node, diff, reload }: { node: string; diff: string; reload: (
         throw new Error(t('The pending changes are no longer those shown. Review them again.'));
     };
     const apply = () =>
-        confirm({
+        openForm({
             title: t('Apply the network changes of {node}', { node }),
-            text: t('A wrong address or port can cut {node} off from the cluster and from this console.', { node }),
+            intro: t('The changes are rolled back if {node} loses a Corosync link, storage or gateway.', { node }),
             action: t('Apply'),
-            danger: true,
-            run: async () => {
+            fields: [
+                { name: 'dry', label: t('Only show what would be done'), kind: 'check' },
+                {
+                    name: 'force',
+                    label: t('Keep the changes if connections are lost'),
+                    kind: 'check',
+                    help: t('A wrong address or port can cut {node} off from the cluster and from this console.', {
+                        node,
+                    }),
+                },
+                { name: 'timeout', label: t('Timeout (s)'), kind: 'number', min: 1, max: 600 },
+            ],
+            submit: async ({ dry, force, timeout }) => {
                 await ifCurrent();
-                followThen(await call('PUT /nodes/{node}/network', { node }), reload);
+                /* A node of an older release refuses these parameters, so unset ones are left out. */
+                const upid = await call('PUT /nodes/{node}/network', {
+                    node,
+                    ...(dry === '1' && { 'dry-run': true }),
+                    ...(force === '1' && { force: true }),
+                    ...(timeout && { timeout: Number(timeout) }),
+                });
+                followThen(upid, reload);
             },
         });
     const revert = () =>

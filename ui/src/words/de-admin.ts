@@ -120,6 +120,10 @@ export const deAdmin: Record<string, string> = {
     'The pending changes are no longer those shown. Review them again.':
         'Die ausstehenden Änderungen sind nicht mehr die gezeigten. Prüfen Sie sie erneut.',
     'Apply the network changes of {node}': 'Netzwerkänderungen von {node} anwenden',
+    'The changes are rolled back if {node} loses a Corosync link, storage or gateway.':
+        'Die Änderungen werden zurückgenommen, wenn {node} einen Corosync-Link, einen Speicher oder ein Gateway verliert.',
+    'Only show what would be done': 'Nur zeigen, was geschehen würde',
+    'Keep the changes if connections are lost': 'Änderungen auch bei Verbindungsverlust behalten',
     'A wrong address or port can cut {node} off from the cluster and from this console.':
         'Eine falsche Adresse oder ein falscher Port kann {node} vom Cluster und von dieser Konsole trennen.',
     'Revert the network changes of {node}': 'Netzwerkänderungen von {node} verwerfen',
