@@ -481,6 +481,7 @@ static const Word words[] = {
     { "partition",   1, -1, false, run_partition,   "[--one-way] GROUP GROUP…", "cut groups (node1,node2) off from each other" },
     { "heal",        0,  0, false, run_heal,        "",                       "end all cuts and link faults" },
     { "disk",        2,  3, false, lab_run_disk,    "full|read-only|hang|heal NODE | slow NODE MS", "a fault of the host's system disk; all but slow need up --system-disk" },
+    { "reinstall",   1,  1, false, lab_run_reinstall, "NODE",                 "erase the cluster state of a host that is off; its storages stay" },
     { "daemon",      3,  3, false, run_daemon,      "kill|stop|start|restart NODE NAME", "SIGKILL, SIGSTOP, SIGCONT or start, SIGTERM and start" },
     { "server",      2,  2, false, run_server,      "kill|stop|cont|start NAME", "the server of a storage: it dies, hangs, goes on, starts" },
     { "status",      0,  1, false, run_status,      "[--json]",               "hosts and guests" },

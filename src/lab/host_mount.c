@@ -1,5 +1,6 @@
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <grp.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,7 +17,7 @@
 
 #define ETC_COPY "/run/etc"
 
-enum { DISK_MAX = 16, MOUNTS_MAX_BYTES = 4 * 1024 * 1024 };
+enum { DISK_MAX = 16, WALK_FDS = 16, MOUNTS_MAX_BYTES = 4 * 1024 * 1024 };
 
 /* A file system of the host's own, gone with its power. */
 typedef struct {
@@ -105,6 +106,28 @@ mount_own(GError **error)
     return true;
 }
 
+/* For nftw(). Covers a block device, or the kernel's ZFS, with a device that cannot be opened. Loop
+ * devices and their partitions stay: they are the disks of tests. */
+static int
+hide_disk(const char *path, const struct stat *file, int kind, struct FTW *place)
+{
+    if (kind != FTW_F || (!S_ISBLK(file->st_mode) && strcmp(path, "/dev/zfs") != 0)
+        || g_str_has_prefix(path, "/dev/loop")) {
+        return 0;
+    }
+    if (mount("/dev/null", path, NULL, MS_BIND, NULL) != 0) {
+        return errno == ENOENT ? 0 : -1;
+    }
+    return mount(NULL, path, NULL, MS_REMOUNT | MS_BIND | MS_NODEV | MS_NOSUID, NULL);
+}
+
+static bool
+hide_machine_disks(GError **error)
+{
+    return nftw("/dev", hide_disk, WALK_FDS, FTW_PHYS) == 0
+           || q_set_error_errno(error, errno, "cannot hide the machine's disks");
+}
+
 /* The host's own files are mounted into a read-only copy of the machine's /etc. In the machine's
  * own, replacing a file such as /etc/shadow would remove the mount on it, and uncover that file. */
 static bool
@@ -162,7 +185,7 @@ lab_host_mount(const Lab *lab, int node, GError **error)
     }
     if (!open_bind(&binds[count++], shared, "/mnt/shared", error)
         || !open_bind(&binds[count++], devices, "/run/lab", error) || !mount_own(error)
-        || !protect_etc(own_clock, error)) {
+        || !hide_machine_disks(error) || !protect_etc(own_clock, error)) {
         return false;
     }
     fill_run();

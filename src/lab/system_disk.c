@@ -20,16 +20,24 @@ enum {
 };
 
 /* The mounts of the previous boot are released a moment after its last process. */
-static const char mount_script[] =
-    "for try in $(seq 100); do [ -n \"$(losetup -j \"$1\")\" ] || break; sleep 0.1; done\n"
-    "[ -z \"$(losetup -j \"$1\")\" ]\n"
+#define PREPARE_IMAGE                                                                              \
+    "for try in $(seq 100); do [ -n \"$(losetup -j \"$1\")\" ] || break; sleep 0.1; done\n"        \
+    "[ -z \"$(losetup -j \"$1\")\" ]\n"                                                            \
     "e2fsck -p \"$1\" > /dev/null || [ $? -lt 4 ]\n"
-    "mkdir " MOUNT_POINT "; mount -o loop,errors=remount-ro \"$1\" " MOUNT_POINT "\n"
-    "for path in /var/lib/pve-cluster /var/lib/quorate /var/lib/vz /var/log/pve; do\n"
-    "    copy=" MOUNT_POINT "/$(basename $path)\n"
-    "    [ -e $copy ] || cp -a $path $copy\n"
-    "    mount --bind $copy $path\n"
-    "done";
+
+/* In a mount namespace of its own. $1: the image, if there is one; $2: the host's directory. */
+static const char reinstall_script[] =
+    "cd \"$2\"; find etc-corosync var-lib-pve-cluster var-lib-quorate -xdev -mindepth 1 -delete\n"
+    "[ -e \"$1\" ] || exit 0\n" PREPARE_IMAGE
+    "mount -o loop \"$1\" etc-pve; rm -rf etc-pve/pve-cluster etc-pve/quorate; umount etc-pve";
+
+static const char mount_script[] =
+    PREPARE_IMAGE "mkdir " MOUNT_POINT "; mount -o loop,errors=remount-ro \"$1\" " MOUNT_POINT "\n"
+                  "for path in /var/lib/pve-cluster /var/lib/quorate /var/lib/vz /var/log/pve; do\n"
+                  "    copy=" MOUNT_POINT "/$(basename $path)\n"
+                  "    [ -e $copy ] || cp -a $path $copy\n"
+                  "    mount --bind $copy $path\n"
+                  "done";
 
 /* As a program that logs without end, it takes whatever space becomes free. */
 static const char fill_script[] =
@@ -169,4 +177,23 @@ lab_system_disk_do(const Lab *lab, const char *fault, const char *name, GError *
     g_autofree char *out = NULL;
     return lab_enter_output(lab, node, argv, COMMAND_MS, false, &out, NULL) == 0
            || q_set_error(error, Q_ERROR_IO, "disk %s %s failed", fault, name);
+}
+
+int
+lab_run_reinstall(Lab *lab, char **args, GError **error)
+{
+    int node = lab_node_index(lab, args[0], error);
+
+    if (node == 0) {
+        return -1;
+    }
+    if (lab_host_pid(lab, node, NULL) != 0) {
+        q_set_error(error, Q_ERROR_BUSY, "%s is running: power it off first", args[0]);
+        return -1;
+    }
+    g_autofree char *image = lab_node_path(lab, node, "system-disk");
+    g_autofree char *disk = lab_node_path(lab, node, "disk");
+    const char *const argv[] = { "unshare", "--mount", "sh", "-ec", reinstall_script,
+                                 "sh",      image,     disk, NULL };
+    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, NULL, error) ? 0 : -1;
 }

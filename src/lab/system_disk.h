@@ -18,3 +18,6 @@ bool lab_system_disk_do(const Lab *lab, const char *fault, const char *node, GEr
 
 /** lab_system_disk_release: ends all hangs. A process that waits for the disk cannot be killed. */
 void lab_system_disk_release(const Lab *lab);
+
+/** lab_run_reinstall: NODE, which is off, loses its database, records and Corosync files. */
+int lab_run_reinstall(Lab *lab, char **args, GError **error);

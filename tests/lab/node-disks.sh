@@ -17,6 +17,9 @@ a=$(new_disk a) b=$(new_disk b)
 [[ $a == /dev/loop* && $b == /dev/loop* ]];     ok "two loop devices" || exit
 n sh -c 'echo "devices { global_filter = [ \"a|^$0\$|\", \"a|^$1\$|\", \"r|.*|\" ] }" > /etc/lvm/lvm.conf' "$a" "$b"
 
+# Before anything is wiped.
+same "$(list list .)$(n find /dev -xtype b -not -name 'loop*' -not -lname '*loop*' -exec test -b {} \; -print)" "[]" "the machine's disks are hidden" || exit
+
 # --- bad requests -----------------------------------------------------------------------------------
 is "$(disks set wipedisk --disk /var/lib/vz/a.img)" "*not a disk*exit [!0]*" "a file is not a disk"
 is "$(disks create zfs --name one --raidlevel mirror --devices "$a")" "*at least 2 disks*" "a mirror needs two disks"

@@ -222,8 +222,10 @@ static void
 add_disk(GPtrArray *rows, JsonObject *disk, const DiskArgs *args)
 {
     JsonArray *children = args->partitions ? q_json_array(disk, "children") : NULL;
+    /* In a container, sysfs also shows disks that the node has no device for. */
+    g_autoptr(Disk) device = disk_find(q_json_string(disk, "path", ""), NULL);
 
-    if (!q_matches(PHYSICAL_DISK, q_json_string(disk, "path", ""))
+    if (device == NULL || !q_matches(PHYSICAL_DISK, device->path)
         || strcmp(q_json_string(disk, "tran", ""), "iscsi") == 0) {
         return;
     }
