@@ -2,7 +2,9 @@
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+#include "cluster/pki_verify.h"
 #include "guest/migrate/migrate_priv.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
@@ -195,6 +197,17 @@ copy_into(CfsClient *cfs, const char *from, const char *folder, const char *name
     return text != NULL && q_file_write_atomic(path, text, length, 0600, error);
 }
 
+/* The cluster's file keeps a replaced CA, and QEMU rejects a file with an expired one. */
+static bool
+write_authorities(CfsClient *cfs, const char *folder, GError **error)
+{
+    g_autofree char *all = cfs_read(cfs, "pve-root-ca.pem", NULL, NULL, error);
+    g_autofree char *text = all != NULL ? pki_current_authorities(all, q_clock_wall_s()) : NULL;
+    g_autofree char *path = g_build_filename(folder, "ca-cert.pem", NULL);
+
+    return text != NULL && q_file_write_atomic(path, text, strlen(text), 0600, error);
+}
+
 /* The 2,048-bit group of RFC 7919, appendix A.1. Without such a file QEMU looks for primes of its
  * own, which takes seconds. */
 static const char dh_group[] = "-----BEGIN DH PARAMETERS-----\n"
@@ -222,8 +235,7 @@ fill_folder(CfsClient *cfs, const char *folder, bool server, GError **error)
     g_autofree char *key = g_strdup_printf("nodes/%s/pve-ssl.key", node);
 
     q_dir_remove(folder);
-    return q_file_make_dir(folder, 0700, error)
-           && copy_into(cfs, "pve-root-ca.pem", folder, "ca-cert.pem", error)
+    return q_file_make_dir(folder, 0700, error) && write_authorities(cfs, folder, error)
            && copy_into(cfs, cert, folder, server ? "server-cert.pem" : "client-cert.pem", error)
            && copy_into(cfs, key, folder, server ? "server-key.pem" : "client-key.pem", error)
            && (!server || write_group(folder, error));
