@@ -1,8 +1,10 @@
 #include "storage/disk.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/loop.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -12,6 +14,7 @@
 #include "sys/process.h"
 
 #define BY_ID "/dev/disk/by-id"
+#define CONTENT_PREFIX "content:"
 #define WHOLE_DISK "(h|s|x?v)d[a-z]+|nvme\\d+n\\d+|cciss!c\\d+d\\d+|(mmcblk|pmem|md|loop)\\d+"
 
 /* udev and the probes of LVM storages open every device for a moment. */
@@ -53,13 +56,26 @@ device_of(const char *sysfs)
     return g_strdelimit(g_strconcat("/dev", strrchr(sysfs, '/'), NULL), "!", '/');
 }
 
+static char *
+whole_disk_of(const char *sysfs)
+{
+    return is_partition(sysfs) ? g_path_get_dirname(sysfs) : g_strdup(sysfs);
+}
+
+static bool
+is_multipath(const char *sysfs)
+{
+    g_autofree char *uuid = read_attribute(sysfs, "dm/uuid");
+
+    return g_str_has_prefix(uuid, "mpath-");
+}
+
 static bool
 is_disk(const char *sysfs)
 {
-    g_autofree char *whole = is_partition(sysfs) ? g_path_get_dirname(sysfs) : g_strdup(sysfs);
-    g_autofree char *uuid = read_attribute(whole, "dm/uuid");
+    g_autofree char *whole = whole_disk_of(sysfs);
 
-    return q_matches(WHOLE_DISK, strrchr(whole, '/') + 1) || g_str_has_prefix(uuid, "mpath-");
+    return q_matches(WHOLE_DISK, strrchr(whole, '/') + 1) || is_multipath(whole);
 }
 
 Disk *
@@ -263,6 +279,139 @@ disk_stable_path(const char *path)
         }
     }
     return NULL;
+}
+
+/* ------------------------------------------------------------------ one disk on several nodes */
+
+/* (transfer full): the first device in the directory "slaves" or "holders", or else @sysfs */
+static char *
+first_related(const char *sysfs, const char *relation)
+{
+    g_autofree char *directory = g_build_filename(sysfs, relation, NULL);
+    g_autoptr(GPtrArray) names = q_dir_names(directory, "*");
+
+    return names->len > 0 ? g_build_filename(directory, names->pdata[0], NULL) : g_strdup(sysfs);
+}
+
+/* Nodes in containers share a kernel, and with it the files of loop devices. */
+static char *
+loop_id(const char *sysfs)
+{
+    g_autofree char *path = device_of(sysfs);
+    g_autofree char *boot = read_attribute("/proc/sys/kernel/random", "boot_id");
+    struct loop_info64 info = { 0 };
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0) {
+        return NULL;
+    }
+    bool attached = ioctl(fd, LOOP_GET_STATUS64, &info) == 0;
+    close(fd);
+    return attached ? g_strdup_printf("loop:%s.%llu.%llu", boot, info.lo_device, info.lo_inode)
+                    : NULL;
+}
+
+/* Serial numbers and T10 names do not count: those of virtual disks repeat on every node. */
+static char *
+hardware_id(const char *sysfs)
+{
+    static const char *const attributes[] = { "wwid", "device/wwid" };
+    g_autofree char *device =
+        is_multipath(sysfs) ? first_related(sysfs, "slaves") : g_strdup(sysfs);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(attributes); i++) {
+        g_autofree char *wwid = read_attribute(device, attributes[i]);
+
+        if (q_matches("(naa|eui|uuid)\\.[0-]*[1-9a-fA-F][0-9a-fA-F-]*", wwid)) {
+            return g_strconcat("wwid:", wwid, NULL);
+        }
+    }
+    return g_str_has_prefix(strrchr(sysfs, '/'), "/loop") ? loop_id(sysfs) : NULL;
+}
+
+static char *
+content_id(const char *sysfs)
+{
+    g_autofree char *path = device_of(sysfs), *uuids = NULL;
+
+    if (!storage_command(&uuids, NULL, "blkid", "-p", "-o", "value", "-s", "PTUUID", "-s", "UUID",
+                         "-s", "UUID_SUB", path, NULL)
+        || *uuids == '\0') {
+        return NULL;
+    }
+    g_autofree char *hash = g_compute_checksum_for_string(G_CHECKSUM_SHA256, uuids, -1);
+    return g_strconcat(CONTENT_PREFIX, hash, NULL);
+}
+
+/* "ID/PARTITION"; the number is empty for a whole disk. */
+char *
+disk_identity(const Disk *disk)
+{
+    g_autofree char *sysfs = sysfs_of(disk->path);
+
+    if (sysfs == NULL) {
+        return NULL;
+    }
+    g_autofree char *whole = whole_disk_of(sysfs), *number = read_attribute(sysfs, "partition");
+    g_autofree char *id = hardware_id(whole);
+    if (id == NULL) {
+        id = content_id(whole);
+    }
+    return id != NULL ? g_strconcat(id, "/", number, NULL) : NULL;
+}
+
+/* The whole disk stands for a partition that this node does not know. */
+static Disk *
+find_partition(const Disk *disk, const char *number)
+{
+    for (guint i = 1; i < disk->parts->len; i++) {
+        g_autofree char *sysfs = sysfs_of(disk->parts->pdata[i]);
+        g_autofree char *own = sysfs != NULL ? read_attribute(sysfs, "partition") : NULL;
+
+        if (g_strcmp0(own, number) == 0) {
+            return disk_find(disk->parts->pdata[i], NULL);
+        }
+    }
+    return disk_find(disk->path, NULL);
+}
+
+GPtrArray *
+disk_find_identical(const char *identity)
+{
+    GPtrArray *found = g_ptr_array_new_with_free_func((GDestroyNotify)disk_free);
+    g_autoptr(GPtrArray) names = q_dir_names("/sys/block", "*");
+    g_auto(GStrv) wanted = g_strsplit(identity, "/", 2);
+
+    for (guint i = 0; g_strv_length(wanted) == 2 && i < names->len; i++) {
+        g_autofree char *sysfs = g_build_filename("/sys/block", names->pdata[i], NULL);
+        g_autofree char *path = device_of(sysfs), *holder = first_related(sysfs, "holders");
+        g_autoptr(Disk) disk = disk_find(path, NULL);
+
+        /* A path of a multipath device is always claimed; that device has its own turn. */
+        if (disk == NULL || (is_multipath(holder) && !is_multipath(sysfs))) {
+            continue;
+        }
+        g_autofree char *id =
+            g_str_has_prefix(identity, CONTENT_PREFIX) ? content_id(sysfs) : hardware_id(sysfs);
+        Disk *same = g_strcmp0(id, wanted[0]) == 0 ? find_partition(disk, wanted[1]) : NULL;
+        if (same != NULL) {
+            g_ptr_array_add(found, same);
+        }
+    }
+    return found;
+}
+
+bool
+disk_is_on_san(const Disk *disk)
+{
+    g_autofree char *sysfs = sysfs_of(disk->path), *transport = NULL;
+    g_autofree char *whole = sysfs != NULL ? whole_disk_of(sysfs) : NULL;
+    g_autofree char *path = whole != NULL ? device_of(whole) : NULL;
+
+    return path != NULL
+           && (is_multipath(whole)
+               || (storage_command(&transport, NULL, "lsblk", "-ndo", "TRAN", path, NULL)
+                   && q_matches("iscsi|fc|fcoe", g_strstrip(transport))));
 }
 
 /* ------------------------------------------------------------------ changes */

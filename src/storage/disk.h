@@ -29,6 +29,13 @@ char *disk_read_tag(const char *path, const char *tag);
 
 char *disk_stable_path(const char *path); /* (transfer full) (nullable): in /dev/disk/by-id */
 
+/** disk_identity: (transfer full): a name of the disk or partition that is the same on all nodes
+ *  that see it, from its WWID or else the UUIDs on it. NULL if it has neither. */
+char *disk_identity(const Disk *disk);
+/** disk_find_identical: (transfer full) (element-type Disk): this node's devices for @identity. */
+GPtrArray *disk_find_identical(const char *identity);
+bool disk_is_on_san(const Disk *disk); /* iSCSI, Fibre Channel or multipath */
+
 /* These check nothing. */
 bool disk_wipe(const Disk *disk, GError **error); /* signatures and partitions, not the data */
 bool disk_init_gpt(const Disk *disk, const char *uuid, GError **error); /* @uuid: (nullable) */

@@ -35,6 +35,7 @@ QUERIES = {
     "*/feature": ["feature=snapshot"],
     "*/durability": ["volume=500/vm-500-disk-0.raw"],
     "*/disks/list": ["include-partitions=1"],
+    "*/disks/usage": ["identity=wwid:none"],
     "/cluster/mapping/???": ["check-node=node1"],
     "/access/users": ["", "full=1"],
     "/pools": ["", "poolid=prod"],

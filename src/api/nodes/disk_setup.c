@@ -1,5 +1,6 @@
 #include "api/nodes/disk_setup.h"
 #include <string.h>
+#include "api/nodes/disk_sharing.h"
 #include "api/nodes/disk_users.h"
 #include "api/replication/removal.h"
 #include "storage/core/disk_layout.h"
@@ -19,7 +20,7 @@ typedef struct {
     char *node, *name, *disk, *uuid, *group, *filesystem, *raidlevel, *draid, *compression;
     char **devices;
     int64_t ashift;
-    bool add_storage, cleanup_config, cleanup_disks, force;
+    bool add_storage, cleanup_config, cleanup_disks, force, dry_run;
 } SetupArgs;
 
 static DiskPool
@@ -80,18 +81,23 @@ wipe_prepare(ApiCall *call, const void *data, GError **error)
     if (disk != NULL && !call->is_task) {
         name_task(call, disk);
     }
-    return disk != NULL && disk_users_check_wipe(call, disk, args->force, error);
+    return disk != NULL && disk_sharing_check(call, disk, args->force, error)
+           && disk_users_check_wipe(call, disk, args->force, error);
 }
 
 static JsonNode *
 wipe_run(ApiCall *call, const void *data, GError **error)
 {
+    const SetupArgs *args = data;
     g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, LOCK_WAIT_MS, error);
 
-    return lock != NULL && wipe_prepare(call, data, error)
-                   && wipe(call, ((const SetupArgs *)data)->disk, error)
-               ? q_json_node_null()
-               : NULL;
+    if (lock == NULL || !wipe_prepare(call, args, error)) {
+        return NULL;
+    }
+    if (args->dry_run) {
+        api_log(call, "dry run: %s can be wiped", args->disk);
+    }
+    return args->dry_run || wipe(call, args->disk, error) ? q_json_node_null() : NULL;
 }
 
 static Disk *
@@ -103,7 +109,10 @@ find_for_gpt(ApiCall *call, const SetupArgs *args, GError **error)
         api_blame(error, "disk", "%s is a partition", disk->path);
         return NULL;
     }
-    return disk != NULL && disk_check_empty(disk, error) ? g_steal_pointer(&disk) : NULL;
+    return disk != NULL && disk_check_empty(disk, error)
+                   && disk_sharing_check(call, disk, true, error)
+               ? g_steal_pointer(&disk)
+               : NULL;
 }
 
 static bool
@@ -141,7 +150,8 @@ add_empty_disk(ApiCall *call, GPtrArray *disks, const char *path, GError **error
     if (disk != NULL) {
         g_ptr_array_add(disks, disk);
     }
-    return disk != NULL && disk_check_empty(disk, error);
+    return disk != NULL && disk_check_empty(disk, error)
+           && disk_sharing_check(call, disk, true, error);
 }
 
 /* Returns: (transfer full) (element-type Disk) */
@@ -240,7 +250,12 @@ destroy_prepare(ApiCall *call, const void *data, GError **error)
         return q_set_error(error, Q_ERROR_NOT_FOUND, "%s '%s' does not exist on node '%s'",
                            pool.kind->noun, pool.name, call->node);
     }
-    return disk_users_check_pool(call, &pool, args->force, error);
+    /* Unlike a ZFS pool or a mount, a volume group appears on every node that sees its disks. */
+    bool is_lvm = pool.kind == &disk_pool_lvm || pool.kind == &disk_pool_lvmthin;
+    const char *group = pool.group != NULL ? pool.group : pool.name;
+    return disk_users_check_pool(call, &pool, args->force, error)
+           && (!is_lvm || disk_users_is_shared(call, &pool)
+               || disk_sharing_check_group(call, group, args->force, error));
 }
 
 static JsonNode *
@@ -313,7 +328,13 @@ directories_run(ApiCall *call, const void *data, GError **error)
     API_PARAM_FORCE_REMOVAL(SetupArgs)
 
 static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
-static const ApiParam wipe_params[] = { PARAM_NODE, PARAM_DISK("disk"), API_PARAM_FORCE_REMOVAL(SetupArgs), { 0 } };
+static const ApiParam wipe_params[] = {
+    PARAM_NODE, PARAM_DISK("disk"),
+    API_PARAM(SetupArgs, force, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Wipe it even if it has the newest copy of a VM's disks, or a node that may use it cannot be asked."),
+    API_PARAM(SetupArgs, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0", .doc = "Make all checks, and change nothing."),
+    { 0 },
+};
 static const ApiParam gpt_params[] = {
     PARAM_NODE, PARAM_DISK("disk"),
     API_PARAM(SetupArgs, uuid, API_STRING, .optional = true, .max_length = 36,
@@ -377,6 +398,7 @@ static const ApiColumn directory_columns[] = {
 #define NAMED .task_id = "name", .access = "perm(/, Sys.Modify)+"
 
 const ApiMethod *const api_nodes_disk_setup_methods[] = {
+    &api_nodes_disk_usage,
     LIST("/lvm", API_OBJECT, group_columns, groups_run, "Volume groups of a node."),
     LIST("/lvmthin", API_ROWS, thin_columns, thin_run, "Thin pools of a node."),
     LIST("/directory", API_ROWS, directory_columns, directories_run, "File systems that have a mount unit for /mnt/pve."),

@@ -109,15 +109,11 @@ is_on_disk(const Search *search, const char *volume, bool is_here)
            && disk_overlaps(search->disk, path);
 }
 
-bool
-disk_users_check_disk(ApiCall *call, const Disk *disk, GError **error)
+static bool
+check_storages(StorageSet *set, const Disk *disk, const char *node, GError **error)
 {
-    g_autoptr(StorageSet) set = read_storages(call, error);
+    g_autoptr(GPtrArray) storages = storages_of_node(set, node);
 
-    if (set == NULL) {
-        return false;
-    }
-    g_autoptr(GPtrArray) storages = storages_of_node(set, call->node);
     for (guint i = 0; i < storages->len; i++) {
         for (guint n = 0; n < disk->parts->len; n++) {
             if (disk_pool_backs(disk->parts->pdata[n], storages->pdata[i])) {
@@ -126,7 +122,24 @@ disk_users_check_disk(ApiCall *call, const Disk *disk, GError **error)
             }
         }
     }
-    return check_vms(&(Search){ call, set, disk->path, is_on_disk, .disk = disk }, error);
+    return true;
+}
+
+bool
+disk_users_check_disk(ApiCall *call, const Disk *disk, GError **error)
+{
+    g_autoptr(StorageSet) set = read_storages(call, error);
+
+    return set != NULL && check_storages(set, disk, call->node, error)
+           && check_vms(&(Search){ call, set, disk->path, is_on_disk, .disk = disk }, error);
+}
+
+bool
+disk_users_may_serve(ApiCall *call, const Disk *disk, const char *node)
+{
+    g_autoptr(StorageSet) set = read_storages(call, NULL);
+
+    return set == NULL || !check_storages(set, disk, node, NULL);
 }
 
 static bool
@@ -154,6 +167,20 @@ storages_on_pool(StorageSet *set, const char *node, const DiskPool *pool)
         }
     }
     return storages;
+}
+
+bool
+disk_users_is_shared(ApiCall *call, const DiskPool *pool)
+{
+    g_autoptr(StorageSet) set = read_storages(call, NULL);
+    g_autoptr(GPtrArray) storages = set != NULL ? storages_on_pool(set, call->node, pool) : NULL;
+
+    for (guint i = 0; storages != NULL && i < storages->len; i++) {
+        if (storage_section_is_shared(storages->pdata[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Whatever the storage's option `nodes` says: a replica stays when its node is taken out. */

@@ -9,6 +9,11 @@ bool disk_users_check_disk(ApiCall *call, const Disk *disk, GError **error);
 /** disk_users_check_pool: @force: ignores replicas, and the local disks of stopped VMs */
 bool disk_users_check_pool(ApiCall *call, const DiskPool *pool, bool force, GError **error);
 
+/** disk_users_may_serve: whether the pool on @disk has the name that a storage of @node uses. */
+bool disk_users_may_serve(ApiCall *call, const Disk *disk, const char *node);
+/** disk_users_is_shared: whether a shared storage is on @pool. */
+bool disk_users_is_shared(ApiCall *call, const DiskPool *pool);
+
 /** disk_users_check_wipe: for replicas on a storage that this node was taken out of. */
 bool disk_users_check_wipe(ApiCall *call, const Disk *disk, bool force, GError **error);
 
