@@ -57,6 +57,9 @@ join_state_load(JoinState *state, GError **error)
     state->secret = g_strdup(q_json_string(file, "secret", ""));
     state->had_key = q_json_bool(file, "had-key", false);
     state->had_conf = q_json_bool(file, "had-conf", false);
+    state->had_corosync = q_json_bool(file, "had-corosync", false);
+    state->may_replace = q_json_bool(file, "may-replace", false);
+    state->leaves = q_json_bool(file, "leaves", false);
     return true;
 }
 
@@ -72,6 +75,9 @@ join_state_enter(JoinState *state, JoinStep step, GError **error)
     json_object_set_string_member(file, "secret", state->secret);
     json_object_set_boolean_member(file, "had-key", state->had_key);
     json_object_set_boolean_member(file, "had-conf", state->had_conf);
+    json_object_set_boolean_member(file, "had-corosync", state->had_corosync);
+    json_object_set_boolean_member(file, "may-replace", state->may_replace);
+    json_object_set_boolean_member(file, "leaves", state->leaves);
     g_autofree char *text = q_json_object_text(file, Q_JSON_PRETTY);
     if (!q_file_make_dir(Q_STATE_DIR, 0755, error)
         || !q_file_write_atomic(STATE_PATH, text, strlen(text), 0600, error))
@@ -111,6 +117,7 @@ join_install_files(JoinState *state, const void *key, size_t key_length, const c
 {
     state->had_key = access(COROSYNC_KEY_FILE, F_OK) == 0;
     state->had_conf = access(COROSYNC_CONF_FILE, F_OK) == 0;
+    state->had_corosync = state->had_conf && q_service_running(COROSYNC_SERVICE);
     return q_file_make_dir(COROSYNC_DIR, 0755, error) && join_state_enter(state, JOIN_FILES, error)
            && (!state->had_key || keep_beside(COROSYNC_KEY_FILE, error))
            && (!state->had_conf || keep_beside(COROSYNC_CONF_FILE, error))
@@ -223,7 +230,8 @@ join_undo_files(JoinState *state, GError **error)
             return false;
         rmdir(ASIDE_DIR);
     }
-    return q_service_start(CFSD_SERVICE, error);
+    return (!state->had_corosync || q_service_start(COROSYNC_SERVICE, error))
+           && q_service_start(CFSD_SERVICE, error);
 }
 
 /* ------------------------------------------------------------------ keeping it */

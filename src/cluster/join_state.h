@@ -18,6 +18,9 @@ typedef struct {
     char *host, *fingerprint; /* of the member that was asked */
     char *node, *secret;      /* how it knows us */
     bool had_key, had_conf;   /* --force: there was a file before, kept beside */
+    bool had_corosync;        /* it was running */
+    bool may_replace;         /* the cluster may have an entry of this name from before the join */
+    bool leaves;              /* the record is of `pvecm leave` */
 } JoinState;
 
 #define JOIN_STATE_FILE "join.json" /* in Q_STATE_DIR */

@@ -165,6 +165,27 @@ join_pending_add(const char *text, const char *node, const char *secret, int64_t
     return write_file(file);
 }
 
+void
+join_pending_set_field(char **text, const char *node, const char *field, const char *value)
+{
+    g_autoptr(JsonObject) file = read_file(*text);
+    JsonObject *entry = q_json_object(pending_nodes(file), node);
+
+    g_assert(entry != NULL);
+    q_json_set_optional(entry, field, value);
+    g_free(*text);
+    *text = write_file(file);
+}
+
+char *
+join_pending_field(const char *text, const char *node, const char *field)
+{
+    g_autoptr(JsonObject) file = read_file(text);
+    JsonObject *entry = q_json_object(pending_nodes(file), node);
+
+    return entry != NULL ? g_strdup(q_json_string(entry, field, NULL)) : NULL;
+}
+
 char *
 join_pending_remove(const char *text, const char *node)
 {

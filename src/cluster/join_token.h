@@ -41,6 +41,17 @@ typedef struct {
 
 char *join_pending_add(const char *text, const char *node, const char *secret, int64_t votes,
                        int64_t now_s);
+
+/* Optional text fields of an entry, which determine what its removal does. */
+#define JOIN_PENDING_REPLACES "replaces" /* corosync.conf with the member that is being replaced   \
+                                          */
+#define JOIN_PENDING_CREATED "created"   /* "1": the join has created the node's directory */
+#define JOIN_PENDING_LEAVES "leaves"     /* "1": the node is leaving the cluster */
+/** join_pending_set_field: replaces *@text. A NULL @value sets nothing. */
+void join_pending_set_field(char **text, const char *node, const char *field, const char *value);
+/** join_pending_field: (transfer full) (nullable) */
+char *join_pending_field(const char *text, const char *node, const char *field);
+
 char *join_pending_remove(const char *text, const char *node);
 bool join_pending_get(const char *text, const char *node, JoinPending *pending); /* false: none */
 bool join_pending_knows(const char *text, const char *node, const char *secret);

@@ -311,3 +311,24 @@ quorum_forget_node(uint32_t id, GError **error)
     /* It is forgotten already, as every node that left before. */
     return rc == CS_OK || rc == CS_ERR_NOT_EXIST || refused(error, "Could not kill node", rc);
 }
+
+bool
+quorum_has_loaded(uint64_t version)
+{
+    g_autoptr(QuorumStatus) status = quorum_status_read(NULL);
+    cmap_handle_t map;
+
+    if (status == NULL || CLUSTER_CONNECT(cmap_initialize(&map)) != CS_OK)
+        return false;
+    bool loaded = status->config_version >= version;
+    for (guint i = 0; loaded && i < status->members->len; i++) {
+        const QuorumMember *member = &g_array_index(status->members, QuorumMember, i);
+        g_autofree char *key = g_strdup_printf("runtime.members.%u.config_version", member->id);
+        uint64_t running = 0;
+
+        loaded =
+            member->local || (cmap_get_uint64(map, key, &running) == CS_OK && running >= version);
+    }
+    cmap_finalize(map);
+    return loaded;
+}

@@ -52,6 +52,9 @@ QuorumStatus *quorum_status_read(GError **error);
 void quorum_status_free(QuorumStatus *status);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(QuorumStatus, quorum_status_free)
 
+/** quorum_has_loaded: whether every online member runs with config_version @version or later. */
+bool quorum_has_loaded(uint64_t version);
+
 /** quorum_expect: sets expected votes until membership or configuration change.
  *  Errors: Q_ERROR_INVALID, with Corosync's reason; Q_ERROR_UNREACHABLE. */
 bool quorum_expect(uint32_t votes, GError **error);

@@ -34,6 +34,7 @@ more_lab_tests = [
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'streams', 'migrate-throttle', 'migrate-catch-up',
+  'pvecm-replace', 'replace-guide', 'ca-renewal',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
   'replication-discards', 'replication-durability',
   'rolling-update-guards', 'migrate-firmware',

@@ -5,12 +5,15 @@
 lab_up 2 --no-cluster
 
 add() { on node2 pvecm add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 10.77.0.2 --link1 10.77.1.2 2>&1; }
-conf() { on node1 sed '/config_version/d' /etc/pve/corosync.conf; }
+conf() { on node1 sed '/config_version/d' /etc/pve/corosync.conf; on node1 ls /etc/pve/nodes; }
 here() { on node2 sh -c 'cat /etc/pve/mark; ls -A /etc/corosync; ls /var/lib/quorate/join.json /etc/pve/corosync.conf 2> /dev/null; ls /etc/pve/nodes'; }
 
 # Starts a join and kills it the moment its record names the step. Some take a millisecond: the kernel stops it
 # whenever a record is put in place, and it goes on only when that has been read.
-kill_at() { # STEP
+kill_at() { # STEP [options]
+    kill_pvecm_at "$1" add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 10.77.0.2 --link1 10.77.1.2 "${@:2}"
+}
+kill_pvecm_at() { # STEP WORDS…
     on node2 python3 -c '
 import fcntl, json, os, signal, sys
 folder = os.open("/var/lib/quorate", os.O_RDONLY)
@@ -28,7 +31,7 @@ while os.WIFSTOPPED(os.waitpid(join, os.WUNTRACED)[1]):
         os.waitpid(join, 0)
         sys.exit(0)
     os.kill(join, signal.SIGCONT)
-sys.exit(1)' "$1" pvecm add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 10.77.0.2 --link1 10.77.1.2 > /dev/null
+sys.exit(1)' "$1" pvecm "${@:2}" > /dev/null
 }
 
 on node2 sh -c 'echo old > /etc/pve/mark'
@@ -79,3 +82,17 @@ is "$(on node2 cat /etc/pve/written)" off "with the cluster's tree"
 kill_vote() { on node1 pvecm status | grep -q 'Total votes: *2'; }
 within 60 kill_vote
 ok "two votes"
+
+kill_pvecm_at database leave
+ok "a leave is killed"
+within 30 on node1 touch /etc/pve/written
+ok "the other node keeps quorum"
+is "$(add)" "*repeat 'pvecm leave'*" "a join waits for its completion"
+is "$(on node2 pvecm leave 2>&1)" "*completing an interrupted leave*has left the cluster" "it is completed"
+same "$(conf)" "$before" "and leaves no entry"
+
+on node2 pvecm create own --link0 10.77.0.2 > /dev/null 2>&1 && within 60 on node2 touch /etc/pve/own
+kill_at database --force 1
+ok "the forced join of a node with a cluster of its own is killed"
+on node2 pvecm add --abort > /dev/null 2>&1 && within 60 on node2 rm /etc/pve/own
+ok "its undo returns that cluster, with quorum"

@@ -7,7 +7,8 @@ extern const ApiMethod api_cluster_config_create, api_cluster_config_totem,
     api_cluster_config_nodes, api_cluster_config_apiversion, api_cluster_config_join_info;
 extern const ApiMethod api_cluster_config_add_node, api_cluster_config_token_join,
     api_cluster_config_join_conf, api_cluster_config_join_undo, api_cluster_config_delete_node;
-extern const ApiMethod api_cluster_config_join, api_pvecm_add, api_pvecm_leave;
+extern const ApiMethod api_cluster_config_join, api_pvecm_add, api_pvecm_leave,
+    api_cluster_config_leave;
 extern const ApiMethod api_cluster_config_qdevice, api_pvecm_qdevice_setup,
     api_pvecm_qdevice_remove, api_pvecm_recover, api_pvecm_import;
 extern const ApiMethod api_cluster_links, api_nodes_addresses, api_nodes_corosync_conf,

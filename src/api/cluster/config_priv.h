@@ -10,3 +10,12 @@
                      "wins): ADDRESS[,priority=0..255].",                                          \
               .doc_type = "[address=]ADDRESS[,priority=N]", .check = cluster_check_link)
 bool cluster_check_link(const char *name, const char *value, GError **error);
+
+/* clang-format off */
+#define CLUSTER_DRY_RUN_PARAM(TYPE) \
+    API_PARAM(TYPE, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0", \
+              .doc = "Make all checks, and change nothing.")
+#define CLUSTER_REPLACE_PARAM(TYPE) \
+    API_PARAM(TYPE, replace, API_BOOLEAN, .optional = true, .def = "0", \
+              .doc = "Take the place of the dead member of the same name, with its ID, votes, VMs, rules and jobs.")
+/* clang-format on */

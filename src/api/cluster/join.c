@@ -24,8 +24,9 @@ check_hostname(const char *name, const char *value, GError **error)
               .doc = "Corosync's id of this node; the lowest free one unless given."),             \
     API_PARAM(ClusterJoin, votes, API_INTEGER, .optional = true, API_MIN(0), .def = "1",               \
               .doc = "Votes of this node."),                                                       \
+    CLUSTER_REPLACE_PARAM(ClusterJoin), CLUSTER_DRY_RUN_PARAM(ClusterJoin),                         \
     API_PARAM(ClusterJoin, force, API_BOOLEAN, .optional = true, .def = "0",                           \
-              .doc = "Continue even if the checks of this node fail.")
+              .doc = "Continue even if the checks of this node fail, unless a running VM or member would be harmed.")
 /* clang-format on */
 
 static const ApiParam join_params[] = {

@@ -19,8 +19,9 @@
               .doc = "Votes of the new node, once it has synchronized /etc/pve."),                  \
     API_PARAM(ClusterAdmit, apiversion, API_INTEGER, .optional = true, .def = "1",                       \
               .doc = "Version of the join protocol."),                           \
+    CLUSTER_REPLACE_PARAM(ClusterAdmit), CLUSTER_DRY_RUN_PARAM(ClusterAdmit),                       \
     API_PARAM(ClusterAdmit, force, API_BOOLEAN, .optional = true, .def = "0",                            \
-              .doc = "Reuse an existing entry of that name if its ID and votes match."),                     \
+              .doc = "Replace a dead member of that name if its ID and votes match."),                     \
     API_PARAM(ClusterAdmit, join_secret, API_STRING, API_NAME("join-secret"), .optional = true,          \
               .secret = true, .min_length = 32, .max_length = 128,                                 \
               .doc = "Secret with which the new node can cancel its join."),                             \
@@ -57,10 +58,11 @@ put_key(JsonObject *answer, const char *key, size_t length)
 }
 
 static JsonNode *
-add_answer(const CorosyncConf *conf, GPtrArray *warnings, GError **error)
+add_answer(const CorosyncConf *conf, GPtrArray *warnings, bool dry_run, GError **error)
 {
-    size_t length;
-    g_autofree char *key = q_file_read(COROSYNC_KEY_FILE, 4096, &length, error);
+    size_t length = 0;
+    g_autofree char *key =
+        dry_run ? g_strdup("") : q_file_read(COROSYNC_KEY_FILE, 4096, &length, error);
     g_autofree char *text = corosync_conf_text(conf);
 
     if (key == NULL)
@@ -86,13 +88,14 @@ add_run(ApiCall *call, const void *data, GError **error)
     if (fresh == NULL)
         return NULL;
     corosync_conf_check(fresh, &warnings, NULL);
-    return add_answer(fresh, warnings, error);
+    return add_answer(fresh, warnings, args.dry_run, error);
 }
 
 static const ApiColumn add_columns[] = {
     { "corosync_authkey", API_STRING, .optional = true,
       .doc = "Corosync's key, one character per byte." },
-    { "corosync_authkey_base64", API_STRING, .doc = "The same in base64." },
+    { "corosync_authkey_base64", API_STRING,
+      .doc = "The same in base64. Both are empty after a dry run." },
     { "corosync_conf", API_STRING, .doc = "corosync.conf with the new node." },
     { "warnings", API_STRINGS, .doc = "Warnings." },
     { 0 },

@@ -1,21 +1,35 @@
 #include "api/cluster/config_priv.h"
-#include "api/replication/removal.h"
 
 /* Taking nodes out of the cluster. */
 
-typedef struct {
-    bool force;
-} LeaveArgs;
+/* clang-format off */
+#define REMOVAL_PARAMS \
+    API_PARAM(ClusterDelete, force, API_BOOLEAN, .optional = true, .def = "0", \
+              .doc = "Remove it even if VMs, HA rules or replication jobs still refer to it, or " \
+                     "if it has the newest copy of a VM's disks."), \
+    CLUSTER_DRY_RUN_PARAM(ClusterDelete)
+/* clang-format on */
 
-static const ApiParam leave_params[] = { API_PARAM_FORCE_REMOVAL(LeaveArgs), { 0 } };
+static const ApiParam leave_params[] = { REMOVAL_PARAMS, { 0 } };
 
 static JsonNode *
 leave_run(ApiCall *call, const void *data, GError **error)
 {
-    const LeaveArgs *args = data;
-
-    return cluster_leave(api_ops(call), args->force, error) ? q_json_node_null() : NULL;
+    return cluster_leave(api_ops(call), data, error) ? q_json_node_null() : NULL;
 }
+
+const ApiMethod api_cluster_config_leave = {
+    .verb = API_POST,
+    .path = "/cluster/config/leave",
+    .doc =
+        "Take the node that receives this request out of the cluster. All users must log in again.",
+    .params = leave_params,
+    .returns = API_UPID,
+    .task = "clusterleave",
+    .access = "root",
+    .as_root = true,
+    .run = leave_run,
+};
 
 const ApiMethod api_pvecm_leave = {
     .name = "pvecm_leave",
@@ -28,9 +42,7 @@ const ApiMethod api_pvecm_leave = {
 
 static const ApiParam delete_params[] = {
     API_PARAM(ClusterDelete, node, API_STRING, .doc = "Name of the node, or one of its addresses."),
-    API_PARAM(ClusterDelete, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Remove it even if VMs, HA rules or replication jobs still refer to it, or "
-                     "if it has the newest copy of a VM's disks."),
+    REMOVAL_PARAMS,
     { 0 },
 };
 

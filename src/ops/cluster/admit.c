@@ -1,6 +1,10 @@
 #include "ops/cluster/membership.h"
 #include <stdlib.h>
 #include <string.h>
+#include "access/keys.h"
+#include "cfs/queries.h"
+#include "ops/cluster/delete.h"
+#include "ops/cluster/replace.h"
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
@@ -84,6 +88,8 @@ typedef struct {
     const ClusterAdmit *args;
     const CorosyncLink *links;
     bool early; /* (out) another node is joining: again later */
+    bool again; /* (out) a replacement needs its second update */
+    bool spent; /* the first one has consumed the token */
 } Adding;
 
 static bool
@@ -99,63 +105,77 @@ check_turn(Adding *adding, const char *pending, GError **error)
 }
 
 static bool
-add_secrets(CfsClient *cfs, Adding *adding, CfsTxn *txn, GError **error)
+spend_token(CfsClient *cfs, const char *token, CfsTxn *txn, GError **error)
 {
-    const ClusterAdmit *args = adding->args;
-    int64_t now_s = q_clock_wall_s();
     uint64_t version;
-    GError *lost = NULL;
+    g_autofree char *old = cfs_read_or_empty(cfs, JOIN_TOKENS_FILE, &version, error);
+    g_autofree char *left =
+        old != NULL ? join_tokens_spend(old, token, q_clock_wall_s(), error) : NULL;
 
-    if (args->token != NULL) {
-        g_autofree char *old = cluster_tree_text(cfs, JOIN_TOKENS_FILE, &version, &lost);
-        g_autofree char *left =
-            lost == NULL ? join_tokens_spend(old, args->token, now_s, &lost) : NULL;
-        if (left == NULL) {
-            g_propagate_error(error, lost);
-            return false;
-        }
-        cfs_txn_if_version(txn, JOIN_TOKENS_FILE, version);
-        cfs_txn_write(txn, JOIN_TOKENS_FILE, left);
-    }
-    g_autofree char *pending = cluster_tree_text(cfs, JOIN_PENDING_FILE, &version, &lost);
-    if (lost != NULL) {
-        g_propagate_error(error, lost);
+    if (left == NULL)
         return false;
-    }
-    if (!check_turn(adding, pending, error))
-        return false;
-    g_autofree char *random = args->join_secret == NULL ? join_secret_new() : NULL;
-    g_autofree char *more = join_pending_add(
-        pending, args->node, random != NULL ? random : args->join_secret, args->votes, now_s);
-    cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);
-    cfs_txn_write(txn, JOIN_PENDING_FILE, more);
+    cfs_txn_if_version(txn, JOIN_TOKENS_FILE, version);
+    cfs_txn_write(txn, JOIN_TOKENS_FILE, left);
     return true;
 }
 
-/* Its vote comes when its tree is durable (safety.md S4): a node that never starts costs nothing.
- */
+/* A new node gets its vote when its tree is durable (S4), so one that never starts costs nothing.
+ * Returns: (transfer full): @pending with the node */
+static char *
+add_entry(CfsClient *cfs, CorosyncConf *conf, Adding *adding, const char *pending, GError **error)
+{
+    const ClusterAdmit *args = adding->args;
+    CorosyncNode node = { .name = args->node, .id = (uint32_t)args->nodeid, .votes = 0 };
+    g_autofree char *previous = join_pending_field(pending, args->node, JOIN_PENDING_REPLACES);
+    bool known = previous != NULL || corosync_conf_node(conf, args->node, NULL);
+    bool replaces = args->replace || (args->force && known);
+
+    if (known && !replaces) {
+        q_set_error(
+            error, Q_ERROR_EXISTS,
+            "can't add existing node '%s'; to take the place of a dead member, use --replace 1",
+            args->node);
+        return NULL;
+    }
+    if (replaces && previous == NULL)
+        previous = corosync_conf_text(conf);
+    for (int i = 0; i < COROSYNC_LINKS; i++)
+        node.addr[i] = adding->links[i].addr;
+    if (replaces ? !cluster_replace_entry(cfs, conf, previous, args, &node, &adding->again, error)
+                 : !corosync_conf_add_node(conf, &node, false, args->new_node_ip, error))
+        return NULL;
+    g_autofree char *secret =
+        args->join_secret != NULL ? g_strdup(args->join_secret) : join_secret_new();
+    char *more = join_pending_add(pending, args->node, secret, replaces ? node.votes : args->votes,
+                                  q_clock_wall_s());
+    join_pending_set_field(&more, args->node, JOIN_PENDING_REPLACES, previous);
+    return more;
+}
+
 static bool
 add_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GError **error)
 {
     static const char *const folders[] = { "qemu-server", "lxc", "priv" };
     Adding *adding = data;
     const ClusterAdmit *args = adding->args;
-    CorosyncNode node = { .name = args->node, .id = (uint32_t)args->nodeid, .votes = 0 };
     g_autoptr(GArray) before = corosync_conf_nodes(conf);
-    guint count = before->len;
     g_autofree char *own = g_strdup_printf("nodes/%s", args->node);
-    CorosyncNode old;
+    uint64_t version;
+    g_autofree char *pending = cfs_read_or_empty(cfs, JOIN_PENDING_FILE, &version, error);
+    bool had_directory;
 
-    if (args->force && corosync_conf_node(conf, args->node, &old)
-        && strcmp(old.name, args->node) == 0)
-        node.votes = (uint32_t)args->votes; /* the old entry again: it must fit */
-    for (int i = 0; i < COROSYNC_LINKS; i++)
-        node.addr[i] = adding->links[i].addr;
-    if (!corosync_conf_add_node(conf, &node, args->force, args->new_node_ip, error)
-        || !add_secrets(cfs, adding, txn, error))
+    adding->again = false;
+    if (pending == NULL || !check_turn(adding, pending, error)
+        || !cluster_tree_has(cfs, own, &had_directory, error)
+        || (args->token != NULL && !adding->spent && !spend_token(cfs, args->token, txn, error)))
         return false;
-    corosync_conf_set_votes(conf, args->node, 0);
-    corosync_conf_fit_token(conf, count);
+    g_autofree char *more = add_entry(cfs, conf, adding, pending, error);
+    if (more == NULL)
+        return false;
+    join_pending_set_field(&more, args->node, JOIN_PENDING_CREATED, had_directory ? NULL : "1");
+    cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);
+    cfs_txn_write(txn, JOIN_PENDING_FILE, more);
+    corosync_conf_fit_token(conf, before->len);
     if (!cluster_tree_make_dirs(cfs, txn, own, error))
         return false;
     for (size_t i = 0; i < G_N_ELEMENTS(folders); i++) {
@@ -199,13 +219,41 @@ wait_settled(GError **error)
 }
 
 static bool
+add_dry_run(CfsClient *cfs, Adding *adding, CorosyncConf **present, GError **error)
+{
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, error);
+    g_autoptr(CorosyncConf) trial = conf != NULL ? corosync_conf_copy(conf) : NULL;
+    g_autoptr(CfsTxn) discarded = cfs_txn_new();
+
+    if (conf == NULL || !corosync_conf_check_present(conf, error)
+        || !add_change(cfs, trial, discarded, adding, error)
+        || !corosync_conf_check(trial, NULL, error))
+        return false;
+    *present = g_steal_pointer(&conf);
+    return true;
+}
+
+static bool
 add_now(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
 {
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, ADD_LOCK_MS, error);
 
     adding->early = false;
-    return lock != NULL && check_reachable(ops, adding->args, adding->links, error)
-           && cluster_tree_change(ops_cfs(ops, NULL), add_change, adding, fresh, error);
+    if (lock == NULL || !check_reachable(ops, adding->args, adding->links, error))
+        return false;
+    if (adding->args->dry_run)
+        return add_dry_run(ops_cfs(ops, NULL), adding, fresh, error);
+    while (cluster_tree_change(ops_cfs(ops, NULL), add_change, adding, fresh, error)) {
+        if (!adding->again)
+            return true;
+        g_clear_pointer(fresh, corosync_conf_free);
+        if (adding->spent)
+            return q_set_error(error, Q_ERROR_CONFLICT,
+                               "the entry of node '%s' was changed meanwhile; try again",
+                               adding->args->node);
+        adding->spent = true;
+    }
+    return false;
 }
 
 static bool
@@ -259,6 +307,10 @@ vote_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
     if (!join_pending_get(text, node, &pending))
         return q_set_error(error, Q_ERROR_NOT_FOUND,
                            "the cluster no longer has a pending join of '%s'", node);
+    /* With the old ticket key, the replaced host could fetch corosync.conf and return. */
+    g_autofree char *previous = join_pending_field(text, node, JOIN_PENDING_REPLACES);
+    if (previous != NULL && !keys_replace(txn, error))
+        return false;
     g_autofree char *left = join_pending_remove(text, node);
     cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);
     cfs_txn_write(txn, JOIN_PENDING_FILE, left);
@@ -274,7 +326,34 @@ cluster_give_vote(CfsClient *cfs, const char *node, GError **error)
 
 typedef struct {
     const char *node, *secret, *state;
+    bool again, has_left;
 } Dropping;
+
+static bool
+drop_entry(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, Dropping *dropping, const char *pending,
+           GError **error)
+{
+    const char *name = dropping->node;
+    g_autofree char *previous = join_pending_field(pending, name, JOIN_PENDING_REPLACES);
+    g_autofree char *created = join_pending_field(pending, name, JOIN_PENDING_CREATED);
+    g_autofree char *leaves = join_pending_field(pending, name, JOIN_PENDING_LEAVES);
+    CorosyncNode node;
+
+    dropping->again = dropping->has_left = false;
+    if (previous != NULL)
+        return cluster_restore_entry(cfs, conf, previous, name, &dropping->again, error);
+    /* Never one that counts: its weight is in the majority. */
+    if (!corosync_conf_node(conf, name, &node) || node.votes > 0)
+        return true;
+    /* After an interrupted command, the node may have stayed online and received VMs. */
+    if (!cluster_check_offline(&node, NULL) && !cluster_check_idle(cfs, &node, error))
+        return false;
+    corosync_conf_remove_node(conf, name);
+    dropping->has_left = leaves != NULL;
+    if (dropping->has_left)
+        return cluster_retire_node(cfs, txn, name, error);
+    return created == NULL || cluster_remove_directory(cfs, txn, name, false, error);
+}
 
 static bool
 drop_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GError **error)
@@ -282,7 +361,6 @@ drop_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
     Dropping *dropping = data;
     uint64_t version;
     JoinPending pending;
-    CorosyncNode node;
     GError *lost = NULL;
     g_autofree char *text = cluster_tree_text(cfs, JOIN_PENDING_FILE, &version, &lost);
     g_autoptr(GArray) before = corosync_conf_nodes(conf);
@@ -299,13 +377,13 @@ drop_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
     if (dropping->secret != NULL && !join_pending_knows(text, dropping->node, dropping->secret))
         return q_set_error(error, Q_ERROR_DENIED, "wrong secret for the join of '%s'",
                            dropping->node);
+    if (!drop_entry(cfs, conf, txn, dropping, text, error))
+        return false;
     dropping->state = "removed";
     g_autofree char *left = join_pending_remove(text, dropping->node);
     cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);
-    cfs_txn_write(txn, JOIN_PENDING_FILE, left);
-    /* Never one that counts: its weight is in the majority. */
-    if (corosync_conf_node(conf, dropping->node, &node) && node.votes == 0)
-        corosync_conf_remove_node(conf, dropping->node);
+    if (!dropping->again)
+        cfs_txn_write(txn, JOIN_PENDING_FILE, left);
     corosync_conf_fit_token(conf, count);
     return true;
 }
@@ -317,8 +395,12 @@ cluster_drop_pending(CfsClient *cfs, const char *node, const char *secret, const
     Dropping dropping = { node, secret, NULL };
     g_autoptr(GError) why = NULL;
 
-    if (cluster_tree_change(cfs, drop_change, &dropping, NULL, &why)
-        || (dropping.state != NULL && g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND))) {
+    bool done =
+        cluster_tree_change(cfs, drop_change, &dropping, NULL, &why)
+        && (!dropping.again || cluster_tree_change(cfs, drop_change, &dropping, NULL, &why));
+    if (done && dropping.has_left)
+        cluster_end_maintenance(cfs, node);
+    if (done || (dropping.state != NULL && g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND))) {
         *state = dropping.state;
         return true;
     }

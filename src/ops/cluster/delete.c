@@ -1,22 +1,26 @@
-#include "ops/cluster/membership.h"
+#include "ops/cluster/delete.h"
 #include <string.h>
 #include "access/keys.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "base/section_config.h"
+#include "cfs/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "cluster/quorum_status.h"
+#include "guest/lifecycle.h"
 #include "guest/record.h"
 #include "ha/core/status.h"
 #include "replication/removal_guard.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/log.h"
+#include "sys/paths.h"
 
 /* Removing a node for good. What safety.md S4 asks holds also with --force. */
 
-static bool
-check_not_member(const CorosyncNode *node, GError **error)
+bool
+cluster_check_offline(const CorosyncNode *node, GError **error)
 {
     g_autoptr(QuorumStatus) status = quorum_status_read(error);
 
@@ -43,6 +47,11 @@ check_lease(CfsClient *cfs, const CorosyncNode *node, GError **error)
             return true;
         return q_propagate_error(error, &why);
     }
+    if (strcmp(lease->state, "held") == 0 && strcmp(node->name, cfs_client_node(cfs)) == 0)
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "this node still holds its HA lease: run 'ha-manager crm-command "
+                           "node-maintenance enable %s' first",
+                           node->name);
     return strcmp(lease->state, "held") != 0
            || q_set_error(error, Q_ERROR_BUSY,
                           "node '%s' still holds its HA lease, for at least %.1f s more; wait "
@@ -68,9 +77,45 @@ check_runs(CfsClient *cfs, const CorosyncNode *node, GError **error)
     return true;
 }
 
-/* S57: a VM that is only suspended there must never be resumed. */
-static bool
-void_runs(CfsClient *cfs, const CorosyncNode *node, GError **error)
+bool
+cluster_check_idle(CfsClient *cfs, const CorosyncNode *node, GError **error)
+{
+    return check_lease(cfs, node, error) && check_runs(cfs, node, error);
+}
+
+bool
+cluster_check_no_local_vms(GError **error)
+{
+    g_autoptr(GArray) vmids = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
+
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        if (guest_running(vmid))
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "VM %u still runs on this node and would be killed: migrate it or "
+                               "shut it down first",
+                               vmid);
+    }
+    return true;
+}
+
+bool
+cluster_has_online_majority(CfsClient *cfs, const CorosyncConf *conf, const char *without)
+{
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+    int64_t lead = 0;
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
+        if (g_strcmp0(node->name, without) != 0)
+            lead += (g_hash_table_contains(online, node->name) ? 1 : -1) * (int64_t)node->votes;
+    }
+    return lead > 0;
+}
+
+bool
+cluster_void_runs(CfsClient *cfs, const CorosyncNode *node, GError **error)
 {
     g_autoptr(GPtrArray) runs = cfs_runs(cfs, 0, error);
 
@@ -83,13 +128,13 @@ void_runs(CfsClient *cfs, const CorosyncNode *node, GError **error)
 }
 
 static bool
-check_guests(CfsClient *cfs, const CorosyncNode *node, bool *any, GError **error)
+check_guests(CfsClient *cfs, const char *name, bool *any, GError **error)
 {
     static const char *const folders[] = { "qemu-server", "lxc" };
 
     *any = false;
     for (size_t i = 0; i < G_N_ELEMENTS(folders); i++) {
-        g_autofree char *path = g_strdup_printf("nodes/%s/%s", node->name, folders[i]);
+        g_autofree char *path = g_strdup_printf("nodes/%s/%s", name, folders[i]);
         g_autoptr(GError) why = NULL;
         g_autoptr(GPtrArray) entries = cfs_list(cfs, path, &why);
         if (entries == NULL && !g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND)) {
@@ -158,20 +203,20 @@ find_references(CfsClient *cfs, const char *node, bool *blocks)
 }
 
 /* Who takes the name later is another node, whose services need not leave. */
-static void
-end_maintenance(Ops *ops, CfsClient *cfs, const char *node)
+void
+cluster_end_maintenance(CfsClient *cfs, const char *node)
 {
     g_autofree char *line = g_strdup_printf("disable-node-maintenance %s", node);
     g_autoptr(HaStatus) status = ha_status_read(cfs);
     g_autoptr(GError) why = NULL;
 
     if (g_hash_table_contains(status->requests, node) && !ha_queue_command(cfs, line, &why))
-        ops_warn(ops, "a new node '%s' would be in maintenance: %s", node, why->message);
+        q_warn("a new node '%s' would be in maintenance: %s", node, why->message);
 }
 
 /* ------------------------------------------------------------------ the folder of the node */
 
-/* Everything below @path to below @aside; folders are made there and removed here, leaves first. */
+/* Moves everything below @path to below @aside, or removes it if that is NULL. */
 static bool
 move_aside(CfsClient *cfs, CfsTxn *txn, const char *path, const char *aside, GError **error)
 {
@@ -179,12 +224,15 @@ move_aside(CfsClient *cfs, CfsTxn *txn, const char *path, const char *aside, GEr
 
     if (entries == NULL)
         return false;
-    cfs_txn_mkdir(txn, aside);
+    if (aside != NULL)
+        cfs_txn_mkdir(txn, aside);
     for (guint i = 0; i < entries->len; i++) {
         const CfsEntry *entry = entries->pdata[i];
         g_autofree char *from = g_strdup_printf("%s/%s", path, entry->name);
-        g_autofree char *to = g_strdup_printf("%s/%s", aside, entry->name);
-        if (!entry->is_dir)
+        g_autofree char *to = aside != NULL ? g_strdup_printf("%s/%s", aside, entry->name) : NULL;
+        if (!entry->is_dir && to == NULL)
+            cfs_txn_remove(txn, from);
+        else if (!entry->is_dir)
             cfs_txn_rename(txn, from, to);
         else if (!move_aside(cfs, txn, from, to, error))
             return false;
@@ -193,48 +241,53 @@ move_aside(CfsClient *cfs, CfsTxn *txn, const char *path, const char *aside, GEr
     return true;
 }
 
-typedef struct {
-    const char *name;
-    bool move;
-} Deleting;
+bool
+cluster_remove_directory(CfsClient *cfs, CfsTxn *txn, const char *name, bool keep, GError **error)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s", name);
+    g_autofree char *aside =
+        g_strdup_printf("priv/removed-nodes/%s-%" G_GINT64_FORMAT, name, q_clock_wall_s());
+    bool there, guests;
+
+    if (!cluster_tree_has(cfs, path, &there, error) || !check_guests(cfs, name, &guests, error))
+        return false;
+    if (!there || guests)
+        return true;
+    return (!keep || cluster_tree_make_dirs(cfs, txn, "priv/removed-nodes", error))
+           && move_aside(cfs, txn, path, keep ? aside : NULL, error);
+}
+
+/* The node has a copy of the ticket key, with which it could log in as root. */
+bool
+cluster_retire_node(CfsClient *cfs, CfsTxn *txn, const char *name, GError **error)
+{
+    return keys_replace(txn, error) && cluster_remove_directory(cfs, txn, name, true, error);
+}
 
 static bool
 delete_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GError **error)
 {
-    const Deleting *deleting = data;
-    g_autofree char *path = g_strdup_printf("nodes/%s", deleting->name);
-    g_autofree char *aside = g_strdup_printf("priv/removed-nodes/%s-%" G_GINT64_FORMAT,
-                                             deleting->name, q_clock_wall_s());
+    const char *name = data;
     g_autoptr(GArray) before = corosync_conf_nodes(conf);
     guint count = before->len;
     uint64_t version;
     JoinPending pending;
-    bool there;
     g_autofree char *text = cluster_tree_text(cfs, JOIN_PENDING_FILE, &version, NULL);
 
-    if (!corosync_conf_remove_node(conf, deleting->name))
+    if (!corosync_conf_remove_node(conf, name))
         return q_set_error(error, Q_ERROR_NOT_FOUND,
-                           "Node/IP: %s is not a known host of the cluster.", deleting->name);
+                           "Node/IP: %s is not a known host of the cluster.", name);
     corosync_conf_fit_token(conf, count);
-    /* It has the key that makes anybody root: from this change on that one opens nothing. */
-    if (!keys_replace(txn, error))
-        return false;
-    if (join_pending_get(text, deleting->name, &pending)) {
-        g_autofree char *left = join_pending_remove(text, deleting->name);
+    if (join_pending_get(text, name, &pending)) {
+        g_autofree char *left = join_pending_remove(text, name);
         cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);
         cfs_txn_write(txn, JOIN_PENDING_FILE, left);
     }
-    if (!deleting->move)
-        return true;
-    if (!cluster_tree_has(cfs, path, &there, error))
-        return false;
-    return !there
-           || (cluster_tree_make_dirs(cfs, txn, "priv/removed-nodes", error)
-               && move_aside(cfs, txn, path, aside, error));
+    return cluster_retire_node(cfs, txn, name, error);
 }
 
-bool
-cluster_check_copies(Ops *ops, const char *node, bool force, GError **error)
+static bool
+check_copies(Ops *ops, const char *node, bool force, GError **error)
 {
     CfsClient *cfs = ops_cfs(ops, error);
     g_autofree char *action = g_strdup_printf("take node '%s' out of the cluster", node);
@@ -249,6 +302,44 @@ cluster_check_copies(Ops *ops, const char *node, bool force, GError **error)
 }
 
 bool
+cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *node,
+                      const ClusterDelete *args, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+    bool is_self = strcmp(node->name, ops->node) == 0;
+    bool guests, blocks;
+
+    if (cfs == NULL
+        || !(is_self ? cluster_check_no_local_vms(error) : cluster_check_offline(node, error))
+        || !cluster_check_idle(cfs, node, error) || !check_guests(cfs, node->name, &guests, error))
+        return false;
+    g_autofree char *users = find_references(cfs, node->name, &blocks);
+    if (guests && !args->force)
+        return q_set_error(error, Q_ERROR_BUSY, "node '%s' still has guests: %s, or --force%s%s",
+                           node->name, is_self ? "migrate them" : "move their configurations",
+                           users != NULL ? ". Also, " : "", users != NULL ? users : "");
+    if (!check_copies(ops, node->name, args->force, error))
+        return false;
+    if (blocks && !args->force)
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "cannot delete node '%s': %s. Change that first, or use --force",
+                           node->name, users);
+    if (is_self && !cluster_has_online_majority(cfs, conf, node->name))
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "without node '%s' the cluster would have no quorum: start or delete "
+                           "any offline nodes first",
+                           node->name);
+    if (guests)
+        ops_warn(ops, "the configurations of its VMs stay in " Q_PVE_DIR "/nodes/%s", node->name);
+    if (users != NULL)
+        ops_warn(ops, "left to change: %s", users);
+    if (args->dry_run)
+        ops_log(ops, "dry run: node '%s' can be removed; all users would have to log in again",
+                node->name);
+    return true;
+}
+
+bool
 cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error)
 {
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
@@ -256,7 +347,6 @@ cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error)
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
     g_autoptr(GError) ignored = NULL;
     CorosyncNode node;
-    bool guests;
 
     if (conf == NULL)
         return false;
@@ -265,28 +355,14 @@ cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error)
                            "Node/IP: %s is not a known host of the cluster.", args->node);
     if (strcmp(node.name, ops->node) == 0)
         return q_set_error(error, Q_ERROR_INVALID, "Cannot delete myself from cluster!");
-    if (!check_not_member(&node, error) || !check_lease(cfs, &node, error)
-        || !check_runs(cfs, &node, error) || !check_guests(cfs, &node, &guests, error))
+    if (!cluster_check_removal(ops, conf, &node, args, error))
         return false;
-    bool blocks;
-    g_autofree char *users = find_references(cfs, node.name, &blocks);
-    if (guests && !args->force)
-        return q_set_error(error, Q_ERROR_BUSY,
-                           "node '%s' still has guests: move their configurations, or --force%s%s",
-                           node.name, users != NULL ? ". Also, " : "", users != NULL ? users : "");
-    if (!cluster_check_copies(ops, node.name, args->force, error))
+    if (args->dry_run)
+        return true;
+    if (!cluster_void_runs(cfs, &node, error)
+        || !cluster_tree_change(cfs, delete_change, (gpointer)node.name, NULL, error))
         return false;
-    if (blocks && !args->force)
-        return q_set_error(error, Q_ERROR_BUSY,
-                           "cannot delete node '%s': %s. Change that first, or use --force",
-                           node.name, users);
-    Deleting deleting = { node.name, !guests };
-    if (!void_runs(cfs, &node, error)
-        || !cluster_tree_change(cfs, delete_change, &deleting, NULL, error))
-        return false;
-    end_maintenance(ops, cfs, node.name);
-    if (users != NULL)
-        ops_warn(ops, "left to change: %s", users);
+    cluster_end_maintenance(cfs, node.name);
     if (ops->is_cli)
         ops_log(ops, "Killing node %u", node.id);
     /* It is not there, or it must not be: Corosync forgets it either way when it reloads. */

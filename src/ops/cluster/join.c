@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "ops/cluster/certs.h"
+#include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/host_address.h"
@@ -79,6 +80,25 @@ check_tree(Join *join, GPtrArray *errors)
                                          "' already exists; to leave that cluster: pvecm leave"));
     if (ids != NULL && json_object_get_size(ids) > 0)
         g_ptr_array_add(errors, g_strdup("this host already contains virtual guests"));
+    g_autoptr(GList) vmids = ids != NULL && join->args->force ? json_object_get_members(ids) : NULL;
+    for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next)
+        ops_warn(join->ops,
+                 "the join removes this host's configuration of VM %s; it remains only in the "
+                 "backup of the database",
+                 (char *)vmid->data);
+}
+
+/* What --force does not override. */
+static bool
+check_harmless(GError **error)
+{
+    g_autoptr(QuorumStatus) status =
+        q_service_running(COROSYNC_SERVICE) ? quorum_status_read(NULL) : NULL;
+
+    if (status != NULL && status->members->len > 1)
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "this node is a member of a running cluster: run 'pvecm leave' first");
+    return cluster_check_no_local_vms(error);
 }
 
 /* All complaints at once, as an administrator wants them. */
@@ -92,6 +112,8 @@ check_local(Join *join, GError **error)
         return q_set_error(error, Q_ERROR_INVALID,
                            "the working directory is under " Q_PVE_DIR
                            ", which is about to be replaced; change to another directory");
+    if (join->args->force && !check_harmless(error))
+        return false;
     check_files(errors);
     check_tree(join, errors);
     for (int i = 0; i < COROSYNC_LINKS; i++)
@@ -221,6 +243,10 @@ request_parameters(Join *join)
         json_object_set_int_member(parameters, "nodeid", args->nodeid);
     if (args->force)
         json_object_set_int_member(parameters, "force", 1);
+    if (args->replace)
+        json_object_set_int_member(parameters, "replace", 1);
+    if (args->dry_run)
+        json_object_set_int_member(parameters, "dry-run", 1);
     q_json_set_optional(parameters, "new_node_ip", join->own_ip);
     for (int i = 0; i < COROSYNC_LINKS; i++) {
         g_autofree char *name = g_strdup_printf("link%d", i);
@@ -266,7 +292,10 @@ request_addition(Join *join, GError **error)
         ops_log(join->ops,
                 "No cluster network links passed explicitly, fallback to local node IP '%s'",
                 join->own_ip);
-    ops_log(join->ops, "Request addition of this node");
+    if (join->args->replace)
+        ops_log(join->ops, "Request to take the place of node '%s'", join->ops->node);
+    else
+        ops_log(join->ops, "Request addition of this node");
     for (int i = 0; i < COROSYNC_LINKS; i++)
         addresses[i] = join->links[i].addr;
     if (join->own_ip != NULL)
@@ -312,6 +341,8 @@ install(Join *join, JsonObject *answer, GError **error)
         return false;
     if (length < 128)
         return q_set_error(error, Q_ERROR_IO, "the cluster node sent no Corosync key");
+    if (!cluster_check_no_local_vms(error)) /* one may have started during the login */
+        return false;
     ops_log(join->ops, "Join request OK, finishing setup locally");
     return join_install_files(&join->state, key, length, text, error)
            && join_swap_database(&join->state, ops_say, join->ops, error)
@@ -452,6 +483,12 @@ undo(Join *join, GError **error)
     bool voted = join->state.step == JOIN_VOTE;
     g_autofree char *said = NULL;
 
+    if (join->state.leaves)
+        return q_set_error(
+            error, Q_ERROR_BUSY,
+            "this node was interrupted while leaving its cluster: repeat 'pvecm leave'");
+    if (join->state.step == JOIN_DATABASE && !cluster_check_no_local_vms(error))
+        return false;
     if (!voted && !join_stop_services(&join->state, error))
         return false;
     said = cluster_join_request(&join->state, "/cluster/config/join-undo", &why);
@@ -460,12 +497,15 @@ undo(Join *join, GError **error)
                            "cannot determine whether this node already has its vote, because '%s' "
                            "does not respond: %s; try again: pvecm add --abort",
                            join->state.host, why->message);
-    if (g_strcmp0(said, "member") == 0 && join->state.step >= JOIN_DATABASE) {
+    if (g_strcmp0(said, "member") == 0
+        && join->state.step >= (join->state.may_replace ? JOIN_VOTE : JOIN_DATABASE)) {
         ops_log(join->ops, "this node is already a voting member: completing the join");
         return join_start_services(error) && cluster_wait_quorum(JOIN_QUORUM_MS, error)
                && finish(join->ops, &join->state, error);
     }
-    if (voted && !join_stop_services(&join->state, error))
+    if (voted
+        && (!join_state_enter(&join->state, JOIN_DATABASE, error)
+            || !cluster_check_no_local_vms(error) || !join_stop_services(&join->state, error)))
         return false;
     if (!join_undo_files(&join->state, error) || !join_state_end(error))
         return false;
@@ -484,8 +524,26 @@ undo_former(Join *join, GError **error)
         return false;
     if (join->state.step == JOIN_NONE)
         return true;
+    if (join->args->dry_run && !join->state.leaves)
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "a join to '%s' was interrupted: undo it first with 'pvecm add --abort'",
+                           join->state.host);
     ops_log(join->ops, "undoing an interrupted join to '%s'", join->state.host);
-    return undo(join, error);
+    if (!undo(join, error))
+        return false;
+    join->state.step = JOIN_NONE;
+    return true;
+}
+
+/* A replacement at the old addresses has its votes from the start. Once it has the cluster's tree,
+ * it works as a member. */
+static bool
+is_working_replacement(CfsClient *cfs, const JoinState *state)
+{
+    g_autofree char *pending = cluster_tree_text(cfs, JOIN_PENDING_FILE, NULL, NULL);
+    g_autofree char *previous = join_pending_field(pending, state->node, JOIN_PENDING_REPLACES);
+
+    return previous != NULL && join_pending_knows(pending, state->node, state->secret);
 }
 
 bool
@@ -498,11 +556,15 @@ cluster_join_resume(const char *node, GError **error)
         return true;
     if (!join_state_load(&state, error))
         return false;
-    if (state.step != JOIN_VOTE)
+    if (state.step < JOIN_DATABASE)
         return true;
     g_autoptr(CfsClient) cfs = cfs_client_connect("apid", error);
     g_autoptr(GError) why = NULL;
     if (cfs == NULL)
+        return false;
+    if (state.step != JOIN_VOTE && !is_working_replacement(cfs, &state))
+        return true;
+    if (!join_state_enter(&state, JOIN_VOTE, error))
         return false;
     if (!cluster_give_vote(cfs, node, &why) && !g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         return q_propagate_error(error, &why);
@@ -546,11 +608,13 @@ carry_out(Join *join, GError **error)
     join->state = (JoinState){ .host = g_strdup(join->args->hostname),
                                .fingerprint = g_steal_pointer(&shown),
                                .node = g_strdup(join->ops->node),
-                               .secret = join_secret_new() };
-    if (!join_state_enter(&join->state, JOIN_REQUEST, error))
+                               .secret = join_secret_new(),
+                               .may_replace = join->args->replace || join->args->force };
+    if (!join->args->dry_run && !join_state_enter(&join->state, JOIN_REQUEST, error))
         return false;
     g_autoptr(JsonObject) answer = request_addition(join, error);
-    return answer != NULL && install(join, answer, error) && wait_and_vote(join, error);
+    return answer != NULL
+           && (join->args->dry_run || (install(join, answer, error) && wait_and_vote(join, error)));
 }
 
 bool
@@ -563,6 +627,11 @@ cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
     if (lock == NULL || !undo_former(&join, error))
         return false;
     if (carry_out(&join, &why)) {
+        if (args->dry_run) {
+            ops_log(ops, "dry run: node '%s' can %s; nothing was changed", ops->node,
+                    args->replace ? "be replaced by this host" : "join the cluster");
+            return true;
+        }
         if (!finish(ops, &join.state, &why)) /* a member for good: apid tries again */
             ops_warn(ops, "%s", why->message);
         wait_counted(&join);
@@ -588,5 +657,9 @@ cluster_join_abort(Ops *ops, const ClusterJoin *args, GError **error)
         return false;
     if (join.state.step == JOIN_NONE)
         return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no interrupted join on this node");
+    if (args->dry_run && !join.state.leaves) {
+        ops_log(ops, "dry run: would undo the join to '%s'", join.state.host);
+        return true;
+    }
     return undo(&join, error);
 }

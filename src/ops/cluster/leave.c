@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "ops/cluster/certs.h"
+#include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_client.h"
@@ -16,6 +17,8 @@
 /* A node leaves as it came, in the other order: first its vote, then its entry, then its tree. */
 
 #define ALONE_QUORUM_MS 30000
+#define HANDOVER_MS 60000
+#define HANDOVER_POLL_US 100000
 
 typedef struct {
     const char *node, *secret;
@@ -35,6 +38,7 @@ leave_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GEr
     }
     g_autofree char *more =
         join_pending_add(text, leaving->node, leaving->secret, 0, q_clock_wall_s());
+    join_pending_set_field(&more, leaving->node, JOIN_PENDING_LEAVES, "1");
     cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);
     cfs_txn_write(txn, JOIN_PENDING_FILE, more);
     return corosync_conf_set_votes(conf, leaving->node, 0);
@@ -68,33 +72,50 @@ find_member(CfsClient *cfs, const CorosyncConf *conf, const char *own, JoinState
 }
 
 static bool
-check_empty(CfsClient *cfs, const char *node, GError **error)
+may_have_weight(CfsClient *cfs, const char *node)
 {
-    g_autofree char *path = g_strdup_printf("nodes/%s/qemu-server", node);
-    g_autofree char *lease_name = g_strdup_printf("ha_agent_%s_lock", node);
-    g_autoptr(GPtrArray) guests = cfs_list(cfs, path, NULL);
-    g_autoptr(GPtrArray) runs = cfs_runs(cfs, 0, error);
-    g_autoptr(CfsLease) lease = cfs_lease_get(cfs, lease_name, NULL);
+    g_autoptr(JsonObject) quorum = cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonArray *voters = quorum != NULL ? q_json_array(quorum, "voters") : NULL;
 
-    if (runs == NULL)
-        return false;
-    if (guests != NULL && guests->len > 0)
-        return q_set_error(error, Q_ERROR_BUSY, "this node still has VMs: migrate them first");
-    for (guint i = 0; i < runs->len; i++) {
-        const CfsRun *run = runs->pdata[i];
-        if (strcmp(run->node, node) == 0)
-            return q_set_error(error, Q_ERROR_BUSY, "VM %u still runs on this node", run->vmid);
+    for (guint i = 0; voters != NULL && i < json_array_get_length(voters); i++) {
+        JsonObject *voter = json_array_get_object_element(voters, i);
+        if (strcmp(q_json_string(voter, "node", ""), node) == 0)
+            return q_json_int(voter, "weight", 0) > 0;
     }
-    return lease == NULL || strcmp(lease->state, "held") != 0
-           || q_set_error(error, Q_ERROR_BUSY,
-                          "this node still holds its HA lease: stop quorate-lrmd");
+    return voters == NULL;
+}
+
+/* Until cfsd and Corosync have both dropped this node's vote, the others may need it. */
+static bool
+give_up_vote(Ops *ops, CfsClient *cfs, const JoinState *state, GError **error)
+{
+    Leaving leaving = { state->node, state->secret };
+    g_autoptr(CorosyncConf) fresh = NULL;
+    g_autoptr(GError) why = NULL;
+
+    if (!cluster_tree_change(cfs, leave_change, &leaving, &fresh, error))
+        return false;
+    int64_t deadline = q_clock_mono_ms() + HANDOVER_MS;
+    while (may_have_weight(cfs, state->node)) {
+        if (q_clock_mono_ms() >= deadline)
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "the cluster still counts this node's vote; repeat 'pvecm leave' "
+                               "when the other nodes are online");
+        g_usleep(HANDOVER_POLL_US);
+    }
+    if (!cluster_wait_reload(fresh, &why))
+        ops_warn(ops, "%s", why->message);
+    ops_log(ops, "this node no longer has a vote");
+    return true;
 }
 
 /* The cluster's tree becomes a backup, Corosync's files go, cfsd starts with an empty tree. */
 static bool
 become_alone(Ops *ops, JoinState *state, GError **error)
 {
-    if (!q_service_stop(COROSYNC_SERVICE, error) || !join_swap_database(state, ops_say, ops, error))
+    if (!cluster_check_no_local_vms(error) || !join_state_enter(state, JOIN_REQUEST, error)
+        || !q_service_stop(COROSYNC_SERVICE, error)
+        || !join_swap_database(state, ops_say, ops, error))
         return false;
     if ((unlink(COROSYNC_CONF_FILE) != 0 && errno != ENOENT)
         || (unlink(COROSYNC_KEY_FILE) != 0 && errno != ENOENT))
@@ -115,24 +136,41 @@ check_heard(CfsClient *cfs, GError **error)
                           " /var/lib/pve-cluster/config.db*; reboot");
 }
 
+static bool
+begin_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+    g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
+    const CorosyncNode self = { .name = ops->node };
+
+    join_state_clear(state);
+    *state =
+        (JoinState){ .node = g_strdup(ops->node), .secret = join_secret_new(), .leaves = true };
+    return conf != NULL && check_heard(cfs, error)
+           && find_member(cfs, conf, ops->node, state, error)
+           && cluster_check_removal(ops, conf, &self, args, error)
+           && (args->dry_run || give_up_vote(ops, cfs, state, error));
+}
+
 bool
-cluster_leave(Ops *ops, bool force, GError **error)
+cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
 {
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
-    CfsClient *cfs = lock != NULL ? ops_cfs(ops, error) : NULL;
-    g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
-    g_auto(JoinState) state = { .node = g_strdup(ops->node), .secret = join_secret_new() };
-    Leaving leaving = { ops->node, state.secret };
+    g_auto(JoinState) state = { 0 };
     g_autoptr(GError) why = NULL;
 
-    if (conf == NULL || !check_heard(cfs, error) || !check_empty(cfs, ops->node, error)
-        || !cluster_check_copies(ops, ops->node, force, error)
-        || !find_member(cfs, conf, ops->node, &state, error)
-        || !cluster_tree_change(cfs, leave_change, &leaving, NULL, error))
+    if (lock == NULL || !join_state_load(&state, error))
         return false;
-    ops_log(ops, "this node no longer has a vote");
+    if (state.leaves)
+        ops_log(ops, "%s an interrupted leave",
+                args->dry_run ? "dry run: would complete" : "completing");
+    else if (!begin_leave(ops, args, &state, error))
+        return false;
+    if (args->dry_run)
+        return true;
     if (!become_alone(ops, &state, error))
         return false;
+    /* The member changes the keys only now, so that this node does not receive the new ones. */
     g_autofree char *said = cluster_join_request(&state, "/cluster/config/join-undo", &why);
     if (said == NULL)
         ops_warn(ops, "cannot remove its entry on '%s': %s; it expires within 10 minutes",
@@ -140,7 +178,7 @@ cluster_leave(Ops *ops, bool force, GError **error)
     g_autoptr(CfsClient) alone = cfs_client_connect("pvecm", error);
     if (alone == NULL || !cluster_certs_ensure(alone, ops->node, NULL, error))
         return false;
-    ops_log(ops, "left the cluster; it keeps no trace of this node but nodes/%s", ops->node);
+    ops_log(ops, "node '%s' has left the cluster", ops->node);
     return true;
 }
 

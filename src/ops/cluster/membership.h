@@ -21,7 +21,7 @@ typedef struct {
     char *hostname, *fingerprint, *password, *token;
     char **link;
     int64_t nodeid, votes;
-    bool force, abort;
+    bool force, abort, replace, dry_run;
 } ClusterJoin;
 
 /** cluster_join: joins this node to a cluster. A failure is rolled back on both sides. */
@@ -33,12 +33,12 @@ typedef struct {
     char *node, *new_node_ip, *join_secret, *version, *token;
     char **link;
     int64_t nodeid, votes, apiversion, now_ms, probe_port;
-    bool force;
+    bool force, replace, dry_run;
     bool has_now; /* now_ms was given */
 } ClusterAdmit;
 
 /** cluster_admit: the member's side of a join: adds the node, without a vote.
- *  Returns: (transfer full): the new corosync.conf */
+ *  Returns: (transfer full): the new corosync.conf; after a dry run the present one */
 CorosyncConf *cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error);
 
 typedef struct {
@@ -53,16 +53,13 @@ bool cluster_add_link(Ops *ops, const ClusterAddLink *args, GError **error);
 /** cluster_warn_single_link: logs a warning if Corosync has only one link. */
 void cluster_warn_single_link(Ops *ops);
 
-/** cluster_leave: takes this node, which must have no VMs, out of the cluster. */
-bool cluster_leave(Ops *ops, bool force, GError **error);
-
-/** cluster_check_copies: before @node goes, with its replicas (replication/removal_guard.h). */
-bool cluster_check_copies(Ops *ops, const char *node, bool force, GError **error);
-
 typedef struct {
     char *node;
-    bool force;
+    bool force, dry_run;
 } ClusterDelete;
+
+/** cluster_leave: takes this node out of the cluster, or completes that. Ignores @args->node. */
+bool cluster_leave(Ops *ops, const ClusterDelete *args, GError **error);
 
 /** cluster_delete_node: removes a node that is switched off for good. */
 bool cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error);
@@ -96,7 +93,7 @@ bool cluster_write_key(const char *path, GError **error);
 /** cluster_give_vote: this node's own vote, once its tree is the cluster's (safety.md S4). */
 bool cluster_give_vote(CfsClient *cfs, const char *node, GError **error);
 
-/** cluster_drop_pending: takes the entry of a node out that has not got its vote yet.
+/** cluster_drop_pending: undoes the join of @node, or completes its leaving.
  *  @secret: (nullable): must be the one with which it was added; Q_ERROR_DENIED.
  *  @state: (out): "removed", "member" (it has its vote), "absent" */
 bool cluster_drop_pending(CfsClient *cfs, const char *node, const char *secret, const char **state,

@@ -1,9 +1,10 @@
 #include "ops/cluster/tree.h"
 #include <string.h>
+#include "cluster/quorum_status.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 
-enum { CHANGE_TRIES = 20, RETRY_US = 20000, POLL_US = 200000 };
+enum { CHANGE_TRIES = 20, RETRY_US = 20000, POLL_US = 200000, RELOAD_MS = 30000 };
 
 char *
 cluster_tree_text(CfsClient *cfs, const char *path, uint64_t *version, GError **error)
@@ -166,4 +167,20 @@ cluster_wait_quorum(int timeout_ms, GError **error)
                                timeout_ms / 1000, why);
         g_usleep(POLL_US);
     }
+}
+
+bool
+cluster_wait_reload(const CorosyncConf *conf, GError **error)
+{
+    int64_t deadline = q_clock_mono_ms() + RELOAD_MS;
+
+    while (!quorum_has_loaded((uint64_t)corosync_conf_version(conf))) {
+        if (q_clock_mono_ms() >= deadline)
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "Corosync has not reloaded corosync.conf on every online node "
+                               "within %d s; see 'journalctl -u corosync'",
+                               RELOAD_MS / 1000);
+        g_usleep(POLL_US);
+    }
+    return true;
 }

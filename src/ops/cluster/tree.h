@@ -42,3 +42,6 @@ bool cluster_tree_has(CfsClient *cfs, const char *path, bool *there, GError **er
 /** cluster_wait_quorum: asks a new cfsd again and again. Errors: Q_ERROR_NO_QUORUM with the reason.
  */
 bool cluster_wait_quorum(int timeout_ms, GError **error);
+
+/** cluster_wait_reload: until Corosync has loaded @conf on every online node. */
+bool cluster_wait_reload(const CorosyncConf *conf, GError **error);

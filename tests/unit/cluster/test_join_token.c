@@ -91,6 +91,12 @@ test_pending(void)
     g_assert_cmpstr(rival, ==, "a1");
     g_assert_null(join_pending_rival(two, "n2", NOW + 30, 30));
     g_assert_null(join_pending_rival(one, "n2", NOW, 30));
+    join_pending_set_field(&two, "n2", JOIN_PENDING_REPLACES, "totem {\n}\n");
+    g_autofree char *replaces = join_pending_field(two, "n2", JOIN_PENDING_REPLACES);
+    g_assert_cmpstr(replaces, ==, "totem {\n}\n");
+    g_assert_true(join_pending_knows(two, "n2", secret));
+    g_assert_null(join_pending_field(two, "a1", JOIN_PENDING_REPLACES));
+    g_assert_null(join_pending_field(NULL, "n2", JOIN_PENDING_REPLACES));
     g_autofree char *left = join_pending_remove(two, "n2");
     g_assert_false(join_pending_get(left, "n2", &pending));
     g_assert_true(join_pending_get(left, "a1", &pending));

@@ -189,7 +189,7 @@ test_no_cluster(void)
 {
     g_autoptr(GError) leaving = NULL, deleting = NULL;
 
-    g_assert_false(cluster_leave(&ops, false, &leaving));
+    g_assert_false(cluster_leave(&ops, &(ClusterDelete){ 0 }, &leaving));
     g_assert_error(leaving, Q_ERROR, Q_ERROR_NOT_FOUND);
     g_assert_false(
         cluster_delete_node(&ops, &(ClusterDelete){ .node = (char *)"node2" }, &deleting));
