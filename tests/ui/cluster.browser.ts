@@ -61,3 +61,12 @@ journey('a token to join with says until when it is good', async (it) => {
     await it.getByText(`pvecm add --token '${address}#`).waitFor();
     await shoot(it, 'join-token');
 });
+
+journey('a node checks whether it can leave', async (it) => {
+    await it.reload();
+    await go(it, '/dc/cluster');
+    await it.getByRole('button', { name: 'Remove node1 from the cluster' }).click();
+    await it.getByRole('dialog').getByLabel('Only check, change nothing').check();
+    await it.getByRole('dialog').getByRole('button', { name: 'Remove', exact: true }).click();
+    await it.getByText(/dry run: node 'node1' can be removed/).waitFor();
+});

@@ -9,6 +9,7 @@ import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { follow, followThen } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+import { dryRunField, MemberActions } from './cluster-members.tsx';
 import { CpuBaseline } from './cpu-baseline.tsx';
 import { rootOnly } from './fence-devices.tsx';
 import { LinkState } from './links.tsx';
@@ -61,17 +62,21 @@ const join = () =>
             { name: 'password', label: t('Root password of the member'), kind: 'password', needed: true },
             { name: 'link0', label: t('Address of link 0'), placeholder: t('address of this node') },
             { name: 'link1', label: t('Address of link 1'), placeholder: t('none') },
+            { name: 'replace', label: t('Replace the dead member of the same name'), kind: 'check' },
+            dryRunField(),
         ],
         submit: async (values) => follow(await call('POST /cluster/config/join', entered(values))),
     });
 
 const TOKEN_S = 600;
 
-async function showToken(links: number[]): Promise<void> {
+async function showToken(links: number[], replaced?: string): Promise<void> {
     const until = dateTime(clusterTime() + TOKEN_S);
-    const command = tokenCommand(await call('POST /cluster/config/join-token', { ttl: TOKEN_S }), links);
+    const token = await call('POST /cluster/config/join-token', { ttl: TOKEN_S });
+    const command = tokenCommand(token, links) + (replaced ? ' --replace 1' : '');
     openDialog(() => (
-        <Dialog title={t('Join without a password')} wide>
+        <Dialog title={replaced ? t('Replace {node}', { node: replaced }) : t('Join without a password')} wide>
+            {replaced && <p>{t('Install the new host under the same name, and import its pools first.')}</p>}
             <p>{t('On the new node, as root. Valid for one node, until {time}.', { time: until })}</p>
             <pre class="command" tabIndex={0}>
                 {command}
@@ -244,15 +249,6 @@ export function ClusterPage() {
             </div>
         );
     }
-    const remove = (name: string) =>
-        confirm({
-            title: t('Remove {node} from the cluster', { node: name }),
-            action: t('Remove'),
-            danger: true,
-            typed: name,
-            text: t('It must be off, and must be reinstalled before it joins again.'),
-            run: () => call('DELETE /cluster/config/nodes/{node}', { node: name }).then(list.reload),
-        });
     return (
         <>
             <Card
@@ -322,19 +318,13 @@ export function ClusterPage() {
                                 })),
                                 {
                                     ...ACTIONS_COLUMN,
-                                    width: '4rem',
+                                    width: '6rem',
                                     cell: (row) => (
-                                        <Button
-                                            kind="quiet"
-                                            icon="trash"
-                                            writes
-                                            off={
-                                                status.value.find((one) => one.name === row.name)?.online
-                                                    ? t('Only a node that is off can be removed')
-                                                    : undefined
-                                            }
-                                            label={t('Remove {node} from the cluster', { node: row.name })}
-                                            onClick={() => remove(row.name)}
+                                        <MemberActions
+                                            node={row.name}
+                                            local={versions?.find((one) => one.local)?.name === row.name}
+                                            replace={() => void showToken(linksOf(row), row.name)}
+                                            removed={list.reload}
                                         />
                                     ),
                                 },

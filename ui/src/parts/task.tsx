@@ -48,6 +48,7 @@ const TYPES: Record<string, string> = {
     download: later('Download'),
     clustercreate: later('Create cluster'),
     clusterjoin: later('Join cluster'),
+    clusterleave: later('Leave cluster'),
     clusteraddlink: later('Add a link'),
     witnesssetup: later('Set up a witness'),
     witnessremove: later('Remove the witness'),

@@ -144,7 +144,7 @@ export const de: Record<string, string> = {
     State: 'Zustand',
     Votes: 'Stimmen',
     'Link {n}': 'Link {n}',
-    'Only a node that is off can be removed': 'Nur ein Knoten, der aus ist, kann entfernt werden',
+    'Power the node off, or remove it in its own console': 'Knoten ausschalten oder in seiner eigenen Konsole entfernen',
     General: 'Allgemein',
     Tags: 'Tags',
     'Separated by semicolons': 'Durch Semikolon getrennt',
@@ -970,6 +970,14 @@ export const de: Record<string, string> = {
     'Copy volume': 'Volume kopieren',
     'Create cluster': 'Cluster bilden',
     'Join cluster': 'Cluster beitreten',
+    'Leave cluster': 'Cluster verlassen',
+    'Only check, change nothing': 'Nur prüfen, nichts ändern',
+    'Replace {node}': '{node} ersetzen',
+    'Replace the dead member of the same name': 'Ausgefallenes Mitglied gleichen Namens ersetzen',
+    'Install the new host under the same name, and import its pools first.':
+        'Den neuen Host unter demselben Namen installieren und zuerst seine Pools importieren.',
+    'This node becomes a single node with an empty configuration. All users must log in again.':
+        'Dieser Knoten wird zum Einzelknoten mit leerer Konfiguration. Alle Benutzer müssen sich neu anmelden.',
     'Start all': 'Alle starten',
     'Stop all': 'Alle stoppen',
     'Migrate all': 'Alle migrieren',
