@@ -5,6 +5,7 @@ Each kind of damage is a generator that does it to a node, yields, and repairs i
 import contextlib
 import time
 
+import membership  # noqa: F401 (registers its faults)
 import predictions
 from copies import census
 from cluster_shutdown import FAULTS
