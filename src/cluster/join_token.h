@@ -43,10 +43,11 @@ char *join_pending_add(const char *text, const char *node, const char *secret, i
                        int64_t now_s);
 
 /* Optional text fields of an entry, which determine what its removal does. */
-#define JOIN_PENDING_REPLACES "replaces" /* corosync.conf with the member that is being replaced   \
-                                          */
-#define JOIN_PENDING_CREATED "created"   /* "1": the join has created the node's directory */
-#define JOIN_PENDING_LEAVES "leaves"     /* "1": the node is leaving the cluster */
+#define JOIN_PENDING_REPLACES                                                                      \
+    "replaces"                         /* corosync.conf with the member that is being replaced     \
+                                        */
+#define JOIN_PENDING_CREATED "created" /* "1": the join has created the node's directory */
+#define JOIN_PENDING_LEAVES "leaves"   /* "1": the node is leaving the cluster */
 /** join_pending_set_field: replaces *@text. A NULL @value sets nothing. */
 void join_pending_set_field(char **text, const char *node, const char *field, const char *value);
 /** join_pending_field: (transfer full) (nullable) */
