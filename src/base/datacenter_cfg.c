@@ -286,35 +286,53 @@ effective_properties(const QPropertyRow *rows, const char *written, GPtrArray *p
 }
 
 char *
+datacenter_without_comment(const char *name, const char *written)
+{
+    const DatacenterOption *option = datacenter_option(name);
+    bool is_text = option == NULL || (option->kind == DATACENTER_STRING && option->pattern == NULL)
+                   || q_is_word_of("http_proxy notify u2f webauthn", name);
+    char *value = g_strdup(written);
+
+    for (char *c = value; !is_text && c != NULL && *c != '\0'; c++) {
+        if (g_ascii_isspace(c[0]) && c[1] == '#') {
+            *c = '\0';
+            return g_strchomp(value);
+        }
+    }
+    return value;
+}
+
+char *
 datacenter_effective(const char *name, const char *written, GPtrArray *problems)
 {
     const DatacenterOption *option = datacenter_option(name);
+    g_autofree char *plain = datacenter_without_comment(name, written);
     g_autoptr(GError) error = NULL;
 
-    if (written == NULL) {
+    if (plain == NULL) {
         return NULL;
     }
     if (option == NULL) {
         report(problems, "unknown option");
-        return g_strdup(written);
+        return g_strdup(plain);
     }
     if (option->rows != NULL) {
-        char *value = effective_properties(option->rows, written, problems);
+        char *value = effective_properties(option->rows, plain, problems);
 
         if (problems != NULL && value != NULL && !check_value(option, value, &error)) {
             report(problems, error->message);
         }
         return value;
     }
-    if (!check_value(option, written, &error)) {
+    if (!check_value(option, plain, &error)) {
         report(problems, error->message);
-        return option->keeps_invalid ? g_strdup(written) : NULL;
+        return option->keeps_invalid ? g_strdup(plain) : NULL;
     }
-    if (option->max > 0 && g_ascii_strtod(written, NULL) > option->max) {
+    if (option->max > 0 && g_ascii_strtod(plain, NULL) > option->max) {
         report(problems, "the value is too large; using the maximum");
         return g_strdup_printf("%.0f", option->max);
     }
-    return g_strdup(written);
+    return g_strdup(plain);
 }
 
 char *

@@ -41,6 +41,10 @@ bool datacenter_check(const char *name, const char *value, GError **error);
 /** datacenter_split_line: as q_text_option_split(), with the key in its canonical spelling */
 char *datacenter_split_line(char *line);
 
+/** datacenter_without_comment: (transfer full): @written (nullable) up to " #", unless the option
+ *  takes free text */
+char *datacenter_without_comment(const char *name, const char *written);
+
 /**
  * datacenter_effective:
  * @written: (nullable): the value of the option @name in the file

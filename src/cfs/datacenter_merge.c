@@ -77,7 +77,8 @@ append_part(GString *value, const char *part)
 static char **
 stored_parts(const char *text, const char *option)
 {
-    g_autofree char *value = q_text_option(text, option);
+    g_autofree char *written = q_text_option(text, option);
+    g_autofree char *value = datacenter_without_comment(option, written);
 
     return value != NULL ? g_strsplit(value, ",", -1) : NULL;
 }
@@ -126,7 +127,7 @@ is_compatible(GHashTable *changes, const char *text)
 {
     g_autofree char *value = g_hash_table_contains(changes, "pve-compat")
                                  ? g_strdup(g_hash_table_lookup(changes, "pve-compat"))
-                                 : q_text_option(text, "pve-compat");
+                                 : datacenter_value(text, "pve-compat");
     bool on = false;
 
     return value != NULL && q_parse_bool(value, &on) && on;

@@ -75,6 +75,8 @@ test_options_in_force(void)
     } options[] = {
         { "HA = grace=5, tolerance=0", "ha", "grace=5", "{\"ha\":{\"grace\":5}}" },
         { "ha: grace=5\nha: profile=fats", "ha", NULL, "{}" },
+        { "ha: grace=5  # short, for tests", "ha", "grace=5", "{\"ha\":{\"grace\":5}}" },
+        { "webauthn: rp=Lab #2", "webauthn", "rp=Lab #2", "{\"webauthn\":{\"rp\":\"Lab #2\"}}" },
         { "ha: grace=5,grace=6", "ha", "grace=6", "{\"ha\":{\"grace\":6}}" },
         { "bwlimit: move=1, clone=2,default=3M", "bwlimit", "move=1,clone=2", "{\"bwlimit\":\"move=1,clone=2\"}" },
         { "migration: network=::1/64,x=1", "migration", "network=::1/64", "{\"migration\":{\"network\":\"::1/64\"}}" },
