@@ -8,17 +8,18 @@ static char *
 agent_option(const char *input, const char *keys)
 {
     g_auto(GStrv) lines = g_strsplit(input, "\n", -1);
+    const char *value = NULL; /* an agent takes the last one */
 
     for (char **line = lines; *line != NULL; line++) {
         char *equals = strchr(*line, '=');
         if (equals != NULL) {
             *equals = '\0';
             if (q_is_word_of(keys, *line)) {
-                return g_strdup(equals + 1);
+                value = equals + 1;
             }
         }
     }
-    return NULL;
+    return g_strdup(value);
 }
 
 FenceAddress
