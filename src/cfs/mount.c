@@ -233,6 +233,8 @@ cfs_mount_free(CfsMount *mount)
         return;
     }
     g_clear_handle_id(&mount->source, g_source_remove);
+    g_cancellable_cancel(mount->unmounted);
+    g_clear_object(&mount->unmounted);
     if (mount->session != NULL) {
         fuse_session_unmount(mount->session);
         fuse_session_destroy(mount->session);

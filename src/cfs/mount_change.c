@@ -198,6 +198,27 @@ add_rename(CfsMount *mount, pid_t pid, Update *update, const char *from, const c
     return 0;
 }
 
+typedef struct {
+    fuse_req_t req;
+    fuse_ino_t parent;
+    char *name;
+    unsigned flags;
+} ConfRename;
+
+static void
+on_rename_tested(int errnum, gpointer data)
+{
+    g_autofree ConfRename *waiting = data;
+
+    if (errnum != 0) {
+        fuse_reply_err(waiting->req, errnum);
+    } else {
+        mount_rename(waiting->req, waiting->parent, waiting->name, FUSE_ROOT_ID, CFS_GUARDED_PATH,
+                     waiting->flags);
+    }
+    g_free(waiting->name);
+}
+
 void
 mount_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t to_parent,
              const char *to_name, unsigned flags)
@@ -208,7 +229,16 @@ mount_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t to_
     g_autofree char *to =
         from != NULL ? mount_child_path(mount, to_parent, to_name, &errnum) : NULL;
     g_autoptr(Update) update = update_new();
+    const TreeEntry *conf =
+        g_strcmp0(to, CFS_GUARDED_PATH) == 0 ? tree_lookup(mount_tree(mount), from) : NULL;
 
+    if (conf != NULL && conf->type == TREE_FILE && !mount_conf_is_tested(mount, conf->data)) {
+        ConfRename *waiting = g_new(ConfRename, 1);
+
+        *waiting = (ConfRename){ req, parent, g_strdup(name), flags };
+        mount_test_conf(mount, conf->data, on_rename_tested, waiting);
+        return;
+    }
     if (to != NULL) {
         if (mount_name_is_virtual(parent, name) || mount_name_is_virtual(to_parent, to_name)) {
             errnum = EACCES;

@@ -372,6 +372,52 @@ is_empty_conf(const Writing *writing)
            && (is_draft(writing) || (conf != NULL && conf->inode == writing->inode));
 }
 
+typedef struct {
+    fuse_req_t req;
+    uint64_t inode;
+    size_t written;
+} ConfFlush;
+
+static void flush_for(Writing *writing, fuse_req_t req, size_t written);
+
+static void
+on_flush_tested(int errnum, gpointer data)
+{
+    g_autofree ConfFlush *flush = data;
+    Writing *writing = g_hash_table_lookup(mount_of(flush->req)->writing, &flush->inode);
+
+    if (writing != NULL && errnum != 0) {
+        lose_writes(writing, UINT64_MAX, errnum);
+    }
+    /* Without a buffer, another request has stored or dropped these writes meanwhile. */
+    if (writing == NULL || writing->buffer == NULL) {
+        fuse_reply_err(flush->req, errnum != 0 ? errnum : EIO);
+    } else {
+        flush_for(writing, flush->req, flush->written);
+    }
+}
+
+/* Returns: whether @req now waits for Corosync's test of a changed corosync.conf */
+static bool
+awaits_test(Writing *writing, fuse_req_t req, size_t written)
+{
+    const TreeEntry *conf = tree_lookup(mount_tree(writing->mount), CFS_GUARDED_PATH);
+
+    if (conf == NULL || conf->inode != writing->inode
+        || write_buffer_equals(writing->buffer, conf->data)) {
+        return false;
+    }
+    g_autoptr(GBytes) content =
+        g_bytes_new(write_buffer_data(writing->buffer), write_buffer_length(writing->buffer));
+    if (mount_conf_is_tested(writing->mount, content)) {
+        return false;
+    }
+    ConfFlush *flush = g_new(ConfFlush, 1);
+    *flush = (ConfFlush){ req, writing->inode, written };
+    mount_test_conf(writing->mount, content, on_flush_tested, flush);
+    return true;
+}
+
 /* Replies to @req (nullable) when all that was written so far is durable; to a write with @written.
  * Without handles, @writing may be freed by it. */
 static void
@@ -384,6 +430,9 @@ flush_for(Writing *writing, fuse_req_t req, size_t written)
         return;
     }
     bool empty_conf = is_empty_conf(writing);
+    if (req != NULL && !empty_conf && awaits_test(writing, req, written)) {
+        return;
+    }
     int errnum = empty_conf ? EINVAL : build_flush(writing, &update);
     if (update != NULL) {
         start_flight(writing, update, req, written);

@@ -1,6 +1,7 @@
 #pragma once
 #define FUSE_USE_VERSION 314
 #include <fuse3/fuse_lowlevel.h>
+#include <gio/gio.h>
 #include "cfs/mount.h"
 
 /* Inode numbers: those of the tree, moved by one because FUSE's root is 1 and the tree's is 0;
@@ -27,6 +28,8 @@ struct CfsMount {
     GHashTable *known;   /* fuse_ino_t → Known: what the kernel remembers, mount_attr.c */
     pid_t root_creator;  /* of the file that was last created in the root directory, */
     char root_created[TREE_NAME_MAX + 1]; /* and its name */
+    GBytes *tested_conf;                  /* (nullable): has just passed mount_test_conf() */
+    GCancellable *unmounted;              /* (nullable): for those tests */
     GThread *trial;
     gint kernel_asks; /* atomic: mount_create.c says what */
 };
@@ -130,6 +133,16 @@ void mount_interruptible(fuse_req_t req, uint64_t number);
 
 /** mount_refused: logs why corosync.conf is guarded. Returns: errno */
 int mount_refused(const GError *error);
+/**
+ * mount_test_conf:
+ *
+ * Lets Corosync judge a new corosync.conf in a thread. @done then gets 0 or an errno in the main
+ * loop. While it runs, mount_conf_is_tested() holds for @content, so it can repeat the request.
+ */
+void mount_test_conf(CfsMount *mount, GBytes *content, void (*done)(int errnum, gpointer data),
+                     gpointer data);
+bool mount_conf_is_tested(const CfsMount *mount, GBytes *content); /* or needs no test */
+
 /** mount_guard: for content of a file. Returns: errno, 0 if it may be so */
 int mount_guard(CfsMount *mount, const char *path, const void *data, size_t length, Update *update);
 

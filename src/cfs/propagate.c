@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/core/config.h"
+#include "cfs/fallback.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/votequorum.h"
 #include "sys/file.h"
@@ -25,6 +26,7 @@ struct CfsPropagate {
     bool again;  /* it changed once more meanwhile */
     bool reload; /* the change was made here */
     guint make_up_source;
+    CfsFallback fallback; /* the thread's while it is running */
 };
 
 /* ------------------------------------------------------------------ in the thread */
@@ -32,6 +34,7 @@ struct CfsPropagate {
 typedef struct {
     char *path;
     char *text;
+    CfsFallback *fallback;
     bool reload;
     bool make_up; /* the file has long been there: reload if Corosync has not */
 } Job;
@@ -97,14 +100,21 @@ propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *canc
     const Job *job = data;
     g_autofree char *present = q_file_read(job->path, TREE_FILE_MAX, NULL, NULL);
     g_autoptr(GError) error = NULL;
+    bool newer = is_newer(job, present);
+    /* A new file must not wait for Corosync to respond, as the reload follows within a second. */
+    bool runs = (job->make_up || !newer) && cfs_fallback_observe(job->fallback, job->path, present);
+    g_autofree char *text =
+        newer || (!runs && present != NULL)
+            ? cfs_fallback_choose(job->fallback, newer ? job->text : present, present)
+            : NULL;
 
-    if (is_newer(job, present)) {
-        if (!q_file_write_atomic(job->path, job->text, strlen(job->text), 0644, &error)) {
+    if (text != NULL && g_strcmp0(text, present) != 0) {
+        if (!q_file_write_atomic(job->path, text, strlen(text), 0644, &error)) {
             q_err("cannot write corosync.conf to the host: %s", error->message);
         } else {
             q_notice("updated '%s' from the cluster's file", job->path);
         }
-        g_autofree char *advice = corosync_conf_restart_advice(present, job->text);
+        g_autofree char *advice = corosync_conf_restart_advice(present, text);
         if (error == NULL && advice != NULL) {
             q_warn("%s", advice);
         }
@@ -143,7 +153,8 @@ on_finished(GObject *source, GAsyncResult *result, gpointer data)
     if (propagate->again) {
         propagate->again = false;
         begin_job(propagate, false);
-    } else if (!job->make_up) {
+    } else if (!job->make_up
+               || (!propagate->fallback.has_run && propagate->fallback.failed == NULL)) {
         guint turn = cfs_host_node_id(propagate->host) % CONFIG_VOTERS_MAX;
         propagate->make_up_source =
             g_timeout_add(MAKE_UP_AFTER_MS + turn * MAKE_UP_STEP_MS, on_make_up, propagate);
@@ -169,6 +180,7 @@ begin_job(CfsPropagate *propagate, bool make_up)
     job->path = g_strdup(propagate->path);
     job->text = g_strndup(text, length);
     job->reload = propagate->reload;
+    job->fallback = &propagate->fallback;
     job->make_up = make_up;
     propagate->reload = false;
     propagate->running = true;
@@ -224,6 +236,7 @@ cfs_propagate_free(CfsPropagate *propagate)
         g_main_context_iteration(NULL, TRUE);
     }
     g_clear_handle_id(&propagate->make_up_source, g_source_remove);
+    g_free(propagate->fallback.failed);
     g_free(propagate->path);
     g_free(propagate);
 }

@@ -1,0 +1,136 @@
+#include "cfs/fallback.h"
+#include <string.h>
+#include <sys/stat.h>
+#include "cfs/core/tree.h"
+#include "cfs/corosync_test.h"
+#include "cluster/corosync_conf.h"
+#include "cluster/votequorum.h"
+#include "sys/clock.h"
+#include "sys/file.h"
+#include "sys/log.h"
+#include "sys/paths.h"
+
+#define SAVED_FILE Q_STATE_DIR "/corosync.conf.started"
+#define PID_FILE "/run/corosync.pid"
+
+enum { COROSYNC_START_MS = 30000 };
+
+/* Returns: (transfer full) (nullable): a text that is equal for files of the same membership */
+static char *
+membership_of(const char *text)
+{
+    g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
+
+    if (conf == NULL) {
+        return NULL;
+    }
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+    GString *members = g_string_new(corosync_conf_cluster_name(conf));
+    for (guint i = 0; i < nodes->len; i++) {
+        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
+
+        g_string_append_printf(members, "\n%s %u %u", node->name, node->id, node->votes);
+        for (int link = 0; link < COROSYNC_LINKS; link++) {
+            g_string_append_printf(members, " %s",
+                                   node->addr[link] != NULL ? node->addr[link] : "");
+        }
+    }
+    return g_string_free(members, FALSE);
+}
+
+static bool
+same_membership(const char *a, const char *b)
+{
+    g_autofree char *of_a = membership_of(a), *of_b = membership_of(b);
+
+    return of_a != NULL && g_strcmp0(of_a, of_b) == 0;
+}
+
+static int64_t
+version_of(const char *text)
+{
+    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
+
+    return conf != NULL ? corosync_conf_version(conf) : 0;
+}
+
+static bool
+is_older_than_corosync(const char *path)
+{
+    struct stat file, pid;
+
+    return stat(path, &file) == 0 && stat(PID_FILE, &pid) == 0 && file.st_mtime < pid.st_mtime;
+}
+
+bool
+cfs_fallback_observe(CfsFallback *fallback, const char *path, const char *present)
+{
+    int64_t running = (int64_t)cluster_running_version();
+    g_autofree char *saved = q_file_read(SAVED_FILE, TREE_FILE_MAX, NULL, NULL);
+    g_autoptr(GError) error = NULL;
+
+    fallback->began_ms = fallback->began_ms != 0 ? fallback->began_ms : q_clock_mono_ms();
+    fallback->has_run = fallback->has_run || running > 0;
+    if (running > 0 && g_strcmp0(present, fallback->failed) == 0) {
+        g_clear_pointer(&fallback->failed, g_free); /* it was only late */
+    }
+    if (present == NULL || g_strcmp0(present, saved) == 0
+        || g_str_has_prefix(present, COROSYNC_FALLBACK_MARK)) {
+        return running > 0;
+    }
+    /* Starting this daemon also starts Corosync. Some mistakes pass its test. */
+    if (!fallback->has_run && fallback->failed == NULL
+        && q_clock_mono_ms() - fallback->began_ms > COROSYNC_START_MS) {
+        fallback->failed = g_strdup(present);
+    }
+    /* After a join, the file that it started with is of no use: the reloaded one replaces it. */
+    if (running > 0 && running == version_of(present)
+        && (is_older_than_corosync(path) || !same_membership(present, saved))
+        && corosync_test(present, NULL)
+        && !q_file_write_atomic(SAVED_FILE, present, strlen(present), 0600, &error)) {
+        q_warn("continuing without a fallback for corosync.conf: %s", error->message);
+    }
+    return running > 0;
+}
+
+/* A starting Corosync exits if another node has a higher config_version, so @good gets that of
+ * @wanted. Returns: (transfer full) (nullable) */
+static char *
+stand_in(const CfsFallback *fallback, const char *good, const char *wanted)
+{
+    if (!same_membership(good, wanted) || g_strcmp0(good, fallback->failed) == 0) {
+        return NULL;
+    }
+    size_t marked =
+        g_str_has_prefix(good, COROSYNC_FALLBACK_MARK) ? strlen(COROSYNC_FALLBACK_MARK) : 0;
+    g_autoptr(CorosyncConf) conf = corosync_conf_parse(good + marked, NULL);
+    g_autofree char *version = g_strdup_printf("%" G_GINT64_FORMAT, version_of(wanted));
+
+    corosync_conf_set(conf, "totem", "config_version", version);
+    g_autofree char *text = corosync_conf_text(conf);
+    return corosync_test(text, NULL) ? g_strconcat(COROSYNC_FALLBACK_MARK, text, NULL) : NULL;
+}
+
+char *
+cfs_fallback_choose(const CfsFallback *fallback, const char *wanted, const char *present)
+{
+    g_autofree char *saved = q_file_read(SAVED_FILE, TREE_FILE_MAX, NULL, NULL);
+    g_autoptr(GError) error = NULL;
+
+    if (g_strcmp0(wanted, saved) == 0
+        || (!same_membership(wanted, present) && !same_membership(wanted, saved))) {
+        return g_strdup(wanted);
+    }
+    if (g_strcmp0(wanted, fallback->failed) == 0) {
+        q_set_error(&error, Q_ERROR_INVALID, "Corosync did not start within %d s",
+                    COROSYNC_START_MS / 1000);
+    } else if (corosync_test(wanted, &error) || error->code != Q_ERROR_INVALID) {
+        return g_strdup(wanted);
+    }
+    char *text = stand_in(fallback, present, wanted);
+    text = text != NULL ? text : stand_in(fallback, saved, wanted);
+    if (text != NULL && g_strcmp0(text, present) != 0) {
+        q_err("using the last working corosync.conf instead of the cluster's: %s", error->message);
+    }
+    return text != NULL ? text : g_strdup(wanted);
+}
