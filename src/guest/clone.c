@@ -7,6 +7,7 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/history.h"
+#include "guest/lost.h"
 #include "guest/operation/stored.h"
 #include "guest/release.h"
 #include "guest/snapshot.h"
@@ -292,7 +293,8 @@ reserve(Cloning *cloning, GError **error)
     g_autoptr(GError) failed = NULL;
     g_autofree char *owner = guest_find_node(cfs, vmid, NULL);
 
-    if (owner != NULL || !operation_reserve_vm(&cloning->own, "clone", &failed)) {
+    if (owner != NULL || !guest_check_id_unused(cfs, vmid, &failed)
+        || !operation_reserve_vm(&cloning->own, "clone", &failed)) {
         return q_set_error(error, owner != NULL ? Q_ERROR_EXISTS : failed->code,
                            "unable to create VM %u - %s%s", vmid,
                            owner != NULL ? "it already exists on node " : failed->message,

@@ -2,6 +2,7 @@
 #include "api/cluster/options.h"
 #include "api/index.h"
 #include "base/json_write.h"
+#include "guest/lost.h"
 
 const ApiMethod api_cluster_index = {
     API_INDEX("/cluster", api_index_names),
@@ -114,8 +115,17 @@ nextid_run(ApiCall *call, const void *data, GError **error)
     }
     for (; id < above; id++) {
         g_autofree char *name = g_strdup_printf("%" G_GINT64_FORMAT, id);
-        if (ids == NULL || !json_object_has_member(ids, name)) {
+        g_autoptr(GError) taken = NULL;
+
+        if (ids != NULL && json_object_has_member(ids, name)) {
+            continue;
+        }
+        if (guest_check_id_unused(cfs, (uint32_t)id, &taken)) {
             return q_json_node_string(name); /* clients insist on a string */
+        }
+        if (taken->code != Q_ERROR_EXISTS) {
+            q_propagate_error(error, &taken);
+            return NULL;
         }
     }
     if (args->vmid != 0) {

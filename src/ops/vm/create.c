@@ -10,6 +10,7 @@
 #include "guest/disks.h"
 #include "guest/hold.h"
 #include "guest/host.h"
+#include "guest/lost.h"
 #include "guest/operation/stored.h"
 #include "ops/cluster/tree.h"
 #include "ops/vm/config.h"
@@ -31,10 +32,10 @@ vm_check_vacant(Ops *ops, uint32_t vmid, GError **error)
     if (failed != NULL && !g_error_matches(failed, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         return q_propagate_error(error, &failed);
     }
-    return owner == NULL
-           || q_set_error(error, Q_ERROR_EXISTS,
-                          "unable to create VM %u - VM %u already exists on node '%s'", vmid, vmid,
-                          owner);
+    return owner == NULL ? guest_check_id_unused(cfs, vmid, error)
+                         : q_set_error(error, Q_ERROR_EXISTS,
+                                       "unable to create VM %u - VM %u already exists on node '%s'",
+                                       vmid, vmid, owner);
 }
 
 typedef struct {
