@@ -2,7 +2,7 @@ backup_deps = [backup_core_dep, access_core_dep, notify_dep, replication_dep, ta
 backup = static_library('backup',
   'archive.c', 'archive_input.c', 'archive_output.c', 'cancel.c', 'capture.c', 'disk.c', 'extract.c',
   'helper_call.c', 'helper_main.c', 'hook.c', 'jobs.c', 'log.c', 'options.c', 'queue.c',
-  'read_ahead.c', 'report.c', 'schedule.c', 'sha256.c',
+  'config_archive.c', 'config_job.c', 'read_ahead.c', 'report.c', 'schedule.c', 'sha256.c',
   'target.c', 'task.c', 'task_note.c', 'vm.c', 'vm_config.c', 'write.c',
   dependencies: backup_deps + [dependency('libzstd'), dependency('gnutls')])
 backup_dep = declare_dependency(link_with: backup, dependencies: backup_deps)

@@ -3,6 +3,7 @@
 #include <syslog.h>
 #include "access/core/user_cfg.h"
 #include "backup/cancel.h"
+#include "backup/config_job.h"
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/report.h"
@@ -33,8 +34,9 @@ typedef struct {
     CfsClient *cfs;
     int64_t quorate_since_s; /* 0: not quorate */
     int64_t swept_ms;
-    GHashTable *starts;  /* job ID -> Start */
-    GHashTable *invalid; /* schedules that were reported as invalid */
+    GHashTable *starts;      /* job ID -> Start */
+    GHashTable *config_runs; /* job ID -> the time of the last run whose configuration task began */
+    GHashTable *invalid;     /* schedules that were reported as invalid */
 } Schedule;
 
 /* ------------------------------------------------------------------ beginning a run */
@@ -274,6 +276,35 @@ start_task(Schedule *schedule, const char *id, const BackupJobState *state)
     }
 }
 
+/* After a restart of this daemon, the task finds its archive and ends. */
+static void
+start_config_task(Schedule *schedule, const QSection *job, int64_t run_s)
+{
+    const char *id = q_section_id(job), *self = cfs_client_node(schedule->cfs);
+    const int64_t *last_s = g_hash_table_lookup(schedule->config_runs, id);
+
+    if (last_s != NULL && *last_s == run_s) {
+        return;
+    }
+    g_hash_table_insert(schedule->config_runs, g_strdup(id), g_memdup2(&run_s, sizeof run_s));
+    if (q_section_get(job, BACKUP_CONFIG_DIR, NULL) == NULL
+        || !q_section_get_bool(job, "enabled", true) || q_clock_wall_s() - run_s > BACKUP_GRACE_S
+        || strcmp(q_section_get(job, "node", self), self) != 0) {
+        return;
+    }
+    g_autoptr(JsonObject) arguments = q_json_with_string("id", id);
+    g_autoptr(GError) error = NULL;
+    TaskSpec spec = { .type = CONFIG_JOB_TASK,
+                      .user = "root@pam",
+                      .method = CONFIG_JOB_METHOD,
+                      .arguments = arguments };
+    json_object_set_int_member(arguments, "time", run_s);
+    g_autofree char *upid = task_start(&spec, &error);
+    if (upid == NULL) {
+        config_job_report(schedule->cfs, job, run_s, error->message);
+    }
+}
+
 /* Returns: whether @state was left as it is */
 static bool
 record_missed(const Schedule *schedule, const QSection *job, BackupJobState *state,
@@ -346,6 +377,7 @@ visit_job(Schedule *schedule, const QSection *job, bool sweeps)
     if (state == NULL) {
         return;
     }
+    start_config_task(schedule, job, state->run_s); /* only for a run that is committed */
     bool unchanged = advance(schedule, job, state, version);
     if (state->pending->len == 0) {
         return;
@@ -382,6 +414,8 @@ static gpointer
 run_jobs(gpointer program)
 {
     Schedule schedule = { .starts = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
+                          .config_runs =
+                              g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
                           .invalid = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
 
     for (;; g_usleep(TICK_US)) {

@@ -1,5 +1,6 @@
 #include "cli/pvecm.h"
 #include <stdio.h>
+#include "api/backup/config.h"
 #include "api/cluster/config.h"
 #include "api/cluster/cpu.h"
 #include "api/cluster/metrics.h"
@@ -108,6 +109,7 @@ static const CliCommand commands[] = {
     { "qdevice setup", &api_pvecm_qdevice_setup, CLI_WORDS("token") },
     { "qdevice remove", &api_pvecm_qdevice_remove },
     { "recover", &api_pvecm_recover },
+    { "backup", &api_pvecm_backup, CLI_WORDS("file") },
     { "import", &api_pvecm_import, CLI_WORDS("source"), .show = show_text },
     { "rolling-update", &api_rolling_update_start, .show = cli_show_update_plan },
     { "rolling-update-status", &api_rolling_update_status, .show = cli_show_update_status },

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "base/sorted.h"
+#include "guest/core/config.h"
 #include "guest/import_hold.h"
 #include "import/factors.h"
 #include "ops/ha/files.h"
@@ -30,6 +31,12 @@ static const FileNote dropped[] = {
     { IMPORT_DIR "/* priv/join-* priv/removed-nodes/* priv/witness* priv/notify-* ha/fence_status "
                  "ha/history* priv/backup-state/* firewall/.good/* nodes/*/moved-* "
                  "retained-settings/*" },
+    /* Stale, these would vouch for an old replica, delete a volume in use, or restart a node. */
+    { "ha/sync/* priv/operations/* priv/rolling-update* nodes/*/evacuated.json ha/notify-* "
+      "ha/grace_ended replica-verification/* sdn/.applying priv/cluster-shutdown.json" },
+    /* An outdated ancestry would rank an old copy above disks that were written since. */
+    { "ha/branches/*" },
+    { "witness.cfg", "not imported; set the witness up again with 'pvecm qdevice setup'" },
 };
 
 /* They have an effect only if a line of them is neither empty, a comment nor an assignment. */
@@ -54,7 +61,10 @@ static const char checked[] =
 static const char unchecked[] =
     "ha/*.cfg mapping/*.cfg virtual-guest/cpu-models.conf sdn/* nodes/*/config "
     "nodes/*/pveproxy-ssl.* priv/shadow.cfg priv/token.cfg priv/realm/* priv/storage/* priv/ceph/* "
-    "priv/ceph.*";
+    "priv/ceph.* priv/shadow-changed.cfg";
+
+/* Records that Quorate keeps for itself, and that stay true. */
+static const char records[] = "priv/disk-history/* backup-success.json";
 
 static bool
 matches(const char *patterns, const char *path)
@@ -153,10 +163,47 @@ edit_sections(ImportSource *source, const char *path,
     }
 }
 
+/* A job saves the configuration while it backs up VMs. */
+static void
+remove_backup_locks(ImportSource *source)
+{
+    g_autoptr(GPtrArray) paths = import_source_match(source, "nodes/*/qemu-server/*.conf");
+
+    for (guint i = 0; i < paths->len; i++) {
+        g_autofree char *text = import_source_text(source, paths->pdata[i]);
+        g_autoptr(GuestConfig) config = guest_config_parse(text);
+
+        if (g_strcmp0(guest_get(guest_config_main(config), "lock"), "backup") == 0) {
+            guest_set(guest_config_main(config), "lock", NULL);
+            g_autofree char *unlocked = guest_config_text(config);
+            import_source_set(source, paths->pdata[i], unlocked);
+        }
+    }
+}
+
+static void
+report_archive(JsonObject *manifest, ImportReport *report)
+{
+    g_autoptr(GDateTime) time = g_date_time_new_from_unix_local(q_json_int(manifest, "time", 0));
+    g_autofree char *date = time != NULL ? g_date_time_format(time, "%F %T") : g_strdup("unknown");
+
+    import_report_add(
+        report, IMPORT_CHANGES, "archive",
+        "of cluster '%s', written %s. Check the VMs whose node or disks have changed since then",
+        q_json_string(manifest, "cluster", ""), date);
+    import_report_add(
+        report, IMPORT_CHANGES, "archive",
+        "the settings in its directory hosts/ are not applied; copy them to each node");
+}
+
 void
 import_files_select(ImportSource *source, ImportReport *report)
 {
     drop_files(source, report);
+    if (source->manifest != NULL) {
+        report_archive(source->manifest, report);
+        remove_backup_locks(source);
+    }
     import_convert_factors(source, report);
     edit_sections(source, HA_RESOURCES_FILE, drop_container_resource, report);
     edit_sections(source, HA_RULES_FILE, drop_containers_of_rule, report);
@@ -181,7 +228,8 @@ import_files_report_rest(const ImportSource *source, ImportReport *report)
         const char *path = paths->pdata[i];
         ImportGuest guest;
 
-        if (import_report_has(report, path) || import_guest_path(path, &guest)) {
+        if (import_report_has(report, path) || matches(records, path)
+            || import_guest_path(path, &guest)) {
             continue;
         }
         if (matches(checked, path)) {

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "backup/config_archive.h"
 #include "base/property_string.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
@@ -31,6 +32,7 @@ void
 import_source_free(ImportSource *source)
 {
     g_hash_table_unref(source->files);
+    g_clear_pointer(&source->manifest, json_object_unref);
     g_free(source);
 }
 
@@ -178,6 +180,29 @@ read_database(ImportSource *source, const char *database, GError **error)
 }
 
 static bool
+read_archive(ImportSource *source, const char *archive, GError **error)
+{
+    g_autoptr(GHashTable) files = config_archive_read(archive, &source->manifest, error);
+    GHashTableIter iter;
+    gpointer name, content;
+
+    if (files == NULL) {
+        return false;
+    }
+    for (g_hash_table_iter_init(&iter, files); g_hash_table_iter_next(&iter, &name, &content);) {
+        if (!g_str_has_prefix(name, CONFIG_ARCHIVE_PVE)) {
+            continue;
+        }
+        if (!count_entry(source, g_bytes_get_size(content), error)) {
+            return false;
+        }
+        g_hash_table_insert(source->files, g_strdup((char *)name + strlen(CONFIG_ARCHIVE_PVE)),
+                            g_bytes_ref(content));
+    }
+    return true;
+}
+
+static bool
 check_file(const char *path, GBytes *content, GError **error)
 {
     g_auto(GStrv) names = g_strsplit(path, "/", -1);
@@ -241,7 +266,8 @@ import_source_read(const char *path, GError **error)
         return NULL;
     }
     if (S_ISREG(info.st_mode)) {
-        ok = read_database(source, path, error);
+        ok = config_archive_is_tar(path) ? read_archive(source, path, error)
+                                         : read_database(source, path, error);
     } else if (g_file_test(nodes, G_FILE_TEST_IS_DIR)) {
         ok = read_folder(source, path, "", error);
     } else {

@@ -1,18 +1,19 @@
 #pragma once
-#include "base/error.h"
+#include "base/json.h"
 
 /* The files of another cluster's /etc/pve, in memory. Paths are relative to it. */
 typedef struct {
     GHashTable *files; /* path -> GBytes */
     size_t read_bytes, read_entries;
+    JsonObject *manifest; /* of an archive of `pvecm backup`; else NULL */
 } ImportSource;
 
 ImportSource *import_source_new(void);
 void import_source_free(ImportSource *source);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ImportSource, import_source_free)
 
-/** import_source_read: @path: a config.db, or a copy of /etc/pve. It is not changed.
- *  Errors: Q_ERROR_INVALID if it is neither, or has something that /etc/pve cannot hold */
+/** import_source_read: @path: an archive, a config.db, or a copy of /etc/pve. It is not changed.
+ *  Errors: Q_ERROR_INVALID if it is none of these, or has something that /etc/pve cannot hold */
 ImportSource *import_source_read(const char *path, GError **error);
 
 char *import_source_text(const ImportSource *source,

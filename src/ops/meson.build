@@ -2,7 +2,7 @@ ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, h
   cfs_dep, sys_dep, cc.find_library('crypt')]
 ops_deps += [notify_dep, sdn_dep, firewall_dep, monitor_dep]
 ops = static_library('ops',
-  'bandwidth.c', 'ops.c', 'stream_network.c',
+  'bandwidth.c', 'config_backup.c', 'ops.c', 'stream_network.c',
   'cluster/admit.c', 'cluster/certs.c', 'cluster/create.c', 'cluster/delete.c', 'cluster/join.c', 'cluster/leave.c',
   'cluster/add_link.c', 'cluster/recover.c', 'cluster/tree.c', 'cluster/witness.c',
   'cluster/replace.c',

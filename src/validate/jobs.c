@@ -82,7 +82,8 @@ check_type(Validation *check, const QSection *section, const char *types)
 static void
 parse_backup_keys(const QSectionConfig *file, const QSection *job, GPtrArray *warnings)
 {
-    g_autoptr(GString) known = g_string_new("schedule node comment");
+    g_autoptr(GString) known =
+        g_string_new("schedule node comment exclude-path " BACKUP_CONFIG_DIR);
 
     for (const BackupOption *option = backup_options; option->name != NULL; option++) {
         g_string_append_printf(known, " %s", option->name);

@@ -1,7 +1,9 @@
 #include "backup/jobs.h"
 #include <string.h>
 #include "api/backup/backup_priv.h"
+#include "api/backup/config.h"
 #include "api/qemu/qemu_priv.h"
+#include "backup/config_job.h"
 #include "backup/options.h"
 #include "base/round_trip.h"
 #include "base/section_repeat.h"
@@ -11,7 +13,7 @@
 #include "replication/core/calendar.h"
 #include "sys/clock.h"
 
-#define JOB_KEYS "schedule enabled node comment repeat-missed exclude-path"
+#define JOB_KEYS "schedule enabled node comment repeat-missed exclude-path " BACKUP_CONFIG_DIR
 #define DAYS "(mon|tue|wed|thu|fri|sat|sun)"
 
 #define PARAM_ID(Type)                                                                             \
@@ -39,6 +41,8 @@ static const ApiColumn job_columns[] = {
     BACKUP_OPTION_COLUMNS,
     { "prune-backups", API_OBJECT, .optional = true, .doc = "Retention." },
     { "repeat-missed", API_BOOLEAN, .optional = true, .doc = "Whether a missed run is made up." },
+    { BACKUP_CONFIG_DIR, API_STRING, .optional = true,
+      .doc = "Directory for the archives of the configuration." },
     { "next-run", API_INTEGER, .optional = true,
       .doc = "Next time of its schedule, even if it is disabled.", .renderer = "timestamp" },
     { "last-run", API_INTEGER, .optional = true, .doc = "Start of the newest run.",
@@ -58,7 +62,7 @@ properties_json(const char *text)
     g_auto(GStrv) parts = g_strsplit(text, ",", -1);
 
     for (char **part = parts; *part != NULL; part++) {
-        char *equals = strchr(*part, '=');
+        char *equals = strchr(g_strstrip(*part), '=');
         const char *name = equals != NULL ? *part : "enabled";
         const char *value = equals != NULL ? equals + 1 : *part;
         bool flag = false;
@@ -108,10 +112,10 @@ job_json(CfsClient *cfs, const QSection *job)
     g_autoptr(BackupJobState) state = backup_job_state_read(cfs, q_section_id(job), NULL, NULL);
     int64_t next_s = backup_job_next(q_section_get(job, "schedule", ""), q_clock_wall_s());
 
-    json_object_set_int_member(row, "enabled", 1);
     for (guint i = 0; i < keys->len; i++) {
         put_key(row, job, keys->pdata[i]);
     }
+    json_object_set_int_member(row, "enabled", q_section_get_bool(job, "enabled", true));
     json_object_set_string_member(row, "id", q_section_id(job));
     json_object_set_string_member(row, "type", BACKUP_JOB_TYPE);
     if (next_s != 0) {
@@ -195,7 +199,7 @@ typedef struct {
     char *id;
     GHashTable *options;
     char **exclude_path;
-    char *schedule, *starttime, *dow, *comment, *node;
+    char *schedule, *starttime, *dow, *comment, *node, *config_dir;
     bool enabled, repeat_missed;
     char **delete;
 } JobArgs;
@@ -210,6 +214,9 @@ typedef struct {
         API_PARAM(JobArgs, comment, API_STRING, .optional = true, .max_length = 512,               \
                   .doc = "Free-form description."),                                                \
         API_PARAM(JobArgs, node, API_NODE, .optional = true, .doc = "Only VMs on this node."),     \
+        API_PARAM(JobArgs, config_dir, API_STRING, API_NAME(BACKUP_CONFIG_DIR), .optional = true,  \
+                  .format = "pve-storage-path",                                                    \
+                  .doc = "Also save the configuration, in this directory (root@pam only)."),       \
         API_PARAM(JobArgs, enabled, API_BOOLEAN, .optional = true, .def = "1",                     \
                   .doc = "Run it on its schedule."),                                               \
         API_PARAM(JobArgs, repeat_missed, API_BOOLEAN, API_NAME("repeat-missed"),                  \
@@ -269,12 +276,35 @@ set_schedule(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
     return true;
 }
 
+/* The archive holds the cluster's keys. @directory: (nullable) */
+static bool
+set_config_dir(ApiCall *call, QSection *job, const char *directory, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (g_strcmp0(directory, q_section_get(job, BACKUP_CONFIG_DIR, NULL)) == 0) {
+        return true;
+    }
+    if (!api_is_root(call)) {
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "only root may use the option '" BACKUP_CONFIG_DIR "'");
+    }
+    if (directory != NULL && !config_job_check_directory(api_cfs(call, NULL), directory, &cause)) {
+        return api_blame(error, BACKUP_CONFIG_DIR, "%s", cause->message);
+    }
+    q_section_set(job, BACKUP_CONFIG_DIR, directory);
+    return true;
+}
+
 static bool
 delete_keys(ApiCall *call, QSection *job, char **names, GError **error)
 {
     for (char **name = names; name != NULL && *name != NULL; name++) {
         if (backup_option_find(*name) == NULL && !q_is_word_of(JOB_KEYS " dow starttime", *name)) {
             return api_blame(error, "delete", "unknown option '%s'", *name);
+        }
+        if (strcmp(*name, BACKUP_CONFIG_DIR) == 0 && !set_config_dir(call, job, NULL, error)) {
+            return false;
         }
         if (api_given(call, *name)) {
             return api_blame(error, "delete", "cannot set and delete '%s' at the same time", *name);
@@ -407,6 +437,9 @@ fill_job(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
         && !ha_check_node(api_cfs(call, NULL), "node", args->node, false, error)) {
         return false;
     }
+    if (args->config_dir != NULL && !set_config_dir(call, job, args->config_dir, error)) {
+        return false;
+    }
     set_keys(call, job, args);
     if (!set_schedule(call, job, args, error) || !check_job(call, job, args, error)) {
         return false;
@@ -513,5 +546,12 @@ static const ApiMethod job_delete = {
 };
 
 const ApiMethod *const api_backup_job_methods[] = {
-    &job_list, &job_read, &job_create, &job_update, &job_delete, NULL,
+    &job_list,
+    &job_read,
+    &job_create,
+    &job_update,
+    &job_delete,
+    &api_backup_config_now,
+    &api_backup_config_scheduled,
+    NULL,
 };

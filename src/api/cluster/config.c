@@ -1,5 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
+#include "api/backup/config.h"
+#include "cfs/corosync_test.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/tree.h"
 #include "api/index.h"
@@ -487,6 +489,10 @@ config_check_run(ApiCall *call, const void *data, GError **error)
     if (!corosync_conf_check_change(old, text, old != NULL ? call->node : NULL, &fresh, error)
         || !corosync_conf_check(fresh, &warnings, error))
         return NULL;
+    /* Outside a cluster, Corosync would only report that it has no key. */
+    if ((old != NULL || g_file_test(COROSYNC_KEY_FILE, G_FILE_TEST_EXISTS))
+        && !corosync_test(text, error))
+        return NULL;
     for (guint i = 0; i < warnings->len; i++)
         api_warn(call, "%s", (char *)warnings->pdata[i]);
     g_autofree char *advice = corosync_conf_restart_advice(old, text);
@@ -543,5 +549,7 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_cluster_config_add_link,
     &api_pvecm_recover,
     &api_pvecm_import,
+    &api_pvecm_backup,
+    &api_node_host_files,
     NULL,
 };

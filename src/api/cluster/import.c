@@ -16,7 +16,8 @@ typedef struct {
 
 static const ApiParam import_params[] = {
     API_PARAM(ImportArgs, source, API_STRING, .optional = true,
-              .doc = "A config.db of Proxmox VE, or a directory with a copy of its /etc/pve."),
+              .doc = "An archive of 'pvecm backup', a config.db of Proxmox VE, or a directory with "
+                     "a copy of /etc/pve."),
     API_PARAM(ImportArgs, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0",
               .doc =
                   "Only report what stops working, changes, is not checked and works unchanged."),
@@ -62,7 +63,7 @@ set_pve_compat(CfsClient *cfs, ImportSource *source, ImportReport *report)
     g_autoptr(GString) text = g_string_new(theirs != NULL ? theirs : ours);
     g_autofree char *value = q_text_option(text->str, "pve-compat");
 
-    if (value != NULL) {
+    if (value != NULL || source->manifest != NULL) {
         return;
     }
     if (text->len > 0 && !g_str_has_suffix(text->str, "\n")) {
@@ -139,7 +140,8 @@ import_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_import = {
     .name = "pvecm_import",
-    .doc = "Import the configuration of a Proxmox VE cluster into a node or cluster without VMs. "
+    .doc = "Import a backup or the configuration of a Proxmox VE cluster into a node or cluster "
+           "without VMs. "
            "Nothing starts a VM by itself until the import is confirmed.",
     .params = import_params,
     .returns = API_STRING,

@@ -126,7 +126,7 @@ is_reserved_to_root(const HistoryWrite *write)
         return false;
     }
     const char *pattern =
-        is_jobs ? "^\\W*(script|dumpdir|tmpdir)" : "^\\W*(user|token)\\W+root@pam";
+        is_jobs ? "^\\W*(script|dumpdir|tmpdir|config.dir)" : "^\\W*(user|token)\\W+root@pam";
     g_autofree char *now = lines_matching(write->current, pattern);
     g_autofree char *then = lines_matching(write->result, pattern);
     return strcmp(now, then) != 0 || (is_jobs && *now != '\0');

@@ -119,7 +119,8 @@ backup_selection_check(GHashTable *options, GError **error)
     if (selection->all && selection->pool != NULL) {
         return q_error_blame(error, "pool", "option conflicts with option 'all'");
     }
-    return listed || selection->all || selection->pool != NULL
+    return listed || g_hash_table_contains(options, BACKUP_CONFIG_DIR) || selection->all
+           || selection->pool != NULL
            || q_error_blame(error, "vmid", "property is missing: give vmid, all, exclude or pool");
 }
 

@@ -4,7 +4,8 @@
 /* Which VMs a backup is for: the options `vmid`, `all`, `exclude`, `pool` and `node`. */
 
 #define BACKUP_JOBS_FILE "jobs.cfg"
-#define BACKUP_JOB_TYPE "vzdump" /* of its sections that are backup jobs */
+#define BACKUP_JOB_TYPE "vzdump"       /* of its sections that are backup jobs */
+#define BACKUP_CONFIG_DIR "config-dir" /* a job with this key also saves the configuration */
 
 /* In the cluster filesystem: {"VMID": Unix time of the start of its last successful backup}. */
 #define BACKUP_SUCCESS_FILE "backup-success.json"

@@ -188,9 +188,11 @@ file_volume_parse(const char *name, FileVolume *volume, GError **error)
     g_auto(GStrv) parts = g_strsplit(name, "/", -1);
     bool climbs = g_strv_contains((const char *const *)parts, "..")
                   || g_strv_contains((const char *const *)parts, ".");
+    /* An archive of the configuration holds the cluster's keys, wherever a storage points. */
+    bool is_secret = g_pattern_match_simple("*/pvecm-backup-*.tar*", name);
     FileVolume parsed = { 0 };
 
-    if (climbs || !(parse_image(name, &parsed) || parse_file(name, &parsed))) {
+    if (climbs || is_secret || !(parse_image(name, &parsed) || parse_file(name, &parsed))) {
         file_volume_clear(&parsed);
         return q_set_error(error, Q_ERROR_INVALID, "unable to parse directory volume name '%s'",
                            name);

@@ -2,3 +2,5 @@ test('backup-archive', executable('test-backup-archive', 'test_archive.c', kwarg
   suite: 'unit', env: test_env, protocol: 'tap')
 test('backup-config', executable('test-backup-config', 'test_config.c', kwargs: test_build, dependencies: backup_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
+test('backup-config-job', executable('test-backup-config-job', 'test_config_job.c', kwargs: test_build, dependencies: backup_dep),
+  suite: 'unit', env: test_env, protocol: 'tap')

@@ -11,6 +11,7 @@ import { t } from '../words/words.ts';
 import { uncoveredText, useUncovered } from './backup-coverage.tsx';
 import { backupDefaults, backupFields } from './backup-options.ts';
 import type { Choice } from './choices.ts';
+import { rootOnly } from './fence-devices.tsx';
 
 interface Job {
     id: string;
@@ -23,6 +24,8 @@ interface Job {
     pool?: string;
     storage?: string;
     dumpdir?: string;
+    all?: number;
+    'config-dir'?: string;
     'prune-backups'?: Record<string, number>;
     'next-run'?: number;
     'last-run'?: number;
@@ -34,9 +37,11 @@ const SHOWN = 20;
 const KEEP = ['keep-last', 'keep-hourly', 'keep-daily', 'keep-weekly', 'keep-monthly', 'keep-yearly'];
 /** Members of a job that are not options of a backup. */
 const OF_THE_JOB = [
-    ...['id', 'type', 'schedule', 'enabled', 'comment', 'node', 'repeat-missed'],
+    ...['id', 'type', 'schedule', 'enabled', 'comment', 'node', 'repeat-missed', 'config-dir'],
     ...['next-run', 'last-run', 'last-result', 'pending', 'exclude-path'],
 ];
+
+const isConfigOnly = (job: Job) => !!job['config-dir'] && !job.all && !job.vmid && !job.pool && !job.exclude;
 
 const propertyText = (properties: object | undefined) =>
     Object.entries(properties ?? {})
@@ -65,6 +70,7 @@ function selectionFields(): Field[] {
                 { value: 'all', text: t('All VMs') },
                 { value: 'vmid', text: t('Selected VMs') },
                 { value: 'pool', text: t('The VMs of a pool') },
+                { value: 'none', text: t('Only the configuration') },
             ],
         },
         { name: 'exclude', label: t('Except'), kind: 'many', options: vms, when: selects('all') },
@@ -90,6 +96,12 @@ const jobFields = (job?: Job): Field[] => [
     { name: 'schedule', label: t('Schedule'), needed: true, help: '2:30, sat 22:00, mon..fri 12,18:00' },
     ...selectionFields(),
     ...backupFields(backupStorages()).filter((field) => field.name !== 'storage' || !job?.dumpdir),
+    {
+        name: 'config-dir',
+        label: t('Configuration directory'),
+        help: t('Also saves /etc/pve, with all keys, in this directory. Only root@pam can set it.'),
+        fixed: !!rootOnly(),
+    },
     ...retentionFields(),
     { name: 'comment', label: t('Comment') },
     { name: 'repeat-missed', label: t('Make up missed runs'), kind: 'check' },
@@ -148,7 +160,7 @@ async function openEdit(job: Job, reload: () => void): Promise<void> {
         compress,
         ...asValues(one),
         ...asValues(one['prune-backups']),
-        selection: one.pool ? 'pool' : one.vmid ? 'vmid' : 'all',
+        selection: one.pool ? 'pool' : one.vmid ? 'vmid' : isConfigOnly(one) ? 'none' : 'all',
     });
     const check = unchanged(
         async () => shown((await call('GET /cluster/backup/{id}', { id: job.id })) as unknown as Job),
@@ -181,19 +193,24 @@ async function runNow(job: Job): Promise<void> {
             ]),
     );
     const nodes = job.node ? [job.node] : onlineNodes.value;
-    const answers = await Promise.allSettled(
-        nodes.map((node) => call('POST /nodes/{node}/vzdump', { ...options, node })),
-    );
+    const configNodes = job['config-dir'] && (!rootOnly() || isConfigOnly(job)) ? nodes.slice(0, 1) : [];
+    const answers = await Promise.allSettled([
+        ...(isConfigOnly(job) ? [] : nodes).map((node) => call('POST /nodes/{node}/vzdump', { ...options, node })),
+        ...configNodes.map((node) => call('POST /nodes/{node}/config-backup', { node, id: job.id })),
+    ]);
     for (const answer of answers) if (answer.status === 'fulfilled' && answer.value !== 'OK') watch(answer.value);
     void loadTasks();
     const refusal = answers.find((answer) => answer.status === 'rejected');
     if (refusal) throw refusal.reason;
 }
 
-function selectionText({ pool, vmid, exclude, node }: Job): string {
+function selectionText(job: Job): string {
+    const { pool, vmid, exclude, node } = job;
     const list = (ids: string) => few(ids.split(/[,; ]+/));
     const all = exclude ? t('All except {list}', { list: list(exclude) }) : t('All VMs');
-    const text = pool ? `${t('Pool')} ${pool}` : vmid ? list(vmid) : all;
+    const vms = pool ? `${t('Pool')} ${pool}` : vmid ? list(vmid) : all;
+    const both = job['config-dir'] ? t('{vms} and the configuration', { vms }) : vms;
+    const text = isConfigOnly(job) ? t('Only the configuration') : both;
     return node ? `${text} (${node})` : text;
 }
 

@@ -25,6 +25,7 @@ const TYPES: Record<string, string> = {
     qmresume: later('Resume'),
     qmclone: later('Clone'),
     vzdump: later('Backup'),
+    cfgbackup: later('Configuration backup'),
     qmrestore: later('Restore'),
     qmverify: later('Verify a backup'),
     qmtemplate: later('Convert to template'),

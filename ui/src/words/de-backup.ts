@@ -17,6 +17,12 @@ export const deBackup: Record<string, string> = {
     'Keep weekly': 'Wöchentliche behalten',
     'Keep monthly': 'Monatliche behalten',
     'Keep yearly': 'Jährliche behalten',
+    'Only the configuration': 'Nur die Konfiguration',
+    'Configuration directory': 'Verzeichnis für die Konfiguration',
+    'Configuration backup': 'Sicherung der Konfiguration',
+    '{vms} and the configuration': '{vms} und die Konfiguration',
+    'Also saves /etc/pve, with all keys, in this directory. Only root@pam can set it.':
+        'Sichert auch /etc/pve mit allen Schlüsseln in dieses Verzeichnis. Nur root@pam darf es festlegen.',
     'Make up missed runs': 'Verpasste Läufe nachholen',
     'The retention of the storage applies.': 'Es gilt die Aufbewahrung des Speichers.',
     'Add a backup job': 'Sicherungsauftrag hinzufügen',
