@@ -12,6 +12,7 @@
 #include "ha/mirror.h"
 #include "ha/watchdog_report.h"
 #include "monitor/checks.h"
+#include "monitor/doctor_files.h"
 #include "monitor/doctor_shutdown.h"
 #include "monitor/findings.h"
 #include "monitor/full_size.h"
@@ -199,13 +200,7 @@ check_fencing(Doctor *doctor)
     g_autofree char *status = cfs_read(cluster->cfs, "ha/fence_status", NULL, NULL, NULL);
     g_autoptr(HaFenceConfig) config = ha_fence_parse(file);
     g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(status);
-    GPtrArray *problems = ha_fence_problems(config);
 
-    for (guint i = 0; i < problems->len; i++) {
-        g_autofree char *text = ha_fence_problem_text(problems->pdata[i]);
-
-        finding_add(doctor, FAULT, "fence-device", "Correct /etc/pve/ha/fence.cfg.", "%s", text);
-    }
     for (guint i = 0; cluster->cluster != NULL && i < cluster->nodes->len; i++) {
         const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
         const char *device;
@@ -592,6 +587,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_membership(&doctor);
     doctor_check_shutdown(&doctor);
     check_conditions(&doctor);
+    doctor_check_files(&doctor);
     check_fencing(&doctor);
     doctor_check_planned_work(&doctor);
     if (doctor.uses_ha) {

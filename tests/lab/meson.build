@@ -30,6 +30,7 @@ more_lab_tests = [
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
   'config-history', 'config-history-faults',
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
+  'config-backup', 'config-mistakes',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',

@@ -4,6 +4,7 @@
 #include "api/index.h"
 #include "api/version.h"
 #include "monitor/doctor.h"
+#include "monitor/doctor_files.h"
 #include "monitor/metrics.h"
 #include "monitor/samples.h"
 
@@ -198,8 +199,12 @@ check_cluster(ApiCall *call, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
     ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
+    JsonObject *result = view != NULL ? monitor_doctor(cfs, view, error) : NULL;
 
-    return view != NULL ? monitor_doctor(cfs, view, error) : NULL;
+    if (result != NULL && !api_may(call, "/", "Permissions.Modify")) {
+        doctor_hide_file_contents(result);
+    }
+    return result;
 }
 
 static JsonNode *
@@ -218,8 +223,8 @@ static const ApiColumn doctor_columns[] = {
     { "faults", API_INTEGER, .doc = "Number of findings that are faults." },
     { "warnings", API_INTEGER, .doc = "Number of the other findings." },
     { "findings", API_ANY,
-      .doc =
-          "Faults first. Each has check, severity, text and remedy, and may have node and vmid." },
+      .doc = "Faults first. Each has check, severity, text and remedy, and may have node, vmid, "
+             "file, line and revision." },
     { 0 },
 };
 

@@ -1,0 +1,217 @@
+#include "monitor/doctor_files.h"
+#include <inttypes.h>
+#include <string.h>
+#include "backup/config_job.h"
+#include "backup/jobs.h"
+#include "cfs/corosync_test.h"
+#include "cluster/cluster_paths.h"
+#include "guest/file.h"
+#include "history/lookup.h"
+#include "sys/clock.h"
+#include "sys/paths.h"
+#include "validate/validate.h"
+
+/* Each lookup reads the history, and one deleted storage can be named on thousands of lines. */
+enum { REVISION_SEARCH_MS = 5000 };
+
+typedef struct {
+    Doctor *doctor;
+    CfsClient *cfs;
+    ConfigTree *tree;
+    int64_t lookups_end_ms;
+} FileCheck;
+
+/* Returns: (transfer full): "/etc/pve/storage.cfg, line 3 (revision 17): @text" */
+static char *
+with_place(JsonObject *row, const char *text)
+{
+    GString *out = g_string_new(Q_PVE_DIR "/");
+
+    g_string_append(out, q_json_string(row, "file", ""));
+    if (json_object_has_member(row, "line")) {
+        g_string_append_printf(out, ", line %" PRId64, q_json_int(row, "line", 0));
+    }
+    if (json_object_has_member(row, "revision")) {
+        g_string_append_printf(out, " (revision %" PRId64 ")", q_json_int(row, "revision", 0));
+    }
+    g_string_append_printf(out, ": %s", text);
+    return g_string_free(out, FALSE);
+}
+
+static void
+report_problem(FileCheck *check, const char *path, const ConfigProblem *problem)
+{
+    bool dangling = problem->kind == CONFIG_DANGLING;
+    bool is_fault =
+        problem->kind == CONFIG_INVALID || (dangling && strstr(path, "/qemu-server/") != NULL);
+    uint64_t revision = problem->line > 0 && q_clock_mono_ms() < check->lookups_end_ms
+                            ? history_line_revision(check->cfs, path, problem->line)
+                            : 0;
+    g_autofree char *remedy =
+        dangling ? g_strdup("Remove the reference, or restore what it names: see 'pvecm history'.")
+        : revision != 0 ? g_strdup_printf(
+              "Correct the line, or undo its change: pvecm revert %" PRIu64 " %s", revision, path)
+                        : g_strdup_printf("Correct " Q_PVE_DIR "/%s.", path);
+    const char *name = strcmp(path, "ha/fence.cfg") == 0 ? "fence-device"
+                       : dangling                        ? "config-reference"
+                                                         : "config-file";
+    JsonObject *row =
+        finding_add(check->doctor, is_fault ? FAULT : WARNING, name, remedy, "%s", path);
+
+    json_object_set_string_member(row, "file", path);
+    if (problem->line > 0) {
+        json_object_set_int_member(row, "line", problem->line);
+    }
+    if (revision != 0) {
+        json_object_set_int_member(row, "revision", (int64_t)revision);
+    }
+    g_autofree char *text = with_place(row, problem->text);
+    json_object_set_string_member(row, "text", text);
+}
+
+/* Each test leaves lines in Corosync's log, and the console polls, so a pass is remembered. */
+static bool
+passes_corosync(const char *text, GError **error)
+{
+    static GMutex lock;
+    static char *passed;
+
+    g_mutex_lock(&lock);
+    bool passes = g_strcmp0(text, passed) == 0 || corosync_test(text, error);
+    g_free(passed);
+    passed = passes ? g_strdup(text) : NULL;
+    g_mutex_unlock(&lock);
+    return passes;
+}
+
+static void
+check_corosync(FileCheck *check)
+{
+    const char *text = config_tree_get(check->tree, "corosync.conf");
+    g_autofree char *own = q_file_read_or_empty(COROSYNC_CONF_FILE);
+    g_autoptr(GError) error = NULL;
+
+    if (text != NULL && !passes_corosync(text, &error)) {
+        report_problem(
+            check, "corosync.conf",
+            &(ConfigProblem){ 0, error->code == Q_ERROR_INVALID ? CONFIG_INVALID : CONFIG_UNKNOWN,
+                              error->message });
+    }
+    if (g_str_has_prefix(own, COROSYNC_FALLBACK_MARK)) {
+        JsonObject *row = finding_add(check->doctor, FAULT, "corosync-fallback",
+                                      "Correct /etc/pve/corosync.conf. For the cause, see: "
+                                      "journalctl -u quorate-cfsd -u corosync",
+                                      "Node '%s' uses an earlier corosync.conf, because Corosync "
+                                      "cannot start with the cluster's",
+                                      cfs_client_node(check->cfs));
+
+        json_object_set_string_member(row, "node", cfs_client_node(check->cfs));
+    }
+}
+
+static void
+check_run(const FileCheck *check, const CfsRun *run)
+{
+    g_autofree char *path = guest_file_path(run->node, run->vmid);
+
+    if (run->is_void || config_tree_get(check->tree, path) != NULL) {
+        return;
+    }
+    g_autofree char *owner = guest_find_node(check->cfs, run->vmid, NULL);
+    if (owner != NULL) {
+        return; /* it was created or migrated just now */
+    }
+    uint64_t revision = history_deletion_revision(check->cfs, path);
+    g_autofree char *remedy =
+        revision != 0
+            ? g_strdup_printf("Restore the file with: pvecm revert %" PRIu64 " %s", revision, path)
+            : g_strdup_printf("Restore " Q_PVE_DIR "/%s from an archive of 'pvecm backup', or from "
+                              "a backup of the VM: pvesm extractconfig VOLUME",
+                              path);
+    JsonObject *row = finding_add(check->doctor, FAULT, "vm-config-lost", remedy,
+                                  "VM %u is running on node '%s', but its configuration file was "
+                                  "deleted, so it cannot be managed or recovered",
+                                  run->vmid, run->node);
+    json_object_set_string_member(row, "node", run->node);
+    json_object_set_int_member(row, "vmid", run->vmid);
+}
+
+static void
+check_backup(const FileCheck *check)
+{
+    g_autoptr(QSectionConfig) config =
+        q_section_config_parse(config_tree_get(check->tree, BACKUP_JOBS_FILE));
+    g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
+    bool covered = false;
+
+    for (guint i = 0; i < jobs->len; i++) {
+        const QSection *job = jobs->pdata[i];
+
+        if (q_section_get(job, BACKUP_CONFIG_DIR, NULL) == NULL
+            || !q_section_get_bool(job, "enabled", true)) {
+            continue;
+        }
+        covered = true;
+        g_autoptr(BackupJobState) state =
+            backup_job_state_read(check->cfs, q_section_id(job), NULL, NULL);
+        if (state != NULL && state->result != NULL
+            && strstr(state->result, CONFIG_JOB_FAILED) != NULL) {
+            finding_add(check->doctor, WARNING, "config-backup",
+                        "Remove the cause, or change the job's config-dir.", "Backup job '%s': %s",
+                        q_section_id(job), state->result);
+        }
+    }
+    if (!covered) {
+        finding_add(check->doctor, WARNING, "config-backup",
+                    "Add it to a job: pvesh set /cluster/backup/JOB --config-dir DIRECTORY",
+                    "No backup job includes the cluster's configuration");
+    }
+}
+
+void
+doctor_check_files(Doctor *doctor)
+{
+    CfsClient *cfs = doctor->cluster->cfs;
+    g_autoptr(GError) error = NULL;
+    g_autoptr(ConfigTree) tree = config_tree_read(cfs, &error);
+    g_autoptr(GPtrArray) runs = tree != NULL ? cfs_runs(cfs, 0, &error) : NULL;
+    FileCheck check = { doctor, cfs, tree, q_clock_mono_ms() + REVISION_SEARCH_MS };
+
+    if (runs == NULL) {
+        finding_add(doctor, WARNING, "config-file",
+                    "Try again. After an upgrade, restart quorate-cfsd.",
+                    "The files of /etc/pve were not checked: %s", error->message);
+        return;
+    }
+    for (guint i = 0; i < runs->len; i++) {
+        check_run(&check, runs->pdata[i]);
+    }
+    g_autoptr(GPtrArray) paths = config_tree_paths(tree);
+    for (guint i = 0; i < paths->len; i++) {
+        g_autoptr(GPtrArray) problems = config_validate(tree, paths->pdata[i]);
+
+        for (guint k = 0; k < problems->len; k++) {
+            report_problem(&check, paths->pdata[i], problems->pdata[k]);
+        }
+    }
+    check_corosync(&check);
+    check_backup(&check);
+}
+
+void
+doctor_hide_file_contents(JsonObject *result)
+{
+    JsonArray *rows = q_json_array(result, "findings");
+
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        if (json_object_has_member(row, "file")
+            && g_str_has_prefix(q_json_string(row, "check", ""), "config-")) {
+            g_autofree char *text =
+                with_place(row, "a mistake; its details need Permissions.Modify on /");
+
+            json_object_set_string_member(row, "text", text);
+        }
+    }
+}
