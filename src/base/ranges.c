@@ -135,46 +135,80 @@ q_ranges_coarsen(GArray *ranges, uint64_t block_bytes, guint count_max)
     }
 }
 
-JsonArray *
-q_ranges_json(const GArray *ranges)
-{
-    JsonArray *numbers = json_array_sized_new(2 * ranges->len);
+/* The stored form is Base64 of unsigned LEB128 numbers: a unit in bytes, and then for each range
+ * the gap before it and its length, in that unit. */
 
-    for (guint i = 0; i < ranges->len; i++) {
-        json_array_add_int_element(numbers, (int64_t)MIN(at(ranges, i)->start, G_MAXINT64));
-        json_array_add_int_element(numbers, (int64_t)MIN(at(ranges, i)->end, G_MAXINT64));
-    }
-    return numbers;
+enum { DIGIT_BITS = 7, MORE_DIGITS = 1 << DIGIT_BITS };
+
+static void
+put_number(GByteArray *bytes, uint64_t number)
+{
+    do {
+        guint8 digit = (number % MORE_DIGITS) | (number >= MORE_DIGITS ? MORE_DIGITS : 0);
+
+        g_byte_array_append(bytes, &digit, 1);
+        number >>= DIGIT_BITS;
+    } while (number > 0);
 }
 
-static int64_t
-number_at(JsonArray *numbers, guint index)
+void
+q_ranges_put(JsonObject *object, const char *member, const GArray *ranges)
 {
-    JsonNode *node =
-        index < json_array_get_length(numbers) ? json_array_get_element(numbers, index) : NULL;
+    g_autoptr(GByteArray) bytes = g_byte_array_new();
+    uint64_t bits = 0;
 
-    return node != NULL && JSON_NODE_HOLDS_VALUE(node)
-                   && json_node_get_value_type(node) == G_TYPE_INT64
-               ? json_node_get_int(node)
-               : -1;
+    for (guint i = 0; i < ranges->len; i++) {
+        bits |= at(ranges, i)->start | at(ranges, i)->end;
+    }
+    uint64_t unit = MAX(bits & -bits, 1);
+    put_number(bytes, unit);
+    for (guint i = 0; i < ranges->len; i++) {
+        put_number(bytes, (at(ranges, i)->start - (i > 0 ? at(ranges, i - 1)->end : 0)) / unit);
+        put_number(bytes, (at(ranges, i)->end - at(ranges, i)->start) / unit);
+    }
+    g_autofree char *text = g_base64_encode(bytes->data, bytes->len);
+    json_object_set_string_member(object, member, text);
+}
+
+/* Adds the next number, times @unit, to @sum. */
+static bool
+add_number(const guint8 **next, const guint8 *end, uint64_t unit, uint64_t *sum)
+{
+    while (*next < end) {
+        guint8 digit = *(*next)++;
+        uint64_t value = 0;
+
+        if (!g_uint64_checked_mul(&value, digit % MORE_DIGITS, unit)
+            || !g_uint64_checked_add(sum, *sum, value)) {
+            return false;
+        }
+        if (digit < MORE_DIGITS || !g_uint64_checked_mul(&unit, unit, MORE_DIGITS)) {
+            return digit < MORE_DIGITS;
+        }
+    }
+    return false;
 }
 
 GArray *
-q_ranges_parse(JsonArray *numbers, GError **error)
+q_ranges_get(JsonObject *object, const char *member, GError **error)
 {
+    const char *text = object != NULL ? q_json_string(object, member, "") : "";
+    gsize length = 0;
+    g_autofree guint8 *bytes = g_base64_decode(text, &length);
+    g_autofree char *canonical = g_base64_encode(bytes, length); /* the decoder ignores errors */
     g_autoptr(GArray) ranges = q_ranges_new();
-    bool valid = numbers != NULL;
-    int64_t last_end = 0;
+    const guint8 *next = bytes, *end = bytes + length;
+    uint64_t unit = 0, offset = 0;
+    bool valid = g_str_equal(text, canonical) && add_number(&next, end, 1, &unit) && unit > 0;
 
-    for (guint i = 0; valid && i < json_array_get_length(numbers); i += 2) {
-        int64_t start = number_at(numbers, i), end = number_at(numbers, i + 1);
-
-        valid = start >= last_end && end >= start;
-        q_ranges_add(ranges, (uint64_t)start, (uint64_t)end);
-        last_end = end;
+    while (valid && next < end) {
+        valid = add_number(&next, end, unit, &offset);
+        uint64_t start = offset;
+        valid = valid && add_number(&next, end, unit, &offset);
+        q_ranges_add(ranges, start, offset);
     }
     if (!valid) {
-        q_set_error(error, Q_ERROR_INVALID, "expected a sorted list of byte ranges");
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is not a list of byte ranges", member);
         return NULL;
     }
     return g_steal_pointer(&ranges);

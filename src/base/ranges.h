@@ -22,7 +22,8 @@ uint64_t q_ranges_bytes(const GArray *ranges);
  *  most @count_max (at least 1) are left. The set only grows. */
 void q_ranges_coarsen(GArray *ranges, uint64_t block_bytes, guint count_max);
 
-JsonArray *q_ranges_json(const GArray *ranges); /* (transfer full): start, end, start, … */
+/** q_ranges_put: stores the set as a member of @object, in about 4 characters for each range. */
+void q_ranges_put(JsonObject *object, const char *member, const GArray *ranges);
 
-/** q_ranges_parse: (transfer full). Errors: Q_ERROR_INVALID, also if @numbers is NULL */
-GArray *q_ranges_parse(JsonArray *numbers, GError **error);
+/** q_ranges_get: (transfer full). @object: (nullable). Errors: Q_ERROR_INVALID, also if missing */
+GArray *q_ranges_get(JsonObject *object, const char *member, GError **error);

@@ -112,9 +112,8 @@ receive_sync_check_images(Receiver *receiver, GError **error)
 static bool
 confirm_twin(Receiver *receiver, const Volume *volume, JsonObject *request, GError **error)
 {
-    JsonObject *all = q_json_object(request, "uncertain");
     g_autoptr(GArray) uncertain =
-        q_ranges_parse(all != NULL ? q_json_array(all, volume->volid) : NULL, error);
+        q_ranges_get(q_json_object(request, "uncertain"), volume->volid, error);
     g_auto(GStrv) keep = g_strsplit(q_json_string(request, "keep", ""), " ", -1);
     const char *id = q_json_string(q_json_object(request, "ids"), volume->volid, "");
 

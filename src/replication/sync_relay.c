@@ -19,7 +19,7 @@ enum {
     HEAD_BYTES = 64, /* what a message counts for without its payload */
     KEEP_ALIVE_MS = 5000,
     ANSWER_MS = 60000,
-    NOTED_RANGES_MAX = 2048,
+    NOTED_RANGES_MAX = 32768, /* a write may have to move twice as many in memory */
 };
 
 /* A write or message that waits for the target. */

@@ -8,6 +8,7 @@
 #include "replication/sync_mirror.h"
 #include "replication/sync_record.h"
 #include "replication/sync_session_priv.h"
+#include "replication/twins.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -24,6 +25,9 @@ enum {
     FIRST_TWIN_MS = 3000,
     TWIN_MS = 30000,
     TWIN_BLOCKS = 512,
+    /* More scattered changes than can be listed would merge into most of a large disk. */
+    BUSY_TWIN_MS = 5000,
+    BUSY_TWIN_BLOCKS = TWINS_RANGES_MAX / 2,
     IDLE_TWIN_MS = 15 * 60 * 1000,
 };
 
@@ -416,7 +420,8 @@ confirm_twin(const Steady *steady, StorageSet *set, uint64_t blocks, const char 
     for (guint i = 0; i < volumes->len; i++) {
         g_autoptr(GArray) ranges = sync_relay_ranges(session->relay, i);
 
-        json_object_set_array_member(uncertain, volumes->pdata[i], q_ranges_json(ranges));
+        q_ranges_coarsen(ranges, REPLICATION_BLOCK_BYTES, TWINS_RANGES_MAX / volumes->len);
+        q_ranges_put(uncertain, volumes->pdata[i], ranges);
     }
     g_autofree char *keep = snapshots_to_keep(steady, set, name);
     json_object_set_object_member(request, "uncertain", uncertain);
@@ -466,13 +471,13 @@ twin_is_due(const Steady *steady, uint64_t blocks)
 {
     int64_t now_ms = q_clock_mono_ms();
     uint64_t written = blocks - steady->twin.blocks;
+    int64_t interval_ms = written >= BUSY_TWIN_BLOCKS ? BUSY_TWIN_MS
+                          : written >= TWIN_BLOCKS    ? TWIN_MS
+                                                      : IDLE_TWIN_MS;
 
     return has_twins(steady->session) && !steady->is_locked
-           && (steady->twin_due_ms != 0
-                   ? now_ms >= steady->twin_due_ms
-                   : written > 0
-                         && now_ms - steady->twin.ms
-                                >= (written >= TWIN_BLOCKS ? TWIN_MS : IDLE_TWIN_MS));
+           && (steady->twin_due_ms != 0 ? now_ms >= steady->twin_due_ms
+                                        : written > 0 && now_ms - steady->twin.ms >= interval_ms);
 }
 
 /* After a failure the new point stays, because the target may count on it. */

@@ -96,7 +96,7 @@ twins_add(StorageSet *set, uint32_t vmid, const char *volid, const char *name, c
         }
     }
     if (uncertain != NULL) {
-        json_object_set_array_member(entry, "uncertain", q_ranges_json(uncertain));
+        q_ranges_put(entry, "uncertain", uncertain);
     }
     json_object_set_object_member(entries, added->id, entry);
     json_object_set_object_member(all, volid, entries);
@@ -122,7 +122,7 @@ read_uncertain(StorageSet *set, uint32_t vmid, const char *volid, const char *ba
     JsonObject *entry = snapshot != NULL ? entry_of(all, volid, snapshot) : NULL;
 
     if (entry != NULL && json_object_has_member(entry, "uncertain")) {
-        return q_ranges_parse(q_json_array(entry, "uncertain"), error);
+        return q_ranges_get(entry, "uncertain", error);
     }
     return chain != NULL ? q_ranges_new() : NULL;
 }
@@ -138,22 +138,25 @@ twins_changes(StorageSet *set, uint32_t vmid, const char *volid, const char *bas
         return NULL;
     }
     g_autoptr(GArray) all = q_ranges_union(written, uncertain);
-    JsonObject *changes = json_object_new();
+    g_autoptr(JsonObject) changes = json_object_new();
     q_ranges_coarsen(all, REPLICATION_BLOCK_BYTES, TWINS_RANGES_MAX);
-    json_object_set_array_member(changes, "written", q_ranges_json(all));
-    json_object_set_array_member(changes, "holes", q_ranges_json(holes));
-    return changes;
+    q_ranges_put(changes, "written", all);
+    q_ranges_put(changes, "holes", holes);
+    g_autofree char *text = q_json_object_text(changes, Q_JSON_COMPACT);
+    if (strlen(text) > REPLICATION_PAYLOAD_MAX) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED, "'%s' has too many changes to list", volid);
+        return NULL;
+    }
+    return g_steal_pointer(&changes);
 }
 
 /* @changes: the ranges that count on one side: a hole on both sides is no difference. */
 static GArray *
 side_of(JsonObject *changes, JsonObject *other, GError **error)
 {
-    g_autoptr(GArray) written = q_ranges_parse(q_json_array(changes, "written"), error);
-    g_autoptr(GArray) holes =
-        written != NULL ? q_ranges_parse(q_json_array(changes, "holes"), error) : NULL;
-    g_autoptr(GArray) other_holes =
-        holes != NULL ? q_ranges_parse(q_json_array(other, "holes"), error) : NULL;
+    g_autoptr(GArray) written = q_ranges_get(changes, "written", error);
+    g_autoptr(GArray) holes = written != NULL ? q_ranges_get(changes, "holes", error) : NULL;
+    g_autoptr(GArray) other_holes = holes != NULL ? q_ranges_get(other, "holes", error) : NULL;
     g_autoptr(GArray) own_holes =
         other_holes != NULL ? q_ranges_subtract(holes, other_holes) : NULL;
 

@@ -10,7 +10,7 @@
  * taken while the VM ran may differ in the ranges that were written meanwhile; the record has them.
  */
 
-enum { TWINS_RANGES_MAX = 50000 }; /* so many fit into a message */
+enum { TWINS_RANGES_MAX = 250000 }; /* so many fit into a message */
 
 /* The names of two snapshots that exist only during a resynchronization. (transfer full) */
 char *twins_undo_name(const char *job); /* of the replica before it */

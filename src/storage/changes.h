@@ -14,7 +14,7 @@
  *
  * Finds where a disk may differ between two of its snapshots, without reading unchanged data. A
  * byte in neither set is equal in both, where @base counts as zero beyond its end. The sets
- * (base/ranges.h) are disjoint, lie within the disk's size in @snapshot, and have at most 50,000
+ * (base/ranges.h) are disjoint, lie within the disk's size in @snapshot, and have at most 250,000
  * ranges each. If the image file was replaced, they cover the whole disk.
  */
 bool storage_changes(StorageSet *set, const char *volid, const char *base, const char *snapshot,

@@ -4,7 +4,7 @@
 /* Where a disk may differ between two snapshots, in bounded memory. Beyond CHANGE_SET_RANGES_MAX,
  * the smallest holes and the smallest gaps count as written. */
 
-enum { CHANGE_SET_RANGES_MAX = 50000 };
+enum { CHANGE_SET_RANGES_MAX = 250000 };
 
 typedef struct {
     GArray *written, *holes; /* base/ranges.h; they may overlap until change_set_finish() */

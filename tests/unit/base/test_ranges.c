@@ -44,8 +44,9 @@ test_agrees_with_bit_masks(void)
         uint64_t mask_a, mask_b;
         g_autoptr(GArray) a = draw(&mask_a), b = draw(&mask_b);
         g_autoptr(GArray) all = q_ranges_union(a, b), rest = q_ranges_subtract(a, b);
-        g_autoptr(JsonArray) json = q_ranges_json(a);
-        g_autoptr(GArray) parsed = q_ranges_parse(json, NULL);
+        g_autoptr(JsonObject) object = json_object_new();
+        q_ranges_put(object, "r", a);
+        g_autoptr(GArray) parsed = q_ranges_get(object, "r", NULL);
 
         g_assert_cmphex(mask_of(a), ==, mask_a);
         g_assert_cmphex(mask_of(all), ==, mask_a | mask_b);
@@ -60,20 +61,39 @@ test_agrees_with_bit_masks(void)
 }
 
 static void
+test_scattered_blocks_are_compact(void)
+{
+    enum { COUNT = 250000, BLOCK = 65536 };
+    g_autoptr(GArray) ranges = q_ranges_new();
+    g_autoptr(JsonObject) object = json_object_new();
+
+    for (uint64_t at = 0; ranges->len < COUNT;) { /* over about 8 TiB */
+        at += (uint64_t)g_test_rand_int_range(2, 1024) * BLOCK;
+        q_ranges_add(ranges, at, at + BLOCK);
+    }
+    q_ranges_put(object, "r", ranges);
+    g_assert_cmpuint(strlen(q_json_string(object, "r", "")), <=, (size_t)4 * COUNT);
+    g_autoptr(GArray) parsed = q_ranges_get(object, "r", NULL);
+    g_assert_cmpmem(parsed->data, parsed->len * sizeof(QRange), ranges->data,
+                    COUNT * sizeof(QRange));
+}
+
+static void
 test_refuses_invalid_lists(void)
 {
     static const char *const texts[] = { "{}",
                                          "{\"r\":[1]}",
-                                         "{\"r\":[-1,2]}",
-                                         "{\"r\":[2,1]}",
-                                         "{\"r\":[4,5,1,2]}",
-                                         "{\"r\":[\"1\",2]}" };
+                                         "{\"r\":\"AA==\"}",
+                                         "{\"r\":\"AQE=\"}",
+                                         "{\"r\":\"AQGA\"}",
+                                         "{\"r\":\"AQEB!\"}",
+                                         "{\"r\":\"Af///////////wEB\"}" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(texts); i++) {
         g_autoptr(JsonObject) object = q_json_parse_object(texts[i], -1, NULL);
         g_autoptr(GError) error = NULL;
 
-        g_assert_null(q_ranges_parse(q_json_array(object, "r"), &error));
+        g_assert_null(q_ranges_get(object, "r", &error));
         g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
     }
 }
@@ -84,5 +104,6 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ranges/agrees-with-bit-masks", test_agrees_with_bit_masks);
     g_test_add_func("/ranges/refuses-invalid-lists", test_refuses_invalid_lists);
+    g_test_add_func("/ranges/scattered-blocks-are-compact", test_scattered_blocks_are_compact);
     return g_test_run();
 }
