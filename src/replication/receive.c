@@ -444,6 +444,7 @@ begin(Receiver *receiver, GError **error)
         return false;
     }
     receive_sync_note_images(receiver);
+    receiver->writer = receiver->session != NULL ? replica_writer_new(receiver->volumes) : NULL;
     g_autoptr(JsonObject) answer =
         begin_answer(receiver, receiver->is_other ? NULL : generation, seq);
     return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
@@ -504,6 +505,9 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
     ReplicationImage *image = receive_open_image(receiver, volume, error);
     if (image == NULL) {
         return false;
+    }
+    if (message->kind == REPLICATION_DATA && volume->known && receive_is_mirrored(receiver)) {
+        return replica_writer_write(receiver->writer, message, error);
     }
     volume->is_written = !volume->known;
     uint64_t end = MIN(message->offset + message->length, volume->size);
@@ -701,6 +705,7 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
     zfs_cache_enable(false);
     g_autoptr(GPtrArray) written = written_volumes(&receiver);
     g_queue_clear_full(&receiver.batch, message_free);
+    replica_writer_free(receiver.writer);
     g_ptr_array_unref(receiver.volumes); /* images are closed before their parts are dropped */
     if (!done && receiver.replica != NULL && replica_settle(receiver.replica, receiver.set, NULL)
         && g_error_matches(error, Q_ERROR, Q_ERROR_FULL) && receiver.number != REPLICATION_MOVING) {

@@ -3,6 +3,7 @@
 #include "base/data_history.h"
 #include "replication/core/validity.h"
 #include "replication/image.h"
+#include "replication/receive_write.h"
 #include "replication/store.h"
 #include "replication/stream.h"
 #include "replication/undo.h"
@@ -49,6 +50,8 @@ typedef struct {
     JsonObject *request; /* the first message, while we begin */
     struct Scan *scan;   /* (nullable): for the changes that a TWIN has asked for */
     GQueue batch;        /* ReplicationMessage: read ahead */
+
+    ReplicaWriter *writer; /* (nullable): of a session */
     DataHistory *history;
     DataPosition aside_position;
     int64_t aside_time_s;

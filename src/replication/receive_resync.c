@@ -327,7 +327,7 @@ receive_flush_images(Receiver *receiver, GError **error)
             return false;
         }
     }
-    return true;
+    return receiver->writer == NULL || replica_writer_flush(receiver->writer, error);
 }
 
 /* The writes that have arrived share one flush of the undo files. */

@@ -320,7 +320,7 @@ bool
 receive_sync_serve(Receiver *receiver, GError **error)
 {
     Target target = { .receiver = receiver,
-                      .writer = replica_writer_new(receiver->volumes),
+                      .writer = g_steal_pointer(&receiver->writer),
                       .tasks = g_async_queue_new(),
                       .answers = g_async_queue_new_full((GDestroyNotify)json_object_unref) };
     g_autoptr(JsonObject) answer = json_object_new();
