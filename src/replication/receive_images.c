@@ -328,8 +328,9 @@ bool
 receive_make_overlay(const Volume *volume, const char *path, GError **error)
 {
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, volume->size);
-    const char *layout =
-        volume->size >= WIDE_TABLES_FROM_BYTES ? "-ocluster_size=256k,extended_l2=on" : NULL;
+    const char *layout = volume->size >= WIDE_TABLES_FROM_BYTES && !g_str_has_prefix(path, "/dev/")
+                             ? "-ocluster_size=256k,extended_l2=on"
+                             : NULL;
     const char *const argv[] = { "qemu-img", "create",       "-q", "-f",         "qcow2",
                                  "-F",       volume->format, "-b", volume->path, path,
                                  size,       layout,         NULL };

@@ -142,11 +142,12 @@ keep_previous(Receiver *receiver, Volume *volume, GError **error)
         return storage_snapshot(receiver->set, volume->volid, name, error);
     }
     g_autofree char *directory = g_path_get_dirname(file);
-    if (!receive_make_overlay(volume, file, error) || !q_sync_path(file, 0, error)
+    if (!undo_file_reserve(receiver->set, volume->volid, volume->size, error)
+        || !receive_make_overlay(volume, file, error) || !q_sync_path(file, 0, error)
         || !q_sync_path(directory, 0, error)) {
         return false;
     }
-    volume->undo = undo_file_open(file, volume->size, error);
+    volume->undo = undo_file_open(receiver->set, volume->volid, file, volume->size, error);
     return volume->undo != NULL;
 }
 

@@ -492,10 +492,9 @@ free_copy(const Replica *replica, const char *volid, StorageSet *set, CfsClient 
           GError **error)
 {
     g_autoptr(GError) cause = NULL;
-    g_autofree char *undo = undo_path(set, volid, NULL);
 
-    if (undo != NULL) {
-        unlink(undo); /* left by a receiver that died just after a resynchronization */
+    if (!undo_uses_snapshot(set, volid)) {
+        undo_discard(set, replica->job, volid); /* of a receiver that died just after its copy */
     }
     if (is_guests_own(replica, volid, set, cfs)
         || guest_free_volume(set, cfs, replica->vmid, volid, &cause)

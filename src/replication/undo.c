@@ -5,10 +5,13 @@
 #include "replication/store.h"
 #include "replication/stream.h"
 #include "replication/twins.h"
+#include "storage/lvm_undo.h"
+#include "sys/log.h"
 #include "sys/process.h"
 #include "sys/space.h"
 
 enum { BLOCK = REPLICATION_BLOCK_BYTES, PIECE_BLOCKS = 32 };
+enum { GROWTH_MIN_BYTES = 8 << 20, GROWTH_MAX_BYTES = 1 << 30 };
 
 struct UndoFile {
     char *path;
@@ -18,7 +21,19 @@ struct UndoFile {
     uint8_t *buffer;
     uint64_t unchecked_bytes; /* see q_space_is_due() */
     bool dirty;
+    /* On thick LVM; else @volid is NULL. */
+    StorageSet *set;
+    char *volid;
+    uint64_t data_bytes, room_bytes;
 };
+
+static bool
+is_on_lvm(StorageSet *set, const char *volid)
+{
+    g_autofree char *path = lvm_undo_path(set, volid);
+
+    return path != NULL;
+}
 
 bool
 undo_uses_snapshot(StorageSet *set, const char *volid)
@@ -30,6 +45,9 @@ undo_uses_snapshot(StorageSet *set, const char *volid)
 char *
 undo_path(StorageSet *set, const char *volid, GError **error)
 {
+    if (is_on_lvm(set, volid)) {
+        return lvm_undo_path(set, volid);
+    }
     g_autofree char *changes = NULL;
     g_autofree char *path = replica_image(set, volid, &changes, NULL, error);
 
@@ -40,12 +58,44 @@ undo_path(StorageSet *set, const char *volid, GError **error)
 
 /* ------------------------------------------------------------------ the file */
 
+/* qcow2 needs 10 bytes of tables for each cluster, and a few clusters in any case. */
+static uint64_t
+metadata_bytes(uint64_t size)
+{
+    return (size / BLOCK * 11) + (1 << 20);
+}
+
+bool
+undo_file_reserve(StorageSet *set, const char *volid, uint64_t size, GError **error)
+{
+    return !is_on_lvm(set, volid)
+           || lvm_undo_reserve(set, volid, metadata_bytes(size) + GROWTH_MIN_BYTES, error);
+}
+
+static bool
+make_room(UndoFile *file, uint64_t bytes, GError **error)
+{
+    if (file->volid == NULL) {
+        return !q_space_is_due(&file->unchecked_bytes, bytes)
+               || q_space_check(file->path, bytes, 0, error);
+    }
+    file->data_bytes += bytes;
+    if (file->data_bytes <= file->room_bytes) {
+        return true;
+    }
+    file->room_bytes = MIN(file->data_bytes + MIN(file->data_bytes, GROWTH_MAX_BYTES), file->size);
+    return lvm_undo_reserve(file->set, file->volid, metadata_bytes(file->size) + file->room_bytes,
+                            error)
+           || q_prefix_error(error, "keeping the previous replica of '%s': ", file->volid);
+}
+
 /* Without its backing file, whose lock belongs to the writer of the image. */
 UndoFile *
-undo_file_open(const char *path, uint64_t size, GError **error)
+undo_file_open(StorageSet *set, const char *volid, const char *path, uint64_t size, GError **error)
 {
+    bool is_device = volid != NULL && is_on_lvm(set, volid);
     g_autoptr(JsonObject) top = q_json_with_string("driver", "qcow2");
-    JsonObject *below = q_json_with_string("driver", "file");
+    JsonObject *below = q_json_with_string("driver", is_device ? "host_device" : "file");
 
     json_object_set_string_member(below, "filename", path);
     json_object_set_object_member(top, "file", below);
@@ -57,8 +107,14 @@ undo_file_open(const char *path, uint64_t size, GError **error)
         return NULL;
     }
     UndoFile *file = g_new(UndoFile, 1);
-    *file = (UndoFile){ g_strdup(path), image, size, g_malloc0((size / BLOCK / 8) + 1),
-                        g_malloc((size_t)PIECE_BLOCKS * BLOCK) };
+    *file = (UndoFile){ g_strdup(path),
+                        image,
+                        size,
+                        g_malloc0((size / BLOCK / 8) + 1),
+                        g_malloc((size_t)PIECE_BLOCKS * BLOCK),
+                        .set = set,
+                        .volid = is_device ? g_strdup(volid) : NULL,
+                        .room_bytes = GROWTH_MIN_BYTES };
     return file;
 }
 
@@ -68,6 +124,7 @@ undo_file_close(UndoFile *file)
     if (file != NULL) {
         replication_image_close(file->image);
         g_free(file->path);
+        g_free(file->volid);
         g_free(file->saved);
         g_free(file->buffer);
         g_free(file);
@@ -93,8 +150,7 @@ save_blocks(UndoFile *file, ReplicationImage *image, uint64_t first, size_t coun
     if (!has_data) {
         return replication_image_zero(file->image, length, offset, error);
     }
-    return (!q_space_is_due(&file->unchecked_bytes, length)
-            || q_space_check(file->path, length, 0, error))
+    return make_room(file, length, error)
            && replication_image_read(image, file->buffer, length, offset, error)
            && replication_image_write(file->image, file->buffer, length, offset, error);
 }
@@ -167,7 +223,8 @@ roll_back(StorageSet *set, const char *volid, const char *name, bool *restored, 
     if (undo == NULL) {
         return chain != NULL;
     }
-    for (guint i = chain->len; chain->pdata[--i] != undo;) {
+    /* Twins of the interrupted run. LVM-thin has none, and lists its snapshots in no order. */
+    for (guint i = chain->len; storage_streams(set, volid, NULL) && chain->pdata[--i] != undo;) {
         if (!storage_snapshot_remove(set, volid, ((StorageSnapshot *)chain->pdata[i])->name,
                                      error)) {
             return false;
@@ -188,12 +245,17 @@ undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *res
         return false;
     }
     g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, error);
-    if (path == NULL || !*restored) {
+    /* On LVM-thin, an interrupted rollback may have left only the snapshot. */
+    bool needs_image = !undo_uses_snapshot(set, volid) || storage_streams(set, volid, NULL);
+    if (path == NULL || (!*restored && needs_image)) {
         return path != NULL;
     }
     if (undo_uses_snapshot(set, volid)) {
         return roll_back(set, volid, name, restored, error)
                && (!*restored || storage_open(set, volid, error));
+    }
+    if (is_on_lvm(set, volid) && !lvm_undo_activate(set, volid, error)) {
+        return false;
     }
     *restored =
         access(file, F_OK) == 0 && replica_image_now(replica, volid, path) == REPLICA_IMAGE_AS_LEFT;
@@ -205,9 +267,15 @@ void
 undo_discard(StorageSet *set, const char *job, const char *volid)
 {
     g_autofree char *file = undo_path(set, volid, NULL), *name = twins_undo_name(job);
+    g_autoptr(GError) error = NULL;
 
     if (undo_uses_snapshot(set, volid)) {
         points_remove(set, volid, name);
+    } else if (is_on_lvm(set, volid)) {
+        if (!lvm_undo_remove(set, volid, &error)) {
+            q_warn("cannot remove '%s', the next resynchronization retries: %s", file,
+                   error->message);
+        }
     } else if (file != NULL) {
         unlink(file);
     }

@@ -1,7 +1,8 @@
 #!/bin/bash
 # Synchronous replication of a zvol. Power cuts lose the hosts' page caches and ZFS's open transactions: first of the
 # target, then of the source, then of both with only the target returning. Before that, operations on a sparse zvol of
-# 4 TiB, which could not be read in time, send and compare only changes. PARTS selects: operations, cuts.
+# 4 TiB, which could not be read in time, send and compare only changes. PARTS selects: operations, cuts, and lvm for
+# the previous state of a replica on LVM and LVM-thin.
 # shellcheck source=tests/host/lib.sh
 . "$(dirname "$0")/lib.sh"
 bed_up 3 --storage zfs
@@ -58,6 +59,29 @@ part_operations() {
     on node1 ha-manager set vm:101 --state stopped
 }
 
+lvm_sums() { on "$1" sh -c 'for disk in /dev/vg/vm-102-disk-?; do dd "if=$disk" bs=1M iflag=direct status=none | md5sum; done'; }
+lvm_extras() { on node2 lvs --noheadings --units m -o lv_name,lv_size vg | grep snap_ | xargs; }
+lvm_write() { on node1 pvesh create /nodes/node1/qemu/102/monitor --command "qemu-io -d $1/virtio-backend \"write -q -P 7 0 $2\"" > /dev/null; }
+
+part_lvm() {
+    for node in node1 node2; do on $node sh -c 'vgcreate vg /dev/vdc && lvcreate -L 128M -T vg/data' > /dev/null; done
+    on node1 sh -c 'pvesm add lvm thick --vgname vg --nodes node1,node2 && pvesm add lvmthin thin --vgname vg --thinpool data --nodes node1,node2'
+    guest_create_idle node1 102 --virtio0 thin:0.00390625 --virtio1 thick:0.03125 > /dev/null && on node1 qm start 102
+    on node1 pvesr create-local-job 102-0 node2 --sync 1 --sync-timeout 60 > /dev/null 2>&1 && within 900 in_sync node1 102
+    ok "a VM on LVM and LVM-thin gets in sync" || exit
+    previous=$(lvm_sums node2)
+    on node1 pvesr update 102-0 --rate 2 --disable 1 && within 300 on node1 sh -c '! pgrep -f "[p]vesr run 102"'
+    lvm_write virtio0 1M && lvm_write virtio1 32M && on node1 pvesr enable 102-0
+    soon 600 "*_undo [2-9]?.00m*" "the overwritten blocks are in a logical volume that grows" lvm_extras
+    on node1 sh -c 'pkill -STOP -f "[p]vesr run 102"; pvesr update 102-0 --delete rate --disable 1; pkill -KILL -f "[p]vesr run 102"'
+    soon 600 "" "an interrupted resynchronization leaves no volume behind" lvm_extras
+    same "$(lvm_sums node2)" "$previous" "and is rolled back"
+    on node1 pvesr enable 102-0 && within 900 in_sync node1 102
+    same "$(lvm_sums node2)" "$(lvm_sums node1)" "the next one makes the disks equal"
+    soon 300 "" "and leaves no volume behind" lvm_extras
+    on node1 qm stop 102
+}
+
 part_cuts() {
     linux_create node1 100 zfs hb=/dev/vda --net0 virtio,bridge=vmbr0
     on node1 pvesr create-local-job 100-0 node2 --sync 1 && on node1 ha-manager add vm:100 --max-loss 0
@@ -85,5 +109,5 @@ part_cuts() {
 }
 
 on node1 pvesh set /cluster/options --ha profile=steady,grace=0
-for part in ${PARTS:-operations cuts}; do "part_$part"; done
+for part in ${PARTS:-operations lvm cuts}; do "part_$part"; done
 same "$(lab history --overlaps)" ""              "the VM never ran twice"

@@ -50,7 +50,7 @@ test_restores(gconstpointer format)
     ReplicationImage *image = replication_image_open(path, format, true, NULL);
     write_randomly(image, NULL);
     g_assert_true(replication_image_read(image, before, SIZE, 0, NULL));
-    UndoFile *undo = undo_file_open(file, SIZE, NULL);
+    UndoFile *undo = undo_file_open(NULL, NULL, file, SIZE, NULL);
     write_randomly(image, undo);
     g_assert_true(undo_file_flush(undo, NULL));
     g_assert_true(replication_image_read(image, after, SIZE, 0, NULL));
@@ -68,14 +68,28 @@ test_restores(gconstpointer format)
     g_rmdir(directory);
 }
 
+/* The second MiB is a hole too. */
+static JsonObject *
+changes_of(QRange write, QRange hole)
+{
+    g_autoptr(GArray) written = q_ranges_new(), holes = q_ranges_new();
+    JsonObject *changes = json_object_new();
+
+    q_ranges_add(written, write.start, write.end);
+    q_ranges_add(holes, hole.start, hole.end);
+    q_ranges_add(holes, 1 << 20, 2 << 20);
+    q_ranges_put(changes, "written", written);
+    q_ranges_put(changes, "holes", holes);
+    return changes;
+}
+
 /* What either side has written counts, and a hole unless the other side has it too. */
 static void
 test_candidates(void)
 {
-    g_autoptr(JsonObject) ours = q_json_parse_object(
-        "{\"written\":[10,20],\"holes\":[131072,262144,1048576,2097152]}", -1, NULL);
-    g_autoptr(JsonObject) theirs = q_json_parse_object(
-        "{\"written\":[1048576,1048577],\"holes\":[196608,262144,1048576,2097152]}", -1, NULL);
+    g_autoptr(JsonObject) ours = changes_of((QRange){ 10, 20 }, (QRange){ 131072, 262144 });
+    g_autoptr(JsonObject) theirs =
+        changes_of((QRange){ 1048576, 1048577 }, (QRange){ 196608, 262144 });
     g_autoptr(GArray) ranges = twins_candidates(ours, theirs, NULL);
     const QRange expected[] = { { 0, 65536 }, { 131072, 196608 }, { 1048576, 1114112 } };
 
