@@ -24,9 +24,8 @@
 #include "sys/log.h"
 #include "sys/process.h"
 
-#define HELD_BYTES_MAX                                                                             \
-    ((uint64_t)4 << 30) /* more is not sent or compared while writes can wait                      \
-                         */
+/* More is not sent or compared while writes can wait. */
+#define HELD_BYTES_MAX ((uint64_t)4 << 30)
 
 enum {
     CHECK_MS = SYNC_CHECK_MS,
@@ -405,11 +404,10 @@ estimate_bytes(const SyncSession *session, bool *streams)
     return bytes;
 }
 
-static bool
-needs_repair(const SyncSession *session)
+bool
+sync_session_needs_repair(const SyncSession *session, CfsClient *cfs)
 {
-    g_autoptr(Verification) verification =
-        verify_record_read(session->run.cfs, session->run.job, NULL);
+    g_autoptr(Verification) verification = verify_record_read(cfs, session->run.job, NULL);
 
     return verification != NULL && verification_needs_repair(verification);
 }
@@ -446,7 +444,8 @@ resynchronize(SyncSession *session, GError **error)
     bool lacks_twins = streams && !sync_node_knows_twins(cfs, session->record->target);
 
     if (turn == NULL
-        || ((lacks_twins || needs_repair(session)) && !run_first(session, !lacks_twins, error))) {
+        || ((lacks_twins || sync_session_needs_repair(session, cfs))
+            && !run_first(session, !lacks_twins, error))) {
         return false;
     }
     /* The VM may get a snapshot during a run. Else a second one would bring nothing more. */
@@ -472,8 +471,9 @@ mirror_running(SyncSession *session, Start *start, GError **error)
     g_autoptr(GError) cause = NULL;
     bool needs_run = false, streams = false;
 
-    if (start != NULL && !start->incoming && estimate_bytes(session, &streams) > HELD_BYTES_MAX
-        && !streams) {
+    if (start != NULL && !start->incoming
+        && (sync_session_needs_repair(session, session->run.cfs)
+            || (estimate_bytes(session, &streams) > HELD_BYTES_MAX && !streams))) {
         g_autoptr(GError) refusal = g_error_new_literal(
             Q_ERROR, Q_ERROR_BUSY, "the replica needs a long resynchronization");
 

@@ -26,6 +26,9 @@ void sync_session_log(const SyncSession *session, const char *text);
 /** sync_session_has_volumes: whether the VM's replicated volumes are still those of the copy. */
 bool sync_session_has_volumes(const SyncSession *session, StorageSet *set, const GuestFile *file);
 
+/** sync_session_needs_repair: a verification has found damage, which only a run repairs. */
+bool sync_session_needs_repair(const SyncSession *session, CfsClient *cfs);
+
 void sync_steady_run(SyncSession *session); /* until the relay has released the writes */
 
 /* sync_control.c: the session's end of guest_sync_ask() */

@@ -177,6 +177,9 @@ find_change(Steady *steady)
     if (!sync_job_is_active(job) || strcmp(job->target, session->record->target) != 0) {
         return "the job was changed";
     }
+    if (sync_session_needs_repair(session, cfs)) {
+        return "a repair of the replica";
+    }
     sync_relay_set_timeout(session->relay, job->sync_timeout_s * (int64_t)1000);
     const char *change = find_vm_change(steady, cfs);
     g_autoptr(SyncRecord) record = guest_sync_read(cfs, session->vmid, NULL, NULL);
@@ -607,6 +610,9 @@ serve_migration(Steady *steady, CfsClient *cfs, const char *step, JsonObject *re
 {
     if (!carries(steady->session, request)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "the job does not replicate these disks");
+    }
+    if (sync_session_needs_repair(steady->session, cfs)) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "the replica needs a repair");
     }
     if (strcmp(step, "check") == 0) {
         steady->reserved = (DataPosition){ 0 };
