@@ -11,6 +11,7 @@
 #include "guest/tpm.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
+#include "sys/fd.h"
 
 #define DISK_MS 120000 /* an internal snapshot writes the image's tables */
 
@@ -167,12 +168,23 @@ connect_for(const Work *work, const char *key, GError **error)
     return status != NULL ? g_steal_pointer(&qmp) : NULL;
 }
 
+/* A device's snapshot lacks what is in the page cache, and with cache=unsafe QEMU never flushes. */
+static bool
+flush_device(const Work *work, const GuestImage *image, GError **error)
+{
+    g_autofree char *path = storage_path(work->set, image->volume, NULL, NULL, NULL, NULL);
+
+    return path == NULL || !g_str_has_prefix(path, "/dev/")
+           || !g_file_test(path, G_FILE_TEST_EXISTS) || q_sync_path(path, 0, error);
+}
+
 /* Of an image that is not in QEMU's transaction. */
 static bool
 snapshot_other(const Work *work, const GuestImage *image, GError **error)
 {
     if (key_in_qemu(work, image) == NULL) {
-        return storage_snapshot(work->set, image->volume, work->name, error);
+        return flush_device(work, image, error)
+               && storage_snapshot(work->set, image->volume, work->name, error);
     }
     if (image->in_qemu) {
         return true;

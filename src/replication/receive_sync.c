@@ -1,5 +1,6 @@
 #include <string.h>
 #include "replication/labels.h"
+#include "replication/points.h"
 #include "replication/receive_priv.h"
 #include "replication/receive_write.h"
 #include "replication/twins.h"
@@ -126,6 +127,19 @@ confirm_twin(Receiver *receiver, const Volume *volume, JsonObject *request, GErr
     return true;
 }
 
+/* Of the first @count volumes. */
+static void
+remove_taken(const Receiver *receiver, JsonObject *request, guint count)
+{
+    for (guint i = 0; i < count; i++) {
+        const char *volid = ((const Volume *)receiver->volumes->pdata[i])->volid;
+
+        if (json_object_has_member(q_json_object(request, "ids"), volid)) {
+            points_remove(receiver->set, volid, q_json_string(request, "name", ""));
+        }
+    }
+}
+
 static bool
 take_step(Receiver *receiver, JsonObject *request, GError **error)
 {
@@ -139,6 +153,7 @@ take_step(Receiver *receiver, JsonObject *request, GError **error)
             && !(takes ? receive_take_twin(receiver->set, volume,
                                            q_json_string(request, "name", ""), error)
                        : confirm_twin(receiver, volume, request, error))) {
+            remove_taken(receiver, request, takes ? i : 0);
             return false;
         }
     }

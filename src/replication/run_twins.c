@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/core/volumes.h"
 #include "guest/sync.h"
 #include "replication/points.h"
 #include "replication/run_priv.h"
@@ -61,13 +62,16 @@ ask(Run *run, guint n, const StorageSnapshot *snapshot, GError **error)
     return replication_send_json(run->stream, REPLICATION_TWIN, request, error);
 }
 
+/* @reason: (nullable) */
 static GArray *
 everything(Run *run, guint n, const char *reason)
 {
     GArray *all = q_ranges_new();
 
-    run_sayf(run, "comparing all of '%s', as its changes are unknown: %s",
-             (char *)run->volumes->pdata[n], reason);
+    if (reason != NULL) {
+        run_sayf(run, "comparing all of '%s', as its changes are unknown: %s",
+                 (char *)run->volumes->pdata[n], reason);
+    }
     q_ranges_add(all, 0, G_MAXUINT64);
     return all;
 }
@@ -100,6 +104,11 @@ scan_in_thread(gpointer data)
 static GArray *
 find_candidates(Run *run, guint n, const char *snapshot, JsonObject **theirs, GError **error)
 {
+    g_autofree char *tpm = guest_volume_of(guest_config_main(run->file->config), "tpmstate0");
+
+    if (g_strcmp0(tpm, run->volumes->pdata[n]) == 0) {
+        return everything(run, n, NULL); /* it is small, and no mirror keeps its twins equal */
+    }
     Scan scan = { run, run->volumes->pdata[n], snapshot };
     GThread *thread = g_thread_new("scan", scan_in_thread, &scan);
 

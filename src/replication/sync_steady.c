@@ -432,6 +432,29 @@ confirm_twin(const Steady *steady, StorageSet *set, uint64_t blocks, const char 
     return ask(session, REPLICATION_TWIN, request, error);
 }
 
+/* Returns: (transfer full): as snapshot_ids() */
+static JsonObject *
+take_both(const SyncSession *session, StorageSet *set, const char *name, bool takes, GError **error)
+{
+    GPtrArray *volumes = sync_copy_volumes(session->copy);
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(JsonObject) ids = snapshot_ids(session, set, name, takes, &cause);
+
+    if (ids != NULL && sync_copy_tpm_has_changed(session->copy)) {
+        q_set_error(&cause, Q_ERROR_BUSY, "the TPM state has changed");
+    } else if (ids != NULL
+               && ask(session, REPLICATION_TWIN, twin_request("take", name, ids), &cause)) {
+        return g_steal_pointer(&ids);
+    }
+    for (guint i = 0; takes && cause->code != Q_ERROR_EXISTS && i < volumes->len; i++) {
+        if (can_twin(session, volumes->pdata[i])) {
+            points_remove(set, volumes->pdata[i], name);
+        }
+    }
+    q_propagate_error(error, &cause);
+    return NULL;
+}
+
 /* The two snapshots differ only in what the guest writes from before the first until after the
  * second. @takes: else the source has its snapshot; the VM was paused since, or its writes noted */
 static bool
@@ -441,10 +464,8 @@ make_twin(const Steady *steady, StorageSet *set, const char *name, bool takes, G
     uint64_t blocks = sync_relay_status(session->relay).blocks;
 
     sync_relay_begin_ranges(session->relay);
-    g_autoptr(JsonObject) ids = snapshot_ids(session, set, name, takes, error);
-    bool done = ids != NULL
-                && ask(session, REPLICATION_TWIN, twin_request("take", name, ids), error)
-                && confirm_twin(steady, set, blocks, name, ids, error);
+    g_autoptr(JsonObject) ids = take_both(session, set, name, takes, error);
+    bool done = ids != NULL && confirm_twin(steady, set, blocks, name, ids, error);
     sync_relay_end_ranges(session->relay);
     return done;
 }
@@ -483,7 +504,7 @@ twin_is_due(const Steady *steady, uint64_t blocks)
                                         : written > 0 && now_ms - steady->twin.ms >= interval_ms);
 }
 
-/* After a failure the new point stays, because the target may count on it. */
+/* After a failed confirmation the new point stays, because the target may count on it. */
 static void
 rotate_twin(Steady *steady, uint64_t blocks)
 {
@@ -494,7 +515,8 @@ rotate_twin(Steady *steady, uint64_t blocks)
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, &error) : NULL;
 
     if (set == NULL || !make_twin(steady, set, name, true, &error)) {
-        q_info("VM %u: cannot snapshot both copies, will retry: %s", session->vmid, error->message);
+        q_notice("VM %u: cannot snapshot both copies, will retry: %s", session->vmid,
+                 error->message);
         steady->twin_due_ms =
             q_clock_mono_ms() + (error->code == Q_ERROR_EXISTS ? SYNC_CHECK_MS : IDLE_TWIN_MS);
         return;

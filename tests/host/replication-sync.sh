@@ -13,6 +13,10 @@ snapshots_on() { on "$1" zfs list -H -t snapshot -o name | grep "vm-$2-" | grep 
 reads() { linux_is_up 100 && [ "$(guest_read 100)" = "$1" ]; }
 io() { on "$1" pvesh create "/nodes/$1/qemu/101/monitor" --command "qemu-io -d virtio0/virtio-backend \"$2\"" > /dev/null; }
 sum() { on "$1" sh -c 'for at in 0 3145728; do dd "if=/dev/zvol/tank/$0" bs=1M skip=$at count=16 iflag=direct status=none; done | md5sum' "${2:-vm-101-disk-0}"; }
+snapshot_sum() { # NODE NAME
+    on "$1" sh -c "zfs clone tank/vm-101-disk-0@$2 tank/look; until [ -e /dev/zvol/tank/look ]; do sleep 0.1; done" && sum "$1" look
+    within 120 on "$1" zfs destroy tank/look
+}
 equal() { same "$(sum node2)" "$(sum node1)" "$1"; }
 job_log() { on "$1" pvesr log 101-0; }
 # cheap NAME NODE: the job is in sync, without the 24 MiB that the target has had
@@ -26,13 +30,14 @@ cheap() {
 
 part_operations() {
     on node1 pvesm set zfs --sparse 1
-    guest_create_idle node1 101 --virtio0 zfs:4096 > /dev/null && on node1 qm start 101
+    guest_create_idle node1 101 --virtio0 zfs:4096,cache=unsafe > /dev/null && on node1 qm start 101
     on node1 pvesr create-local-job 101-0 node2 --sync 1 --sync-timeout 60 > /dev/null 2>&1 && within 900 in_sync node1 101
     ok "a running VM with a zvol of 4 TiB gets in sync" || { job_log node1 | sed 's/^/# /'; exit; }
     io node1 'write -q -P 1 1M 12M' && io node1 'write -q -P 2 3T 12M'
     session=$(on node1 jq -r .session /etc/pve/ha/sync/101)
     on node1 qm snapshot 101 one > /dev/null
     same "$(on node1 jq -r .session /etc/pve/ha/sync/101) $(snapshots_on node2 101)" "$session tank/vm-101-disk-0@one" "a snapshot stays in sync"
+    same "$(snapshot_sum node1 one)" "$(snapshot_sum node2 one)" "both nodes have the same data in it"
     io node1 'write -q -P 3 2M 1M' && on node1 qm stop 101 && on node1 qm start 101
     cheap "a restart" node1
     on node1 pkill -KILL -f 'qemu-system.*-name guest101' && within 300 guest_is_nowhere 101
