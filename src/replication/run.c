@@ -451,7 +451,8 @@ run_say_finished(Run *run, GError **error)
     json_object_set_string_member(request, "generation", run->generation);
     json_object_set_string_member(request, "point", run->point);
     json_object_set_int_member(request, "time", run->time_s);
-    json_object_set_boolean_member(request, "differed", run->figures.changed_bytes > 0);
+    json_object_set_boolean_member(request, "differed",
+                                   run->figures.changed_bytes > 0 || run->has_mirrored);
     run_put_position(run->position, request);
     return replication_send_json(run->stream, REPLICATION_FINISH, request, error);
 }

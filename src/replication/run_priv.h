@@ -44,6 +44,7 @@ typedef struct {
     bool lacks_base; /* the capture counts changes from another generation than the target has */
     bool
         has_arrived; /* the VM has just migrated here, so the target has all that is not attached */
+    bool has_mirrored; /* writes of the guest may have hidden differences from the comparison */
     bool may_need_run; /* a session's target may ask for an ordinary run first */
     /* run_position.c */
     DataPosition position; /* of the source; after the capture, the one that the replica gets */

@@ -223,6 +223,7 @@ sync_copy_finish(SyncCopy *copy, SyncRelay *relay, GError **error)
 {
     Run *run = &copy->run;
 
+    run->has_mirrored = sync_relay_status(relay).blocks > 0;
     run->time_s = q_clock_wall_s();
     replication_stream_limit(run->stream, 0);
     copy->is_complete = run_say_finished(run, error) && run_is_finished(run, error);
