@@ -1,10 +1,12 @@
 #include "replication/undo.h"
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 #include "replication/points.h"
 #include "replication/store.h"
 #include "replication/stream.h"
 #include "replication/twins.h"
+#include "storage/changes.h"
 #include "storage/lvm_undo.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -20,6 +22,7 @@ struct UndoFile {
     uint8_t *saved; /* a bit for each block */
     uint8_t *buffer;
     uint64_t unchecked_bytes; /* see q_space_is_due() */
+    uint64_t freed_bytes;     /* in the image, by zeroes: the undo needs that space again */
     bool dirty;
     /* On thick LVM; else @volid is NULL. */
     StorageSet *set;
@@ -77,7 +80,7 @@ make_room(UndoFile *file, uint64_t bytes, GError **error)
 {
     if (file->volid == NULL) {
         return !q_space_is_due(&file->unchecked_bytes, bytes)
-               || q_space_check(file->path, bytes, 0, error);
+               || q_space_check(file->path, bytes + file->freed_bytes, 0, error);
     }
     file->data_bytes += bytes;
     if (file->data_bytes <= file->room_bytes) {
@@ -148,7 +151,8 @@ save_blocks(UndoFile *file, ReplicationImage *image, uint64_t first, size_t coun
     }
     file->dirty = true;
     if (!has_data) {
-        return replication_image_zero(file->image, length, offset, error);
+        return (file->freed_bytes == 0 || make_room(file, length, error))
+               && replication_image_zero(file->image, length, offset, error);
     }
     return make_room(file, length, error)
            && replication_image_read(image, file->buffer, length, offset, error)
@@ -175,6 +179,7 @@ save_piece(UndoFile *file, ReplicationImage *image, uint64_t first, size_t count
             && !save_blocks(file, image, first + at, run, has_data, error)) {
             return false;
         }
+        file->freed_bytes += has_data && zeroes ? run * BLOCK : 0;
     }
     return true;
 }
@@ -214,8 +219,59 @@ undo_file_flush(UndoFile *file, GError **error)
 /* ------------------------------------------------------------------ after an interruption */
 
 static bool
-roll_back(StorageSet *set, const char *volid, const char *name, bool *restored, GError **error)
+copy_ranges(const char *from_path, const char *to_path, const GArray *ranges, GError **error)
 {
+    g_autoptr(ReplicationImage) from = replication_image_open(from_path, "raw", false, error);
+    g_autoptr(ReplicationImage) to =
+        from != NULL ? replication_image_open(to_path, "raw", true, error) : NULL;
+    g_autofree uint8_t *wanted = g_malloc(BLOCK), *found = g_malloc(BLOCK);
+    bool ok = to != NULL;
+
+    for (guint i = 0; ok && i < ranges->len; i++) {
+        const QRange *range = &g_array_index(ranges, QRange, i);
+        uint64_t end = MIN(range->end, replication_image_size(from));
+
+        for (uint64_t at = range->start; ok && at < end; at += BLOCK) {
+            size_t length = MIN(end - at, BLOCK);
+
+            ok = replication_image_read(from, wanted, length, at, error)
+                 && replication_image_read(to, found, length, at, error)
+                 && (memcmp(wanted, found, length) == 0
+                     || replication_image_write(to, wanted, length, at, error));
+        }
+    }
+    return ok && replication_image_flush(to, error);
+}
+
+/* Instead of a rollback, which a later snapshot prevents that another tool holds or has cloned. */
+static bool
+copy_back(StorageSet *set, const char *job, const char *volid, GError **error)
+{
+    g_autofree char *undo = twins_undo_name(job), *now = twins_scan_name(job);
+    g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, error);
+    g_autoptr(GArray) written = NULL, holes = NULL;
+
+    if (path == NULL || !replication_image_sync(path, error)
+        || !storage_snapshot_remove(set, volid, now, error)
+        || !storage_snapshot(set, volid, now, error)) {
+        return false;
+    }
+    bool is_listed = storage_changes(set, volid, undo, now, &written, &holes, NULL);
+    g_autoptr(GArray) changed = is_listed ? q_ranges_union(written, holes) : q_ranges_new();
+    if (!is_listed) {
+        q_ranges_add(changed, 0, G_MAXUINT64);
+    }
+    points_remove(set, volid, now);
+    g_autofree char *previous = storage_snapshot_open(set, volid, undo, error);
+    bool done = previous != NULL && copy_ranges(previous, path, changed, error);
+    storage_snapshot_close(set, volid, undo);
+    return done;
+}
+
+static bool
+roll_back(StorageSet *set, const char *job, const char *volid, bool *restored, GError **error)
+{
+    g_autofree char *name = twins_undo_name(job);
     g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, volid, error);
     const StorageSnapshot *undo = chain != NULL ? storage_snapshots_find(chain, name) : NULL;
 
@@ -226,8 +282,8 @@ roll_back(StorageSet *set, const char *volid, const char *name, bool *restored, 
     /* Twins of the interrupted run. LVM-thin has none, and lists its snapshots in no order. */
     for (guint i = chain->len; storage_streams(set, volid, NULL) && chain->pdata[--i] != undo;) {
         if (!storage_snapshot_remove(set, volid, ((StorageSnapshot *)chain->pdata[i])->name,
-                                     error)) {
-            return false;
+                                     NULL)) {
+            return copy_back(set, job, volid, error);
         }
     }
     return storage_rollback(set, volid, name, error);
@@ -237,7 +293,7 @@ bool
 undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *restored,
            GError **error)
 {
-    g_autofree char *file = undo_path(set, volid, error), *name = twins_undo_name(replica->job);
+    g_autofree char *file = undo_path(set, volid, error);
     const char *const argv[] = { "qemu-img", "commit", "-q", "-d", "-f", "qcow2", file, NULL };
 
     /* First the storage: while it is not mounted, nothing tells what is there. */
@@ -251,14 +307,21 @@ undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *res
         return path != NULL;
     }
     if (undo_uses_snapshot(set, volid)) {
-        return roll_back(set, volid, name, restored, error)
+        return roll_back(set, replica->job, volid, restored, error)
                && (!*restored || storage_open(set, volid, error));
     }
     if (is_on_lvm(set, volid) && !lvm_undo_activate(set, volid, error)) {
         return false;
     }
-    *restored =
-        access(file, F_OK) == 0 && replica_image_now(replica, volid, path) == REPLICA_IMAGE_AS_LEFT;
+    bool has_file = access(file, F_OK) == 0;
+    if (!has_file && errno != ENOENT) {
+        return q_set_error_errno(error, errno, "cannot access '%s'", file);
+    }
+    ReplicaImage image = replica_image_now(replica, volid, path);
+    if (image == REPLICA_IMAGE_GONE) { /* although it was just found */
+        return q_set_error(error, Q_ERROR_TIMEOUT, "the storage of '%s' does not respond", volid);
+    }
+    *restored = has_file && image == REPLICA_IMAGE_AS_LEFT;
     return !*restored || (q_run_ok(argv, NULL, NULL, error) && replication_image_sync(path, error))
            || q_prefix_error(error, "restoring the previous replica of '%s': ", volid);
 }
