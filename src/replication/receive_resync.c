@@ -38,8 +38,12 @@ has_shrunk(const Receiver *receiver, const Volume *volume)
 bool
 receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GError **error)
 {
+    JsonObject *records = q_json_object(row, "twin-records");
     bool there = false;
 
+    if (records != NULL && !twins_import(receiver->vmid, volume->volid, records, error)) {
+        return false;
+    }
     volume->has_shrunk =
         (receiver->resync || json_object_has_member(row, "twins")) && has_shrunk(receiver, volume);
     if (!json_object_has_member(row, "twins")

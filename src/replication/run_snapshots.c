@@ -36,6 +36,13 @@ run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error)
         json_object_set_string_member(row, "kind", kind);
         json_object_set_array_member(row, "snapshots", chain_json(chain));
     }
+    JsonObject *records =
+        run->run->moving
+            ? twins_export(run->job->vmid, volid, REPLICATION_PAYLOAD_MAX / 2 / run->volumes->len)
+            : NULL;
+    if (records != NULL) {
+        json_object_set_object_member(row, "twin-records", records);
+    }
     return chain != NULL;
 }
 
@@ -74,7 +81,7 @@ may_remove(const Run *run, const char *snapshot)
     return jobs != NULL && replication_jobs_find(jobs, job) == NULL;
 }
 
-/* Its session replaces such a point every few minutes. */
+/* Its session replaces such a point every few minutes, so only a migration takes it along. */
 static bool
 is_of_sync_job(const Run *run, const char *snapshot)
 {
@@ -247,7 +254,7 @@ run_send_snapshots(Run *run, guint n, ReplicationMethod *method, GError **error)
          i++) {
         sending.snapshot = ((StorageSnapshot *)ours->pdata[i])->name;
         if (strcmp(sending.snapshot, run->point) != 0
-            && (is_of_sync_job(run, sending.snapshot)
+            && ((!run->run->moving && is_of_sync_job(run, sending.snapshot))
                 || (run_damage(run, n) != NULL && may_remove(run, sending.snapshot)))) {
             continue;
         }

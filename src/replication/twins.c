@@ -40,6 +40,15 @@ read_all(uint32_t vmid)
     return all != NULL ? all : json_object_new();
 }
 
+static bool
+write_all(uint32_t vmid, JsonObject *all, GError **error)
+{
+    g_autofree char *path = path_of(vmid), *text = q_json_object_text(all, Q_JSON_COMPACT);
+
+    return q_file_make_dir(TWINS_DIR, 0700, error)
+           && q_file_write_atomic(path, text, strlen(text), 0600, error);
+}
+
 static JsonObject *
 entry_of(JsonObject *all, const char *volid, const StorageSnapshot *snapshot)
 {
@@ -100,9 +109,35 @@ twins_add(StorageSet *set, uint32_t vmid, const char *volid, const char *name, c
     }
     json_object_set_object_member(entries, added->id, entry);
     json_object_set_object_member(all, volid, entries);
-    g_autofree char *path = path_of(vmid), *text = q_json_object_text(all, Q_JSON_COMPACT);
-    return q_file_make_dir(TWINS_DIR, 0700, error)
-           && q_file_write_atomic(path, text, strlen(text), 0600, error);
+    return write_all(vmid, all, error);
+}
+
+JsonObject *
+twins_export(uint32_t vmid, const char *volid, size_t max_bytes)
+{
+    g_autoptr(JsonObject) all = read_all(vmid);
+    JsonObject *records = q_json_object(all, volid);
+    g_autofree char *text = records != NULL ? q_json_object_text(records, Q_JSON_COMPACT) : NULL;
+
+    return text != NULL && strlen(text) <= max_bytes ? json_object_ref(records) : NULL;
+}
+
+static void
+import_record(JsonObject *records, const char *id, JsonNode *record, gpointer ours)
+{
+    json_object_set_member(ours, id, json_node_copy(record));
+}
+
+bool
+twins_import(uint32_t vmid, const char *volid, JsonObject *records, GError **error)
+{
+    g_autoptr(JsonObject) all = read_all(vmid);
+
+    if (q_json_object(all, volid) == NULL) {
+        json_object_set_object_member(all, volid, json_object_new());
+    }
+    json_object_foreach_member(records, import_record, q_json_object(all, volid));
+    return write_all(vmid, all, error);
 }
 
 void

@@ -27,6 +27,11 @@ bool twins_add(StorageSet *set, uint32_t vmid, const char *volid, const char *na
                const char *twin, const GArray *uncertain, GError **error);
 void twins_forget(uint32_t vmid);
 
+/* A stream keeps the IDs of snapshots, so the records of a volume migrate with it. */
+/** twins_export: (transfer full) (nullable): NULL if it has none, or they exceed @max_bytes */
+JsonObject *twins_export(uint32_t vmid, const char *volid, size_t max_bytes);
+bool twins_import(uint32_t vmid, const char *volid, JsonObject *records, GError **error);
+
 /** twins_changes: (transfer full): where the snapshot @name may differ from the content that @base
  *  shares with its twin, as the members "written" and "holes" (storage/changes.h). */
 JsonObject *twins_changes(StorageSet *set, uint32_t vmid, const char *volid, const char *base,
