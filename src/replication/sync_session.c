@@ -345,6 +345,7 @@ enter(SyncSession *session, Start *start, bool *needs_run, GError **error)
         return false;
     }
     TargetWatch *watch = target_watch_new(run.job->target, session->vmid, session->cancel);
+    target_watch_follow_job(watch, run.job->id);
     g_cancellable_push_current(session->cancel);
     bool done = copy_mirrored(session, start, needs_run, &cause);
     g_cancellable_pop_current(session->cancel);

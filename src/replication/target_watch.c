@@ -1,6 +1,8 @@
 #include "replication/target_watch.h"
 #include "cfs/client.h"
 #include "guest/operation/operation.h"
+#include "replication/files.h"
+#include "replication/sync_record.h"
 
 enum { LOOK_MS = 1000, LOOKS = 2 }; /* a membership that changes shows nodes as away for a moment */
 
@@ -8,6 +10,7 @@ struct TargetWatch {
     char *node;
     uint32_t vmid;
     int has_yielded; /* atomic */
+    const char *job; /* atomic, (nullable) */
     GCancellable *cancel;
     GThread *thread;
     GMutex mutex;
@@ -26,6 +29,23 @@ wait_or_end(TargetWatch *watch)
     return watch->ends;
 }
 
+static bool
+job_has_ended(TargetWatch *watch, CfsClient *cfs)
+{
+    const char *job = g_atomic_pointer_get(&watch->job);
+    g_autoptr(GPtrArray) jobs = job != NULL && cfs != NULL && cfs_quorate(cfs, NULL)
+                                    ? replication_read_jobs(cfs, NULL)
+                                    : NULL;
+
+    return jobs != NULL && !sync_job_is_active(replication_jobs_find(jobs, job));
+}
+
+void
+target_watch_follow_job(TargetWatch *watch, const char *job)
+{
+    g_atomic_pointer_set(&watch->job, job);
+}
+
 static gpointer
 look_in_thread(gpointer data)
 {
@@ -34,7 +54,8 @@ look_in_thread(gpointer data)
     int away = 0;
 
     while (away < LOOKS && !wait_or_end(watch)) {
-        if (watch->vmid != 0 && operation_is_interrupted(watch->vmid)) {
+        if ((watch->vmid != 0 && operation_is_interrupted(watch->vmid))
+            || job_has_ended(watch, cfs)) {
             g_atomic_int_set(&watch->has_yielded, 1);
             away = LOOKS;
             break;

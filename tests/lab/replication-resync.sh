@@ -56,7 +56,7 @@ isnt "$(sum node2)" "$previous" "a resynchronization writes the replica in place
 same "$(on node2 find /var/lib/quorate -name '*.in' -o -name '*.undo')" "" "and keeps nothing on the root file system"
 on node1 pvesr disable 100-0 && signal_receiver node2 TERM; within 30 on node1 sh -c '! pgrep -f "[p]vesr run"'
 on node1 pvesr enable 100-0 && within 60 lab_says resync state node2 && sleep 2
-on node1 pvesr disable 100-0 && on node1 pkill -KILL -f 'pvesr run 100-0' && within 60 lab_says idle state node2
+on node1 pvesr disable 100-0 && on node1 pkill -KILL -f 'pvesr run 100-0'; within 60 lab_says idle state node2
 same "$(sum node2)" "$previous" "after interruptions on either side, the replica is its previous state"
 
 # --- the copy never overwrites a newer write -----------------------------------------------------
