@@ -1,5 +1,8 @@
 #include "storage/volume.h"
+#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 #include "base/property_string.h"
 #include "storage/activation.h"
 #include "storage/command.h"
@@ -451,6 +454,24 @@ on_tick(const char *out, gpointer data)
                               progress->size_bytes, progress->data);
 }
 
+/* qemu-img ignores a failure of its last flush. Linux reports that error only to the descriptors
+ * that were open at the time. */
+static bool
+run_and_flush(const char *const *argv, const QRunOptions *options, const char *target,
+              uint64_t size_bytes, GError **error)
+{
+    int fd = target[0] == '/' ? open(target, O_RDONLY | O_CLOEXEC) : -1;
+    bool ok = q_space_run(argv, options, target, size_bytes, error);
+
+    if (fd >= 0) {
+        ok = ok
+             && (fdatasync(fd) == 0
+                 || q_set_error_errno(error, errno, "cannot write '%s' to disk", target));
+        close(fd);
+    }
+    return ok;
+}
+
 static bool
 convert(const Volume *from, const CopySource *source, const Volume *to, const char *target,
         int64_t kib_s, Progress *progress, GError **error)
@@ -487,8 +508,8 @@ convert(const Volume *from, const CopySource *source, const Volume *to, const ch
     g_ptr_array_add(argv, g_strdup(source->path));
     g_ptr_array_add(argv, g_strdup(target));
     g_ptr_array_add(argv, NULL);
-    return q_space_run((const char *const *)argv->pdata, &options, target, progress->size_bytes,
-                       error);
+    return run_and_flush((const char *const *)argv->pdata, &options, target, progress->size_bytes,
+                         error);
 }
 
 bool
