@@ -37,6 +37,7 @@ more_lab_tests = [
   'streams', 'migrate-throttle', 'migrate-catch-up',
   'pvecm-replace', 'replace-guide', 'ca-renewal',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
+  'replication-resync-faults', 'storage-writeback',
   'replication-discards', 'replication-durability',
   'rolling-update-guards', 'migrate-firmware',
   'cluster-shutdown', 'cluster-shutdown-faults', 'cluster-shutdown-small',

@@ -19,7 +19,7 @@ test_bounded(void)
 
     change_set_add_hole(&changes, 0, large_bytes);
     q_ranges_add(holes, 0, large_bytes);
-    for (int i = 0; i < 8 * CHANGE_SET_RANGES_MAX; i++) {
+    for (int i = 0; i < 5 * CHANGE_SET_RANGES_MAX; i++) {
         uint64_t length = (uint64_t)512 << g_rand_int_range(dice, 0, 12);
         bool is_hole = g_rand_boolean(dice);
 

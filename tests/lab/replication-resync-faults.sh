@@ -1,0 +1,105 @@
+#!/bin/bash
+# replication-resync-faults.sh BUILD [CASE…]: what else can happen while a synchronous job gets in sync. Each case has its own VM.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+command -v zfs-fuse > /dev/null || lab_skip "there is no zfs-fuse"
+lab_up 3 --profile steady --storage zfs
+
+write() { on "$1" pvesh create "/nodes/$1/qemu/$vmid/monitor" --command "qemu-io -d virtio0/virtio-backend \"write -q -f $2\"" > /dev/null; }
+disk_sum() { on "$1" md5sum "${2:-$disk}"; }
+is_synced() { job_has "$1" "$job" '."in-sync" == 1'; }
+is_behind() { job_has "$1" "$job" '."in-sync" == 0'; }
+has_no_session() { ! on node1 pgrep -f "pvesr run $job"; }
+replica_is() { on node2 grep -q "\"$1\"" "/var/lib/quorate/replica/$vmid/$job.json"; }
+path_of() { on node1 pvesm path "$(on node1 qm config "$vmid" | sed -n "s/^$1: \([^,]*\).*/\1/p")"; }
+disable() { on node1 pvesr disable "$job" && within 20 has_no_session; }
+gets_in_sync() { within 120 is_synced "$1"; ok "$2" || { on "$1" pvesr log "$job" | sed 's/^/# /'; false; }; }
+
+start_vm() { # STORAGE [options of qm create]: with 32 MiB of data
+    guest_create_idle node1 "$vmid" --virtio0 "$1:0.03125,format=raw,discard=on" "${@:2}" > /dev/null && on node1 qm start "$vmid" > /dev/null
+    disk=$(path_of virtio0)
+    write node1 '-P 1 0 32M'
+    on node1 pvesr create-local-job "$job" node2 --sync 1 --sync-timeout 30 > /dev/null 2>&1
+    gets_in_sync node1 "VM $vmid is in sync"
+}
+
+case_repair() {
+    start_vm local || return
+    good=$(disk_sum node1)
+    on node2 dd if=/dev/urandom "of=$disk" bs=1M count=12 conv=notrunc,fsync status=none
+    on node1 pvesr update "$job" --rate 1
+    on node1 pvesr verify "$job" > /dev/null 2>&1 &
+    within 90 is_behind node1 && on node1 sh -c "qm stop $vmid && qm start $vmid" > /dev/null 2>&1
+    gets_in_sync node1 "a restart interrupts a repair"
+    same "$(disk_sum node2)" "$good" "the replica is repaired before it is in sync"
+    ! wait $!; ok "the verification has reported the damage"
+}
+
+case_zeroes() {
+    on node2 sh -c "mkdir -p /var/lib/vz/images/$vmid && mount -t tmpfs -o size=50m tmpfs /var/lib/vz/images/$vmid"
+    start_vm local && disable || return
+    good=$(disk_sum node2)
+    for ((at = 0; at < 32; at += 4)); do write node1 "-z -u ${at}M 3584k" && write node1 "-P 2 $((at * 1024 + 3584))k 512k"; done
+    on node1 pvesr update "$job" --rate 1 --disable 0
+    within 60 job_has node1 "$job" '.error | test("No space")'; ok "zeroes that could not be undone stop the copy"
+    disable && within 30 replica_is idle
+    same "$(disk_sum node2)" "$good" "and the replica is its previous state"
+}
+
+case_held() {
+    start_vm zfs && disable || return
+    good=$(disk_sum node2)
+    write node1 '-P 2 0 32M' && on node1 pvesr update "$job" --rate 1 --disable 0
+    within 60 replica_is resync && within 30 lab_says "!($good)" disk_sum node2
+    on node2 sh -c 'zfs snapshot "$0" && zfs hold tool "$0"' "tank/vm-$vmid-disk-0@tool"
+    disable && within 60 replica_is idle; ok "disabling the job ends its copy"
+    same "$(disk_sum node2)" "$good" "which is undone although a later snapshot is held"
+    on node1 pvesr update "$job" --delete rate --disable 0
+    gets_in_sync node1 "the job continues"
+    same "$(disk_sum node2)" "$(disk_sum node1)" "with equal disks"
+}
+
+case_tpm() {
+    start_vm zfs --tpmstate0 zfs:1,version=v2.0 || return
+    state=$(path_of tpmstate0)
+    sleep 6 # past the first twins
+    on node1 pkill -STOP -f "pvesr run $job"
+    on node1 dd if=/dev/urandom "of=$state" bs=1k seek=400 count=1 conv=notrunc,fsync status=none
+    on node1 qm snapshot "$vmid" one > /dev/null 2>&1 &
+    within 30 on node1 zfs list "tank/vm-$vmid-disk-1@one"
+    on node1 pkill -CONT -f "pvesr run $job"
+    wait $!
+    soon 90 "$(disk_sum node1 "$state")" "a change of the TPM state just before a snapshot reaches the target" disk_sum node2 "$state"
+}
+
+case_third() {
+    start_vm zfs || return
+    on node1 sh -c "qm snapshot $vmid one && zfs snapshot tank/vm-$vmid-disk-0@tool && qm migrate $vmid node2 --online" > /dev/null
+    gets_in_sync node2 "it migrates to its target"
+    write node2 '-P 2 1M 1M' && on node2 qm migrate "$vmid" node3 --online --force > /dev/null && write node3 '-P 3 4M 1M' || return
+    gets_in_sync node3 "and to a third node"
+    isnt "$(on node3 pvesr log "$job")" "*@(full sync|comparing)*" "which sends only changes"
+    same "$(disk_sum node1)" "$(disk_sum node3)" "the disks are equal"
+    on node1 zfs list "tank/vm-$vmid-disk-0@tool" > /dev/null; ok "another tool's snapshot is kept"
+}
+
+case_diverged() {
+    start_vm local || return
+    on node1 ha-manager add "vm:$vmid" --max-loss 3600 && within 60 ha_has_started node1 "$vmid"
+    on node1 pvesr update "$job" --sync-timeout 2 && on node1 ip link set eth1 down && within 60 is_behind node1
+    write node1 '-P 2 31M 64k' && lab power off node1
+    within 120 guest_runs_on "$vmid" node2 && within 60 ha_has_started node2 "$vmid"; ok "a failover loses a write" || return
+    lab power on node1
+    for ((n = 0; n < 3000; n++)); do
+        write node2 '-P 3 31M 64k'
+        ((n % 20)) || ! is_synced node2 || break
+    done
+    is_synced node2 && during 3 lab_says "*$vmid*" on node1 pvesr diverged list; ok "it is kept, although the VM rewrites that block"
+}
+
+on node1 pvesh set /cluster/options --replication secure,network=10.77.1.0/24
+vmid=100 cases=${*:2}
+for name in ${cases:-repair zeroes held tpm third diverged}; do
+    job=$((++vmid))-0
+    "case_$name" || lab_result 1 "the case '$name'"
+done
