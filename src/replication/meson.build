@@ -6,7 +6,7 @@ replication = static_library('replication',
   'shutdown.c', 'sync_queue.c',
   'durability.c', 'receive_write.c',
 
-  'receive_finish.c', 'receive_resync.c', 'run_remove.c', 'run_twins.c', 'twins.c', 'undo.c', 'sync_control.c', 'sync_copy.c', 'sync_start.c', 'sync_steady.c',
+  'receive_finish.c', 'receive_resync.c', 'run_remove.c', 'run_twins.c', 'twins.c', 'undo.c', 'undo_file.c', 'sync_control.c', 'sync_copy.c', 'sync_start.c', 'sync_steady.c',
   'receive_sync.c', 'sync_mirror.c', 'sync_nbd.c', 'sync_record.c', 'sync_relay.c', 'sync_schedule.c', 'sync_session.c',
   'inspect.c', 'labels.c', 'own_check.c', 'own_disks.c', 'receive_position.c', 'run_position.c',
   'transfer.c', 'volumes.c',

@@ -324,13 +324,12 @@ receive_prepare_images(Receiver *receiver, GError **error)
 /* Changes to a complete copy are written beside it. Applying them takes a step for each L2 table
  * that the file could have. With these clusters one covers 4 GiB, and a block still needs no data
  * of the backing file. */
-bool
-receive_make_overlay(const Volume *volume, const char *path, GError **error)
+static bool
+make_overlay(const Volume *volume, const char *path, GError **error)
 {
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, volume->size);
-    const char *layout = volume->size >= WIDE_TABLES_FROM_BYTES && !g_str_has_prefix(path, "/dev/")
-                             ? "-ocluster_size=256k,extended_l2=on"
-                             : NULL;
+    const char *layout =
+        volume->size >= WIDE_TABLES_FROM_BYTES ? "-ocluster_size=256k,extended_l2=on" : NULL;
     const char *const argv[] = { "qemu-img", "create",       "-q", "-f",         "qcow2",
                                  "-F",       volume->format, "-b", volume->path, path,
                                  size,       layout,         NULL };
@@ -351,7 +350,7 @@ receive_open_image(const Receiver *receiver, Volume *volume, GError **error)
 {
     bool beside = receive_is_staged(receiver, volume);
 
-    if (volume->image == NULL && beside && !receive_make_overlay(volume, volume->changes, error)) {
+    if (volume->image == NULL && beside && !make_overlay(volume, volume->changes, error)) {
         return NULL;
     }
     if (volume->image == NULL) {

@@ -85,9 +85,6 @@ bool receive_is_staged(const Receiver *receiver, const Volume *volume);
  *  Returns: (transfer none) */
 ReplicationImage *receive_open_image(const Receiver *receiver, Volume *volume, GError **error);
 
-/** receive_make_overlay: an empty qcow2 file at @path, over the image of @volume. */
-bool receive_make_overlay(const Volume *volume, const char *path, GError **error);
-
 bool receive_is_expected(const Receiver *receiver); /* a migration to this node is recorded */
 bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
 

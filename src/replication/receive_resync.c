@@ -7,7 +7,6 @@
 #include "replication/twins.h"
 #include "storage/core/chain.h"
 #include "sys/clock.h"
-#include "sys/fd.h"
 
 /* The target of a synchronous job's resynchronization: it writes in place (undo.h), and takes the
  * source's snapshots as twins (twins.h). */
@@ -145,13 +144,7 @@ keep_previous(Receiver *receiver, Volume *volume, GError **error)
     if (undo_uses_snapshot(receiver->set, volume->volid)) {
         return storage_snapshot(receiver->set, volume->volid, name, error);
     }
-    g_autofree char *directory = g_path_get_dirname(file);
-    if (!undo_file_reserve(receiver->set, volume->volid, volume->size, error)
-        || !receive_make_overlay(volume, file, error) || !q_sync_path(file, 0, error)
-        || !q_sync_path(directory, 0, error)) {
-        return false;
-    }
-    volume->undo = undo_file_open(receiver->set, volume->volid, file, volume->size, error);
+    volume->undo = undo_file_new(receiver->set, volume->volid, file, volume->size, error);
     return volume->undo != NULL;
 }
 

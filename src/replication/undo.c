@@ -9,26 +9,8 @@
 #include "storage/changes.h"
 #include "storage/lvm_undo.h"
 #include "sys/log.h"
-#include "sys/process.h"
-#include "sys/space.h"
 
-enum { BLOCK = REPLICATION_BLOCK_BYTES, PIECE_BLOCKS = 32 };
-enum { GROWTH_MIN_BYTES = 8 << 20, GROWTH_MAX_BYTES = 1 << 30 };
-
-struct UndoFile {
-    char *path;
-    ReplicationImage *image;
-    uint64_t size;
-    uint8_t *saved; /* a bit for each block */
-    uint8_t *buffer;
-    uint64_t unchecked_bytes; /* see q_space_is_due() */
-    uint64_t freed_bytes;     /* in the image, by zeroes: the undo needs that space again */
-    bool dirty;
-    /* On thick LVM; else @volid is NULL. */
-    StorageSet *set;
-    char *volid;
-    uint64_t data_bytes, room_bytes;
-};
+enum { BLOCK = REPLICATION_BLOCK_BYTES };
 
 static bool
 is_on_lvm(StorageSet *set, const char *volid)
@@ -57,163 +39,6 @@ undo_path(StorageSet *set, const char *volid, GError **error)
     return path != NULL
                ? g_strdup_printf("%.*s.undo", (int)(strrchr(changes, '.') - changes), changes)
                : NULL;
-}
-
-/* ------------------------------------------------------------------ the file */
-
-/* qcow2 needs 10 bytes of tables for each cluster, and a few clusters in any case. */
-static uint64_t
-metadata_bytes(uint64_t size)
-{
-    return (size / BLOCK * 11) + (1 << 20);
-}
-
-bool
-undo_file_reserve(StorageSet *set, const char *volid, uint64_t size, GError **error)
-{
-    return !is_on_lvm(set, volid)
-           || lvm_undo_reserve(set, volid, metadata_bytes(size) + GROWTH_MIN_BYTES, error);
-}
-
-static bool
-make_room(UndoFile *file, uint64_t bytes, GError **error)
-{
-    if (file->volid == NULL) {
-        return !q_space_is_due(&file->unchecked_bytes, bytes)
-               || q_space_check(file->path, bytes + file->freed_bytes, 0, error);
-    }
-    file->data_bytes += bytes;
-    if (file->data_bytes <= file->room_bytes) {
-        return true;
-    }
-    file->room_bytes = MIN(file->data_bytes + MIN(file->data_bytes, GROWTH_MAX_BYTES), file->size);
-    return lvm_undo_reserve(file->set, file->volid, metadata_bytes(file->size) + file->room_bytes,
-                            error)
-           || q_prefix_error(error, "keeping the previous replica of '%s': ", file->volid);
-}
-
-/* Without its backing file, whose lock belongs to the writer of the image. */
-UndoFile *
-undo_file_open(StorageSet *set, const char *volid, const char *path, uint64_t size, GError **error)
-{
-    bool is_device = volid != NULL && is_on_lvm(set, volid);
-    g_autoptr(JsonObject) top = q_json_with_string("driver", "qcow2");
-    JsonObject *below = q_json_with_string("driver", is_device ? "host_device" : "file");
-
-    json_object_set_string_member(below, "filename", path);
-    json_object_set_object_member(top, "file", below);
-    json_object_set_null_member(top, "backing");
-    g_autofree char *text = q_json_object_text(top, Q_JSON_COMPACT);
-    g_autofree char *name = g_strconcat("json:", text, NULL);
-    ReplicationImage *image = replication_image_open(name, "qcow2", true, error);
-    if (image == NULL) {
-        return NULL;
-    }
-    UndoFile *file = g_new(UndoFile, 1);
-    *file = (UndoFile){ g_strdup(path),
-                        image,
-                        size,
-                        g_malloc0((size / BLOCK / 8) + 1),
-                        g_malloc((size_t)PIECE_BLOCKS * BLOCK),
-                        .set = set,
-                        .volid = is_device ? g_strdup(volid) : NULL,
-                        .room_bytes = GROWTH_MIN_BYTES };
-    return file;
-}
-
-void
-undo_file_close(UndoFile *file)
-{
-    if (file != NULL) {
-        replication_image_close(file->image);
-        g_free(file->path);
-        g_free(file->volid);
-        g_free(file->saved);
-        g_free(file->buffer);
-        g_free(file);
-    }
-}
-
-static bool
-is_saved(const UndoFile *file, uint64_t block)
-{
-    return (file->saved[block / 8] >> (block % 8) & 1) != 0;
-}
-
-static bool
-save_blocks(UndoFile *file, ReplicationImage *image, uint64_t first, size_t count, bool has_data,
-            GError **error)
-{
-    uint64_t offset = first * BLOCK, length = MIN(count * (uint64_t)BLOCK, file->size - offset);
-
-    for (uint64_t block = first; block < first + count; block++) {
-        file->saved[block / 8] |= 1 << (block % 8);
-    }
-    file->dirty = true;
-    if (!has_data) {
-        return (file->freed_bytes == 0 || make_room(file, length, error))
-               && replication_image_zero(file->image, length, offset, error);
-    }
-    return make_room(file, length, error)
-           && replication_image_read(image, file->buffer, length, offset, error)
-           && replication_image_write(file->image, file->buffer, length, offset, error);
-}
-
-static bool
-save_piece(UndoFile *file, ReplicationImage *image, uint64_t first, size_t count, bool zeroes,
-           GError **error)
-{
-    uint8_t flags[PIECE_BLOCKS];
-
-    if (!replication_image_map(image, first * BLOCK, count, flags, error)) {
-        return false;
-    }
-    for (size_t at = 0, run; at < count; at += MAX(run, 1)) {
-        bool has_data = (flags[at] & REPLICATION_HAS_DATA) != 0;
-
-        for (run = 0;
-             at + run < count && flags[at + run] == flags[at] && !is_saved(file, first + at + run);
-             run++) {
-        }
-        if (run > 0 && (has_data || !zeroes)
-            && !save_blocks(file, image, first + at, run, has_data, error)) {
-            return false;
-        }
-        file->freed_bytes += has_data && zeroes ? run * BLOCK : 0;
-    }
-    return true;
-}
-
-bool
-undo_file_save(UndoFile *file, ReplicationImage *image, uint64_t offset, uint64_t length,
-               bool zeroes, GError **error)
-{
-    uint64_t end = (offset + length + BLOCK - 1) / BLOCK;
-
-    for (uint64_t block = offset / BLOCK; length > 0 && block < end;) {
-        uint64_t next = block * BLOCK;
-
-        if (zeroes && end - block > PIECE_BLOCKS
-            && !replication_image_seek(image, next, REPLICATION_HAS_DATA, &next, error)) {
-            return false;
-        }
-        for (block = (next + BLOCK - 1) / BLOCK; block < end && is_saved(file, block);) {
-            block++;
-        }
-        size_t count = block < end ? MIN(end - block, PIECE_BLOCKS) : 0;
-        if (count > 0 && !save_piece(file, image, block, count, zeroes, error)) {
-            return false;
-        }
-        block += count;
-    }
-    return true;
-}
-
-bool
-undo_file_flush(UndoFile *file, GError **error)
-{
-    file->dirty = file->dirty && !replication_image_flush(file->image, error);
-    return !file->dirty;
 }
 
 /* ------------------------------------------------------------------ after an interruption */
@@ -294,13 +119,13 @@ undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *res
            GError **error)
 {
     g_autofree char *file = undo_path(set, volid, error);
-    const char *const argv[] = { "qemu-img", "commit", "-q", "-d", "-f", "qcow2", file, NULL };
+    g_autofree char *format = NULL;
 
     /* First the storage: while it is not mounted, nothing tells what is there. */
     if (file == NULL || !replica_find(set, volid, restored, error)) {
         return false;
     }
-    g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, error);
+    g_autofree char *path = storage_path(set, volid, &format, NULL, NULL, error);
     /* On LVM-thin, an interrupted rollback may have left only the snapshot. */
     bool needs_image = !undo_uses_snapshot(set, volid) || storage_streams(set, volid, NULL);
     if (path == NULL || (!*restored && needs_image)) {
@@ -322,7 +147,9 @@ undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *res
         return q_set_error(error, Q_ERROR_TIMEOUT, "the storage of '%s' does not respond", volid);
     }
     *restored = has_file && image == REPLICA_IMAGE_AS_LEFT;
-    return !*restored || (q_run_ok(argv, NULL, NULL, error) && replication_image_sync(path, error))
+    g_autoptr(ReplicationImage) disk =
+        *restored ? replication_image_open(path, format, true, error) : NULL;
+    return !*restored || (disk != NULL && undo_file_apply(file, disk, error))
            || q_prefix_error(error, "restoring the previous replica of '%s': ", volid);
 }
 

@@ -77,7 +77,7 @@ part_lvm() {
     previous=$(lvm_sums node2)
     on node1 pvesr update 102-0 --rate 2 --disable 1 && within 300 on node1 sh -c '! pgrep -f "[p]vesr run 102"'
     lvm_write virtio0 1M && lvm_write virtio1 32M && on node1 pvesr enable 102-0
-    soon 600 "*_undo [2-9]?.00m*" "the overwritten blocks are in a logical volume that grows" lvm_extras
+    soon 600 "*_undo [1-9]?.00m*" "the overwritten blocks are in a logical volume that grows" lvm_extras
     on node1 sh -c 'pkill -STOP -f "[p]vesr run 102"; pvesr update 102-0 --delete rate --disable 1; pkill -KILL -f "[p]vesr run 102"'
     soon 600 "" "an interrupted resynchronization leaves no volume behind" lvm_extras
     same "$(lvm_sums node2)" "$previous" "and is rolled back"

@@ -23,27 +23,29 @@ start_vm() { # STORAGE [options of qm create]: with 32 MiB of data
     gets_in_sync node1 "VM $vmid is in sync"
 }
 
+fails_repair() { on node2 pkill -f "stream /replication/$job"; job_has node1 "$job" '.fail_count >= 3'; }
+
 case_repair() {
     start_vm local || return
     good=$(disk_sum node1)
     on node2 dd if=/dev/urandom "of=$disk" bs=1M count=12 conv=notrunc,fsync status=none
-    on node1 pvesr update "$job" --rate 1
+    on node1 pvesr update "$job" --rate 2
     on node1 pvesr verify "$job" > /dev/null 2>&1 &
-    within 90 is_behind node1 && on node1 sh -c "qm stop $vmid && qm start $vmid" > /dev/null 2>&1
-    gets_in_sync node1 "a restart interrupts a repair"
+    within 90 is_behind node1 && within 90 fails_repair && on node1 sh -c "qm stop $vmid && qm start $vmid" > /dev/null 2>&1
+    gets_in_sync node1 "the VM restarts between two attempts at a repair"
     same "$(disk_sum node2)" "$good" "the replica is repaired before it is in sync"
-    ! wait $!; ok "the verification has reported the damage"
+    ! wait $!; ok "the verification has not passed"
 }
 
 case_zeroes() {
     on node2 sh -c "mkdir -p /var/lib/vz/images/$vmid && mount -t tmpfs -o size=50m tmpfs /var/lib/vz/images/$vmid"
     start_vm local && disable || return
     good=$(disk_sum node2)
-    for ((at = 0; at < 32; at += 4)); do write node1 "-z -u ${at}M 3584k" && write node1 "-P 2 $((at * 1024 + 3584))k 512k"; done
-    on node1 pvesr update "$job" --rate 1 --disable 0
-    within 60 job_has node1 "$job" '.error | test("No space")'; ok "zeroes that could not be undone stop the copy"
+    for ((at = 0; at < 24; at += 4)); do write node1 "-z -u ${at}M 3584k" && write node1 "-P 2 $((at * 1024 + 3584))k 512k"; done
+    write node1 '-P 2 24M 8M' && on node1 pvesr update "$job" --rate 1 --disable 0
+    soon 60 "*.undo" "the blocks that are zeroed fill the target's storage" on node2 find "${disk%/*}" -name '*.undo' -size +23M
     disable && within 30 replica_is idle
-    same "$(disk_sum node2)" "$good" "and the replica is its previous state"
+    same "$(disk_sum node2)" "$good" "after an interruption, the replica is its previous state"
 }
 
 case_held() {

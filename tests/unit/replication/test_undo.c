@@ -43,14 +43,12 @@ test_restores(gconstpointer format)
     g_autofree char *file = g_build_filename(directory, "undo", NULL);
     g_autofree char *size = g_strdup_printf("%d", SIZE);
     g_autofree char *before = g_malloc(SIZE), *after = g_malloc(SIZE);
-    Volume volume = { .path = path, .format = (char *)format, .size = SIZE };
 
     run((const char *[]){ "qemu-img", "create", "-q", "-f", format, path, size, NULL });
-    g_assert_true(receive_make_overlay(&volume, file, NULL));
     ReplicationImage *image = replication_image_open(path, format, true, NULL);
     write_randomly(image, NULL);
     g_assert_true(replication_image_read(image, before, SIZE, 0, NULL));
-    UndoFile *undo = undo_file_open(NULL, NULL, file, SIZE, NULL);
+    UndoFile *undo = undo_file_new(NULL, NULL, file, SIZE, NULL);
     write_randomly(image, undo);
     g_assert_true(undo_file_flush(undo, NULL));
     g_assert_true(replication_image_read(image, after, SIZE, 0, NULL));
@@ -58,8 +56,11 @@ test_restores(gconstpointer format)
     undo_file_close(undo);
     replication_image_close(image);
 
-    run((const char *[]){ "qemu-img", "commit", "-q", "-d", "-f", "qcow2", file, NULL });
-    image = replication_image_open(path, format, false, NULL);
+    image = replication_image_open(path, format, true, NULL);
+    g_assert_true(undo_file_apply(file, image, NULL));
+    g_assert_true(undo_file_apply(file, image, NULL));
+    g_assert_true(g_file_set_contents(file, "this is not an undo log", -1, NULL));
+    g_assert_false(undo_file_apply(file, image, NULL));
     g_assert_true(replication_image_read(image, after, SIZE, 0, NULL));
     g_assert_true(memcmp(before, after, SIZE) == 0);
     replication_image_close(image);
