@@ -8,6 +8,7 @@
 # Emulated hosts are slow, so limits are minutes.
 
 QUORATE_TESTBED=1
+unset QUORATE_TEST_KEYS # the test bed caches its own
 [ -z "${BED:-}" ] || LAB_NAME=$BED KEEP=1
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lab/lib.sh"
