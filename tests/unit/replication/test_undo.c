@@ -34,7 +34,7 @@ write_randomly(ReplicationImage *image, UndoFile *undo)
     g_assert_true(replication_image_flush(image, NULL));
 }
 
-/* Whatever is written over data and holes, committing the undo file restores the image. */
+/* Whatever is written over data and holes, applying the undo file restores the image. */
 static void
 test_restores(gconstpointer format)
 {
@@ -64,6 +64,47 @@ test_restores(gconstpointer format)
     g_assert_true(replication_image_read(image, after, SIZE, 0, NULL));
     g_assert_true(memcmp(before, after, SIZE) == 0);
     replication_image_close(image);
+    g_unlink(file);
+    g_unlink(path);
+    g_rmdir(directory);
+}
+
+static int64_t
+file_bytes(const char *path)
+{
+    GStatBuf info;
+
+    g_assert_no_errno(g_stat(path, &info));
+    return info.st_size;
+}
+
+/* A block costs its own size wherever it is, and applying the log frees that. */
+static void
+test_scattered(void)
+{
+    enum { COUNT = 64, BLOCK = REPLICATION_BLOCK_BYTES };
+    const uint64_t size = (uint64_t)1 << 40;
+    g_autofree char *directory = g_dir_make_tmp("undo-XXXXXX", NULL);
+    g_autofree char *path = g_build_filename(directory, "image", NULL);
+    g_autofree char *file = g_build_filename(directory, "undo", NULL);
+
+    run((const char *[]){ "qemu-img", "create", "-q", "-f", "raw", path, "1T", NULL });
+    g_autoptr(ReplicationImage) image = replication_image_open(path, "raw", true, NULL);
+    g_autoptr(UndoFile) undo = undo_file_new(NULL, NULL, file, size, NULL);
+    for (uint64_t at = 0; at < size; at += size / COUNT) {
+        g_assert_true(replication_image_write(image, &at, sizeof at, at, NULL));
+        g_assert_true(undo_file_save(undo, image, at, BLOCK, true, NULL));
+        g_assert_true(replication_image_zero(image, BLOCK, at, NULL));
+    }
+    g_assert_true(undo_file_flush(undo, NULL));
+    g_assert_cmpint(file_bytes(file) / BLOCK, ==, COUNT);
+
+    g_assert_true(undo_file_apply(file, image, NULL));
+    g_assert_cmpint(file_bytes(file), <, BLOCK);
+    for (uint64_t at = 0, found = 0; at < size; at += size / COUNT) {
+        g_assert_true(replication_image_read(image, &found, sizeof found, at, NULL));
+        g_assert_cmpuint(found, ==, at);
+    }
     g_unlink(file);
     g_unlink(path);
     g_rmdir(directory);
@@ -103,6 +144,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_data_func("/undo/restores/raw", "raw", test_restores);
     g_test_add_data_func("/undo/restores/qcow2", "qcow2", test_restores);
+    g_test_add_func("/undo/scattered", test_scattered);
     g_test_add_func("/twins/candidates", test_candidates);
     return g_test_run();
 }
