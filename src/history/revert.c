@@ -213,12 +213,69 @@ reason_to_skip(const Undo *undo, HistoryKind kind)
     if (kind == HISTORY_APPLIED) {
         return "it follows the SDN configuration when that is applied";
     }
-    if (strcmp(newest->key, "pve-root-ca.pem") == 0) {
-        return "the new CA stays; run 'pvecm updatecerts' on each node";
-    }
     return history_version_exists(undo->first->before)
                ? SECRET_STAYS
                : "a file of passwords or keys is not removed";
+}
+
+/* Returns: the deletion by hand after which only quorate-apid has written @key; else zeros */
+static HistoryChange
+loss_of(const HistoryLog *log, const char *key)
+{
+    g_autoptr(GArray) changes = history_log_changes(log, key);
+
+    for (guint i = changes->len; i-- > 0;) {
+        HistoryChange change = g_array_index(changes, HistoryChange, i);
+
+        if (change.after->source == HISTORY_BY_HAND && change.after->absent) {
+            return change;
+        }
+        if (strcmp(change.after->command, "quorate-apid") != 0) {
+            break;
+        }
+    }
+    return (HistoryChange){ 0 };
+}
+
+/* Whether @revision deleted all of the cluster's keys, which must match each other, and ordinary
+ * files too. Deleting keys alone is the way to replace them. */
+static bool
+is_total_loss(const HistoryLog *log, uint64_t revision)
+{
+    static const char *const pairs[] = { "pve-root-ca.pem", "priv/pve-root-ca.key", "authkey.pub",
+                                         "priv/authkey.key" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(pairs); i++) {
+        const HistoryVersion *deleted = loss_of(log, pairs[i]).after;
+
+        if (deleted == NULL || deleted->revision != revision) {
+            return false;
+        }
+    }
+    g_autoptr(GPtrArray) all = history_log_versions(log);
+    for (guint i = 0; i < all->len; i++) {
+        const HistoryVersion *version = all->pdata[i];
+
+        if (version->revision == revision && history_kind(version->key) < HISTORY_APPLIED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* quorate-apid generates missing keys within a minute, but clients trust the original ones.
+ * Returns: (nullable): the version to restore */
+static const HistoryVersion *
+original_key(const Undo *undo)
+{
+    HistoryChange loss = loss_of(undo->log, undo->request->key);
+
+    return undo->request->with_all_files && loss.after != NULL
+                   && loss.after->number >= undo->first->after->number
+                   && loss.after->number <= undo->last->after->number
+                   && is_total_loss(undo->log, loss.after->revision)
+               ? loss.before
+               : NULL;
 }
 
 /* Sets `first` and `last`, unless there is nothing to undo. */
@@ -288,7 +345,8 @@ history_plan_add(HistoryPlan *plan, const HistoryLog *log, const HistoryRequest 
         return true;
     }
     const HistoryVersion *newest = undo.newest->after;
-    const char *reason = reason_to_skip(&undo, kind);
+    const HistoryVersion *original = kind == HISTORY_SECRET ? original_key(&undo) : NULL;
+    const char *reason = original == NULL ? reason_to_skip(&undo, kind) : NULL;
     if (reason != NULL) {
         if (!history_version_same(undo.first->before, newest)) {
             history_plan_skip(plan, newest->path, "%s", reason);
@@ -299,7 +357,8 @@ history_plan_add(HistoryPlan *plan, const HistoryLog *log, const HistoryRequest 
     write->path = g_strdup(newest->absent ? undo.newest->before->path : newest->path);
     write->restores = newest->size_bytes == 0 && newest->source != HISTORY_BY_COMMAND;
     if (!history_log_content(log, newest, &write->current, error)
-        || !history_log_content(log, latest_version(changes, kind), &latest, error)) {
+        || !history_log_content(log, original != NULL ? original : latest_version(changes, kind),
+                                &latest, error)) {
         return false;
     }
     undo.latest = latest;

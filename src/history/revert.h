@@ -11,6 +11,7 @@ typedef struct {
     bool and_later;        /* that revision, and all later ones of the file */
     bool vm_is_running;    /* so its changes may have to be pending */
     bool may_edit_by_hand; /* else a VM is only changed as `qm set` could */
+    bool with_all_files;   /* the revert is not limited to a path */
 } HistoryRequest;
 
 typedef struct {

@@ -100,6 +100,7 @@ is "$(as_ada "$(newest)" | jq -r .data.diff)" "*-cores: 4*" "she reverts it"
 on node1 pveum acl modify / --users ada@pve --roles PVEAuditor
 on node1 pvesh set /cluster/options --keyboard de
 is "$(as_ada "$(newest)")" "*Permission check failed (/, Sys.Modify)*" "an auditor cannot revert"
+on node1 pveum acl delete /vms/101 --users ada@pve --roles PVEVMAdmin
 on node1 pveum acl modify / --users ada@pve --roles Administrator
 on node1 pveum user add bob@pve --password third-secret
 is "$(as_ada "$(newest)" | jq -c .data.files) $(on node1 grep -c bob /etc/pve/priv/shadow.cfg)" '?"user.cfg"? 0' "an administrator removes a user, whose password goes too"
@@ -129,10 +130,19 @@ ok "and a replicated one"
 on node2 qm set 100 --scsi1 local:0.01 > /dev/null
 caught_up node1
 files() { on node1 sh -c 'cd /etc/pve && find . -type f | grep -E "\.(cfg|conf|fw|pem|key|pub)$" | grep -v /.good/ | sort | xargs md5sum'; }
+since=$(mark)
+on node1 rm /etc/pve/priv/authkey.key
+daemons kill apid node1
+within 90 on node1 test -e /etc/pve/priv/authkey.key
+is "$(revert --since "$since")" "*skipped priv/authkey.key*nothing to revert" "a key that was deleted to replace it stays replaced"
+caught_up node3
 before=$(files) processes=$(lab history) since=$(mark)
 on node3 sh -c 'rm -rf /etc/pve/*' 2> /dev/null
+daemons kill apid node1
+within 90 on node1 test -e /etc/pve/nodes/node1/pve-ssl.pem
+ok "a node has generated new keys"
 sleep 10
-same "$(count --since "$since") $(author)" "1 root@pam node3 rm" "rm -rf is one revision"
+same "$(revisions node1 --since "$since" | jq -r '.[] | select(.command == "rm") | .node')" node3 "rm -rf is one revision"
 revert --since "$since" | grep -v '^reverted' | sed 's/^/# /'
 same "$(files)" "$before" "one revert restores every file"
 soon 30 '*"ticket"*' "a user logs in" api /access/ticket -d username=ada@pve -d password=second-secret

@@ -38,9 +38,11 @@ make_plan(Revert *revert, const Selection *selection, GError **error)
         const HistoryVersion *version = g_array_index(selection->changes, HistoryChange, i).after;
         const char *path = history_log_at(selection->log, version->key, UINT64_MAX)->path;
         g_autofree char *node = history_node_of(path);
-        HistoryRequest request = { version->key, version->revision,
+        HistoryRequest request = { version->key,
+                                   version->revision,
                                    .and_later = revert->args->since != NULL,
                                    .vm_is_running = revert_run_of(revert, version->key) != NULL,
+                                   .with_all_files = revert->args->path == NULL,
                                    .may_edit_by_hand = api_is_root(revert->call) };
 
         if (strcmp(version->key, previous) == 0) {

@@ -228,6 +228,38 @@ test_cases(void)
     }
 }
 
+/* Generated keys give way to the originals only if ordinary files were deleted with them. */
+static void
+test_generated_keys(void)
+{
+    static const char *const keys[] = { "authkey.pub", "priv/authkey.key", "pve-root-ca.pem",
+                                        "priv/pve-root-ca.key" };
+    g_autoptr(HistoryLog) log = history_log_new();
+    HistoryRequest all = { .revision = 2, .and_later = true, .with_all_files = true };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
+        record(log, keys[i], 1, "original", HISTORY_FOUND);
+        record(log, keys[i], 2, NULL, HISTORY_BY_HAND);
+        record(log, keys[i], 3, "generated", HISTORY_BY_COMMAND);
+        HistoryVersion *generated = history_log_find(log, keys[i], 3);
+        g_free(generated->command);
+        generated->command = g_strdup("quorate-apid");
+    }
+    g_autofree char *replaced = revert(log, keys[0], all);
+    g_assert_cmpstr(replaced, ==, "generated");
+
+    record(log, "storage.cfg", 1, "dir: a\n", HISTORY_FOUND);
+    record(log, "storage.cfg", 2, NULL, HISTORY_BY_HAND);
+    g_autofree char *lost = revert(log, keys[0], all);
+    g_assert_cmpstr(lost, ==, "original");
+    g_autofree char *alone = revert(log, keys[0], (HistoryRequest){ .revision = 2 });
+    g_assert_cmpstr(alone, ==, "generated");
+
+    record(log, keys[1], 4, "by hand", HISTORY_BY_HAND);
+    g_autofree char *paired = revert(log, keys[0], all);
+    g_assert_cmpstr(paired, ==, "generated");
+}
+
 static void
 test_secrets_are_masked(void)
 {
@@ -264,6 +296,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/revert/cases", test_cases);
     g_test_add_func("/revert/secrets-are-masked", test_secrets_are_masked);
+    g_test_add_func("/revert/generated-keys", test_generated_keys);
     g_test_add_func("/revert/random-diffs", test_random_diffs);
     g_test_add_func("/revert/random-changes", test_random_changes);
     return g_test_run();
