@@ -107,6 +107,7 @@ test_unguarded_leftover(void)
     }
     g_assert_true(gate_close(new_term, 3000, NULL));
     waitpid(child, NULL, 0);
+    gate_sweep(new_term); /* stays frozen if the child was slow to exit */
     g_assert_cmpint(count, ==, 1);
 }
 
@@ -171,6 +172,8 @@ test_fork_storm(void)
     g_assert_true(gate_close(old_term, 5000, &error));
     g_assert_no_error(error);
     g_assert_cmpint(waitpid(storm, &status, 0), ==, storm);
+    gate_await_exit(VMID);
+    gate_sweep(old_term);
     (void)inside;
 }
 
@@ -211,6 +214,7 @@ test_sockets_die(void)
     g_assert_true(gate_close(old_term, 3000, &error));
     g_assert_no_error(error);
     waitpid(child, NULL, 0);
+    gate_sweep(old_term);
 
     /* Read what had arrived before; the connection must end by a reset, not by the rest. */
     static char buffer[1 << 16];

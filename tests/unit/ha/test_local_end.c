@@ -197,6 +197,7 @@ test_direct_writes_are_fine(void)
         g_assert_cmpint(paths->cached->len > 0, ==, cases[i].cached);
         g_assert_true(gate_close(gate, 5000, NULL));
         waitpid(pid, NULL, 0);
+        gate_sweep(gate);
     }
     unlink(file);
     rmdir(shared);
@@ -308,6 +309,7 @@ test_dying_vm_is_not_suspended(void)
         if (second != 0) {
             waitpid(second, NULL, 0);
         }
+        gate_sweep(gate);
         freezer_free(freezer);
         g_assert_true(froze);
         g_assert_cmpuint(found->len, ==, 1);

@@ -47,6 +47,9 @@ tear_down(void)
     g_assert_true(gate_close(first, WAIT_MS, NULL) && gate_close(second, WAIT_MS, NULL));
     while (wait(NULL) > 0) {
     }
+    /* The gate of a process that was slow to exit has stayed, frozen. The next case reuses it. */
+    gate_sweep(first);
+    gate_sweep(second);
 }
 
 static void
@@ -86,6 +89,7 @@ start(uint32_t vmid)
         }
         _exit(1);
     }
+    g_assert_cmpint(poll(&(struct pollfd){ .fd = server, .events = POLLIN }, 1, WAIT_MS), ==, 1);
     Vm vm = { pid, pair[0], accept(server, NULL, NULL) };
     close(pair[1]);
     close(server);
