@@ -85,6 +85,16 @@ case_restart() {
     shows "*State: done*" "a successful probe ends it"
 }
 
+case_again() {
+    guest_create_idle node3 103 > /dev/null &&
+        on node3 ha-manager add vm:103 --probe tcp,address=127.0.0.1,port=1,grace=1,interval=60,failures=10 &&
+        on node3 ha-manager rules add node-affinity stays --resources vm:103 --nodes node3 --strict 1 && within 90 ha_has_started node3 103
+    is "$(update --nodes node3 --allow-shutdown 1 --health-timeout 15 --command true)" "*has stopped*probe of VM 103*" \
+        "a restarted VM that stays unhealthy stops the update"
+    is "$(update --nodes node1 --health-timeout 1 --command true)" "*has stopped*probe of VM 103*" "and a new update of another node"
+    give_up && on node3 ha-manager set vm:103 --delete probe
+}
+
 case_accept() {
     start --nodes node1 --health-timeout 1 --command 'until test -e /run/go; do sleep 0.2; done'
     shows "*at step command*" "a command runs" && unit node1 stop quorate-netd && on node1 touch /run/go
@@ -93,5 +103,5 @@ case_accept() {
     unit node1 start quorate-netd
 }
 
-for name in ${cases:-command backup sync restart accept damage}; do "case_$name"; done
+for name in ${cases:-command backup sync restart again accept damage}; do "case_$name"; done
 same "$(lab history --overlaps)" "" "no VM ran twice"

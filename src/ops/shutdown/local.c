@@ -40,6 +40,13 @@ shutdown_is_requested(void)
     return g_file_test(SHUTDOWN_REQUEST_FILE, G_FILE_TEST_EXISTS);
 }
 
+bool
+shutdown_check_not_requested(GError **error)
+{
+    return !shutdown_is_requested()
+           || q_set_error(error, Q_ERROR_BUSY, "the cluster is shutting down");
+}
+
 QFileLock *
 shutdown_task_lock(int wait_ms, GError **error)
 {

@@ -13,6 +13,10 @@ JsonObject *shutdown_file_read(const char *path); /* (transfer full) (nullable) 
 bool shutdown_request_accept(JsonObject *request, GError **error);
 bool shutdown_is_requested(void);
 
+/** shutdown_check_not_requested: for the loops of tasks that a shutdown waits for.
+ *  Errors: Q_ERROR_BUSY */
+bool shutdown_check_not_requested(GError **error);
+
 /** shutdown_task_lock: held by this node's task. Errors: Q_ERROR_BUSY */
 QFileLock *shutdown_task_lock(int wait_ms, GError **error);
 

@@ -1,6 +1,7 @@
 #include "ops/update/control.h"
 #include <string.h>
 #include "ops/ha/request.h"
+#include "ops/shutdown/local.h"
 #include "ops/update/plan.h"
 #include "ops/update/request.h"
 #include "ops/update/state.h"
@@ -114,6 +115,36 @@ refuse_running(JsonObject *state, GError **error)
                           update_state_node(state));
 }
 
+static bool
+refuse_shutdown(GError **error)
+{
+    g_autoptr(ShutdownCluster) cluster = shutdown_cluster_read();
+
+    return (!shutdown_is_requested() && !shutdown_record_is_open(cluster))
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "a cluster shutdown, or the startup after it, is in progress: see pvecm "
+                          "shutdown-status");
+}
+
+/* The VMs that a failed update has restarted must be up before those of another node go down. */
+static void
+inherit_restarts(JsonObject *old_state, JsonArray *nodes)
+{
+    JsonObject *old = update_state_is(old_state, "failed") ? update_state_current(old_state) : NULL;
+    bool has_begun = old != NULL && json_object_has_member(old, "faults");
+    JsonArray *vms = old != NULL ? q_json_array(old, has_begun ? "restarted" : "awaited") : NULL;
+
+    for (guint i = 0; vms != NULL && i < json_array_get_length(nodes); i++) {
+        JsonObject *entry = json_array_get_object_element(nodes, i);
+
+        if (!has_begun
+            || strcmp(q_json_string(entry, "node", ""), update_state_node(old_state)) != 0) {
+            json_object_set_array_member(entry, "awaited", json_array_ref(vms));
+            return;
+        }
+    }
+}
+
 /* A node that the administrator has put into maintenance stays there. One that an update has left
  * there does not, and is still compared with its state before that update. */
 static JsonObject *
@@ -150,6 +181,7 @@ begin(JsonObject *state, gconstpointer data, GError **error)
 
         json_array_add_object_element(nodes, new_entry(state, start->ha, node));
     }
+    inherit_restarts(state, nodes);
     g_autoptr(GList) names = json_object_get_members(state);
     for (const GList *name = names; name != NULL; name = name->next) {
         json_object_remove_member(state, name->data);
@@ -177,7 +209,7 @@ update_start(Ops *ops, const UpdateOptions *options, JsonArray *plan, GError **e
 {
     g_autoptr(JsonObject) state = update_state_read(ops->cfs, error);
 
-    if (state == NULL || !refuse_running(state, error)) {
+    if (state == NULL || !refuse_running(state, error) || !refuse_shutdown(error)) {
         return false;
     }
     for (guint i = 0; i < json_array_get_length(plan); i++) {
@@ -284,5 +316,6 @@ update_resume(Ops *ops, const UpdateResume *options, GError **error)
 {
     CfsClient *cfs = ops_cfs(ops, error);
 
-    return cfs != NULL && update_state_change(cfs, resume, options, error);
+    return cfs != NULL && refuse_shutdown(error)
+           && update_state_change(cfs, resume, options, error);
 }

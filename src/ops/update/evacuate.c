@@ -3,6 +3,7 @@
 #include "ha/core/env.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
+#include "ops/shutdown/local.h"
 #include "ops/update/plan.h"
 #include "ops/update/request.h"
 #include "ops/update/vms.h"
@@ -250,6 +251,9 @@ await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
 
         if ((is_taken && progress.last == NULL) || (leaving && is_cancelled(evacuation))) {
             return true;
+        }
+        if (!shutdown_check_not_requested(error)) {
+            return false;
         }
         if (progress.is_moving) {
             active_ms = q_clock_mono_ms();

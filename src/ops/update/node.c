@@ -1,6 +1,7 @@
 #include "ops/update/node.h"
 #include <inttypes.h>
 #include <string.h>
+#include "ops/shutdown/local.h"
 #include "ops/update/baseline.h"
 #include "ops/update/command.h"
 #include "ops/update/evacuate.h"
@@ -32,6 +33,7 @@ enum {
  *   baseline     of update_baseline_record(), until the node is done
  *   checked      its health has been compared with that; accepted: the result does not count
  *   restarted    IDs of the VMs that were shut down
+ *   awaited      those of a failed update, which must be up before this turn begins
  *   updated      the command has succeeded
  *   reboot-from  the boot that has to end before the update goes on */
 typedef struct {
@@ -48,15 +50,21 @@ typedef struct {
     JsonObject *remember; /* members for this node's entry */
     const char *end;      /* a final state */
     const char *why;
+    bool is_result; /* @remember is stored even if the update has been stopped meanwhile */
     Turn *turn;
 } Change;
 
 static bool
+is_at_node(JsonObject *state, const Turn *turn)
+{
+    return strcmp(q_json_string(state, "id", ""), q_json_string(turn->state, "id", "")) == 0
+           && strcmp(update_state_node(state), turn->ops->node) == 0;
+}
+
+static bool
 is_turn_of(JsonObject *state, const Turn *turn)
 {
-    return update_state_is(state, "running")
-           && strcmp(q_json_string(state, "id", ""), q_json_string(turn->state, "id", "")) == 0
-           && strcmp(update_state_node(state), turn->ops->node) == 0;
+    return update_state_is(state, "running") && is_at_node(state, turn);
 }
 
 static void
@@ -71,13 +79,13 @@ apply(JsonObject *state, gconstpointer data, GError **error)
     const Change *change = data;
     Turn *turn = change->turn;
 
-    if (!is_turn_of(state, turn)) {
+    if (!(change->is_result ? is_at_node : is_turn_of)(state, turn)) {
         return q_set_error(error, Q_ERROR_INVALID, "the rolling update was stopped");
     }
     if (change->line != NULL) {
         update_state_log(state, "%s", change->line);
     }
-    if (change->step != NULL) {
+    if (change->step != NULL && update_state_is(state, "running")) {
         json_object_set_string_member(state, "step", change->step);
         json_object_set_string_member(state, "boot", turn->boot);
     }
@@ -118,7 +126,8 @@ commit(Turn *turn, Change change, GError **error)
         if (cfs != NULL && update_state_change(cfs, apply, &change, &cause)) {
             return true;
         }
-        if (g_error_matches(cause, Q_ERROR, Q_ERROR_INVALID) || q_clock_mono_ms() > deadline_ms) {
+        if (g_error_matches(cause, Q_ERROR, Q_ERROR_INVALID) || q_clock_mono_ms() > deadline_ms
+            || shutdown_is_requested()) {
             return q_propagate_error(error, &cause);
         }
     }
@@ -192,6 +201,9 @@ await(Turn *turn, Check check, int64_t extra_s, bool (*ends)(gpointer turn), GEr
         if (g_error_matches(why, Q_ERROR, Q_ERROR_BUSY)) {
             deadline_ms = MAX(deadline_ms, now_ms + UPDATE_SETTLE_MS);
         }
+        if (!shutdown_check_not_requested(error)) {
+            return false;
+        }
         if (ends(turn)) {
             return q_set_error(error, Q_ERROR_BUSY, "cancelled while waiting: %s", why->message);
         }
@@ -218,6 +230,20 @@ is_accepted(const Turn *turn)
     return q_json_bool(own_entry(turn), "accepted", false);
 }
 
+/* @list: a member of this node's entry */
+static bool
+check_vms_up(Turn *turn, const char *list, GError **error)
+{
+    JsonArray *vms = q_json_array(own_entry(turn), list);
+
+    for (guint i = 0; vms != NULL && i < json_array_get_length(vms); i++) {
+        if (!update_vm_check_up(turn->ops, (uint32_t)json_array_get_int_element(vms, i), error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Before the node is touched. A baseline that a failed update has left is kept, and the command may
  * then be the repair. */
 static bool
@@ -225,6 +251,9 @@ try_to_begin(Turn *turn, GError **error)
 {
     g_autoptr(JsonObject) remember = json_object_new();
 
+    if (!check_vms_up(turn, "awaited", error)) {
+        return false;
+    }
     if (!json_object_has_member(own_entry(turn), "baseline")) {
         JsonObject *baseline =
             update_check_sync(turn->ops, error) ? update_baseline_record(turn->ops, error) : NULL;
@@ -254,18 +283,9 @@ check_node(Turn *turn, GError **error)
 static bool
 check_cluster(Turn *turn, GError **error)
 {
-    JsonArray *vms = q_json_array(own_entry(turn), "restarted");
-
-    if (is_accepted(turn)) {
-        return true;
-    }
-    for (guint i = 0; vms != NULL && i < json_array_get_length(vms); i++) {
-        if (!update_vm_check_up(turn->ops, (uint32_t)json_array_get_int_element(vms, i), error)) {
-            return false;
-        }
-    }
-    return update_check_sync(turn->ops, error)
-           && update_baseline_check(turn->ops, own_entry(turn), false, error);
+    return is_accepted(turn)
+           || (check_vms_up(turn, "restarted", error) && update_check_sync(turn->ops, error)
+               && update_baseline_check(turn->ops, own_entry(turn), false, error));
 }
 
 /* ------------------------------------------------------------------ the steps */
@@ -313,14 +333,15 @@ run_command(Turn *turn, GError **error)
     if (q_json_bool(turn->state, "reboot", update_needs_reboot())) {
         json_object_set_string_member(remember, "reboot-from", turn->boot);
     }
-    return commit(turn, (Change){ .step = UPDATE_STEP_WAIT, .remember = remember }, error);
+    return commit(
+        turn, (Change){ .step = UPDATE_STEP_WAIT, .remember = remember, .is_result = true }, error);
 }
 
 static bool
 reboot(Turn *turn, GError **error)
 {
     return commit(turn, (Change){ .step = UPDATE_STEP_REBOOT, .line = "rebooting" }, error)
-           && q_machine_end(true, error);
+           && shutdown_check_not_requested(error) && q_machine_end(true, error);
 }
 
 /* VMs do not return to a damaged node, so only a forced cancellation ends this wait. */

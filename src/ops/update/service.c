@@ -1,6 +1,7 @@
 #include "ops/update/service.h"
 #include <string.h>
 #include "cfs/queries.h"
+#include "ops/shutdown/local.h"
 #include "ops/update/node.h"
 #include "ops/update/state.h"
 #include "sys/clock.h"
@@ -34,7 +35,7 @@ update_is_due(JsonObject *state, const char *node, const char *boot)
                          && strcmp(q_json_string(state, "boot", ""), boot) == 0;
 
     return update_state_is(state, "running") && strcmp(update_state_node(state), node) == 0
-           && !is_going_down;
+           && !is_going_down && !shutdown_is_requested();
 }
 
 QFileLock *
