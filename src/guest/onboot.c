@@ -288,6 +288,20 @@ read_mark_since_import(CfsClient *cfs)
     return mark(lines, state) ? g_steal_pointer(&lines) : NULL;
 }
 
+GArray *
+guest_onboot_vmids(CfsClient *cfs)
+{
+    g_autoptr(GString) lines = read_mark_since_import(cfs);
+    g_autoptr(GString) none = g_string_new(NULL);
+    g_autoptr(GArray) entries = lines != NULL ? entries_to_start(cfs, none) : NULL;
+    GArray *vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+
+    for (guint i = 0; entries != NULL && i < entries->len; i++) {
+        g_array_append_val(vmids, g_array_index(entries, Entry, i).vmid);
+    }
+    return vmids;
+}
+
 void
 guest_onboot_skip(CfsClient *cfs, uint32_t vmid)
 {

@@ -31,6 +31,10 @@ void guest_start_by_task(CfsClient *cfs, uint32_t vmid);
 bool guest_end_with_host(void);
 void guest_end_one(uint32_t vmid, int timeout_s); /* the same for one VM */
 
+/** guest_onboot_vmids: (transfer full) (element-type uint32_t): the stopped VMs with `onboot`;
+ *  none once guest_onboot() has finished in this boot. */
+GArray *guest_onboot_vmids(CfsClient *cfs);
+
 /** guest_onboot_skip: guest_onboot() leaves this VM alone in this boot. Call it before that runs.
  */
 void guest_onboot_skip(CfsClient *cfs, uint32_t vmid);

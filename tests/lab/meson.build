@@ -40,7 +40,7 @@ more_lab_tests = [
   'replication-resync-faults', 'storage-writeback',
   'replication-discards', 'replication-durability',
   'rolling-update-guards', 'migrate-firmware',
-  'cluster-shutdown', 'cluster-shutdown-faults', 'cluster-shutdown-small',
+  'cluster-shutdown', 'cluster-shutdown-faults', 'cluster-shutdown-small', 'cluster-shutdown-update',
   'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',

@@ -1,6 +1,7 @@
 #include "ops/shutdown/plan.h"
 #include <string.h>
 #include "guest/hold.h"
+#include "guest/onboot.h"
 #include "guest/operation/operation.h"
 #include "ha/core/shutdown_mode.h"
 #include "ops/ha/files.h"
@@ -101,6 +102,23 @@ shutdown_plan_vms(const ShutdownCluster *cluster)
     shutdown_order_rank(vms);
     g_ptr_array_sort(vms, compare_stop_order);
     return vms;
+}
+
+void
+shutdown_plan_add_onboot(const ShutdownCluster *cluster, GPtrArray *vms)
+{
+    g_autoptr(GArray) vmids = guest_onboot_vmids(cluster->cfs);
+    GPtrArray *added = shutdown_vms_new();
+
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+
+        if (shutdown_vm_find(vms, vmid) == NULL) {
+            add_vm(added, cluster->cfs, NULL, cluster->node, vmid);
+        }
+    }
+    shutdown_order_rank(added);
+    g_ptr_array_extend_and_steal(vms, added);
 }
 
 /* The power fails again before the last shutdown's nodes and VMs are back. */

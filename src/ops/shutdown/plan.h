@@ -5,6 +5,9 @@
  *  in which they stop. Needs quorate-cfsd, but no quorum. */
 GPtrArray *shutdown_plan_vms(const ShutdownCluster *cluster);
 
+/** shutdown_plan_add_onboot: adds this node's other VMs with `onboot` to @vms. */
+void shutdown_plan_add_onboot(const ShutdownCluster *cluster, GPtrArray *vms);
+
 /** shutdown_plan_commit: commits the record of @request and disarms HA, unless a node has done so.
  */
 bool shutdown_plan_commit(const ShutdownCluster *cluster, JsonObject *request, GError **error);

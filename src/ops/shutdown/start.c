@@ -5,6 +5,7 @@
 #include "guest/onboot.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/local.h"
+#include "ops/shutdown/plan.h"
 #include "ops/shutdown/tasks.h"
 #include "ops/vm/config.h"
 #include "sys/clock.h"
@@ -22,7 +23,8 @@ enum {
 typedef struct {
     Ops *ops;
     ShutdownReport report;
-    char *missing; /* the nodes that were last logged as awaited */
+    char *missing;           /* the nodes that were last logged as awaited */
+    int64_t recovery_end_ms; /* until then, VMs wait for the HA VMs of missing nodes */
     /* Of one tick: */
     const ShutdownCluster *cluster;
     const HaStatus *ha;
@@ -44,9 +46,10 @@ shutdown_start_vm_run(Ops *ops, uint32_t vmid, GError **error)
     return backup_cancel(guest.cfs, vmid, error) && guest_start(&guest, error);
 }
 
-/* Returns: (nullable): why this task does not start the VM */
+/* Returns: (nullable): why this task does not start the VM
+ * @is_awaited: set if HA is about to start it here */
 static const char *
-reason_to_skip(const Start *start, uint32_t vmid)
+reason_to_skip(const Start *start, uint32_t vmid, bool *is_awaited)
 {
     g_autoptr(GError) error = NULL;
     g_autoptr(GuestFile) file = guest_file_read(start->cluster->cfs, NULL, vmid, &error);
@@ -68,6 +71,7 @@ reason_to_skip(const Start *start, uint32_t vmid)
     bool is_recovered =
         service != NULL
         && (service->state == HA_STATE_FENCE || service->state == HA_STATE_RECOVERY);
+    *is_awaited = is_armed && !is_recovered && service != NULL && service->state != HA_STATE_ERROR;
     return is_armed || is_recovered ? "HA starts it" : NULL;
 }
 
@@ -109,10 +113,14 @@ static void
 begin_start(Start *start, JsonObject *vm)
 {
     uint32_t vmid = shutdown_vm_id(vm);
-    const char *reason = reason_to_skip(start, vmid);
+    bool is_awaited = false;
+    const char *reason = reason_to_skip(start, vmid, &is_awaited);
     int64_t turn_ms = q_json_int(vm, "turn-ms", q_clock_boot_ms());
 
     json_object_set_int_member(vm, "turn-ms", turn_ms);
+    if (is_awaited && !q_json_bool(vm, "late", false)) {
+        return;
+    }
     if (reason != NULL) {
         g_print("VM %u: skipped, because %s\n", vmid, reason);
         shutdown_vm_set(vm, "skipped");
@@ -158,7 +166,7 @@ watch_start(Start *start, JsonObject *vm)
         json_object_set_int_member(vm, "up-ms", q_clock_boot_ms() + q_json_int(vm, "up", 0) * 1000);
     }
     if (q_clock_boot_ms() >= q_json_int(vm, "up-ms", G_MAXINT64)) {
-        g_print("VM %u: is up\n", vmid);
+        g_print("VM %u: %s\n", vmid, is_late ? "was started" : "is up");
         shutdown_vm_set(vm, "up");
     }
 }
@@ -169,7 +177,8 @@ watch_vm(Start *start, JsonObject *vm)
     if (shutdown_vm_is(vm, "starting")) {
         watch_start(start, vm);
     } else if (shutdown_vm_is(vm, "waiting") && guest_running(shutdown_vm_id(vm))) {
-        shutdown_vm_set(vm, "up"); /* started by a user or by HA */
+        shutdown_vm_set(vm, "starting"); /* by a user or by HA */
+        json_object_set_int_member(vm, "turn-ms", q_clock_boot_ms());
     }
     if (shutdown_vm_is_pending(vm) && !json_object_has_member(vm, "up-ms")
         && !q_json_bool(vm, "late", false)
@@ -237,6 +246,40 @@ find_missing(const Start *start, GPtrArray *vms)
         }
     }
     return g_string_free(missing, FALSE);
+}
+
+/* Adds the VMs of missing nodes that HA has yet to start elsewhere to @vms. */
+static void
+add_recoveries(const Start *start, GPtrArray *vms)
+{
+    g_autoptr(GPtrArray) recorded = shutdown_vms_new();
+
+    shutdown_vms_add(recorded, start->cluster->record);
+    for (guint i = 0; i < recorded->len; i++) {
+        JsonObject *vm = recorded->pdata[i];
+        g_autofree char *sid = g_strdup_printf("vm:%u", shutdown_vm_id(vm));
+        const HaService *service = ha_status_service(start->ha, sid);
+
+        if (service != NULL && !is_back(start->cluster, q_json_string(vm, "node", ""))
+            && !(service->running && shutdown_is_online(start->cluster, service->node))) {
+            g_ptr_array_add(vms, json_object_ref(vm));
+        }
+    }
+}
+
+/* Probes and `up` delays hold back later VMs, but not HA. */
+static bool
+all_are_started(const GPtrArray *vms)
+{
+    for (guint i = 0; i < vms->len; i++) {
+        JsonObject *vm = vms->pdata[i];
+
+        if ((shutdown_vm_is(vm, "waiting") || json_object_has_member(vm, "task"))
+            && !q_json_bool(vm, "late", false)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static void
@@ -311,7 +354,7 @@ was_armed_by_hand(const Start *start)
 }
 
 static void
-advance_record(Start *start, const char *missing, bool all_are_up)
+advance_record(Start *start, const char *missing, const GPtrArray *vms)
 {
     JsonObject *record = start->cluster->record;
     int64_t left_s = q_json_int(q_json_object(record, "request"), "wait", 0) - start->waited_s;
@@ -319,7 +362,7 @@ advance_record(Start *start, const char *missing, bool all_are_up)
     if (shutdown_record_is(start->cluster, "stopping")) {
         json_object_set_string_member(record, "state", "starting");
         shutdown_record_commit(start->cluster, record, NULL, NULL); /* the next tick retries */
-    } else if (*missing == '\0' ? all_are_up : left_s <= 0 || was_armed_by_hand(start)) {
+    } else if (*missing == '\0' ? all_are_started(vms) : left_s <= 0 || was_armed_by_hand(start)) {
         close_record(start, missing);
     } else if (*missing != '\0' && g_strcmp0(missing, start->missing) != 0) {
         g_print("waiting up to %d s for %s\n", (int)left_s, missing);
@@ -341,6 +384,9 @@ begin_report(Start *start)
         && shutdown_has_rebooted(cluster, cluster->node)) {
         g_ptr_array_extend_and_steal(start->report.vms,
                                      shutdown_record_vms(cluster, cluster->node));
+    }
+    if (stored != NULL) { /* otherwise guest_onboot() has not waited */
+        shutdown_plan_add_onboot(cluster, start->report.vms);
     }
     for (guint i = 0; i < start->report.vms->len; i++) {
         guest_onboot_skip(cluster->cfs, shutdown_vm_id(start->report.vms->pdata[i]));
@@ -402,11 +448,13 @@ tick(Start *start)
         return false; /* @all lacks this node's VMs until its report is published */
     }
     g_autofree char *missing = find_missing(start, all);
-    int64_t turn = shutdown_order_starting_rank(all);
     if (is_open) {
-        advance_record(start, missing, turn == G_MAXINT64);
+        advance_record(start, missing, all);
+        start->recovery_end_ms = *missing != '\0' ? q_clock_boot_ms() + START_LATE_MS : 0;
+    } else if (q_clock_boot_ms() < start->recovery_end_ms) {
+        add_recoveries(start, all);
     }
-    return !start_due_vms(start, turn) && !is_open;
+    return !start_due_vms(start, shutdown_order_starting_rank(all)) && !is_open;
 }
 
 bool
