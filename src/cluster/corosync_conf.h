@@ -153,14 +153,13 @@ void corosync_conf_set(CorosyncConf *conf, const char *block, const char *key, c
 /**
  * corosync_conf_add_node:
  * @node: its id 0: the lowest free one
- * @force: an entry of that name is replaced if its id and votes fit
  * @fallback_addr: (nullable): address for link 0 if @node has none and the cluster has one link
  *
  * Errors (Q_ERROR_EXISTS, Q_ERROR_INVALID): name, id or address taken; other links than the
  * others'.
  */
-bool corosync_conf_add_node(CorosyncConf *conf, const CorosyncNode *node, bool force,
-                            const char *fallback_addr, GError **error);
+bool corosync_conf_add_node(CorosyncConf *conf, const CorosyncNode *node, const char *fallback_addr,
+                            GError **error);
 /** corosync_conf_fit_token: after a change of the number of nodes: a token that has our own value
  * for
  *  @nodes_before (1000 to 8 nodes, 62.5 more for each beyond, coefficient 0) gets that for the

@@ -121,8 +121,6 @@ addresses_free(const GArray *nodes, const CorosyncNode *node, GError **error)
 {
     for (guint i = 0; i < nodes->len; i++) {
         const CorosyncNode *other = &g_array_index(nodes, CorosyncNode, i);
-        if (strcmp(other->name, node->name) == 0)
-            continue; /* its own old entry */
         for (int a = 0; a < COROSYNC_LINKS; a++)
             for (int b = 0; b < COROSYNC_LINKS; b++)
                 if (node->addr[a] != NULL && g_strcmp0(node->addr[a], other->addr[b]) == 0)
@@ -153,23 +151,10 @@ links_match(const CorosyncNode *present, const CorosyncNode *node, GError **erro
 }
 
 static bool
-identity_free(const GArray *nodes, CorosyncNode *node, bool force, GError **error)
+identity_free(const GArray *nodes, CorosyncNode *node, GError **error)
 {
     uint32_t lowest = 1;
 
-    for (guint i = 0; i < nodes->len; i++) {
-        const CorosyncNode *other = &g_array_index(nodes, CorosyncNode, i);
-        if (strcmp(other->name, node->name) != 0)
-            continue;
-        if (!force)
-            return q_set_error(error, Q_ERROR_EXISTS, "can't add existing node '%s'", node->name);
-        if ((node->id != 0 && node->id != other->id) || node->votes != other->votes)
-            return q_set_error(error, Q_ERROR_EXISTS,
-                               "can't add existing node '%s': its entry has nodeid %u and %u votes",
-                               node->name, other->id, other->votes);
-        node->id = other->id;
-        return true;
-    }
     for (guint i = 0; i < nodes->len; i++) {
         const CorosyncNode *other = &g_array_index(nodes, CorosyncNode, i);
         if (node->id != 0 && node->id == other->id)
@@ -185,8 +170,8 @@ identity_free(const GArray *nodes, CorosyncNode *node, bool force, GError **erro
 }
 
 bool
-corosync_conf_add_node(CorosyncConf *conf, const CorosyncNode *asked, bool force,
-                       const char *fallback_addr, GError **error)
+corosync_conf_add_node(CorosyncConf *conf, const CorosyncNode *asked, const char *fallback_addr,
+                       GError **error)
 {
     g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
     CorosyncNode node = *asked;
@@ -206,10 +191,11 @@ corosync_conf_add_node(CorosyncConf *conf, const CorosyncNode *asked, bool force
                                "no links given: one of 'link0' and 'new_node_ip' is needed");
         node.addr[0] = fallback_addr;
     }
+    if (find_node(conf, node.name, NULL) != NULL)
+        return q_set_error(error, Q_ERROR_EXISTS, "can't add existing node '%s'", node.name);
     if (!addresses_free(nodes, &node, error) || !links_match(present, &node, error)
-        || !identity_free(nodes, &node, force, error))
+        || !identity_free(nodes, &node, error))
         return false;
-    corosync_conf_remove_node(conf, node.name);
     append_node(conf, &node);
     return true;
 }

@@ -142,7 +142,7 @@ add_entry(CfsClient *cfs, CorosyncConf *conf, Adding *adding, const char *pendin
     for (int i = 0; i < COROSYNC_LINKS; i++)
         node.addr[i] = adding->links[i].addr;
     if (replaces ? !cluster_replace_entry(cfs, conf, previous, args, &node, &adding->again, error)
-                 : !corosync_conf_add_node(conf, &node, false, args->new_node_ip, error))
+                 : !corosync_conf_add_node(conf, &node, args->new_node_ip, error))
         return NULL;
     g_autofree char *secret =
         args->join_secret != NULL ? g_strdup(args->join_secret) : join_secret_new();

@@ -84,14 +84,14 @@ cluster_replace_entry(CfsClient *cfs, CorosyncConf *conf, const char *previous,
     /* The new host's boot will count as proof that all VMs of that name are dead (S34). */
     if (before == NULL || !cluster_check_offline(&old, error)
         || !cluster_check_idle(cfs, &old, error) || !inherit(&old, args, node, error)
-        || !corosync_conf_add_node(trial, node, false, args->new_node_ip, error)) {
+        || !corosync_conf_add_node(trial, node, args->new_node_ip, error)) {
         return false;
     }
     corosync_conf_node(trial, node->name, &joiner);
     if (!corosync_conf_node(conf, node->name, &listed)) {
         joiner.votes = 0;
         return cluster_wait_reload(conf, error)
-               && corosync_conf_add_node(conf, &joiner, false, NULL, error);
+               && corosync_conf_add_node(conf, &joiner, NULL, error);
     }
     if (has_same_addresses(&listed, &joiner)) {
         return true;
@@ -119,7 +119,7 @@ cluster_restore_entry(CfsClient *cfs, CorosyncConf *conf, const char *previous, 
     if (!corosync_conf_node(conf, name, &listed)) {
         /* Without the reload the entry is restored all the same: it may be the one in use. */
         cluster_wait_reload(conf, NULL);
-        if (!corosync_conf_add_node(conf, &old, false, NULL, &why)) {
+        if (!corosync_conf_add_node(conf, &old, NULL, &why)) {
             q_warn("node '%s' stays removed: %s", name, why->message);
             return true;
         }

@@ -37,7 +37,7 @@ add(CorosyncConf *conf, const CorosyncNode *node)
 {
     g_autoptr(GError) error = NULL;
 
-    corosync_conf_add_node(conf, node, false, NULL, &error);
+    corosync_conf_add_node(conf, node, NULL, &error);
     g_assert_no_error(error);
     corosync_conf_bump(conf);
     corosync_conf_check(conf, NULL, &error);
@@ -276,8 +276,7 @@ test_change(void)
     corosync_conf_remove_node(conf, "n3");
     corosync_conf_bump(conf);
     g_assert_true(corosync_conf_add_node(
-        conf, &(CorosyncNode){ .name = "n4", .id = 2, .addr = { "10.0.0.4" } }, false, NULL,
-        &error));
+        conf, &(CorosyncNode){ .name = "n4", .id = 2, .addr = { "10.0.0.4" } }, NULL, &error));
     g_autofree char *swapped = corosync_conf_text(conf);
     g_assert_false(corosync_conf_check_change(next, swapped, "n1", NULL, &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
@@ -296,41 +295,28 @@ test_add(void)
     static const struct {
         CorosyncNode node;
         const char *fallback;
-        bool force;
         const char *why; /* NULL: taken */
     } cases[] = {
         { { .name = "n4", .addr = { "10.0.0.2" } },
           NULL,
-          false,
           "corosync: address '10.0.0.2' already used on link ring0_addr by node 'n2'" },
         { { .name = "n4", .addr = { "10.0.0.4", "10.1.0.4" } },
           NULL,
-          false,
           "corosync: link 1 specified for new node doesn't exist in cluster config" },
         { { .name = "n4", .addr = { [1] = "10.1.0.4" } },
           NULL,
-          false,
           "corosync: link 0 exists in cluster config but wasn't specified for new node" },
-        { { .name = "n2", .addr = { "10.0.0.2" } }, NULL, false, "can't add existing node 'n2'" },
-        { { .name = "n2", .votes = 0, .addr = { "10.0.0.2" } },
-          NULL,
-          true,
-          "can't add existing node 'n2': its entry has nodeid 3 and 1 votes" },
-        { { .name = "n2", .votes = 1, .addr = { "10.0.0.9" } }, NULL, true, NULL },
-        { { .name = "n4", .id = 3 }, "10.0.0.4", false, "nodeid 3 is already used by node 'n2'" },
-        { { .name = "n4" }, "10.0.0.4", false, NULL },
-        { { .name = "n4" },
-          NULL,
-          false,
-          "no links given: one of 'link0' and 'new_node_ip' is needed" },
+        { { .name = "n2", .addr = { "10.0.0.2" } }, NULL, "can't add existing node 'n2'" },
+        { { .name = "n4", .id = 3 }, "10.0.0.4", "nodeid 3 is already used by node 'n2'" },
+        { { .name = "n4" }, "10.0.0.4", NULL },
+        { { .name = "n4" }, NULL, "no links given: one of 'link0' and 'new_node_ip' is needed" },
     };
     g_autofree char *three = golden("three.conf"), *links = golden("links.conf");
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_autoptr(CorosyncConf) conf = parse(three);
         g_autoptr(GError) error = NULL;
-        bool taken =
-            corosync_conf_add_node(conf, &cases[i].node, cases[i].force, cases[i].fallback, &error);
+        bool taken = corosync_conf_add_node(conf, &cases[i].node, cases[i].fallback, &error);
         g_assert_cmpstr(error != NULL ? error->message : NULL, ==, cases[i].why);
         g_assert_cmpint(taken, ==, cases[i].why == NULL);
     }
@@ -338,7 +324,7 @@ test_add(void)
     g_autoptr(CorosyncConf) conf = parse(links);
     g_autoptr(GError) error = NULL;
     g_assert_false(
-        corosync_conf_add_node(conf, &(CorosyncNode){ .name = "n3" }, false, "10.0.0.3", &error));
+        corosync_conf_add_node(conf, &(CorosyncNode){ .name = "n3" }, "10.0.0.3", &error));
     g_assert_true(
         g_str_has_prefix(error->message, "no links given but multiple links found on other nodes"));
 }
