@@ -43,6 +43,7 @@ typedef struct {
     int64_t total_bytes, used_bytes, avail_bytes;
     char *why;
     bool is_full;
+    bool rejects_writes; /* with an error, since the last good probe; a slow write does not count */
 } Watched;
 
 struct StorageMonitor {
@@ -254,6 +255,8 @@ on_helper_exit(GPid pid, gint status, gpointer data)
     } else if (!q_json_bool(answer, "active", false)) {
         const char *why = q_json_string(answer, "error", "is not active");
 
+        watched->rejects_writes |=
+            q_json_bool(answer, "unwritable", false) && q_json_bool(answer, "broken", false);
         /* A late error may be a command's timeout, which plugins do not tell from others. */
         if (watched->missed == 0 && q_json_bool(answer, "broken", false)) {
             note(watched, STORAGE_PROBE_BROKEN, why);
@@ -265,6 +268,7 @@ on_helper_exit(GPid pid, gint status, gpointer data)
     } else if (watched->missed > 0 && !is_on_local_disk(watched)) {
         watched->delayed_since_ms = 0; /* good news of a server is too old by now */
     } else {
+        watched->rejects_writes = false;
         watched->total_bytes = q_json_int(answer, "total", 0);
         watched->used_bytes = q_json_int(answer, "used", 0);
         watched->avail_bytes = q_json_int(answer, "avail", 0);
@@ -284,8 +288,9 @@ start(Watched *watched, int64_t now_ms)
     for (; watched->monitor->helper[count] != NULL && count < 6; count++) {
         argv[count] = watched->monitor->helper[count];
     }
-    if (now_ms >= watched->next_write_ms) {
-        bool writes = now_ms >= watched->next_disk_write_ms;
+    /* A failed file system still reports its size, so only a write shows that it works again. */
+    if (watched->rejects_writes || now_ms >= watched->next_write_ms) {
+        bool writes = watched->rejects_writes || now_ms >= watched->next_disk_write_ms;
 
         argv[count] = writes ? STORAGE_PROBE_WRITE : STORAGE_PROBE_CHECK;
         if (writes) {

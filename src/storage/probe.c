@@ -1,5 +1,6 @@
 #include "storage/probe.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
@@ -39,6 +40,20 @@ read_input(void)
     return text;
 }
 
+/* Fails after a shutdown of the file system, while the kernel still serves lookups from its cache.
+ */
+static bool
+can_sync(const char *folder)
+{
+    int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool synced = fd >= 0 && fsync(fd) == 0;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return synced;
+}
+
 /* Without a write, so that an idle node does not wear its disks. Removing a file that does not
  * exist fails on a read-only file system, and blocks on a frozen one. */
 static bool
@@ -49,7 +64,8 @@ is_writable_local_disk(const char *folder, const char *absent_file)
     return statfs(folder, &fs) == 0
            && (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC
                || fs.f_type == BTRFS_SUPER_MAGIC || fs.f_type == ZFS_MAGIC)
-           && access(folder, W_OK) == 0 && unlink(absent_file) != 0 && errno == ENOENT;
+           && access(folder, W_OK) == 0 && unlink(absent_file) != 0 && errno == ENOENT
+           && can_sync(folder);
 }
 
 /* A file system may still be read when it takes no more writes: images would notice, nobody else.
@@ -75,8 +91,9 @@ try_writing(const QSection *section, bool spares_disk, GError **error)
         failed = files_set_size(files, path, PROBE_FILE_BYTES, true);
         files_remove(files, path);
     }
-    /* One that is full is not lost: nobody could list or free anything there. */
-    return failed == 0 || failed == ENOSPC || failed == EDQUOT
+    /* One that is full is not lost: nobody could list or free anything there. With
+     * `create-subdirs 0`, the directory is missing until the first image is created. */
+    return failed == 0 || failed == ENOENT || failed == ENOSPC || failed == EDQUOT
            || q_set_error_errno(error, failed, "cannot write to '%s'", folder);
 }
 
@@ -124,6 +141,7 @@ storage_probe_main(const char *mode)
         if (status.active && mode != NULL && storage_has_content(storage, "images")) {
             status.active = try_writing(storage_section(storage),
                                         strcmp(mode, STORAGE_PROBE_CHECK) == 0, &error);
+            json_object_set_boolean_member(answer, "unwritable", !status.active);
         }
     }
     json_object_set_boolean_member(answer, "active", status.active);

@@ -5,7 +5,7 @@
  * One look at a storage, in a process of its own, so that a server that hangs holds nobody else.
  * The helper reads the storage's section, and its base's, from standard input and prints one line
  * of JSON:
- * {"active","total","used","avail","error","broken"}.
+ * {"active","total","used","avail","error","broken","unwritable"}.
  */
 
 #define STORAGE_PROBE_WRITE                                                                        \
