@@ -329,6 +329,19 @@ hardware_id(const char *sysfs)
     return g_str_has_prefix(strrchr(sysfs, '/'), "/loop") ? loop_id(sysfs) : NULL;
 }
 
+char *
+disk_wwid(const Disk *disk)
+{
+    g_autofree char *sysfs = sysfs_of(disk->path);
+    g_autofree char *whole = sysfs != NULL ? whole_disk_of(sysfs) : NULL;
+    g_autofree char *id = whole != NULL ? hardware_id(whole) : NULL;
+
+    if (id == NULL || !q_matches("wwid:(naa|eui)\\..*", id)) {
+        return NULL;
+    }
+    return g_strconcat(g_str_has_prefix(id, "wwid:naa") ? "3" : "2", strchr(id, '.') + 1, NULL);
+}
+
 static char *
 content_id(const char *sysfs)
 {

@@ -34,6 +34,7 @@ char *disk_stable_path(const char *path); /* (transfer full) (nullable): in /dev
 char *disk_identity(const Disk *disk);
 /** disk_find_identical: (transfer full) (element-type Disk): this node's devices for @identity. */
 GPtrArray *disk_find_identical(const char *identity);
+char *disk_wwid(const Disk *disk); /* (transfer full) (nullable): as udev writes that of a LUN */
 bool disk_is_on_san(const Disk *disk); /* iSCSI, Fibre Channel or multipath */
 
 /* These check nothing. */

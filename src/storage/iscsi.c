@@ -1,3 +1,4 @@
+#include "storage/iscsi.h"
 #include <stdio.h>
 #include <string.h>
 #include "base/image_address.h"
@@ -205,6 +206,27 @@ read_wwids(const QSection *section, int lun, GError **error)
                ? iscsi_read_wwids(&login, q_section_get(section, "portal", ""),
                                   q_section_get(section, "target", ""), lun, error)
                : NULL;
+}
+
+GPtrArray *
+iscsi_volume_wwids(StorageSet *set, const char *volid, GError **error)
+{
+    g_auto(GStrv) parts = g_strsplit(volid, ":", 2);
+    const QSection *section =
+        g_strv_length(parts) == 2 ? storage_set_section(set, parts[0], NULL) : NULL;
+    guint64 lun = 0;
+    bool is_lun = section != NULL && g_str_has_prefix(q_section_type(section), "iscsi")
+                  && parse_lun(section, parts[1], &lun, NULL);
+    char *named = is_lun ? iscsi_text_volume_wwid(parts[1]) : NULL;
+
+    if (is_lun && named == NULL) {
+        return read_wwids(section, (int)lun, error);
+    }
+    GPtrArray *wwids = g_ptr_array_new_with_free_func(g_free);
+    if (named != NULL) {
+        g_ptr_array_add(wwids, named);
+    }
+    return wwids;
 }
 
 /* The number of a LUN can be given to another disk. */

@@ -44,7 +44,7 @@ disk_sharing_check(ApiCall *call, const Disk *disk, bool force, GError **error)
                                disk->path, node, cause != NULL ? cause->message : "it is offline");
         }
     }
-    return members != NULL;
+    return members != NULL && disk_users_check_lun(call, disk, force, error);
 }
 
 bool

@@ -4,7 +4,7 @@
 #include "cfs/queries.h"
 #include "guest/core/references.h"
 #include "guest/lifecycle.h"
-#include "storage/storage.h"
+#include "storage/iscsi.h"
 
 static StorageSet *
 read_storages(ApiCall *call, GError **error)
@@ -41,6 +41,8 @@ struct Search {
     /* @is_here: the VM is on this node */
     bool (*matches)(const Search *search, const char *volume, bool is_here);
     const Disk *disk;
+    const char *wwid; /* of the disk */
+    GError **unknown; /* receives why a LUN could not be identified */
     GPtrArray *storages;
     const DiskPool *pool;
     bool force; /* a stopped VM counts as if it were on another node */
@@ -222,6 +224,39 @@ disk_users_check_pool(ApiCall *call, const DiskPool *pool, bool force, GError **
                       .pool = pool, .force = force };
 
     return set != NULL && check_vms(&search, error) && check_copies(&search, "destroy", error);
+}
+
+/* If QEMU is the initiator, no node's kernel knows that the LUN is in use. */
+static bool
+is_same_lun(const Search *search, const char *volume, bool is_here)
+{
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(GPtrArray) wwids = iscsi_volume_wwids(search->set, volume, &cause);
+
+    if (wwids == NULL && *search->unknown == NULL) {
+        q_set_error(search->unknown, Q_ERROR_BUSY,
+                    "%s may be the VM disk '%s', whose target cannot be asked (%s); if it is not, "
+                    "use --force 1",
+                    search->what, volume, cause->message);
+    }
+    return wwids != NULL
+           && g_ptr_array_find_with_equal_func(wwids, search->wwid, g_str_equal, NULL);
+}
+
+bool
+disk_users_check_lun(ApiCall *call, const Disk *disk, bool force, GError **error)
+{
+    g_autofree char *wwid = disk_wwid(disk);
+    g_autoptr(GError) unknown = NULL;
+
+    if (wwid == NULL) {
+        return true;
+    }
+    g_autoptr(StorageSet) set = read_storages(call, error);
+    Search search = { call, set, disk->path, is_same_lun, .wwid = wwid, .unknown = &unknown };
+    return set != NULL && check_vms(&search, error)
+           && (unknown == NULL || force || !disk_is_on_san(disk)
+               || q_propagate_error(error, &unknown));
 }
 
 bool

@@ -14,6 +14,10 @@ bool disk_users_may_serve(ApiCall *call, const Disk *disk, const char *node);
 /** disk_users_is_shared: whether a shared storage is on @pool. */
 bool disk_users_is_shared(ApiCall *call, const DiskPool *pool);
 
+/** disk_users_check_lun: for VMs of any node that have @disk as a volume of an iSCSI storage.
+ *  @force: ignores targets that cannot be asked */
+bool disk_users_check_lun(ApiCall *call, const Disk *disk, bool force, GError **error);
+
 /** disk_users_check_wipe: for replicas on a storage that this node was taken out of. */
 bool disk_users_check_wipe(ApiCall *call, const Disk *disk, bool force, GError **error);
 
