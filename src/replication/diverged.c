@@ -275,6 +275,16 @@ drop_attempt(StorageSet *set, JsonArray *rows, const char *volid)
     }
 }
 
+static void
+add_row(JsonArray *rows, const char *volid, const char *kept, uint64_t size_bytes)
+{
+    JsonObject *row = q_json_with_string("volid", volid);
+
+    json_object_set_string_member(row, "kept", kept);
+    json_object_set_int_member(row, "size", (int64_t)size_bytes);
+    json_array_add_object_element(rows, row);
+}
+
 /* The record first: after a crash in between, the volume has one of two known names. */
 static bool
 keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, bool is_own,
@@ -295,11 +305,7 @@ keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, bool 
     g_autofree char *aside = name_aside(name, volid, vmid, json_array_get_length(rows));
     g_autofree char *kept =
         g_strdup_printf("%.*s%s", (int)(volume_own_name(volid) - volid), volid, aside);
-    JsonObject *row = json_object_new();
-    json_object_set_string_member(row, "volid", volid);
-    json_object_set_string_member(row, "kept", kept);
-    json_object_set_int_member(row, "size", (int64_t)found->size_bytes);
-    json_array_add_object_element(rows, row);
+    add_row(rows, volid, kept, found->size_bytes);
     if (!write_record(name, record, error)) {
         return false;
     }
@@ -545,6 +551,67 @@ diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **err
     return diverged_forget(name, error);
 }
 
+/* Under the lock, because keep() writes its record before the volume gets its name, and a record is
+ * removed only after its volumes. */
+static bool
+adopt_volume(StorageSet *set, const StorageVolume *volume, GError **error)
+{
+    g_auto(GStrv) words = g_strsplit(volume_own_name(volume->volid), "-", -1);
+    g_autofree char *name = g_strdup_printf("diverged-%s-%s", words[1], words[3]);
+    g_autoptr(QFileLock) lock = lock_records(error);
+    g_autoptr(JsonObject) record = read_record(name);
+    bool exists = false;
+
+    if (lock == NULL
+        || (record != NULL
+            && (!q_json_bool(record, "found", false) || kept_of(record, volume->volid) != NULL))) {
+        return lock != NULL;
+    }
+    if (record == NULL) {
+        record = new_record(name, diverged_vmid(name));
+        json_object_set_int_member(record, "time", g_ascii_strtoll(words[3], NULL, 10));
+        json_object_set_boolean_member(record, "found", true);
+        json_object_set_int_member(record, "notified", 1);
+    }
+    add_row(q_json_array(record, "volumes"), volume->volid, volume->volid, volume->size_bytes);
+    return replica_find(set, volume->volid, &exists, error)
+           && (!exists || write_record(name, record, error));
+}
+
+static bool
+is_set_aside(CfsClient *cfs, const StorageVolume *volume)
+{
+    g_autoptr(GPtrArray) used =
+        q_matches("vm-\\d+-diverged-\\d+-\\d+(\\.\\w+)?", volume_own_name(volume->volid))
+            ? volumes_in_use(cfs, volume->vmid, NULL)
+            : NULL;
+
+    return used != NULL
+           && !g_ptr_array_find_with_equal_func(used, volume->volid, g_str_equal, NULL);
+}
+
+void
+diverged_find(StorageSet *set, CfsClient *cfs)
+{
+    g_autoptr(GPtrArray) ids = storage_set_ids(set);
+
+    for (guint i = 0; i < ids->len; i++) {
+        Storage *storage = storage_get(set, ids->pdata[i], NULL);
+        bool is_local = storage != NULL && !storage_is_shared(storage)
+                        && storage_has_content(storage, "images");
+        g_autoptr(GPtrArray) volumes = is_local ? storage_list(storage, "images", 0, NULL) : NULL;
+
+        for (guint n = 0; volumes != NULL && n < volumes->len; n++) {
+            const StorageVolume *volume = volumes->pdata[n];
+            g_autoptr(GError) error = NULL;
+
+            if (is_set_aside(cfs, volume) && !adopt_volume(set, volume, &error)) {
+                q_warn("'%s' is not listed as diverged data: %s", volume->volid, error->message);
+            }
+        }
+    }
+}
+
 static bool
 is_in_the_way(StorageSet *set, JsonObject *record)
 {
@@ -602,7 +669,8 @@ diverged_look(StorageSet *set, const DivergedExpiry *expiry)
 
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonObject *record = json_array_get_object_element(rows, i);
-        const char *why = count_look(set, record, expiry);
+        const char *why =
+            q_json_bool(record, "found", false) ? NULL : count_look(set, record, expiry);
 
         if (why != NULL) {
             DivergedEnd end = { g_strdup(q_json_string(record, "name", "")), why };

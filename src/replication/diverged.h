@@ -56,6 +56,11 @@ bool diverged_pass_on(StorageSet *set, const char *name, const char *volid, GPtr
  *  kept: the volume that has it now */
 JsonArray *diverged_list(void);
 
+/** diverged_find: lists all local storages, and writes the records that were lost with a system
+ * disk. They have `found`, and neither a position nor the original names. Such a set never expires.
+ */
+void diverged_find(StorageSet *set, CfsClient *cfs);
+
 /** diverged_status_text: (transfer full): DIVERGED_STATUS_KEY for the @records of diverged_list().
  *  If they do not all fit, the oldest are left out. */
 char *diverged_status_text(JsonArray *records);

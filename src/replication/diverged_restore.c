@@ -249,6 +249,12 @@ check_new(const Restore *restore, const DataHistory *history, GError **error)
 {
     bool is_template = guest_get_bool(main_section(restore), "template", false);
 
+    if (q_json_bool(restore->record, "found", false)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "the record of which disks '%s' holds was lost: export it, or attach "
+                           "its volumes with qm set",
+                           restore->options->name);
+    }
     if (is_template || guest_get_bool(main_section(restore), "protection", false)) {
         return q_set_error(error, Q_ERROR_CONFLICT, "cannot replace the disks of VM %u: it is %s",
                            restore->call.vmid, is_template ? "a template" : "protected");

@@ -35,7 +35,7 @@ more_lab_tests = [
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'streams', 'migrate-throttle', 'migrate-catch-up',
-  'pvecm-replace', 'replace-guide', 'ca-renewal',
+  'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
   'replication-resync-faults', 'storage-writeback',
   'replication-discards', 'replication-durability',

@@ -20,6 +20,11 @@ typedef struct {
 static JsonNode *
 list_run(ApiCall *call, const void *data, GError **error)
 {
+    g_autoptr(StorageSet) set = api_read_storages(call, NULL);
+
+    if (set != NULL) {
+        diverged_find(set, api_cfs(call, NULL));
+    }
     return q_json_node_array(diverged_list());
 }
 

@@ -13,6 +13,7 @@
 #include "cluster/pki.h"
 #include "cluster/probe.h"
 #include "cluster/quorum_status.h"
+#include "replication/diverged.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -617,6 +618,17 @@ carry_out(Join *join, GError **error)
            && (join->args->dry_run || (install(join, answer, error) && wait_and_vote(join, error)));
 }
 
+/* The pools may have survived the system disk, which had the list. */
+static void
+find_diverged_data(void)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, NULL) : NULL;
+
+    if (set != NULL)
+        diverged_find(set, cfs);
+}
+
 bool
 cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
 {
@@ -635,6 +647,8 @@ cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
         if (!finish(ops, &join.state, &why)) /* a member for good: apid tries again */
             ops_warn(ops, "%s", why->message);
         wait_counted(&join);
+        if (args->replace || args->force)
+            find_diverged_data();
         cluster_warn_single_link(ops);
         ops_log(ops, "successfully added node '%s' to cluster.", ops->node);
         return true;
