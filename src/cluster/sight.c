@@ -60,7 +60,8 @@ address_on(Reader *reader, uint32_t id, int link)
     return g_inet_address_new_from_string(text);
 }
 
-/* For a node that has not been a member since Corosync started. */
+/* Preferred: Corosync writes runtime.members.ID.ip only when that ID first joins, so it has the old
+ * addresses after another host has taken the ID. */
 static GInetAddress *
 listed_address(Reader *reader, unsigned index, int link)
 {
@@ -121,8 +122,8 @@ see_peer(Sight *sight, Reader *reader, unsigned index, RingPeer seen)
 
     for (int link = 0; link < SIGHT_LINKS; link++) {
         if ((sight->links >> link & 1) != 0) {
-            GInetAddress *address = address_on(reader, seen.id, link);
-            peer.addresses[link] = address != NULL ? address : listed_address(reader, index, link);
+            GInetAddress *address = listed_address(reader, index, link);
+            peer.addresses[link] = address != NULL ? address : address_on(reader, seen.id, link);
             peer.full_bytes[link] = measured_bytes(sight, reader, seen.id, link);
         }
     }
