@@ -18,6 +18,9 @@
 #define BUSY_WAIT_MS 75
 #define ECHOES_MAX 8
 #define ECHO_POLL_MS 100
+/* That of the last link. The firewall does not track Corosync's ports between the addresses of
+ * members, so it would drop a replacement's echo to any other port. */
+#define SOURCE_PORT (PROBE_PORT + 7)
 
 /* A UDP socket of @local (port 0: any), and the address of @remote if that is given; -1: errno. */
 static int
@@ -95,8 +98,10 @@ echoed(int fd, bool large, int tries, int wait_ms)
 bool
 probe_send(const char *from, const char *to, uint16_t port, GError **error)
 {
-    int fd = open_udp(from, 0, to, port);
+    int fd = open_udp(from, SOURCE_PORT, to, port);
 
+    if (fd < 0)
+        fd = open_udp(from, 0, to, port);
     if (fd < 0)
         return q_set_error_errno(error, errno, "no UDP connectivity from %s to %s", from, to);
     bool large = echoed(fd, true, PROBE_TRIES, PROBE_WAIT_MS);
