@@ -1,7 +1,10 @@
 #!/bin/bash
 # Two nodes and a witness on node3: node2 is replaced, at its old address and at a new one, while node1 runs an HA VM.
+# The firewall is on. No network change on node1 meanwhile may cost it the witness or its own address.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/network-lib.sh"
+network_unpack
 lab_up 3 --no-cluster --profile steady
 
 witnessd='quorate-witnessd --state /var/lib/quorate/witness'
@@ -21,6 +24,13 @@ within 30 lab_says '*LISTEN*' on node3 ss -Hltn 'sport = 5407' && on node1 pvecm
 ok "node1 has recovered an HA VM, with quorum from the witness" || exit
 process=$(guest_processes 100)
 
+apply() { run node1 sh -c "sed '$1' /etc/network/interfaces > /etc/network/interfaces.new; pvesh set /nodes/node1/network --timeout 3"; }
+network_install node1 ifupdown
+is "$(apply s,10.77.0.1/,10.77.0.11/,)" "*address on Corosync link 0*exit [!0]*" "node1 keeps its address while node2 is offline"
+is "$(apply s,10.77.1.1/24,10.77.1.1/32,)" "*rolled back: the node lost the witness at 10.77.1.3*" "and its route to the witness"
+is "$(apply '/ lo\b/d'; on node1 ip link show lo)" "*rolled back: the loopback*LOOPBACK,UP*" "and its loopback interface"
+on node1 pvesh set /cluster/firewall/options --enable 1; ok "the firewall is on"
+
 reinstall
 is "$(join 10.77.0.2 --replace 1)" "*successfully added*exit 0" "node2 is replaced at its old address"
 soon 30 "*in force, reachable*" "it reaches the witness" on node2 pvecm status
@@ -34,6 +44,8 @@ caught_up node1; ok "and node1 keeps quorum"
 
 reinstall && on node2 sh -ec 'ip address del 10.77.0.2/24 dev vmbr0; ip address add 10.77.0.12/24 dev vmbr0'
 is "$(join 10.77.0.12 --replace 1)" "*successfully added*exit 0" "node2 is replaced at a new address"
+has_no_link_fault() { ! ha_says node1 '^condition.*(link)'; }
+during 25 has_no_link_fault; ok "node1 probes the new address"
 soon 30 "$process" "the VM has kept its process" guest_processes 100
 lab power off node1
 within 120 guest_runs_on 100 node2; ok "the new node2 recovers it when node1 fails"

@@ -285,6 +285,9 @@ check_ports(const NetworkChange *change, const char *name, JsonObject *now, GErr
 bool
 network_change_check(const NetworkChange *change, JsonObject *now, GError **error)
 {
+    if (network_state_is_up(change->state, "lo") && !network_state_is_up(now, "lo")) {
+        return q_set_error(error, Q_ERROR_IO, "the loopback interface 'lo' is down");
+    }
     for (guint i = 0; i < change->up->len; i++) {
         const char *name = change->up->pdata[i];
         const char *mtu = option(change->after, name, "mtu");

@@ -1,5 +1,6 @@
 #include "ops/network/peers.h"
 #include <corosync/cmap.h>
+#include <gio/gio.h>
 #include <string.h>
 #include "cluster/cluster_paths.h"
 #include "cluster/connect.h"
@@ -9,6 +10,7 @@
 #include "storage/core/endpoints.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "witness/client.h"
 
 #define ISCSI_DIR "/sys/class/iscsi_connection"
 
@@ -109,10 +111,8 @@ add_links(NetworkPeers *peers, const char *node, const NetworkChange *change, GE
     }
     peers->has_stats = CLUSTER_CONNECT(cmap_initialize_map(&peers->stats, CMAP_MAP_STATS)) == CS_OK;
     g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-    for (int number = 0; peers->has_stats && number < COROSYNC_LINKS; number++) {
-        guint count = peers->links->len;
-
-        for (guint i = 0; i < nodes->len; i++) {
+    for (int number = 0; number < COROSYNC_LINKS; number++) {
+        for (guint i = 0; peers->has_stats && i < nodes->len; i++) {
             const CorosyncNode *other = &g_array_index(nodes, CorosyncNode, i);
             g_autofree char *prefix =
                 g_strdup_printf("stats.knet.node%u.link%d.", other->id, number);
@@ -124,7 +124,8 @@ add_links(NetworkPeers *peers, const char *node, const NetworkChange *change, GE
                 g_ptr_array_add(peers->links, link);
             }
         }
-        if (peers->links->len > count
+        /* Also while the other nodes are offline: they could not return. */
+        if (nodes->len > 1 && self.addr[number] != NULL
             && !check_address_stays(change, self.addr[number], number, error)) {
             return false;
         }
@@ -251,6 +252,22 @@ add_storages(NetworkPeers *peers, CfsClient *cfs, const char *node)
     }
 }
 
+static void
+add_witness(NetworkPeers *peers, CfsClient *cfs)
+{
+    g_autofree char *text = cfs_read(cfs, WITNESS_FILE, NULL, NULL, NULL);
+    g_auto(WitnessConf) conf = { 0 };
+    g_autoptr(GSocketConnectable) witness =
+        witness_conf_parse(text, &conf) ? g_network_address_parse(conf.address, WITNESS_PORT, NULL)
+                                        : NULL;
+
+    if (witness != NULL) {
+        add_server(peers, "the witness at",
+                   g_network_address_get_hostname(G_NETWORK_ADDRESS(witness)),
+                   g_network_address_get_port(G_NETWORK_ADDRESS(witness)));
+    }
+}
+
 /* A directory or volume group may be on a server that storage.cfg does not name. */
 static void
 add_kernel_clients(NetworkPeers *peers)
@@ -297,6 +314,7 @@ network_peers_find(Ops *ops, const NetworkChange *change, GError **error)
     }
     if (cfs != NULL) {
         add_storages(peers, cfs, ops->node);
+        add_witness(peers, cfs);
     }
     add_kernel_clients(peers);
     for (guint i = 0; i < gateways->len; i++) {
