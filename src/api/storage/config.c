@@ -1,6 +1,7 @@
 #include <string.h>
 #include "api/nodes/disk_users.h"
 #include "api/replication/removal.h"
+#include "api/storage/reserved.h"
 #include "api/storage/storage_priv.h"
 #include "cfs/queries.h"
 #include "guest/core/references.h"
@@ -208,7 +209,8 @@ typedef struct {
 
 /* Reads, changes and writes on condition of the version read; again if somebody was faster. */
 static bool
-change_file(CfsClient *cfs, const ConfigArgs *args, const Change *change, GError **error)
+change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change *change,
+            GError **error)
 {
     for (int try = 1;; try++) {
         g_auto(StorageFile) file = { 0 };
@@ -221,6 +223,7 @@ change_file(CfsClient *cfs, const ConfigArgs *args, const Change *change, GError
         if (!api_check_digest(args->digest, file.digest, error)) {
             return false;
         }
+        g_autofree char *before = storage_config_text(file.config);
         if (!change->change(file.config, args, &blame, &failed)) {
             if (blame != NULL) {
                 return api_blame(error, blame, "%s", failed->message);
@@ -228,7 +231,7 @@ change_file(CfsClient *cfs, const ConfigArgs *args, const Change *change, GError
             return q_propagate_error(error, &failed);
         }
         g_autofree char *text = storage_config_checked_text(file.config, error);
-        if (text == NULL) {
+        if (text == NULL || !api_storage_check_reserved(call, before, text, error)) {
             return false;
         }
         CfsTxn *txn = cfs_txn_new();
@@ -359,13 +362,13 @@ create_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GError) failed = NULL;
 
-    if (cfs == NULL || !change_file(cfs, args, &to_add, error)) {
+    if (cfs == NULL || !change_file(call, cfs, args, &to_add, error)) {
         return NULL;
     }
     if (!try_storage(call, cfs, args, &failed)) {
         g_autoptr(GError) undo = NULL;
 
-        if (!change_file(cfs, args, &to_undo, &undo)) {
+        if (!change_file(call, cfs, args, &to_undo, &undo)) {
             api_warn(call, "storage '%s' stays in storage.cfg: %s", args->storage, undo->message);
         }
         g_propagate_prefixed_error(error, g_steal_pointer(&failed), "create storage failed: ");
@@ -447,7 +450,7 @@ update_run(ApiCall *call, const void *data, GError **error)
         || (nodes != NULL && *nodes != '\0' && !check_copies(call, args, nodes, error))) {
         return NULL;
     }
-    return change_file(cfs, args, &to_set, error) ? change_answer(args, cfs, error) : NULL;
+    return change_file(call, cfs, args, &to_set, error) ? change_answer(args, cfs, error) : NULL;
 }
 
 const ApiMethod api_storage_update = {
@@ -514,7 +517,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
 
     if (cfs == NULL || !check_copies(call, args, "", error)
-        || !change_file(cfs, args, &to_remove, error)) {
+        || !change_file(call, cfs, args, &to_remove, error)) {
         return NULL;
     }
     warn_of_guests(call, cfs, args->storage);
