@@ -6,6 +6,7 @@
 #include "firewall/core/inputs.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
+#include "import/placement.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "sys/clock.h"
@@ -525,7 +526,7 @@ warn_of_absent_nodes(Ops *ops)
 }
 
 bool
-import_confirm(Ops *ops, GError **error)
+import_confirm(Ops *ops, bool force, GError **error)
 {
     g_autoptr(QFileLock) lock = enter(ops, error);
     g_autofree char *state = lock != NULL ? open_state(ops->cfs, error) : NULL;
@@ -541,7 +542,7 @@ import_confirm(Ops *ops, GError **error)
             "the import is incomplete; run 'pvecm import --abort', and import again");
     }
     warn_of_absent_nodes(ops);
-    if (!journal_end(ops->cfs, confirmed, error)) {
+    if (!import_place_vms(ops, force, error) || !journal_end(ops->cfs, confirmed, error)) {
         return false;
     }
     cfs_log(ops->cfs, LOG_INFO, "pvecm", "root@pam", "the import was confirmed");

@@ -16,8 +16,9 @@ bool import_report_replaced(CfsClient *cfs, const ImportSource *source, ImportRe
  *  failure is undone; after a crash, import_abort() does that. */
 bool import_apply(Ops *ops, const ImportSource *source, GError **error);
 
-/** import_confirm: ends the hold and arms HA. From then on the import cannot be undone. */
-bool import_confirm(Ops *ops, GError **error);
+/** import_confirm: ends the hold and arms HA. From then on the import cannot be undone.
+ *  @force: of import_place_vms() */
+bool import_confirm(Ops *ops, bool force, GError **error);
 
 /** import_abort: restores /etc/pve as it was before an unconfirmed import. No volume is touched. */
 bool import_abort(Ops *ops, GError **error);

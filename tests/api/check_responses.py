@@ -31,6 +31,7 @@ QUERIES = {
     "*/cloudinit/dump": ["type=user"],
     "/cluster/sdn/dry-run": ["node=node1"],
     "/cluster/copies": ["vmid=503"],
+    "*/copy-position": ["vmid=503"],
     "*/vzdump/defaults": ["", "storage=more"],
     "*/feature": ["feature=snapshot"],
     "*/durability": ["volume=500/vm-500-disk-0.raw"],

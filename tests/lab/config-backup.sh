@@ -46,6 +46,12 @@ run_job --prune-backups keep-last=1 && within 60 is_replaced; ok "a scheduled ru
 quietly n pvesm add dir peek --path /mnt/shared --content snippets --content-dirs snippets=config; n touch $dir/plain
 same "$(n pvesh get /nodes/node1/storage/peek/content --output-format json | jq -r '.[].volid')" peek:snippets/plain "a storage on that directory does not list it"
 n pvesm remove peek
+snippets_in() { as_ada /storage -d storage=peek -d type=dir -d content=snippets -d "path=$1" -d "content-dirs=snippets=$2"; }
+is "$(snippets_in /mnt/shared config)" "*only root* 403" "only root can define such a storage"
+is "$(snippets_in //etc pve/priv)" "*only root* 403" "or one on the cluster's keys"
+is "$(snippets_in /mnt/shared other)" "* 200" "another directory is allowed"
+is "$(as_ada /storage/peek -X PUT -d content-dirs=snippets=config)" "*only root* 403" "but cannot be redirected"
+n pvesm remove peek
 run_job --config-dir /nowhere
 soon 60 "*cannot back up the configuration*/nowhere*" "a failure is reported" n sh -c 'pvecm doctor || true'
 n pvesh set /cluster/backup/config --config-dir $dir
@@ -84,7 +90,10 @@ guide "tar -xOf" && n grep -q "of node1" /etc/network/interfaces; ok "the networ
 guide "pvecm import" && guide "pvecm create"; ok "the archive is imported"
 quietly on node2 pvecm add --token "$(on node1 pvecm token)" --link0 10.77.0.2; ok "the other node joins"
 guest_is_nowhere 100 && guest_is_nowhere 101; ok "no VM starts before the confirmation"
-guide "mv /etc" && guide --confirm; ok "the import is confirmed"
+n pvesm set local --is_mountpoint /nowhere; on node2 mv /var/lib/vz/images{,.away}; caught_up node2
+is "$(n pvecm import --confirm)" "*cannot read the disks of VM 101*--force*" "a copy that cannot be read holds the import"
+on node2 mv -T /var/lib/vz/images{.away,}; n pvesm set local --delete is_mountpoint; caught_up node2
+within 30 guide --confirm; ok "the import is confirmed"
 within 90 guest_runs_on 100 node2; ok "the HA VM on shared storage runs"
 within 30 guest_runs_on 101 node1; ok "the replicated one runs"
 within 30 guest_runs_on 102 node2; ok "and the one that had migrated"

@@ -549,6 +549,7 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_cluster_config_add_link,
     &api_pvecm_recover,
     &api_pvecm_import,
+    &api_node_copy_position,
     &api_pvecm_backup,
     &api_node_host_files,
     NULL,

@@ -6,12 +6,13 @@
 #include "import/apply.h"
 #include "import/check.h"
 #include "import/files.h"
+#include "import/placement.h"
 
 /* pvecm import */
 
 typedef struct {
     char *source;
-    bool dry_run, confirm, abort;
+    bool dry_run, confirm, abort, force;
 } ImportArgs;
 
 static const ApiParam import_params[] = {
@@ -26,6 +27,8 @@ static const ApiParam import_params[] = {
                      "starts the VMs that have onboot set and the scheduled jobs."),
     API_PARAM(ImportArgs, abort, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Undo an import that is not confirmed yet. No volume is deleted."),
+    API_PARAM(ImportArgs, force, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Confirm although a node cannot read its copy of a replicated VM's disks."),
     { 0 },
 };
 
@@ -128,9 +131,11 @@ import_run(ApiCall *call, const void *data, GError **error)
         q_error_blame(error, "source",
                       "give either a source, --confirm or --abort; --dry-run "
                       "needs a source");
+    } else if (args->force && !args->confirm) {
+        q_error_blame(error, "force", "it needs --confirm");
     } else if (args->source != NULL) {
         text = import_from(call, args, error);
-    } else if (args->confirm && import_confirm(api_ops(call), error)) {
+    } else if (args->confirm && import_confirm(api_ops(call), args->force, error)) {
         text = g_strdup("The import is confirmed.\n");
     } else if (args->abort && import_abort(api_ops(call), error)) {
         text = g_strdup("The import is undone.\n");
@@ -148,4 +153,44 @@ const ApiMethod api_pvecm_import = {
     .access = "root",
     .talks = true,
     .run = import_run,
+};
+
+typedef struct {
+    char *node;
+    uint32_t vmid;
+} PositionArgs;
+
+static const ApiParam position_params[] = {
+    API_PARAM(PositionArgs, node, API_NODE, .doc = "Node name."),
+    API_PARAM(PositionArgs, vmid, API_VMID, .doc = "VM id."),
+    { 0 },
+};
+
+static const ApiColumn position_columns[] = {
+    { "present", API_BOOLEAN, .doc = "The node has a complete set of the disks." },
+    { "position", API_STRING, .doc = "Branch and sync point of the data; empty if unknown." },
+    { 0 },
+};
+
+static JsonNode *
+position_run(ApiCall *call, const void *data, GError **error)
+{
+    const PositionArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    JsonObject *copy = cfs != NULL ? import_copy_position(cfs, args->vmid, error) : NULL;
+
+    return copy != NULL ? q_json_node_object(copy) : NULL;
+}
+
+const ApiMethod api_node_copy_position = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/copy-position",
+    .doc = "Read the position of a VM's disks from this node's volumes, for 'pvecm import'.",
+    .params = position_params,
+    .returns = API_OBJECT,
+    .columns = position_columns,
+    .access = "root",
+    .on_node = "node",
+    .as_root = true,
+    .run = position_run,
 };

@@ -201,6 +201,7 @@ static const struct {
     { NULL, "sync", "synchronous replication" },
     { NULL, "config-dir", "backup of the configuration" },
     { "GET /nodes/{node}/host-files", NULL, "for pvecm backup" },
+    { "GET /nodes/{node}/copy-position", NULL, "for pvecm import" },
     { "POST /nodes/{node}/config-backup", NULL, "backup of the configuration" },
     { NULL, "sync-timeout", "synchronous replication" },
     { "GET /nodes/{node}/storage/{storage}/durability", NULL, "synchronous replication" },
