@@ -6,6 +6,8 @@
 #include "cfs/corosync_test.h"
 #include "cluster/cluster_paths.h"
 #include "guest/file.h"
+#include "history/core/diff.h"
+#include "history/core/files.h"
 #include "history/lookup.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -13,6 +15,7 @@
 
 /* Each lookup reads the history, and one deleted storage can be named on thousands of lines. */
 enum { REVISION_SEARCH_MS = 5000 };
+enum { COROSYNC_TESTS_MAX = 8 };
 
 typedef struct {
     Doctor *doctor;
@@ -49,9 +52,10 @@ report_problem(FileCheck *check, const char *path, const ConfigProblem *problem)
                             : 0;
     g_autofree char *remedy =
         dangling ? g_strdup("Remove the reference, or restore what it names: see 'pvecm history'.")
-        : revision != 0 ? g_strdup_printf(
-              "Correct the line, or undo its change: pvecm revert %" PRIu64 " %s", revision, path)
-                        : g_strdup_printf("Correct " Q_PVE_DIR "/%s.", path);
+        : revision != 0 && history_kind(path) < HISTORY_MEMBERSHIP
+            ? g_strdup_printf("Correct the line, or undo its change: pvecm revert %" PRIu64 " %s",
+                              revision, path)
+            : g_strdup_printf("Correct " Q_PVE_DIR "/%s.", path);
     const char *name = strcmp(path, "ha/fence.cfg") == 0 ? "fence-device"
                        : dangling                        ? "config-reference"
                                                          : "config-file";
@@ -69,17 +73,61 @@ report_problem(FileCheck *check, const char *path, const ConfigProblem *problem)
     json_object_set_string_member(row, "text", text);
 }
 
-/* Each test leaves lines in Corosync's log, and the console polls, so a pass is remembered. */
 static bool
-passes_corosync(const char *text, GError **error)
+fails_alike_without(const GPtrArray *lines, guint omitted, const char *message)
+{
+    g_autoptr(GString) text = g_string_new(NULL);
+    g_autoptr(GError) error = NULL;
+
+    for (guint i = 0; i < lines->len; i++) {
+        g_string_append(text, i != omitted ? lines->pdata[i] : "\n");
+    }
+    return !corosync_test(text->str, &error) && strcmp(error->message, message) == 0;
+}
+
+/* Corosync rarely names a line. Returns: the first option that this host's file @own lacks, and on
+ * which the rejection with @message (nullable) depends; or 0 */
+static int
+find_corosync_line(const char *text, const char *own, const char *message)
+{
+    g_autoptr(GPtrArray) lines = history_lines(text);
+
+    for (guint i = 0, tests = 0; i < lines->len && tests < COROSYNC_TESTS_MAX; i++) {
+        g_autofree char *option = g_strstrip(g_strdup(lines->pdata[i]));
+        g_autofree char *whole = g_strconcat(" ", option, "\n", NULL);
+
+        if (!q_matches("\\w+\\s*:.*", option) || strstr(own, whole) != NULL) {
+            continue;
+        }
+        if (message == NULL || !fails_alike_without(lines, i, message)) {
+            return (int)i + 1;
+        }
+        tests++;
+    }
+    return 0;
+}
+
+/* Each test leaves lines in Corosync's log, and the console polls, so a pass and the line of a
+ * rejection are remembered. */
+static bool
+passes_corosync(const char *text, const char *own, int *line, GError **error)
 {
     static GMutex lock;
-    static char *passed;
+    static char *tested;
+    static bool passed;
+    static int found;
 
     g_mutex_lock(&lock);
-    bool passes = g_strcmp0(text, passed) == 0 || corosync_test(text, error);
-    g_free(passed);
-    passed = passes ? g_strdup(text) : NULL;
+    bool is_known = g_strcmp0(text, tested) == 0;
+    bool passes = (is_known && passed) || corosync_test(text, error);
+    found = is_known ? found : 0;
+    if (!passes && found == 0 && (*error)->code == Q_ERROR_INVALID) {
+        found = find_corosync_line(text, own, (*error)->message);
+    }
+    g_free(tested);
+    tested = g_strdup(text);
+    passed = passes;
+    *line = found;
     g_mutex_unlock(&lock);
     return passes;
 }
@@ -90,12 +138,21 @@ check_corosync(FileCheck *check)
     const char *text = config_tree_get(check->tree, "corosync.conf");
     g_autofree char *own = q_file_read_or_empty(COROSYNC_CONF_FILE);
     g_autoptr(GError) error = NULL;
+    int line = 0;
 
-    if (text != NULL && !passes_corosync(text, &error)) {
-        report_problem(
-            check, "corosync.conf",
-            &(ConfigProblem){ 0, error->code == Q_ERROR_INVALID ? CONFIG_INVALID : CONFIG_UNKNOWN,
-                              error->message });
+    if (text != NULL && !passes_corosync(text, own, &line, &error)) {
+        report_problem(check, "corosync.conf",
+                       &(ConfigProblem){
+                           line, error->code == Q_ERROR_INVALID ? CONFIG_INVALID : CONFIG_UNKNOWN,
+                           error->message });
+    } else if (text != NULL && g_str_has_prefix(own, COROSYNC_FALLBACK_MARK)) {
+        char message[] = "Corosync did not start with this file; the first new option is here";
+
+        line = find_corosync_line(text, own, NULL);
+        if (line > 0) {
+            report_problem(check, "corosync.conf",
+                           &(ConfigProblem){ line, CONFIG_UNKNOWN, message });
+        }
     }
     if (g_str_has_prefix(own, COROSYNC_FALLBACK_MARK)) {
         JsonObject *row = finding_add(check->doctor, FAULT, "corosync-fallback",

@@ -56,6 +56,7 @@ for request in ({"op": "hello", "program": "test", "version": 1},
     assert "ok" in json.loads(s.recv(65536))'
 within 20 falls_back node1 && within 20 falls_back node2; ok "the nodes keep a working file if a bad one gets in"
 is "$(findings 'config-file|corosync-fallback')" "*corosync.conf*cipher*uses an earlier*" "the doctor reports that"
+is "$(findings config-file '.text + .remedy')" "*, line $(n sed -n /aes-256/= $conf) (revision *Correct $conf." "with its line and revision"
 on node2 cp $conf /etc/corosync/corosync.conf
 power_cut
 within 90 writes; ok "the cluster forms after a power cut, although a host had the bad file"
@@ -65,6 +66,7 @@ n cp /run/new $conf; ok "a mistake that Corosync finds only when it starts"
 within 20 on node2 cmp $conf /etc/corosync/corosync.conf && within 20 n cmp $conf /etc/corosync/corosync.conf
 power_cut
 within 120 writes && falls_back node1; ok "the cluster forms with the file that it last started with"
+is "$(findings config-file)" "*, line $(n sed -n /auto_tie_breaker/= $conf) (revision *" "the doctor points at the change"
 
 candidate '/auto_tie_breaker/d; /device {/,/}/d'
 n cp /run/new $conf && caught_up node2 && within 20 on node2 cmp $conf /etc/corosync/corosync.conf; ok "a corrected file ends the fallback"
