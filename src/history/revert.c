@@ -190,7 +190,8 @@ undo_text(const Undo *undo, GBytes **result, GError **error)
     if (merged == NULL) {
         return undo_conflict(undo, NULL, error);
     }
-    g_autofree char *text = adjust(undo, merged);
+    g_autofree char *adjusted = adjust(undo, merged);
+    g_autofree char *text = undo_without_earlier_vms(undo, adjusted);
     *result = before == NULL && *text == '\0' ? NULL : history_bytes(g_steal_pointer(&text));
     return true;
 }

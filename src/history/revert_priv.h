@@ -20,4 +20,7 @@ bool undo_conflict(const Undo *undo, const char *option, GError **error);
 /** undo_keep_secrets: history_keep_secrets() that reports what it skips */
 char *undo_keep_secrets(const Undo *undo, const char *text);
 
+/** undo_without_earlier_vms: (transfer full): @text without the returning entries for reused IDs */
+char *undo_without_earlier_vms(const Undo *undo, const char *text);
+
 bool undo_vm(const Undo *undo, GBytes **result, GError **error);

@@ -3,7 +3,9 @@
 #include <string.h>
 #include "api/firewall/firewall_priv.h"
 #include "api/replication/removal.h"
+#include "api/storage/reserved.h"
 #include "firewall/budget.h"
+#include "guest/core/references.h"
 #include "ha/core/rules.h"
 #include "history/core/secrets.h"
 #include "storage/core/storage_cfg.h"
@@ -39,6 +41,46 @@ is_same_problem(gconstpointer a, gconstpointer b)
     return strcmp(((const ConfigProblem *)a)->text, ((const ConfigProblem *)b)->text) == 0;
 }
 
+static uint64_t
+identity_of(const char *text)
+{
+    g_autoptr(GBytes) content = g_bytes_new_static(text, strlen(text));
+
+    return history_vm_identity(content);
+}
+
+/* A VM whose file was renamed lives on at @path, with the disks of its old ID. No run record keeps
+ * two IDs from writing to them at once. */
+static bool
+check_not_renamed(const Revert *revert, const char *path, const char *text, GError **error)
+{
+    g_autoptr(GPtrArray) references = guest_references(text, NULL);
+    uint64_t identity = identity_of(text);
+
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        const HistoryWrite *write = revert->plan->writes->pdata[i];
+
+        if (write->current != NULL || history_kind(write->key) != HISTORY_VM
+            || history_vm_identity(write->result) != identity
+            || revert_run_of(revert, write->key) != NULL) {
+            continue;
+        }
+        g_autofree char *restored = history_text(write->result);
+        for (guint k = 0; k < references->len; k++) {
+            const VolumeReference *disk = references->pdata[k];
+
+            if (disk->use == VOLUME_USE_DISK && !disk->shared
+                && strstr(restored, disk->volume) != NULL) {
+                return q_set_error(
+                    error, Q_ERROR_INVALID,
+                    "cannot revert %s: the same VM is now %s, and both would use '%s'", write->path,
+                    path, disk->volume);
+            }
+        }
+    }
+    return true;
+}
+
 static bool
 check_no_new_problem(Revert *revert, GError **error)
 {
@@ -60,6 +102,12 @@ check_no_new_problem(Revert *revert, GError **error)
         g_autoptr(GPtrArray) known =
             problems->len > 0 ? config_validate(before, paths->pdata[i]) : NULL;
 
+        if (strstr(paths->pdata[i], "/qemu-server/") != NULL
+            && config_tree_get(before, paths->pdata[i]) != NULL
+            && !check_not_renamed(revert, paths->pdata[i], config_tree_get(after, paths->pdata[i]),
+                                  error)) {
+            return false;
+        }
         for (guint k = 0; k < problems->len; k++) {
             const ConfigProblem *problem = problems->pdata[k];
 
@@ -205,7 +253,8 @@ check_copies(const Revert *revert, GError **error)
     g_autoptr(StorageConfig) before = storage_config_parse(old), after = storage_config_parse(new);
     const StorageConfig *configs[] = { before, after };
     Removal removal = { "revert storage.cfg", .takes = loses_storage, .data = configs };
-    return api_check_removal(revert->call, &removal, error);
+    return api_storage_check_reserved(revert->call, old, new, error)
+           && api_check_removal(revert->call, &removal, error);
 }
 
 static bool

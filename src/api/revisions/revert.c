@@ -84,6 +84,36 @@ forget_removed_users(ApiCall *call, const HistoryWrite *write)
     }
 }
 
+static void
+warn_of_difference(Revert *revert, const UserCfg *with, const UserCfg *without, const char *text)
+{
+    g_autoptr(GPtrArray) users = q_sorted_keys(with->users);
+
+    for (guint i = 0; i < users->len; i++) {
+        if (!g_hash_table_contains(without->users, users->pdata[i])) {
+            g_ptr_array_add(revert->warnings,
+                            g_strdup_printf("user '%s' %s", (char *)users->pdata[i], text));
+        }
+    }
+}
+
+/* The password of a user of PAM or LDAP outlives the user's second factors. */
+static void
+warn_of_users(Revert *revert)
+{
+    const HistoryWrite *write = history_plan_find(revert->plan, "user.cfg");
+
+    if (write == NULL || write->restores) {
+        return;
+    }
+    g_autofree char *old = history_text(write->current), *new = history_text(write->result);
+    g_autoptr(UserCfg) before = user_cfg_parse(old), after = user_cfg_parse(new);
+    warn_of_difference(revert, before, after,
+                       "is removed; no revert brings back its password, tokens and second factors");
+    warn_of_difference(revert, after, before,
+                       "returns, but without second factors if a command had deleted it");
+}
+
 /* Any change through the API makes the VM's node hot-plug what is pending and renew the cloud-init
  * image. This one changes nothing else, because `lock` is never pending. */
 static void
@@ -186,6 +216,7 @@ revert_run(ApiCall *call, const void *data, GError **error)
                  && revert_commit(&revert, error)))) {
         return NULL;
     }
+    warn_of_users(&revert);
     if (!args->dry_run) {
         follow_up(&revert);
     }

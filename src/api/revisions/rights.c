@@ -21,7 +21,6 @@ static const Rule rules[] = {
     { "nodes/*/config",      "/",             "Sys.Audit", "Sys.Modify" },
     { "datacenter.cfg",      "/",             "Sys.Audit", "Sys.Modify" },
     { "corosync.conf",       "/",             "Sys.Audit", NULL },
-    { "ha/fence.cfg",        "/",             "Sys.Audit", NULL },
     { "ha/resources.cfg",    "/",             "Sys.Audit", "Sys.Console" },
     { "ha/rules.cfg",        "/",             "Sys.Audit", "Sys.Console" },
     { "ha/groups.cfg",       "/",             "Sys.Audit", "Sys.Console" },
@@ -137,6 +136,11 @@ revisions_check_write(ApiCall *call, const HistoryWrite *write, GError **error)
 {
     if (api_is_root(call)) {
         return true;
+    }
+    /* A job that returns allocates its replica. */
+    if (strcmp(write->key, "replication.cfg") == 0
+        && !require_below(call, "/storage", "Datastore.AllocateSpace", error)) {
+        return false;
     }
     bool is_whole_vm = history_kind(write->key) == HISTORY_VM
                        && (write->current == NULL || g_bytes_get_size(write->current) == 0

@@ -1,0 +1,54 @@
+#!/bin/bash
+# What a revert must not grant or duplicate: reused IDs and volume names, renamed VMs, and limited users.
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/config-history-lib.sh"
+lab_up 2 --profile steady
+history_nodes=(node2)
+n() { on node1 "$@" 2>&1; }
+as_ada() { n curl -sk -H "Authorization: PVEAPIToken=ada@pve!ci=$token" -w ' %{http_code}' "https://127.0.0.1:8006/api2/json/cluster/revisions$1" "${@:2}"; }
+n pveum user add ada@pve
+token=$(n pveum user token add ada@pve ci --privsep 0 --output-format json | jq -r .value)
+
+# --- an ID that was given out again
+n pveum pool add hers
+n qm create 100 --pool hers > /dev/null
+n pveum acl modify /vms/100 --users ada@pve --roles PVEVMAdmin
+n ha-manager add vm:100 --state ignored
+entries() { n cat /etc/pve/user.cfg /etc/pve/ha/resources.cfg | grep -cw 100; }
+since=$(mark)
+n qm destroy 100 --purge 1 > /dev/null
+revert --since "$since" > /dev/null
+same "$(entries)" 3 "a destroyed VM returns with its permissions, pool and HA resource"
+n qm destroy 100 --purge 1 > /dev/null
+n qm create 100 --scsi0 shared:0.01,format=qcow2 > /dev/null
+is "$(revert --since "$since")" "*user.cfg: the entries of an earlier VM 100*" "they are skipped once the ID has a new VM"
+same "$(entries)" 0 "which inherits nothing"
+
+# --- disks
+n qm set 100 --scsi1 shared:0.01,format=qcow2 > /dev/null
+n qm set 100 --delete scsi1 --force 1 > /dev/null
+deleted=$(newest)
+n qm set 100 --scsi2 shared:0.01,format=qcow2 > /dev/null
+is "$(revert "$deleted")" "*cannot revert*" "a new volume with the name of a deleted one is not attached twice"
+n mv /etc/pve/qemu-server/{100,200}.conf
+renamed=$(newest)
+is "$(revert "$renamed" qemu-server/100.conf)" "*the same VM is now*200.conf*" "a renamed VM does not return beside itself"
+revert "$renamed" > /dev/null
+same "$(n ls /etc/pve/qemu-server/)" 100.conf "the whole rename is undone"
+
+# --- an auditor
+n pveum acl modify / --users ada@pve --roles PVEAuditor
+n qm set 100 --description text > /dev/null
+is "$(as_ada "" -d "revision=$(newest)")" "* 403" "an auditor cannot revert a description"
+n sh -c 'echo "device pdu fence_dummy username=operator" > /etc/pve/ha/fence.cfg'
+is "$(as_ada "/$(newest)")" "*not in the history*" "nor see the options of a fence device"
+n qm create 101 --scsi0 local:0.01 > /dev/null
+n pvesr create-local-job 101-0 node2 --disable 1 > /dev/null
+n pvesr delete 101-0 --force 1 > /dev/null
+n pveum acl modify /vms --users ada@pve --roles PVEVMAdmin
+is "$(as_ada "" -d "revision=$(newest replication.cfg)")" "*Datastore.AllocateSpace* 403" "a replication job needs the right to allocate space"
+
+n pveum user add bob@pam
+is "$(revert "$(newest)" --dry-run 1)" "*'bob@pam' is removed; no revert*" "the loss of a user's secrets is announced"
+n pveum user delete bob@pam
+is "$(revert "$(newest user.cfg)")" "*'bob@pam' returns, but without second factors*" "and so is a user without second factors"
