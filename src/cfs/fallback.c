@@ -62,12 +62,22 @@ is_older_than_corosync(const char *path)
     return stat(path, &file) == 0 && stat(PID_FILE, &pid) == 0 && file.st_mtime < pid.st_mtime;
 }
 
+static void
+save_if_valid(const char *text)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (corosync_test(text, NULL)
+        && !q_file_write_atomic(SAVED_FILE, text, strlen(text), 0600, &error)) {
+        q_warn("continuing without a fallback for corosync.conf: %s", error->message);
+    }
+}
+
 bool
 cfs_fallback_observe(CfsFallback *fallback, const char *path, const char *present)
 {
     int64_t running = (int64_t)cluster_running_version();
     g_autofree char *saved = q_file_read(SAVED_FILE, TREE_FILE_MAX, NULL, NULL);
-    g_autoptr(GError) error = NULL;
 
     fallback->began_ms = fallback->began_ms != 0 ? fallback->began_ms : q_clock_mono_ms();
     fallback->has_run = fallback->has_run || running > 0;
@@ -85,10 +95,8 @@ cfs_fallback_observe(CfsFallback *fallback, const char *path, const char *presen
     }
     /* After a join, the file that it started with is of no use: the reloaded one replaces it. */
     if (running > 0 && running == version_of(present)
-        && (is_older_than_corosync(path) || !same_membership(present, saved))
-        && corosync_test(present, NULL)
-        && !q_file_write_atomic(SAVED_FILE, present, strlen(present), 0600, &error)) {
-        q_warn("continuing without a fallback for corosync.conf: %s", error->message);
+        && (is_older_than_corosync(path) || !same_membership(present, saved))) {
+        save_if_valid(present);
     }
     return running > 0;
 }
@@ -120,6 +128,11 @@ cfs_fallback_choose(const CfsFallback *fallback, const char *wanted, const char 
     if (g_strcmp0(wanted, saved) == 0
         || (!same_membership(wanted, present) && !same_membership(wanted, saved))) {
         return g_strdup(wanted);
+    }
+    /* The membership has changed so recently that @present was not observed yet. */
+    if (!same_membership(wanted, saved) && g_strcmp0(present, wanted) != 0
+        && g_strcmp0(present, fallback->failed) != 0) {
+        save_if_valid(present);
     }
     if (g_strcmp0(wanted, fallback->failed) == 0) {
         q_set_error(&error, Q_ERROR_INVALID, "Corosync did not start within %d s",
