@@ -85,18 +85,22 @@ fails_alike_without(const GPtrArray *lines, guint omitted, const char *message)
     return !corosync_test(text->str, &error) && strcmp(error->message, message) == 0;
 }
 
-/* Corosync rarely names a line. Returns: the first option that this host's file @own lacks, and on
- * which the rejection with @message (nullable) depends; or 0 */
+/* Returns: the line that Corosync names, or else the first option that this host's file @own lacks,
+ * and on which the rejection with @message (nullable) depends; or 0 */
 static int
 find_corosync_line(const char *text, const char *own, const char *message)
 {
     g_autoptr(GPtrArray) lines = history_lines(text);
+    const char *place = message != NULL ? strstr(message, "/dev/stdin:") : NULL;
 
+    if (place != NULL) {
+        return (int)g_ascii_strtoll(strchr(place, ':') + 1, NULL, 10);
+    }
     for (guint i = 0, tests = 0; i < lines->len && tests < COROSYNC_TESTS_MAX; i++) {
         g_autofree char *option = g_strstrip(g_strdup(lines->pdata[i]));
         g_autofree char *whole = g_strconcat(" ", option, "\n", NULL);
 
-        if (!q_matches("\\w+\\s*:.*", option) || strstr(own, whole) != NULL) {
+        if (!q_matches("(?!config_version)\\w+\\s*:.*", option) || strstr(own, whole) != NULL) {
             continue;
         }
         if (message == NULL || !fails_alike_without(lines, i, message)) {
