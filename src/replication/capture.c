@@ -429,7 +429,9 @@ check_untouched(const ReplicationCapture *capture, bool by_point, GError **error
 bool
 replication_capture_check(ReplicationCapture *capture, GError **error)
 {
-    return check_untouched(capture, false, error);
+    /* A running VM may write its TPM state. The later pass finds that by the marks. */
+    return (capture->running && capture->ask.is_first_pass)
+           || check_untouched(capture, false, error);
 }
 
 /* ------------------------------------------------------------------ all of it */

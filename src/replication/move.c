@@ -363,9 +363,15 @@ copy_all(ReplicationMove *move, GError **error)
     move->run.changed_bytes = &move->changed_bytes;
     for (int round = 0; round < ROUNDS_MAX; round++) {
         int64_t began_ms = q_clock_mono_ms();
+        g_autoptr(GError) failure = NULL;
 
-        if (!replication_run(&move->run, error)) {
-            return false;
+        if (!replication_run(&move->run, &failure)) {
+            /* A job's run fails if the VM writes its TPM state meanwhile. */
+            if (running && !move->own && failure->code == Q_ERROR_CONFLICT
+                && round + 1 < ROUNDS_MAX) {
+                continue;
+            }
+            return q_propagate_error(error, &failure);
         }
         /* The VM may have written much during a slow round, however little that round has sent. */
         bool was_short = round > 0 || q_clock_mono_ms() - began_ms < SHORT_ROUND_MS;

@@ -24,6 +24,18 @@ for storage in local ${storages//,/ }; do
     vmid=$((vmid + 1))
 done
 
+# At this rate, the disk's copy outlasts the write to the TPM state.
+images=/var/lib/vz/images/$vmid
+quietly node1 qm create $vmid --memory 32 "${guest_idle[@]}" --virtio0 local:0.03125,format=raw --tpmstate0 local:1,version=v2.0,format=raw &&
+    disk=$(on node1 sh -c "ls -S $images/*.raw | head -1") && tpm=$(on node1 sh -c "ls -S $images/*.raw | tail -1") &&
+    quietly node1 dd if=/dev/urandom "of=$disk" bs=1M count=32 conv=notrunc && quietly node1 qm start $vmid
+quietly node1 qm migrate $vmid node2 --online --with-local-disks --bwlimit 4000 &
+migration=$!
+within 60 on node1 sh -c "grep -q 'full sync' /var/log/pve/tasks/*/*qmigrate:$vmid:*" &&
+    quietly node1 dd "if=$tpm" "of=$tpm" count=1 conv=notrunc && wait $migration && keeps_tpm node2
+ok "a write to the TPM state while the disks are copied does not abort the migration"
+vmid=$((vmid + 1))
+
 # Both nodes have a shared qcow2 image open during a migration, so no write may change its metadata.
 image=/mnt/shared/images/$vmid/vm-$vmid-disk-0.qcow2 state=/run/qemu-server/$vmid.tpmstate
 layout() { on node1 qemu-img map -U --output json $image; }
