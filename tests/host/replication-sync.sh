@@ -29,7 +29,8 @@ cheap() {
 }
 
 part_operations() {
-    on node1 pvesm set zfs --sparse 1
+    # A volume may not be larger than its pool.
+    for node in node1 node2; do on $node sh -c 'truncate -s 5T /large.vdev && sync && zpool add -f tank /large.vdev'; done
     guest_create_idle node1 101 --virtio0 zfs:4096,cache=unsafe > /dev/null && on node1 qm start 101
     on node1 pvesr create-local-job 101-0 node2 --sync 1 --sync-timeout 60 > /dev/null 2>&1 && within 900 in_sync node1 101
     ok "a running VM with a zvol of 4 TiB gets in sync" || { job_log node1 | sed 's/^/# /'; exit; }
@@ -40,7 +41,8 @@ part_operations() {
     same "$(snapshot_sum node1 one)" "$(snapshot_sum node2 one)" "both nodes have the same data in it"
     io node1 'write -q -P 3 2M 1M' && on node1 qm stop 101 && on node1 qm start 101
     cheap "a restart" node1
-    on node1 pkill -KILL -f 'qemu-system.*-name guest101' && within 300 guest_is_nowhere 101
+    on node1 pkill -KILL -f 'qemu-system.*guest=guest10[1]' && within 300 guest_is_nowhere 101
+    ok "QEMU is killed" || exit
     on node1 dd if=/dev/urandom of=/dev/zvol/tank/vm-101-disk-0 bs=1k seek=3221239000 count=4 conv=fsync status=none
     on node1 qm start 101
     cheap "a crash of QEMU, with a write in flight" node1
