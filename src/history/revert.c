@@ -191,7 +191,8 @@ undo_text(const Undo *undo, GBytes **result, GError **error)
         return undo_conflict(undo, NULL, error);
     }
     g_autofree char *adjusted = adjust(undo, merged);
-    g_autofree char *text = undo_without_earlier_vms(undo, adjusted);
+    g_autofree char *restricted = undo_disable_users_without_factors(undo, adjusted);
+    g_autofree char *text = undo_without_earlier_vms(undo, restricted);
     *result = before == NULL && *text == '\0' ? NULL : history_bytes(g_steal_pointer(&text));
     return true;
 }

@@ -23,4 +23,8 @@ char *undo_keep_secrets(const Undo *undo, const char *text);
 /** undo_without_earlier_vms: (transfer full): @text without the returning entries for reused IDs */
 char *undo_without_earlier_vms(const Undo *undo, const char *text);
 
+/** undo_disable_users_without_factors: (transfer full): @text, in which returning users are
+ *  disabled if their second factors were deleted */
+char *undo_disable_users_without_factors(const Undo *undo, const char *text);
+
 bool undo_vm(const Undo *undo, GBytes **result, GError **error);

@@ -52,3 +52,8 @@ n pveum user add bob@pam
 is "$(revert "$(newest)" --dry-run 1)" "*'bob@pam' is removed; no revert*" "the loss of a user's secrets is announced"
 n pveum user delete bob@pam
 is "$(revert "$(newest user.cfg)")" "*'bob@pam' returns, but without second factors*" "and so is a user without second factors"
+is "$(n cat /etc/pve/user.cfg)" "*user:bob@pam:1:*" "a user who had none is enabled"
+n pvesh create /access/tfa/bob@pam --type recovery > /dev/null; ok "the user gets a second factor"
+n pveum user delete bob@pam
+is "$(revert "$(newest user.cfg)")" "*'bob@pam' is disabled*" "the revert of the deletion reports the lost factor"
+is "$(n cat /etc/pve/user.cfg)" "*user:bob@pam:0:*" "and the password alone gives no access"

@@ -28,7 +28,7 @@ endforeach
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
-  'config-history', 'config-history-faults', 'config-history-guards',
+  'config-history', 'config-history-faults', 'config-history-guards', 'config-history-sync',
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
   'config-backup', 'config-mistakes',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
