@@ -5,6 +5,8 @@
 #include "api/ha/methods.h"
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
+#include "api/ha/protect.h"
+#include "guest/file.h"
 
 /* A line an entry: its type, a blank, its status. */
 static int
@@ -116,10 +118,37 @@ show_rules(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
+/* Takes "vm:100" too, as the other commands do. */
+static bool
+find_vm(JsonObject *raw, GError **error)
+{
+    const char *given = q_json_string(raw, "vmid", "");
+    const char *digits = given + (g_str_has_prefix(given, "vm:") ? strlen("vm:") : 0);
+    guint64 vmid;
+
+    if (!g_ascii_string_to_unsigned(digits, 10, 1, G_MAXINT32, &vmid, NULL)) {
+        return q_error_blame(error, "vmid", "expected the ID of a VM, such as 100");
+    }
+    json_object_set_int_member(raw, "vmid", (int64_t)vmid);
+    if (json_object_has_member(raw, "node")) {
+        return true;
+    }
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate", &cause);
+    g_autofree char *node = cfs != NULL ? guest_find_node(cfs, (uint32_t)vmid, &cause) : NULL;
+    if (cause != NULL) {
+        return q_propagate_error(error, &cause);
+    }
+    q_json_set_optional(raw, "node", node);
+    return node != NULL
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "VM %u does not exist", (uint32_t)vmid);
+}
+
 /* clang-format off */
 static const CliCommand commands[] = {
     { "status", &api_ha_status_text, .show = show_status },
     { "config", &api_ha_resources, .show = show_resources },
+    { "protect", &api_ha_protect, CLI_WORDS("vmid"), CLI_FINDS_NODE, .prepare = find_vm },
     { "add", &api_ha_resource_create, CLI_WORDS("sid") },
     { "set", &api_ha_resource_update, CLI_WORDS("sid") },
     { "remove", &api_ha_resource_delete, CLI_WORDS("sid") },

@@ -12,6 +12,8 @@ ha = static_library('ha',
   'block_exemptions.c', 'blocks.c', 'outage_risks.c', 'vm_block.c', 'fence_address.c', 'file_sync.c', 'freezer.c', 'self_fences.c', 'storage_block.c', 'write_paths.c',
   'keeper.c', 'lease_thread.c', 'local_end.c', 'lrm_socket.c', 'mirror.c', 'mirror_fetch.c', 'mirror_store.c', 'notice.c', 'readiness.c', 'watchdog_client.c', 'world.c',
   dependencies: [base_dep, ha_core_dep, sys_dep, cluster_conf_dep, cfs_dep, cfs_server_dep, task_dep, guest_dep, witness_dep])
-ha_dep = declare_dependency(link_with: ha,
+ha_protect_plan = static_library('ha-protect-plan', 'protect_plan.c', link_with: ha, dependencies: [ha_core_dep, needs_dep])
+pure += ha_protect_plan
+ha_dep = declare_dependency(link_with: [ha_protect_plan, ha],
   dependencies: [base_dep, ha_core_dep, sys_dep, cluster_conf_dep, cfs_dep, cfs_server_dep, task_dep, guest_dep, witness_dep])
 endif

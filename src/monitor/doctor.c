@@ -400,7 +400,7 @@ check_vms(Doctor *doctor)
         }
     }
     list_report(doctor, &unprotected, "recovery", "Running VMs that HA does not recover",
-                "Protect a VM with: ha-manager add vm:ID");
+                "Protect a VM with: ha-manager protect VMID");
     list_report(doctor, &uncovered, "backup", "VMs that no backup job selects",
                 "Add them to a job, or create one: pvesh create /cluster/backup");
     list_report(doctor, &unsaved, "backup", "VMs without a successful backup",

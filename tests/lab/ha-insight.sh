@@ -39,7 +39,7 @@ for bad in "" "--fail node9" "--fail node1,node1" "--fail node1 --maintenance no
     [ $? != 0 ] && [ -s /tmp/ha-insight.$$ ]; ok "refused, with a reason: what-if $bad"
 done
 rm -f /tmp/ha-insight.$$
-on node1 ha-manager explain 999 2>&1 | grep -q "not managed by HA; to add it: ha-manager add" \
+on node1 ha-manager explain 999 2>&1 | grep -q "not managed by HA; to add it: ha-manager protect" \
    ; ok "explain of a stranger says how to begin"
 
 is "$(on node1 ha-manager rules add resource-affinity apart --resources vm:100,vm:101 \

@@ -32,7 +32,7 @@ more_lab_tests = [
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
   'config-backup', 'config-mistakes',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
-  'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness',
+  'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness', 'ha-protect',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'streams', 'migrate-throttle', 'migrate-catch-up',
   'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal',

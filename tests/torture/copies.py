@@ -12,7 +12,7 @@ from model import SCHEDULE
 CENSUS = (pathlib.Path(__file__).parent / "census.py").read_text()
 CLOCK_SLACK_S = 2
 AUTO_LOSS_S, DEFAULT_SCHEDULE_LOSS_S = 60, 3 * 900  # max-loss auto: three runs, and at least a minute
-MAKES_REPLICA_INCOMPLETE = ("change_replication", "hotplug", "migrate", "move_disk", "resize")
+MAKES_REPLICA_INCOMPLETE = ("change_replication", "hotplug", "migrate", "move_disk", "protect", "resize")
 
 
 @dataclasses.dataclass

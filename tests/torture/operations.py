@@ -383,6 +383,14 @@ def toggle_ha(act):
         act.ask(sid=sid, state="started")
 
 
+@operation(2, f"POST {VM}/protect", allowed="never", after=("toggle_ha", "move_disk"))
+def protect(act):
+    """It must neither start nor stop the VM."""
+    act.partial = True
+    act.expect(ha=True)
+    act.ask(sync=int(act.dice.random() < 0.3))
+
+
 @operation(2, "PUT /cluster/ha/resources/{sid}", allowed="never", after=("ha",))
 def set_ha_options(act):
     options = [{"failback": 0}, {"failback": 1}, {"storage-loss": "relocate"}, {"network-loss": "migrate"}]

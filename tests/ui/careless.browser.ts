@@ -246,8 +246,9 @@ journey('who is ignored by HA is not called protected', async (it) => {
     await go(it, '/dc/overview');
     await it.getByText('1 running VM is not protected').click();
     await it.getByRole('button', { name: 'Protect' }).click();
-    await it.getByRole('dialog').getByLabel('Request State').selectOption('started');
-    await it.getByRole('dialog').getByRole('button', { name: 'Save' }).click();
+    await it.getByRole('dialog').getByRole('button', { name: 'Protect' }).click();
+    await it.getByText(/VM 101 is protected/).waitFor();
+    await it.keyboard.press('Escape');
     await it.getByText('Nothing runs unprotected.').waitFor();
     on('node1', 'ha-manager', 'remove', '101');
 });

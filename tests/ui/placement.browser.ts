@@ -184,7 +184,7 @@ journey('a change that takes away that any node may fail is made, and warned of 
     on('node1', 'ha-manager', 'rules', 'remove', 'tied');
 });
 
-journey('so is a guest that could not restart elsewhere, in the dialog that covers the page', async (it) => {
+journey('Create VM says that a local disk needs protection in order to restart elsewhere', async (it) => {
     const dialog = it.getByRole('dialog');
     await it.getByRole('button', { name: 'Create VM' }).click();
     await dialog.getByLabel('VM ID').fill('102');
@@ -193,18 +193,9 @@ journey('so is a guest that could not restart elsewhere, in the dialog that cove
     await dialog.getByLabel('Size (GiB)').fill('1');
     await dialog.getByRole('button', { name: 'Memory' }).click();
     await dialog.getByLabel(/^Memory \(MiB\)/).fill('128');
-    await dialog.getByText('If node1 fails, it stays down: its disk is only on that node.').waitFor();
     await dialog.getByRole('button', { name: 'Skip to the end' }).click();
-    await dialog.getByRole('button', { name: 'Create', exact: true }).click();
-    await dialog
-        .getByRole('alert')
-        .getByText(/with vm:102, NOT every.*its disks are only on that node/)
-        .waitFor();
+    await dialog.getByText(/If node1 fails, it fits on/).waitFor();
+    await dialog.getByLabel('Protect by HA').uncheck();
+    await dialog.getByText('If node1 fails, it stays down: its disk is only on that node.').waitFor();
     await shoot(it, 'caution-create');
-    await it.keyboard.press('Escape');
-    await dialog.waitFor({ state: 'detached' });
-    await it
-        .getByRole('alert')
-        .getByText(/with vm:102/)
-        .waitFor();
 });

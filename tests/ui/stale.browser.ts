@@ -65,7 +65,7 @@ journey('many VMs are started and put under HA by one task each', async (it) => 
     assert.match(sh('ha-manager config'), /vm:100[^]*vm:101/);
 });
 
-journey('one request creates a Windows 11 VM, its replication job and its HA resource', async (it) => {
+journey('one request creates a Windows 11 VM and its replication job, and says why two nodes cannot protect it', async (it) => {
     const dialog = it.getByRole('dialog');
     const changes: string[] = [];
     await it.getByRole('button', { name: 'Create VM' }).first().click();
@@ -83,8 +83,9 @@ journey('one request creates a Windows 11 VM, its replication job and its HA res
     await dialog.getByLabel('Start after creation').uncheck();
     it.on('request', (request) => request.method() !== 'GET' && changes.push(new URL(request.url()).pathname));
     await press(it, 'Create');
-    await it.getByText('TASK OK').waitFor();
+    await it.getByText(/created without protection.*need a witness/).first().waitFor();
     assert.deepEqual(changes, ['/api2/json/nodes/node1/qemu']);
     assert.match(sh('qm config 102'), /^bios: ovmf[^]*^efidisk0: local:.*pre-enrolled-keys=1[^]*^tpmstate0: local:/m);
-    assert.match(sh('cat /etc/pve/replication.cfg /etc/pve/ha/resources.cfg'), /102-0[^]*node2[^]*vm: 102/);
+    assert.match(sh('cat /etc/pve/replication.cfg'), /102-0[^]*node2/);
+    assert.doesNotMatch(sh('ha-manager config'), /vm:102/);
 });

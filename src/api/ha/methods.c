@@ -1,4 +1,5 @@
 #include "api/ha/methods.h"
+#include "api/ha/protect.h"
 
 const ApiMethod *const api_ha_methods[] = {
     &api_ha_index,
@@ -7,6 +8,8 @@ const ApiMethod *const api_ha_methods[] = {
     &api_ha_resource_read,
     &api_ha_resource_update,
     &api_ha_resource_delete,
+    &api_ha_protect,
+    &api_ha_protect_preview,
     &api_ha_migrate,
     &api_ha_relocate,
     &api_ha_stop,

@@ -1,6 +1,7 @@
 #include "api/backup/restore.h"
 #include "api/call.h"
 #include "api/files.h"
+#include "api/ha/protect.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
 #include "guest/core/empty_value.h"
@@ -20,7 +21,7 @@ typedef struct {
     char *storage;
     char *pool;
     char *cdrom;
-    bool ha_managed;
+    bool ha_managed, ha_protect;
     char *replicate_to, *replicate_schedule;
     int64_t smp;
     char *archive;
@@ -41,6 +42,8 @@ static const ApiParam create_params[] = {
     QEMU_PARAM_CDROM(CreateArgs),
     API_PARAM(CreateArgs, ha_managed, API_BOOLEAN, API_NAME("ha-managed"), .optional = true,
               .def = "0", .doc = "Add it as an HA resource."),
+    API_PARAM(CreateArgs, ha_protect, API_BOOLEAN, API_NAME("ha-protect"), .optional = true,
+              .def = "0", .doc = "Protect it afterwards, as ha-manager protect does."),
     API_PARAM(CreateArgs, replicate_to, API_NODE, API_NAME("replicate-to"), .optional = true,
               .doc = "Create a job that replicates its local disks to this node."),
     API_PARAM(CreateArgs, replicate_schedule, API_STRING, API_NAME("replicate-schedule"),
@@ -195,7 +198,8 @@ create_run(ApiCall *call, const void *data, GError **error)
 {
     const CreateArgs *args = data;
     /* A job's first run begins at once, and would fail during a later start by the LRM. */
-    bool start_here = args->start && (!args->ha_managed || args->replicate_to != NULL);
+    bool start_here =
+        args->start && (!args->ha_managed || args->replicate_to != NULL || args->ha_protect);
     VmCreate create = { args->vmid, args->keys, args->pool, start_here };
     ApiRestore restore = restore_of(args);
 
@@ -214,6 +218,10 @@ create_run(ApiCall *call, const void *data, GError **error)
     }
     if (args->ha_managed) {
         put_under_ha(call, args);
+    }
+    g_autoptr(GError) failed = NULL;
+    if (args->ha_protect && !api_ha_protect_vm(call, args->vmid, &failed)) {
+        api_warn(call, "VM %u was created without protection: %s", args->vmid, failed->message);
     }
     return q_json_node_null();
 }

@@ -316,9 +316,10 @@ explain_copies(Explain *explain)
     /* With an obstacle there is a replica, and the verdict names the disk that it lacks. */
     if (nodes->len == 0 && explain->config->obstacles == NULL)
         say(explain,
-            "its disks are only on %s: it cannot start elsewhere until they are replicated (pvesr "
-            "create-local-job)",
-            explain->service->node);
+            "its disks are only on %s: it cannot start elsewhere until they are replicated (%s)",
+            explain->service->node,
+            explain->config->disks.replicated ? "pvesr status, ha-manager protect"
+                                              : "ha-manager protect");
     for (guint i = 0; i < nodes->len; i++) {
         const HaCopy *copy = g_hash_table_lookup(copies, nodes->pdata[i]);
         if (ha_copies_sync_version(copies, nodes->pdata[i]) != 0) {
@@ -734,7 +735,7 @@ ha_explain(const HaWorld *world, const HaTiming *timing, const char *sid,
         config = NULL;
     if (config == NULL && service == NULL) {
         q_set_error(error, Q_ERROR_NOT_FOUND,
-                    "%s is not managed by HA; to add it: ha-manager add %s", sid, sid);
+                    "%s is not managed by HA; to add it: ha-manager protect %s", sid, sid);
         return NULL;
     }
     JsonObject *answer = json_object_new();

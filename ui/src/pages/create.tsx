@@ -221,7 +221,7 @@ const steps = (
                 label: t('Replicate to'),
                 kind: 'select',
                 options: nodeNames.value.filter((name) => name !== node),
-                placeholder: t('none'),
+                placeholder: t('a node with room, if it is protected'),
                 when: (values) => canReplicate(choices, values),
             },
             {
@@ -419,7 +419,8 @@ function Fit({ values, choices }: { values: Values; choices: Choices }) {
     const known = onlineNodes.value.filter((name) => name !== values.node && Number.isFinite(free(name)));
     const isLocal = canReplicate(choices, values);
     const replica = replicaOf(choices, values);
-    const others = known.filter((name) => free(name) >= needs && (!isLocal || name === replica));
+    const getsReplica = (name: string) => (replica ? name === replica : values.ha === '1');
+    const others = known.filter((name) => free(name) >= needs && (!isLocal || getsReplica(name)));
     if (!Number.isFinite(here)) return null;
     return (
         <ul class="fit">
@@ -443,7 +444,7 @@ function Fit({ values, choices }: { values: Values; choices: Choices }) {
                                       node: values.node,
                                       nodes: few(others),
                                   })
-                                : isLocal && !replica
+                                : isLocal && !replica && values.ha !== '1'
                                   ? t('If {node} fails, it stays down: its disk is only on that node.', {
                                         node: values.node,
                                     })
@@ -459,7 +460,7 @@ function Fit({ values, choices }: { values: Values; choices: Choices }) {
 /** The parameters that make the same task start, replicate and protect the new VM. */
 const followUp = ({ schedule, ha, start }: Values, replica?: string) => ({
     start: start === '1',
-    'ha-managed': ha === '1' && nodes.value.length > 1,
+    'ha-protect': ha === '1' && nodes.value.length > 1,
     'replicate-to': replica || undefined,
     'replicate-schedule': (replica && schedule) || undefined,
 });

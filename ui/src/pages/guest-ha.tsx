@@ -9,7 +9,8 @@ import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { At, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { said, t } from '../words/words.ts';
-import { acceptLoss, editResource, protect } from './ha-forms.tsx';
+import { acceptLoss, editResource } from './ha-forms.tsx';
+import { protect } from './protect.tsx';
 import { RuleList } from './rules.tsx';
 import { sentence } from './timeline.tsx';
 
@@ -139,7 +140,11 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                                     value: (row) => ['chosen', 'usable', row.verdict].indexOf(row.verdict),
                                     cell: (row) => <Worth verdict={row.verdict} />,
                                 },
-                                { key: 'text', title: t('Reason'), value: (row) => said(row.text) },
+                                {
+                                    key: 'text',
+                                    title: t('Reason'),
+                                    value: (row) => (row.text === row.verdict ? '' : said(row.text)),
+                                },
                             ]}
                         />
                     )}
@@ -168,6 +173,9 @@ export function GuestHa({ guest }: { guest: Resource }) {
                 icon="shield"
                 actions={
                     <>
+                        <Button icon="shield" writes onClick={() => protect(guest)}>
+                            {t('Protect')}
+                        </Button>
                         <Button icon="edit" writes onClick={() => void editResource(sid)}>
                             {t('Edit')}
                         </Button>

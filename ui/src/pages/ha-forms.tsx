@@ -44,17 +44,14 @@ const fields = (): Field[] => [
     { name: 'comment', label: t('Comment') },
 ];
 
-/** Adds a guest to HA: one of those not in it, or the one that is asked about. */
-export function protect(guest?: Resource): void {
+/** Only adds the resource; protect.tsx also replicates. */
+export function addResource(): void {
     /* One that HA ignores has no state there, but is on its list. */
     const listed = new Set(ha.value.map((row) => row.sid));
     const isListed = ({ vmid }: Resource) => listed.has(`vm:${vmid}`);
-    if (guest && isListed(guest)) return void editResource(`vm:${guest.vmid}`);
     const others = guests.value.filter((row) => !isListed(row) && !row.template);
     return openForm({
-        title: guest
-            ? t('Protect {name} by HA', { name: `${guest.vmid} (${guest.name ?? ''})` })
-            : t('Add a resource to HA'),
+        title: t('Add a resource to HA'),
         action: t('Add'),
         intro: t(
             'If its node fails, the VM is restarted on another one within seconds. Its disks must be on shared or replicated storage.',
@@ -65,19 +62,14 @@ export function protect(guest?: Resource): void {
                 label: t('VM'),
                 kind: 'select',
                 needed: true,
-                fixed: !!guest,
-                options: (guest ? [guest] : others).map((row) => ({
+                options: others.map((row) => ({
                     value: `vm:${row.vmid}`,
                     text: `${row.vmid} ${row.name ?? ''}`,
                 })),
             },
             ...fields(),
         ],
-        values: {
-            sid: guest ? `vm:${guest.vmid}` : '',
-            state: guest && guest.status !== 'running' ? 'stopped' : 'started',
-            failback: '1',
-        },
+        values: { sid: '', state: 'started', failback: '1' },
         submit: (values) => call('POST /cluster/ha/resources', { ...entered(values), inherit: 0 }),
     });
 }

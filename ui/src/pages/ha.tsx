@@ -10,7 +10,8 @@ import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { said, t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
-import { editResource, protect, relocate } from './ha-forms.tsx';
+import { addResource, editResource, relocate } from './ha-forms.tsx';
+import { protect } from './protect.tsx';
 import { openMigrate } from './migrate.tsx';
 
 /** What needs a person comes first. */
@@ -198,7 +199,7 @@ export function HaStatus() {
                 actions={
                     <>
                         <Filter label={t('Filter HA resources')} />
-                        <Button icon="plus" kind="primary" writes onClick={() => protect()}>
+                        <Button icon="plus" kind="primary" writes onClick={addResource}>
                             {t('Add')}
                         </Button>
                     </>

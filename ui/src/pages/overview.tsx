@@ -28,7 +28,7 @@ import { BackupWarning } from './backup-coverage.tsx';
 import { NotificationWarning } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
 import { Findings } from './findings.tsx';
-import { protect } from './ha-forms.tsx';
+import { protect } from './protect.tsx';
 import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
 
 const SENTENCE: Record<string, [IconName, string]> = {

@@ -41,6 +41,7 @@ const TYPES: Record<string, string> = {
     qmdelsnapshot: later('Delete snapshot'),
     hastart: later('HA start'),
     hastop: later('HA stop'),
+    haprotect: later('Protect'),
     hamigrate: later('HA migrate'),
     vncproxy: later('Console'),
     vncshell: later('Shell'),

@@ -4,6 +4,15 @@ import { deEvents } from './de-events.ts';
 /** German for what the HA manager says. tests/ui/words.test.ts finds what it no longer says. */
 export const deManager: Sayings = {
     ...deEvents,
+    /* The plan of Protect. */
+    'create replication job %s to %s': 'Replikationsauftrag %1 nach %2 anlegen',
+    'enable replication job %s to %s': 'Replikationsauftrag %1 nach %2 aktivieren',
+    'make job %s synchronous': 'Auftrag %1 synchron machen',
+    "run job %s on the schedule '%s'": "Auftrag %1 nach dem Zeitplan '%2' ausführen",
+    'put %s under HA in the state %s': '%1 mit dem Zustand %2 in HA aufnehmen',
+    'if %s fails, it restarts on %s and loses %t': 'fällt %1 aus, startet sie auf %2 neu und verliert %3',
+    'the writes since the last replication': 'die Schreibvorgänge seit der letzten Replikation',
+    'no completed write': 'keinen abgeschlossenen Schreibvorgang',
     /* Why a guest is where it is, and what it waits for. */
     "a fence device to confirm that %s is off: datacenter.cfg says 'fencing: hardware'%t. If it is certainly off: qm recover %s --node-is-off %s":
         "ein Fencing-Gerät, das bestätigt, dass %1 aus ist: datacenter.cfg sagt 'fencing: hardware'%2. Wenn er sicher aus ist: qm recover %3 --node-is-off %4",
@@ -59,8 +68,8 @@ export const deManager: Sayings = {
         'die Übernahme durch den LRM von %1: Bis dahin wird er nicht anderswo neu gestartet',
     'starts failed: %s so far, at most %s other nodes are tried':
         'fehlgeschlagene Starts: bisher %1; höchstens %2 andere Knoten werden versucht',
-    'its disks are only on %s: it cannot start elsewhere until they are replicated (pvesr create-local-job)':
-        'seine Platten liegen allein auf %1: Anderswo kann er erst starten, wenn sie repliziert sind (pvesr create-local-job)',
+    'its disks are only on %s: it cannot start elsewhere until they are replicated (%t)':
+        'seine Platten liegen allein auf %1: Anderswo kann er erst starten, wenn sie repliziert sind (%2)',
     'its disks are replicated to %s; that replica is %s s old%t':
         'seine Platten werden nach %1 repliziert; dieses Replikat ist %2 s alt%3',
     'its disks are replicated to %s; that replica is in sync':

@@ -323,6 +323,16 @@ export const de: Record<string, string> = {
     'Why here?': 'Warum hier?',
     'It was placed here manually. It is not under HA: if {node} fails, it stays down.':
         'Sie wurde manuell hier platziert. Sie steht nicht unter HA: Fällt {node} aus, bleibt sie aus.',
+    'It cannot be protected': 'Sie kann nicht geschützt werden',
+    'Planned changes': 'Geplante Änderungen',
+    'Limits of the protection': 'Grenzen des Schutzes',
+    'Expected result': 'Erwartetes Ergebnis',
+    'a node with room': 'ein Knoten mit Platz',
+    'a node with room, if it is protected': 'ein Knoten mit Platz, falls sie geschützt wird',
+    'Replicates its local disks, if it has any, and adds it to HA. The VM is neither started nor stopped.':
+        'Repliziert ihre lokalen Platten, falls vorhanden, und nimmt sie in HA auf. Die VM wird weder gestartet noch gestoppt.',
+    'A failover loses no completed write, but each write waits for the other node.':
+        'Ein Failover verliert keinen abgeschlossenen Schreibvorgang, aber jeder wartet auf den anderen Knoten.',
     'Protect it': 'Schützen',
     chosen: 'gewählt',
     usable: 'brauchbar',
