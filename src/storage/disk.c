@@ -438,12 +438,37 @@ disk_settle(void)
 }
 
 /* Partitions first: their signatures would reappear with a new table of the same layout. */
+/* wipefs removes only the uberblocks, and zpool would still find the old pool. ZFS has two labels
+ * within the first MiB of a device, and two within the last. */
+static bool
+zero_zfs_labels(const char *path, GError **error)
+{
+    enum { LABELS_BYTES = 1024 * 1024 };
+    g_autofree char *type = disk_read_tag(path, "TYPE");
+
+    if (g_strcmp0(type, "zfs_member") != 0) {
+        return true;
+    }
+    g_autofree char *zeros = g_malloc0(LABELS_BYTES);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return q_set_error_errno(error, errno, "cannot open %s", path);
+    }
+    bool done =
+        (write(fd, zeros, LABELS_BYTES) == LABELS_BYTES && lseek(fd, -LABELS_BYTES, SEEK_END) >= 0
+         && write(fd, zeros, LABELS_BYTES) == LABELS_BYTES && fsync(fd) == 0)
+        || q_set_error_errno(error, errno, "cannot clear the ZFS labels of %s", path);
+    close(fd);
+    return done;
+}
+
 bool
 disk_wipe(const Disk *disk, GError **error)
 {
     for (guint i = disk->parts->len; i > 0; i--) {
-        if (!storage_command(NULL, error, "wipefs", "--all", "--force", disk->parts->pdata[i - 1],
-                             NULL)) {
+        if (!zero_zfs_labels(disk->parts->pdata[i - 1], error)
+            || !storage_command(NULL, error, "wipefs", "--all", "--force",
+                                disk->parts->pdata[i - 1], NULL)) {
             return false;
         }
     }
