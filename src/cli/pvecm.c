@@ -7,6 +7,7 @@
 #include "api/cluster/rolling_update.h"
 #include "api/cluster/shutdown.h"
 #include "api/revisions/methods.h"
+#include "api/setup/command.h"
 #include "cli/revisions.h"
 #include "cli/rolling_update.h"
 #include "cli/shutdown.h"
@@ -81,6 +82,19 @@ show_findings(const CliCall *call, JsonNode *answer)
 }
 
 static int
+show_setup(const CliCall *call, JsonNode *answer)
+{
+    JsonObject *result = json_node_get_object(answer);
+
+    if (json_object_has_member(result, "findings")) {
+        puts("==> pvecm doctor");
+        show_findings(call, answer);
+    }
+    fputs(q_json_string(result, "text", ""), stdout);
+    return 0;
+}
+
+static int
 has_faults(JsonNode *answer)
 {
     return q_json_int(json_node_get_object(answer), "faults", 0) > 0;
@@ -88,6 +102,7 @@ has_faults(JsonNode *answer)
 
 /* clang-format off */
 static const CliCommand commands[] = {
+    { "setup", &api_pvecm_setup, .show = show_setup },
     { "create", &api_cluster_config_create, CLI_WORDS("clustername") },
     { "add", &api_pvecm_add, CLI_WORDS("hostname") },
     { "addnode", &api_cluster_config_add_node, CLI_WORDS("node") },

@@ -80,8 +80,11 @@ zfs_create(const DiskPool *pool, GPtrArray *disks, GError **error)
         return false;
     }
     g_autoptr(GStrvBuilder) words = g_strv_builder_new();
-    g_strv_builder_add_many(words, "zpool", "create", "-o", ashift, "-O", compression, pool->name,
-                            NULL);
+    g_strv_builder_add_many(words, "zpool", "create", "-o", ashift, "-O", compression, NULL);
+    if (pool->mountpoint != NULL) {
+        g_strv_builder_add_many(words, "-m", pool->mountpoint, NULL);
+    }
+    g_strv_builder_add(words, pool->name);
     g_strv_builder_addv(words, (const char **)vdevs);
     g_auto(GStrv) argv = g_strv_builder_end(words);
     return run_long((const char *const *)argv, error);
@@ -91,6 +94,7 @@ static void
 zfs_describe(const DiskPool *pool, JsonObject *keys)
 {
     json_object_set_string_member(keys, "pool", pool->name);
+    q_json_set_optional(keys, "mountpoint", pool->mountpoint);
 }
 
 static bool

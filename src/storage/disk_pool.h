@@ -15,6 +15,7 @@ typedef struct {
     /* Of a new ZFS pool; see disk_layout_vdevs(). */
     const char *level, *draid, *compression;
     int ashift;
+    const char *mountpoint; /* NULL: /NAME */
 } DiskPool;
 
 struct DiskPoolKind {

@@ -1,6 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
 #include "api/backup/config.h"
+#include "api/setup/command.h"
 #include "cfs/corosync_test.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/tree.h"
@@ -549,6 +550,7 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_cluster_config_add_link,
     &api_pvecm_recover,
     &api_pvecm_import,
+    &api_pvecm_setup,
     &api_node_copy_position,
     &api_pvecm_backup,
     &api_node_host_files,

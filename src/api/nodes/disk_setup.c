@@ -18,6 +18,7 @@ enum { LOCK_WAIT_MS = 10 * 60 * 1000, DEVICES_MAX = 255 };
 
 typedef struct {
     char *node, *name, *disk, *uuid, *group, *filesystem, *raidlevel, *draid, *compression;
+    char *mountpoint;
     char **devices;
     int64_t ashift;
     bool add_storage, cleanup_config, cleanup_disks, force, dry_run;
@@ -40,6 +41,7 @@ pool_of(const ApiCall *call, const SetupArgs *args)
         .draid = args->draid,
         .compression = args->compression,
         .ashift = (int)args->ashift,
+        .mountpoint = args->mountpoint,
     };
 }
 
@@ -163,6 +165,10 @@ check_create(ApiCall *call, const SetupArgs *args, GError **error)
     char **paths = args->devices != NULL ? args->devices : one;
     g_autoptr(GPtrArray) disks = g_ptr_array_new_with_free_func((GDestroyNotify)disk_free);
 
+    if (args->mountpoint != NULL && !api_is_root(call)) {
+        q_set_error(error, Q_ERROR_DENIED, "only root can set 'mountpoint'");
+        return NULL;
+    }
     if (g_strv_length(paths) > DEVICES_MAX) {
         api_blame(error, "devices", "at most %d devices are allowed", DEVICES_MAX);
         return NULL;
@@ -358,6 +364,8 @@ static const ApiParam zfs_params[] = {
               API_VALUES("on", "off", "gzip", "lz4", "lzjb", "zle", "zstd")),
     API_PARAM(SetupArgs, draid, API_STRING, API_NAME("draid-config"), .optional = true, .max_length = 64,
               .doc = "data=N,spares=N: the data disks of each dRAID group, and the distributed spares."),
+    API_PARAM(SetupArgs, mountpoint, API_STRING, .optional = true, .max_length = 255, .pattern = "(/[A-Za-z0-9][A-Za-z0-9_.-]*)+",
+              .doc = "Where the pool is mounted, instead of /NAME. Only for root."),
     { 0 },
 };
 static const ApiParam destroy_params[] = { PARAMS_DESTROY, { 0 } };

@@ -1,0 +1,317 @@
+#include "api/setup/command.h"
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+#include "api/setup/setup_priv.h"
+#include "cluster/cluster_paths.h"
+#include "netdev/interfaces_file.h"
+#include "ops/cluster/membership.h"
+#include "ops/cluster/tree.h"
+#include "sys/file.h"
+
+#define LOCK_FILE Q_RUN_DIR "/setup.lock"
+
+enum { FURTHER_NODES = 2, TOKEN_HOURS = 4, LEFTOVER_WAIT_S = 180 };
+
+static void
+setup_clear(Setup *setup)
+{
+    join_token_clear(&setup->token);
+    setup_plan_free(setup->plan);
+    g_ptr_array_unref(setup->strings);
+    g_clear_pointer(&setup->network, json_object_unref);
+    g_strfreev(setup->answered_disks);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Setup, setup_clear)
+
+static bool
+is_interactive(const Setup *setup)
+{
+    return !setup->options.yes && isatty(STDIN_FILENO);
+}
+
+/* ------------------------------------------------------------------ before the plan */
+
+/* The tasks of a killed run outlive it, and quorate-netd rolls its network change back. */
+static bool
+wait_for_leftovers(GError **error)
+{
+    static const char *const locks[] = { PVECM_LOCK_FILE, Q_RUN_DIR "/disks.lock" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(locks); i++) {
+        g_autoptr(QFileLock) lock = q_file_lock(locks[i], LEFTOVER_WAIT_S * 1000, error);
+
+        if (lock == NULL) {
+            return q_prefix_error(error, "a cluster or disk task is still running: ");
+        }
+    }
+    for (int waited_s = 0; setup_exists(INTERFACES_RECORD); waited_s++) {
+        if (waited_s == LEFTOVER_WAIT_S) {
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "a network change is not complete; check that quorate-netd runs");
+        }
+        g_usleep(G_USEC_PER_SEC);
+    }
+    return true;
+}
+
+/* Completes an interrupted join if the node has its vote, and else undoes it. */
+static bool
+resolve_join(Setup *setup, GError **error)
+{
+    g_auto(JoinState) state = { 0 };
+
+    if (!join_state_load(&state, error)) {
+        return false;
+    }
+    if (state.step == JOIN_NONE) {
+        return true;
+    }
+    if (setup->options.dry_run || (!setup->options.yes && !is_interactive(setup))) {
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "a join to '%s' was interrupted; run 'pvecm add --abort' first",
+                           state.host);
+    }
+    bool done = cluster_join_abort(api_ops(setup->call), &(ClusterJoin){ 0 }, error);
+    ops_clear(api_ops(setup->call));
+    return done;
+}
+
+static bool
+complete_options(Setup *setup, GError **error)
+{
+    const SetupOptions *options = &setup->options;
+    CfsClient *cfs = api_cfs(setup->call, error);
+    bool is_member = false;
+
+    if (options->create != NULL && options->join != NULL && cfs != NULL) {
+        return api_blame(error, "join", "cannot be combined with --create");
+    }
+    if (cfs == NULL || !cluster_tree_has(cfs, CLUSTER_CONF_PATH, &is_member, error)
+        || (is_interactive(setup) && !setup_ask_options(setup, is_member, error))) {
+        return false;
+    }
+    if (!is_member && options->create == NULL && options->join == NULL) {
+        return api_blame(error, "create", "either --create NAME or --join TOKEN is required");
+    }
+    if (options->create != NULL && !corosync_cluster_name_ok(options->create)) {
+        return api_blame(error, "create", "expected at most 15 letters, digits and inner hyphens");
+    }
+    if (options->zfs != NULL
+        && (*options->zfs == NULL || g_strv_length(options->zfs) > SETUP_DISKS_MAX)) {
+        return api_blame(error, "zfs", "expected 1 to %d disks", SETUP_DISKS_MAX);
+    }
+    return options->join == NULL || join_token_parse(options->join, &setup->token, error);
+}
+
+/* ------------------------------------------------------------------ the plan */
+
+/* Replaces the plan, and logs the warnings that are new. Fails if there are blockers. */
+static bool
+update_plan(Setup *setup, GError **error)
+{
+    g_autoptr(SetupPlan) previous = setup->plan;
+    const SetupPlan *plan = setup->plan = setup_plan_new(&setup->options, &setup->facts);
+    g_autoptr(GString) blockers = g_string_new(NULL);
+
+    for (int step = 0; previous == NULL && step < SETUP_STEPS; step++) {
+        if (plan->steps[step] != NULL) {
+            api_log(setup->call, "plan: %s", plan->steps[step]);
+        }
+    }
+    for (guint i = 0; previous == NULL && i < plan->skipped->len; i++) {
+        api_log(setup->call, "skipped in a lab or container: %s", (char *)plan->skipped->pdata[i]);
+    }
+    for (guint i = 0; i < plan->warnings->len; i++) {
+        const char *text = plan->warnings->pdata[i];
+
+        if (previous == NULL
+            || !g_ptr_array_find_with_equal_func(previous->warnings, text, g_str_equal, NULL)) {
+            api_warn(setup->call, "%s", text);
+        }
+    }
+    for (guint i = 0; i < plan->blockers->len; i++) {
+        g_string_append_printf(blockers, "\n* %s", (char *)plan->blockers->pdata[i]);
+    }
+    return blockers->len == 0
+           || q_set_error(error, Q_ERROR_CONFLICT, "cannot set up this node%s:%s",
+                          previous == NULL ? "; nothing was changed" : "", blockers->str);
+}
+
+static bool
+confirm(Setup *setup, GError **error)
+{
+    bool yes = setup->plan->steps[SETUP_STEP_WIPE] == NULL;
+
+    if (!is_interactive(setup)) {
+        return setup->options.yes
+               || q_set_error(error, Q_ERROR_INVALID,
+                              "nothing was changed: without a terminal, confirm with --yes 1");
+    }
+    return setup_ask_yes(setup, "Apply this plan?", &yes, error)
+           && (yes || q_set_error(error, Q_ERROR_DENIED, "cancelled; nothing was changed"));
+}
+
+static bool
+run_plan(Setup *setup, GError **error)
+{
+    /* The network change may close the SSH session. */
+    signal(SIGHUP, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN);
+    setup->options.wipe = setup->plan->steps[SETUP_STEP_WIPE] != NULL; /* only if confirmed */
+    for (SetupStep step = 0; step < SETUP_STEPS; step++) {
+        bool changes_facts = step == SETUP_STEP_BRIDGE || step == SETUP_STEP_CLUSTER
+                             || step == SETUP_STEP_ZFS || setup->facts.clock_differs;
+
+        if (setup->plan->steps[step] == NULL) {
+            continue;
+        }
+        api_log(setup->call, "==> %s", setup->plan->steps[step]);
+        if (!setup_run_step(setup, step, error)
+            || (changes_facts && (!setup_gather(setup, error) || !update_plan(setup, error)))) {
+            return q_prefix_error(error,
+                                  "the setup is incomplete; fix this and repeat the command: ");
+        }
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ the result */
+
+/* (transfer full): the options that a node with the same hardware needs */
+static char *
+join_options(const Setup *setup)
+{
+    const SetupOptions *options = &setup->options;
+    GString *text = g_string_new(NULL);
+
+    if (options->zfs != NULL) {
+        g_autofree char *disks = g_strjoinv(",", options->zfs);
+        bool is_plain = g_regex_match_simple("^[\\w/,.:-]+\\z", disks, 0, 0);
+
+        g_string_append_printf(text, " --zfs %s", is_plain ? disks : "DISK");
+    }
+    if (api_given(setup->call, "storage")) {
+        g_string_append_printf(text, " --storage %s", options->storage);
+    }
+    if (options->raidlevel != NULL) {
+        g_string_append_printf(text, " --raidlevel %s", options->raidlevel);
+    }
+    g_string_append(text, options->bridge ? "" : " --bridge 0");
+    g_string_append(text, options->accept_virtual ? " --accept-virtual 1" : "");
+    return g_string_free(text, FALSE);
+}
+
+static bool
+append_join_commands(Setup *setup, GString *text, GError **error)
+{
+    g_autoptr(JsonObject) parameters = q_json_with_int("ttl", (int64_t)TOKEN_HOURS * 3600);
+    g_autofree char *options = join_options(setup);
+
+    g_string_append_printf(text,
+                           "Run one of these on each further node within %d hours. A token works "
+                           "once; 'pvecm token' prints another.\n",
+                           TOKEN_HOURS);
+    for (int i = 0; i < FURTHER_NODES; i++) {
+        g_autoptr(JsonNode) token = api_on_node(setup->call, setup->call->node, API_POST,
+                                                "/cluster/config/join-token", parameters, error);
+
+        if (token == NULL) {
+            return false;
+        }
+        g_string_append_printf(text, "pvecm setup --join %s%s\n", json_node_get_string(token),
+                               options);
+    }
+    return true;
+}
+
+/* The doctor's response, with the closing lines as "text". Tokens are stored in the cluster, so a
+ * run without steps creates none. */
+static JsonNode *
+report(Setup *setup, bool has_changed, GError **error)
+{
+    const SetupAddress *address = &setup->facts.address;
+    bool is_ipv6 = address->cidr.address.family == 6, creates = setup->options.create != NULL;
+    g_autoptr(GString) text = g_string_new(NULL);
+    g_autoptr(JsonNode) result =
+        api_on_node(setup->call, setup->call->node, API_GET, "/cluster/doctor", NULL, error);
+
+    g_string_printf(text, "Console: https://%s%s%s:8006 (user root, realm pam)\n",
+                    is_ipv6 ? "[" : "", address->text, is_ipv6 ? "]" : "");
+    if (result == NULL || (creates && has_changed && !append_join_commands(setup, text, error))) {
+        q_prefix_error(error, "this node is set up, but the final report failed: ");
+        return NULL;
+    }
+    if (creates && !has_changed) {
+        g_string_append(text, "For a further node, 'pvecm token' prints the value of --join.\n");
+    }
+    json_object_set_string_member(json_node_get_object(result), "text", text->str);
+    return g_steal_pointer(&result);
+}
+
+static JsonNode *
+setup_run(ApiCall *call, const void *data, GError **error)
+{
+    g_auto(Setup) setup = { .call = call,
+                            .options = *(const SetupOptions *)data,
+                            .strings = g_ptr_array_new_with_free_func(g_free) };
+    g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, 0, error);
+    const char *inherited = g_getenv("PATH"); /* after a plain `su`, it lacks sbin */
+    g_autofree char *path =
+        g_strconcat(inherited != NULL ? inherited : "/usr/bin", ":/usr/sbin:/sbin", NULL);
+
+    if (lock == NULL) {
+        q_prefix_error(error, "another 'pvecm setup' may still be running: ");
+        return NULL;
+    }
+    g_setenv("PATH", path, TRUE);
+    if (!wait_for_leftovers(error) || !resolve_join(&setup, error)
+        || !complete_options(&setup, error) || !setup_gather(&setup, error)
+        || (is_interactive(&setup) && !setup_ask_link(&setup, error))
+        || !update_plan(&setup, error)) {
+        return NULL;
+    }
+    bool has_steps = setup_plan_has_steps(setup.plan);
+    if (!has_steps) {
+        api_log(call, "nothing to do: this node is set up");
+    }
+    if (setup.options.dry_run) {
+        return q_json_node_object(q_json_with_string("text", "dry run: nothing was changed\n"));
+    }
+    if (has_steps && (!confirm(&setup, error) || !run_plan(&setup, error))) {
+        return NULL;
+    }
+    return report(&setup, has_steps, error);
+}
+
+/* clang-format off */
+#define OPTION(FIELD, KIND, ...) API_PARAM(SetupOptions, FIELD, KIND, .optional = true, __VA_ARGS__)
+static const ApiParam setup_params[] = {
+    OPTION(create, API_STRING, .doc = "Create a cluster of this name."),
+    OPTION(join, API_STRING, .secret = true, .doc = "Join a cluster with this token, from 'pvecm setup' or 'pvecm token' on a member."),
+    OPTION(zfs, API_LIST, .doc = "Unused disks for a ZFS pool."),
+    OPTION(storage, API_STORAGE, .def = "local-zfs", .max_length = 100, .doc = "Name of the pool and ID of its storage."),
+    OPTION(raidlevel, API_ENUM, .requires = "zfs", API_VALUES("single", "mirror", "raid10", "raidz", "raidz2", "raidz3"),
+           .doc = "By default a mirror for two disks, raid10 for a larger even number, and raidz for an odd one."),
+    OPTION(wipe, API_BOOLEAN, .def = "0", .doc = "Erase old partitions and file systems on the named disks. A disk in use is still refused."),
+    OPTION(address, API_STRING, .doc = "Address of this host for its name, the bridge and Corosync's link 0; detected by default."),
+    OPTION(link1, API_STRING, .doc = "Address of this host for a second Corosync link, or 'none'; detected by default."),
+    OPTION(bridge, API_BOOLEAN, .def = "1", .doc = "Create the bridge vmbr0."),
+    OPTION(accept_virtual, API_BOOLEAN, API_NAME("accept-virtual"), .def = "0",
+           .doc = "Allow HA on a host that is a virtual machine. It must never be paused, saved or migrated."),
+    OPTION(yes, API_BOOLEAN, .def = "0", .doc = "Ask no questions."),
+    OPTION(dry_run, API_BOOLEAN, API_NAME("dry-run"), .def = "0", .doc = "Print the plan, and change nothing."),
+    { 0 },
+};
+/* clang-format on */
+
+const ApiMethod api_pvecm_setup = {
+    .name = "pvecm_setup",
+    .doc = "Prepare a new Debian host (name, time, bridge, watchdog, ZFS), and create or join a "
+           "cluster. It can be repeated.",
+    .params = setup_params,
+    .returns = API_OBJECT,
+    .access = "root",
+    .talks = true,
+    .run = setup_run,
+};

@@ -1,0 +1,342 @@
+#include <string.h>
+#include <unistd.h>
+#include "api/call.h"
+#include "api/nodes/disk_users.h"
+#include "api/setup/setup_priv.h"
+#include "cluster/host_address.h"
+#include "ha/watchdog_device.h"
+#include "ops/cluster/membership.h"
+#include "ops/cluster/tree.h"
+#include "ops/network/apply.h"
+#include "ops/network/tools.h"
+#include "sys/conf.h"
+#include "sys/process.h"
+#include "sys/service.h"
+
+#define LAB_SOCKET "/run/lab/init"
+#define WATCHDOG "/dev/watchdog"
+
+enum { QUERY_MS = 120000, SECTOR_BYTES = 512 };
+
+char *
+setup_keep(Setup *setup, char *text)
+{
+    g_ptr_array_add(setup->strings, text);
+    return text;
+}
+
+/* @error (nullable) as one line. */
+static const char *
+keep_error(Setup *setup, const GError *error)
+{
+    return error != NULL ? setup_keep(
+               setup, g_strdelimit(g_strchomp(api_error_text(error, false)), "\n", ' '))
+                         : NULL;
+}
+
+bool
+setup_exists(const char *path)
+{
+    return access(path, F_OK) == 0;
+}
+
+static int
+query(const char *const *argv, char **out)
+{
+    const QRunOptions options = { .timeout_ms = QUERY_MS, .env = SETUP_ARGV("LC_ALL=C") };
+    g_autofree char *complaints = NULL;
+
+    return q_run(argv, &options, out, &complaints, NULL);
+}
+
+char *
+setup_output(const char *const *argv)
+{
+    char *out = NULL;
+
+    return query(argv, &out) >= 0 ? out : g_strdup("");
+}
+
+bool
+setup_succeeds(const char *const *argv)
+{
+    g_autofree char *out = NULL;
+
+    return query(argv, &out) == 0;
+}
+
+/* ------------------------------------------------------------------ the network */
+
+static bool
+device_has(const char *device, const char *entry)
+{
+    g_autofree char *path = g_build_filename("/sys/class/net", device, entry, NULL);
+
+    return setup_exists(path);
+}
+
+static const char *
+find_network_owner(JsonObject *device)
+{
+    int index = (int)q_json_int(device, "ifindex", 0);
+    g_autofree char *manager_path = g_strdup_printf("/run/NetworkManager/devices/%d", index);
+    g_autofree char *networkd_path = g_strdup_printf("/run/systemd/netif/links/%d", index);
+    g_autofree char *manager = q_file_read_or_empty(manager_path);
+    g_autofree char *networkd = q_file_read_or_empty(networkd_path);
+
+    if (strstr(manager, "managed=true") != NULL) {
+        return "NetworkManager";
+    }
+    if (strstr(networkd, "NETWORK_FILE=") == NULL) {
+        return NULL;
+    }
+    return strstr(networkd, "netplan") != NULL ? "netplan" : "systemd-networkd";
+}
+
+static const char *
+find_spare_nic(JsonObject *state)
+{
+    g_autoptr(GPtrArray) devices = network_state_rows(state, "devices");
+
+    for (guint i = 0; i < devices->len; i++) {
+        const char *name = q_json_string(devices->pdata[i], "ifname", "");
+
+        if (device_has(name, "device") && !device_has(name, "wireless")
+            && !device_has(name, "master") && !network_state_has_address(devices->pdata[i], NULL)) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
+/* Only an address that returns after a reboot, and not that of a bridge without ports. */
+static SetupAddress
+find_second_link(const Setup *setup, const Interfaces *file)
+{
+    g_autoptr(GArray) others = setup_address_others(setup->network, &setup->facts.address);
+
+    for (guint i = 0; i < others->len; i++) {
+        SetupAddress other = g_array_index(others, SetupAddress, i);
+        const char *ports = interfaces_get(file, other.device, INTERFACES_IPV4, "bridge-ports");
+
+        if (interfaces_has(file, other.device) && g_strcmp0(ports, "none") != 0
+            && !device_has(other.device, "wireless")) {
+            return other;
+        }
+    }
+    return (SetupAddress){ 0 };
+}
+
+static void
+gather_network(Setup *setup)
+{
+    const SetupOptions *options = &setup->options;
+    SetupFacts *facts = &setup->facts;
+    g_autoptr(Interfaces) file = interfaces_file_expand(facts->interfaces);
+    g_autofree char *resolved = host_address_of(facts->node, NULL);
+
+    facts->address = options->address != NULL
+                         ? setup_address_find(setup->network, options->address)
+                         : setup_address_choose(setup->network, resolved, setup->token.host);
+    if (facts->address.text == NULL) {
+        return;
+    }
+    const char *nic = facts->address.device;
+    JsonObject *device = network_state_device(setup->network, nic);
+    if (strcmp(q_json_string(device, "link_type", ""), "ether") == 0
+        && !device_has(nic, "wireless")) {
+        facts->mac = q_json_string(device, "address", NULL);
+    }
+    facts->address.is_dynamic |=
+        g_strcmp0(interfaces_method(file, nic, INTERFACES_IPV4), "dhcp") == 0;
+    facts->link1 = options->link1 == NULL && options->create != NULL
+                       ? find_second_link(setup, file)
+                       : setup_address_find(setup->network, options->link1);
+    facts->pending =
+        setup_keep(setup, q_file_read(INTERFACES_PLANNED, INTERFACES_MAX_BYTES, NULL, NULL));
+    facts->network_owner = find_network_owner(device);
+    facts->spare_nic = find_spare_nic(setup->network);
+    facts->has_bridge = network_state_device(setup->network, SETUP_BRIDGE) != NULL;
+    facts->bridge_is_configured = interfaces_has(file, SETUP_BRIDGE);
+    facts->address_is_bridged = device_has(nic, "bridge");
+    facts->lacks_ifupdown = !network_can_apply(NULL);
+}
+
+/* ------------------------------------------------------------------ the watchdog */
+
+bool
+setup_is_unaccepted_vm(void)
+{
+    return !setup_exists(LAB_SOCKET)
+           && setup_succeeds(SETUP_ARGV("grep", "-qw", "hypervisor", "/proc/cpuinfo"))
+           && (!q_conf_bool("watchdog", "accept_virtual", false)
+               || setup_exists(SETUP_RESTART_MARK));
+}
+
+static void
+gather_watchdog(Setup *setup)
+{
+    g_autofree char *device = q_conf_string("watchdog", "device", WATCHDOG);
+    g_autoptr(GError) problem = NULL;
+
+    setup->facts.lacks_watchdog = strcmp(device, WATCHDOG) == 0 && !setup_exists(device);
+    setup->facts.is_unaccepted_vm = setup_is_unaccepted_vm();
+    /* On a member, our own daemon may have started the device. */
+    if (!watchdog_device_check(device, true, &problem)
+        && (problem->code != Q_ERROR_BUSY || setup->facts.cluster == NULL)) {
+        setup->facts.watchdog_problem = keep_error(setup, problem);
+    }
+}
+
+/* ------------------------------------------------------------------ the cluster */
+
+/* A token gives no access to the cluster's configuration, so dry runs find the second link. */
+static void
+check_join(Setup *setup, GError **error)
+{
+    SetupFacts *facts = &setup->facts;
+    g_autoptr(GArray) others = setup_address_others(setup->network, &facts->address);
+    g_autoptr(GError) cause = NULL;
+
+    if (setup_join(setup, facts->link1.text, true, &cause)) {
+        return;
+    }
+    bool needs_link = strstr(cause->message, "link 1 exists") != NULL;
+    for (guint i = 0; needs_link && setup->options.link1 == NULL && i < others->len; i++) {
+        g_clear_error(&cause);
+        if (setup_join(setup, g_array_index(others, SetupAddress, i).text, true, &cause)) {
+            facts->link1 = g_array_index(others, SetupAddress, i);
+            return;
+        }
+    }
+    facts->clock_differs = strstr(cause->message, "node's clock") != NULL;
+    g_autoptr(GString) text = g_string_new(cause->message);
+    g_string_replace(text, "An error occurred on the cluster node: ", "", 1);
+    g_string_replace(text, "\nCluster join aborted!", "", 1);
+    if (needs_link) {
+        g_string_append(text, "; give this host an address on the network of the cluster's link 1");
+    } else if (cause->code == Q_ERROR_UNREACHABLE) {
+        g_string_append(text, "; check that the node is up, and that no firewall blocks it");
+    }
+    q_set_error(error, Q_ERROR_INVALID, "cannot join %s: %s", setup->token.host, text->str);
+}
+
+static void
+gather_cluster(Setup *setup)
+{
+    SetupFacts *facts = &setup->facts;
+    Ops *ops = api_ops(setup->call);
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(ops_cfs(ops, NULL), NULL, NULL);
+    g_autoptr(GError) refusal = NULL;
+
+    if (conf != NULL) {
+        facts->cluster = setup_keep(setup, g_strdup(corosync_conf_cluster_name(conf)));
+        facts->has_token_host =
+            setup->token.host != NULL && corosync_conf_node(conf, setup->token.host, NULL);
+        cluster_wait_quorum(CLUSTER_SETTLE_MS, &refusal);
+    } else if (facts->address.text != NULL && setup->options.join != NULL) {
+        check_join(setup, &refusal);
+    } else if (facts->address.text != NULL) {
+        const char *links[COROSYNC_LINKS] = { facts->address.text, facts->link1.text };
+
+        cluster_create_check(ops, &(ClusterCreate){ .link = (char **)links }, &refusal);
+    }
+    facts->cluster_refusal = keep_error(setup, refusal);
+}
+
+/* ------------------------------------------------------------------ disks and storage */
+
+DiskPool
+setup_pool(const Setup *setup)
+{
+    return (DiskPool){ .kind = &disk_pool_zfs, .name = setup->options.storage };
+}
+
+static SetupDisk
+inspect_disk(Setup *setup, size_t index)
+{
+    SetupDisk found = { .path = setup->options.zfs[index] };
+    g_autoptr(GError) in_use = NULL, content = NULL;
+    g_autoptr(Disk) disk = disk_find(found.path, &in_use);
+
+    if (disk == NULL) {
+        found.in_use = keep_error(setup, in_use);
+        return found;
+    }
+    for (size_t i = 0; in_use == NULL && i < index; i++) {
+        if (disk_overlaps(disk, setup->options.zfs[i])) {
+            q_set_error(&in_use, Q_ERROR_INVALID, "%s is given twice", found.path);
+        }
+    }
+    for (guint i = 0; i < disk->parts->len; i++) {
+        g_autofree char *label = disk_read_tag(disk->parts->pdata[i], "LABEL");
+
+        found.has_pool_label |= g_strcmp0(label, setup->options.storage) == 0;
+    }
+    if (in_use == NULL && disk_check_idle(disk, &in_use)
+        && disk_users_check_disk(setup->call, disk, &in_use)) {
+        disk_check_empty(disk, &content);
+    }
+    g_autofree char *sectors = setup_output(SETUP_ARGV("blockdev", "--getsz", disk->path));
+    found.size_bytes = g_ascii_strtoull(sectors, NULL, 10) * SECTOR_BYTES;
+    found.in_use = keep_error(setup, in_use);
+    found.content = keep_error(setup, content);
+    return found;
+}
+
+static void
+gather_storage(Setup *setup)
+{
+    SetupFacts *facts = &setup->facts;
+    DiskPool pool = setup_pool(setup);
+    g_autofree char *path = g_strconcat("/storage/", pool.name, NULL);
+    g_autoptr(GError) refusal = NULL;
+
+    for (size_t i = 0; i < facts->disk_count; i++) {
+        facts->disks[i] = inspect_disk(setup, i);
+    }
+    facts->has_pool =
+        facts->disk_count > 0 && facts->zfs == SETUP_ZFS_USABLE && pool.kind->exists(&pool);
+    if (facts->cluster == NULL && setup->options.join != NULL) {
+        return; /* the join replaces storage.cfg */
+    }
+    g_autoptr(JsonNode) storage = api_on_node(setup->call, facts->node, API_GET, path, NULL, NULL);
+    if (storage != NULL) {
+        g_auto(GStrv) nodes =
+            q_split_list(q_json_string(json_node_get_object(storage), "nodes", facts->node));
+
+        facts->storage_is_defined = true;
+        facts->storage_has_node = g_strv_contains((const char *const *)nodes, facts->node);
+        disk_users_check_storage(setup->call, &pool, &refusal);
+    } else if (g_regex_match_simple("^(mirror|raidz|draid|spare|log$)", pool.name, 0, 0)) {
+        q_set_error(&refusal, Q_ERROR_INVALID, "ZFS reserves the name '%s'", pool.name);
+    }
+    facts->storage_refusal = keep_error(setup, refusal);
+}
+
+bool
+setup_gather(Setup *setup, GError **error)
+{
+    SetupFacts *facts = &setup->facts;
+
+    *facts = (SetupFacts){
+        .node = setup->call->node,
+        .shares_system = setup_exists(LAB_SOCKET) || !q_service_has_systemd()
+                         || setup_exists("/run/systemd/container"),
+        .disk_count = setup->options.zfs != NULL ? g_strv_length(setup->options.zfs) : 0,
+    };
+    g_clear_pointer(&setup->network, json_object_unref);
+    ops_clear(api_ops(setup->call)); /* a join restarts cfsd */
+    if (api_cfs(setup->call, error) == NULL || (setup->network = network_tools_state(error)) == NULL
+        || (facts->hosts = setup_keep(setup, interfaces_file_read(SETUP_HOSTS, error))) == NULL
+        || (facts->interfaces = setup_keep(setup, interfaces_file_read(INTERFACES_FILE, error)))
+               == NULL) {
+        return false;
+    }
+    gather_network(setup);
+    gather_cluster(setup);
+    gather_watchdog(setup);
+    setup_gather_system(setup);
+    gather_storage(setup);
+    return true;
+}

@@ -1,0 +1,223 @@
+#include <string.h>
+#include <unistd.h>
+#include "api/nodes/disk_users.h"
+#include "api/setup/setup_priv.h"
+#include "ops/cluster/membership.h"
+#include "ops/network/apply.h"
+#include "storage/command.h"
+#include "sys/service.h"
+#include "task/task.h"
+
+#define NODE "/nodes/localhost"
+#define LEASES "/var/lib/dhcp/dhclient.%s.leases"
+
+/* A switch with spanning tree blocks a restarted port for up to 50 s. */
+enum { BRIDGE_TIMEOUT_S = 60 };
+
+/* Calls a method, and waits for its task. @pairs: names and values; a NULL value is left out */
+static bool
+request(Setup *setup, ApiVerb verb, const char *path, const char *const *pairs, GError **error)
+{
+    g_autoptr(JsonObject) parameters = json_object_new();
+
+    for (; pairs != NULL && *pairs != NULL; pairs += 2) {
+        q_json_set_optional(parameters, pairs[0], pairs[1]);
+    }
+    g_autoptr(JsonNode) answer =
+        api_on_node(setup->call, setup->call->node, verb, path, parameters, error);
+    if (answer == NULL || json_node_get_value_type(answer) != G_TYPE_STRING) {
+        return answer != NULL;
+    }
+    g_autofree char *status =
+        task_log_follow(json_node_get_string(answer), STDOUT_FILENO, NULL, error);
+    return status != NULL
+           && (strcmp(status, "OK") == 0 || g_str_has_prefix(status, "WARNINGS: ")
+               || q_set_error(error, Q_ERROR_IO, "%s", status));
+}
+
+/* dhclient keeps its client ID in each interface's lease file, and a server would give a new ID
+ * another address. dhcpcd has one ID for the host. */
+static bool
+copy_dhcp_identity(const char *nic, GError **error)
+{
+    g_autofree char *from = g_strdup_printf(LEASES, nic),
+                    *to = g_strdup_printf(LEASES, SETUP_BRIDGE);
+    g_autofree char *leases = q_file_read_or_empty(from);
+    const char *start = strstr(leases, "default-duid ");
+    const char *end = start != NULL ? strchr(start, '\n') : NULL;
+
+    return end == NULL || q_file_write_atomic(to, start, (size_t)(end - start) + 1, 0644, error);
+}
+
+static bool
+write_network_plan(const Setup *setup, GError **error)
+{
+    const char *text = setup->plan->interfaces;
+    g_autoptr(QFileLock) lock = network_lock_plan(error);
+    const char *path = setup_exists(INTERFACES_PLANNED) ? INTERFACES_PLANNED : INTERFACES_FILE;
+    g_autofree char *now = lock != NULL ? interfaces_file_read(path, error) : NULL;
+
+    if (now != NULL && strcmp(now, text) != 0 && strcmp(now, setup->facts.interfaces) != 0) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "%s has changed meanwhile", path);
+    }
+    return now != NULL && q_file_write_atomic(INTERFACES_PLANNED, text, strlen(text), 0644, error);
+}
+
+static bool
+create_bridge(Setup *setup, GError **error)
+{
+    const SetupFacts *facts = &setup->facts;
+    const NetworkApplyOptions apply = { .timeout_s =
+                                            facts->cluster == NULL ? BRIDGE_TIMEOUT_S : 0 };
+
+    if ((!facts->shares_system && !copy_dhcp_identity(facts->address.device, error))
+        || !write_network_plan(setup, error)) {
+        return false;
+    }
+    /* The error may name options of that command. */
+    return network_apply(api_ops(setup->call), &apply, error)
+           || q_prefix_error(error, "'pvesh set " NODE "/network': ");
+}
+
+static bool
+write_hosts(Setup *setup, GError **error)
+{
+    const char *text = setup->plan->hosts;
+    g_autofree char *now = interfaces_file_read(SETUP_HOSTS, NULL);
+
+    if (g_strcmp0(now, setup->facts.hosts) != 0) {
+        return q_set_error(error, Q_ERROR_CONFLICT, SETUP_HOSTS " has changed meanwhile");
+    }
+    return setup->facts.shares_system /* there, the file is a mount point */
+               ? setup_write_in_place(SETUP_HOSTS, text, error)
+               : q_file_write_atomic(SETUP_HOSTS, text, strlen(text), 0644, error);
+}
+
+static bool
+enable_softdog(Setup *setup, GError **error)
+{
+    return request(setup, API_POST, NODE "/softdog", NULL, error);
+}
+
+static bool
+accept_virtual(Setup *setup, GError **error)
+{
+    g_autoptr(GKeyFile) file = g_key_file_new();
+
+    if (setup_exists(Q_CONF_FILE)
+        && !g_key_file_load_from_file(file, Q_CONF_FILE, G_KEY_FILE_KEEP_COMMENTS, error)) {
+        return q_prefix_error(error, Q_CONF_FILE ": ");
+    }
+    g_key_file_set_boolean(file, "watchdog", "accept_virtual", TRUE);
+    g_autofree char *text = g_key_file_to_data(file, NULL, NULL);
+    if (!q_file_write_atomic(SETUP_RESTART_MARK, "", 0, 0600, error)
+        || !q_file_write_atomic(Q_CONF_FILE, text, strlen(text), 0644, error)
+        || !q_service_restart("quorate-watchdogd", error)) {
+        return false;
+    }
+    unlink(SETUP_RESTART_MARK);
+    return true;
+}
+
+bool
+setup_join(Setup *setup, const char *link1, bool dry_run, GError **error)
+{
+    g_auto(Ops) silent = { .node = setup->call->node, .is_cli = true };
+    const char *links[COROSYNC_LINKS] = { setup->facts.address.text, link1 };
+    const ClusterJoin join = { .hostname = setup->token.host,
+                               .fingerprint = setup->token.fingerprint,
+                               .token = setup->token.secret,
+                               .link = (char **)links,
+                               .votes = 1,
+                               .dry_run = dry_run };
+
+    return cluster_join(dry_run ? &silent : api_ops(setup->call), &join, error);
+}
+
+static bool
+enter_cluster(Setup *setup, GError **error)
+{
+    const SetupFacts *facts = &setup->facts;
+
+    if (setup->options.join != NULL) {
+        return setup_join(setup, facts->link1.text, false, error);
+    }
+    /* The option comes first: a later run could not tell a new cluster from an old one. */
+    return request(setup, API_PUT, "/cluster/options", SETUP_ARGV("pve-compat", "1"), error)
+           && request(setup, API_POST, "/cluster/config",
+                      SETUP_ARGV("clustername", setup->options.create, "link0", facts->address.text,
+                                 "link1", facts->link1.text),
+                      error);
+}
+
+static bool
+wipe_disks(Setup *setup, GError **error)
+{
+    for (size_t i = 0; i < setup->facts.disk_count; i++) {
+        const SetupDisk *disk = &setup->facts.disks[i];
+
+        if (disk->content != NULL
+            && !request(setup, API_PUT, NODE "/disks/wipedisk", SETUP_ARGV("disk", disk->path),
+                        error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* NULL for ZFS's default. A lab host's root directory is the machine's. */
+static const char *
+mountpoint(Setup *setup)
+{
+    return setup->facts.shares_system
+               ? setup_keep(setup, g_strconcat("/mnt/zfs/", setup->options.storage, NULL))
+               : NULL;
+}
+
+static bool
+create_pool(Setup *setup, GError **error)
+{
+    g_autofree char *devices = g_strjoinv(",", setup->options.zfs);
+
+    return request(setup, API_POST, NODE "/disks/zfs",
+                   SETUP_ARGV("name", setup->options.storage, "devices", devices, "raidlevel",
+                              setup->plan->raidlevel, "mountpoint", mountpoint(setup)),
+                   error);
+}
+
+static bool
+add_storage(Setup *setup, GError **error)
+{
+    DiskPool pool = setup_pool(setup);
+    g_autoptr(GError) cause = NULL;
+
+    if (setup->facts.shares_system /* zfs-fuse has no zvols */
+        && !storage_command(NULL, error, "zfs", "set", "quorate:volumes=file", pool.name, NULL)) {
+        return false;
+    }
+    /* Sparse, or each snapshot of replication would reserve a volume's data a second time. */
+    if (request(setup, API_POST, "/storage",
+                SETUP_ARGV("storage", pool.name, "type", "zfspool", "pool", pool.name, "sparse",
+                           "1", "content", "images", "nodes", setup->call->node, "mountpoint",
+                           mountpoint(setup)),
+                &cause)) {
+        return true;
+    }
+    return cause->code == Q_ERROR_EXISTS ? disk_users_add_storage(setup->call, &pool, error)
+                                         : q_propagate_error(error, &cause);
+}
+
+bool
+setup_run_step(Setup *setup, SetupStep step, GError **error)
+{
+    static bool (*const steps[SETUP_STEPS])(Setup *, GError **) = {
+        [SETUP_STEP_TIME] = setup_start_time,  [SETUP_STEP_BRIDGE] = create_bridge,
+        [SETUP_STEP_HOSTS] = write_hosts,      [SETUP_STEP_SOFTDOG] = enable_softdog,
+        [SETUP_STEP_VIRTUAL] = accept_virtual, [SETUP_STEP_CLUSTER] = enter_cluster,
+        [SETUP_STEP_ARC] = setup_limit_arc,    [SETUP_STEP_ZFS] = setup_install_zfs,
+        [SETUP_STEP_WIPE] = wipe_disks,        [SETUP_STEP_POOL] = create_pool,
+        [SETUP_STEP_STORAGE] = add_storage,
+    };
+
+    return steps[step](setup, error);
+}

@@ -1,0 +1,85 @@
+#pragma once
+#include "setup/addresses.h"
+
+enum { SETUP_DISKS_MAX = 64 };
+
+/* The parameters of `pvecm setup`. */
+typedef struct {
+    char *create, *join, *address, *link1, *storage, *raidlevel;
+    char **zfs;
+    bool bridge, wipe, accept_virtual, yes, dry_run;
+} SetupOptions;
+
+typedef struct {
+    const char *path;
+    const char *in_use;  /* why it must not be touched */
+    const char *content; /* why it is not empty */
+    bool has_pool_label; /* of a pool with the storage's name */
+    uint64_t size_bytes;
+} SetupDisk;
+
+typedef enum { SETUP_TIME_RUNS, SETUP_TIME_STOPPED, SETUP_TIME_MISSING } SetupTime;
+typedef enum { SETUP_ZFS_USABLE, SETUP_ZFS_UNLOADED, SETUP_ZFS_MISSING } SetupZfs;
+
+/* What was found on the host. Strings are borrowed, and NULL where they do not apply. */
+typedef struct {
+    const char *node;
+    bool shares_system; /* a lab host or container: the kernel and the packages are not its own */
+    const char *hosts;  /* the file */
+
+    SetupAddress address, link1;
+    const char *mac;
+    const char *interfaces, *pending; /* the file, and its copy with unapplied changes */
+    const char *network_owner;        /* what configures the NIC, unless ifupdown does */
+    const char *spare_nic;            /* has no address */
+    bool has_bridge, bridge_is_configured, address_is_bridged, lacks_ifupdown;
+
+    SetupTime time;
+    bool lacks_mirror; /* apt has no network source */
+    bool lacks_watchdog, is_unaccepted_vm;
+    const char *watchdog_problem;
+
+    const char *cluster;         /* that this node is in */
+    bool has_token_host;         /* the token is from a node of that cluster */
+    const char *cluster_refusal; /* of the checks of create or join */
+    bool clock_differs;          /* that is the reason */
+
+    SetupZfs zfs;
+    const char *missing_headers; /* the package for the running kernel, if apt lacks it */
+    bool rejects_dkms;           /* Secure Boot without an enrolled key */
+    bool has_arc_limit, has_pool, storage_is_defined, storage_has_node;
+    const char *storage_refusal;
+    uint64_t memory_bytes;
+    SetupDisk disks[SETUP_DISKS_MAX];
+    size_t disk_count;
+} SetupFacts;
+
+/* In the order in which they run. DHCP may give the bridge another address, so /etc/hosts follows
+ * it. The join precedes the build of OpenZFS, during which its token could expire. */
+typedef enum {
+    SETUP_STEP_TIME,
+    SETUP_STEP_BRIDGE,
+    SETUP_STEP_HOSTS,
+    SETUP_STEP_SOFTDOG,
+    SETUP_STEP_VIRTUAL,
+    SETUP_STEP_CLUSTER,
+    SETUP_STEP_ARC,
+    SETUP_STEP_ZFS,
+    SETUP_STEP_WIPE,
+    SETUP_STEP_POOL,
+    SETUP_STEP_STORAGE,
+    SETUP_STEPS,
+} SetupStep;
+
+typedef struct {
+    char *steps[SETUP_STEPS];                 /* descriptions; NULL: not needed */
+    GPtrArray *blockers, *warnings, *skipped; /* char *; a blocker is "CAUSE; REMEDY" */
+    char *hosts, *interfaces;                 /* the new files */
+    const char *raidlevel;
+    uint64_t arc_bytes;
+} SetupPlan;
+
+SetupPlan *setup_plan_new(const SetupOptions *options, const SetupFacts *facts);
+bool setup_plan_has_steps(const SetupPlan *plan);
+void setup_plan_free(SetupPlan *plan); /* NULL is fine */
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(SetupPlan, setup_plan_free)

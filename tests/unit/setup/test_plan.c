@@ -1,0 +1,131 @@
+#include "setup/plan.h"
+
+#define GIB ((uint64_t)1 << 30)
+
+static const char *const disks[] = { "/dev/sdb", "/dev/sdc", NULL };
+static const SetupOptions create = {
+    .create = (char *)"home", .storage = (char *)"local-zfs", .zfs = (char **)disks, .bridge = true
+};
+static const SetupFacts installed = {
+    .node = "n1",
+    .hosts = "127.0.1.1 n1\n",
+    .address = { "192.0.2.1", "eno1" },
+    .mac = "52:54:00:00:00:01",
+    .interfaces = "iface eno1 inet dhcp\n",
+    .time = SETUP_TIME_MISSING,
+    .lacks_watchdog = true,
+    .zfs = SETUP_ZFS_MISSING,
+    .memory_bytes = 40 * GIB,
+    .disks = { { "/dev/sdb", .size_bytes = GIB }, { "/dev/sdc", .size_bytes = GIB } },
+    .disk_count = 2,
+};
+
+/* @pattern matches the blockers ("!"), a letter for each step in brackets, and the warnings. */
+static void
+check(const SetupOptions *options, const SetupFacts *facts, const char *pattern)
+{
+    g_autoptr(SetupPlan) plan = setup_plan_new(options, facts);
+    g_autoptr(GString) text = g_string_new(NULL);
+
+    for (guint i = 0; i < plan->blockers->len; i++) {
+        g_string_append_printf(text, "!%s", (char *)plan->blockers->pdata[i]);
+    }
+    g_string_append_c(text, '[');
+    for (int step = 0; step < SETUP_STEPS; step++) {
+        g_string_append_len(text, &"tbhdvcazwps"[step], plan -> steps[step] != NULL);
+    }
+    g_string_append_c(text, ']');
+    for (guint i = 0; i < plan->warnings->len; i++) {
+        g_string_append(text, plan->warnings->pdata[i]);
+    }
+    if (!g_pattern_match_simple(pattern, text->str)) {
+        g_test_fail_printf("expected '%s', got '%s'", pattern, text->str);
+    }
+}
+
+/* Changes the options o and the facts f of a newly installed host. */
+#define CASE(PATTERN, ...)                                                                         \
+    {                                                                                              \
+        SetupOptions o = create;                                                                   \
+        SetupFacts f = installed;                                                                  \
+        __VA_ARGS__;                                                                               \
+        check(&o, &f, PATTERN);                                                                    \
+    }
+
+static void
+test_steps(void)
+{
+    check(&create, &installed, "[tbhdcazps]");
+    CASE("[tbhdcaps]", f.zfs = SETUP_ZFS_USABLE, f.rejects_dkms = true);
+    CASE("[tbhdcazwps]", f.disks[1].content = "ext4", o.wipe = true);
+    CASE("[tbhdcazps]", o.wipe = true);
+    CASE("[tbhdvcazps]", f.is_unaccepted_vm = o.accept_virtual = true);
+    CASE("[thdcazps]", f.network_owner = "netplan", o.bridge = false);
+    CASE("[tbhdcazps]", f.cluster_refusal = "clock", f.clock_differs = true);
+    CASE("[bhc]", f.shares_system = true);
+    CASE("[bhcps]", f.shares_system = true, f.zfs = SETUP_ZFS_USABLE);
+}
+
+static void
+test_repeated(void)
+{
+    g_autoptr(SetupPlan) plan = setup_plan_new(&create, &installed);
+    SetupFacts facts = installed;
+
+    g_assert_cmpuint(plan->arc_bytes, ==, 4 * GIB);
+    g_assert_cmpstr(plan->raidlevel, ==, "mirror");
+    facts.time = SETUP_TIME_RUNS;
+    facts.pending = plan->interfaces;
+    check(&create, &facts, "[bhdcazps]");
+    facts.hosts = plan->hosts;
+    facts.lacks_watchdog = false;
+    facts.cluster = "home";
+    facts.zfs = SETUP_ZFS_USABLE;
+    facts.has_bridge = facts.has_arc_limit = true;
+    check(&create, &facts, "[ps]");
+    facts.has_pool = facts.disks[0].has_pool_label = facts.disks[1].has_pool_label = true;
+    check(&create, &facts, "[s]");
+    facts.storage_has_node = true;
+    check(&create, &facts, "[]");
+}
+
+static void
+test_blockers(void)
+{
+    CASE("!NetworkManager*--bridge 0*!Secure Boot*mokutil*", f.network_owner = "NetworkManager",
+         f.rejects_dkms = true);
+    CASE("!*pending changes*", f.pending = "");
+    CASE("!*not wired*", f.mac = NULL);
+    CASE("!*no address*", f.address.text = NULL);
+    CASE("!*no Debian mirror*", f.lacks_mirror = true);
+    CASE("!*linux-headers-6*reboot*", f.missing_headers = "linux-headers-6");
+    CASE("!*already in the cluster 'work'*", f.cluster = "work");
+    CASE("!clock*", f.cluster_refusal = "clock", f.clock_differs = true, f.time = SETUP_TIME_RUNS);
+    CASE("!ext4*--wipe 1*", f.disks[0].content = "ext4");
+    CASE("!mounted*", f.disks[0].in_use = "mounted", o.wipe = true);
+    CASE("!*zpool import*", f.disks[0].has_pool_label = o.wipe = true);
+    CASE("!*differ in size*", f.disks[1].size_bytes *= 2);
+    CASE("!*not part of it*", f.has_pool = true);
+    CASE("!raidz2*", o.raidlevel = (char *)"raidz2");
+}
+
+static void
+test_warnings(void)
+{
+    CASE("[*]*DHCP*", f.address.is_dynamic = true);
+    CASE("[tbhdcazps]*--accept-virtual 1", f.is_unaccepted_vm = true);
+    CASE("[*]eno2*addlink*", f.spare_nic = "eno2");
+    CASE("[*]cloud-init*", f.hosts = "# 'manage_etc_hosts' is True\n");
+    CASE("[tbhdc]*lacks the storage*", f.disk_count = 0, f.storage_is_defined = true);
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_test_add_func("/setup/plan/steps", test_steps);
+    g_test_add_func("/setup/plan/repeated", test_repeated);
+    g_test_add_func("/setup/plan/blockers", test_blockers);
+    g_test_add_func("/setup/plan/warnings", test_warnings);
+    return g_test_run();
+}
