@@ -1,4 +1,5 @@
 #include "cluster/sight.h"
+#include <corosync/cfg.h>
 #include <string.h>
 #include "cluster/cluster_paths.h"
 #include "cluster/connect.h"
@@ -16,6 +17,8 @@ enum {
 
 typedef struct {
     cmap_handle_t map, stats;
+    corosync_cfg_handle_t cfg; /* only for a node list with host names */
+    bool has_cfg;
     bool failed; /* Corosync refuses requests while a new ring synchronizes */
 } Reader;
 
@@ -44,24 +47,26 @@ is_member(Reader *reader, uint32_t id)
     return g_strcmp0(status, "joined") == 0;
 }
 
-/* The node list may have names; here they are resolved: "r(0) ip(10.0.0.1) r(1) ip(10.0.1.1) ". */
+/* The address that knet has resolved a host name to. runtime.members.ID.ip is no substitute: it
+ * keeps the old addresses after another host has taken the ID. */
 static GInetAddress *
 address_on(Reader *reader, uint32_t id, int link)
 {
-    g_autofree char *key = g_strdup_printf("runtime.members.%u.ip", id);
-    g_autofree char *before = g_strdup_printf("r(%d) ip(", link);
-    g_autofree char *all = read_string(reader, key);
+    corosync_cfg_callbacks_t none = { 0 };
+    struct corosync_cfg_node_status_v1 status = { 0 };
 
-    if (all == NULL || strstr(all, before) == NULL) {
+    if (!reader->has_cfg) {
+        reader->has_cfg =
+            has_read(reader, CLUSTER_CONNECT(corosync_cfg_initialize(&reader->cfg, &none)));
+    }
+    if (!reader->has_cfg
+        || !has_read(reader,
+                     corosync_cfg_node_status_get(reader->cfg, id, CFG_NODE_STATUS_V1, &status))) {
         return NULL;
     }
-    char *text = strstr(all, before) + strlen(before);
-    text[strcspn(text, ")")] = '\0';
-    return g_inet_address_new_from_string(text);
+    return g_inet_address_new_from_string(status.link_status[link].dst_ipaddr);
 }
 
-/* Preferred: Corosync writes runtime.members.ID.ip only when that ID first joins, so it has the old
- * addresses after another host has taken the ID. */
 static GInetAddress *
 listed_address(Reader *reader, unsigned index, int link)
 {
@@ -230,6 +235,9 @@ sight_take(uint32_t limit_bytes)
             cmap_finalize(reader.stats);
         }
         cmap_finalize(reader.map);
+    }
+    if (reader.has_cfg) {
+        corosync_cfg_finalize(reader.cfg);
     }
     return sight;
 }

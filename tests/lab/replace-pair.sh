@@ -43,7 +43,9 @@ is "$(conf)" "*quorum_votes: 0*10.77.0.2*" "its undo restores the entry, without
 caught_up node1; ok "and node1 keeps quorum"
 
 reinstall && on node2 sh -ec 'ip address del 10.77.0.2/24 dev vmbr0; ip address add 10.77.0.12/24 dev vmbr0'
-is "$(join 10.77.0.12 --replace 1)" "*successfully added*exit 0" "node2 is replaced at a new address"
+for node in node1 node2; do on $node sh -c 'echo 10.77.0.12 node2-link0 >> /etc/hosts'; done
+is "$(join node2-link0 --replace 1) $(conf)" "*successfully added*exit 0 *ring0_addr: node2-link0*" \
+    "node2 is replaced at a new address, which is given as a host name"
 has_no_link_fault() { ! ha_says node1 '^condition.*(link)'; }
 during 25 has_no_link_fault; ok "node1 probes the new address"
 soon 30 "$process" "the VM has kept its process" guest_processes 100
