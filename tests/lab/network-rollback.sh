@@ -1,6 +1,6 @@
 #!/bin/bash
 # A network change that fails, loses a connection or is interrupted is rolled back: node1 has ifupdown, node2 ifupdown2.
-# node3 is their gateway. PARTS selects from: ifupdown ifupdown2 ha mtu slow.
+# node3 is their gateway. PARTS selects from: ifupdown ifupdown2 ha mtu streams slow.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/network-lib.sh"
 . "$(dirname "$0")/link-lib.sh"
@@ -107,6 +107,22 @@ check_mtu() {
     rolls_back "*storage 'nfs' at 10.77.0.254 (large packets only*" "an MTU that the path to a storage does not carry"
 }
 
+check_streams() {
+    on node1 ip address add 10.88.0.1/24 dev eth1
+    edit '$a auto eth1:1\niface eth1:1 inet static\n address 10.88.0.3/24'
+    on "$node" pvesh set /cluster/options --migration secure,network=10.88.0.0/24
+    applies "a migration network is added"
+    before=$(state)
+    edit 's,10.88.0.3/24,10.88.0.3/32,'
+    rolls_back "the node lost the migration network to node1 at 10.88.0.1;*" "a lost migration network"
+    on "$node" pvesh set /cluster/options --delete migration --replication secure,network=10.88.0.0/24
+    edit 's,10.88.0.3/,10.89.0.3/,'
+    rolls_back "*replication network to node1*its address in 10.88.0.0/24*" "a lost replication network"
+    edit 's,10.88.0.3/,10.88.0.13/,'
+    applies "the address may change within that network"
+    on "$node" pvesh set /cluster/options --delete replication
+}
+
 check_ha() {
     local pid
     guest_create_idle node3 103 > /dev/null && with_master node1 on node3 ha-manager add vm:103
@@ -119,10 +135,10 @@ check_ha() {
     is_restored "the network is as before"
 }
 
-for part in ${PARTS:-ifupdown ifupdown2 ha mtu slow}; do
+for part in ${PARTS:-ifupdown ifupdown2 ha mtu streams slow}; do
     case $part in
     ifupdown) check_tool 1 ;;
     ifupdown2) check_tool 2 ;;
-    ha | mtu | slow) node=node3; "check_$part" ;;
+    ha | mtu | streams | slow) node=node3; "check_$part" ;;
     esac
 done

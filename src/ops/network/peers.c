@@ -2,11 +2,15 @@
 #include <corosync/cmap.h>
 #include <gio/gio.h>
 #include <string.h>
+#include "base/sorted.h"
+#include "cfs/datacenter.h"
+#include "cfs/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/connect.h"
 #include "cluster/corosync_conf.h"
 #include "firewall/facts.h"
 #include "ops/network/probe.h"
+#include "ops/stream_network.h"
 #include "storage/core/endpoints.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -22,6 +26,7 @@ enum {
     FRESH_PONGS = 2, /* the first may have been on its way during the change */
     NFS_PORT = 2049,
     SMB_PORT = 445,
+    API_PORT = 8006,
 };
 
 typedef struct {
@@ -42,6 +47,7 @@ typedef struct {
 
 struct NetworkPeers {
     GPtrArray *links, *hosts;
+    GPtrArray *networks; /* in which this node must keep an address */
     cmap_handle_t stats;
     bool has_stats;
     int isolation_ms;
@@ -268,6 +274,35 @@ add_witness(NetworkPeers *peers, CfsClient *cfs)
     }
 }
 
+/* @key: "migration" or "replication" */
+static void
+add_stream_network(NetworkPeers *peers, Ops *ops, const char *key)
+{
+    g_autofree char *network = datacenter_network(ops->cfs, key);
+    g_autofree char *own = network != NULL ? stream_address_here(network, NULL) : NULL;
+
+    if (own == NULL
+        || g_ptr_array_find_with_equal_func(peers->networks, network, g_str_equal, NULL)) {
+        return;
+    }
+    g_ptr_array_add(peers->networks, g_strdup(network));
+    ops_log(ops, "must keep: an address in the %s network %s", key, network);
+    g_autoptr(GHashTable) online = cfs_online_nodes(ops->cfs);
+    g_hash_table_remove(online, ops->node);
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(online);
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *node = nodes->pdata[i];
+        g_autofree char *what = g_strdup_printf("the %s network to %s at", key, node);
+        g_autofree char *address = stream_address_there(ops, node, network, NULL);
+
+        if (address != NULL) {
+            add_server(peers, what, address, API_PORT);
+        } else {
+            ops_log(ops, "already unreachable: the %s network to %s", key, node);
+        }
+    }
+}
+
 /* A directory or volume group may be on a server that storage.cfg does not name. */
 static void
 add_kernel_clients(NetworkPeers *peers)
@@ -309,12 +344,15 @@ network_peers_find(Ops *ops, const NetworkChange *change, GError **error)
 
     peers->links = g_ptr_array_new_with_free_func(link_free);
     peers->hosts = g_ptr_array_new_with_free_func(host_free);
+    peers->networks = g_ptr_array_new_with_free_func(g_free);
     if (!add_links(peers, ops->node, change, error)) {
         return NULL;
     }
     if (cfs != NULL) {
         add_storages(peers, cfs, ops->node);
         add_witness(peers, cfs);
+        add_stream_network(peers, ops, "migration");
+        add_stream_network(peers, ops, "replication");
     }
     add_kernel_clients(peers);
     for (guint i = 0; i < gateways->len; i++) {
@@ -342,6 +380,7 @@ network_peers_free(NetworkPeers *peers)
         }
         g_ptr_array_unref(peers->links);
         g_ptr_array_unref(peers->hosts);
+        g_ptr_array_unref(peers->networks);
         g_free(peers);
     }
 }
@@ -368,6 +407,15 @@ list_missing(const NetworkPeers *peers)
                                    host->port != 0 && level == SERVER_CONNECTS
                                        ? " (large packets only: check the MTU)"
                                        : "");
+        }
+    }
+    for (guint i = 0; i < peers->networks->len; i++) {
+        const char *network = peers->networks->pdata[i];
+        g_autofree char *own = stream_address_here(network, NULL);
+
+        if (own == NULL) {
+            g_string_append_printf(names, "%sits address in %s", names->len > 0 ? ", " : "",
+                                   network);
         }
     }
     return g_string_free(names, names->len == 0);
