@@ -1,6 +1,9 @@
 #include "ops/shutdown/order.h"
 
-enum { RANKS_PER_ORDER = 64 }; /* also the longest chain of dependencies */
+enum {
+    RANKS_PER_ORDER = 64, /* also the longest chain of dependencies */
+    FIRST_SHARE_DIVISOR = 3,
+};
 
 uint32_t
 shutdown_vm_id(JsonObject *vm)
@@ -109,17 +112,28 @@ shutdown_order_rank(GPtrArray *vms)
     }
 }
 
+/* Unused time passes only to later ranks, so with equal shares the first of many would be forced
+ * off within seconds, however fast the others are. */
+static int64_t
+share_of_ms(int64_t window_ms, guint ranks, bool is_first)
+{
+    int64_t first_ms = MAX(window_ms, 0) / CLAMP(ranks, 1, FIRST_SHARE_DIVISOR);
+
+    return is_first || ranks <= 1 ? first_ms : (MAX(window_ms, 0) - first_ms) / (ranks - 1);
+}
+
 int64_t
 shutdown_order_reserve_ms(const GPtrArray *vms, int64_t rank, int64_t window_ms)
 {
     g_autoptr(GHashTable) slowest =
         g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
-    int64_t reserve_ms = 0;
+    int64_t reserve_ms = 0, first = G_MININT64;
 
     for (guint i = 0; i < vms->len; i++) {
         int64_t key = shutdown_vm_rank(vms->pdata[i]);
         JsonObject *known = g_hash_table_lookup(slowest, &key);
 
+        first = MAX(first, key);
         if (known == NULL || q_json_int(known, "down", 0) < q_json_int(vms->pdata[i], "down", 0)) {
             g_hash_table_insert(slowest, g_memdup2(&key, sizeof key), vms->pdata[i]);
         }
@@ -127,7 +141,8 @@ shutdown_order_reserve_ms(const GPtrArray *vms, int64_t rank, int64_t window_ms)
     g_autoptr(GList) ranks = g_hash_table_get_values(slowest);
     for (const GList *item = ranks; item != NULL; item = item->next) {
         int64_t needed_ms = q_json_int(item->data, "down", 0) * 1000 + SHUTDOWN_QUIT_MS;
-        int64_t share_ms = MAX(window_ms, 0) / g_hash_table_size(slowest);
+        int64_t share_ms = share_of_ms(window_ms, g_hash_table_size(slowest),
+                                       shutdown_vm_rank(item->data) == first);
 
         reserve_ms += shutdown_vm_rank(item->data) < rank ? MIN(needed_ms, share_ms) : 0;
     }

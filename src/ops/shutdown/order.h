@@ -22,8 +22,8 @@ void shutdown_order_rank(GPtrArray *vms);
  * shutdown_order_reserve_ms:
  * @window_ms: the time in which all of @vms have to stop
  *
- * Each rank is guaranteed its longest `down`, but at most an equal share of @window_ms. It may
- * also use the time that higher ranks have left.
+ * Each rank is guaranteed its longest `down`, but at most its share of @window_ms. The shares are
+ * equal, except that the highest rank has at least a third. Unused time passes to the next rank.
  *
  * Returns: the time that is guaranteed to the ranks below @rank
  */

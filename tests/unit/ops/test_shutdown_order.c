@@ -59,6 +59,21 @@ test_reserve(void)
 }
 
 static void
+test_many_orders(void)
+{
+    g_autoptr(GPtrArray) vms = shutdown_vms_new();
+
+    for (int rank = 0; rank <= 20; rank++) {
+        g_autofree char *row = g_strdup_printf("{'rank':%d,'down':180}", rank);
+
+        g_ptr_array_extend_and_steal(vms, parse(row));
+    }
+    g_assert_cmpint(shutdown_order_reserve_ms(vms, 21, 210000), ==, 210000);
+    g_assert_cmpint(shutdown_order_reserve_ms(vms, 20, 210000), ==, 140000);
+    g_assert_cmpint(shutdown_order_reserve_ms(vms, 1, 210000), ==, 7000);
+}
+
+static void
 test_turns(void)
 {
     g_autoptr(GPtrArray) down = parse(
@@ -79,6 +94,7 @@ main(int argc, char **argv)
     g_test_add_func("/shutdown-order/rank", test_rank);
     g_test_add_func("/shutdown-order/dependency-loop", test_dependency_loop);
     g_test_add_func("/shutdown-order/reserve", test_reserve);
+    g_test_add_func("/shutdown-order/many-orders", test_many_orders);
     g_test_add_func("/shutdown-order/turns", test_turns);
     return g_test_run();
 }
