@@ -273,6 +273,10 @@ set_refusal(GError **error, const GError *why)
             g_string_append_printf(text, "\n* %s", complaint);
         else if (g_str_has_prefix(name, "error"))
             g_string_append_printf(text, "\n! %s", complaint);
+        else if (g_str_equal(complaint, OPS_UNKNOWN_PARAMETER))
+            g_string_append_printf(
+                text, "\n! its version has no --%s: upgrade it, or join through an upgraded member",
+                name);
         else
             g_string_append_printf(text, "\n! %s: %s", name, complaint);
     }
