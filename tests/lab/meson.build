@@ -42,6 +42,7 @@ more_lab_tests = [
   'replication-discards', 'replication-durability',
   'rolling-update-guards', 'migrate-firmware',
   'cluster-shutdown', 'cluster-shutdown-faults', 'cluster-shutdown-small', 'cluster-shutdown-update',
+  'cluster-shutdown-order',
   'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
@@ -55,7 +56,7 @@ test('guest-day', find_program('guest-day.sh'), args: [meson.project_build_root(
   is_parallel: false, priority: -1, timeout: 900)
 # Longer ones, for `make soak`: not part of `make check`.
 soak_tests = [
-  'round-trip.sh', 'streams-upgrade.sh',
+  'round-trip.sh', 'streams-upgrade.sh', 'rolling-update-upgrade.sh',
   'api-ansible.sh', 'api-noise.sh', 'network.sh', 'api-provisioning.sh', 'openid.sh', 'ldap.sh', 'api-statistics.sh',
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',

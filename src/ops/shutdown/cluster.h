@@ -10,6 +10,7 @@
  *   record   committed: {request, state, nodes: {NAME: {boot, plain}}, vms, ha}. The state is
  *            stopping, starting or done. A plain node takes no part, and gets an ordinary shutdown.
  *            "ha" is present if the shutdown has disarmed HA: "armed", or the mode to restore.
+ *            "waited" is present once the wait for missing nodes has ended.
  *   report   a status key of each node, which needs no quorum: {request, boot, phase, vms, log}.
  *            The phase is preparing, stopping, replicating, ready or off; then starting or done.
  */

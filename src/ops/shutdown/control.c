@@ -4,6 +4,7 @@
 #include "ops/shutdown/plan.h"
 #include "ops/shutdown/service.h"
 #include "ops/shutdown/tasks.h"
+#include "ops/update/state.h"
 #include "sys/clock.h"
 
 bool
@@ -47,6 +48,7 @@ JsonArray *
 shutdown_warnings(const ShutdownCluster *cluster, const GPtrArray *vms, int64_t timeout_s)
 {
     g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cluster->cfs, NULL, NULL);
+    g_autoptr(JsonObject) reboot = shutdown_plan_reboot(cluster->cfs, q_clock_wall_s() - timeout_s);
     int64_t needed_s = shutdown_order_reserve_ms(vms, G_MAXINT64, G_MAXINT64) / 1000;
     int64_t window_s = timeout_s * SHUTDOWN_STOPPED_PERCENT / 100;
     JsonArray *warnings = json_array_new();
@@ -58,7 +60,13 @@ shutdown_warnings(const ShutdownCluster *cluster, const GPtrArray *vms, int64_t 
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
         const char *node = nodes->pdata[i];
 
-        if (!shutdown_is_online(cluster, node)) {
+        if (!shutdown_is_online(cluster, node) && reboot != NULL
+            && g_str_equal(node, update_state_node(reboot))) {
+            add_warning(
+                warnings,
+                "%s is rebooting for an update, and is shut down only if it returns within %d s",
+                node, (int)(timeout_s * SHUTDOWN_OFF_PERCENT / 100));
+        } else if (!shutdown_is_online(cluster, node)) {
             add_warning(warnings, "%s is offline, and is not shut down", node);
         } else if (shutdown_is_plain(cluster, node)) {
             add_warning(warnings,

@@ -5,6 +5,7 @@
 #include "guest/operation/operation.h"
 #include "ha/core/shutdown_mode.h"
 #include "ops/ha/files.h"
+#include "ops/update/state.h"
 
 enum { DOWN_S = 180, DELAY_MAX_S = 86400 };
 
@@ -102,6 +103,36 @@ shutdown_plan_vms(const ShutdownCluster *cluster)
     shutdown_order_rank(vms);
     g_ptr_array_sort(vms, compare_stop_order);
     return vms;
+}
+
+GPtrArray *
+shutdown_plan_order(CfsClient *cfs, JsonArray *vmids)
+{
+    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, NULL);
+    GPtrArray *vms = shutdown_vms_new();
+
+    for (guint i = 0; i < json_array_get_length(vmids); i++) {
+        uint32_t vmid = (uint32_t)json_array_get_int_element(vmids, i);
+        g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+
+        if (node != NULL) {
+            add_vm(vms, cfs, resources, node, vmid);
+        }
+    }
+    shutdown_order_rank(vms);
+    g_ptr_array_sort(vms, compare_stop_order);
+    return vms;
+}
+
+JsonObject *
+shutdown_plan_reboot(CfsClient *cfs, int64_t since_s)
+{
+    g_autoptr(JsonObject) state = update_state_read(cfs, NULL);
+    bool reboots =
+        state != NULL && update_step_is(state, UPDATE_STEP_REBOOT)
+        && (update_state_is(state, "running") || q_json_int(state, "endtime", 0) >= since_s);
+
+    return reboots ? g_steal_pointer(&state) : NULL;
 }
 
 void

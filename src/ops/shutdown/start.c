@@ -24,7 +24,8 @@ typedef struct {
     Ops *ops;
     ShutdownReport report;
     char *missing;           /* the nodes that were last logged as awaited */
-    int64_t recovery_end_ms; /* until then, VMs wait for the HA VMs of missing nodes */
+    GPtrArray *absent;       /* the awaited VMs of those nodes, when the record was last open */
+    int64_t recovery_end_ms; /* until then, later VMs wait for HA to recover them */
     /* Of one tick: */
     const ShutdownCluster *cluster;
     const HaStatus *ha;
@@ -132,9 +133,9 @@ begin_start(Start *start, JsonObject *vm)
 }
 
 static bool
-probe_has_succeeded(const Start *start, uint32_t vmid)
+probe_has_succeeded(const Start *start, const char *node, uint32_t vmid)
 {
-    g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", start->cluster->node);
+    g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", node);
     g_autofree char *text = cfs_read(start->cluster->cfs, path, NULL, NULL, NULL);
     g_autoptr(HaLrmStatus) lrm = text != NULL ? ha_lrm_status_parse(text, NULL) : NULL;
     g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
@@ -162,7 +163,8 @@ watch_start(Start *start, JsonObject *vm)
         return;
     }
     if (!json_object_has_member(vm, "up-ms")
-        && (is_late || !q_json_bool(vm, "probe", false) || probe_has_succeeded(start, vmid))) {
+        && (is_late || !q_json_bool(vm, "probe", false)
+            || probe_has_succeeded(start, start->cluster->node, vmid))) {
         json_object_set_int_member(vm, "up-ms", q_clock_boot_ms() + q_json_int(vm, "up", 0) * 1000);
     }
     if (q_clock_boot_ms() >= q_json_int(vm, "up-ms", G_MAXINT64)) {
@@ -229,8 +231,7 @@ static char *
 find_missing(const Start *start, GPtrArray *vms)
 {
     const ShutdownCluster *cluster = start->cluster;
-    JsonObject *nodes =
-        shutdown_record_is_open(cluster) ? q_json_object(cluster->record, "nodes") : NULL;
+    JsonObject *nodes = q_json_object(cluster->record, "nodes");
     g_autoptr(GList) names = nodes != NULL ? json_object_get_members(nodes) : NULL;
     GString *missing = g_string_new(NULL);
 
@@ -248,23 +249,58 @@ find_missing(const Start *start, GPtrArray *vms)
     return g_string_free(missing, FALSE);
 }
 
-/* Adds the VMs of missing nodes that HA has yet to start elsewhere to @vms. */
-static void
-add_recoveries(const Start *start, GPtrArray *vms)
+static const HaService *
+service_of(const Start *start, JsonObject *vm)
 {
-    g_autoptr(GPtrArray) recorded = shutdown_vms_new();
+    g_autofree char *sid = g_strdup_printf("vm:%u", shutdown_vm_id(vm));
 
-    shutdown_vms_add(recorded, start->cluster->record);
-    for (guint i = 0; i < recorded->len; i++) {
-        JsonObject *vm = recorded->pdata[i];
-        g_autofree char *sid = g_strdup_printf("vm:%u", shutdown_vm_id(vm));
-        const HaService *service = ha_status_service(start->ha, sid);
+    return ha_status_service(start->ha, sid);
+}
 
-        if (service != NULL && !is_back(start->cluster, q_json_string(vm, "node", ""))
-            && !(service->running && shutdown_is_online(start->cluster, service->node))) {
-            g_ptr_array_add(vms, json_object_ref(vm));
+/* After the wait, only HA can start a VM of a missing node. */
+static void
+forget_unmanaged(Start *start)
+{
+    for (guint i = start->absent->len; i-- > 0;) {
+        if (service_of(start, start->absent->pdata[i]) == NULL) {
+            g_ptr_array_remove_index(start->absent, i);
         }
     }
+}
+
+static void
+watch_recovery(const Start *start, JsonObject *vm)
+{
+    const HaService *service = service_of(start, vm);
+
+    if (service != NULL && !json_object_has_member(vm, "up-ms") && service->running
+        && shutdown_is_online(start->cluster, service->node)
+        && (!q_json_bool(vm, "probe", false)
+            || probe_has_succeeded(start, service->node, shutdown_vm_id(vm)))) {
+        json_object_set_int_member(vm, "up-ms", q_clock_boot_ms() + q_json_int(vm, "up", 0) * 1000);
+    }
+    if (service == NULL || q_clock_boot_ms() >= q_json_int(vm, "up-ms", start->recovery_end_ms)) {
+        shutdown_vm_set(vm, "up");
+    }
+}
+
+/* Returns: (transfer full): the names of the missing nodes */
+static char *
+update_absent(Start *start)
+{
+    if (!shutdown_record_is_open(start->cluster)) {
+        for (guint i = 0; i < start->absent->len; i++) {
+            watch_recovery(start, start->absent->pdata[i]);
+        }
+        return g_strdup("");
+    }
+    g_ptr_array_set_size(start->absent, 0);
+    char *missing = find_missing(start, start->absent);
+    if (json_object_has_member(start->cluster->record, "waited")) {
+        forget_unmanaged(start);
+    }
+    start->recovery_end_ms = q_clock_boot_ms() + START_LATE_MS;
+    return missing;
 }
 
 /* Probes and `up` delays hold back later VMs, but not HA. */
@@ -353,18 +389,33 @@ was_armed_by_hand(const Start *start)
            && ha->master_node != NULL && ha->disarm_mode == NULL;
 }
 
+/* HA knows only the order of its own VMs, so it is armed when it has to recover the next one. */
+static bool
+is_turn_of_ha(const Start *start, const GPtrArray *vms)
+{
+    return all_are_started(vms)
+           || shutdown_order_starting_rank(vms) == shutdown_order_starting_rank(start->absent);
+}
+
 static void
 advance_record(Start *start, const char *missing, const GPtrArray *vms)
 {
     JsonObject *record = start->cluster->record;
     int64_t left_s = q_json_int(q_json_object(record, "request"), "wait", 0) - start->waited_s;
+    bool waits = *missing != '\0' && !json_object_has_member(record, "waited");
 
     if (shutdown_record_is(start->cluster, "stopping")) {
         json_object_set_string_member(record, "state", "starting");
         shutdown_record_commit(start->cluster, record, NULL, NULL); /* the next tick retries */
-    } else if (*missing == '\0' ? all_are_started(vms) : left_s <= 0 || was_armed_by_hand(start)) {
+    } else if ((!waits && is_turn_of_ha(start, vms))
+               || (*missing != '\0' && was_armed_by_hand(start))) {
         close_record(start, missing);
-    } else if (*missing != '\0' && g_strcmp0(missing, start->missing) != 0) {
+    } else if (waits && left_s <= 0) {
+        json_object_set_int_member(record, "waited", 1);
+        if (shutdown_record_commit(start->cluster, record, NULL, NULL)) {
+            g_print("no longer waiting for %s\n", missing);
+        }
+    } else if (waits && g_strcmp0(missing, start->missing) != 0) {
         g_print("waiting up to %d s for %s\n", (int)left_s, missing);
         g_free(start->missing);
         start->missing = g_strdup(missing);
@@ -447,12 +498,12 @@ tick(Start *start)
     if (!shutdown_phase_is(q_json_object(cluster->reports, cluster->node), "starting")) {
         return false; /* @all lacks this node's VMs until its report is published */
     }
-    g_autofree char *missing = find_missing(start, all);
+    g_autofree char *missing = update_absent(start);
+    for (guint i = 0; i < start->absent->len; i++) {
+        g_ptr_array_add(all, json_object_ref(start->absent->pdata[i]));
+    }
     if (is_open) {
         advance_record(start, missing, all);
-        start->recovery_end_ms = *missing != '\0' ? q_clock_boot_ms() + START_LATE_MS : 0;
-    } else if (q_clock_boot_ms() < start->recovery_end_ms) {
-        add_recoveries(start, all);
     }
     return !start_due_vms(start, shutdown_order_starting_rank(all)) && !is_open;
 }
@@ -461,7 +512,8 @@ bool
 shutdown_start_run(Ops *ops, GError **error)
 {
     g_autoptr(QFileLock) lock = shutdown_task_lock(LOCK_WAIT_MS, error);
-    Start start = { .ops = ops };
+    g_autoptr(GPtrArray) absent = shutdown_vms_new();
+    Start start = { .ops = ops, .absent = absent };
     bool done = false;
 
     if (lock == NULL || !q_file_write_atomic(SHUTDOWN_STARTING_FILE, "", 0, 0600, error)) {

@@ -17,9 +17,10 @@
 
 enum {
     PREPARED_PERCENT = 25,
-    PLAIN_PERCENT = 50, /* nodes that take no part get an ordinary shutdown by then */
-    JOIN_MS = 5000,     /* for the other nodes' reports, and for cancelled tasks */
-    QUORUM_MS = 10000,  /* quorum is interrupted whenever a node is lost */
+    PLAIN_PERCENT = 50,  /* nodes that take no part get an ordinary shutdown by then */
+    JOIN_MS = 5000,      /* for the other nodes' reports, and for cancelled tasks */
+    QUORUM_MS = 10000,   /* quorum is interrupted whenever a node is lost */
+    SERVICES_MS = 30000, /* from the return of a rebooted node to the start of its services */
     LAST_REPORT_MS = 1000,
     LOCK_WAIT_MS = 1000,
     SYSTEMD_MS = 5000,
@@ -33,6 +34,8 @@ typedef struct {
     JsonObject *request;
     GHashTable *cancelled; /* UPIDs */
     GPtrArray *plain;      /* the nodes that are sent an ordinary shutdown */
+    JsonObject *reboot;    /* (nullable): of shutdown_plan_reboot(), until that node is back */
+    int64_t absent_ms;     /* when it was last seen not to be back */
     bool is_recorded;
     int64_t began_ms, quorate_ms, stopping_ms, scanned_ms;
     int threads; /* atomic: those of run_beside() */
@@ -303,14 +306,14 @@ stop_due_vms(Stop *stop, const ShutdownCluster *cluster)
 
 /* Returns: (transfer full): the other online nodes that do not report a shutdown */
 static GPtrArray *
-silent_nodes(const ShutdownCluster *cluster)
+silent_nodes(const ShutdownCluster *cluster, const char *except)
 {
     GPtrArray *nodes = g_ptr_array_new_with_free_func(g_free);
 
     for (guint i = 0; i < cluster->online->len; i++) {
         const char *node = cluster->online->pdata[i];
 
-        if (!g_str_equal(node, cluster->node)
+        if (!g_str_equal(node, cluster->node) && g_strcmp0(node, except) != 0
             && !shutdown_goes_down(q_json_object(cluster->reports, node))) {
             g_ptr_array_add(nodes, g_strdup(node));
         }
@@ -330,9 +333,23 @@ is_ha_disarmed(const Stop *stop, const ShutdownCluster *cluster)
 }
 
 static void
+find_reboot(Stop *stop, const ShutdownCluster *cluster)
+{
+    int64_t since_s =
+        q_json_int(stop->request, "starttime", 0) - q_json_int(stop->request, "timeout", 0);
+
+    stop->reboot = cluster->cfs != NULL ? shutdown_plan_reboot(cluster->cfs, since_s) : NULL;
+    stop->absent_ms = q_clock_boot_ms();
+    if (stop->reboot != NULL && !shutdown_is_online(cluster, update_state_node(stop->reboot))) {
+        g_print("%s is rebooting for an update: the power-off waits for it\n",
+                update_state_node(stop->reboot));
+    }
+}
+
+static void
 prepare(Stop *stop, const ShutdownCluster *cluster, OtherTasks tasks)
 {
-    g_autoptr(GPtrArray) silent = silent_nodes(cluster);
+    g_autoptr(GPtrArray) silent = silent_nodes(cluster, NULL);
     int64_t now_ms = q_clock_boot_ms();
     bool is_disarmed = is_ha_disarmed(stop, cluster);
 
@@ -345,6 +362,7 @@ prepare(Stop *stop, const ShutdownCluster *cluster, OtherTasks tasks)
         g_print("WARN: %s; the shutdown continues\n",
                 cluster->quorate ? "HA is not disarmed yet" : "there is no quorum");
     }
+    find_reboot(stop, cluster);
     stop->stopping_ms = now_ms;
     shutdown_report_set_phase(&stop->report, "stopping");
     run_beside((Job){ mark_histories, stop });
@@ -365,13 +383,40 @@ all_are_ready(const ShutdownCluster *cluster)
     return true;
 }
 
+/* A node that reboots for an update learns of the shutdown only from nodes that are still up.
+ * Returns: (nullable): its name, while it has not joined */
+static const char *
+awaited_node(Stop *stop, const ShutdownCluster *cluster)
+{
+    if (stop->reboot == NULL) {
+        return NULL;
+    }
+    const char *node = update_state_node(stop->reboot);
+    const char *old_boot = q_json_string(stop->reboot, "boot", "");
+    JsonObject *report = q_json_object(cluster->reports, node);
+    bool has_joined = shutdown_goes_down(report);
+    bool is_back = shutdown_is_online(cluster, node)
+                   && !g_str_equal(q_json_string(cluster->boots, node, old_boot), old_boot);
+
+    if (!is_back) {
+        stop->absent_ms = q_clock_boot_ms();
+    }
+    if ((is_back && has_joined) || shutdown_phase_is(report, "off")
+        || q_clock_boot_ms() - stop->absent_ms > SERVICES_MS) {
+        g_clear_pointer(&stop->reboot, json_object_unref);
+        return NULL;
+    }
+    return has_joined ? NULL : node;
+}
+
 static void
 advance(Stop *stop, const ShutdownCluster *cluster, OtherTasks tasks)
 {
     JsonObject *report = stop->report.json;
     bool is_idle = g_atomic_int_get(&stop->threads) == 0;
-    bool is_ready = shutdown_phase_is(report, "ready") && all_are_ready(cluster);
-    g_autoptr(GPtrArray) silent = silent_nodes(cluster);
+    const char *awaited = awaited_node(stop, cluster);
+    bool is_ready = shutdown_phase_is(report, "ready") && all_are_ready(cluster) && awaited == NULL;
+    g_autoptr(GPtrArray) silent = silent_nodes(cluster, awaited);
 
     if (stop->plain == NULL && silent->len > 0
         && (is_ready || is_past(stop->request, PLAIN_PERCENT))) {

@@ -4,6 +4,7 @@
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/local.h"
+#include "ops/shutdown/plan.h"
 #include "ops/update/plan.h"
 #include "ops/update/request.h"
 #include "ops/update/vms.h"
@@ -15,6 +16,7 @@ enum {
     HA_IDLE_MAX_MS = 120000, /* HA has work left, but migrates nothing */
     SHUTDOWN_S = 180,        /* as when the host shuts down */
     ROUNDS_MAX = 5,          /* VMs may be started here while others leave */
+    EARLIER_VM_MS = 120000,  /* for a VM of a lower start order, besides its `up` delay */
     TASK_POLL_MS = 1000,
 };
 
@@ -403,6 +405,59 @@ bring_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char 
            || q_prefix_error(error, "cannot start VM %s: ", vmid);
 }
 
+/* Also removes the VM from @record and from the stored one. */
+static bool
+return_vm(Ops *ops, const Evacuation *evacuation, JsonObject *record, uint32_t id, GError **error)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", id);
+    g_autofree char *target = g_strdup(q_json_string(record, vmid, ""));
+
+    json_object_remove_member(record, vmid);
+    await_unlock(ops, evacuation, id);
+    return bring_back(ops, evacuation, vmid, target, error) && record_set(ops, vmid, NULL, error);
+}
+
+/* A VM that does not come up must not keep the later ones down. */
+static void
+await_up(Ops *ops, const Evacuation *evacuation, JsonObject *vm, int64_t since_ms)
+{
+    report(evacuation, "waiting until VM %u is up", shutdown_vm_id(vm));
+    for (; !shutdown_is_requested(); g_usleep(TASK_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
+        g_autoptr(GError) why = NULL;
+        int64_t delay_ms = is_cancelled(evacuation) ? 0 : q_json_int(vm, "up", 0) * 1000;
+
+        if (update_vm_check_up(ops, shutdown_vm_id(vm), &why)) {
+            return;
+        }
+        if (q_clock_mono_ms() - since_ms > EARLIER_VM_MS + delay_ms) {
+            report(evacuation, "later VMs no longer wait: %s", why->message);
+            return;
+        }
+    }
+}
+
+static bool
+start_in_order(Ops *ops, const Evacuation *evacuation, JsonObject *record, GError **error)
+{
+    g_autoptr(JsonArray) vmids = evacuation_stopped_vms(ops, error);
+
+    if (vmids == NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) vms = shutdown_plan_order(ops->cfs, vmids);
+    for (guint i = vms->len, awaited = vms->len - 1; i-- > 0;) {
+        int64_t since_ms = q_clock_mono_ms();
+
+        while (shutdown_vm_rank(vms->pdata[awaited]) < shutdown_vm_rank(vms->pdata[i])) {
+            await_up(ops, evacuation, vms->pdata[awaited--], since_ms);
+        }
+        if (!return_vm(ops, evacuation, record, shutdown_vm_id(vms->pdata[i]), error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool
 evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error)
 {
@@ -411,14 +466,13 @@ evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error)
         lock != NULL && ops_cfs(ops, error) != NULL ? record_read(ops, error) : NULL;
 
     if (record == NULL || !set_maintenance(ops, false, error)
-        || !await_ha(ops, evacuation, false, error)) {
+        || !await_ha(ops, evacuation, false, error)
+        || !start_in_order(ops, evacuation, record, error)) {
         return false;
     }
     g_autoptr(GList) vmids = json_object_get_members(record);
     for (const GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
-        await_unlock(ops, evacuation, id_of(vmid->data));
-        if (!bring_back(ops, evacuation, vmid->data, q_json_string(record, vmid->data, ""), error)
-            || !record_set(ops, vmid->data, NULL, error)) {
+        if (!return_vm(ops, evacuation, record, id_of(vmid->data), error)) {
             return false;
         }
     }

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "cfs/conditions.h"
 #include "ops/ha/files.h"
+#include "ops/shutdown/plan.h"
 #include "ops/update/request.h"
 #include "ops/update/vms.h"
 
@@ -254,6 +255,35 @@ refresh_memory(Ops *ops, JsonArray *resources)
     }
 }
 
+/* Returns: (transfer full): @plan with the VMs that cannot migrate last, in reverse start order */
+static JsonArray *
+order_shutdowns(CfsClient *cfs, JsonArray *plan)
+{
+    g_autoptr(JsonArray) vmids = json_array_new();
+    JsonArray *ordered = json_array_new();
+
+    for (guint i = 0; i < json_array_get_length(plan); i++) {
+        JsonObject *vm = json_array_get_object_element(plan, i);
+
+        if (json_object_has_member(vm, "reason")) {
+            json_array_add_int_element(vmids, shutdown_vm_id(vm));
+        }
+    }
+    g_autoptr(GPtrArray) stops = shutdown_plan_order(cfs, vmids);
+    for (guint i = 0; i < json_array_get_length(plan); i++) {
+        JsonObject *vm = json_array_get_object_element(plan, i);
+
+        if (shutdown_vm_find(stops, shutdown_vm_id(vm)) == NULL) {
+            json_array_add_object_element(ordered, json_object_ref(vm));
+        }
+    }
+    for (guint i = 0; i < stops->len; i++) {
+        json_array_add_object_element(
+            ordered, json_object_ref(update_find_vm(plan, shutdown_vm_id(stops->pdata[i]))));
+    }
+    return ordered;
+}
+
 JsonArray *
 evacuation_plan(Ops *ops, const char *node, GError **error)
 {
@@ -282,7 +312,7 @@ evacuation_plan(Ops *ops, const char *node, GError **error)
             }
         }
     }
-    return g_steal_pointer(&plan);
+    return plan != NULL ? order_shutdowns(cfs, plan) : NULL;
 }
 
 bool
