@@ -36,10 +36,10 @@ class Survivor:
     record: int
 
 
-def census(cluster, nodes):
+def census(cluster, nodes, timeout=10):
     def read(node):
         with contextlib.suppress(Refused, Unknown):  # it is off or frozen
-            rows = json.loads(cluster.on(node, "python3", "-ISc", CENSUS, timeout=10))
+            rows = json.loads(cluster.on(node, "python3", "-ISc", CENSUS, timeout=timeout))
             return [Image(node, time.monotonic(), **row) for row in rows]
         return []
 

@@ -187,7 +187,7 @@ def record(world, cut, dice):
     cut.asked = time.monotonic()
     if disturbance(cut, world.events, cut.asked):
         return  # it is void already, and the cut must not miss the operation that it is aimed at
-    cut.images = census(world.cluster, world.cluster.nodes)
+    cut.images = census(world.cluster, world.cluster.nodes, timeout=120)  # all are up; a slow one has images too
     time.sleep(FRESH_S)
     cut.vms = {vmid: vm.facts.get("ha") == {True} for vmid, vm in world.vms.items()
                if any(process["node"] == cut.node for process in world.observers.alive(vmid))}
