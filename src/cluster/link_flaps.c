@@ -1,7 +1,7 @@
 #include "cluster/link_flaps.h"
 #include <corosync/cmap.h>
-#include "cluster/connect.h"
 #include "cluster/link_mode.h"
+#include "cluster/maps.h"
 
 enum { FLAPS = 3, WINDOW_MS = 10 * 60 * 1000 };
 
@@ -60,14 +60,10 @@ GArray *
 link_peers_read(void)
 {
     GArray *peers = g_array_new(FALSE, FALSE, sizeof(LinkPeer));
-    cmap_handle_t map, stats;
+    g_autoptr(ClusterMaps) maps = cluster_maps_acquire();
 
-    if (CLUSTER_CONNECT(cmap_initialize(&map)) == CS_OK) {
-        if (CLUSTER_CONNECT(cmap_initialize_map(&stats, CMAP_MAP_STATS)) == CS_OK) {
-            read_peers(map, stats, peers);
-            cmap_finalize(stats);
-        }
-        cmap_finalize(map);
+    if (maps != NULL) {
+        read_peers(maps->config, maps->stats, peers);
     }
     return peers;
 }

@@ -15,7 +15,7 @@ cluster_pki_dep = declare_dependency(link_with: cluster_pki, dependencies: clust
 # Connecting to Corosync, and what its statistics say of links.
 cluster_heartbeat_deps = [base_dep, dependency('libcmap'), dependency('libcorosync_common')]
 cluster_heartbeat = static_library('cluster-heartbeat', 'connect.c', 'heartbeat.c', 'link_flaps.c', 'link_mode.c',
-  'link_report.c', dependencies: cluster_heartbeat_deps)
+  'link_report.c', 'maps.c', dependencies: cluster_heartbeat_deps)
 cluster_heartbeat_dep = declare_dependency(link_with: cluster_heartbeat, dependencies: cluster_heartbeat_deps)
 
 # Corosync's own libraries: cfsd.

@@ -6,6 +6,7 @@
 #include "cluster/heartbeat.h"
 #include "cluster/knet_mtu.h"
 #include "cluster/link_mode.h"
+#include "cluster/maps.h"
 
 enum {
     PORT = 5405, /* of link 0; the others follow (corosync.conf(5), mcastport) */
@@ -221,23 +222,21 @@ Sight *
 sight_take(uint32_t limit_bytes)
 {
     Sight *sight = g_new0(Sight, 1);
-    Reader reader = { 0 };
+    g_autoptr(ClusterMaps) maps = cluster_maps_acquire();
 
     sight->peers = g_array_new(FALSE, FALSE, sizeof(SightPeer));
     g_array_set_clear_func(sight->peers, peer_clear);
-    if (CLUSTER_CONNECT(cmap_initialize(&reader.map)) == CS_OK) {
-        if (CLUSTER_CONNECT(cmap_initialize_map(&reader.stats, CMAP_MAP_STATS)) == CS_OK) {
-            has_read(&reader, knet_mtu_limit(reader.map, limit_bytes));
-            see_settings(sight, &reader);
-            see_nodes(sight, &reader);
-            sight->token_losses = count_token_losses(&reader);
-            sight->is_complete = sight->view.own != 0 && !reader.failed;
-            cmap_finalize(reader.stats);
+    if (maps != NULL) {
+        Reader reader = { .map = maps->config, .stats = maps->stats };
+
+        has_read(&reader, knet_mtu_limit(reader.map, limit_bytes));
+        see_settings(sight, &reader);
+        see_nodes(sight, &reader);
+        sight->token_losses = count_token_losses(&reader);
+        sight->is_complete = sight->view.own != 0 && !reader.failed;
+        if (reader.has_cfg) {
+            corosync_cfg_finalize(reader.cfg);
         }
-        cmap_finalize(reader.map);
-    }
-    if (reader.has_cfg) {
-        corosync_cfg_finalize(reader.cfg);
     }
     return sight;
 }
