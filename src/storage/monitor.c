@@ -1,8 +1,10 @@
 #include "storage/monitor.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <glib-unix.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <syslog.h>
 #include <unistd.h>
 #include "cfs/frame.h"
@@ -36,8 +38,9 @@ typedef struct {
     int64_t delayed_since_ms; /* no result since then, and the host may be the cause; 0: none */
     bool gone;                /* from storage.cfg, but its helper still hangs */
     pid_t pid;                /* of the helper; 0: none */
-    int in, out;
-    guint exit_source;
+    bool is_probing, is_dismissed;
+    int out;
+    guint answer_source, exit_source;
     int64_t started_ms, next_ms, next_write_ms, next_disk_write_ms;
     int missed; /* deadlines that the present helper let pass */
     int64_t total_bytes, used_bytes, avail_bytes;
@@ -61,9 +64,8 @@ watched_free(gpointer data)
 {
     Watched *watched = data;
 
-    if (watched->exit_source != 0) {
-        g_source_remove(watched->exit_source);
-    }
+    g_clear_handle_id(&watched->answer_source, g_source_remove);
+    g_clear_handle_id(&watched->exit_source, g_source_remove);
     if (watched->pid != 0) {
         kill(watched->pid, SIGKILL);
         close(watched->out);
@@ -231,22 +233,22 @@ note_no_result(Watched *watched, const char *why)
          why);
 }
 
+/* The helper exits after its present probe, or now if it is idle. */
 static void
-on_helper_exit(GPid pid, gint status, gpointer data)
+dismiss_helper(Watched *watched)
 {
-    Watched *watched = data;
-    char text[ANSWER_MAX_BYTES + 1] = "";
-    int64_t took_ms = q_clock_mono_ms() - watched->started_ms;
-    ssize_t got = read(watched->out, text, ANSWER_MAX_BYTES);
-    g_autoptr(JsonObject) answer = got > 0 ? q_json_parse_object(text, got, NULL) : NULL;
-
-    close(watched->out);
-    watched->pid = 0;
-    watched->exit_source = 0;
-    if (watched->gone) {
-        g_hash_table_remove(watched->monitor->watched, watched->id);
-        return;
+    if (watched->pid != 0) {
+        watched->is_dismissed = true;
+        shutdown(watched->out, SHUT_WR);
     }
+}
+
+static void
+note_answer(Watched *watched, JsonObject *answer)
+{
+    int64_t took_ms = q_clock_mono_ms() - watched->started_ms;
+
+    watched->is_probing = false;
     if (watched->missed > 0) {
         watched->next_ms = 0;
     }
@@ -278,21 +280,88 @@ on_helper_exit(GPid pid, gint status, gpointer data)
     }
 }
 
+static gboolean
+on_answer(int fd, GIOCondition condition, gpointer data)
+{
+    Watched *watched = data;
+    char text[ANSWER_MAX_BYTES + 1] = "";
+    ssize_t got = recv(fd, text, ANSWER_MAX_BYTES, MSG_DONTWAIT | MSG_PEEK);
+    g_autoptr(JsonObject) answer = got > 0 ? q_json_parse_object(text, got, NULL) : NULL;
+
+    if (answer == NULL || !q_json_bool(answer, "repeats", false) || watched->is_dismissed) {
+        watched->answer_source = 0; /* on_helper_exit() reads it */
+        dismiss_helper(watched);
+        return G_SOURCE_REMOVE;
+    }
+    recv(fd, text, ANSWER_MAX_BYTES, MSG_DONTWAIT);
+    note_answer(watched, answer);
+    return G_SOURCE_CONTINUE;
+}
+
 static void
-start(Watched *watched, int64_t now_ms)
+on_helper_exit(GPid pid, gint status, gpointer data)
+{
+    Watched *watched = data;
+    char text[ANSWER_MAX_BYTES + 1] = "";
+    ssize_t got = recv(watched->out, text, ANSWER_MAX_BYTES, MSG_DONTWAIT);
+    g_autoptr(JsonObject) answer = got > 0 ? q_json_parse_object(text, got, NULL) : NULL;
+
+    g_clear_handle_id(&watched->answer_source, g_source_remove);
+    close(watched->out);
+    watched->pid = 0;
+    watched->exit_source = 0;
+    watched->is_dismissed = false;
+    if (watched->gone) {
+        g_hash_table_remove(watched->monitor->watched, watched->id);
+    } else if (watched->is_probing) {
+        note_answer(watched, answer);
+    }
+}
+
+static bool
+spawn_helper(Watched *watched, const char *mode, GError **error)
 {
     const char *argv[8] = { NULL };
-    int count = 0, in = -1;
-    g_autoptr(GError) error = NULL;
+    int count = 0, in = -1, pair[2];
 
     for (; watched->monitor->helper[count] != NULL && count < 6; count++) {
         argv[count] = watched->monitor->helper[count];
     }
+    argv[count] = mode[0] != '\0' ? mode : NULL;
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0) {
+        return q_set_error_errno(error, errno, "cannot create a socket");
+    }
+    bool spawned = g_spawn_async_with_pipes_and_fds(NULL, argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD,
+                                                    NULL, NULL, -1, pair[1], -1, NULL, NULL, 0,
+                                                    &watched->pid, &in, NULL, NULL, error);
+    close(pair[1]);
+    if (!spawned) {
+        close(pair[0]);
+        watched->pid = 0;
+        return false;
+    }
+    /* Sections are shorter than a pipe's buffer: this does not wait. */
+    if (write(in, watched->text, strlen(watched->text)) < 0) {
+        q_warn("cannot probe storage '%s': %s", watched->id, g_strerror(errno));
+    }
+    close(in);
+    watched->out = pair[0];
+    watched->answer_source = g_unix_fd_add(watched->out, G_IO_IN, on_answer, watched);
+    watched->exit_source = g_child_watch_add(watched->pid, on_helper_exit, watched);
+    return true;
+}
+
+static void
+start(Watched *watched, int64_t now_ms)
+{
+    const char *mode = "";
+    g_autoptr(GError) error = NULL;
+
     /* A failed file system still reports its size, so only a write shows that it works again. */
     if (watched->rejects_writes || now_ms >= watched->next_write_ms) {
         bool writes = watched->rejects_writes || now_ms >= watched->next_disk_write_ms;
 
-        argv[count] = writes ? STORAGE_PROBE_WRITE : STORAGE_PROBE_CHECK;
+        mode = writes ? STORAGE_PROBE_WRITE : STORAGE_PROBE_CHECK;
         if (writes) {
             watched->next_disk_write_ms = now_ms + DISK_WRITE_EVERY_MS;
         }
@@ -301,18 +370,13 @@ start(Watched *watched, int64_t now_ms)
     watched->started_ms = now_ms;
     watched->next_ms = now_ms + STORAGE_PROBE_EVERY_MS;
     watched->missed = 0;
-    if (!g_spawn_async_with_pipes(NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD, NULL, NULL,
-                                  &watched->pid, &in, &watched->out, NULL, &error)) {
+    if (watched->pid != 0) {
+        send(watched->out, mode, strlen(mode) + 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+    } else if (!spawn_helper(watched, mode, &error)) {
         q_warn("cannot probe storage '%s': %s", watched->id, error->message);
-        watched->pid = 0;
         return;
     }
-    /* Sections are shorter than a pipe's buffer: this does not wait. */
-    if (write(in, watched->text, strlen(watched->text)) < 0) {
-        q_warn("cannot probe storage '%s': %s", watched->id, g_strerror(errno));
-    }
-    close(in);
-    watched->exit_source = g_child_watch_add(watched->pid, on_helper_exit, watched);
+    watched->is_probing = true;
 }
 
 /* A helper that a dead server holds is left alone and not doubled; each limit that passes counts.
@@ -320,8 +384,8 @@ start(Watched *watched, int64_t now_ms)
 static void
 look(Watched *watched, int64_t now_ms)
 {
-    if (watched->pid == 0) {
-        if (now_ms >= watched->next_ms) {
+    if (!watched->is_probing) {
+        if (now_ms >= watched->next_ms && !watched->is_dismissed) {
             start(watched, now_ms);
         }
         return;
@@ -396,6 +460,7 @@ watch(StorageMonitor *monitor, const StorageConfig *config, const QSection *sect
                           && !storage_type_is_host_directory(storage_type_of(section));
     g_free(watched->path);
     watched->path = storage_section_path(section);
+    dismiss_helper(watched);
     watched->gone = false;
     watched->next_ms = 0;
     g_free(watched->text);
@@ -451,6 +516,7 @@ adopt(StorageMonitor *monitor, const char *text)
             g_hash_table_iter_remove(&iter);
         } else {
             watched->gone = true;
+            dismiss_helper(watched);
         }
     }
     monitor->told = false;

@@ -4,9 +4,12 @@
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "storage/core/storage_cfg.h"
+#include "storage/core/type.h"
 #include "storage/files.h"
 #include "storage/plugin.h"
 #include "sys/process.h"
@@ -126,10 +129,11 @@ activate(Storage *storage, GError **error)
            || storage_activate(storage, error);
 }
 
-int
-storage_probe_main(const char *mode)
+/* Returns: whether this process can probe again */
+static bool
+probe(const char *text, const char *mode)
 {
-    g_autofree char *text = read_input(), *node = q_node_name();
+    g_autofree char *node = q_node_name();
     g_autoptr(StorageSet) set = storage_set_parse(text, node);
     g_autoptr(JsonObject) answer = json_object_new();
     g_autoptr(GError) error = NULL;
@@ -158,8 +162,24 @@ storage_probe_main(const char *mode)
                                        !g_error_matches(error, Q_ERROR, Q_ERROR_UNREACHABLE)
                                            && !g_error_matches(error, Q_ERROR, Q_ERROR_TIMEOUT));
     }
+    /* The other types run tools or client libraries, whose state must not outlive a probe. */
+    bool repeats =
+        status.active && storage_type_is_host_directory(storage_type_of(storage_section(storage)));
+    json_object_set_boolean_member(answer, "repeats", repeats);
     storage_status_clear(&status);
     g_autofree char *line = q_json_object_text(answer, Q_JSON_COMPACT);
     printf("%s\n", line);
+    return fflush(stdout) == 0 && repeats;
+}
+
+int
+storage_probe_main(const char *mode)
+{
+    g_autofree char *text = read_input();
+    char request[16] = "";
+
+    while (probe(text, mode) && recv(STDOUT_FILENO, request, sizeof request - 1, 0) > 0) {
+        mode = request[0] != '\0' ? request : NULL;
+    }
     return 0;
 }

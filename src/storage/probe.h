@@ -5,7 +5,11 @@
  * One look at a storage, in a process of its own, so that a server that hangs holds nobody else.
  * The helper reads the storage's section, and its base's, from standard input and prints one line
  * of JSON:
- * {"active","total","used","avail","error","broken","unwritable"}.
+ * {"active","total","used","avail","error","broken","unwritable","repeats"}.
+ *
+ * Starting a process costs far more than probing a directory. With "repeats" the helper stays, and
+ * probes again for each message on its standard output, which is a socket. The message is the mode,
+ * or an empty string, with its NUL.
  */
 
 #define STORAGE_PROBE_WRITE                                                                        \

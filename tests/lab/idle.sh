@@ -7,8 +7,8 @@ command -v strace > /dev/null || lab_skip "strace is missing"
 lab_up 3 --profile steady
 seconds=120 requests_max=10 kib_max=64
 
-# The counters include the children that have exited, such as storage probes.
-written_bytes() { on "$1" sh -c 'for pid in $(pgrep "^quorate-.*d" | tr "\n" " "); do cat "/proc/$pid/io"; done' | awk '/^write_bytes/ { sum += $2 } END { print sum }'; }
+# The counters include the children that have exited.
+written_bytes() { on "$1" sh -c 'for pid in $(pgrep "^quorate-.*d") $(pgrep -f "^/proc/self/exe probe"); do cat "/proc/$pid/io"; done' | awk '/^write_bytes/ { sum += $2 } END { print sum }'; }
 count_requests() {
     on "$1" sh -c 'timeout "$0" strace -qq -z -s 1 -e trace=recvmsg -p "$(pgrep -o -x quorate-cfsd)" 2>&1 | grep -c "iov_base=\"{"' "$seconds"
 }
