@@ -30,6 +30,7 @@ enum {
     BEGIN_NS = 3000000,     /* a vCPU thread's own beginning; 1.1 ms measured */
     RAN_NS = 200000,        /* less CPU time between two looks is QEMU's own doing */
     CMDLINE_MAX_BYTES = 256 * 1024,
+    KEPT_FDS_MAX = 512,
 };
 
 /* A process of a host. Most are no guests; those are looked at again, for they may exec. */
@@ -45,6 +46,7 @@ typedef struct {
     guint number;
     LabInterval interval; /* until it is counted */
     int pidfd, inner_pid; /* inner: as its host sees it */
+    int cmdline_fd;       /* -1: not kept open */
     guint source;
     uint64_t cpu_ns;   /* of its vCPU threads at the last look … */
     int64_t looked_ms; /* … which began then */
@@ -164,6 +166,9 @@ process_free(gpointer data)
     if (process->pidfd >= 0) {
         close(process->pidfd);
     }
+    if (process->cmdline_fd >= 0) {
+        close(process->cmdline_fd);
+    }
     g_free(process);
 }
 
@@ -269,6 +274,29 @@ try_count(Process *process, int64_t now)
     }
 }
 
+/* Whether the process exists and is no QEMU, in one system call. False if in doubt. */
+static bool
+is_other_program(const Process *process)
+{
+    char text[512];
+    ssize_t got = pread(process->cmdline_fd, text, sizeof text, 0);
+
+    return got > 0 && memchr(text, '\0', got) != NULL && strstr(text, "qemu-system-") == NULL;
+}
+
+static int
+open_cmdline(pid_t pid)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/cmdline", (int)pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd >= KEPT_FDS_MAX) {
+        close(fd);
+        return -1;
+    }
+    return fd;
+}
+
 static void
 examine(Process *process, int64_t now)
 {
@@ -281,7 +309,8 @@ examine(Process *process, int64_t now)
         }
         return;
     }
-    vmid = guest_of(process->pid, &incoming, &process->may_be_parent);
+    vmid =
+        is_other_program(process) ? 0 : guest_of(process->pid, &incoming, &process->may_be_parent);
     if (vmid == 0) {
         process->other_ms = now;
         return;
@@ -324,6 +353,7 @@ meet(LabWatch *watch, pid_t pid, int64_t now)
     process->other_ms = -1;
     process->ticks = q_process_start_ticks(pid);
     process->pidfd = process->word = -1;
+    process->cmdline_fd = open_cmdline(pid);
     g_hash_table_insert(watch->processes, GINT_TO_POINTER(pid), process);
     examine(process, now);
 }
@@ -378,7 +408,8 @@ look_at_vcpus(LabWatch *watch)
         int vcpus;
 
         if (!process->counted) {
-            if (!process->is_guest && q_process_start_ticks(process->pid) != process->ticks) {
+            if (!process->is_guest && !is_other_program(process)
+                && q_process_start_ticks(process->pid) != process->ticks) {
                 forget(process);
             }
             continue;
