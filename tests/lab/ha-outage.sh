@@ -91,7 +91,10 @@ case_switchover() {
     cut_cluster; within 60 guest_is_suspended 101 node1; ok "it is suspended"
     on node1 kill -KILL "$task"
     heal; is_writing node1 101; ok "healed: it writes again"
-    soon 60 "${before//[/\\[}" "as the same process" alive
+    # The request still stands, so HA may repeat the migration.
+    has_one_process() { alive | holds 'length == 1'; }
+    within 180 has_one_process && is_writing "$(guest_node 101)" 101; ok "one process remains, and writes"
+    same "$(lab history --json | jq -c '[.[] | select(.how == "started") | [.vmid, .node, .pid]]')" "$before" "the VM was not restarted"
 }
 
 status_is() { on node1 qm status "$1" --verbose | grep -qx "qmpstatus: $2"; } # VMID STATUS
