@@ -1,7 +1,7 @@
 #!/bin/bash
 # Who gets in, how, and to what: passwords, tokens, second factors, rights, consoles, uploads.
 . "$(dirname "$0")/lib.sh"
-lab_up 2
+lab_up 2 --profile steady
 url=$(lab url node1) url=${url%/}
 here=$(cd "$(dirname "$0")" && pwd)
 api() { curl -ks "$url/api2/json$1" "${@:2}"; }

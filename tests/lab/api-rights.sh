@@ -2,7 +2,7 @@
 # What somebody tries who may do little, or nothing: none of it gives more rights, shows what is not
 # his, or ends a daemon. And what he may do works through another node too, in his own name.
 . "$(dirname "$0")/lib.sh"
-lab_up 2
+lab_up 2 --profile steady
 url=$(lab url node1) url=${url%/}
 api() { curl -ks "$url/api2/json$1" "${@:2}"; }
 token_of() { # USER: a token with all of that user's rights, as a header

@@ -1,7 +1,7 @@
 # End to end, in an administrator's words, on a lab of its own each. Root and namespaces needed: elsewhere
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
-  'migrate', 'replication', 'partition', 'cfs-stored', 'edited-files',
+  'partition', 'cfs-stored', 'edited-files',
   'ha-behaviour', 'ha-daemons', 'ha-rules', 'ha-migrate', 'ha-freeze', 'ha-times',
   'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'api-rights', 'api-clients', 'api-cluster',
   'api-edges', 'api-compat', 'guest-life', 'storage', 'firewall-packets', 'firewall-api',
@@ -15,6 +15,10 @@ foreach name : shared_lab_tests + lab_tests
     suite: ['lab'] + (name == 'guest-life' ? ['lab-smoke'] : []), is_parallel: name in shared_lab_tests,
     priority: name in shared_lab_tests ? 1 : -1, timeout: 900)
 endforeach
+foreach name : ['migrate', 'replication']
+  test(name + '-short', find_program(name + '.sh'), args: [meson.project_build_root(), 'short'], suite: 'lab',
+    priority: 2, timeout: 900)
+endforeach
 test('migrate-faults', find_program('migrate-faults'), args: [meson.project_build_root(), 'short'],
   suite: 'lab-more', timeout: 600)
 journal_fault = shared_module('journal-fault', 'journal_fault.c', name_prefix: '', override_options: ['b_sanitize=none'])
@@ -27,6 +31,7 @@ endforeach
 # Tests of the same kind that do not fit into the 20 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'setup',
+  'migrate', 'replication', 'polling',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
   'config-history', 'config-history-faults', 'config-history-guards', 'config-history-sync',

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A guest on a node's own disk, copied to another node every few seconds: it moves there alive, and when
 # its node loses power it goes on from the copy; the node that comes back gets copies, and keeps what it alone had.
+# With `short` after the build directory, it ends after the first failover and failback.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/sizes-lib.sh"
 lab_up 3 --storage large
@@ -45,6 +46,8 @@ within 120 ha_has_started node1 100 && guest_runs_on 100 node1
 ok "it moves back alive, with what has changed since"
 is "$(guest_read 100)" "paid 17 EUR" "with its data"
 same "$(lab history --overlaps 100)" "" "it never ran twice"
+has_sparse_data node1 "$(disk_path node1 100 virtio2)" 4096; ok "its disk of 4 TiB has returned with its data"
+[ "${2:-}" != short ] || exit 0
 
 # Killed in the moment in which all disks are of one instant, a run of 0.3.0 leaves the guest stopped.
 is_running() { on "$1" qm status 100 --verbose | grep -q 'qmpstatus: running'; }
