@@ -23,7 +23,7 @@ enum {
     SERVICES_MS = 30000, /* from the return of a rebooted node to the start of its services */
     LAST_REPORT_MS = 1000,
     LOCK_WAIT_MS = 1000,
-    SYSTEMD_MS = 5000,
+    SYSTEMD_MS = 15000,
     RESCAN_MS = 2000,
 };
 
@@ -518,8 +518,11 @@ static void
 force_power_off_at(Ops *ops, int64_t deadline_ms)
 {
     g_autofree char *script =
-        g_strdup_printf("sleep %d && exec systemctl poweroff --force",
-                        (int)MAX((deadline_ms - q_clock_boot_ms()) / 1000, 1));
+        g_strdup_printf("until IFS=. read -r now rest < /proc/uptime; [ $((now)) -ge %d ]; "
+                        "do sleep 0.5; done; exec systemctl poweroff --force",
+                        (int)(deadline_ms / 1000));
+    /* The power-off needs systemd as well, so giving up on a slow one gains no time. */
+    int timeout_ms = (int)MAX(deadline_ms - q_clock_boot_ms(), 0) + SYSTEMD_MS;
     const char *argv[] = { "systemd-run",
                            "--quiet",
                            "--no-block",
@@ -531,7 +534,7 @@ force_power_off_at(Ops *ops, int64_t deadline_ms)
                            NULL };
     g_autoptr(GError) error = NULL;
 
-    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = SYSTEMD_MS }, NULL, &error)) {
+    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = timeout_ms }, NULL, &error)) {
         ops_warn(ops, "a service that hangs can delay the power-off: %s", error->message);
     }
 }
