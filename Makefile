@@ -1,11 +1,12 @@
 # A thin front of Meson. `make demo` and `make check` work on a fresh machine.
 BUILD ?= build
 ASAN ?= build-asan
+PACKAGES ?= build-packages
 NINJA_FLAGS ?=
 # Warnings are errors with CI's compiler, GCC 12. Those of another version must not stop a user's build.
 MESON_FLAGS ?= $(if $(filter 12,$(shell $(CC) -dumpversion 2> /dev/null))$(filter 1,$(STRICT)),-Dwerror=true)
 
-.PHONY: all demo demo-lab demo-sim check check-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps install clean
+.PHONY: all demo demo-lab demo-sim check check-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages install clean
 # Packages are installed before the build; Ninja runs its own jobs in parallel.
 .NOTPARALLEL:
 
@@ -82,8 +83,19 @@ lint: deps-lint $(BUILD)/build.ninja
 fmt:
 	@git ls-files -z '*.c' '*.h' | xargs -0 clang-format-14 -i
 
+# The packages for this Debian release, with Debian's compiler flags, into $(PACKAGES)/package.
+# The console comes first: ui/build also succeeds when npm cannot fetch its packages.
+packages: deps-package
+	@test -f $(PACKAGES)/build.ninja || { eval "$$(dpkg-buildflags --export=sh)" && meson setup -Dtests=false $(PACKAGES); }
+	@grep -q '^build www' $(PACKAGES)/build.ninja || meson setup --reconfigure $(PACKAGES)
+	@rm -rf $(PACKAGES)/www $(PACKAGES)/package
+	@ninja -C $(PACKAGES) www && test -f $(PACKAGES)/www/index.html || \
+	    { echo "No packages were built: the web console needs Node, npm and access to npm's registry." >&2; exit 1; }
+	@ninja -C $(PACKAGES) $(NINJA_FLAGS)
+	@tools/package $(PACKAGES)
+
 install: all
 	@meson install -C $(BUILD)
 
 clean:
-	@rm -rf $(BUILD) $(ASAN)
+	@rm -rf $(BUILD) $(ASAN) $(PACKAGES)
