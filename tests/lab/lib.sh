@@ -162,6 +162,7 @@ lab_up() { # NODES [options of up]
         lab_result 1 "the lab is up"
         exit 1
     fi
+    [[ " $* " != *" --installer "* ]] || return 0 # hosts of the test bed without Quorate
     for node in $(lab_nodes); do
         within 60 on "$node" test -e "/etc/pve/nodes/$node/pve-ssl.pem"
         [[ " $* " == *" --no-cluster "* ]] || caught_up "$node"

@@ -4,7 +4,7 @@ import type { Locator, Page } from 'playwright-core';
 import { eventually, go, inspect, journey, lab, logIn, newPage, on } from './browser.ts';
 
 /*
- * The Console paragraphs of docs/guide/tutorial.md. Every label is taken from that page, and the last journey
+ * The console's section of docs/guide/tutorial.md. Every label is taken from that page, and the last journey
  * checks that none was left out. The lab has made the pool `tank` on each host, and no operating system is installed.
  */
 const tutorial = readFileSync(`${process.env.UI}/../docs/guide/tutorial.md`, 'utf8').replace(/(?<!\n)\n(?!\n)/g, ' ');
@@ -60,7 +60,7 @@ async function consoleOf(node: string): Promise<Page> {
 
 const haSays = (node: string, text: string) => eventually(text, () => on(node, 'ha-manager', 'status').includes(text));
 
-journey('2. a node that has a watchdog needs no software watchdog', async (it) => {
+journey('a node that has a watchdog needs no software watchdog', async (it) => {
     await logIn(it);
     await open(it, 'Datacenter > HA > Fencing');
     await press(it.getByRole('region', { name: word('Times') }), 'Watchdog of node1');
@@ -72,7 +72,7 @@ journey('2. a node that has a watchdog needs no software watchdog', async (it) =
     await press(dialog(it), 'Cancel');
 });
 
-journey('3. form the cluster', async (it) => {
+journey('form the cluster', async (it) => {
     await open(it, 'Datacenter > Cluster > Create a cluster');
     await field(it, 'Name').fill('home');
     await press(dialog(it), 'Create');
@@ -97,7 +97,7 @@ journey('3. form the cluster', async (it) => {
     await inspect(it, 'tutorial-cluster');
 });
 
-journey('4. add the ZFS storage', async (it) => {
+journey('add the ZFS storage', async (it) => {
     await open(it, 'node1 > Disks > Create > ZFS pool');
     await dialog(it).getByLabel('RAID level').waitFor();
     await press(dialog(it), 'Cancel');
@@ -110,7 +110,7 @@ journey('4. add the ZFS storage', async (it) => {
     await eventually('tank is active', () => /tank +zfspool +active/.test(on('node1', 'pvesm', 'status')));
 });
 
-journey('5. create the VM', async (it) => {
+journey('create the VM', async (it) => {
     await open(it, 'node1 > local > Content > Upload');
     await dialog(it)
         .getByLabel('File')
@@ -150,27 +150,14 @@ journey('5. create the VM', async (it) => {
     await eventually('it is ejected', () => /^ide2: none/m.test(on('node1', 'qm', 'config', '100', '--current', '1')));
 });
 
-journey('6. replicate its disk', async (it) => {
-    await tab(it, word('Replication')).click();
-    for (const node of ['node2', 'node3']) {
-        await press(it.getByRole('main'), word('Add'));
-        await field(it, 'Target').selectOption(node);
-        await field(it, 'Schedule').fill('*:*:0/15');
-        await press(dialog(it), 'Add');
-        await it.getByRole('cell', { name: node, exact: true }).waitFor();
-    }
-    await it.getByRole('columnheader', { name: word('Last sync') }).waitFor();
-    await it.getByRole('table', { name: 'Replication' }).locator('time').nth(1).waitFor();
-});
-
-journey('7. protect it', async (it) => {
+journey('protect it', async (it) => {
     await tab(it, word('HA')).click();
     await press(it.getByRole('main'), word('Protect it'));
-    await press(dialog(it), 'Add');
+    await press(dialog(it), word('Protect'));
+    await taskEnds(it);
     await haSays('node1', 'vm:100 (node1, started)');
-    await press(it.getByRole('main'), word('Edit'));
-    assert.ok(await field(it, 'Failback').isChecked());
-    await press(dialog(it), 'Cancel');
+    await tab(it, word('Replication')).click();
+    await it.getByRole('table', { name: 'Replication' }).getByRole('cell', { name: 'node2', exact: true }).waitFor();
     await open(it, 'Datacenter > HA > Affinity Rules');
     await press(it.getByRole('main'), word('Node rule'));
     await field(it, 'Name').fill('web-home');
@@ -179,7 +166,6 @@ journey('7. protect it', async (it) => {
         .getByLabel('vm:100')
         .check();
     await field(it, 'Priority of node1').selectOption('100');
-    await field(it, 'Priority of node2').selectOption('10');
     await press(dialog(it), 'Save');
     await it.getByRole('cell', { name: 'web-home', exact: true }).waitFor();
     await open(it, 'Datacenter > Overview');
@@ -187,7 +173,7 @@ journey('7. protect it', async (it) => {
     await inspect(it, 'tutorial-overview');
 });
 
-journey('8. fail over, and 9. fail back', async (first) => {
+journey('fail over, and fail back', async (first) => {
     await first.close();
     const it = await consoleOf('node2');
     lab('power', 'off', 'node1');

@@ -106,7 +106,7 @@ def platform_options(bed: Bed, host: str) -> list[str]:
         argv += ["-device", "intel-iommu,intremap=on,caching-mode=on"]
     if config["watchdog"] == "ipmi":
         argv += ["-device", "ipmi-bmc-sim,id=bmc", "-device", "isa-ipmi-kcs,bmc=bmc"]
-    return argv if has_itco else [*argv, "-device", "i6300esb"]
+    return argv if has_itco or config["watchdog"] == "none" else [*argv, "-device", "i6300esb"]
 
 
 def spare_nic_options(host: str) -> list[str]:

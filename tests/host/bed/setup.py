@@ -68,6 +68,26 @@ auto eth1
 iface eth1 inet static
 	address 10.77.1.{n}/24
 """
+INSTALLER_INTERFACES = """source /etc/network/interfaces.d/*
+
+# The loopback network interface
+auto lo
+iface lo inet loopback
+
+# The primary network interface
+allow-hotplug eth0
+iface eth0 inet static
+	address 10.77.0.{n}/24
+	gateway 10.77.0.254
+	dns-search test
+"""
+INSTALLER_HOSTS = """127.0.0.1	localhost
+127.0.1.1	{host}.test	{host}
+
+::1     localhost ip6-localhost ip6-loopback
+ff02::1 ip6-allnodes
+ff02::2 ip6-allrouters
+"""
 # A short grace period: the server waits that long after its start before it grants a lock.
 SERVER_SETUP = f"""mkdir -p /srv/nfs3 /srv/nfs4 /srv/shared
 for name in nfs3 nfs4 shared; do echo "/srv/$name 10.77.0.0/24(rw,sync,no_root_squash,no_subtree_check)"; done > /etc/exports
@@ -135,6 +155,10 @@ def host_files(bed, host):
         files["etc/quorate/quorate.conf"] = "[watchdog]\naccept_virtual=true\n"
         files["etc/systemd/system/quorate-apid.service.d/testbed.conf"] = COPY_KEYS
         files.update(make_keys(bed, host))
+    if host != SERVER and bed.config["installer"]:
+        files["etc/hosts"] = INSTALLER_HOSTS.format(host=host)
+        files["etc/network/interfaces"] = INSTALLER_INTERFACES.format(n=number(host))
+        files.pop("etc/quorate/quorate.conf", None)
     return files
 
 
@@ -204,7 +228,7 @@ def choose_package(options):
     """The package to install or None, and the build directory whose programs replace its programs, or None."""
     if options.package is not None:
         return (None if options.package == "none" else os.path.abspath(options.package)), None
-    if options.release == 12 and (found := find_package(options.build))[0] is not None:
+    if options.release == 12 and not options.installer and (found := find_package(options.build))[0] is not None:
         return found
     return build_package(options), None
 
@@ -293,7 +317,8 @@ def up(bed, options, program):
         raise BedError(f"unknown storage in '{options.storage}': use {', '.join(STORAGES)}")
     package, build = choose_package(options)
     bare_disk = output_of(f"{HERE}/mkimage", str(options.release), "disk")
-    node_disk = output_of(f"{HERE}/mkimage", str(options.release), "disk", package) if package else bare_disk
+    kind = "depends" if options.installer else "disk"
+    node_disk = output_of(f"{HERE}/mkimage", str(options.release), kind, package) if package else bare_disk
     nodes = [f"node{n + 1}" for n in range(options.nodes)]
     hosts = nodes + ([SERVER] if storages - {"zfs"} else [])
     disks = {**dict.fromkeys(nodes, node_disk), SERVER: bare_disk}
@@ -301,11 +326,14 @@ def up(bed, options, program):
         disks[nodes[-1]] = output_of(f"{HERE}/mkimage", "13", "disk", output_of(f"{HERE}/mkimage", "13", "package"))
     settings = {"hosts": [*nodes, SERVER], "disks": disks, "memory": options.memory, "watchdog": options.watchdog}
     settings.update(cpus=options.cpus, iommu=options.iommu, cpu_flags=parse_cpu_flags(options.cpu_flags, nodes))
+    settings["installer"] = options.installer
+    if options.installer:
+        settings["hosts"] = hosts  # no other case shares its snapshot, so an unused server need not boot
     settings["slowdown"] = options.slowdown or (1 if machine.has_kvm() else SLOWDOWN * options.cpus)
     bed.configure(**settings, image=os.path.dirname(bare_disk), package=package, start_ms=round(time.time() * 1000))
     # The hosts' clocks begin ahead, so that certificates made here are valid at once.
     bed.configure(clock=[time.time(), time.time() + 3600])
-    clustered = package is not None and not options.no_cluster
+    clustered = package is not None and not options.no_cluster and not options.installer
     sources = [bare_disk, *sorted(glob.glob(f"{HERE}/bed/*.[cs]")), f"{HERE}/bed/init", __file__, machine.__file__]
     sources += programs(build).values() if build else ()
     saved = snapshot.find(bed, [settings, clustered, options.profile], sources)
