@@ -79,6 +79,16 @@ storage_changes_read(const char *const *argv, StorageFeed feed, gpointer parser,
     return storage_pump_end(pump, ok ? error : NULL) && ok;
 }
 
+bool
+storage_changes_pump(StoragePumpFunc func, gpointer data, StorageFeed feed, gpointer parser,
+                     GError **error)
+{
+    StoragePump *pump = storage_pump_new(STORAGE_PUMP_WRITES, func, data, error);
+    bool ok = pump != NULL && read_to_end(storage_pump_fd(pump), feed, parser, error);
+
+    return pump != NULL && storage_pump_end(pump, ok ? error : NULL) && ok;
+}
+
 static bool
 find_changes(StorageSet *set, const char *volid, const char *base, const char *snapshot,
              ChangeSet *changes, GError **error)

@@ -1,5 +1,6 @@
 #pragma once
-#include "base/error.h"
+#include "storage/core/change_set.h"
+#include "storage/pump.h"
 
 /* What changes.c offers to the plugins' changes(). */
 
@@ -9,6 +10,15 @@ typedef bool (*StorageFeed)(gpointer parser, const uint8_t *bytes, size_t length
  *  fails, or if the thread's cancellable is cancelled. */
 bool storage_changes_read(const char *const *argv, StorageFeed feed, gpointer parser,
                           GError **error);
+
+/** storage_changes_pump: likewise for a function that fails once its pipe is closed. @feed may stop
+ *  it by returning false without an error. */
+bool storage_changes_pump(StoragePumpFunc func, gpointer data, StorageFeed feed, gpointer parser,
+                          GError **error);
+
+/** zfs_drop_old_holes: removes from @changes the large holes that the snapshot @base of a zvol
+ *  ("POOL/VOLUME@NAME") has too. After an error, @changes is as it was. */
+bool zfs_drop_old_holes(const char *base, ChangeSet *changes, GError **error);
 
 /** storage_changes_are_wanted: false with Q_ERROR_BUSY if the thread's cancellable is cancelled */
 bool storage_changes_are_wanted(GError **error);

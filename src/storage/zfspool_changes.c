@@ -3,6 +3,7 @@
 #include "storage/changes_priv.h"
 #include "storage/core/zfs_send_parser.h"
 #include "storage/zfspool_priv.h"
+#include "sys/log.h"
 
 /* The changes between two snapshots, from the records of an incremental stream. */
 
@@ -99,5 +100,10 @@ zfs_changes(const QSection *section, const char *name, const char *base, const c
     }
     change_set_add_hole(changes, base_bytes, G_MAXUINT64);
     change_set_finish(changes, size_bytes);
-    return true;
+    g_autoptr(GError) cause = NULL;
+    if (!zfs_drop_old_holes(from, changes, &cause) && storage_changes_are_wanted(NULL)) {
+        q_warn("cannot list the holes of '%s', so they count as changed: %s", from, cause->message);
+    }
+    change_set_finish(changes, size_bytes); /* holes may have been split */
+    return storage_changes_are_wanted(error);
 }

@@ -16,10 +16,10 @@ enum { FREE_OFFSET = 16, FREE_LENGTH = 24, FREE_OBJECTS_COUNT = 16, SPILL_LENGTH
 
 enum { DATASET_FILE_SYSTEM = 2, DATASET_ZVOL = 3, SINGLE_STREAM = 1 };
 enum { KIND_ZNODE = 17, KIND_FILE = 19, KIND_DIRECTORY = 20, KIND_ZVOL = 23 };
-enum { ZVOL_OBJECT = 1, ZNODE_SIZE = 80, PAYLOAD_MAX_BYTES = 16 << 20 };
+enum { ZNODE_SIZE = 80, PAYLOAD_MAX_BYTES = 16 << 20 };
 
 /* Spill blocks, large blocks and large dnodes leave the records as they are. */
-enum { KNOWN_FEATURES = 1 << 2 | 1 << 19 | 1 << 23 };
+enum { KNOWN_FEATURES = 1 << 2 | 1 << 19 | 1 << 23, FEATURE_RESUMING = 1 << 20 };
 
 static uint32_t
 get32(const ZfsSendParser *parser, size_t at)
@@ -48,7 +48,7 @@ invalid(GError **error, const char *what)
 static uint64_t
 disk_object(const ZfsSendParser *parser)
 {
-    return parser->file_object != 0 ? parser->file_object : ZVOL_OBJECT;
+    return parser->file_object != 0 ? parser->file_object : ZFS_ZVOL_OBJECT;
 }
 
 static uint32_t
@@ -87,7 +87,8 @@ wanted_bytes(const ZfsSendParser *parser)
 static bool
 take_begin(ZfsSendParser *parser, GError **error)
 {
-    uint64_t version = get64(parser, BEGIN_VERSION), features = version >> 2;
+    uint64_t version = get64(parser, BEGIN_VERSION);
+    uint64_t features = version >> 2 & ~(uint64_t)(parser->is_full ? FEATURE_RESUMING : 0);
     uint32_t kind = parser->file_object != 0 ? DATASET_FILE_SYSTEM : DATASET_ZVOL;
 
     if (get32(parser, AT_TYPE) != BEGIN || get64(parser, BEGIN_MAGIC) != STREAM_MAGIC) {
@@ -98,8 +99,8 @@ take_begin(ZfsSendParser *parser, GError **error)
                            "the ZFS stream has the unknown feature flags 0x%" PRIx64,
                            features & ~(uint64_t)KNOWN_FEATURES);
     }
-    if ((version & 3) != SINGLE_STREAM || get64(parser, BEGIN_BASE) == 0) {
-        return invalid(error, "is not a single incremental stream");
+    if ((version & 3) != SINGLE_STREAM || (get64(parser, BEGIN_BASE) == 0) != parser->is_full) {
+        return invalid(error, "is not of the requested kind");
     }
     parser->has_begun = true;
     return get32(parser, BEGIN_KIND) == kind || invalid(error, "is of another type of dataset");
@@ -140,8 +141,10 @@ take_write(ZfsSendParser *parser, GError **error)
         return invalid(error, "has a compressed block");
     }
     if (get64(parser, AT_OBJECT) == disk_object(parser)) {
-        change_set_add_written(parser->changes, get64(parser, WRITE_OFFSET),
-                               get64(parser, WRITE_LENGTH));
+        uint64_t offset = get64(parser, WRITE_OFFSET), length = get64(parser, WRITE_LENGTH);
+
+        change_set_add_written(parser->changes, offset, length);
+        parser->written_end = MAX(parser->written_end, offset + length);
         return true;
     }
     return get32(parser, WRITE_KIND) != KIND_DIRECTORY || note_ambiguity(parser, error);

@@ -7,12 +7,15 @@
  * produced it. Source of the format: dmu_replay_record in OpenZFS's include/sys/zfs_ioctl.h.
  */
 
-enum { ZFS_RECORD_BYTES = 312, ZFS_BONUS_KEPT_BYTES = 88 };
+enum { ZFS_RECORD_BYTES = 312, ZFS_BONUS_KEPT_BYTES = 88, ZFS_ZVOL_OBJECT = 1 };
 
 typedef struct {
     /* Set by the caller; all else starts as zero. */
     ChangeSet *changes;
     uint64_t file_object; /* the inode number of the image in a file system; 0: a zvol */
+    bool is_full;         /* the stream has no base instead, and may be resumed at an offset */
+
+    uint64_t written_end; /* of the disk's last block in the stream so far */
 
     /* Results, for a file system. */
     bool is_ambiguous;   /* the image may be another file in one of the snapshots */
