@@ -4,9 +4,11 @@
 #include "base/json.h"
 #include "guest/changes.h"
 #include "guest/copy.h"
+#include "guest/core/volumes.h"
 #include "guest/lifecycle.h"
 #include "guest/operation/operation.h"
 #include "replication/device_mark.h"
+#include "replication/firmware_copy.h"
 #include "replication/live.h"
 #include "storage/group_snapshot.h"
 #include "storage/volume.h"
@@ -33,8 +35,9 @@ struct ReplicationCapture {
     JsonObject *changed_bytes; /* by volume, where they were counted */
     GPtrArray *marks;          /* char *: of each volume that no QEMU has open; else NULL */
     JsonObject *were;          /* the marks of the base, by volume */
-    GPtrArray *pointed; /* ids of the volumes that are captured by a snapshot of their storage */
-    bool together;      /* one atomic snapshot covers all of these */
+    GPtrArray *pointed;   /* ids of the volumes that are captured by a snapshot of their storage */
+    bool together;        /* one atomic snapshot covers all of these */
+    GHashTable *firmware; /* volume ID -> FirmwareCopy */
     char *socket;
     ReplicationImage *image; /* open now */
     int64_t time_s, paused_ms;
@@ -384,6 +387,29 @@ take_marks(ReplicationCapture *capture)
     }
 }
 
+static bool
+copy_firmware(ReplicationCapture *capture, const char *key, GError **error)
+{
+    const ReplicationAsk *ask = &capture->ask;
+    g_autofree char *volid = guest_volume_of(ask->config, key), *mark = NULL;
+    g_autoptr(GError) cause = NULL;
+    guint n = 0;
+
+    if (!capture->running || !ask->copies_firmware || volid == NULL || is_by_point(capture, volid)
+        || !g_ptr_array_find_with_equal_func(ask->volumes, volid, g_str_equal, &n)) {
+        return true;
+    }
+    FirmwareCopy *copy =
+        firmware_copy_new(ask->paths->pdata[n], ask->formats->pdata[n], &mark, &cause);
+    if (copy == NULL) {
+        return cause->code == Q_ERROR_UNSUPPORTED || q_propagate_error(error, &cause);
+    }
+    g_hash_table_insert(capture->firmware, ask->volumes->pdata[n], copy);
+    g_free(capture->marks->pdata[n]);
+    capture->marks->pdata[n] = g_steal_pointer(&mark);
+    return true;
+}
+
 char *
 replication_capture_marks(ReplicationCapture *capture)
 {
@@ -412,7 +438,8 @@ check_untouched(const ReplicationCapture *capture, bool by_point, GError **error
             capture->ask.vmid);
     }
     for (guint i = 0; i < capture->ask.volumes->len; i++) {
-        if (is_by_point(capture, capture->ask.volumes->pdata[i]) != by_point) {
+        if (is_by_point(capture, capture->ask.volumes->pdata[i]) != by_point
+            || g_hash_table_contains(capture->firmware, capture->ask.volumes->pdata[i])) {
             continue;
         }
         g_autofree char *now = mark_of(capture->ask.paths->pdata[i]);
@@ -469,6 +496,7 @@ capture_free(ReplicationCapture *capture)
     g_ptr_array_unref(capture->marks);
     g_ptr_array_unref(capture->pointed);
     g_clear_pointer(&capture->were, json_object_unref);
+    g_hash_table_unref(capture->firmware);
     g_free(capture->socket);
     g_free(capture);
 }
@@ -486,6 +514,8 @@ replication_capture(const ReplicationAsk *ask, GError **error)
     capture->changed_bytes = json_object_new();
     capture->marks = g_ptr_array_new_with_free_func(g_free);
     capture->were = ask->unchanged != NULL ? q_json_parse_object(ask->unchanged, -1, NULL) : NULL;
+    capture->firmware =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)firmware_copy_free);
     capture->socket = live_socket_path(ask->vmid);
     capture->time_s = q_clock_wall_s();
     find_pointed(capture);
@@ -493,7 +523,8 @@ replication_capture(const ReplicationAsk *ask, GError **error)
         capture_free(capture);
         return NULL;
     }
-    if (!capture_all(capture, error)) {
+    if (!capture_all(capture, error) || !copy_firmware(capture, "tpmstate0", error)
+        || !copy_firmware(capture, "efidisk0", error)) {
         replication_capture_end(capture, false);
         return NULL;
     }
@@ -518,8 +549,11 @@ open_resting(ReplicationCapture *capture, guint n, bool has_base, ReplicationMet
     if (as_it_was || (known && file == NULL)) {
         return NULL;
     }
-    ReplicationImage *image = replication_image_open(capture->ask.paths->pdata[n],
-                                                     capture->ask.formats->pdata[n], false, error);
+    const FirmwareCopy *copy = g_hash_table_lookup(capture->firmware, volid);
+    ReplicationImage *image =
+        copy != NULL ? firmware_copy_open(copy, error)
+                     : replication_image_open(capture->ask.paths->pdata[n],
+                                              capture->ask.formats->pdata[n], false, error);
     if (image != NULL && known
         && !replication_image_take_changes(image, file, GUEST_CHANGES_BITMAP, &unread)) {
         say(capture, "cannot determine the changes of '%s': %s", volid, unread->message);

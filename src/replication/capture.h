@@ -34,9 +34,10 @@ typedef struct {
     const char *keep; /* (nullable): generation whose record stays, also if this is complete */
     bool live; /* the disks themselves, as they change: the next one has the changes. Even if it
                 * fails, changes are no longer recorded for @base, unless that is @keep */
-    bool is_first_pass; /* if the VM runs, the copy is used only after a later pass */
-    bool starting;      /* the VM's start waits for this */
-    bool freeze;        /* ask the guest's agent to write out what it holds */
+    bool is_first_pass;   /* if the VM runs, the copy is used only after a later pass */
+    bool copies_firmware; /* see firmware_copy.h */
+    bool starting;        /* the VM's start waits for this */
+    bool freeze;          /* ask the guest's agent to write out what it holds */
     void (*say)(const char *line, gpointer data);
     gpointer data;
 } ReplicationAsk;

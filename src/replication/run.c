@@ -503,6 +503,7 @@ copy(Run *run, GError **error)
     ask.freeze = !run->run->moving && !run->job->sync && guest_agent_may_freeze(ask.config)
                  && replication_should_freeze(&run->state, run->started_s);
     ask.is_first_pass = run->job->number == REPLICATION_MOVING;
+    ask.copies_firmware = !ask.is_first_pass;
     run->froze = ask.freeze;
     bool shares = run_share_point(run, false);
     ReplicationCapture *capture = replication_capture(&ask, error);
