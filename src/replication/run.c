@@ -330,6 +330,7 @@ run_ask_target(Run *run, GError **error)
     run->base = g_strdup(q_json_string(run->begun, "generation", NULL));
     run->seq = MAX(q_json_int(run->begun, "seq", 0), run->state.seq) + 1;
     replication_stream_limit(run->stream, (uint64_t)(run->job->rate_mb_s * 1e6));
+    replication_stream_follow_limit(run->stream, run->run->rate_bytes_s);
     if (run->run->pace != NULL) {
         replication_stream_weigh_by(run->stream, guest_pace_disks, run->run->pace);
     }
@@ -661,6 +662,9 @@ work_watched(Run *run, GError **error)
     watched.cancel = cancel;
     run->run = &watched;
     TargetWatch *watch = target_watch_new(run->job->target, run->job->vmid, cancel);
+    if (asked->rate_bytes_s != NULL) {
+        target_watch_follow_job(watch, run->job->id, asked->rate_bytes_s);
+    }
     g_cancellable_push_current(cancel);
     zfs_cache_enable(true);
     bool done = work(run, &failed);

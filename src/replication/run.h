@@ -26,9 +26,10 @@ typedef struct {
     GCancellable *cancel;    /* (nullable) */
     uint64_t *changed_bytes; /* (out) (optional) */
     /* Of a synchronous job. */
-    bool as_blocks;      /* no storage snapshots are sent */
-    bool continues;      /* the job's log is appended to */
-    const char *session; /* (nullable): the stream stays open for the guest's writes */
+    bool as_blocks;                 /* no storage snapshots are sent */
+    bool continues;                 /* the job's log is appended to */
+    const char *session;            /* (nullable): the stream stays open for the guest's writes */
+    _Atomic uint64_t *rate_bytes_s; /* (nullable): the job's current rate; the run updates it */
 } ReplicationRun;
 
 /**

@@ -24,6 +24,7 @@ struct ReplicationStream {
     uint64_t sent_bytes;
     int64_t sent_ms;
     uint64_t limit_bytes_s, limited_bytes;
+    const _Atomic uint64_t *followed_bytes_s; /* (nullable) */
     int64_t limited_since_ms;
     ReplicationSink sink; /* of a diverted stream */
 };
@@ -54,6 +55,7 @@ replication_stream_divert(ReplicationStream *stream, ReplicationSink sink)
     diverted->sink = sink;
     g_set_object(&diverted->cancel, stream->cancel);
     replication_stream_limit(diverted, stream->limit_bytes_s);
+    diverted->followed_bytes_s = stream->followed_bytes_s;
     replication_stream_limit(stream, 0);
     return diverted;
 }
@@ -82,12 +84,31 @@ replication_stream_free(ReplicationStream *stream)
     }
 }
 
-void
-replication_stream_limit(ReplicationStream *stream, uint64_t bytes_s)
+static void
+restart_limit(ReplicationStream *stream, uint64_t bytes_s)
 {
     stream->limit_bytes_s = bytes_s;
     stream->limited_bytes = 0;
     stream->limited_since_ms = q_clock_mono_ms();
+}
+
+void
+replication_stream_limit(ReplicationStream *stream, uint64_t bytes_s)
+{
+    stream->followed_bytes_s = NULL;
+    restart_limit(stream, bytes_s);
+}
+
+void
+replication_stream_follow_limit(ReplicationStream *stream, const _Atomic uint64_t *bytes_s)
+{
+    stream->followed_bytes_s = bytes_s;
+}
+
+static bool
+limit_has_changed(const ReplicationStream *stream)
+{
+    return stream->followed_bytes_s != NULL && *stream->followed_bytes_s != stream->limit_bytes_s;
 }
 
 void
@@ -146,6 +167,9 @@ keep_limit(ReplicationStream *stream, uint64_t bytes)
 {
     stream->sent_bytes += bytes;
     stream->sent_ms = q_clock_mono_ms();
+    if (limit_has_changed(stream)) {
+        restart_limit(stream, *stream->followed_bytes_s);
+    }
     if (stream->limit_bytes_s == 0) {
         return;
     }
@@ -154,12 +178,13 @@ keep_limit(ReplicationStream *stream, uint64_t bytes)
     int64_t due_ms = (int64_t)(stream->limited_bytes * 1000 / stream->limit_bytes_s);
     int64_t gone_ms = q_clock_mono_ms() - stream->limited_since_ms;
     if (due_ms > gone_ms) {
-        while (due_ms > gone_ms && !g_cancellable_is_cancelled(stream->cancel)) {
+        while (due_ms > gone_ms && !limit_has_changed(stream)
+               && !g_cancellable_is_cancelled(stream->cancel)) {
             g_usleep((gulong)MIN(due_ms - gone_ms, SLICE_MS / 2) * 1000);
             gone_ms = q_clock_mono_ms() - stream->limited_since_ms;
         }
     } else if (gone_ms - due_ms > SLICE_MS) {
-        replication_stream_limit(stream, stream->limit_bytes_s); /* what was not used is gone */
+        restart_limit(stream, stream->limit_bytes_s); /* what was not used is gone */
     }
 }
 

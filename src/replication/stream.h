@@ -72,6 +72,8 @@ void replication_stream_begin_read(ReplicationStream *stream, uint32_t volume, u
 
 /** replication_stream_limit: what is sent from now on is held to @bytes_s; 0: no limit. */
 void replication_stream_limit(ReplicationStream *stream, uint64_t bytes_s);
+/** replication_stream_follow_limit: likewise, for a limit that another thread changes. */
+void replication_stream_follow_limit(ReplicationStream *stream, const _Atomic uint64_t *bytes_s);
 /** replication_stream_weigh_by: @weigh hears of all that is sent under a limit, and says how many
  *  bytes it counts for. */
 void replication_stream_weigh_by(ReplicationStream *stream,

@@ -9,7 +9,7 @@
 
 #define NOT_YET "the replica has not been synchronized yet"
 
-enum { POLL_MS = 200, SESSION_WAIT_MS = 15000 };
+enum { POLL_MS = 200, SESSION_WAIT_MS = 15000, BOOT_WAIT_MS = 3000 };
 
 bool
 sync_check_nodes(CfsClient *cfs, GError **error)
@@ -36,6 +36,20 @@ sync_node_knows_twins(CfsClient *cfs, const char *node)
     g_autofree char *value = cfs_status_get(cfs, node, SYNC_TWINS_KEY, NULL);
 
     return value != NULL && *value != '\0';
+}
+
+bool
+sync_node_is_old(CfsClient *cfs, const char *node)
+{
+    for (int waited_ms = 0; waited_ms < BOOT_WAIT_MS; waited_ms += POLL_MS) {
+        g_autofree char *level = cfs_status_get(cfs, node, SYNC_SUPPORT_KEY, NULL);
+
+        if (level != NULL && *level != '\0') {
+            break;
+        }
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+    return !sync_node_knows_twins(cfs, node);
 }
 
 static CfsTxn *

@@ -13,6 +13,8 @@
 /** sync_check_nodes: Errors: Q_ERROR_UNSUPPORTED: an online node runs an older version */
 bool sync_check_nodes(CfsClient *cfs, GError **error);
 
+/** sync_node_is_old: it runs release 0.3.0. Waits a little for a node that is still booting. */
+bool sync_node_is_old(CfsClient *cfs, const char *node);
 bool sync_node_knows_twins(CfsClient *cfs, const char *node);
 
 /* Both updates fail unless the VM's run record has the start ID of @record, or both have none. */

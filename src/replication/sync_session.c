@@ -34,6 +34,9 @@ enum {
     /* For a target that has accepted the copy. Guests give up on a disk after 30 s. */
     HOLD_MS = 15000,
     START_ID_MAX_BYTES = 256,
+    /* A target of release 0.3.0 stages the whole copy, and applies it while writes wait. */
+    STAGED_BYTES_MAX = 16 << 20,
+    STAGED_ROUNDS_MAX = 8,
 };
 
 /* A start that waits for the mirrors. */
@@ -345,7 +348,7 @@ enter(SyncSession *session, Start *start, bool *needs_run, GError **error)
         return false;
     }
     TargetWatch *watch = target_watch_new(run.job->target, session->vmid, session->cancel);
-    target_watch_follow_job(watch, run.job->id);
+    target_watch_follow_job(watch, run.job->id, run.rate_bytes_s);
     g_cancellable_push_current(session->cancel);
     bool done = copy_mirrored(session, start, needs_run, &cause);
     g_cancellable_pop_current(session->cancel);
@@ -424,6 +427,22 @@ run_first(SyncSession *session, bool as_blocks, GError **error)
     return replication_run(&run, error);
 }
 
+/* Ordinary runs leave little for the copy to a target of release 0.3.0. */
+static bool
+catch_up_old_target(SyncSession *session, GError **error)
+{
+    bool streams = false;
+
+    for (int round = 0;
+         round < STAGED_ROUNDS_MAX && estimate_bytes(session, &streams) > STAGED_BYTES_MAX;
+         round++) {
+        if (!run_first(session, true, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static char *
 snapshots_text(const SyncSession *session)
 {
@@ -442,11 +461,13 @@ resynchronize(SyncSession *session, GError **error)
     g_autoptr(SyncTurn) turn =
         sync_turn_wait(session->vmid, bytes, datacenter_max_workers(cfs, COPIES_AT_ONCE), is_wanted,
                        session, error);
-    bool lacks_twins = streams && !sync_node_knows_twins(cfs, session->record->target);
+    bool is_old = turn != NULL && sync_node_is_old(cfs, session->record->target);
+    bool lacks_twins = streams && is_old;
 
     if (turn == NULL
         || ((lacks_twins || sync_session_needs_repair(session, cfs))
-            && !run_first(session, !lacks_twins, error))) {
+            && !run_first(session, !lacks_twins, error))
+        || (is_old && !catch_up_old_target(session, error))) {
         return false;
     }
     /* The VM may get a snapshot during a run. Else a second one would bring nothing more. */
@@ -465,16 +486,27 @@ resynchronize(SyncSession *session, GError **error)
     }
 }
 
+static bool
+can_hold_writes(const SyncSession *session)
+{
+    CfsClient *cfs = session->run.cfs;
+    bool streams = false;
+    uint64_t bytes = estimate_bytes(session, &streams);
+
+    return !sync_session_needs_repair(session, cfs)
+           && (sync_node_knows_twins(cfs, session->record->target)
+                   ? bytes <= HELD_BYTES_MAX || streams
+                   : bytes <= STAGED_BYTES_MAX);
+}
+
 /* @start: (nullable) */
 static bool
 mirror_running(SyncSession *session, Start *start, GError **error)
 {
     g_autoptr(GError) cause = NULL;
-    bool needs_run = false, streams = false;
+    bool needs_run = false;
 
-    if (start != NULL && !start->incoming
-        && (sync_session_needs_repair(session, session->run.cfs)
-            || (estimate_bytes(session, &streams) > HELD_BYTES_MAX && !streams))) {
+    if (start != NULL && !start->incoming && !can_hold_writes(session)) {
         g_autoptr(GError) refusal = g_error_new_literal(
             Q_ERROR, Q_ERROR_BUSY, "the replica needs a long resynchronization");
 
@@ -547,6 +579,8 @@ synchronize(SyncSession *session, Start *start, GError **error)
     if (!running && !own_disks_check_source(cfs, session->vmid, error)) {
         return false;
     }
+    session->rate_bytes_s = (uint64_t)(session->run.job->rate_mb_s * 1e6);
+    session->run.rate_bytes_s = &session->rate_bytes_s;
     prepare_record(session, run.start_id);
     if (!sync_record_withdraw(cfs, session->vmid, session->record, NULL, &session->version,
                               &cause)) {

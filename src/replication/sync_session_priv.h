@@ -15,6 +15,7 @@ typedef struct {
     int fail_count;     /* before this session */
     int control;        /* the socket for guest_sync_ask(), or -1 */
 
+    _Atomic uint64_t rate_bytes_s;
     GCancellable *cancel;
     SyncCopy *copy;
     SyncRelay *relay;

@@ -11,6 +11,7 @@ struct TargetWatch {
     uint32_t vmid;
     int has_yielded; /* atomic */
     const char *job; /* atomic, (nullable) */
+    _Atomic uint64_t *rate_bytes_s;
     GCancellable *cancel;
     GThread *thread;
     GMutex mutex;
@@ -29,20 +30,27 @@ wait_or_end(TargetWatch *watch)
     return watch->ends;
 }
 
+/* Returns: false if the job has ended */
 static bool
-job_has_ended(TargetWatch *watch, CfsClient *cfs)
+follow_job(TargetWatch *watch, CfsClient *cfs)
 {
     const char *job = g_atomic_pointer_get(&watch->job);
     g_autoptr(GPtrArray) jobs = job != NULL && cfs != NULL && cfs_quorate(cfs, NULL)
                                     ? replication_read_jobs(cfs, NULL)
                                     : NULL;
+    const ReplicationJob *found = jobs != NULL ? replication_jobs_find(jobs, job) : NULL;
 
-    return jobs != NULL && !sync_job_is_active(replication_jobs_find(jobs, job));
+    if (!sync_job_is_active(found)) {
+        return jobs == NULL;
+    }
+    *watch->rate_bytes_s = (uint64_t)(found->rate_mb_s * 1e6);
+    return true;
 }
 
 void
-target_watch_follow_job(TargetWatch *watch, const char *job)
+target_watch_follow_job(TargetWatch *watch, const char *job, _Atomic uint64_t *rate_bytes_s)
 {
+    watch->rate_bytes_s = rate_bytes_s;
     g_atomic_pointer_set(&watch->job, job);
 }
 
@@ -55,7 +63,7 @@ look_in_thread(gpointer data)
 
     while (away < LOOKS && !wait_or_end(watch)) {
         if ((watch->vmid != 0 && operation_is_interrupted(watch->vmid))
-            || job_has_ended(watch, cfs)) {
+            || !follow_job(watch, cfs)) {
             g_atomic_int_set(&watch->has_yielded, 1);
             away = LOOKS;
             break;

@@ -12,7 +12,7 @@ typedef struct TargetWatch TargetWatch;
 TargetWatch *target_watch_new(const char *node, uint32_t vmid, GCancellable *cancel);
 bool target_watch_has_yielded(TargetWatch *watch); /* it was the latter */
 /** target_watch_follow_job: it also yields when this synchronous job (borrowed) is disabled or
- * removed. */
-void target_watch_follow_job(TargetWatch *watch, const char *job);
+ * removed, and keeps its rate in @rate_bytes_s. */
+void target_watch_follow_job(TargetWatch *watch, const char *job, _Atomic uint64_t *rate_bytes_s);
 void target_watch_free(TargetWatch *watch);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(TargetWatch, target_watch_free)

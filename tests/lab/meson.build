@@ -68,7 +68,7 @@ soak_tests = [
   'ha-protection.sh', 'partial-return.sh', 'firewall-host.sh', 'backup-faults.sh', 'backup-storages.sh', 'sdn-guests.sh',
   'network-rollback.sh', 'procedure-addresses.sh',
   'sdn-services.sh', 'sdn-options.sh', 'network-rights.sh', 'network-faults.sh', 'sdn-packets.sh', 'sdn-exit-nodes.sh',
-  'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'newest-copy-upgrade.sh', 'ha-times-upgrade.sh', 'ha-failover-upgrade.sh', 'pvecm-rejoin.sh', 'packages.sh',
+  'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'newest-copy-upgrade.sh', 'replication-sync-upgrade.sh', 'ha-times-upgrade.sh', 'ha-failover-upgrade.sh', 'pvecm-rejoin.sh', 'packages.sh',
 ]
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],

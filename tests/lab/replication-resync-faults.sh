@@ -74,6 +74,29 @@ case_tpm() {
     soon 90 "$(disk_sum node1 "$state")" "a change of the TPM state just before a snapshot reaches the target" disk_sum node2 "$state"
 }
 
+case_rate() {
+    start_vm local && disable || return
+    write node1 '-P 2 0 32M' && on node1 pvesr update "$job" --rate 1 --disable 0 && within 60 replica_is resync || return
+    on node1 pvesr update "$job" --delete rate
+    gets_in_sync node1 "the rate limit is removed during the copy"
+    within 10 job_has node1 "$job" '.duration > 0 and .duration < 30'; ok "which ends before the 33 s that the limit allows"
+}
+
+case_firmware() {
+    guest_create_idle node1 "$vmid" --virtio0 local:0.03125,format=raw --tpmstate0 local:1,version=v2.0,format=raw > /dev/null &&
+        on node1 qm start "$vmid" > /dev/null && write node1 '-P 1 0 8M' || return
+    state=$(path_of tpmstate0) disk=$(path_of virtio0)
+    sleep 2 # the BIOS writes the state
+    good=$(disk_sum node1 "$state")
+    on node1 pvesr create-local-job "$job" node2 --schedule yearly --rate 1 && on node1 pvesr schedule-now "$job"
+    within 60 lab_says '*full sync*' on node1 pvesr log "$job" || return
+    on node1 dd if=/dev/urandom "of=$state" bs=1k seek=400 count=1 conv=notrunc,fsync status=none
+    soon 60 '*end replication job' "a scheduled run survives a write to the TPM state" on node1 pvesr log "$job"
+    same "$(disk_sum node2 "$state")" "$good" "the replica has the state of the sync point"
+    within 30 on node1 pvesr run "$job"
+    same "$(disk_sum node2 "$state")" "$(disk_sum node1 "$state")" "and the next run sends the write"
+}
+
 case_third() {
     start_vm zfs || return
     on node1 sh -c "qm snapshot $vmid one && zfs snapshot tank/vm-$vmid-disk-0@tool && qm migrate $vmid node2 --online" > /dev/null
@@ -101,7 +124,7 @@ case_diverged() {
 
 on node1 pvesh set /cluster/options --replication secure,network=10.77.1.0/24
 vmid=100 cases=${*:2}
-for name in ${cases:-repair zeroes held tpm third diverged}; do
+for name in ${cases:-repair zeroes held tpm rate firmware third diverged}; do
     job=$((++vmid))-0
     "case_$name" || lab_result 1 "the case '$name'"
 done

@@ -35,7 +35,6 @@ fault_resync() {
     on "$source" pvesh create "/nodes/$source/qemu/100/monitor" --command "qemu-io -d virtio0/virtio-backend \"write -q -P $cut 8M 3M\"" > /dev/null
     on "$source" pvesr enable 100-0
     within 60 on "$target" grep -q '"resync"' /var/lib/quorate/replica/100/100-0.json
-    on "$source" pvesr update 100-0 --delete rate
 }
 
 is_held() { ha_says node3 'vm:100.*recovery-held'; }
@@ -80,6 +79,7 @@ for ((cut = 1; cut <= ${CUTS:-3}; cut++)); do
     elif records_have_booted "$boots"; then
         same "$(records_verdict)" complete "cut $cut: every reported record is there"
     fi
+    [ "$fault" != resync ] || on node3 pvesr update 100-0 --delete rate
     lab power on "$source"
 done
 same "$(lab history --overlaps 100)" "" "the VM never ran twice"
