@@ -21,6 +21,7 @@ typedef struct {
     StorageSet *set;
     GPtrArray *disks;   /* GuestImage: what is snapshotted */
     GPtrArray *present; /* GuestImage: what the guest has now */
+    int64_t state_bytes;
     bool running;
     bool half; /* an earlier rollback was cut off */
 } Work;
@@ -283,7 +284,7 @@ snapshot_with_ram(Work *work, const char *volume, GError **error)
     }
     guest_say(work->call, "saving the VM's memory to '%s'", volume);
     return operation_record_run_state(work->call->vmid, EFFECT_STREAMED, error)
-           && guest_state_save(work->call, path, snapshot_disks, work, error);
+           && guest_state_save(work->call, path, snapshot_disks, work, &work->state_bytes, error);
 }
 
 /* Frozen by its agent and standing still: all disks are of one moment, and so is @state (nullable),
@@ -308,6 +309,14 @@ snapshot_running(Work *work, const GuestSection *section, const char *state, GEr
         guest_say(call, "WARN: VM %u: %s", call->vmid, paused->message);
     }
     guest_resume_after_copy(call);
+    if (done && keeps_sync && state != NULL && guest_sync_is_mirrored(call->vmid)) {
+        JsonObject *request = q_json_with_string("memory", state);
+
+        json_object_set_int_member(request, "length", work->state_bytes);
+        /* Each step of the transfer has its own time limit. */
+        guest_say(call, "waiting for the synchronous replica");
+        keeps_sync = guest_sync_ask(call->vmid, request, -1, NULL);
+    }
     if (!keeps_sync) {
         q_file_unlock(guest_sync_suspend(call->vmid, "a snapshot", NULL));
     }
@@ -428,8 +437,8 @@ begin(Work *work, const char *description, bool with_ram, char **state, GuestFil
 }
 
 /* Under the configuration's lock, which keeps the answer true. */
-static OperationKind
-kind_of_snapshot(const GuestCall *call, const GuestFile *file, bool with_ram)
+static bool
+is_in_image(const GuestCall *call, const GuestFile *file)
 {
     g_autoptr(StorageSet) set = storage_set_read(call->cfs, NULL);
     g_autoptr(GPtrArray) images = guest_images(guest_config_main(file->config));
@@ -439,6 +448,12 @@ kind_of_snapshot(const GuestCall *call, const GuestFile *file, bool with_ram)
         in_image =
             in_image || storage_snapshot_by_qemu(set, ((GuestImage *)images->pdata[i])->volume);
     }
+    return in_image;
+}
+
+static OperationKind
+kind_of_snapshot(const GuestCall *call, bool in_image, bool with_ram)
+{
     return with_ram && guest_running(call->vmid) ? OPERATION_SNAPSHOT_MEMORY
            : in_image                            ? OPERATION_SNAPSHOT_IMAGE
                                                  : OPERATION_SNAPSHOT;
@@ -451,14 +466,19 @@ guest_snapshot(const GuestCall *call, const char *name, const char *description,
     g_auto(Work) work = { .call = call, .name = name };
     g_autoptr(Operation) outer = NULL;
     g_autoptr(GuestFile) before = operation_begin_read(call, OPERATION_SNAPSHOT, &outer, error);
+    bool in_image = before != NULL && is_in_image(call, before);
     g_autoptr(Operation) operation =
-        before != NULL ? operation_begin(call, kind_of_snapshot(call, before, with_ram), error)
+        before != NULL ? operation_begin(call, kind_of_snapshot(call, in_image, with_ram), error)
                        : NULL;
+    bool ends_sync = operation != NULL && in_image && with_ram;
+    g_autoptr(QFileLock) suspended =
+        ends_sync ? guest_sync_suspend(call->vmid, "a snapshot with memory", error) : NULL;
     g_autoptr(GuestFile) file = NULL;
     g_autofree char *state = NULL;
     g_autoptr(GError) cause = NULL, staying = NULL;
 
-    if (operation == NULL || !begin(&work, description, with_ram, &state, &file, error)) {
+    if (operation == NULL || (ends_sync && suspended == NULL)
+        || !begin(&work, description, with_ram, &state, &file, error)) {
         return false;
     }
     if ((work.running ? snapshot_running(&work, guest_config_main(file->config), state, &cause)

@@ -1,5 +1,6 @@
 #include "guest/state.h"
 #include <string.h>
+#include <unistd.h>
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/hardware.h"
@@ -124,7 +125,7 @@ save(const GuestCall *call, Qmp *qmp, int fd, const char *path, GuestRestFunc re
 
 bool
 guest_state_save(const GuestCall *call, const char *path, GuestRestFunc rest, gpointer data,
-                 GError **error)
+                 int64_t *length, GError **error)
 {
     static const char *const pausing[] = { "pause-before-switchover", NULL };
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
@@ -136,6 +137,9 @@ guest_state_save(const GuestCall *call, const char *path, GuestRestFunc rest, gp
     bool done = save(call, qmp, volume_file_fd(file), path, rest, data, error);
     qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, NULL);
     migrate_set_capabilities(qmp, pausing, false, NULL);
+    if (length != NULL) {
+        *length = lseek(volume_file_fd(file), 0, SEEK_CUR); /* QEMU shares the offset */
+    }
     /* A state that is lost with the power is none. */
     return done && volume_file_sync(file, error);
 }

@@ -12,9 +12,10 @@
 typedef bool (*GuestRestFunc)(Qmp *qmp, gpointer data, GError **error);
 
 /** guest_state_save: returns with the guest's CPUs stopped, on success and on failure: the caller
- *  lets it run on, or ends it. @rest is not called if it fails before. */
+ *  lets it run on, or ends it. @rest is not called if it fails before.
+ *  @length: (out) (optional): of the state, in bytes; not positive if that is unknown */
 bool guest_state_save(const GuestCall *call, const char *path, GuestRestFunc rest, gpointer data,
-                      GError **error);
+                      int64_t *length, GError **error);
 
 /** guest_state_load: into a QEMU that was started with `-incoming defer`; it stays stopped. */
 bool guest_state_load(const GuestCall *call, Qmp *qmp, const char *path, GError **error);

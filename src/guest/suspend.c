@@ -76,7 +76,7 @@ save_state(const GuestCall *call, const char *path, GError **error)
 {
     g_autoptr(GuestHold) hold = guest_hold_beside(call, error);
 
-    return hold != NULL && guest_state_save(call, path, NULL, NULL, error);
+    return hold != NULL && guest_state_save(call, path, NULL, NULL, NULL, error);
 }
 
 static bool

@@ -35,8 +35,8 @@ enum {
     GIVEN_UP_MS = 3000, /* from the end of a stream to that of its migration */
 };
 
-static void
-volume_free(Volume *volume)
+void
+receive_volume_free(Volume *volume)
 {
     replication_image_close(volume->image);
     undo_file_close(volume->undo);
@@ -440,6 +440,7 @@ begin(Receiver *receiver, GError **error)
     replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
     if (!replica_write(receiver->replica, error)
         || !receive_work_long(receiver, receive_prepare_images, error)
+        || !receive_work_long(receiver, receive_shed_before_session, error)
         || !receive_work_long(receiver, receive_keep_previous, error)) {
         return false;
     }
@@ -690,7 +691,8 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
     Receiver receiver = { .job = job,
                           .source = source,
                           .stream = replication_stream_of(g_object_ref(connection)),
-                          .volumes = g_ptr_array_new_with_free_func((GDestroyNotify)volume_free) };
+                          .volumes =
+                              g_ptr_array_new_with_free_func((GDestroyNotify)receive_volume_free) };
     g_autofree char *id = replication_id_parse(job, &receiver.vmid, &receiver.number);
 
     q_log_init("quorate-replica");

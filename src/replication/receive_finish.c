@@ -52,6 +52,20 @@ shed(Receiver *receiver)
     }
 }
 
+bool
+receive_shed_before_session(Receiver *receiver, GError **error)
+{
+    bool is_complete = receive_is_mirrored(receiver);
+
+    for (guint i = 0; is_complete && i < receiver->volumes->len; i++) {
+        is_complete = ((const Volume *)receiver->volumes->pdata[i])->known;
+    }
+    if (is_complete) {
+        shed(receiver);
+    }
+    return true;
+}
+
 void
 receive_count_changes(Receiver *receiver)
 {

@@ -22,8 +22,8 @@
 enum { FORMAT_MS = 20000, SIGN_MAX = 64 };
 
 /* The image as it is, or an empty one of the right name and form. */
-static bool
-make_image(Receiver *receiver, Volume *volume, GError **error)
+bool
+receive_make_image(Receiver *receiver, Volume *volume, GError **error)
 {
     g_autofree char *storage = g_strndup(volume->volid, strcspn(volume->volid, ":"));
     g_autofree char *name = g_path_get_basename(strchr(volume->volid, ':') + 1);
@@ -230,7 +230,7 @@ fit_image(Receiver *receiver, Volume *volume, GError **error)
     }
     if (there->size_bytes > volume->size) {
         return guest_free_volume(receiver->set, receiver->cfs, receiver->vmid, volume->volid, error)
-               && make_image(receiver, volume, error);
+               && receive_make_image(receiver, volume, error);
     }
     return there->size_bytes == volume->size
            || storage_resize(receiver->set, receiver->cfs, volume->volid, volume->size, error);
@@ -252,7 +252,7 @@ static bool
 make_file(Receiver *receiver, Volume *volume, bool there, GError **error)
 {
     if ((volume->known && !forget_image(receiver, volume, error))
-        || (!there && !make_image(receiver, volume, error))) {
+        || (!there && !receive_make_image(receiver, volume, error))) {
         return false;
     }
     if (truncate(volume->path, 0) != 0 || truncate(volume->path, (off_t)volume->file_bytes) != 0) {
@@ -305,7 +305,7 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
                volume->volid);
     }
     return (!volume->known || forget_image(receiver, volume, error))
-           && make_image(receiver, volume, error);
+           && receive_make_image(receiver, volume, error);
 }
 
 bool

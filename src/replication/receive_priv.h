@@ -32,6 +32,7 @@ typedef struct {
     struct stat noted;  /* its file before it was written; else all zero */
     UndoFile *undo;     /* (nullable) */
 } Volume;
+void receive_volume_free(Volume *volume);
 
 typedef struct {
     CfsClient *cfs;
@@ -52,6 +53,7 @@ typedef struct {
     GQueue batch;        /* ReplicationMessage: read ahead */
 
     ReplicaWriter *writer; /* (nullable): of a session */
+    Volume *added;         /* (nullable): see receive_memory.c */
     DataHistory *history;
     DataPosition aside_position;
     int64_t aside_time_s;
@@ -77,6 +79,7 @@ bool receive_set_aside(Receiver *receiver, GError **error);
 /** receive_prepare_images: for each volume an image of its size and form; a complete copy stays as
  *  it is. */
 bool receive_prepare_images(Receiver *receiver, GError **error);
+bool receive_make_image(Receiver *receiver, Volume *volume, GError **error);
 
 /** receive_is_staged: whether its blocks are written beside the complete copy. */
 bool receive_is_staged(const Receiver *receiver, const Volume *volume);
@@ -91,6 +94,8 @@ bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
 /* receive_finish.c */
 bool receive_settle(Receiver *receiver, GError **error);
 bool receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **error);
+/** receive_shed_before_session: removes the replicas of deleted volumes, if all others are here. */
+bool receive_shed_before_session(Receiver *receiver, GError **error);
 /** receive_drop_equal_aside: if the comparison has shown that it is equal to the new replica. */
 void receive_drop_equal_aside(Receiver *receiver);
 /** receive_count_changes: if the VM moves here, the node that it leaves has this generation too:
@@ -145,6 +150,13 @@ bool receive_take_twin(StorageSet *set, const Volume *volume, const char *name, 
 void receive_prune_twins(Receiver *receiver, const Volume *volume, const char *const *keep);
 /** receive_end_resync: the record has the new generation. @point: (nullable): its snapshot */
 void receive_end_resync(Receiver *receiver, const char *point);
+
+/* receive_memory.c. A step begins in the thread that writes, after a flush. It ends in the second
+ * one, when that has stored @record. */
+bool receive_memory_begin_step(Receiver *receiver, ReplicaWriter *writer, JsonObject *request,
+                               GError **error);
+bool receive_memory_end_step(Receiver *receiver, Replica *record, JsonObject *request,
+                             JsonObject *answer, GError **error);
 
 /* receive_sync.c */
 /** receive_is_mirrored: the guest's writes come among those of the copy, and follow it at once. */

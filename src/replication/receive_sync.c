@@ -18,6 +18,7 @@
  *   store     the record has the generation of the last MARK
  *   take      the snapshot "name" of the volumes in "ids"
  *   confirm   those are the twins of "ids", outside of "uncertain"; all but "keep" are pruned
+ *   memory-*  see receive_memory.c
  *
  * A second FINISH ends the session, and gives the replica the position of a migration's target.
  */
@@ -183,10 +184,13 @@ work(gpointer data)
         if (request == NULL) {
             return NULL;
         }
-        bool done =
-            record != NULL ? replica_write(record, &error) : take_step(receiver, request, &error);
-        g_async_queue_push(target->answers,
-                           done ? json_object_new() : q_json_with_string("error", error->message));
+        JsonObject *answer = json_object_new();
+        bool done = record != NULL
+                        ? replica_write(record, &error)
+                              && receive_memory_end_step(receiver, record, request, answer, &error)
+                        : take_step(receiver, request, &error);
+        q_json_set_optional(answer, "error", done ? NULL : error->message);
+        g_async_queue_push(target->answers, answer);
     }
 }
 
@@ -231,7 +235,15 @@ take_request(Target *target, const ReplicationMessage *message, GError **error)
         target->handover = g_steal_pointer(&request);
         return true;
     }
-    bool stores = strcmp(q_json_string(request, "step", ""), "store") == 0;
+    const char *step = q_json_string(request, "step", "");
+    bool is_memory = g_str_has_prefix(step, "memory-"),
+         stores = is_memory || strcmp(step, "store") == 0;
+    if (is_memory && target->unanswered > 0) {
+        return q_set_error(error, Q_ERROR_BUSY, "an earlier request has not completed");
+    }
+    if (is_memory && !receive_memory_begin_step(target->receiver, target->writer, request, error)) {
+        return false;
+    }
     add_task(target, stores, g_steal_pointer(&request));
     return true;
 }
@@ -348,6 +360,7 @@ receive_sync_serve(Receiver *receiver, GError **error)
     }
     add_task(&target, false, NULL);
     g_thread_join(target.worker);
+    g_clear_pointer(&receiver->added, receive_volume_free);
     g_async_queue_unref(target.tasks);
     g_async_queue_unref(target.answers);
     replica_writer_free(target.writer);

@@ -239,6 +239,25 @@ flush_raw(const Volume *volume, Target *target, GError **error)
 
 /* ------------------------------------------------------------------ the writer */
 
+static Target
+target_of(const Volume *volume)
+{
+    return (Target){
+        .fd = -1,
+        .direct_fd = -1,
+        .space = q_space_check_is_slow(volume->path) ? space_monitor_new(volume->path) : NULL,
+    };
+}
+
+void
+replica_writer_extend(ReplicaWriter *writer)
+{
+    guint last = writer->volumes->len - 1;
+
+    writer->targets = g_renew(Target, writer->targets, last + 1);
+    writer->targets[last] = target_of(writer->volumes->pdata[last]);
+}
+
 ReplicaWriter *
 replica_writer_new(GPtrArray *volumes)
 {
@@ -246,13 +265,7 @@ replica_writer_new(GPtrArray *volumes)
 
     *writer = (ReplicaWriter){ .volumes = volumes, .targets = g_new(Target, volumes->len) };
     for (guint i = 0; i < volumes->len; i++) {
-        const char *path = ((const Volume *)volumes->pdata[i])->path;
-
-        writer->targets[i] = (Target){
-            .fd = -1,
-            .direct_fd = -1,
-            .space = q_space_check_is_slow(path) ? space_monitor_new(path) : NULL,
-        };
+        writer->targets[i] = target_of(volumes->pdata[i]);
     }
     return writer;
 }

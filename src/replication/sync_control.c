@@ -56,6 +56,12 @@ sync_control_wait(const SyncSession *session, int timeout_ms, int *client)
     return request;
 }
 
+bool
+sync_control_has_hung_up(int client)
+{
+    return has_input(client, 0);
+}
+
 void
 sync_control_answer(int *client, const GError *error)
 {

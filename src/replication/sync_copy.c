@@ -284,6 +284,15 @@ sync_copy_volumes(const SyncCopy *copy)
     return copy->run.volumes;
 }
 
+void
+sync_copy_add_volume(SyncCopy *copy, GuestFile *file, const char *volid, bool has_twins)
+{
+    guest_file_free(copy->run.file);
+    copy->run.file = file;
+    g_ptr_array_add(copy->run.volumes, g_strdup(volid));
+    q_json_set_optional(sync_copy_twins(copy), volid, has_twins ? "" : NULL);
+}
+
 const GuestFile *
 sync_copy_file(const SyncCopy *copy)
 {

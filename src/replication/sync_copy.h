@@ -41,3 +41,7 @@ bool sync_copy_tpm_has_changed(const SyncCopy *copy); /* Y8: since it was sent *
 
 /** sync_copy_bitmaps: (transfer full): the names of the job's dirty bitmaps in QEMU */
 GPtrArray *sync_copy_bitmaps(const SyncCopy *copy);
+
+/** sync_copy_add_volume: after the copy, the target has got @volid too.
+ *  @file: (transfer full): the configuration that has it */
+void sync_copy_add_volume(SyncCopy *copy, GuestFile *file, const char *volid, bool has_twins);

@@ -646,16 +646,29 @@ sync_relay_caught_up(SyncRelay *relay)
     g_cond_broadcast(&relay->changed);
 }
 
+static bool
+is_acknowledged(SyncRelay *relay, uint64_t number, bool waits)
+{
+    while (waits && relay->source.acknowledged < number && !relay->released) {
+        g_cond_wait(&relay->changed, &relay->mutex);
+    }
+    return number != 0 && relay->source.acknowledged >= number;
+}
+
+bool
+sync_relay_send(SyncRelay *relay, const ReplicationMessage *head, const void *payload)
+{
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
+
+    return is_acknowledged(relay, forward(relay, head, payload, (Pending){ .fd = -1 }), true);
+}
+
 bool
 sync_relay_mark(SyncRelay *relay, const char *generation, uint32_t tick)
 {
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
-    uint64_t number = forward_mark(relay, generation, tick);
 
-    while (generation != NULL && relay->source.acknowledged < number && !relay->released) {
-        g_cond_wait(&relay->changed, &relay->mutex);
-    }
-    return number != 0 && relay->source.acknowledged >= number;
+    return is_acknowledged(relay, forward_mark(relay, generation, tick), generation != NULL);
 }
 
 JsonObject *

@@ -47,6 +47,9 @@ bool sync_relay_wait(SyncRelay *relay, int timeout_ms);
  *  @generation: (nullable): the name of that state. Returns: whether the target has received it */
 bool sync_relay_mark(SyncRelay *relay, const char *generation, uint32_t tick);
 
+/** sync_relay_send: a write to a volume without a mirror. Returns: whether the target has it */
+bool sync_relay_send(SyncRelay *relay, const ReplicationMessage *head, const void *payload);
+
 /** sync_relay_ask: (transfer full): the target's answer to a TWIN, or to a FINISH. After that one
  *  the target takes no more writes, and the next write makes the relay leave. */
 JsonObject *sync_relay_ask(SyncRelay *relay, ReplicationKind kind, JsonObject *request,

@@ -72,14 +72,36 @@ sync_session_log(const SyncSession *session, const char *text)
     }
 }
 
+/* The memory of a snapshot that is being taken is sent at the end of that. */
+static void
+omit_unsent_memory(const GuestConfig *config, GPtrArray *sent, GPtrArray *volumes)
+{
+    g_autoptr(GPtrArray) names = guest_config_snapshots(config);
+
+    for (guint i = 0, place = 0; i < names->len; i++) {
+        const GuestSection *section = guest_config_snapshot(config, names->pdata[i]);
+        const char *volid = guest_get(section, "vmstate");
+
+        if (volid != NULL && g_strcmp0(guest_get(section, "snapstate"), "prepare") == 0
+            && !g_ptr_array_find_with_equal_func(sent, volid, g_str_equal, NULL)
+            && g_ptr_array_find_with_equal_func(volumes, volid, g_str_equal, &place)) {
+            g_ptr_array_remove_index(volumes, place);
+        }
+    }
+}
+
 bool
 sync_session_has_volumes(const SyncSession *session, StorageSet *set, const GuestFile *file)
 {
     const GuestFile *before = sync_copy_file(session->copy);
     g_autoptr(GPtrArray) had = replication_volumes(set, before->config, file->vmid, false, NULL);
     g_autoptr(GPtrArray) has = replication_volumes(set, file->config, file->vmid, false, NULL);
-    bool same = had != NULL && has != NULL && had->len == has->len;
 
+    if (had == NULL || has == NULL) {
+        return false;
+    }
+    omit_unsent_memory(file->config, had, has);
+    bool same = had->len == has->len;
     for (guint i = 0; same && i < has->len; i++) {
         same = strcmp(had->pdata[i], has->pdata[i]) == 0;
     }

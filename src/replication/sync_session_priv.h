@@ -32,11 +32,23 @@ bool sync_session_needs_repair(const SyncSession *session, CfsClient *cfs);
 
 void sync_steady_run(SyncSession *session); /* until the relay has released the writes */
 
+/* Called often during long work, which stops if it returns false. */
+typedef struct {
+    bool (*func)(gpointer data);
+    gpointer data;
+} SyncTick;
+
+/** sync_memory_send: adds the volume "memory" of @request, with data up to "length", to the
+ * replica. After an error the session must leave sync. */
+bool sync_memory_send(SyncSession *session, CfsClient *cfs, JsonObject *request, SyncTick tick,
+                      GError **error);
+
 /* sync_control.c: the session's end of guest_sync_ask() */
 bool sync_control_listen(SyncSession *session, GError **error);
 void sync_control_close(SyncSession *session); /* fine if it does not listen */
 /** sync_control_wait: (transfer full) (nullable): a request. @client: (out): for its answer */
 JsonObject *sync_control_wait(const SyncSession *session, int timeout_ms, int *client);
+bool sync_control_has_hung_up(int client);
 /** sync_control_answer: @client: (inout): is -1 afterwards, and ignored if it is.
  *  @error: (nullable) */
 void sync_control_answer(int *client, const GError *error);

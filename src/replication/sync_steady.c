@@ -41,6 +41,8 @@ typedef struct {
     SyncSession *session;
     GPtrArray *bitmaps; /* char *: of this job, that the disks may have */
     char *generation;   /* of the last checkpoint */
+    int64_t checked_ms;
+    int client; /* whose request is being served */
     Last checkpoint, sync_point, twin;
     DataPosition point; /* the last sync point that the target was given */
 
@@ -644,11 +646,41 @@ serve_migration(Steady *steady, CfsClient *cfs, const char *step, JsonObject *re
            && (strcmp(step, "hand-over") != 0 || hand_over(steady, error));
 }
 
+static void check_if_due(Steady *steady);
+
+static bool
+keep_serving(gpointer data)
+{
+    Steady *steady = data;
+
+    check_if_due(steady);
+    return sync_relay_status(steady->session->relay).in_sync
+           && !sync_control_has_hung_up(steady->client);
+}
+
+static bool
+serve_memory(Steady *steady, CfsClient *cfs, JsonObject *request, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    /* The record of this node's disks gets the volume too, for its return after a failover. */
+    if (!advance(steady, cfs, &cause)
+        || !sync_memory_send(steady->session, cfs, request, (SyncTick){ keep_serving, steady },
+                             &cause)) {
+        q_prefix_error(&cause, "the target lacks the memory of a snapshot: ");
+        sync_relay_leave(steady->session->relay, cause->message, false);
+        return q_propagate_error(error, &cause);
+    }
+    steady->twin_due_ms = q_clock_mono_ms(); /* else the next session would compare all of it */
+    return true;
+}
+
 static bool
 serve(Steady *steady, JsonObject *request, GError **error)
 {
     const char *snapshot = q_json_string(request, "snapshot", NULL);
     const char *point = q_json_string(request, "point", NULL);
+    const char *memory = q_json_string(request, "memory", NULL);
     const char *step = q_json_string(request, "migration", "");
 
     if (!sync_relay_status(steady->session->relay).in_sync || steady->is_handed_over) {
@@ -657,6 +689,7 @@ serve(Steady *steady, JsonObject *request, GError **error)
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", error);
     return cfs != NULL
            && (snapshot != NULL ? serve_snapshot(steady, cfs, snapshot, error)
+               : memory != NULL ? serve_memory(steady, cfs, request, error)
                : point != NULL  ? serve_point(steady, cfs, point, error)
                                 : serve_migration(steady, cfs, step, request, error));
 }
@@ -695,6 +728,17 @@ check(Steady *steady, uint64_t blocks)
     }
 }
 
+static void
+check_if_due(Steady *steady)
+{
+    SyncRelayStatus status = sync_relay_status(steady->session->relay);
+
+    if (status.in_sync && q_clock_mono_ms() - steady->checked_ms >= SYNC_CHECK_MS) {
+        check(steady, status.blocks);
+        steady->checked_ms = q_clock_mono_ms();
+    }
+}
+
 void
 sync_steady_run(SyncSession *session)
 {
@@ -702,6 +746,7 @@ sync_steady_run(SyncSession *session)
     g_auto(Steady) steady = {
         .session = session,
         .bitmaps = sync_copy_bitmaps(session->copy),
+        .checked_ms = checked_ms,
         .checkpoint.ms = checked_ms,
         .snapshots = snapshots_of(sync_copy_file(session->copy)->config, NULL),
         .twin_due_ms = checked_ms + FIRST_TWIN_MS,
@@ -722,12 +767,10 @@ sync_steady_run(SyncSession *session)
         if (request != NULL && json_object_has_member(request, "incoming")) {
             close(client); /* that start asks again, and finds the next session */
         } else if (request != NULL) {
+            steady.client = client;
             serve(&steady, request, &error);
             sync_control_answer(&client, error);
         }
-        if (status.in_sync && q_clock_mono_ms() - checked_ms >= SYNC_CHECK_MS) {
-            check(&steady, status.blocks);
-            checked_ms = q_clock_mono_ms();
-        }
+        check_if_due(&steady);
     }
 }

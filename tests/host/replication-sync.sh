@@ -1,8 +1,8 @@
 #!/bin/bash
 # Synchronous replication of a zvol. Power cuts lose the hosts' page caches and ZFS's open transactions: first of the
 # target, then of the source, then of both with only the target returning. Before that, operations on a sparse zvol of
-# 4 TiB, which could not be read in time, send and compare only changes. PARTS selects: operations, cuts, and lvm for
-# the previous state of a replica on LVM and LVM-thin.
+# 4 TiB, which could not be read in time, send and compare only changes. PARTS selects: zvol creates that VM, for operations,
+# crash, memory and failover; cuts; and lvm for the previous state of a replica on LVM and LVM-thin.
 # shellcheck source=tests/host/lib.sh
 . "$(dirname "$0")/lib.sh"
 bed_up 3 --storage zfs
@@ -12,7 +12,7 @@ ha_sees_sync() { on node3 ha-manager explain "vm:${1:-100}" | grep -q 'that repl
 snapshots_on() { on "$1" zfs list -H -t snapshot -o name | grep "vm-$2-" | grep -v __replicate; }
 reads() { linux_is_up 100 && [ "$(guest_read 100)" = "$1" ]; }
 io() { on "$1" pvesh create "/nodes/$1/qemu/101/monitor" --command "qemu-io -d virtio0/virtio-backend \"$2\"" > /dev/null; }
-sum() { on "$1" sh -c 'for at in 0 3145728; do dd "if=/dev/zvol/tank/$0" bs=1M skip=$at count=16 iflag=direct status=none; done | md5sum' "${2:-vm-101-disk-0}"; }
+sum() { on "$1" sh -c 'for at in $1; do dd "if=/dev/zvol/tank/$0" bs=1M skip=$at count=16 iflag=direct status=none; done | md5sum' "${2:-vm-101-disk-0}" "${3:-0 3145728}"; }
 snapshot_sum() { # NODE NAME
     on "$1" sh -c "zfs clone tank/vm-101-disk-0@$2 tank/look; until [ -e /dev/zvol/tank/look ]; do sleep 0.1; done" && sum "$1" look
     within 120 on "$1" zfs destroy tank/look
@@ -28,24 +28,22 @@ cheap() {
     equal "the zvols are equal"
 }
 
-part_operations() {
+part_zvol() {
     # A volume may not be larger than its pool.
     for node in node1 node2; do on $node sh -c 'truncate -s 5T /large.vdev && sync && zpool add -f tank /large.vdev'; done
     guest_create_idle node1 101 --virtio0 zfs:4096,cache=unsafe > /dev/null && on node1 qm start 101
     on node1 pvesr create-local-job 101-0 node2 --sync 1 --sync-timeout 60 > /dev/null 2>&1 && within 900 in_sync node1 101
     ok "a running VM with a zvol of 4 TiB gets in sync" || { job_log node1 | sed 's/^/# /'; exit; }
     io node1 'write -q -P 1 1M 12M' && io node1 'write -q -P 2 3T 12M'
+}
+
+part_operations() {
     session=$(on node1 jq -r .session /etc/pve/ha/sync/101)
     on node1 qm snapshot 101 one > /dev/null
     same "$(on node1 jq -r .session /etc/pve/ha/sync/101) $(snapshots_on node2 101)" "$session tank/vm-101-disk-0@one" "a snapshot stays in sync"
     same "$(snapshot_sum node1 one)" "$(snapshot_sum node2 one)" "both nodes have the same data in it"
     io node1 'write -q -P 3 2M 1M' && on node1 qm stop 101 && on node1 qm start 101
     cheap "a restart" node1
-    on node1 pkill -KILL -f 'qemu-system.*guest=guest10[1]' && within 300 guest_is_nowhere 101
-    ok "QEMU is killed" || exit
-    on node1 dd if=/dev/urandom of=/dev/zvol/tank/vm-101-disk-0 bs=1k seek=3221239000 count=4 conv=fsync status=none
-    on node1 qm start 101
-    cheap "a crash of QEMU, with a write in flight" node1
     on node1 qm migrate 101 node2 --online | grep -q 'nothing needs to be sent'; ok "a migration to the target stays in sync"
     cheap "the job reverses" node2
 
@@ -58,12 +56,32 @@ part_operations() {
     same "$(sum node1)" "$previous" "an interrupted resynchronization is rolled back"
     on node2 qm snapshot 101 two > /dev/null && on node2 pvesr enable 101-0 && within 900 in_sync node2 101
     same "$(snapshots_on node1 101 | xargs)" "tank/vm-101-disk-0@one tank/vm-101-disk-0@two" "a snapshot from a time out of sync follows"
+    on node2 qm migrate 101 node1 --online > /dev/null
+    cheap "a migration back" node1
+}
 
-    on node2 ha-manager add vm:101 --max-loss 0 && within 600 ha_has_started node2 101 && within 600 ha_sees_sync 101
-    io node2 'write -q -P 5 4M 64k' && lab power off node2
-    within 900 guest_runs_on 101 node1 && within 600 ha_has_started node1 101 && comes_back node2
-    cheap "after a failover, the old source is repaired in place" node1
-    on node1 ha-manager set vm:101 --state stopped
+part_crash() {
+    on node1 pkill -KILL -f 'qemu-system.*guest=guest10[1]' && within 300 guest_is_nowhere 101
+    ok "QEMU is killed" || exit
+    on node1 dd if=/dev/urandom of=/dev/zvol/tank/vm-101-disk-0 bs=1k seek=3221239000 count=4 conv=fsync status=none
+    on node1 blkdiscard -f -o 3T -l 6M /dev/zvol/tank/vm-101-disk-0 2> /dev/null; ok "data beside an old hole is freed"
+    on node1 qm start 101
+    cheap "a crash of QEMU, with a write in flight" node1
+}
+
+part_memory() {
+    session=$(on node1 jq -r .session /etc/pve/ha/sync/101)
+    on node1 qm snapshot 101 memory --vmstate 1 > /dev/null; ok "a snapshot with memory"
+    same "$(on node1 jq -r .session /etc/pve/ha/sync/101) $(sum node2 vm-101-state-memory 0)" "$session $(sum node1 vm-101-state-memory 0)" "stays in sync"
+    within 600 lab_says '*state-memory@*' on node2 zfs list -t snapshot; ok "the memory gets twin snapshots"
+}
+
+part_failover() {
+    on node1 ha-manager add vm:101 --max-loss 0 && within 600 ha_has_started node1 101 && within 600 ha_sees_sync 101
+    io node1 'write -q -P 5 4M 64k' && lab power off node1
+    within 900 guest_runs_on 101 node2 && within 600 ha_has_started node2 101 && comes_back node1
+    cheap "after a failover, the old source is repaired in place" node2
+    on node2 ha-manager set vm:101 --state stopped
 }
 
 lvm_sums() { on "$1" sh -c 'for disk in /dev/vg/vm-102-disk-?; do dd "if=$disk" bs=1M iflag=direct status=none | md5sum; done'; }
@@ -116,5 +134,5 @@ part_cuts() {
 }
 
 on node1 pvesh set /cluster/options --ha profile=steady,grace=0
-for part in ${PARTS:-operations lvm cuts}; do "part_$part"; done
+for part in ${PARTS:-zvol operations crash memory failover lvm cuts}; do "part_$part"; done
 same "$(lab history --overlaps)" ""              "the VM never ran twice"

@@ -86,13 +86,11 @@ case_firmware() {
     guest_create_idle node1 "$vmid" --virtio0 local:0.03125,format=raw --tpmstate0 local:1,version=v2.0,format=raw > /dev/null &&
         on node1 qm start "$vmid" > /dev/null && write node1 '-P 1 0 8M' || return
     state=$(path_of tpmstate0) disk=$(path_of virtio0)
-    sleep 2 # the BIOS writes the state
-    good=$(disk_sum node1 "$state")
     on node1 pvesr create-local-job "$job" node2 --schedule yearly --rate 1 && on node1 pvesr schedule-now "$job"
     within 60 lab_says '*full sync*' on node1 pvesr log "$job" || return
-    on node1 dd if=/dev/urandom "of=$state" bs=1k seek=400 count=1 conv=notrunc,fsync status=none
+    on node1 sh -c 'echo later | dd "of=$0" bs=1k seek=400 conv=notrunc,sync,fsync status=none' "$state"
     soon 60 '*end replication job' "a scheduled run survives a write to the TPM state" on node1 pvesr log "$job"
-    same "$(disk_sum node2 "$state")" "$good" "the replica has the state of the sync point"
+    same "$(on node2 grep -c later "$state")" 0 "the replica has the state of the sync point"
     within 30 on node1 pvesr run "$job"
     same "$(disk_sum node2 "$state")" "$(disk_sum node1 "$state")" "and the next run sends the write"
 }
@@ -106,6 +104,38 @@ case_third() {
     isnt "$(on node3 pvesr log "$job")" "*@(full sync|comparing)*" "which sends only changes"
     same "$(disk_sum node1)" "$(disk_sum node3)" "the disks are equal"
     on node1 zfs list "tank/vm-$vmid-disk-0@tool" > /dev/null; ok "another tool's snapshot is kept"
+}
+
+session_of() { on "$1" jq -r .session "/etc/pve/ha/sync/$vmid"; }
+memory_sum() { on "$1" sh -c 'head -c 8M "$(pvesm path "$0")" | md5sum' "zfs:vm-$vmid-state-$2"; }
+has_memory() { on "$1" zfs list "tank/vm-$vmid-state-$2" > /dev/null 2>&1; }
+lacks_memory() { ! has_memory "$@"; }
+snapshot_in_sync() { # NAME TEXT
+    local session
+    session=$(session_of node1)
+    on node1 qm snapshot "$vmid" "$1" --vmstate 1 > /dev/null && write node1 "-P $((RANDOM % 256)) 1M 64k" && sleep 2
+    same "$(session_of node1) $(memory_sum node2 "$1") $(disk_sum node2)" "$session $(memory_sum node1 "$1") $(disk_sum node1)" "$2"
+}
+
+case_memory() {
+    start_vm zfs || return
+    snapshot_in_sync one "a snapshot with memory reaches the target in the same session"
+    on node1 qm delsnapshot "$vmid" one > /dev/null && within 60 lacks_memory node2 one; ok "its removal deletes the memory there"
+    gets_in_sync node1 "the job continues" || return
+    good=$(disk_sum node1)
+    snapshot_in_sync one "so does another one of that name"
+    on node1 ha-manager add "vm:$vmid" --max-loss 0 && within 60 ha_has_started node1 "$vmid" &&
+        within 60 lab_says '*is in sync*' on node3 ha-manager explain "vm:$vmid" || return
+    on node1 tc qdisc replace dev eth1 root tbf rate 1mbit burst 16k latency 50ms
+    on node1 qm snapshot "$vmid" two --vmstate 1 > /dev/null 2>&1 &
+    within 60 has_memory node2 two && sleep 1 && lab power off node1
+    within 90 guest_runs_on "$vmid" node2 && within 60 ha_has_started node2 "$vmid"; ok "a power cut during the transfer: a failover without loss"
+    lab power on node1
+    gets_in_sync node2 "the job reverses" || return
+    isnt "$(on node2 pvesr log "$job")" "*@(full sync|set aside)*" "in place"
+    soon 60 '!(*two*)' "the unfinished snapshot is removed" on node2 qm listsnapshot "$vmid"
+    on node2 sh -c "ha-manager remove vm:$vmid && qm rollback $vmid one" > /dev/null && guest_runs_on "$vmid" node2; ok "the VM resumes from the other one"
+    same "$(disk_sum node2)" "$good" "with its disk"
 }
 
 case_diverged() {
@@ -124,7 +154,7 @@ case_diverged() {
 
 on node1 pvesh set /cluster/options --replication secure,network=10.77.1.0/24
 vmid=100 cases=${*:2}
-for name in ${cases:-repair zeroes held tpm rate firmware third diverged}; do
+for name in ${cases:-repair zeroes held tpm rate firmware third memory diverged}; do
     job=$((++vmid))-0
     "case_$name" || lab_result 1 "the case '$name'"
 done
