@@ -16,7 +16,7 @@
 
 #define QUEUE_DIR GUEST_SYNC_DIR "/queue"
 
-enum { POLL_US = 5000, CONTENDED_US = 500, SCAN_MS = 200 };
+enum { POLL_US = 25000, CONTENDED_US = 2000, SCAN_MS = 500 };
 
 struct SyncTurn {
     char *path; /* NULL until it is in the queue */
