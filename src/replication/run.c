@@ -18,6 +18,7 @@
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "storage/activation.h"
+#include "storage/volume.h"
 #include "storage/zfs_cache.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -230,7 +231,8 @@ volume_row(const Run *run, guint n, GError **error)
     return row;
 }
 
-/* @sign: (nullable): NULL: takes it away */
+/* Not on ZFS or btrfs, which nodes cannot share: after a change of its directory, ZFS cannot list
+ * an image's changes. @sign: (nullable): NULL removes it */
 static void
 sign_folders(const Run *run, const char *sign)
 {
@@ -240,7 +242,8 @@ sign_folders(const Run *run, const char *sign)
 
         if (sign == NULL) {
             g_unlink(path);
-        } else if (g_file_test(image, G_FILE_TEST_IS_REGULAR)) {
+        } else if (g_file_test(image, G_FILE_TEST_IS_REGULAR)
+                   && !storage_streams(run->set, run->volumes->pdata[i], NULL)) {
             g_file_set_contents_full(path, sign, -1, G_FILE_SET_CONTENTS_NONE, 0600, NULL);
         }
     }

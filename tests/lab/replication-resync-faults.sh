@@ -133,6 +133,7 @@ case_memory() {
     lab power on node1
     gets_in_sync node2 "the job reverses" || return
     isnt "$(on node2 pvesr log "$job")" "*@(full sync|set aside)*" "in place"
+    on node1 sh -c 'awk "/^wchar/ { exit \$2 > 2e8 }" "/proc/$(pgrep -x zfs-fuse)/io"'; ok "without reading the 564 MiB for the memory"
     soon 60 '!(*two*)' "the unfinished snapshot is removed" on node2 qm listsnapshot "$vmid"
     on node2 sh -c "ha-manager remove vm:$vmid && qm rollback $vmid one" > /dev/null && guest_runs_on "$vmid" node2; ok "the VM resumes from the other one"
     same "$(disk_sum node2)" "$good" "with its disk"
