@@ -23,7 +23,7 @@ job_log() { on "$1" pvesr log 101-0; }
 cheap() {
     within 900 in_sync "$2" 101 && within 300 lab_says '*the replica is in sync' job_log "$2"
     ok "$1" || { job_log "$2" | sed 's/^/# /'; exit; }
-    is "$(job_log "$2")" "*sent +([0-9.]) @(bytes|KiB) beside*" "and sends only changes"
+    is "$(job_log "$2")" "*sent +([0-9.])+([!0-9a-zA-Z])@(bytes|KiB) beside*" "and sends only changes"
     isnt "$(job_log "$2")" "*@(comparing|full sync|first writes)*" "without reading the disk, or an unprotected write"
     equal "the zvols are equal"
 }

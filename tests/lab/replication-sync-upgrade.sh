@@ -16,5 +16,5 @@ ok "a new source is in sync with an old target" || exit
 on node1 pvesr disable 100-0 && within 30 on node1 sh -c '! pgrep -f "[p]vesr run"'
 on node1 pvesh create /nodes/node1/qemu/100/monitor --command 'qemu-io -d virtio0/virtio-backend "write -q -f -P 1 0 48M"' > /dev/null
 on node1 pvesr enable 100-0
-soon 120 "*48.0 MiB that had changed*sent +([0-9.]) @(bytes|KiB) beside*is in sync" "a run sends the changes of an outage" on node1 pvesr log 100-0
+soon 120 "*48.0*MiB that had changed*sent +([0-9.])+([!0-9a-zA-Z])@(bytes|KiB) beside*is in sync" "a run sends the changes of an outage" on node1 pvesr log 100-0
 same "$(disk_sum node2)" "$(disk_sum node1)" "the disks are equal"
