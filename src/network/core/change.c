@@ -259,7 +259,17 @@ check_addresses(const Interfaces *file, const char *name, JsonObject *device, GE
         }
     }
     return !uses(file, name, INTERFACES_IPV4, "dhcp") || network_state_has_address(device, NULL)
-           || q_set_error(error, Q_ERROR_IO, "'%s' got no address from DHCP", name);
+           || q_set_error(error, Q_ERROR_UNREACHABLE, "'%s' got no address from DHCP", name);
+}
+
+/* Its routes would lead into a port, which receives nothing. */
+static bool
+keeps_lease(const NetworkChange *change, const char *port, JsonObject *device)
+{
+    return uses(change->before, port, INTERFACES_IPV4, "dhcp")
+           && !uses(change->after, port, INTERFACES_IPV4, "dhcp")
+           && option(change->after, port, "address") == NULL
+           && network_state_has_address(device, NULL);
 }
 
 static bool
@@ -277,6 +287,11 @@ check_ports(const NetworkChange *change, const char *name, JsonObject *now, GErr
         if (!was_missing
             && (device == NULL || strcmp(q_json_string(device, "master", ""), name) != 0)) {
             return q_set_error(error, Q_ERROR_IO, "'%s' is not a port of '%s'", port, name);
+        }
+        if (keeps_lease(change, port, device)) {
+            return q_set_error(
+                error, Q_ERROR_IO,
+                "the port '%s' still has its address from DHCP; stop its DHCP client", port);
         }
     }
     return true;

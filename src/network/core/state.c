@@ -68,10 +68,12 @@ network_state_has_address(JsonObject *device, const QIp *address)
     g_autoptr(GPtrArray) rows = network_state_rows(device, "addr_info");
 
     for (guint i = 0; i < rows->len; i++) {
+        const char *text = q_json_string(rows->pdata[i], "local", "");
         QIp own;
 
-        if (q_ip_parse(q_json_string(rows->pdata[i], "local", ""), &own)
-            && (address != NULL ? q_ip_compare(&own, address) == 0 : own.family == 4)) {
+        if (q_ip_parse(text, &own)
+            && (address != NULL ? q_ip_compare(&own, address) == 0
+                                : own.family == 4 && !g_str_has_prefix(text, "169.254."))) {
             return true;
         }
     }
@@ -149,6 +151,20 @@ put_mtu(GString *out, const char *name, JsonObject *was, JsonObject *is)
     }
 }
 
+/* (nullable): how the kernel generates the IPv6 link-local address of @device */
+static const char *
+ipv6_mode(JsonObject *state, JsonObject *device)
+{
+    g_autoptr(GPtrArray) links = network_state_rows(state, "links");
+
+    for (guint i = 0; i < links->len; i++) {
+        if (equals(links->pdata[i], "ifname", q_json_string(device, "ifname", ""))) {
+            return q_json_string(links->pdata[i], "inet6_addr_gen_mode", NULL);
+        }
+    }
+    return NULL;
+}
+
 char *
 network_state_removals(JsonObject *before, JsonObject *now, const GPtrArray *names, bool flush)
 {
@@ -169,6 +185,10 @@ network_state_removals(JsonObject *before, JsonObject *now, const GPtrArray *nam
             g_string_append_printf(out, "link set dev %s nomaster\n", name);
         }
         put_mtu(out, name, was, is);
+        const char *mode = ipv6_mode(before, was); /* bridge-utils leaves "none" on a former port */
+        if (mode != NULL && g_strcmp0(mode, ipv6_mode(now, is)) != 0) {
+            g_string_append_printf(out, "link set dev %s addrgenmode %s\n", name, mode);
+        }
         put_difference(out, "route delete", routes_of, name, now, flush ? NULL : before);
         put_difference(out, "address delete", addresses_of, name, now, flush ? NULL : before);
     }

@@ -2,8 +2,8 @@
 #include "base/ip.h"
 #include "base/json.h"
 
-/* A node's running network, as an object of two arrays that `ip -json` prints: "devices" from
- * `ip address`, and "routes" from `ip route`. */
+/* A node's running network, as an object of arrays that `ip -json` prints: "devices" from
+ * `ip address`, "links" from `ip -details link`, and "routes" from `ip route`. */
 
 /** network_state_rows: (transfer container): the objects in the array @key of @object (nullable) */
 GPtrArray *network_state_rows(JsonObject *object, const char *key);
@@ -14,7 +14,7 @@ JsonObject *network_state_device(JsonObject *state, const char *name);
 /** network_state_is_up: an alias is up if it has an address. */
 bool network_state_is_up(JsonObject *state, const char *name);
 
-/** network_state_has_address: @address: NULL for any IPv4 address */
+/** network_state_has_address: @address: NULL for any IPv4 address that is not link-local */
 bool network_state_has_address(JsonObject *device, const QIp *address);
 
 /*

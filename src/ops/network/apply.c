@@ -6,6 +6,7 @@
 #include "ops/ha/files.h"
 #include "ops/ha/times.h"
 #include "ops/network/tools.h"
+#include "sys/clock.h"
 #include "sys/process.h"
 #include "sys/service.h"
 
@@ -18,6 +19,7 @@
 
 enum {
     LOCK_MS = 10000,
+    LEASE_POLL_US = 100000,
     GUARD_LOCK_MS = 3600 * 1000,
     NETWORK_TIMEOUT_S = 30, /* in passive mode, a link can stay blocked for 20 s after a loss */
     RECORD_MAX_BYTES = 64 * 1024 * 1024,
@@ -241,12 +243,25 @@ find_peers(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **
 
 /* ------------------------------------------------------------------ applying */
 
+/* With dhcpcd, ifup returns at the first address of any family, which may precede the lease. */
 static bool
-check_interfaces(const Apply *apply, GError **error)
+check_interfaces(const Apply *apply, int timeout_ms, GError **error)
 {
-    g_autoptr(JsonObject) state = network_tools_state(error);
+    for (int64_t end_ms = q_clock_mono_ms() + timeout_ms;; g_usleep(LEASE_POLL_US)) {
+        g_autoptr(GError) cause = NULL;
+        g_autoptr(JsonObject) state = network_tools_state(&cause);
 
-    return state != NULL && network_change_check(apply->change, state, error);
+        if (state != NULL && network_change_check(apply->change, state, &cause)) {
+            return true;
+        }
+        if (cause->code != Q_ERROR_UNREACHABLE || apply->peers == NULL
+            || q_clock_mono_ms() >= end_ms) {
+            return q_propagate_error(error, &cause);
+        }
+        if (!network_peers_check_isolation(apply->peers, error)) {
+            return false;
+        }
+    }
 }
 
 static bool
@@ -257,7 +272,7 @@ apply_and_check(Ops *ops, const Apply *apply, int timeout_ms, GError **error)
     if (!network_tools_apply(ops, apply->change, apply->peers, error)) {
         return false;
     }
-    if (!reconnect_vms(ops, apply, &cause) || !check_interfaces(apply, &cause)) {
+    if (!reconnect_vms(ops, apply, &cause) || !check_interfaces(apply, timeout_ms, &cause)) {
         if (apply->peers != NULL) {
             return q_propagate_error(error, &cause);
         }

@@ -33,6 +33,7 @@ network_tools_state(GError **error)
 
     /* Not all routes: a routing daemon may have a million. */
     return network_probe_ip(state, "devices", "address show", error)
+                   && network_probe_ip(state, "links", "-details link show", error)
                    && network_probe_ip(state, "routes", "route show table all proto boot", error)
                    && network_probe_ip(state, "routes", NETWORK_DEFAULT_ROUTES, error)
                ? g_steal_pointer(&state)

@@ -94,6 +94,26 @@ test_check(void)
 }
 
 static void
+test_dhcp(void)
+{
+    g_autoptr(JsonObject) state = state_of(ETH0, ""), moved = state_of(PORT "," BR0, "");
+    g_autoptr(JsonObject) kept = state_of("{'ifname':'eth0','master':'br0'," ADDRESS "}," BR0, "");
+    g_autoptr(JsonObject) link_local =
+        state_of(PORT ",{'ifname':'br0','flags':['UP'],'addr_info':[{'local':'169.254.3.4'}]}", "");
+    g_autoptr(Interfaces) before = interfaces_parse("iface eth0 inet dhcp\n");
+    g_autoptr(Interfaces) after =
+        interfaces_parse("auto br0\niface br0 inet dhcp\n bridge-ports eth0\n");
+    g_autoptr(NetworkChange) change = network_change_new(before, after, state);
+    g_autoptr(GError) stale = NULL, missing = NULL;
+
+    g_assert_true(network_change_check(change, moved, NULL));
+    network_change_check(change, kept, &stale);
+    g_assert_error(stale, Q_ERROR, Q_ERROR_IO);
+    network_change_check(change, link_local, &missing);
+    g_assert_error(missing, Q_ERROR, Q_ERROR_UNREACHABLE);
+}
+
+static void
 test_restore(void)
 {
     g_autoptr(JsonObject) before =
@@ -122,6 +142,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/network/change/plan", test_plan);
     g_test_add_func("/network/change/check", test_check);
+    g_test_add_func("/network/change/dhcp", test_dhcp);
     g_test_add_func("/network/change/restore", test_restore);
     return g_test_run();
 }
