@@ -12,7 +12,7 @@ typedef struct {
     char *node, *target, *statestorage;
     char **vms;
     int64_t max_workers, maxworkers, timeout;
-    bool force, force_stop, online, with_local_disks, to_disk;
+    bool force, force_stop, online, with_local_disks, to_disk, replicate;
 } BulkArgs;
 
 typedef enum { BULK_START, BULK_SHUTDOWN, BULK_SUSPEND, BULK_MIGRATE, BULK_PROTECT } BulkKind;
@@ -25,7 +25,8 @@ static const struct {
     [BULK_SHUTDOWN] = { "status/shutdown", "VM.PowerMgmt", "shut down", .of_running = true },
     [BULK_SUSPEND] = { "status/suspend", "VM.PowerMgmt", "suspended", .of_running = true },
     [BULK_MIGRATE] = { "migrate", "VM.Migrate", "moved", .of_running = true, .of_stopped = true },
-    [BULK_PROTECT] = { NULL, "VM.Audit", "added to HA", .of_running = true, .of_stopped = true },
+    [BULK_PROTECT] = { "protect", "VM.Audit", "added to HA", .of_running = true,
+                       .of_stopped = true },
 };
 
 /* One guest that something is done to. */
@@ -200,6 +201,9 @@ parameters_for(ApiCall *call, const BulkArgs *args, const Item *item)
         }
         break;
     case BULK_PROTECT: {
+        if (args->replicate) {
+            break;
+        }
         g_autofree char *sid = g_strdup_printf("vm:%u", item->vmid);
         json_object_set_string_member(parameters, "sid", sid);
         json_object_set_string_member(parameters, "state", item->running ? "started" : "stopped");
@@ -214,12 +218,12 @@ begin(ApiCall *call, const BulkArgs *args, Item *item)
 {
     g_autoptr(GError) error = NULL;
     g_autoptr(JsonObject) parameters = parameters_for(call, args, item);
-    bool protects = kind_of(call) == BULK_PROTECT;
-    g_autofree char *path = protects ? g_strdup("/cluster/ha/resources")
-                                     : g_strdup_printf("/nodes/%s/qemu/%u/%s", item->node,
-                                                       item->vmid, actions[kind_of(call)].path);
+    bool only_adds = kind_of(call) == BULK_PROTECT && !args->replicate;
+    g_autofree char *path = only_adds ? g_strdup("/cluster/ha/resources")
+                                      : g_strdup_printf("/nodes/%s/qemu/%u/%s", item->node,
+                                                        item->vmid, actions[kind_of(call)].path);
     g_autoptr(JsonNode) answer =
-        api_on_node(call, protects ? call->node : item->node, API_POST, path, parameters, &error);
+        api_on_node(call, only_adds ? call->node : item->node, API_POST, path, parameters, &error);
 
     if (answer == NULL) {
         g_autofree char *why = g_strdelimit(g_strchomp(api_error_text(error, false)), "\n", ' ');
@@ -300,7 +304,8 @@ bulk_run(ApiCall *call, const void *data, GError **error)
     if (items->len == 0) {
         api_log(call, "no matching VM");
     }
-    guint limit = (guint)workers(call, args);
+    /* The plan for each VM must count the space and memory of those before it. */
+    guint limit = args->replicate ? 1 : (guint)workers(call, args);
     if (strcmp(call->user, "root@pam") != 0) {
         limit = MIN(limit, TASKS_OF_USER_MAX / 2); /* each worker is a task of this user */
     }
@@ -401,6 +406,7 @@ static const ApiParam migrate_params[] = {
 };
 static const ApiParam protect_params[] = {
     API_PARAM(BulkArgs, vms, API_ARRAY, .format = "pve-vmid", .doc = "The VMs."),
+    API_PARAM(BulkArgs, replicate, API_BOOLEAN, .optional = true, .def = "0", .doc = "Run the task of 'ha-manager protect' for one VM after another: replicate local disks, and refuse a VM that could not be recovered."),
     { 0 },
 };
 

@@ -197,9 +197,11 @@ journey('of many that are put under HA, each says how it went', async (it) => {
         .waitFor();
     for (const vmid of [100, 101]) await it.getByLabel(`Select qemu/${vmid}`).check();
     await it.getByRole('main').getByRole('button', { name: 'Protect' }).click();
-    on('node1', 'ha-manager', 'add', '100', '--state', 'stopped');
+    on('node1', 'qm', 'set', '100', '--lock', 'backup');
     await dialog.getByRole('button', { name: 'Protect by HA' }).click();
     await dialog.getByText('2 of 2 done, 1 failed').waitFor();
+    on('node1', 'qm', 'unlock', '100');
+    on('node1', 'ha-manager', 'add', '100', '--state', 'stopped');
     await dialog.getByRole('button', { name: 'Close' }).click();
     assert.match(on('node1', 'ha-manager', 'config'), /vm:101/);
     on('node1', 'ha-manager', 'remove', '101');

@@ -44,3 +44,17 @@ journey('Create VM replicates a local disk by itself', async (it) => {
     await inspect(it, 'protect-created');
     assert.match(on('node1', 'ha-manager', 'what-if', '--fail', 'node1'), /vm:101 .*\(recover\)/);
 });
+
+journey('Protect in the list of VMs runs the same task for each', async (it) => {
+    on('node2', 'qm', 'create', '102', '--memory', '32', '--virtio0', 'local:0.01,replicate=0');
+    on('node3', 'qm', 'create', '103', '--memory', '32', '--virtio0', 'local:0.01');
+    await it.keyboard.press('Escape');
+    await go(it, '/dc/guests');
+    for (const vmid of [102, 103]) await it.getByLabel(`Select qemu/${vmid}`).check();
+    await it.getByRole('main').getByRole('button', { name: 'Protect' }).click();
+    await press(it, 'Protect by HA');
+    await shows(it, /2 of 2 done, 1 failed/);
+    await shows(it, /replicate=0/);
+    assert.match(on('node1', 'cat', '/etc/pve/replication.cfg'), /103-0/);
+    assert.deepEqual(on('node1', 'ha-manager', 'config').match(/vm:10[23]/g), ['vm:103']);
+});

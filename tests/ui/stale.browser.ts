@@ -50,17 +50,19 @@ journey('a cluster option that was changed meanwhile is reported before it is re
 
 journey('many VMs are started and put under HA by one task each', async (it) => {
     await go(it, '/dc/guests');
-    for (const [button, action] of [
-        ['Start', 'Start'],
-        ['Protect', 'Protect by HA'],
+    for (const [button, action, failed] of [
+        ['Start', 'Start', 0],
+        ['Protect', 'Protect by HA', 2],
     ] as const) {
         await it.getByLabel('Select all').check();
         await it.getByRole('main').getByRole('button', { name: button }).first().click();
         await press(it, action);
-        await it.getByText('2 of 2 done, 0 failed').waitFor();
+        await it.getByText(`2 of 2 done, ${failed} failed`).waitFor();
         await it.keyboard.press('Escape');
         await it.getByRole('main').getByText('running').nth(1).waitFor();
     }
+    assert.match(sh('cat /var/log/pve/tasks/*/*bulk-protect*'), /VM 101: .*two nodes need a witness/);
+    sh('pvesh create /cluster/bulk-action/guest/protect --vms 100 --vms 101');
     assert.match(sh('cat /var/log/pve/tasks/*/*bulk-protect*'), /VM 101 on node1: added to HA/);
     assert.match(sh('ha-manager config'), /vm:100[^]*vm:101/);
 });

@@ -130,18 +130,22 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
             ? chosen.filter((guest) => guest.status !== 'running' && !guest.template)
             : what === 'shutdown'
               ? running
-              : chosen.filter((guest) => !guest.hastate);
+              : chosen.filter((guest) => !guest.hastate && !guest.template);
     const texts = {
         start: [t('Start'), t('Starts {n} {n:VM|VMs}.', { n: fitting.length })],
         shutdown: [t('Shutdown'), t('Shuts {n} {n:VM|VMs} down.', { n: fitting.length })],
-        protect: [t('Protect by HA'), t('Puts {n} {n:VM|VMs} under HA.', { n: fitting.length })],
+        protect: [
+            t('Protect by HA'),
+            t('Puts {n} {n:VM|VMs} under HA, and replicates local disks.', { n: fitting.length }),
+        ],
     }[what];
+    const options = { start: {}, shutdown: { 'force-stop': false }, protect: { replicate: true } }[what];
     openForm({
         title: texts[0]!,
         intro: texts[1] + others(fitting),
         action: texts[0],
         fields: [],
-        submit: () => start(texts[0]!, fitting, what === 'shutdown' ? { 'force-stop': false } : {}),
+        submit: () => start(texts[0]!, fitting, options),
     });
 }
 

@@ -377,7 +377,8 @@ export const de: Record<string, string> = {
     Target: 'Ziel',
     'Starts {n} {n:VM|VMs}.': 'Startet {n} {n:VM|VMs}.',
     'Shuts {n} {n:VM|VMs} down.': 'Fährt {n} {n:VM|VMs} herunter.',
-    'Puts {n} {n:VM|VMs} under HA.': 'Stellt {n} {n:VM|VMs} unter HA.',
+    'Puts {n} {n:VM|VMs} under HA, and replicates local disks.':
+        'Stellt {n} {n:VM|VMs} unter HA und repliziert lokale Platten.',
     'Filter: words, tag:web node:node1 status:running ha:error':
         'Filter: Wörter, tag:web node:node1 status:running ha:error',
     'Filter VMs': 'VMs filtern',
