@@ -33,7 +33,7 @@ api = static_library('api',
   'revisions/check.c', 'revisions/check_vm.c', 'revisions/commit.c', 'revisions/methods.c', 'revisions/revert.c',
   'revisions/rights.c', 'revisions/select.c',
   'sdn/cluster.c', 'sdn/common.c', 'sdn/ipam.c', 'sdn/node.c', 'sdn/object_rows.c', 'sdn/objects.c',
-  'setup/command.c', 'setup/facts.c', 'setup/questions.c', 'setup/steps.c', 'setup/system.c',
+  'setup/apt.c', 'setup/command.c', 'setup/facts.c', 'setup/questions.c', 'setup/steps.c', 'setup/system.c',
   'storage/backups.c', 'storage/config.c', 'storage/content.c', 'storage/files.c', 'storage/scan.c',
   'storage/reserved.c', 'storage/secrets.c', 'storage/transfer.c', 'storage/types.c', 'storage/upload.c',
   dependencies: [api_deps, cc.find_library('crypt')])

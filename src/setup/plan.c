@@ -201,6 +201,10 @@ plan_zfs_module(SetupPlan *plan, const SetupFacts *facts)
     if (facts->lacks_mirror) {
         ADD(plan->blockers, "apt has no Debian mirror for OpenZFS; add one with the components "
                             "main and contrib to /etc/apt/sources.list, and run 'apt update'");
+    } else if (facts->apt_problem != NULL) {
+        ADD(plan->blockers,
+            "apt cannot install OpenZFS: %s; check the network and apt's sources with 'apt update'",
+            facts->apt_problem);
     } else if (facts->missing_headers != NULL) {
         ADD(plan->blockers,
             "apt does not offer %s for the running kernel; run 'apt update && apt full-upgrade' "

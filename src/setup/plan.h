@@ -46,6 +46,7 @@ typedef struct {
 
     SetupZfs zfs;
     const char *missing_headers; /* the package for the running kernel, if apt lacks it */
+    const char *apt_problem;     /* any other reason why apt cannot install OpenZFS */
     bool rejects_dkms;           /* Secure Boot without an enrolled key */
     bool has_arc_limit, has_pool, storage_is_defined, storage_has_node;
     const char *storage_refusal;

@@ -437,7 +437,6 @@ disk_settle(void)
     }
 }
 
-/* Partitions first: their signatures would reappear with a new table of the same layout. */
 /* wipefs removes only the uberblocks, and zpool would still find the old pool. ZFS has two labels
  * within the first MiB of a device, and two within the last. */
 static bool
@@ -462,6 +461,7 @@ zero_zfs_labels(const char *path, GError **error)
     return done;
 }
 
+/* Partitions first: their signatures would reappear with a new table of the same layout. */
 bool
 disk_wipe(const Disk *disk, GError **error)
 {

@@ -42,6 +42,8 @@ interrupt() { # SIGNAL NODE OPTION…: during the network change
     wait $!
 }
 interrupt KILL "${create[@]}"
+within 120 on node1 sh -c '! test -e /sys/class/net/vmbr0 && ip -6 address show dev eth0 | grep -q fe80::'
+ok "after the rollback, the NIC has an IPv6 address again"
 output=$(setup "${create[@]}" --yes 1)
 is "$output" "*==> create the bridge*faults: 0*https://10.77.0.1:8006*--join*--join*exit 0" "a killed run is continued" || exit
 mapfile -t tokens < <(awk '/^pvecm setup --join/ { print $4 }' <<< "$output")
@@ -49,7 +51,8 @@ has_address node1 vmbr0 10.77.0.1/24; ok "the bridge has the address"
 same "$(on node1 cat /sys/class/net/{vmbr0,eth0}/address | uniq | wc -l) $(on node1 hostname -i)" "1 10.77.0.1" "and the NIC's MAC; the name resolves"
 before=$(state node1)
 is "$before" "*pve-compat: 1*" "the cluster has pve-compat"
-is "$(setup "${create[@]}" --yes 1)" "*nothing to do*exit 0" "a second run has no steps"
+is "$(setup "${create[@]}" --yes 1)" "*nothing to do*pvecm token*--join TOKEN --zfs*exit 0" "a second run has no steps"
+is "$(setup node1 --yes 1)" "*pvecm token*exit 0" "a run without --create also says how to add a node"
 same "$(state node1)" "$before" "and changes nothing"
 
 # Before node2 joins: lab hosts see each other's loop devices, and it would claim this pool.
@@ -62,6 +65,9 @@ before=$(state node2)
 is "$(setup node2 --join "${tokens[0]}0" --yes 1)" "*unknown, used or expired*exit [!0]*" "a wrong token is refused"
 is "$(setup node2 --join "10.77.0.9#${tokens[0]#*#}" --yes 1)" "*cannot join 10.77.0.9*exit [!0]*" "so is an unreachable cluster"
 is "$(setup node2 --join "${tokens[0]}" --link1 none --yes 1)" "*the cluster's link 1*exit [!0]*" "and a missing link"
+on node1 pvesm add dir taken --path /var/lib/vz/taken
+is "$(setup node2 --join "$(on node1 pvecm token)" --zfs "$disk2" --storage taken --yes 1)" \
+    "*nothing was changed*'taken' is already defined*exit [!0]*" "and a storage ID that the cluster uses"
 same "$(state node2)" "$before" "before any change"
 interrupt HUP node2 --join "${tokens[0]}" --zfs "$disk2"; ok "a join survives the loss of its terminal"
 is "$(setup node2 --join "${tokens[0]}" --zfs "$disk2" --yes 1)" "*nothing to do*exit 0" "and can be repeated with its used token"

@@ -88,7 +88,12 @@ add_run(ApiCall *call, const void *data, GError **error)
     if (fresh == NULL)
         return NULL;
     corosync_conf_check(fresh, &warnings, NULL);
-    return add_answer(fresh, warnings, args.dry_run, error);
+    JsonNode *answer = add_answer(fresh, warnings, args.dry_run, error);
+    if (answer != NULL && args.dry_run) {
+        g_autofree char *text = cluster_tree_text(api_cfs(call, NULL), "storage.cfg", NULL, NULL);
+        q_json_set_optional(json_node_get_object(answer), "storage_cfg", text);
+    }
+    return answer;
 }
 
 static const ApiColumn add_columns[] = {
@@ -97,6 +102,7 @@ static const ApiColumn add_columns[] = {
     { "corosync_authkey_base64", API_STRING,
       .doc = "The same in base64. Both are empty after a dry run." },
     { "corosync_conf", API_STRING, .doc = "corosync.conf with the new node." },
+    { "storage_cfg", API_STRING, .optional = true, .doc = "storage.cfg, after a dry run." },
     { "warnings", API_STRINGS, .doc = "Warnings." },
     { 0 },
 };

@@ -289,17 +289,23 @@ is_storage_for(const DiskPool *pool, const QSection *section)
 }
 
 bool
+disk_users_check_id(StorageSet *set, const DiskPool *pool, GError **error)
+{
+    const QSection *section = storage_set_section(set, pool->name, NULL);
+
+    return section == NULL || is_storage_for(pool, section)
+           || q_set_error(error, Q_ERROR_EXISTS,
+                          "storage ID '%s' is already defined for something else", pool->name);
+}
+
+bool
 disk_users_check_storage(ApiCall *call, const DiskPool *pool, GError **error)
 {
     g_autoptr(StorageSet) set = api_require(call, "Datastore.Allocate", error, "/storage")
                                     ? read_storages(call, error)
                                     : NULL;
-    const QSection *section = set != NULL ? storage_set_section(set, pool->name, NULL) : NULL;
 
-    return set != NULL
-           && (section == NULL || is_storage_for(pool, section)
-               || q_set_error(error, Q_ERROR_EXISTS,
-                              "storage ID '%s' is already defined for something else", pool->name));
+    return set != NULL && disk_users_check_id(set, pool, error);
 }
 
 static bool

@@ -1,6 +1,7 @@
 #pragma once
 #include "api/method.h"
 #include "storage/disk_pool.h"
+#include "storage/storage.h"
 
 /* The VMs and storages that use a disk or a pool of this node, according to the configuration. */
 
@@ -21,6 +22,8 @@ bool disk_users_check_lun(ApiCall *call, const Disk *disk, bool force, GError **
 /** disk_users_check_wipe: for replicas on a storage that this node was taken out of. */
 bool disk_users_check_wipe(ApiCall *call, const Disk *disk, bool force, GError **error);
 
+/** disk_users_check_id: whether the name of @pool is free in @set, or a storage for such a pool. */
+bool disk_users_check_id(StorageSet *set, const DiskPool *pool, GError **error);
 /** disk_users_check_storage: whether the caller can add a storage for @pool, or this node to it. */
 bool disk_users_check_storage(ApiCall *call, const DiskPool *pool, GError **error);
 bool disk_users_add_storage(ApiCall *call, const DiskPool *pool, GError **error);

@@ -20,6 +20,7 @@ setup_clear(Setup *setup)
     setup_plan_free(setup->plan);
     g_ptr_array_unref(setup->strings);
     g_clear_pointer(&setup->network, json_object_unref);
+    g_free(setup->storage_cfg);
     g_strfreev(setup->answered_disks);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Setup, setup_clear)
@@ -172,6 +173,9 @@ run_plan(Setup *setup, GError **error)
             return q_prefix_error(error,
                                   "the setup is incomplete; fix this and repeat the command: ");
         }
+        if (step == SETUP_STEP_CLUSTER && setup->options.create != NULL) {
+            api_log(setup->call, "other nodes can join from now on; 'pvecm token' prints a token");
+        }
     }
     return true;
 }
@@ -239,11 +243,17 @@ report(Setup *setup, bool has_changed, GError **error)
     g_string_printf(text, "Console: https://%s%s%s:8006 (user root, realm pam)\n",
                     is_ipv6 ? "[" : "", address->text, is_ipv6 ? "]" : "");
     if (result == NULL || (creates && has_changed && !append_join_commands(setup, text, error))) {
-        q_prefix_error(error, "this node is set up, but the final report failed: ");
+        q_prefix_error(error, "this node is set up, and 'pvecm token' prints a token for --join; "
+                              "the final report failed: ");
         return NULL;
     }
-    if (creates && !has_changed) {
-        g_string_append(text, "For a further node, 'pvecm token' prints the value of --join.\n");
+    if (!creates || !has_changed) {
+        g_autofree char *options = join_options(setup);
+
+        g_string_append_printf(
+            text,
+            "To add a node, run 'pvecm token' here, and 'pvecm setup --join TOKEN%s' there.\n",
+            options);
     }
     json_object_set_string_member(json_node_get_object(result), "text", text->str);
     return g_steal_pointer(&result);

@@ -284,12 +284,11 @@ inspect_disk(Setup *setup, size_t index)
     return found;
 }
 
-static void
-gather_storage(Setup *setup)
+static bool
+gather_storage(Setup *setup, GError **error)
 {
     SetupFacts *facts = &setup->facts;
     DiskPool pool = setup_pool(setup);
-    g_autofree char *path = g_strconcat("/storage/", pool.name, NULL);
     g_autoptr(GError) refusal = NULL;
 
     for (size_t i = 0; i < facts->disk_count; i++) {
@@ -297,21 +296,24 @@ gather_storage(Setup *setup)
     }
     facts->has_pool =
         facts->disk_count > 0 && facts->zfs == SETUP_ZFS_USABLE && pool.kind->exists(&pool);
-    if (facts->cluster == NULL && setup->options.join != NULL) {
-        return; /* the join replaces storage.cfg */
+    g_autoptr(StorageSet) set = facts->cluster == NULL && setup->options.join != NULL
+                                    ? storage_set_parse(setup->storage_cfg, facts->node)
+                                    : storage_set_read(api_cfs(setup->call, NULL), error);
+    if (set == NULL) {
+        return false;
     }
-    g_autoptr(JsonNode) storage = api_on_node(setup->call, facts->node, API_GET, path, NULL, NULL);
+    const QSection *storage = storage_set_section(set, pool.name, NULL);
     if (storage != NULL) {
-        g_auto(GStrv) nodes =
-            q_split_list(q_json_string(json_node_get_object(storage), "nodes", facts->node));
+        g_auto(GStrv) nodes = q_split_list(q_section_get(storage, "nodes", facts->node));
 
         facts->storage_is_defined = true;
         facts->storage_has_node = g_strv_contains((const char *const *)nodes, facts->node);
-        disk_users_check_storage(setup->call, &pool, &refusal);
+        disk_users_check_id(set, &pool, &refusal);
     } else if (g_regex_match_simple("^(mirror|raidz|draid|spare|log$)", pool.name, 0, 0)) {
         q_set_error(&refusal, Q_ERROR_INVALID, "ZFS reserves the name '%s'", pool.name);
     }
     facts->storage_refusal = keep_error(setup, refusal);
+    return true;
 }
 
 bool
@@ -337,6 +339,5 @@ setup_gather(Setup *setup, GError **error)
     gather_cluster(setup);
     gather_watchdog(setup);
     setup_gather_system(setup);
-    gather_storage(setup);
-    return true;
+    return gather_storage(setup, error);
 }

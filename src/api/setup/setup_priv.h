@@ -17,6 +17,8 @@ typedef struct {
     JoinToken token;
     SetupFacts facts;
     SetupPlan *plan;
+    bool apt_is_checked;
+    char *storage_cfg; /* (nullable): of the cluster to be joined */
     /* What @options and @facts point to: */
     GPtrArray *strings;
     JsonObject *network;

@@ -129,7 +129,8 @@ setup_join(Setup *setup, const char *link1, bool dry_run, GError **error)
                                .token = setup->token.secret,
                                .link = (char **)links,
                                .votes = 1,
-                               .dry_run = dry_run };
+                               .dry_run = dry_run,
+                               .storage_cfg = &setup->storage_cfg };
 
     return cluster_join(dry_run ? &silent : api_ops(setup->call), &join, error);
 }

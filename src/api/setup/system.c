@@ -1,15 +1,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
+#include "api/setup/apt.h"
 #include "api/setup/setup_priv.h"
-#include "setup/files.h"
 #include "sys/process.h"
 #include "sys/service.h"
 
-#define SOURCES "/etc/apt/sources.list"
+#define APT_DIR "/etc/apt"
+#define APT_SCRATCH "/var/cache/quorate-setup"
+#define ZFS_TOOLS "zfsutils-linux", "zfs-zed"
 #define APT_LOG Q_LOG_DIR "/setup.log"
 #define ZFS_MODULE "/sys/module/zfs"
 #define ARC_FILE "/etc/modprobe.d/quorate-zfs.conf"
@@ -46,34 +47,11 @@ apt_offers(const char *package)
     return prints(SETUP_ARGV("apt-cache", "show", package), "\nFilename:");
 }
 
+/* The installer's DVD has contrib, but is about to be disabled. */
 static bool
-visit_source(const char *path, SetupSources *sources, bool writes, GError **error)
+lacks_contrib(void)
 {
-    g_autofree char *text = q_file_read(path, FILE_MAX_BYTES, NULL, NULL);
-    struct stat file;
-
-    if (text == NULL || stat(path, &file) != 0) {
-        return true;
-    }
-    g_autofree char *edited = setup_edit_sources(text, g_str_has_suffix(path, ".sources"), sources);
-    return !writes || strcmp(edited, text) == 0
-           || q_file_write_atomic(path, edited, strlen(edited), file.st_mode & 0777, error);
-}
-
-static bool
-visit_sources(SetupSources *sources, bool writes, GError **error)
-{
-    g_autoptr(GPtrArray) names = q_dir_names(SOURCES ".d", "*");
-
-    for (guint i = 0; i < names->len; i++) {
-        g_autofree char *path = g_build_filename(SOURCES ".d", names->pdata[i], NULL);
-
-        if ((g_str_has_suffix(path, ".list") || g_str_has_suffix(path, ".sources"))
-            && !visit_source(path, sources, writes, error)) {
-            return false;
-        }
-    }
-    return visit_source(SOURCES, sources, writes, error);
+    return !prints(SETUP_ARGV("apt-cache", "madison", "zfs-dkms"), "| http");
 }
 
 /* The output goes to a file, so that the command survives the loss of the terminal. */
@@ -113,7 +91,7 @@ try_logged(Setup *setup, const char *const *argv)
 static bool
 prepare_apt(Setup *setup, bool add_contrib, GError **error)
 {
-    if (!visit_sources(&(SetupSources){ .add_contrib = add_contrib }, true, error)) {
+    if (!setup_apt_edit(APT_DIR, APT_DIR, &(SetupSources){ .add_contrib = add_contrib }, error)) {
         return false;
     }
     /* The first completes an interrupted run. The second also fails for an unrelated source. */
@@ -200,7 +178,8 @@ rejects_dkms(void)
 
     /* The value follows four bytes of attributes. */
     return variable != NULL && length > 4 && variable[4] == 1 && strstr(lockdown, "[none]") == NULL
-           && !prints(test, "already enrolled") && !prints(test, "already in db");
+           && !prints(test, "already enrolled") && !prints(test, "already in db")
+           && !prints(test, "trusted keyring");
 }
 
 static void
@@ -212,7 +191,6 @@ gather_zfs(Setup *setup)
         setup_output(SETUP_ARGV("dpkg-query", "-Wf", "${db:Status-Status}", "zfsutils-linux"));
     bool is_partial = q_is_word_of("half-installed unpacked half-configured", state);
     bool has_module = has_zfs_module(), is_loaded = setup_exists(ZFS_MODULE);
-    Headers headers = find_headers(setup);
 
     facts->zfs = tool == NULL || is_partial || !has_module ? SETUP_ZFS_MISSING
                  : is_loaded                               ? SETUP_ZFS_USABLE
@@ -220,10 +198,24 @@ gather_zfs(Setup *setup)
     facts->rejects_dkms = !is_loaded && rejects_dkms();
     facts->has_arc_limit = prints(SETUP_ARGV("modprobe", "--showconfig"), "zfs_arc_max=");
     facts->memory_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
-    /* If apt does not offer dkms either, it has no package lists yet. */
-    if (!has_module && !headers.are_installed && !apt_offers(headers.running)
-        && apt_offers("dkms")) {
-        facts->missing_headers = headers.running;
+}
+
+/* The host's own package lists may be old, or come from the installer's DVD. */
+static void
+check_zfs_packages(Setup *setup)
+{
+    Headers headers = find_headers(setup);
+    const char *const packages[] = { ZFS_TOOLS, has_zfs_module() ? NULL : "zfs-dkms",
+                                     headers.are_installed ? NULL : headers.running, NULL };
+    g_autoptr(GError) error = NULL;
+
+    api_log(setup->call, "checking that apt's mirror has OpenZFS");
+    if (setup_apt_check(APT_DIR, APT_SCRATCH, lacks_contrib(), packages, &error)) {
+        setup->apt_is_checked = true;
+    } else if (strstr(error->message, headers.running) != NULL) {
+        setup->facts.missing_headers = headers.running;
+    } else {
+        setup->facts.apt_problem = setup_keep(setup, g_strdup(error->message));
     }
 }
 
@@ -247,8 +239,11 @@ setup_gather_system(Setup *setup)
         gather_zfs(setup);
     }
     if (facts->time == SETUP_TIME_MISSING || facts->zfs == SETUP_ZFS_MISSING) {
-        visit_sources(&sources, false, NULL);
+        setup_apt_edit(APT_DIR, NULL, &sources, NULL);
         facts->lacks_mirror = !sources.has_mirror && !apt_offers("zfs-dkms");
+    }
+    if (facts->zfs == SETUP_ZFS_MISSING && !facts->lacks_mirror && !setup->apt_is_checked) {
+        check_zfs_packages(setup);
     }
 }
 
@@ -279,15 +274,13 @@ bool
 setup_install_zfs(Setup *setup, GError **error)
 {
     bool installs = setup->facts.zfs == SETUP_ZFS_MISSING;
-    /* The installer's DVD has contrib, but is about to be disabled. */
-    bool has_contrib = installs && prints(SETUP_ARGV("apt-cache", "madison", "zfs-dkms"), "| http");
 
     if (installs
-        && (!prepare_apt(setup, !has_contrib, error)
+        && (!prepare_apt(setup, lacks_contrib(), error)
             || (!has_zfs_module() && !build_zfs_module(setup, error)))) {
         return false;
     }
     /* The services of the tools start only if the module is loaded. */
     return run_logged(setup, SETUP_ARGV("modprobe", "zfs"), error)
-           && (!installs || run_logged(setup, APT_INSTALL("zfsutils-linux", "zfs-zed"), error));
+           && (!installs || run_logged(setup, APT_INSTALL(ZFS_TOOLS), error));
 }

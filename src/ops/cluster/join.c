@@ -618,6 +618,10 @@ carry_out(Join *join, GError **error)
     if (!join->args->dry_run && !join_state_enter(&join->state, JOIN_REQUEST, error))
         return false;
     g_autoptr(JsonObject) answer = request_addition(join, error);
+    if (answer != NULL && join->args->storage_cfg != NULL) {
+        g_free(*join->args->storage_cfg);
+        *join->args->storage_cfg = g_strdup(q_json_string(answer, "storage_cfg", NULL));
+    }
     return answer != NULL
            && (join->args->dry_run || (install(join, answer, error) && wait_and_vote(join, error)));
 }

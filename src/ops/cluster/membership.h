@@ -22,6 +22,7 @@ typedef struct {
     char **link;
     int64_t nodeid, votes;
     bool force, abort, replace, dry_run;
+    char **storage_cfg; /* (optional): a dry run replaces it with the cluster's file, or NULL */
 } ClusterJoin;
 
 /** cluster_join: joins this node to a cluster. A failure is rolled back on both sides. */

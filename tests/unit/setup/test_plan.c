@@ -98,6 +98,7 @@ test_blockers(void)
     CASE("!*not wired*", f.mac = NULL);
     CASE("!*no address*", f.address.text = NULL);
     CASE("!*no Debian mirror*", f.lacks_mirror = true);
+    CASE("!*Failed to fetch*apt update*", f.apt_problem = "Failed to fetch");
     CASE("!*linux-headers-6*reboot*", f.missing_headers = "linux-headers-6");
     CASE("!*already in the cluster 'work'*", f.cluster = "work");
     CASE("!clock*", f.cluster_refusal = "clock", f.clock_differs = true, f.time = SETUP_TIME_RUNS);
