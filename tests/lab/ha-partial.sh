@@ -4,7 +4,7 @@
 # Which two they are matters to Corosync: the lowest number forms the ring.
 . "$(dirname "$0")/lib.sh"
 
-guests() { lab status --json | jq -r '.guests[] | "\(.vmid) \(.node) \(.pid)"' | sort; }
+guests() { local vmid; for vmid in 101 102 103; do guest_processes $vmid | sed "s/^/$vmid /"; done | sort; }
 guests_beside() { guests | grep -v " $1 "; }
 all_run() { [ "$(guests | wc -l)" = 3 ]; }
 all_at_home() { for n in 1 2 3; do ha_has_started "node$n" "10$n" || return; done; }
