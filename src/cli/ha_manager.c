@@ -2,24 +2,23 @@
 #include "cli/ha_insight.h"
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include "api/ha/methods.h"
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
 #include "api/ha/protect.h"
+#include "cli/node_lines.h"
 #include "guest/file.h"
 
-/* A line an entry: its type, a blank, its status. */
 static int
 show_status(const CliCall *call, JsonNode *answer)
 {
     JsonObject *verbose = JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
     JsonArray *rows = verbose != NULL ? q_json_array(verbose, "rows") : json_node_get_array(answer);
     JsonNode *files = verbose != NULL ? json_object_get_member(verbose, "files") : NULL;
+    g_autofree char *lines = cli_ha_status_text(rows, isatty(STDOUT_FILENO));
 
-    for (guint i = 0; i < json_array_get_length(rows); i++) {
-        JsonObject *row = json_array_get_object_element(rows, i);
-        printf("%s %s\n", q_json_string(row, "type", ""), q_json_string(row, "status", ""));
-    }
+    fputs(lines, stdout);
     if (files != NULL) {
         g_autofree char *text = q_json_text(files, Q_JSON_PRETTY);
         printf("full cluster state:\n%s\n", text);

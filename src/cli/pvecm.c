@@ -1,5 +1,6 @@
 #include "cli/pvecm.h"
 #include <stdio.h>
+#include <unistd.h>
 #include "api/backup/config.h"
 #include "api/cluster/config.h"
 #include "api/cluster/cpu.h"
@@ -8,6 +9,7 @@
 #include "api/cluster/shutdown.h"
 #include "api/revisions/methods.h"
 #include "api/setup/command.h"
+#include "cli/node_lines.h"
 #include "cli/revisions.h"
 #include "cli/rolling_update.h"
 #include "cli/shutdown.h"
@@ -69,13 +71,9 @@ show_findings(const CliCall *call, JsonNode *answer)
 {
     JsonObject *result = json_node_get_object(answer);
     JsonArray *findings = q_json_array(result, "findings");
+    g_autofree char *lines = cli_findings_text(findings, isatty(STDOUT_FILENO));
 
-    for (guint i = 0; i < json_array_get_length(findings); i++) {
-        JsonObject *finding = json_array_get_object_element(findings, i);
-
-        printf("%-8s%s\n        %s\n", q_json_string(finding, "severity", ""),
-               q_json_string(finding, "text", ""), q_json_string(finding, "remedy", ""));
-    }
+    fputs(lines, stdout);
     printf("faults: %d, warnings: %d\n", (int)q_json_int(result, "faults", 0),
            (int)q_json_int(result, "warnings", 0));
     return 0;

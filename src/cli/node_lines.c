@@ -1,0 +1,143 @@
+#include "cli/node_lines.h"
+#include <string.h>
+
+/* What rows must have in common to be merged; NULL keeps @row separate. */
+typedef char *(*GroupKey)(JsonObject *row);
+
+static const char *
+node_of(JsonObject *row)
+{
+    return q_json_string(row, "node", "");
+}
+
+/* Returns arrays of borrowed rows, in order of their first row. @key_of: NULL merges nothing */
+static GPtrArray *
+group_rows(JsonArray *rows, GroupKey key_of)
+{
+    GPtrArray *groups = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
+    g_autoptr(GHashTable) by_key = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        char *key = key_of != NULL && *node_of(row) != '\0' ? key_of(row) : NULL;
+        GPtrArray *group = key != NULL ? g_hash_table_lookup(by_key, key) : NULL;
+
+        if (group == NULL) {
+            group = g_ptr_array_new();
+            g_ptr_array_add(groups, group);
+        }
+        if (key != NULL) {
+            g_hash_table_insert(by_key, key, group);
+        }
+        g_ptr_array_add(group, row);
+    }
+    return groups;
+}
+
+static void
+append_nodes(GString *text, const GPtrArray *group)
+{
+    for (guint i = 0; i < group->len; i++) {
+        g_string_append_printf(text, "%s%s", i > 0 ? ", " : "", node_of(group->pdata[i]));
+    }
+}
+
+/* The rest of a status that starts with its node's name, or NULL. */
+static const char *
+after_node(JsonObject *row)
+{
+    const char *status = q_json_string(row, "status", "");
+    const char *rest = g_str_has_prefix(status, node_of(row)) ? status + strlen(node_of(row)) : "";
+
+    return *rest == ' ' || g_str_has_prefix(rest, ": ") ? rest : NULL;
+}
+
+static char *
+status_key(JsonObject *row)
+{
+    const char *type = q_json_string(row, "type", "");
+    const char *rest = after_node(row);
+
+    if (rest == NULL) {
+        return NULL;
+    }
+    char *key = g_strconcat(type, rest, NULL);
+    if (g_regex_match_simple("^lrm \\([a-z ]+, watchdog \\w+, ", key, 0, 0)) {
+        *strrchr(key, ',') = '\0'; /* drops the timestamp */
+    }
+    return key;
+}
+
+static JsonObject *
+oldest_row(const GPtrArray *group)
+{
+    JsonObject *oldest = group->pdata[0];
+
+    for (guint i = 1; i < group->len; i++) {
+        if (q_json_int(group->pdata[i], "timestamp", 0) < q_json_int(oldest, "timestamp", 0)) {
+            oldest = group->pdata[i];
+        }
+    }
+    return oldest;
+}
+
+char *
+cli_ha_status_text(JsonArray *rows, bool grouped)
+{
+    g_autoptr(GPtrArray) groups = group_rows(rows, grouped ? status_key : NULL);
+    GString *text = g_string_new(NULL);
+
+    for (guint i = 0; i < groups->len; i++) {
+        const GPtrArray *group = groups->pdata[i];
+        JsonObject *row = oldest_row(group);
+
+        g_string_append_printf(text, "%s ", q_json_string(row, "type", ""));
+        if (group->len > 1) {
+            append_nodes(text, group);
+        }
+        g_string_append(text, group->len > 1 ? after_node(row) : q_json_string(row, "status", ""));
+        g_string_append_c(text, '\n');
+    }
+    return g_string_free(text, FALSE);
+}
+
+static char *
+finding_text(JsonObject *row)
+{
+    return g_strdup_printf("%-8s%s\n        %s\n", q_json_string(row, "severity", ""),
+                           q_json_string(row, "text", ""), q_json_string(row, "remedy", ""));
+}
+
+/* Uses a placeholder, because a list of names would change the meaning of "If node 'a' fails",
+ * and break the command in a remedy. */
+static char *
+finding_template(JsonObject *row)
+{
+    g_autofree char *text = finding_text(row);
+    g_autofree char *name = g_regex_escape_string(node_of(row), -1);
+    g_autofree char *pattern = g_strdup_printf("(?<![\\w-])%s(?![\\w-])", name);
+    g_autoptr(GRegex) regex = g_regex_new(pattern, G_REGEX_RAW, 0, NULL);
+
+    return g_regex_replace_literal(regex, text, -1, 0, "NODE", 0, NULL);
+}
+
+char *
+cli_findings_text(JsonArray *findings, bool grouped)
+{
+    g_autoptr(GPtrArray) groups = group_rows(findings, grouped ? finding_template : NULL);
+    GString *text = g_string_new(NULL);
+
+    for (guint i = 0; i < groups->len; i++) {
+        const GPtrArray *group = groups->pdata[i];
+        JsonObject *row = group->pdata[0];
+        g_autofree char *lines = group->len > 1 ? finding_template(row) : finding_text(row);
+
+        g_string_append(text, lines);
+        if (group->len > 1) {
+            g_string_append(text, "        NODE: ");
+            append_nodes(text, group);
+            g_string_append_c(text, '\n');
+        }
+    }
+    return g_string_free(text, FALSE);
+}
