@@ -102,6 +102,7 @@ journey('on a telephone, in the dark, and at 400 %', async (it) => {
     ]) {
         await it.setViewportSize(size);
         await go(it, '/dc/overview');
+        await press(it, 'Menu: Overview');
         await openTab(it, 'VMs');
         await tabTo(it.getByRole('main').getByRole('link', { name: '100', exact: true }), 'Enter');
         await it.getByRole('heading', { name: '100 web' }).waitFor();

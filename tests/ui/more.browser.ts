@@ -90,7 +90,7 @@ const DIALOGS: [string, string][] = [
 async function open(it: Page, page: string): Promise<void> {
     await go(it, page);
     /* Else the page before would be looked at. */
-    await it.locator(`.tabs a[aria-current][href="#${page.split('?')[0]}"]`).waitFor({ state: 'attached' });
+    await it.locator(`.page nav a[aria-current][href="#${page.split('?')[0]}"]`).waitFor({ state: 'attached' });
     await it.waitForFunction(() => document.querySelector('.page-body .loading') === null);
 }
 
@@ -150,7 +150,7 @@ async function hasRoom(it: Page, page: string): Promise<void> {
     await open(it, page);
     const over = await overhang(it);
     const cut = await it.evaluate(() =>
-        [...document.querySelectorAll<HTMLElement>('h1, h2, h3, button, label, legend, .tabs a')]
+        [...document.querySelectorAll<HTMLElement>('h1, h2, h3, button, label, legend, .page nav a')]
             .filter(
                 (word) =>
                     word.offsetWidth > 1 &&

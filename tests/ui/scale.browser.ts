@@ -115,7 +115,7 @@ const PAGES: [page: string, text: RegExp, button?: string][] = [
 
 async function visit(it: Page, page: string, text: RegExp, button?: string): Promise<void> {
     await go(it, page);
-    await it.locator(`.tabs a[aria-current][href="#${page.split('?')[0]}"]`).waitFor();
+    await it.locator(`.page nav a[aria-current][href="#${page.split('?')[0]}"]`).waitFor();
     if (button) await it.getByRole('main').getByRole('button', { name: button, exact: true }).click();
     await it
         .getByRole(button ? 'dialog' : 'main')
@@ -147,7 +147,7 @@ type Deed = [selector: string, how: 'type' | 'click' | 'scroll', what?: string];
 const FILTERS = ['m', 'ma', 'many1', 'many12', 'many123', '', '3', '39', 'node:node1 many2', ''];
 const typing = (selector: string) => FILTERS.map((text): Deed => [selector, 'type', text]);
 const tenTimes = (selector: string) => FILTERS.map((): Deed => [selector, 'click']);
-const tabs = (...names: string[]) => [...names, ...names].map((tab): Deed => [`.tabs a[href="#/dc/${tab}"]`, 'click']);
+const tabs = (...names: string[]) => [...names, ...names].map((tab): Deed => [`.side-menu [href="#/dc/${tab}"]`, 'click']);
 const RESOURCES = '[aria-label=Resources].card';
 const [OVERVIEW, GUESTS, , HA, , , NEW_RULE, , , WHAT_IF] = PAGES;
 const DEEDS: [name: string, where: typeof GUESTS, deeds: Deed[]][] = [

@@ -277,33 +277,60 @@ function HighAvailability({ part }: { part: string | undefined }) {
     );
 }
 
+const menu = (part: string | undefined) => [
+    {
+        title: t('Inventory'),
+        tabs: [
+            { id: 'overview', title: t('Overview'), render: () => <Overview /> },
+            { id: 'guests', title: t('VMs'), render: () => <Guests /> },
+            { id: 'nodes', title: t('Nodes'), render: () => <Nodes /> },
+            { id: 'pools', title: t('Pools'), render: () => <Pools /> },
+        ],
+    },
+    {
+        title: t('Availability'),
+        tabs: [
+            { id: 'ha', title: t('HA'), render: () => <HighAvailability part={part} /> },
+            { id: 'replication', title: t('Replication'), render: () => <Replication /> },
+            { id: 'backup', title: t('Backup'), render: () => <BackupJobs /> },
+        ],
+    },
+    {
+        title: t('Infrastructure'),
+        tabs: [
+            { id: 'storage', title: t('Storage'), render: () => <StorageConfig /> },
+            { id: 'sdn', title: 'SDN', render: () => <SdnPage part={part} /> },
+            firewallTab(),
+            { id: 'mappings', title: t('Resource Mappings'), render: () => <ResourceMappings /> },
+        ],
+    },
+    {
+        title: t('Administration'),
+        tabs: [
+            { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },
+            { id: 'permissions', title: t('Permissions'), render: () => <Permissions part={part} /> },
+            { id: 'notifications', title: t('Notifications'), render: () => <Notifications part={part} /> },
+            { id: 'options', title: t('Options'), render: () => <Options /> },
+            { id: 'updates', title: t('Updates'), render: () => <Updates /> },
+            { id: 'shutdown', title: t('Cluster shutdown'), render: () => <Shutdown /> },
+        ],
+    },
+    {
+        title: t('Activity'),
+        tabs: [
+            { id: 'tasks', title: t('Tasks'), render: () => <ClusterTasks /> },
+            { id: 'changes', title: t('Change History'), render: () => <ConfigHistory /> },
+            { id: 'log', title: t('Cluster log'), render: () => <ClusterLogPage /> },
+        ],
+    },
+];
+
 export const Datacenter = ({ tab, part }: { tab: string | undefined; part: string | undefined }) => (
     <Page
         icon="cluster"
         title={<b>{cluster.value?.name ?? t('Datacenter')}</b>}
         base="/dc"
         tab={tab}
-        tabs={[
-            { id: 'overview', title: t('Overview'), render: () => <Overview /> },
-            { id: 'guests', title: t('VMs'), render: () => <Guests /> },
-            { id: 'nodes', title: t('Nodes'), render: () => <Nodes /> },
-            { id: 'ha', title: t('HA'), render: () => <HighAvailability part={part} /> },
-            { id: 'backup', title: t('Backup'), render: () => <BackupJobs /> },
-            { id: 'replication', title: t('Replication'), render: () => <Replication /> },
-            { id: 'storage', title: t('Storage'), render: () => <StorageConfig /> },
-            firewallTab(),
-            { id: 'permissions', title: t('Permissions'), render: () => <Permissions part={part} /> },
-            { id: 'pools', title: t('Pools'), render: () => <Pools /> },
-            { id: 'mappings', title: t('Resource Mappings'), render: () => <ResourceMappings /> },
-            { id: 'sdn', title: 'SDN', render: () => <SdnPage part={part} /> },
-            { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },
-            { id: 'updates', title: t('Updates'), render: () => <Updates /> },
-            { id: 'shutdown', title: t('Cluster shutdown'), render: () => <Shutdown /> },
-            { id: 'notifications', title: t('Notifications'), render: () => <Notifications part={part} /> },
-            { id: 'options', title: t('Options'), render: () => <Options /> },
-            { id: 'tasks', title: t('Tasks'), render: () => <ClusterTasks /> },
-            { id: 'changes', title: t('Change History'), render: () => <ConfigHistory /> },
-            { id: 'log', title: t('Cluster log'), render: () => <ClusterLogPage /> },
-        ]}
+        tabs={{ groups: menu(part) }}
     />
 );

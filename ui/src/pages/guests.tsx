@@ -21,14 +21,14 @@ const columns = computed((): Column<Resource>[] => [
     {
         key: 'state',
         title: t('State'),
-        width: '9rem',
+        width: '7rem',
         value: (row) => `${isMissing(row) || isStuck(row) ? 0 : 1} ${guestState(row)}`,
         cell: (row) => <State of={guestState(row)} />,
     },
     {
         key: 'vmid',
         title: t('ID'),
-        width: '5rem',
+        width: '4rem',
         value: (row) => row.vmid,
         cell: (row) => (
             <a class="mono" href={`#/guest/${row.vmid}`}>
@@ -45,14 +45,14 @@ const columns = computed((): Column<Resource>[] => [
     {
         key: 'node',
         title: t('Node'),
-        width: '8rem',
+        width: '5rem',
         value: (row) => row.node,
         cell: (row) => <a href={`#/node/${row.node}`}>{row.node}</a>,
     },
     {
         key: 'ha',
         title: t('HA'),
-        width: '8rem',
+        width: '6rem',
         wide: true,
         value: (row) => row.hastate ?? '',
         cell: (row) => (row.hastate ? <State of={row.hastate} /> : <span class="muted">–</span>),
@@ -79,7 +79,7 @@ const columns = computed((): Column<Resource>[] => [
     {
         key: 'uptime',
         title: t('Uptime'),
-        width: '7rem',
+        width: '5rem',
         numeric: true,
         wide: true,
         value: (row) => row.uptime,
@@ -88,7 +88,7 @@ const columns = computed((): Column<Resource>[] => [
     {
         key: 'tags',
         title: t('Tags'),
-        width: '10rem',
+        width: '6rem',
         wide: true,
         value: (row) => row.tags,
         cell: (row) => tagsOf(row).map((tag) => <Tag key={tag} name={tag} />),
@@ -218,6 +218,7 @@ export function Guests({ node }: { node?: string }) {
             <Table
                 label={t('VMs')}
                 long
+                layout="uncut"
                 columns={columns.value}
                 rows={rows}
                 id={(row) => row.id}

@@ -349,6 +349,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                         rows={jobs.filter(isShown)}
                         id={(job) => job.id}
                         sort="age"
+                        layout="stacked"
                         onOpen={edit}
                         empty={
                             <>

@@ -1,4 +1,5 @@
-import { attempt, call, session } from '../api/call.ts';
+import { useState } from 'preact/hooks';
+import { call, session } from '../api/call.ts';
 import { dateTime, later, versionText } from '../core/text.ts';
 import { nodeNames, onlineNodes, status } from '../live/store.ts';
 import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
@@ -67,11 +68,13 @@ const Packages = ({ node, rows }: { node: string; rows: Package[] }) => (
 function Pending({ node, update }: { node: string; update: Update }) {
     const online = onlineNodes.value.includes(node);
     const updated = update.nodes?.find((one) => one.node === node)?.done;
-    const { data } = useLoad(
-        async () => (online ? attempt('GET /nodes/{node}/apt/update', { node }) : undefined),
+    const { data, error } = useLoad(
+        async () => (online ? call('GET /nodes/{node}/apt/update', { node }) : undefined),
         [node, online, updated],
     );
-    if (!data) return <>–</>;
+    if (!online) return <span class="muted">{t('unknown: the node is offline')}</span>;
+    if (error instanceof Error) return <span class="wrap">{t('unknown: {reason}', { reason: error.message })}</span>;
+    if (!data) return <span class="muted">{t('reading the package lists…')}</span>;
     if (data.length === 0) return <>{t('up to date')}</>;
     return (
         <Button onClick={() => openDialog(() => <Packages node={node} rows={data} />)}>
@@ -239,6 +242,7 @@ function version(node: string): string {
 /** Versions and pending packages of all nodes, and the rolling update. */
 export function Updates() {
     const loaded = useLoad(() => call('GET /cluster/rolling-update') as unknown as Promise<Update>, [], PROGRESS_MS);
+    const [refreshes, setRefreshes] = useState(0);
     return (
         <Show of={loaded}>
             {(update) => (
@@ -265,7 +269,7 @@ export function Updates() {
                                     key: 'pending',
                                     title: t('Pending updates'),
                                     value: (node) => node,
-                                    cell: (node) => <Pending node={node} update={update} />,
+                                    cell: (node) => <Pending key={refreshes} node={node} update={update} />,
                                 },
                                 {
                                     key: 'progress',
@@ -276,8 +280,10 @@ export function Updates() {
                             ]}
                         />
                         <p class="muted">
-                            {t('Pending updates are read from the package lists that each node downloaded last.')}
+                            {t('Pending updates are read from the package lists that each node downloaded last.')}{' '}
+                            {t('To download new lists, run apt-get update on the node.')}
                         </p>
+                        <Button onClick={() => setRefreshes(refreshes + 1)}>{t('Refresh')}</Button>
                     </Card>
                     {update.log && (
                         <Card title={t('Log of the rolling update')}>

@@ -12,7 +12,12 @@ export interface Tab {
     render: () => ComponentChildren;
 }
 
-/** A page: what it is about, what can be done, and its tabs. `base` is its route. */
+interface TabGroup {
+    title: string;
+    tabs: readonly Tab[];
+}
+
+/** A page: what it is about, what can be done, and its tabs; groups of tabs make a side menu. `base` is its route. */
 export function Page({
     icon,
     title,
@@ -26,13 +31,15 @@ export function Page({
     title: ComponentChildren;
     state?: ComponentChildren;
     actions?: ComponentChildren;
-    tabs: readonly Tab[];
+    tabs: readonly Tab[] | { groups: readonly TabGroup[] };
     base: string;
     tab: string | undefined;
 }) {
-    const shown = tabs.find((one) => one.id === tab) ?? tabs[0]!;
+    const groups = 'groups' in tabs ? tabs.groups : undefined;
+    const all = 'groups' in tabs ? tabs.groups.flatMap((group) => group.tabs) : tabs;
+    const shown = all.find((one) => one.id === tab) ?? all[0]!;
     return (
-        <article class="page">
+        <article class={groups ? 'page with-menu' : 'page'}>
             <header class="page-head">
                 <h1>
                     <Icon name={icon} />
@@ -41,11 +48,52 @@ export function Page({
                 {state}
                 <div class="page-actions">{actions}</div>
             </header>
-            <Tabs tabs={tabs} base={base} shown={shown} />
+            {groups ? (
+                <SideMenu groups={groups} base={base} shown={shown} />
+            ) : (
+                <Tabs tabs={all} base={base} shown={shown} />
+            )}
             <section class="page-body" key={shown.id} aria-label={shown.title}>
                 {shown.render()}
             </section>
         </article>
+    );
+}
+
+const tabLinks = (tabs: readonly Tab[], base: string, shown: Tab) =>
+    tabs.map((one) => (
+        <a key={one.id} href={`#${base}/${one.id}`} aria-current={one === shown ? 'page' : undefined}>
+            {one.title}
+        </a>
+    ));
+
+/** In a narrow window, the menu collapses into a button that names the current tab. */
+function SideMenu({ groups, base, shown }: { groups: readonly TabGroup[]; base: string; shown: Tab }) {
+    const [open, setOpen] = useState(false);
+    const button = useRef<HTMLButtonElement>(null);
+    const close = () => {
+        if (open) button.current!.focus();
+        setOpen(false);
+    };
+    return (
+        <nav
+            class="side-menu"
+            aria-label={t('Sections of the page')}
+            onKeyDown={(event) => event.key === 'Escape' && close()}
+        >
+            <button ref={button} type="button" class="button" aria-expanded={open} onClick={() => setOpen(!open)}>
+                <Icon name="list" />
+                {t('Menu: {tab}', { tab: shown.title })}
+            </button>
+            <div onClick={close}>
+                {groups.map(({ title, tabs }) => (
+                    <div key={title} role="group" aria-label={title}>
+                        <small aria-hidden="true">{title}</small>
+                        {tabLinks(tabs, base, shown)}
+                    </div>
+                ))}
+            </div>
+        </nav>
     );
 }
 
@@ -73,11 +121,7 @@ export function Tabs({
             class={`tabs ${minor ? 'minor' : ''}`}
             aria-label={minor ? t('Sections of the tab') : t('Sections of the page')}
         >
-            {tabs.map((one) => (
-                <a key={one.id} href={`#${base}/${one.id}`} aria-current={one === shown ? 'page' : undefined}>
-                    {one.title}
-                </a>
-            ))}
+            {tabLinks(tabs, base, shown)}
         </nav>
     );
 }

@@ -60,6 +60,8 @@ interface TableProps<Row> {
     sort?: string;
     /** thousands of rows: the table fills its place and draws only what is seen */
     long?: boolean;
+    /** uncut: a long table's columns grow with their text; stacked: on a phone, first and last cell get a line each */
+    layout?: 'uncut' | 'stacked';
     selected?: ReadonlySet<string>;
     onSelect?: (selected: ReadonlySet<string>) => void;
     onOpen?: (row: Row) => void;
@@ -187,6 +189,7 @@ export function Table<Row>({
     empty,
     sort: initial = '',
     long = false,
+    layout,
     selected,
     onSelect,
     onOpen,
@@ -213,7 +216,7 @@ export function Table<Row>({
     return (
         <div
             ref={box}
-            class={`table ${long ? 'long' : ''}`}
+            class={`table ${long ? 'long' : ''} ${layout ?? ''}`}
             tabIndex={long ? 0 : paged ? -1 : undefined}
             role={long ? 'region' : undefined}
             aria-label={long ? label : undefined}
