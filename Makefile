@@ -52,7 +52,7 @@ check-asan: deps
 	@ninja -C $(ASAN) $(NINJA_FLAGS)
 	@tools/check --asan $(ASAN)
 
-# Real kernels in VMs: docs/guide/testbed.md. DEBIAN_RELEASE=13 selects the release, CASES="failover" the cases.
+# Real kernels in VMs: docs/internals/testbed.md. DEBIAN_RELEASE=13 selects the release, CASES="failover" the cases.
 check-hosts: deps all
 	@tools/deps hosts
 	@tests/host/run $(BUILD) $(CASES)

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# For cases on the test bed: tests/lab/lib.sh, with hosts that are VMs. See docs/guide/testbed.md.
+# For cases on the test bed: tests/lab/lib.sh, with hosts that are VMs. See docs/internals/testbed.md.
 #
 #   . "$(dirname "$0")/lib.sh"
 #   bed_up 3 --storage nfs3         as lab_up; with BED=NAME the case runs on that running test bed instead

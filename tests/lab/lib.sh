@@ -19,7 +19,7 @@
 
 [ ! -x "${1:-}/quorate-lab" ] || QUORATE_BUILD=$1
 QUORATE_BUILD=${QUORATE_BUILD:-$(cd "$(dirname "$0")/../.." && pwd)/build}
-# With QUORATE_TESTBED=1 the hosts are VMs with a kernel of their own: docs/guide/testbed.md.
+# With QUORATE_TESTBED=1 the hosts are VMs with a kernel of their own: docs/internals/testbed.md.
 QUORATE_LAB=$QUORATE_BUILD/quorate-lab
 lab_poll_min_ms=100 lab_poll_max_ms=500 lab_limit_min_s=0
 if [ -n "${QUORATE_TESTBED:-}" ]; then
