@@ -22,6 +22,7 @@ enum {
     PLAIN_DELAY_MS = 2000,       /* and later also plain, for an earlier release */
     UNPACKED_MAX_BYTES = 8 * CFS_STATUS_VALUE_MAX, /* with JSON's escapes */
 };
+enum { REQUEST_MS = 3000, REQUESTS_MAX = 5 }; /* earlier releases never answer */
 
 typedef struct {
     char *value;
@@ -45,6 +46,9 @@ struct CfsStatus {
     GHashTable *packed;    /* keys that were only sent packed */
     guint plain_source;
     GHashTable *refused; /* keys whose last value was too long */
+
+    guint request_source;
+    int requests_left;
 
     GHashTable *finals; /* key → FinalValue */
     guint finals_source;
@@ -383,6 +387,27 @@ send_all(CfsStatus *status, bool with_log)
     }
 }
 
+/* If the ring breaks while a node joins, that node can miss a member's send_all(), and no later
+ * view repeats it. Its first message shows that it has arrived. */
+static gboolean
+request_missing_keys(gpointer data)
+{
+    CfsStatus *status = data;
+
+    for (guint i = 0; i < status->members->len; i++) {
+        uint32_t id = g_array_index(status->members, uint32_t, i);
+
+        if (!g_hash_table_contains(status->unpackers, GUINT_TO_POINTER(id))) {
+            send_object(status, q_json_with_int("resend", id));
+        }
+    }
+    if (--status->requests_left > 0) {
+        return G_SOURCE_CONTINUE;
+    }
+    status->request_source = 0;
+    return G_SOURCE_REMOVE;
+}
+
 static void
 send_clock(JsonObject *report, gpointer data)
 {
@@ -497,6 +522,10 @@ cfs_status_receive(CfsStatus *status, uint32_t sender, const void *bytes, size_t
     if (json_object_has_member(object, "unpacks")) {
         g_hash_table_add(status->unpackers, GUINT_TO_POINTER(sender));
     }
+    if (status->group != NULL
+        && q_json_int(object, "resend", -1) == cluster_cpg_self(status->group).node) {
+        send_all(status, false);
+    }
     apply_backlog(status, sender);
     const char *node = status->events.name(sender, status->events.data);
     if (node == NULL) { /* it is not yet, or no longer, in this node's corosync.conf */
@@ -591,6 +620,9 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
         /* The log once from those who were here, and from each newcomer. */
         send_all(status, lowest == self || among(joined, joined_count, self));
     }
+    g_clear_handle_id(&status->request_source, g_source_remove);
+    status->request_source = g_timeout_add(REQUEST_MS, request_missing_keys, status);
+    status->requests_left = REQUESTS_MAX;
     status->events.members(status->events.data);
 }
 
@@ -738,6 +770,7 @@ cfs_status_free(CfsStatus *status)
     g_clear_handle_id(&status->finals_source, g_source_remove);
     g_hash_table_unref(status->finals);
     g_clear_handle_id(&status->plain_source, g_source_remove);
+    g_clear_handle_id(&status->request_source, g_source_remove);
     g_hash_table_unref(status->unpackers);
     g_hash_table_unref(status->packed);
     g_hash_table_unref(status->refused);

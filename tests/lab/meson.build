@@ -31,7 +31,7 @@ endforeach
 # Tests of the same kind that do not fit into the 20 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'setup',
-  'migrate', 'replication', 'polling',
+  'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
   'config-history', 'config-history-faults', 'config-history-guards', 'config-history-sync',

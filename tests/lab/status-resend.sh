@@ -1,0 +1,28 @@
+#!/bin/bash
+# A node that has missed a member's status keys asks for them, and a node that is asked sends its keys again.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+lab_up 2 --profile steady
+unit node2 stop quorate-cfsd
+
+# In the place of node2's daemon: a member of the group from which nothing arrives.
+said=$(on node2 timeout 60 python3 -uc 'import json, struct
+from ctypes import *
+cpg, handle, messages = CDLL("libcpg.so.4"), c_uint64(), []
+@CFUNCTYPE(None, c_uint64, c_void_p, c_uint32, c_uint32, c_void_p, c_size_t)
+def deliver(handle, group, node, pid, data, length):
+    messages.append(json.loads(string_at(data, length)))
+def wait_for(field, value):
+    messages.clear()
+    while not any(message.get(field) == value for message in messages):
+        cpg.cpg_dispatch(handle, 1)
+    print(value)
+group, request = b"quorate-status-1", create_string_buffer(b"{\"resend\":1}")
+assert cpg.cpg_initialize(byref(handle), (c_void_p * 2)(cast(deliver, c_void_p), None)) == 1
+assert cpg.cpg_join(handle, struct.pack("I128s", len(group), group)) == 1
+wait_for("resend", 2)
+assert cpg.cpg_mcast_joined(handle, 2, struct.pack("PN", addressof(request), len(request.value)), 1) == 1
+wait_for("unpacks", 1)
+wait_for("key", "quorate-version")' | xargs)
+is "$said" "2*" "node1 asks the silent member for its keys"
+same "$said" "2 1 quorate-version" "and sends its own again on request"
