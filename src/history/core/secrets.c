@@ -47,10 +47,9 @@ mask_match(const GMatchInfo *match, GString *out, gpointer unused)
 }
 
 static char *
-mask_line(const GRegex *secrets, const char *line)
+printable(const char *text)
 {
-    g_autofree char *masked = g_regex_replace_eval(secrets, line, -1, 0, 0, mask_match, NULL, NULL);
-    char *valid = g_utf8_make_valid(masked != NULL ? masked : MASK "\n", -1);
+    char *valid = g_utf8_make_valid(text, -1);
 
     for (char *c = valid; *c != '\0'; c++) {
         if (g_ascii_iscntrl(*c) && *c != '\n' && *c != '\t') {
@@ -58,6 +57,14 @@ mask_line(const GRegex *secrets, const char *line)
         }
     }
     return valid;
+}
+
+static char *
+mask_line(const GRegex *secrets, const char *line)
+{
+    g_autofree char *masked = g_regex_replace_eval(secrets, line, -1, 0, 0, mask_match, NULL, NULL);
+
+    return printable(masked != NULL ? masked : MASK "\n");
 }
 
 char *
@@ -95,6 +102,8 @@ history_show(HistorySide before, HistorySide after)
                     before.content != NULL ? before.path : "/dev/null",
                     after.content != NULL ? "b/" : "",
                     after.content != NULL ? after.path : "/dev/null");
+    g_autofree char *header = printable(out->str);
+    g_string_assign(out, header);
     if (kind >= HISTORY_APPLIED || history_is_binary(before.content)
         || history_is_binary(after.content) || strstr(old_text, "PRIVATE KEY") != NULL
         || strstr(new_text, "PRIVATE KEY") != NULL) {
