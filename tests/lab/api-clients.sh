@@ -5,7 +5,7 @@
 clients=$(cd "$(dirname "$0")/../api" && pwd)
 /usr/bin/python3 -c 'import proxmoxer' 2> /dev/null || lab_skip "python3-proxmoxer is missing: tools/deps"
 [ -n "$(type -p fence_pve)" ] || lab_skip "fence-agents is missing: tools/deps"
-lab_up 1
+lab_up 1 --profile steady
 within 60 on node1 curl -ksf https://127.0.0.1:8006/api2/json/access/domains
 
 # tap NAME COMMAND…: a client's own tests, which print TAP, as one of ours

@@ -2,7 +2,7 @@
 # What the API says of the cluster and its nodes: resources, events, pools, statistics, many guests at
 # once, services, logs, network.
 . "$(dirname "$0")/lib.sh"
-lab_up 1
+lab_up 1 --profile steady
 api() { on node1 pvesh "$@" --output-format json 2>&1; }
 row() { api get /cluster/resources | jq -c --arg id "$1" '.[] | select(.id == $id)'; }
 

@@ -151,6 +151,10 @@ lab_up() { # NODES [options of up]
     trap lab_end EXIT
     trap 'exit 130' INT TERM HUP
     trap 'lab_needs guest' USR1
+    if [ -n "${LAB_SHARED:-}" ]; then # see shared-lab
+        same "$lab_size $*" "$LAB_SHARED --profile steady" "the shared lab fits this test" || exit
+        return
+    fi
     lab_is_up=1
     # A test that is killed cannot take its lab down, and would leave guests that take others' time.
     [ -n "${KEEP:-}" ] || (setsid sh -c 'while kill -0 "$1"; do sleep 2; done; exec "$2" --lab "$3" down' \

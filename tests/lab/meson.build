@@ -1,11 +1,11 @@
 # End to end, in an administrator's words, on a lab of its own each. Root and namespaces needed: elsewhere
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
-  'partition', 'cfs-stored', 'edited-files',
+  'partition', 'cfs-stored',
   'ha-behaviour', 'ha-daemons', 'ha-rules', 'ha-migrate', 'ha-freeze', 'ha-times',
-  'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'api-rights', 'api-clients', 'api-cluster',
+  'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'api-rights',
   'api-edges', 'api-compat', 'guest-life', 'storage', 'firewall-packets', 'firewall-api',
-  'backup', 'sdn', 'privileges', 'volumes-in-use',
+  'backup', 'sdn',
   'newest-copy', 'replication-sync-short', 'witness-short', 'rolling-update-short', 'import-short',
 ]
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
@@ -15,6 +15,8 @@ foreach name : shared_lab_tests + lab_tests
     suite: ['lab'] + (name == 'guest-life' ? ['lab-smoke'] : []), is_parallel: name in shared_lab_tests,
     priority: name in shared_lab_tests ? 1 : -1, timeout: 900)
 endforeach
+test('one-node', find_program('shared-lab'), suite: 'lab', priority: 2, timeout: 900,
+  args: [meson.project_build_root(), '1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'])
 foreach name : ['migrate', 'replication']
   test(name + '-short', find_program(name + '.sh'), args: [meson.project_build_root(), 'short'], suite: 'lab',
     priority: 2, timeout: 900)
