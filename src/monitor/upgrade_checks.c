@@ -23,6 +23,16 @@ typedef struct {
 
 /* clang-format off */
 static const Check checks[] = {
+    { UPGRADE_FROM_0_3, "insecure", { "pve/datacenter.cfg", "^(migration|replication):[^#\\n]*insecure" },
+      "type=insecure takes effect, so memory and disks are sent without encryption",
+      "Remove it to keep the encryption." },
+    { UPGRADE_FROM_0_3, "verify", { "pve/replication.cfg", "^local:" },
+      "A lost replica on a directory or LVM may have been refilled with only the changed blocks",
+      "After the upgrade, run for each such job: pvesr verify JOB" },
+    { UPGRADE_FROM_0_3, "pve-compat", { "pve/datacenter.cfg", "^pve-compat:[ \\t]*(1|yes|on|true)" },
+      "pve-compat changes more responses, and keeps settings that a request does not name",
+      "Check your scripts against the page on API clients." },
+
     { UPGRADE_FROM_0_2, "cpu", { VMS, "^cpu:.*(custom-|nested-virt)" },
       "A running VM with a custom CPU model or nested-virt may not migrate to an older node",
       "Migrate these VMs only to upgraded nodes." },
@@ -48,7 +58,7 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_2, "mounts", { "pve/storage.cfg", "^(cifs|cephfs):" },
       "Storages of the types cifs and cephfs are mounted; they were unusable",
       "Disable those that should not be mounted, and install cifs-utils or ceph-common for the others." },
-    { UPGRADE_FROM_0_2, "efi", { VMS, "^efidisk0:(?!.*efitype=4m)" },
+    { UPGRADE_FROM_0_3, "efi", { VMS, "^efidisk0:(?!.*efitype=4m)" },
       "Debian 13 does not ship the 2 MB UEFI firmware",
       "Before you upgrade Debian, replace the EFI disk or save /usr/share/OVMF/OVMF_CODE.fd." },
 

@@ -56,7 +56,7 @@ test_files(void)
         { "pve/user.cfg", "pool:p::100:nas:\n", "acl", "" },
         { "default/pveproxy", "TLS_KEY_FILE=\"/etc/pve/local/a.key\"\n", "", "" },
         { "default/pveproxy", "TLS_KEY_FILE=\"/etc/pve/a.key\"\n", "tls-key", "" },
-        { "pve/replication.cfg", "local: 100-0\n", "notifications replication", "" },
+        { "pve/replication.cfg", "local: 100-0\n", "verify notifications replication", "verify" },
         { "pve/firewall/cluster.fw", "[OPTIONS]\nenable: 0\n", "", "" },
         { "pve/firewall/cluster.fw", "[OPTIONS]\nenable: 1\n", "firewall", "" },
         { "pve/sdn/.running-config", "{\"zones\":{\"ids\":{\"a\":{\"type\":\"simple\"}}}}", "sdn", "" },
@@ -68,6 +68,10 @@ test_files(void)
         assert_finds(cases[i].file, cases[i].text, UPGRADE_FROM_0_1, cases[i].from_0_1);
         assert_finds(cases[i].file, cases[i].text, UPGRADE_FROM_0_2, cases[i].from_0_2);
     }
+    assert_finds(VM, "cpu: custom-a\nefidisk0: a:b\n", UPGRADE_FROM_0_3, "efi");
+    assert_finds("pve/datacenter.cfg", "migration: secure\npve-compat: 0\n", UPGRADE_FROM_0_3, "");
+    assert_finds("pve/datacenter.cfg", "migration: type=insecure\npve-compat: 1\n",
+                 UPGRADE_FROM_0_3, "insecure pve-compat");
 }
 
 int
