@@ -78,6 +78,13 @@ copy_label_is_expected(const Replica *record, const char *volid, const CopyLabel
            || (order > 0 && data_position_order(label->position, record->now.position) <= 0);
 }
 
+bool
+copy_label_is_obsolete(const Replica *record, int64_t time_s)
+{
+    return record->now.position.branch == 0 && json_object_get_size(record->labels) == 0
+           && time_s <= record->now.time_s;
+}
+
 void
 copy_label_expect(Replica *record, const char *volid, DataPosition position)
 {
@@ -181,6 +188,7 @@ follow_newer_labels(Replica *replica, const CopyLabel *labels)
 
     for (guint i = 0; i < volids->len; i++) {
         if (copy_label_is_expected(replica, volids->pdata[i], &labels[i])
+            || copy_label_is_obsolete(replica, labels[i].time_s)
             || data_position_order(labels[i].position, replica->now.position) <= 0
             || data_position_order(labels[i].position, labels[0].position) != 0) {
             return;

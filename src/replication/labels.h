@@ -35,3 +35,7 @@ bool copy_labels_write(Replica *record, StorageSet *set, GPtrArray *volids, Json
  *  all labels are ahead of the record, as after a restore of the system disk, the record follows.
  */
 bool copy_labels_check(Replica *replica, StorageSet *set, GError **error);
+
+/** copy_label_is_obsolete: whether a release without positions has written @record since the label
+ *  of @time_s. After a downgrade, it changes the volumes and leaves their labels as they are. */
+bool copy_label_is_obsolete(const Replica *record, int64_t time_s);

@@ -256,6 +256,24 @@ add_volume(OwnCopy *own, const char *volid, const CopyLabel *label, GArray *posi
     }
 }
 
+/* Whether the VM has arrived under an older release since a position of @time_s was stored. */
+static bool
+predates_downgrade(const OwnCopy *own, int64_t time_s)
+{
+    if (g_strcmp0(own->history->owner, own->disks.node) == 0) {
+        return false;
+    }
+    g_autoptr(GPtrArray) replicas = replica_list(own->file->vmid);
+    for (guint i = 0; i < replicas->len; i++) {
+        const Replica *replica = replicas->pdata[i];
+
+        if (replica->state == REPLICA_PROMOTED && copy_label_is_obsolete(replica, time_s)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool
 read_labels(OwnCopy *own, GError **error)
 {
@@ -269,6 +287,9 @@ read_labels(OwnCopy *own, GError **error)
 
         if (!copy_label_read(own->set, own->file->vmid, volids->pdata[i], &label, error)) {
             return false;
+        }
+        if (!own->is_recorded && predates_downgrade(own, label.time_s)) {
+            label.position = (DataPosition){ 0 };
         }
         supported = supported || label.supported;
         add_volume(own, volids->pdata[i], &label, positions);
@@ -319,8 +340,9 @@ read_record(OwnCopy *own, GError **error)
         return read_unclaimed(own, error);
     }
     own->record = own_record_read(own->file->vmid);
-    own->is_recorded =
-        own->record != NULL && replica_origin(own->record, &own->context) == REPLICA_OF_THIS_VM;
+    own->is_recorded = own->record != NULL
+                       && replica_origin(own->record, &own->context) == REPLICA_OF_THIS_VM
+                       && !predates_downgrade(own, own->record->now.time_s);
     /* A VM without local disks leaves its record behind, and may get new ones when it is back. */
     if (own->is_recorded && has_only_new_disks(own)
         && !data_is_current(own->history, own->record->now.position)) {
