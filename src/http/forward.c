@@ -6,6 +6,7 @@
 #include "access/core/user_cfg.h"
 #include "access/node_ticket.h"
 #include "cfs/clocks.h"
+#include "cluster/host_address.h"
 #include "cluster/tunnel_bypass.h"
 #include "http/answer.h"
 #include "http/apid.h"
@@ -103,12 +104,13 @@ static GSocketConnection *
 connect_by(const char *node, const char *text, guint timeout_s, GError **error)
 {
     g_autoptr(GSocketClient) client = g_socket_client_new();
-    g_autoptr(GInetAddress) ip = g_inet_address_new_from_string(text);
+    g_autofree char *resolved = host_address_is_numeric(text) ? NULL : host_address_of(text, NULL);
+    g_autoptr(GInetAddress) ip = g_inet_address_new_from_string(resolved != NULL ? resolved : text);
     g_autoptr(GSocketAddress) address = ip != NULL ? g_inet_socket_address_new(ip, PORT) : NULL;
     g_autoptr(GError) cause = NULL;
 
     if (address == NULL) {
-        unreachable(error, 595, node, "No route to host: its address is malformed");
+        unreachable(error, 595, node, "No route to host: its address cannot be resolved");
         return NULL;
     }
     g_socket_client_set_enable_proxy(client, FALSE);

@@ -33,6 +33,7 @@ endforeach
 # Tests of the same kind that do not fit into the 20 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'setup',
+  'host-names',
   'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
@@ -71,6 +72,7 @@ soak_tests = [
   'network-rollback.sh', 'procedure-addresses.sh',
   'sdn-services.sh', 'sdn-options.sh', 'network-rights.sh', 'network-faults.sh', 'sdn-packets.sh', 'sdn-exit-nodes.sh',
   'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'newest-copy-upgrade.sh', 'replication-sync-upgrade.sh', 'ha-times-upgrade.sh', 'ha-failover-upgrade.sh', 'pvecm-rejoin.sh', 'packages.sh',
+  'newest-copy-downgrade.sh',
 ]
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],

@@ -2,6 +2,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "cfs/queries.h"
 #include "ops/stream_network.h"
+#include "cluster/host_address.h"
 #include "cluster/pki.h"
 #include "guest/host.h"
 #include "guest/migrate/channels.h"
@@ -197,6 +198,19 @@ ask_source(gpointer data)
     return q_json_bool(outgoing, "broken", false) ? GUEST_SOURCE_BROKEN : GUEST_SOURCE_SENDS;
 }
 
+/* corosync.conf may have a host name. Returns: (transfer full): "" outside a cluster */
+static char *
+cluster_address(CfsClient *cfs, const char *node, GError **error)
+{
+    g_autofree char *listed = cfs_node_address(cfs, node);
+
+    if (listed == NULL) {
+        return g_strdup("");
+    }
+    return host_address_is_numeric(listed) ? g_steal_pointer(&listed)
+                                           : host_address_of(listed, error);
+}
+
 static bool
 receive(ApiCall *call, const IncomingArgs *args, GuestIncoming *incoming, GError **error)
 {
@@ -207,11 +221,7 @@ receive(ApiCall *call, const IncomingArgs *args, GuestIncoming *incoming, GError
     g_autofree char *address = dn == NULL ? NULL
                                : args->migration_network != NULL
                                    ? stream_address_here(args->migration_network, error)
-                                   : cfs_node_address(cfs, call->node);
-
-    if (address == NULL && dn != NULL && args->migration_network == NULL) {
-        address = g_strdup("");
-    }
+                                   : cluster_address(cfs, call->node, error);
 
     if (address == NULL) {
         guest_incoming_refuse(incoming, error != NULL ? (*error)->message : "it has no address");

@@ -1,5 +1,6 @@
 #include "ops/cluster/replace.h"
 #include <string.h>
+#include "cluster/host_address.h"
 #include "cluster/join_client.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
@@ -31,6 +32,18 @@ has_same_addresses(const CorosyncNode *a, const CorosyncNode *b)
         }
     }
     return true;
+}
+
+/* Each node's Corosync keeps the address that a name had when it first read the entry. */
+static bool
+has_host_name(const CorosyncNode *node)
+{
+    for (int link = 0; link < COROSYNC_LINKS; link++) {
+        if (node->addr[link] != NULL && !host_address_is_numeric(node->addr[link])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A member whose Corosync is merely stopped still presents its certificate. */
@@ -93,7 +106,7 @@ cluster_replace_entry(CfsClient *cfs, CorosyncConf *conf, const char *previous,
         return cluster_wait_reload(conf, error)
                && corosync_conf_add_node(conf, &joiner, NULL, error);
     }
-    if (has_same_addresses(&listed, &joiner)) {
+    if (has_same_addresses(&listed, &joiner) && !has_host_name(&joiner)) {
         return true;
     }
     /* The probes take seconds, in which the member may have returned. */
