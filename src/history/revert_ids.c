@@ -89,6 +89,62 @@ without_access(const Undo *undo, const char *text, const char *latest_text)
                                                               : g_strdup(text);
 }
 
+/* Lists have "100" or "vm:100". */
+static const char *
+listed_id(const char *item)
+{
+    return g_str_has_prefix(item, "vm:") ? item + strlen("vm:") : item;
+}
+
+/* @present: (nullable): the section before the revert. Returns: whether the list has changed */
+static bool
+drop_from_list(const Undo *undo, QSection *section, const QSection *present, const char *key)
+{
+    g_auto(GStrv) items = q_split_list(q_section_get(section, key, ""));
+    g_auto(GStrv) known = q_split_list(present != NULL ? q_section_get(present, key, "") : "");
+    g_autoptr(GString) rest = g_string_new(NULL);
+    bool changed = false;
+
+    for (char **item = items; *item != NULL; item++) {
+        if (!g_strv_contains((const char *const *)known, *item)
+            && skip_if_reused(undo, listed_id(*item))) {
+            changed = true;
+        } else {
+            g_string_append_printf(rest, "%s%s", rest->len > 0 ? "," : "", *item);
+        }
+    }
+    if (changed) {
+        q_section_set(section, key, rest->str);
+    }
+    return changed;
+}
+
+static bool
+has_key(const QSection *section, const char *key)
+{
+    return q_section_get(section, key, NULL) != NULL;
+}
+
+/* As `qm destroy --purge` would have left it. @is_void: set if it was for such VMs alone */
+static bool
+drop_from_section(const Undo *undo, QSection *section, const QSection *present, bool *is_void)
+{
+    if (q_is_word_of("ha/resources.cfg replication.cfg", undo->write->key)) {
+        *is_void = present == NULL && skip_if_reused(undo, q_section_id(section));
+        return *is_void || drop_from_list(undo, section, present, "depends");
+    }
+    const char *members = strcmp(undo->write->key, "jobs.cfg") == 0 ? "vmid" : "resources";
+    bool lost_members = drop_from_list(undo, section, present, members);
+    bool lost_exclusions = drop_from_list(undo, section, present, "exclude");
+
+    if (lost_exclusions && !has_key(section, "exclude") && !has_key(section, "pool")
+        && !has_key(section, "vmid")) {
+        q_section_set(section, "all", "1"); /* which `exclude` has implied */
+    }
+    *is_void = lost_members && !has_key(section, members) && !has_key(section, "config-dir");
+    return lost_members || lost_exclusions;
+}
+
 static char *
 without_sections(const Undo *undo, const char *text, const char *latest_text)
 {
@@ -97,11 +153,13 @@ without_sections(const Undo *undo, const char *text, const char *latest_text)
     bool changed = false;
 
     for (guint i = q_section_config_sections(result)->len; i-- > 0;) {
-        g_autofree char *id = g_strdup(q_section_id(q_section_config_sections(result)->pdata[i]));
+        QSection *section = q_section_config_sections(result)->pdata[i];
+        g_autofree char *id = g_strdup(q_section_id(section));
+        bool is_void = false;
 
-        if (q_section_config_find(latest, id) == NULL && skip_if_reused(undo, id)) {
+        changed |= drop_from_section(undo, section, q_section_config_find(latest, id), &is_void);
+        if (is_void) {
             q_section_config_remove(result, id);
-            changed = true;
         }
     }
     return changed ? q_section_config_text(result) : g_strdup(text);
@@ -115,7 +173,7 @@ undo_without_earlier_vms(const Undo *undo, const char *text)
     if (history_kind(undo->write->key) == HISTORY_USERS) {
         return without_access(undo, text, latest);
     }
-    return q_is_word_of("ha/resources.cfg replication.cfg", undo->write->key)
+    return q_is_word_of("ha/resources.cfg ha/rules.cfg jobs.cfg replication.cfg", undo->write->key)
                ? without_sections(undo, text, latest)
                : g_strdup(text);
 }

@@ -57,3 +57,32 @@ n pvesh create /access/tfa/bob@pam --type recovery > /dev/null; ok "the user get
 n pveum user delete bob@pam
 is "$(revert "$(newest user.cfg)")" "*'bob@pam' is disabled*" "the revert of the deletion reports the lost factor"
 is "$(n cat /etc/pve/user.cfg)" "*user:bob@pam:0:*" "and the password alone gives no access"
+
+# --- lists that name a reused ID
+create_managed() { n qm create "$1" > /dev/null && n ha-manager add "vm:$1" --state ignored; }
+job() { n pvesh create /cluster/backup --schedule yearly --enabled 0 --id "$@"; }
+create_managed 110
+job alone --vmid 110 && job both --vmid 101,110 && job others --all 1 --exclude 110 &&
+    n ha-manager rules add node-affinity pinned --resources vm:110 --nodes node2 --strict 1
+ok "backup jobs and a rule name a VM"
+since=$(mark)
+n qm destroy 110 --purge 1 > /dev/null
+create_managed 110
+is "$(revert --since "$since" jobs.cfg; revert --since "$since" ha/rules.cfg)" "*jobs.cfg: the entries of*rules.cfg: the entries of*" \
+    "their entries are skipped once the ID has a new VM"
+same "$(n grep -Eho '110|alone|both|others|pinned' /etc/pve/jobs.cfg /etc/pve/ha/rules.cfg | xargs)" "both others" "and the other jobs stay"
+
+# --- the files in priv/ of storages and realms
+since=$(mark)
+n pvesm add cifs nas --server 10.77.0.2 --share vms --username ada --password hidden --disable 1 > /dev/null
+n pveum realm add office --type ldap --server1 10.77.0.2 --base_dn dc=lab --user_attr uid --bind_dn cn=ada --password hidden
+n pvesm add rbd far --monhost 10.77.0.2 --disable 1 > /dev/null
+n pvesm set far --monhost 10.77.0.22 > /dev/null
+revert "$(newest storage.cfg)" > /dev/null
+same "$(n grep mon_host /etc/pve/priv/ceph/far.conf)" "mon_host = 10.77.0.2" "librbd gets the reverted monitors"
+companions() { n find /etc/pve/priv/{storage,realm,ceph} -type f | wc -l; }
+said=$(revert --since "$since" --dry-run 1)
+is "$said $(companions)" "*nas.pw is removed* 3" "a dry run announces the loss of a password"
+isnt "$said" "*@(hidden|not removed)*" "without showing it"
+revert --since "$since" > /dev/null
+same "$(companions)" 0 "reverted storages and realms leave no password"

@@ -60,6 +60,7 @@ make_plan(Revert *revert, const Selection *selection, GError **error)
             return false;
         }
     }
+    revert_add_companions(revert);
     return true;
 }
 

@@ -48,3 +48,6 @@ bool revert_commit(Revert *revert, GError **error);                    /* commit
 /** revert_text_after: (transfer full) (nullable): the file @path as it will be */
 char *revert_text_after(const Revert *revert, const char *path);
 const CfsRun *revert_run_of(const Revert *revert, const char *key); /* (nullable) */
+
+/** revert_add_companions: adds the files in priv/ of the plan's storages and realms to it. */
+void revert_add_companions(Revert *revert);
