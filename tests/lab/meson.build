@@ -40,6 +40,7 @@ more_lab_tests = [
   'config-history', 'config-history-faults', 'config-history-guards', 'config-history-sync',
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
   'config-backup', 'config-mistakes',
+  'limited-users',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness', 'ha-protect',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',

@@ -480,14 +480,48 @@ static const ApiMethod job_create = {
     .run = create_run,
 };
 
+/* Returns: (transfer full): the options that decide which archives the job deletes */
+static char *
+retention_of(const QSection *job)
+{
+    const char *own = q_section_get(job, "prune-backups", q_section_get(job, "maxfiles", NULL));
+    g_auto(GStrv) rules = q_split_list(own != NULL ? own : q_section_get(job, "storage", ""));
+    g_autoptr(GHashTable) set = g_hash_table_new(g_str_hash, g_str_equal);
+
+    for (char **rule = rules; *rule != NULL; rule++) {
+        g_hash_table_add(set, *rule);
+    }
+    g_autoptr(GPtrArray) sorted = q_sorted_keys(set);
+    GString *text = g_string_new(q_section_get(job, "remove", "1"));
+    for (guint i = 0; i < sorted->len; i++) {
+        g_string_append_printf(text, ",%s", (char *)sorted->pdata[i]);
+    }
+    g_string_append_printf(text, ";%s", q_section_get(job, "maxfiles", ""));
+    return g_string_free(text, FALSE);
+}
+
+static bool
+check_config_job(ApiCall *call, const QSection *job, const char *action, GError **error)
+{
+    return api_is_root(call) || q_section_get(job, BACKUP_CONFIG_DIR, NULL) == NULL
+           || q_set_error(error, Q_ERROR_DENIED,
+                          "only root may %s a job with the option '" BACKUP_CONFIG_DIR "'", action);
+}
+
 static bool
 update_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
 {
     const JobArgs *args = data;
     QSection *job = api_backup_find_job(config, args->id, error);
+    g_autofree char *before = job != NULL ? retention_of(job) : NULL;
 
-    return job != NULL && check_privileges(call, job, error)
-           && delete_keys(call, job, args->delete, error) && fill_job(call, job, args, error);
+    if (job == NULL || !check_privileges(call, job, error)
+        || !delete_keys(call, job, args->delete, error) || !fill_job(call, job, args, error)) {
+        return false;
+    }
+    g_autofree char *after = retention_of(job);
+    return strcmp(before, after) == 0
+           || check_config_job(call, job, "change the retention of", error);
 }
 
 static JsonNode *
@@ -512,8 +546,9 @@ static bool
 remove_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
 {
     const IdArgs *args = data;
+    const QSection *job = api_backup_find_job(config, args->id, error);
 
-    return api_backup_find_job(config, args->id, error) != NULL
+    return job != NULL && check_config_job(call, job, "delete", error)
            && q_section_config_remove(config, args->id);
 }
 

@@ -338,6 +338,24 @@ check_unowned(ApiCall *call, const char *file, GError **error)
     return api_require(call, "Datastore.Allocate", error, "/storage/%s", volume_id_storage(id));
 }
 
+/* Diverged data may be that of an earlier VM with the same ID, so its name proves no ownership. */
+static bool
+check_diverged(ApiCall *call, const char *volume, GError **error)
+{
+    if (!q_matches("vm-\\d+-diverged-.*", volume_own_name(volume))) {
+        return true;
+    }
+    uint32_t owner = qemu_volume_owner(volume);
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autofree char *node = cfs != NULL ? guest_find_node(cfs, owner, NULL) : NULL;
+    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, owner, NULL) : NULL;
+    g_autoptr(GPtrArray) owned = file != NULL ? guest_disks_owned(file->config, owner) : NULL;
+
+    return (owned != NULL && g_ptr_array_find_with_equal_func(owned, volume, g_str_equal, NULL))
+           || api_require(call, "Datastore.Allocate", error, "/storage/%.*s",
+                          (int)strcspn(volume, ":"), volume);
+}
+
 /* Returns: the content types, as a list of words, that @volume may have in @value of @key */
 static const char *
 allowed_content(const GuestKey *key, const char *value, const char *volume)
@@ -429,7 +447,7 @@ check_volumes(ApiCall *call, uint32_t vmid, const char *name, const char *value,
         const char *volume = volumes->pdata[i];
         if (!check_owner(call, vmid, volume, error) || !check_volume(call, volume, error)
             || (!g_ptr_array_find_with_equal_func(before, volume, g_str_equal, NULL)
-                && !(check_unowned(call, volume, error)
+                && !(check_unowned(call, volume, error) && check_diverged(call, volume, error)
                      && check_name(call, name, value, volume, error)))) {
             return false;
         }

@@ -246,7 +246,7 @@ check_copies(const Revert *revert, GError **error)
 {
     const HistoryWrite *write = history_plan_find(revert->plan, "storage.cfg");
 
-    if (write == NULL || write->restores) {
+    if (write == NULL) {
         return true;
     }
     g_autofree char *old = history_text(write->current), *new = history_text(write->result);
@@ -254,7 +254,7 @@ check_copies(const Revert *revert, GError **error)
     const StorageConfig *configs[] = { before, after };
     Removal removal = { "revert storage.cfg", .takes = loses_storage, .data = configs };
     return api_storage_check_reserved(revert->call, old, new, error)
-           && api_check_removal(revert->call, &removal, error);
+           && (write->restores || api_check_removal(revert->call, &removal, error));
 }
 
 static bool

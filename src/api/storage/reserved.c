@@ -3,39 +3,21 @@
 #include <string.h>
 #include "backup/core/selection.h"
 #include "backup/jobs.h"
-#include "base/sorted.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/core/type.h"
 #include "sys/paths.h"
 
-/* /proc has links to every directory. */
-#define RESERVED                                                                                   \
-    Q_PVE_DIR "|(" Q_PVE_DIR "/(priv|nodes|local|ha)|" Q_DB_DIR "|" Q_STATE_DIR                    \
-              "|(/var)?" Q_RUN_DIR "|/etc/corosync|/proc)(/.*)?"
-
-/* Returns: (transfer full): "STORAGE CONTENT DIRECTORY" -> the directory */
-static GHashTable *
-content_directories(const char *text)
-{
-    static const char *const contents[] = { "images",   "iso",    "vztmpl", "backup",
-                                            "snippets", "import", "rootdir" };
-    g_autoptr(StorageConfig) config = storage_config_parse(text);
-    g_autoptr(GPtrArray) ids = storage_config_ids(config);
-    GHashTable *found = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-
-    for (guint i = 0; i < ids->len; i++) {
-        const QSection *section = storage_config_find(config, ids->pdata[i], NULL);
-
-        for (size_t k = 0; k < G_N_ELEMENTS(contents); k++) {
-            char *directory = storage_section_folder(section, contents[k]);
-
-            if (directory != NULL) {
-                g_hash_table_insert(
-                    found, g_strjoin(" ", ids->pdata[i], contents[k], directory, NULL), directory);
-            }
-        }
-    }
-    return found;
-}
+/* Reserved with everything below them. Pools and disks are mounted under any other name. */
+#define SYSTEM_TREES                                                                               \
+    "/(bin|boot|dev|etc|lib(32|64|x32)?|proc|root|run|sbin|sys|usr)|/home/[^/]+/\\.[^/]+"          \
+    "|/var/(backups|cache|lock|log|mail|run|spool)|" Q_DB_DIR "|" Q_STATE_DIR "[^/]*"              \
+    "|/var/lib/(apt|ceph|corosync|dkms|dpkg|iscsi|nfs|pam|private|samba|sss|systemd)"
+#define RESERVED "(" SYSTEM_TREES ")(/.*)?|/|/var(/lib)?|/home(/[^/]+)?|(/var)?/tmp"
+/* A mount here would hide other storages. */
+#define STORAGE_PARENTS "/mnt(/pve)?|/var/lib/vz"
+/* These make mount(8) or its helpers use a file, directory or program of the host. */
+#define HOST_OPTIONS                                                                               \
+    "(?i)r?bind|move|remount|(loop|u?helper|conf)(=.*)?|(cred|secretfile|x-mount\\.|-).*|.*/.*"
 
 /* Returns: (transfer full). GLib keeps two leading slashes, but not three. */
 static char *
@@ -62,6 +44,81 @@ is_reserved(const char *given, const GPtrArray *jobs)
     return q_matches(RESERVED, directory);
 }
 
+/* Returns: (transfer full): @path with the symbolic links of its existing part resolved */
+static char *
+resolve(const char *path)
+{
+    g_autofree char *whole = normalize(path);
+
+    for (size_t length = MIN(strlen(whole), PATH_MAX); length > 0; length--) {
+        g_autofree char *head = g_strndup(whole, length);
+        g_autofree char *real = strchr("/", whole[length]) != NULL ? realpath(head, NULL) : NULL;
+
+        if (real != NULL) {
+            return g_build_filename(real, whole + length, NULL);
+        }
+    }
+    return g_steal_pointer(&whole);
+}
+
+/* @directory, @stored: (nullable): the new and the present value */
+static bool
+check_directory(const char *directory, const char *stored, bool is_mount, const GPtrArray *jobs,
+                GError **error)
+{
+    if (directory == NULL || g_strcmp0(directory, stored) == 0) {
+        return true;
+    }
+    g_autofree char *real = resolve(directory);
+    if (is_reserved(directory, jobs) || is_reserved(real, jobs)
+        || (is_mount && q_matches(STORAGE_PARENTS, real))) {
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "only root can use '%s' for a storage: it may hold system files or keys",
+                           directory);
+    }
+    return true;
+}
+
+/* @stored: (nullable) */
+static bool
+check_mount(const QSection *section, const QSection *stored, const GPtrArray *jobs, GError **error)
+{
+    g_auto(GStrv) options = g_strsplit(q_section_get(section, "options", ""), ",", -1);
+    g_auto(GStrv) kept =
+        g_strsplit(stored != NULL ? q_section_get(stored, "options", "") : "", ",", -1);
+
+    for (char **option = options; *option != NULL; option++) {
+        if (q_matches(HOST_OPTIONS, *option)
+            && !g_strv_contains((const char *const *)kept, *option)) {
+            return q_set_error(error, Q_ERROR_DENIED, "only root can set the mount option '%.*s'",
+                               (int)strcspn(*option, "="), *option);
+        }
+    }
+    return check_directory(q_section_get(section, "path", NULL),
+                           stored != NULL ? q_section_get(stored, "path", NULL) : NULL, true, jobs,
+                           error);
+}
+
+/* @stored: (nullable) */
+static bool
+check_storage(const QSection *section, const QSection *stored, const GPtrArray *jobs,
+              GError **error)
+{
+    static const char *const contents[] = { "images",   "iso",    "vztmpl", "backup",
+                                            "snippets", "import", "rootdir" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(contents); i++) {
+        g_autofree char *new = storage_section_folder(section, contents[i]);
+        g_autofree char *old = stored != NULL ? storage_section_folder(stored, contents[i]) : NULL;
+
+        if (!check_directory(new, old, false, jobs, error)) {
+            return false;
+        }
+    }
+    return storage_type_of(section)->client != STORAGE_CLIENT_MOUNT
+           || check_mount(section, stored, jobs, error);
+}
+
 bool
 api_storage_check_reserved(ApiCall *call, const char *before, const char *after, GError **error)
 {
@@ -74,19 +131,12 @@ api_storage_check_reserved(ApiCall *call, const char *before, const char *after,
         return false;
     }
     g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
-    g_autoptr(GHashTable) old = content_directories(before), new = content_directories(after);
-    g_autoptr(GPtrArray) keys = q_sorted_keys(new);
-    for (guint i = 0; i < keys->len; i++) {
-        const char *directory = g_hash_table_lookup(new, keys->pdata[i]);
-
-        if (g_hash_table_contains(old, keys->pdata[i])) {
-            continue;
-        }
-        g_autofree char *real = realpath(directory, NULL);
-        if (is_reserved(directory, jobs) || (real != NULL && is_reserved(real, jobs))) {
-            return q_set_error(
-                error, Q_ERROR_DENIED,
-                "only root can use '%s' for a storage: it may hold the cluster's keys", directory);
+    g_autoptr(StorageConfig) old = storage_config_parse(before), new = storage_config_parse(after);
+    g_autoptr(GPtrArray) ids = storage_config_ids(new);
+    for (guint i = 0; i < ids->len; i++) {
+        if (!check_storage(storage_config_find(new, ids->pdata[i], NULL),
+                           storage_config_find(old, ids->pdata[i], NULL), jobs, error)) {
+            return false;
         }
     }
     return true;
