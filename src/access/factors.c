@@ -15,8 +15,14 @@ enum { FILE_MAX_BYTES = 1024 * 1024 };
 JsonObject *
 factors_read(GError **error)
 {
-    g_autofree char *text = q_file_read(Q_PVE_DIR "/" FILE_NAME, FILE_MAX_BYTES, NULL, NULL);
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *text = q_file_read(Q_PVE_DIR "/" FILE_NAME, FILE_MAX_BYTES, NULL, &cause);
 
+    /* Taking an unreadable file as empty would admit users without their second factor. */
+    if (text == NULL && !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
     return tfa_parse(text != NULL ? text : "", error);
 }
 
