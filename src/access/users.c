@@ -42,8 +42,11 @@ users_read(void)
     }
     if (!is_kept(&info, q_clock_mono_ms())) {
         g_autofree char *text = q_file_read(FILE_NAME, USER_CFG_MAX_BYTES, NULL, NULL);
+        if (text == NULL) {
+            return user_cfg_parse(""); /* a failed read is not cached */
+        }
         user_cfg_free(kept);
-        kept = user_cfg_parse(text != NULL ? text : "");
+        kept = user_cfg_parse(text);
         kept_info = info;
         kept_at_ms = q_clock_mono_ms();
     }

@@ -1,4 +1,7 @@
+#include <fcntl.h>
 #include <string.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 #include <unistd.h>
 #include "access/core/trail.h"
 #include "access/keys.h"
@@ -20,6 +23,7 @@
 #include "http/upload.h"
 #include "sys/clock.h"
 #include "sys/log.h"
+#include "sys/paths.h"
 
 enum { PACK_MIN_BYTES = 1024 };
 
@@ -221,6 +225,39 @@ forward_websocket(const ApiSession *session, const char *node, ApiVerb verb, con
     return call->onward != NULL ? q_json_node_null() : NULL;
 }
 
+/* These methods read through /etc/pve, where every file looks absent while quorate-cfsd is down. */
+static bool
+reads_mount(const ApiMethod *method)
+{
+    return method->verb == API_GET && method->path != NULL
+           && strcmp(method->path, "/access/ticket") != 0
+           && (g_str_has_prefix(method->path, "/access/")
+               || g_str_has_prefix(method->path, "/pools"));
+}
+
+/* As api_call(), but fails unless /etc/pve stays mounted throughout: clients take an empty list for
+ * deleted objects. A descriptor of the old mount also reveals a restart that has completed. */
+static JsonNode *
+call_while_mounted(const ApiSession *session, const ApiMethod *method, JsonObject *raw,
+                   ApiExtra *extra, GError **error)
+{
+    int fd = open(Q_PVE_DIR "/.members", O_PATH | O_CLOEXEC);
+
+    if (fd >= 0) {
+        g_autoptr(JsonNode) answer = api_call(session, method, raw, extra, error);
+        struct statfs info;
+        bool is_mounted = fstatfs(fd, &info) == 0;
+
+        close(fd);
+        if (is_mounted) {
+            return g_steal_pointer(&answer);
+        }
+        g_clear_error(error);
+    }
+    q_set_error(error, Q_ERROR_INTERNAL, "cannot read " Q_PVE_DIR " (is quorate-cfsd running?)");
+    return NULL;
+}
+
 static JsonNode *
 run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
 {
@@ -260,7 +297,9 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
         json_object_set_int_member(raw, "limit", 0);
     }
     extra->users = users;
-    JsonNode *answer = api_call(&whole.session, method, raw, extra, error);
+    JsonNode *answer = reads_mount(method)
+                           ? call_while_mounted(&whole.session, method, raw, extra, error)
+                           : api_call(&whole.session, method, raw, extra, error);
     extra->users = NULL;
     return answer;
 }

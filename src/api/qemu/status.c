@@ -336,9 +336,16 @@ list_run(ApiCall *call, const void *data, GError **error)
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         g_autofree char *path = g_strdup_printf("/vms/%u", vmid);
+        g_autoptr(GError) cause = NULL;
         g_autoptr(GuestFile) file =
-            api_may(call, path, "VM.Audit") ? guest_file_read(cfs, NULL, vmid, NULL) : NULL;
+            api_may(call, path, "VM.Audit") ? guest_file_read(cfs, NULL, vmid, &cause) : NULL;
 
+        /* Clients take a VM that is not listed for deleted. */
+        if (cause != NULL && !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+            json_array_unref(rows);
+            q_propagate_error(error, &cause);
+            return NULL;
+        }
         if (file != NULL) {
             JsonObject *row = describe(vmid, guest_config_main(file->config));
             add_usual_load(row, usage, vmid);
