@@ -5,8 +5,8 @@ bool
 guest_key_unset_by_empty(const GuestKey *key)
 {
     /* An empty value is stored for the first three. For the others it could be read as "none",
-     * which is not their default. */
-    static const char exceptions[] = "boot description tags hotplug memory name vmgenid";
+     * which is not their default, or would discard the VM's UUID. */
+    static const char exceptions[] = "boot description tags hotplug memory name smbios1 vmgenid";
 
     if (key == NULL || (key->type != GUEST_STRING && key->type != GUEST_PROPERTIES)) {
         return false;

@@ -60,11 +60,11 @@ static void
 test_empty_values(void)
 {
     check_empty("affinity agent args boot bootdisk cicustom cipassword ciuser cpu description "
-                "hookscript ipconfig0 ipconfig31 machine nameserver searchdomain smbios1 sshkeys "
+                "hookscript ipconfig0 ipconfig31 machine nameserver searchdomain sshkeys "
                 "startdate startup tags vga vmstatestorage watchdog",
                 true);
     check_empty("bios cores efidisk0 hostpci0 hotplug lock memory name net0 onboot scsi0 serial0 "
-                "tpmstate0 unused0 usb0 vmgenid",
+                "tpmstate0 unused0 usb0 smbios1 vmgenid",
                 false);
 }
 
