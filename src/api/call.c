@@ -130,9 +130,15 @@ api_warn(ApiCall *call, const char *format, ...)
 void
 api_caution(ApiCall *call, const char *text)
 {
+    char *earlier = call->priv->caution;
+
     api_warn(call, "%s", text);
-    g_free(call->priv->caution);
-    call->priv->caution = g_strdup(text);
+    /* A method that is retried after a conflict repeats its warnings. */
+    if (earlier == NULL || strstr(earlier, text) == NULL) {
+        call->priv->caution =
+            earlier != NULL ? g_strjoin("\n", earlier, text, NULL) : g_strdup(text);
+        g_free(earlier);
+    }
 }
 
 static const UserCfg *
@@ -490,6 +496,7 @@ forward(ApiCall *call, const char *node, JsonObject *raw, GError **error)
         session->host->forward(session, node, call->method->verb, path, rest, &extra, error);
     call->priv->total = extra.total;
     call->priv->changes = extra.changes;
+    call->priv->caution = extra.caution;
     return answer;
 }
 
@@ -675,6 +682,7 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
         answer =
             node != NULL ? forward(&call, node, raw, error) : run_here(&call, raw, extra, error);
         api_error_normalize(error != NULL ? *error : NULL);
+        api_compat_adjust_error(&call, error != NULL ? *error : NULL);
     }
     if (extra != NULL && extra->upid == NULL && answer != NULL && method->returns == API_UPID
         && JSON_NODE_HOLDS_VALUE(answer)) {

@@ -1,4 +1,5 @@
 #include "api/compat.h"
+#include <string.h>
 #include "cfs/datacenter.h"
 
 typedef enum {
@@ -83,5 +84,19 @@ api_compat_adjust(const ApiMethod *method, JsonNode *answer)
         for (guint n = 0; rows != NULL && n < json_array_get_length(rows); n++) {
             adjust_row(&differences[i], json_array_get_element(rows, n));
         }
+    }
+}
+
+void
+api_compat_adjust_error(ApiCall *call, GError *error)
+{
+    static const char elsewhere[] = ".conf' does not exist: VM "; /* of guest_file_read() */
+
+    if (error != NULL && strstr(error->message, elsewhere) != NULL && api_compat_is_on(call)) {
+        GString *message = g_string_new(error->message);
+
+        g_string_replace(message, elsewhere, ".conf' is not on this node: VM ", 1);
+        g_free(error->message);
+        error->message = g_string_free(message, FALSE);
     }
 }

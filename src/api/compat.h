@@ -12,3 +12,7 @@ bool api_compat_affects(const ApiMethod *method);
 /** api_compat_adjust: gives the fields of @answer the form that they have in Proxmox VE. That may
  *  contradict the published schema, so it follows the check of the response. */
 void api_compat_adjust(const ApiMethod *method, JsonNode *answer);
+
+/** api_compat_adjust_error: rewords @error (nullable) if the VM is on another node. Terraform would
+ *  take "does not exist" for a deletion when the VM migrates between two of its requests. */
+void api_compat_adjust_error(ApiCall *call, GError *error);

@@ -226,7 +226,7 @@ void api_say(const char *line, gpointer call); /* the same as a callback (guest/
 /** api_warn: as api_log() with "WARN: " before; a task with warnings ends "WARNINGS: N". */
 void api_warn(ApiCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
-/** api_caution: as api_warn(), and a caller by HTTP finds the last one as "warning" beside the
+/** api_caution: as api_warn(), and an HTTP client gets each text as a line of "warning" beside the
  * data. */
 void api_caution(ApiCall *call, const char *text);
 

@@ -307,6 +307,7 @@ http_answer_read(int status, const char *phrase, GBytes *body, ApiExtra *extra, 
     if (extra != NULL) {
         extra->total = q_json_int(envelope, "total", -1);
         extra->changes = g_strdup(q_json_string(envelope, "changes", NULL));
+        extra->caution = g_strdup(q_json_string(envelope, "warning", NULL));
     }
     return json_object_dup_member(envelope, "data");
 }

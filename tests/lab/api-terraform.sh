@@ -30,6 +30,7 @@ same "$(task POST $vm/config -d cicustom= -d nameserver= -d cipassword= -d ipcon
 same "$(get $vm/config '.data | [.boot, .ciuser, .cicustom, .nameserver, .cipassword]')" '["order=scsi0;net0","ops",null,null,null]' \
     "they are unset, and the boot order stays"
 is "$(call PUT $vm/config -d scsi0=)" "400 *" "an empty value detaches no disk"
+is "$(call PUT $vm/config -d smbios1=)" "400 *" "and discards no UUID"
 is "$(call PUT $vm/config -d boot=order=scsi9)" "400 *does not exist*" "a later boot order needs its devices"
 
 config=/nodes/node2/config
@@ -48,8 +49,15 @@ fields() {
         "$(get /cluster/mapping/dir/plain '[.data.description]') $(get $content '.data[0].size') $(get $content/import/cloud.qcow2 .data.size)"
 }
 same "$(fields)" '[0] [0] [""] 3221225472 3221225472' "without pve-compat, the fields are those of 0.3.0"
+is "$(call GET /nodes/node2/qemu/100/config)" "500 *does not exist: VM 100 is on node*" "as is the error for a VM on another node"
 compat 1
 same "$(fields)" "[\"0\"] [0] [null] $bytes $bytes" "with it, those of Proxmox VE"
+
+# --- warnings
+is "$(call POST /nodes/node2/firewall/rules -d type=in -d action=ACCEPT -d pos=1)" "200 *pos: is ignored*" "an ignored position is reported"
+is "$(call PUT /cluster/options -d console=vv -d language=fr)" "200 *console: has no effect*language: has no effect*" "no warning hides another"
+on node2 qm create 102 --memory 32
+is "$(call PUT /nodes/node2/qemu/102/config -d autostart=1)" "200 *warning*autostart*" "another node's warning reaches the client"
 
 # --- settings that the client does not know
 on node1 pvesh set /cluster/options --ha tolerance=37,grace=9 --delete ha.profile
@@ -92,6 +100,9 @@ is_outage() { # RESPONSE NAME
     [[ $1 == 5* && $1 != *"does not exist"* && $1 != *"No such file"* ]]
     ok "$2" || echo "# $1"
 }
+is "$(call GET /nodes/node2/qemu/199/config)" "500 *does not exist*" "a missing VM is reported as such"
+is_outage "$(call GET /nodes/node2/qemu/100/config)" "a VM on another node is not"
+is_outage "$(call DELETE /nodes/node1/qemu/102)" "nor does its deletion seem complete"
 is "$(call GET $content/import/nope.qcow2)" "500 *does not exist*" "a missing volume is reported as such"
 on node1 sh -ec 'pvesm set files --is_mountpoint yes; mv /srv/files/import /srv/away'
 is_outage "$(call GET $content/import/cloud.qcow2)" "a volume of a storage that is not mounted is not"
@@ -100,13 +111,22 @@ password=$(lab password)
 login() { request POST /access/ticket -d username=root@pam --data-urlencode "password=$password"; }
 cookie=PVEAuthCookie=$(login | tail -n 1 | jq -r .data.ticket)
 for daemon in apid cfsd; do
+    # The ticket is then cached for 2 s, and passes without cfsd.
+    is "$(request GET /access/acl -b "$cookie")" "200 *" "the ticket is valid"
     unit node1 stop quorate-$daemon
+    for list in /access/acl /pools /access/domains; do
+        is_outage "$(request GET $list -b "$cookie")" "without $daemon: $list"
+    done
     is_outage "$(login)" "without $daemon: a login"
     is_outage "$(call GET $vm/config)" "without $daemon: a request with a token"
     is_outage "$(request GET /access/users/root@pam -b "$cookie")" "without $daemon: a request with a ticket"
     unit node1 start quorate-$daemon
     soon 60 "200 *" "$daemon is back" call GET $vm/config
 done
+within 60 on node1 mkdir /etc/pve/priv/tfa.cfg
+isnt "$(login)" "200 *" "a login fails while the second factors are unreadable"
+on node1 rmdir /etc/pve/priv/tfa.cfg
+soon 30 "200 *" "and succeeds afterwards" login
 
 # --- startall-onboot-delay
 within 60 guest_create_idle node2 101 --onboot 1

@@ -268,7 +268,12 @@ create_run(ApiCall *call, const void *data, GError **error)
     if (line == NULL) {
         return NULL;
     }
-    insert_rule(file, rules, api_compat_is_on(call) ? 0 : args->pos, line);
+    bool ignores_pos = args->pos > 0 && api_compat_is_on(call);
+    if (ignores_pos) {
+        api_caution(
+            call, "pos: is ignored with pve-compat, so the rule comes first; move it with moveto");
+    }
+    insert_rule(file, rules, ignores_pos ? 0 : args->pos, line);
     return commit_rules(file, error);
 }
 
