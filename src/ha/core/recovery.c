@@ -9,6 +9,9 @@
 /* A service whose node is lost: whether it is proven to have ended there, and where it goes then.
  */
 
+/* An update has at most 1024 conditions. A recovery takes three, and two more for a replica. */
+enum { COMMIT_CHANGES_MAX = 256 };
+
 /* It was never dead: its node came back with it before anything was proven, or it had arrived on
  * another node, and the one that moved it was lost before it could say so. */
 static bool
@@ -200,6 +203,10 @@ service_recover_to(HaRound *round, HaService *service, const char *target)
         && (is_left_for_repair(round, service, config)
             || !may_recover(round, service, config, &conditions)))
         return;
+    if (round->commit->changes->len >= COMMIT_CHANGES_MAX) {
+        g_free(conditions.node);
+        return; /* the next round follows this commit at once */
+    }
     const char *chosen = target != NULL ? target : round_choose_anew(round, service, &cause);
     if (chosen == NULL) {
         g_free(conditions.node);

@@ -242,6 +242,46 @@ test_last_request_wins(void)
     }
 }
 
+static guint
+count_recovering(const HaWorld *world)
+{
+    g_autoptr(GList) services = g_hash_table_get_values(world->status->services);
+    guint count = 0;
+
+    for (const GList *item = services; item != NULL; item = item->next)
+        count += ((const HaService *)item->data)->state == HA_STATE_RECOVERY;
+    return count;
+}
+
+/* The cluster filesystem refuses a larger update, so that no VM at all would be recovered. */
+static void
+test_recovers_in_batches(void)
+{
+    enum { NODES = 3, LOST_VMS = 400, CONDITIONS_MAX = 1024, CONDITIONS_PER_VM = 3 };
+    g_autoptr(HaWorld) world = cluster_new(NODES, NODES * LOST_VMS);
+    HaLeaseView *lease = g_hash_table_lookup(world->leases, "ha_agent_node2_lock");
+    HaTiming timing;
+
+    ha_timing("fast", NULL, &timing, NULL);
+    HaEnv env = { .node = "node1", .timing = &timing, .now = now, .emit = emit };
+    g_autoptr(Crm) crm = crm_new(&env);
+    cluster_node(world, "node2")->online = false;
+    g_hash_table_insert(world->status->nodes, g_strdup("node2"), GINT_TO_POINTER(HA_NODE_UNKNOWN));
+    lease->state = HA_LEASE_FENCED;
+    lease->generation.sequence++;
+    for (int i = 0; i < LOST_VMS; i++) {
+        g_autofree char *sid = g_strdup_printf("vm:%d", 101 + NODES * i);
+        cluster_service(world, sid)->state = HA_STATE_RECOVERY;
+    }
+
+    g_assert_false(gives_back(crm, &env, world)); /* the second batch needs the fenced lease */
+    commit_round(crm, &env, world);
+    guint conditions = (LOST_VMS - count_recovering(world)) * CONDITIONS_PER_VM;
+    g_assert_cmpuint(conditions + 2 * HA_HISTORIES_MAX, <, CONDITIONS_MAX);
+    commit_round(crm, &env, world);
+    g_assert_cmpuint(count_recovering(world), ==, 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -252,5 +292,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/round/balances-only-into-room", test_balances_only_into_room);
     g_test_add_func("/round/migrate-options", test_migrate_options);
     g_test_add_func("/round/last-request-wins", test_last_request_wins);
+    g_test_add_func("/round/recovers-in-batches", test_recovers_in_batches);
     return g_test_run();
 }
