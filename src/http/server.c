@@ -3,11 +3,11 @@
 #include <grp.h>
 #include <netinet/in.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "http/server_priv.h"
+#include "sys/fd.h"
 #include "sys/tcp.h"
 
 enum {
@@ -165,23 +165,10 @@ on_incoming(GSocketService *service, GSocketConnection *raw, GObject *source, gp
 
 /* ------------------------------------------------------------------ the server */
 
-/* A process starts with 1024 files, for old programs' sake; it may have as many as its hard limit.
- */
-static void
-allow_files(void)
-{
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        limit.rlim_cur = limit.rlim_max;
-        setrlimit(RLIMIT_NOFILE, &limit);
-    }
-}
-
 HttpServer *
 http_server_new(HttpHandler handler, gpointer data)
 {
-    allow_files();
+    q_raise_file_limit();
     HttpServer *server = g_new0(HttpServer, 1);
 
     server->handler = handler;

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include "cfs/export.h"
 #include "cfs/serve.h"
+#include "sys/fd.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
@@ -73,6 +74,7 @@ main(int argc, char **argv)
     }
     int ready = foreground ? -1 : cfs_into_background();
     umask(027);
+    q_raise_file_limit();
     q_log_init("quorate-cfsd");
     q_log_debug_enable(debug);
     q_realtime_exempt_pools();

@@ -7,6 +7,7 @@
 #include "ha/outage_risks.h"
 #include "ha/storage_block.h"
 #include "ops/ha/tasks.h"
+#include "sys/fd.h"
 #include "sys/log.h"
 #include "sys/logind.h"
 #include "sys/paths.h"
@@ -130,6 +131,7 @@ main(int argc, char **argv)
     if (!q_service_takes_no_words(argc, argv)) {
         return Q_USAGE_STATUS;
     }
+    q_raise_file_limit();
     q_log_init("quorate-lrmd");
     g_autoptr(QFileLock) lock = q_service_lock("lrmd", &error);
     HaHost *host = lock != NULL ? ha_host_new(HA_HOST_LRM, &ha_actions, &error) : NULL;

@@ -14,6 +14,7 @@
 #include "stats/sampler.h"
 #include "storage/monitor.h"
 #include "storage/probe.h"
+#include "sys/fd.h"
 #include "sys/log.h"
 #include "sys/log_queue.h"
 #include "sys/loop.h"
@@ -33,6 +34,7 @@ main(int argc, char **argv)
 
     g_autoptr(GError) error = NULL;
 
+    q_raise_file_limit();
     q_log_init("quorate-schedd");
     q_log_never_block();
     g_autoptr(QFileLock) lock = q_service_lock("schedd", &error);
