@@ -14,6 +14,7 @@
 #include "storage/types.h"
 
 #define LOOK_MS 5000
+#define CLOUDINIT_MAX_BYTES (4 << 20)
 #define KEEP_FREE_PERCENT 5 /* no new image on a storage with less room than this */
 
 struct Storage {
@@ -534,7 +535,8 @@ storage_is_thin(const Storage *storage, const char *format)
 /* Images grow as they are written: one larger than the storage can never be filled, one that is
  * allocated in full must fit now. */
 static bool
-check_room(Storage *storage, const char *format, uint64_t size_bytes, GError **error)
+check_room(Storage *storage, const char *name, const char *format, uint64_t size_bytes,
+           GError **error)
 {
     bool whole = !storage_is_thin(storage, format);
     StorageStatus status;
@@ -549,6 +551,11 @@ check_room(Storage *storage, const char *format, uint64_t size_bytes, GError **e
     if (size_bytes > (whole ? status.avail_bytes : status.total_bytes)) {
         return q_set_error(error, Q_ERROR_FULL, "no space for an image of %s: %s are free", wanted,
                            free_text);
+    }
+    /* A failover creates the VM's cloud-init drive, which does not grow. */
+    if (name != NULL && q_matches("vm-\\d+-cloudinit(\\.\\w+)?", name)
+        && size_bytes <= MIN(status.avail_bytes, CLOUDINIT_MAX_BYTES)) {
+        return true;
     }
     return status.avail_bytes >= status.total_bytes / 100 * KEEP_FREE_PERCENT
            || q_set_error(error, Q_ERROR_FULL,
@@ -579,7 +586,7 @@ storage_alloc_recorded(StorageSet *set, CfsClient *cfs, const char *id, uint32_t
     if (!storage_check_makes_images(set, id, error)) {
         return NULL;
     }
-    if (!check_room(storage, wanted, size_bytes, error)) {
+    if (!check_room(storage, name, wanted, size_bytes, error)) {
         q_prefix_error(error, "storage '%s': ", id);
         return NULL;
     }
