@@ -18,6 +18,7 @@ struct HaTrial {
     GHashTable *leaving; /* likewise: they were shutting down when the trial began */
     bool stalled;        /* an LRM left an order undone in this step */
     int waited_ms;
+    int fencing_s; /* the longest of the failed nodes; it has been added to wall_s */
 };
 
 static void
@@ -487,13 +488,28 @@ ha_trial_quorum_fault(const HaTrial *trial)
     return fault;
 }
 
+/* A replica ages until its VM's node is fenced, and max-loss is checked only then. */
+static void
+pass_fencing_time(HaTrial *trial, const char *node)
+{
+    const HaLeaseView *lease = ha_world_agent_lease(trial->world, node);
+    int lapse_ms = lease != NULL && lease->times.lapse_ms > 0 ? lease->times.lapse_ms
+                                                              : trial->env.timing->lapse_ms;
+    int fencing_s = MAX(trial->fencing_s, (lapse_ms + 999) / 1000);
+
+    trial->world->wall_s += fencing_s - trial->fencing_s;
+    trial->fencing_s = fencing_s;
+}
+
 void
 ha_trial_fail(HaTrial *trial, const char *node)
 {
     HaNode *info = g_hash_table_lookup(trial->world->nodes, node);
 
-    if (info != NULL)
+    if (info != NULL && info->online) {
         info->online = false;
+        pass_fencing_time(trial, node);
+    }
     g_hash_table_add(trial->failed, g_strdup(node));
     ha_world_apply_pending(trial->world);
     trial->world->quorate =

@@ -111,7 +111,7 @@ moves_json(const WhatIf *what, GPtrArray *moves)
         if (warning != NULL)
             json_object_set_string_member(row, "warning", warning);
         if (config != NULL && g_str_equal(move->action, "recover"))
-            ha_what_if_put_copy(row, config->copies, move->to, ha_trial_world(what->trial)->wall_s);
+            ha_what_if_put_copy(row, config->copies, move->to, what->world->wall_s);
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -150,14 +150,14 @@ stuck_row(WhatIf *what, HaView **view, const HaService *service)
 
 /* The copy that accept-loss would use. */
 static void
-put_held_copy(JsonObject *row, HaRound *round, const HaService *service)
+put_held_copy(JsonObject *row, HaRound *round, const HaService *service, int64_t now_s)
 {
     GHashTable *copies = round_config(round, service->sid)->copies;
     const char *node = copies != NULL ? round_choose(round, service, HA_PREFER_BEST) : NULL;
 
     if (node == NULL)
         return;
-    ha_what_if_put_copy(row, copies, node, round->world->wall_s);
+    ha_what_if_put_copy(row, copies, node, now_s);
     HaHold hold = round_copy_hold(round, service, node, NULL);
     if (hold != HA_HOLD_NONE)
         json_object_set_string_member(row, "hold", ha_hold_text(hold));
@@ -181,7 +181,7 @@ tell_unplaced(WhatIf *what)
         json_object_set_string_member(row, "why", why);
         json_object_set_string_member(row, "cause", cause);
         if (service->loss == HA_LOSS_HELD && world->quorate)
-            put_held_copy(row, ha_view_round(view), service);
+            put_held_copy(row, ha_view_round(view), service, what->world->wall_s);
         json_array_add_object_element(rows, row);
     }
     json_object_set_array_member(what->answer, "unplaced", rows);

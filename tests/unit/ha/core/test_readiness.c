@@ -307,6 +307,8 @@ test_old_replica(void)
     ha_copies_add(config->copies, "node3", 990, 60);
     report_cfsd(world, "node3", "{\"commit_ms\":100}");
     g_assert_cmpfloat_with_epsilon(expect_restart(world, "node3"), (8 + 13) * 0.1, 0.001);
+    world->wall_s = 1048; /* it is too old by the time that node1 is fenced */
+    expect_down(world, "older than max-loss allows");
     world->wall_s = 2000;
     expect_down(world, "older than max-loss allows");
 }
