@@ -82,6 +82,15 @@ read_startup(ApiCall *call, Item *item)
            && guest_ha_read(cfs, item->vmid, &ha, NULL) && !ha.managed;
 }
 
+/* A VM on an offline node may be running: it is neither shut down nor to be kept stopped by HA.
+ * A start or a migration fails by itself. */
+static bool
+lacks_state(const ApiCall *call, JsonObject *row)
+{
+    return kind_of(call) != BULK_START && kind_of(call) != BULK_MIGRATE
+           && strcmp(q_json_string(row, "status", ""), "unknown") == 0;
+}
+
 static bool
 is_meant(ApiCall *call, const BulkArgs *args, JsonObject *row, const char *vmid)
 {
@@ -92,7 +101,8 @@ is_meant(ApiCall *call, const BulkArgs *args, JsonObject *row, const char *vmid)
     return strcmp(q_json_string(row, "type", ""), "qemu") == 0
            && (args->node == NULL || strcmp(args->node, node) == 0)
            && (args->vms == NULL || g_strv_contains((const char *const *)args->vms, vmid))
-           && (running ? actions[kind].of_running : actions[kind].of_stopped)
+           && (running || lacks_state(call, row) ? actions[kind].of_running
+                                                 : actions[kind].of_stopped)
            && (kind == BULK_MIGRATE || !q_json_bool(row, "template", false))
            && (kind != BULK_MIGRATE || strcmp(args->target, node) != 0);
 }
@@ -147,6 +157,10 @@ find_items(ApiCall *call, const BulkArgs *args, GError **error)
         const char *missing = missing_privilege(call, args, vmid);
         if (missing != NULL) {
             api_log(call, "skipping VM %s: no %s on /vms/%s", vmid, missing, vmid);
+            continue;
+        }
+        if (lacks_state(call, row)) {
+            api_warn(call, "VM %s: skipped, because its node is offline", vmid);
             continue;
         }
         Item *item = g_new0(Item, 1);
@@ -256,7 +270,10 @@ has_ended(ApiCall *call, const Item *item)
     }
     const char *end = q_json_string(status, "exitstatus", "unknown");
     if (strcmp(end, "OK") == 0) {
-        api_log(call, "VM %u %s", item->vmid, actions[kind_of(call)].done);
+        bool is_request = q_is_word_of("hastart hastop", q_json_string(status, "type", ""));
+
+        api_log(call, "VM %u%s %s", item->vmid, is_request ? ":" : "",
+                is_request ? "requested from HA" : actions[kind_of(call)].done);
     } else {
         api_warn(call, "VM %u: %s", item->vmid, end);
     }

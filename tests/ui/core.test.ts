@@ -525,6 +525,8 @@ test('the log of a bulk task gives the result for each VM', () => {
         'WARN: VM 102 on node2: VM is locked (backup)',
         'waiting 5 s for the startup delay of VM 105',
         'VM 100 started',
+        'VM 106: requested from HA',
+        'VM 103 on node1: UPID:node1:1:2:5:qmstart:103:root@pam:',
         'WARN: VM 103: WARNINGS: 1',
         'WARN: VM 104: timeout',
     ]);
@@ -532,7 +534,8 @@ test('the log of a bulk task gives the result for each VM', () => {
         100: { state: 'ok' },
         101: { state: 'busy' },
         102: { state: 'error', why: 'VM is locked (backup)' },
-        103: { state: 'ok' },
+        103: { state: 'warn', upid: 'UPID:node1:1:2:5:qmstart:103:root@pam:' },
         104: { state: 'error', why: 'timeout' },
+        106: { state: 'requested' },
     });
 });

@@ -48,12 +48,16 @@ journey('Create VM replicates a local disk by itself', async (it) => {
 journey('Protect in the list of VMs runs the same task for each', async (it) => {
     on('node2', 'qm', 'create', '102', '--memory', '32', '--virtio0', 'local:0.01,replicate=0');
     on('node3', 'qm', 'create', '103', '--memory', '32', '--virtio0', 'local:0.01');
+    on('node3', 'sh', '-c', 'mkdir -p /var/lib/vz/template/iso && truncate -s 1M /var/lib/vz/template/iso/setup.iso');
+    on('node3', 'qm', 'set', '103', '--ide2', 'local:iso/setup.iso,media=cdrom');
     await it.keyboard.press('Escape');
     await go(it, '/dc/guests');
     for (const vmid of [102, 103]) await it.getByLabel(`Select qemu/${vmid}`).check();
     await it.getByRole('main').getByRole('button', { name: 'Protect' }).click();
     await press(it, 'Protect by HA');
     await shows(it, /2 of 2 done, 1 failed/);
+    await shows(it, /is ejected/);
+    await inspect(it, 'protect-bulk');
     await shows(it, /replicate=0/);
     assert.match(on('node1', 'cat', '/etc/pve/replication.cfg'), /103-0/);
     assert.deepEqual(on('node1', 'ha-manager', 'config').match(/vm:10[23]/g), ['vm:103']);

@@ -4,9 +4,10 @@ import { bulkResults, type BulkResult } from '../core/bulk.ts';
 import type { Resource } from '../core/resource.ts';
 import { parseUpid } from '../core/upid.ts';
 import { Dialog, Problem } from '../parts/dialog.tsx';
+import { Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 
 const POLL_MS = 500;
 
@@ -42,6 +43,25 @@ function useProgress(upid: string): Progress {
     return progress;
 }
 
+function Warnings({ upid }: { upid: string }) {
+    const log = useLoad(() => call('GET /nodes/{node}/tasks/{upid}/log', { node: parseUpid(upid)!.node, upid, limit: 0 }));
+    return (
+        <Show of={log}>
+            {(lines) => {
+                const warnings = lines.flatMap((line) => /^WARN: (.*)/.exec(line.t)?.[1] ?? []);
+                return <State of="warn" text={warnings.map(said).join('; ') || undefined} />;
+            }}
+        </Show>
+    );
+}
+
+function Result({ state, why, upid }: { state: string; why?: string; upid?: string }) {
+    if (state === 'requested') return <State of="queued" text={t('Requested from HA')} />;
+    return upid ? <Warnings upid={upid} /> : <State of={state} text={why} />;
+}
+
+const severity = ({ state }: { state: string }) => ['warn', 'error'].indexOf(state);
+
 /** Shows the progress of a bulk task. The task continues without this dialog. */
 export function BulkRun({ title, chosen, upid }: { title: string; chosen: Resource[]; upid: string }) {
     const { lines, end, error } = useProgress(upid);
@@ -54,7 +74,7 @@ export function BulkRun({ title, chosen, upid }: { title: string; chosen: Resour
     };
     const outcomes = chosen.map((guest) => ({ guest, ...resultOf(guest) }));
     const failed = outcomes.filter((one) => one.state === 'error').length;
-    const done = outcomes.filter((one) => one.state === 'ok').length + failed;
+    const done = outcomes.filter((one) => one.state !== 'queued' && one.state !== 'busy').length;
     return (
         <Dialog title={title} wide>
             <p role="status">{t('{done} of {all} done, {failed} failed', { done, all: chosen.length, failed })}</p>
@@ -62,7 +82,7 @@ export function BulkRun({ title, chosen, upid }: { title: string; chosen: Resour
             <Problem error={error} />
             <Table
                 label={title}
-                rows={outcomes.sort((a, b) => Number(b.state === 'error') - Number(a.state === 'error'))}
+                rows={outcomes.sort((a, b) => severity(b) - severity(a))}
                 id={(one) => one.guest.id}
                 columns={[
                     { key: 'guest', title: t('VM'), value: ({ guest }) => `${guest.vmid} ${guest.name ?? ''}` },
@@ -70,7 +90,7 @@ export function BulkRun({ title, chosen, upid }: { title: string; chosen: Resour
                         key: 'result',
                         title: t('Result'),
                         value: (one) => one.state,
-                        cell: (one) => <State of={one.state} text={one.why} />,
+                        cell: (one) => <Result {...one} />,
                     },
                 ]}
             />

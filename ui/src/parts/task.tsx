@@ -252,7 +252,7 @@ const dismiss = (upid: string) => {
     notices.value = notices.value.filter((one) => one.upid !== upid);
 };
 
-/** For short tasks: says in the corner how it goes. What failed stays there until it was seen. */
+/** For short tasks: says in the corner how it goes. Errors and warnings stay there until they are closed. */
 export function watch(answer: unknown): void {
     const upid = String(answer);
     if (!upid.startsWith('UPID:')) return;
@@ -262,9 +262,9 @@ export function watch(answer: unknown): void {
     notices.value = [...notices.value, { upid }];
     void loadTasks();
     finished(upid).then(
-        () => {
-            tell('OK');
-            setTimeout(() => dismiss(upid), GOOD_NEWS_MS);
+        (status) => {
+            tell(status);
+            if (status === 'OK') setTimeout(() => dismiss(upid), GOOD_NEWS_MS);
         },
         (error: Error) => tell(error.message),
     );
@@ -298,8 +298,8 @@ export function Notices() {
     );
 }
 
-/** Waits for a task's end. Errors: what it ended with. */
-export async function finished(upid: string): Promise<void> {
+/** Waits for a task's end, and returns its status. Errors: what it ended with. */
+export async function finished(upid: string): Promise<string> {
     const node = parseUpid(upid)!.node;
     for (;;) {
         const more = news(upid, ['task']);
@@ -307,7 +307,7 @@ export async function finished(upid: string): Promise<void> {
         if (state.status === 'stopped') {
             void loadTasks();
             if (outcome(state.exitstatus) === 'error') throw new Error(state.exitstatus);
-            return;
+            return state.exitstatus ?? 'OK';
         }
         await more;
     }

@@ -463,6 +463,7 @@ export const de: Record<string, string> = {
     'Migrate VMs': 'VMs migrieren',
     'Add VMs to HA': 'VMs zu HA hinzufügen',
     'Nothing to do': 'Nichts zu tun',
+    'Requested from HA': 'Bei HA angefordert',
     'The VM has no free slot of the type {bus}.': 'Die VM hat keinen freien Platz vom Typ {bus}.',
     'Enroll the keys for Secure Boot': 'Schlüssel für Secure Boot hinterlegen',
     'Second CD/DVD for drivers': 'Zweite CD/DVD für Treiber',
