@@ -377,6 +377,34 @@ add_all_others(GuestNeeds *needs, const GuestConfig *config)
     add_others(needs, guest_config_pending(config), NULL, seen);
 }
 
+/* (transfer full) (nullable): why a start refuses the options of @section that depend on no node */
+static char *
+hardware_error(const GuestSection *section, uint32_t vmid)
+{
+    g_autoptr(GuestConfig) hardware = guest_config_parse(NULL);
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+    g_autoptr(GHashTable) no_volumes = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GError) error = NULL;
+    GuestHost host = {
+        .node = "", .run_dir = "", .cpus = G_MAXINT, .newest_major = ANY_QEMU, .volumes = no_volumes
+    };
+
+    for (guint i = 0; i < keys->len; i++) {
+        const GuestKey *row = guest_key_find(keys->pdata[i], NULL);
+
+        if (row != NULL
+            && q_is_word_of("arch bios cores hotplug hugepages machine memory numa ostype serial "
+                            "smbios1 sockets vcpus vga",
+                            row->name)) {
+            guest_set(guest_config_main(hardware), keys->pdata[i],
+                      guest_get(section, keys->pdata[i]));
+        }
+    }
+    g_autoptr(GuestCommand) command =
+        guest_qemu_command(vmid, guest_config_main(hardware), &host, &error);
+    return command == NULL ? g_strdup(error->message) : NULL;
+}
+
 GuestNeeds *
 guest_needs_new(const GuestConfig *config, uint32_t vmid)
 {
@@ -389,6 +417,7 @@ guest_needs_new(const GuestConfig *config, uint32_t vmid)
         || g_hash_table_size(guest_deletions(config)) > 0) {
         g_autoptr(GuestConfig) effective = guest_config_effective(config);
         needs->next = list_new(guest_config_main(effective), vmid);
+        needs->pending_error = hardware_error(guest_config_main(effective), vmid);
     }
     needs->others = g_ptr_array_new_with_free_func(need_free);
     needs->in_snapshots = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
@@ -420,6 +449,7 @@ guest_needs_free(GuestNeeds *needs)
     g_hash_table_unref(needs->in_snapshots);
     g_ptr_array_unref(needs->unmapped);
     g_ptr_array_unref(needs->devices);
+    g_free(needs->pending_error);
     g_free(needs);
 }
 

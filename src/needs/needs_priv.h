@@ -45,6 +45,7 @@ struct GuestNeeds {
     GHashTable *in_snapshots; /* volume IDs of disks that a snapshot names */
     GPtrArray *devices;       /* char *: guest_local_devices() */
     GPtrArray *unmapped;      /* char *: those without a mapping */
+    char *pending_error;      /* (nullable): why no node can start it with its pending changes */
 };
 
 GPtrArray *obstacles_new(void);

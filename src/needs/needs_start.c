@@ -402,6 +402,18 @@ check_volumes(Check *check)
     }
 }
 
+static void
+check_verification(const Check *check)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", check->needs->vmid);
+
+    if (q_json_bool(q_json_object(check->node->replicas, vmid), "differs", false)) {
+        obstacles_add(check->obstacles, GUEST_OBSTACLE_NOTICE, NULL,
+                      "the replica on node '%s' has failed its verification, and may be damaged",
+                      check->node->name);
+    }
+}
+
 GPtrArray *
 guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_home)
 {
@@ -410,8 +422,16 @@ guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_
 
     if (needs->next->invalid != NULL) {
         obstacles_add(check.obstacles, GUEST_OBSTACLE_OTHER, NULL, "%s", needs->next->invalid);
+    } else if (needs->pending_error != NULL) {
+        /* Blocking would prevent migrations, and leave it on a dead node where `qm set` fails. */
+        obstacles_add(check.obstacles, GUEST_OBSTACLE_NOTICE, NULL,
+                      "the start fails unless its pending changes are corrected: %s",
+                      needs->pending_error);
     }
     check_volumes(&check);
+    if (check.uses_replica) {
+        check_verification(&check);
+    }
     check_host(check.obstacles, needs->next, node, true);
     if (!is_home) {
         check_firewall(check.obstacles, needs->next, node);

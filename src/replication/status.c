@@ -13,6 +13,7 @@
 #include "replication/own_disks.h"
 #include "replication/stale.h"
 #include "replication/store.h"
+#include "replication/verify_record.h"
 #include "replication/volumes.h"
 #include "sys/log.h"
 
@@ -27,9 +28,22 @@ max_loss_s(GPtrArray *jobs, const Replica *replica)
     const ReplicationJob *job = replication_jobs_find(jobs, replica->job);
     g_autoptr(GTimeZone) zone = g_time_zone_new_local();
 
-    return replica->accepted ? ANY_LOSS
-                             : replication_max_loss_s(job != NULL ? job->schedule : "",
-                                                      replica_newest(replica)->time_s, zone);
+    if (replica->accepted) {
+        return ANY_LOSS;
+    }
+    int64_t auto_s = replication_max_loss_s(job != NULL ? job->schedule : "",
+                                            replica_newest(replica)->time_s, zone);
+    /* A schedule that ends gives `auto` no limit. ANY_LOSS would override any other max-loss. */
+    return auto_s >= 0 ? auto_s : G_MAXINT32;
+}
+
+static bool
+awaits_repair(CfsClient *cfs, const ReplicationJob *job)
+{
+    g_autoptr(Verification) record = verify_record_read(cfs, job, NULL);
+
+    return record != NULL && strcmp(job->target, cfs_client_node(cfs)) == 0
+           && verification_needs_repair(record);
 }
 
 static bool
@@ -189,6 +203,9 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
         const ReplicationJob *job = replication_jobs_find(jobs, replica->job);
         if (job != NULL && job->sync) {
             put_session(row, replica);
+        }
+        if (job != NULL && awaits_repair(cfs, job)) {
+            json_object_set_int_member(row, "differs", 1);
         }
     }
     return row;

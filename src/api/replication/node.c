@@ -184,7 +184,7 @@ static const ApiParam status_params[] = {
           .doc = "Age of the replica in seconds: the writes that a failover would lose." },        \
         { "lag", API_INTEGER, .optional = true, .renderer = "bytes",                               \
           .doc = "Bytes that the VM has changed since, if known." },                               \
-        { "max_loss", API_INTEGER, .renderer = "duration",                                         \
+        { "max_loss", API_INTEGER, .optional = true, .renderer = "duration",                       \
           .doc = "Age at which the replica counts as late, in seconds." },                         \
         { "sent", API_INTEGER, .optional = true, .renderer = "bytes",                              \
           .doc = "Bytes sent by the last successful run." },                                       \

@@ -109,6 +109,11 @@ test_start(Fixture *fixture, gconstpointer data)
         { "ide2: dead:iso/b.iso,media=cdrom\n", NULL, "is lost; the CD-ROM image" },
         { "ide2: local:iso/b.iso,media=cdrom\n", NULL },
         /* A start applies pending changes. */
+        { "vga: serial0\nserial0: socket\n[PENDING]\ndelete: serial0\n", NULL, "needs the key" },
+        { "memory: 2048\n[PENDING]\nhugepages: 2\n", NULL, "hugepages needs numa" },
+        { "bios: ovmf\nmachine: q35\nostype: l26\nnuma: 1\nhotplug: memory,cpu\nvga: serial0\n"
+          "serial0: socket\nscsi0: " DISK "\n[PENDING]\nmemory: 4096\n",
+          NULL },
         { "[PENDING]\nscsi1: " DISK1 "\n", "scsi1: '" DISK1 "' has no replica" },
         { "net0: virtio,bridge=vmbr1\n[PENDING]\ndelete: net0\n", NULL },
         { "scsi0: mine:100/vm-100-disk-0.raw\n",
