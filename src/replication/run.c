@@ -665,7 +665,10 @@ work_watched(Run *run, GError **error)
     watched.cancel = cancel;
     run->run = &watched;
     TargetWatch *watch = target_watch_new(run->job->target, run->job->vmid, cancel);
-    if (asked->rate_bytes_s != NULL) {
+    if (!asked->unlimited) {
+        target_watch_yield_to_shutdown(watch, run->job);
+    }
+    if (asked->rate_bytes_s != NULL && !asked->unlimited) {
         target_watch_follow_job(watch, run->job->id, asked->rate_bytes_s);
     }
     g_cancellable_push_current(cancel);

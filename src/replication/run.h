@@ -25,6 +25,7 @@ typedef struct {
     GuestPace *pace;         /* (nullable): of a migration, whose memory has the same limit */
     GCancellable *cancel;    /* (nullable) */
     uint64_t *changed_bytes; /* (out) (optional) */
+    bool unlimited;          /* ignores the job's rate limit, and does not give way to a shutdown */
     /* Of a synchronous job. */
     bool as_blocks;                 /* no storage snapshots are sent */
     bool continues;                 /* the job's log is appended to */

@@ -17,6 +17,7 @@
 #include "replication/left.h"
 #include "replication/report.h"
 #include "replication/orphan.h"
+#include "replication/shutdown.h"
 #include "replication/store.h"
 #include "replication/sync_record.h"
 #include "replication/sync_schedule.h"
@@ -466,7 +467,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         replication_forget_gone(jobs);
         if (any_moved(jobs, &turn)) {
             cfs_modify(cfs, REPLICATION_CFG, turn_round, &turn, NULL);
-        } else {
+        } else if (!replication_shutdown_is_flushing()) {
             g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
             welcome_back(look->schedule, jobs, &turn, online);
             replication_status_catch_up(cfs, ours, look->schedule->requested);

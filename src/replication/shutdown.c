@@ -8,6 +8,10 @@
 #include "replication/sync_record.h"
 #include "replication/sync_session.h"
 #include "sys/clock.h"
+#include "sys/file_shared.h"
+#include "sys/paths.h"
+
+#define FLUSH_LOCK Q_RUN_DIR "/replication-flush.lock"
 
 enum {
     POLL_MS = 200,
@@ -67,11 +71,33 @@ replication_shutdown_mark(void)
 
 /* ------------------------------------------------------------------ the last runs */
 
+bool
+replication_shutdown_is_flushing(void)
+{
+    g_autoptr(GError) error = NULL;
+
+    q_file_unlock(q_file_lock_shared(FLUSH_LOCK, 0, &error));
+    return g_error_matches(error, Q_ERROR, Q_ERROR_BUSY);
+}
+
+bool
+replication_shutdown_preempts(const ReplicationJob *job)
+{
+    g_auto(ReplicationState) state = { 0 };
+
+    if (!replication_shutdown_is_flushing()) {
+        return false;
+    }
+    replication_read_state(job->id, &state);
+    return job->rate_mb_s > 0 || state.reads_all;
+}
+
 typedef struct {
     const ReplicationJob *job;
     GSubprocess *process; /* (nullable) */
     int tries;
     bool succeeded;
+    bool lacks_replica;
     int64_t ended_ms; /* of the last try */
     char *progress;   /* (nullable): as last seen in the job's state */
 } LastRun;
@@ -122,10 +148,12 @@ is_current(const Flush *flush, const ReplicationJob *job, const GuestReplica *re
            && data_is_current(history, replica->position);
 }
 
-/* The runs of one VM exclude each other, also those that the scheduler has started. */
+/* The runs of one VM exclude each other, also those that the scheduler has started. A full
+ * transfer comes last. */
 static bool
-has_room(const Flush *flush, uint32_t vmid)
+has_room(const Flush *flush, const LastRun *run)
 {
+    uint32_t vmid = run->job->vmid;
     int running = 0;
 
     for (guint i = 0; i < flush->runs->len; i++) {
@@ -135,7 +163,8 @@ has_room(const Flush *flush, uint32_t vmid)
         running += other->process != NULL;
         if (other->job->vmid == vmid) {
             replication_read_state(other->job->id, &state);
-            if (other->process != NULL || replication_is_running(&state)) {
+            if (other->process != NULL || replication_is_running(&state)
+                || (run->lacks_replica && !other->lacks_replica)) {
                 return false;
             }
         }
@@ -191,6 +220,7 @@ step(Flush *flush, LastRun *run, GHashTable *online)
     g_autoptr(GuestNode) target = guest_node_read(flush->cfs, flush->set, job->target, true);
     bool exists = guest_node_replica(target, job->vmid, &replica);
     int64_t idle_ms = q_clock_mono_ms() - run->ended_ms;
+    run->lacks_replica = !exists;
     if (exists && !sync_session_exists(job->vmid) && is_current(flush, job, &replica)) {
         g_print("job %s: the replica on node '%s' has all writes\n", job->id, job->target);
         return true;
@@ -204,7 +234,7 @@ step(Flush *flush, LastRun *run, GHashTable *online)
     if (run->tries == TRIES) {
         return give_up(run, state.error != NULL ? state.error : "the run has failed");
     }
-    return idle_ms >= RETRY_MS && has_room(flush, job->vmid) && !start(run, &error)
+    return idle_ms >= RETRY_MS && has_room(flush, run) && !start(run, &error)
            && give_up(run, error->message);
 }
 
@@ -239,6 +269,7 @@ finish_runs(Flush *flush)
 void
 replication_shutdown_flush(void)
 {
+    g_autoptr(QFileLock) lock = q_file_lock(FLUSH_LOCK, RETRY_MS, NULL);
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-guests", NULL);
     g_autoptr(GPtrArray) jobs = own_jobs(cfs);
     g_autoptr(StorageSet) set = jobs != NULL ? storage_set_read(cfs, NULL) : NULL;

@@ -1,8 +1,9 @@
 #pragma once
+#include "replication/core/job.h"
 
 /* The shutdown of a host loses no write of its replicated VMs (G7 in
- * docs/internals/data-generations.md). Both functions report on standard output, and return also
- * without quorum or quorate-cfsd. */
+ * docs/internals/data-generations.md). The first two functions report on standard output, and
+ * return also without quorum or quorate-cfsd. */
 
 /** replication_shutdown_mark: before the VMs stop: sets the shutdown flag of their data histories.
  *  The LRM has done that already, if it runs, and clears the flag if the host stays up. */
@@ -11,3 +12,10 @@ void replication_shutdown_mark(void);
 /** replication_shutdown_flush: after they have stopped: runs their jobs, and waits until the
  * targets have published the result, or until no run makes progress. */
 void replication_shutdown_flush(void);
+
+/** replication_shutdown_is_flushing: that is in progress, so the scheduler starts no run. */
+bool replication_shutdown_is_flushing(void);
+
+/** replication_shutdown_preempts: an ordinary run of @job must give way to the last runs, because
+ *  it has a rate limit or reads whole disks. */
+bool replication_shutdown_preempts(const ReplicationJob *job);

@@ -2,6 +2,7 @@
 #include "cfs/client.h"
 #include "guest/operation/operation.h"
 #include "replication/files.h"
+#include "replication/shutdown.h"
 #include "replication/sync_record.h"
 
 enum { LOOK_MS = 1000, LOOKS = 2 }; /* a membership that changes shows nodes as away for a moment */
@@ -12,6 +13,7 @@ struct TargetWatch {
     int has_yielded; /* atomic */
     const char *job; /* atomic, (nullable) */
     _Atomic uint64_t *rate_bytes_s;
+    const ReplicationJob *preemptible; /* atomic, (nullable) */
     GCancellable *cancel;
     GThread *thread;
     GMutex mutex;
@@ -54,6 +56,12 @@ target_watch_follow_job(TargetWatch *watch, const char *job, _Atomic uint64_t *r
     g_atomic_pointer_set(&watch->job, job);
 }
 
+void
+target_watch_yield_to_shutdown(TargetWatch *watch, const ReplicationJob *job)
+{
+    g_atomic_pointer_set(&watch->preemptible, job);
+}
+
 static gpointer
 look_in_thread(gpointer data)
 {
@@ -62,7 +70,10 @@ look_in_thread(gpointer data)
     int away = 0;
 
     while (away < LOOKS && !wait_or_end(watch)) {
+        const ReplicationJob *preemptible = g_atomic_pointer_get(&watch->preemptible);
+
         if ((watch->vmid != 0 && operation_is_interrupted(watch->vmid))
+            || (preemptible != NULL && replication_shutdown_preempts(preemptible))
             || !follow_job(watch, cfs)) {
             g_atomic_int_set(&watch->has_yielded, 1);
             away = LOOKS;

@@ -41,7 +41,8 @@ choose_open(CfsClient *cfs)
 }
 
 static bool
-run_job(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, bool verbose, GError **error)
+run_job(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, const RunArgs *args,
+        GError **error)
 {
     g_autofree char *network = datacenter_network(cfs, "replication");
     ReplicationRun run = { .cfs = cfs,
@@ -49,18 +50,23 @@ run_job(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, bool verbose, 
                            .open = choose_open(cfs),
                            .network = network,
                            .data = api_ops(call),
-                           .say = verbose ? ops_say : NULL };
+                           .say = args->verbose ? ops_say : NULL,
+                           .unlimited = args->unlimited && args->id != NULL };
 
     return replication_run(&run, error);
 }
 
 static bool
-run_session(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, uint32_t vmid, GError **error)
+run_session(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, uint32_t vmid, bool unlimited,
+            GError **error)
 {
     g_autofree char *network = datacenter_network(cfs, "replication");
-    ReplicationRun run = {
-        .cfs = cfs, .job = job, .open = choose_open(cfs), .network = network, .data = api_ops(call)
-    };
+    ReplicationRun run = { .cfs = cfs,
+                           .job = job,
+                           .open = choose_open(cfs),
+                           .network = network,
+                           .data = api_ops(call),
+                           .unlimited = unlimited };
 
     q_log_init("quorate-sync");
     return sync_session_run(&run, vmid, error);
@@ -95,7 +101,7 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
         job->rate_mb_s = 0;
     }
     if (args->session && id != NULL) {
-        return run_session(call, cfs, job, vmid, error);
+        return run_session(call, cfs, job, vmid, args->unlimited, error);
     }
     if (args->mail) {
         return api_blame(error, "mail", "not with a single job: its failure is told here");
@@ -108,7 +114,7 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
     }
     return replication_check_here(cfs, job, error)
            && (sync_job_is_active(job) ? sync_job_wait(cfs, job, error)
-                                       : run_job(call, cfs, job, args->verbose, error));
+                                       : run_job(call, cfs, job, args, error));
 }
 
 /* One after the other; a failure is that of its job alone. */
@@ -122,7 +128,7 @@ run_due(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
         const ReplicationJob *job = due->pdata[i];
         g_autoptr(GError) why = NULL;
 
-        if (run_job(call, cfs, job, args->verbose, &why)) {
+        if (run_job(call, cfs, job, args, &why)) {
             continue;
         }
         failed++;
