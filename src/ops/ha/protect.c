@@ -1,6 +1,7 @@
 #include "ops/ha/protect.h"
 #include <string.h>
 #include "cfs/queries.h"
+#include "guest/cluster_shutdown.h"
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
@@ -13,6 +14,7 @@
 #include "replication/sync_record.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
+#include "sys/service.h"
 #include "sys/space.h"
 
 enum {
@@ -371,8 +373,12 @@ is_changing_state(Ops *ops, const HaConfig *config)
         ops->host->call_node(ops->data, ops->node, "GET", path, parameters, NULL);
     JsonArray *tasks = q_json_rows(response);
     for (guint i = 0; tasks != NULL && i < json_array_get_length(tasks); i++) {
-        if (q_is_word_of("qmstart qmstop qmshutdown qmreboot qmsuspend qmrollback qmigrate",
-                         q_json_string(json_array_get_object_element(tasks, i), "type", ""))) {
+        JsonObject *task = json_array_get_object_element(tasks, i);
+
+        /* The list also has the tasks that have ended last. */
+        if (!json_object_has_member(task, "endtime")
+            && q_is_word_of("qmstart qmstop qmshutdown qmreboot qmsuspend qmrollback qmigrate",
+                            q_json_string(task, "type", ""))) {
             return true;
         }
     }
@@ -389,6 +395,12 @@ write_resource(Ops *ops, const HaProtect *options, const HaConfig *config, GErro
 
     if (has_left(ops, options->vmid)) {
         return q_set_error(error, Q_ERROR_CONFLICT, "it has migrated meanwhile: try again");
+    }
+    /* HA would keep a VM stopped that is down only for the shutdown. */
+    if (guest_cluster_shutdown_is_pending() || q_service_host_plan() != Q_HOST_STAYS) {
+        return q_set_error(
+            error, Q_ERROR_BUSY,
+            "a shutdown, or the startup after it, is in progress: try again afterwards");
     }
     json_object_set_string_member(parameters, "state", state);
     q_json_set_optional(parameters, "inherit", config->unmanaged ? "0" : NULL);
