@@ -349,6 +349,22 @@ guest_power_off(const GuestCall *call, const GuestFile *file, int timeout_s, GEr
                    || q_set_error(error, Q_ERROR_TIMEOUT, "got timeout")));
 }
 
+/* A VM that a snapshot, backup or replication run has paused can shut down once it is resumed.
+ * Returns: (transfer full) (nullable) */
+static char *
+status_after_pause(uint32_t vmid, int64_t deadline_ms)
+{
+    for (;; g_usleep(POLL_MS * G_TIME_SPAN_MILLISECOND)) {
+        bool was_paused = operation_has_paused(vmid);
+        g_autofree char *status = guest_qmp_status(vmid, NULL);
+
+        if ((status != NULL && q_is_word_of("running shutdown stopped", status))
+            || !(was_paused || operation_has_paused(vmid)) || q_clock_mono_ms() >= deadline_ms) {
+            return g_steal_pointer(&status);
+        }
+    }
+}
+
 static bool
 shut_down(const GuestCall *call, bool force_stop, GError **error)
 {
@@ -362,7 +378,10 @@ shut_down(const GuestCall *call, bool force_stop, GError **error)
     if (!guest_process(call->vmid, &process)) {
         return guest_stop(call, error);
     }
-    status = guest_qmp_status(call->vmid, NULL);
+    int timeout_s = shutdown_timeout_s(call, file);
+    int64_t began_ms = q_clock_mono_ms();
+    status = status_after_pause(call->vmid, began_ms + timeout_s * 1000L);
+    timeout_s -= (int)((q_clock_mono_ms() - began_ms) / 1000);
     if (g_strcmp0(status, "paused") == 0 || g_strcmp0(status, "suspended") == 0) {
         return force_stop ? guest_stop(call, error)
                           : q_set_error(error, Q_ERROR_BUSY, "VM is paused - cannot shutdown");
@@ -371,7 +390,7 @@ shut_down(const GuestCall *call, bool force_stop, GError **error)
     if (g_strcmp0(status, "shutdown") != 0) {
         g_autoptr(GError) failed = NULL;
 
-        if (!guest_power_off(call, file, shutdown_timeout_s(call, file), &failed)) {
+        if (!guest_power_off(call, file, timeout_s, &failed)) {
             if (!force_stop) {
                 return q_set_error(error, Q_ERROR_TIMEOUT, "VM quit/powerdown failed - %s",
                                    failed->message);
