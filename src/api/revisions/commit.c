@@ -3,8 +3,10 @@
 #include "api/revisions/revisions_priv.h"
 #include <string.h>
 #include "cfs/core/update_priv.h"
+#include "cfs/queries.h"
 #include "firewall/load.h"
 #include "guest/core/config.h"
+#include "guest/operation/core/effect.h"
 #include "netd/firewall_revert.h"
 #include "ops/cluster/tree.h"
 
@@ -97,6 +99,28 @@ add_directories(Commit *commit, GError **error)
     return ok;
 }
 
+/* A disk move, import or restore sets no lock word, but fails at its end if the file has changed.
+ */
+static bool
+check_no_disk_copy(CfsClient *cfs, const HistoryWrite *write, GError **error)
+{
+    g_autofree char *path = g_strdup_printf(EFFECT_DIR "/%u", history_vmid(write->key));
+    g_autofree char *node = history_node_of(write->path);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, error);
+    g_autoptr(GPtrArray) effects = text != NULL ? effects_parse(text) : NULL;
+
+    for (guint i = 0; effects != NULL && i < effects->len; i++) {
+        const Effect *effect = effects->pdata[i];
+
+        if (effect->kind == EFFECT_VOLUME_CREATED && !effect->abandoned
+            && g_strcmp0(effect->node, node) == 0) {
+            return q_set_error(error, Q_ERROR_BUSY, "cannot revert %s: VM is locked (%s)",
+                               write->path, effect->operation);
+        }
+    }
+    return effects != NULL;
+}
+
 static bool
 require_idle_vm(const Commit *commit, const HistoryWrite *write, const char *text, GError **error)
 {
@@ -108,9 +132,11 @@ require_idle_vm(const Commit *commit, const HistoryWrite *write, const char *tex
 
     cfs_txn_if_run(last_update(commit), history_vmid(write->key),
                    run != NULL ? run->start_id : NULL);
-    return lock == NULL
-           || q_set_error(error, Q_ERROR_BUSY, "cannot revert %s: VM is locked (%s)", write->path,
-                          lock);
+    if (lock != NULL) {
+        return q_set_error(error, Q_ERROR_BUSY, "cannot revert %s: VM is locked (%s)", write->path,
+                           lock);
+    }
+    return write->restores || check_no_disk_copy(commit->revert->cfs, write, error);
 }
 
 static bool
