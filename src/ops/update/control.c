@@ -156,8 +156,8 @@ new_entry(JsonObject *old_state, const HaStatus *ha, const char *node)
                         && !update_step_is(old_state, UPDATE_STEP_WAIT)
                         && !q_json_bool(old, "keep-maintenance", false);
 
-    if (g_hash_table_contains(ha->requests, node) && !is_left_over) {
-        json_object_set_int_member(entry, "keep-maintenance", 1);
+    if (g_hash_table_contains(ha->requests, node)) {
+        json_object_set_int_member(entry, "keep-maintenance", !is_left_over);
     }
     if (g_hash_table_contains(ha->requests, node) && is_left_over
         && json_object_has_member(old, "baseline")) {

@@ -1,6 +1,7 @@
 #include "ops/update/node.h"
 #include <inttypes.h>
 #include <string.h>
+#include "ops/ha/files.h"
 #include "ops/shutdown/local.h"
 #include "ops/update/baseline.h"
 #include "ops/update/command.h"
@@ -262,6 +263,14 @@ try_to_begin(Turn *turn, GError **error)
             return false;
         }
         json_object_set_object_member(remember, "baseline", baseline);
+    }
+    /* The administrator may have changed the mode since the update began. A stored 0 means that an
+     * earlier update has left the node in maintenance. */
+    if (q_json_bool(own_entry(turn), "keep-maintenance", true)) {
+        g_autoptr(HaStatus) ha = ha_status_read(turn->ops->cfs);
+
+        json_object_set_int_member(remember, "keep-maintenance",
+                                   g_hash_table_contains(ha->requests, turn->ops->node));
     }
     json_object_set_object_member(remember, "faults", json_object_new());
     return commit(turn,
