@@ -141,10 +141,19 @@ cancel_tasks(Stop *stop)
                                              "qmclone",    "evacuate",     "returnvms",
                                              "migrateall", "bulk-migrate", "replverify",
                                              NULL };
-    static const char *const awaited[] = { "rollingupdate", "qmsnapshot", "qmdelsnapshot",
-                                           "qmrollback",    "qmrestore",  "qmcreate",
-                                           "qmdestroy",     "qmstart",    "qmincoming",
-                                           "resize",        NULL };
+    static const char *const awaited[] = { "rollingupdate",
+                                           "qmsnapshot",
+                                           "qmdelsnapshot",
+                                           "qmrollback",
+                                           "qmrestore",
+                                           "qmcreate",
+                                           "qmdestroy",
+                                           "qmstart",
+                                           "qmincoming",
+                                           "resize",
+                                           "qmtemplate",
+                                           "replrestore",
+                                           NULL };
     /* The logs in memory: the task list is on the system disk. */
     g_autoptr(GPtrArray) names = q_dir_names(task_live_folder(), "UPID:*");
     OtherTasks tasks = { 0 };
