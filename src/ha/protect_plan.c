@@ -5,7 +5,7 @@
 #include "ha/core/snapshot.h"
 #include "ha/core/what_if.h"
 #include "ha/fitness.h"
-#include "replication/core/job.h"
+#include "replication/core/plan.h"
 
 /* What a recovery costs, in order to compare targets. */
 enum { COST_WARNING = 1, COST_MIGRATION = 2, COST_OVERCOMMIT = 4, COST_OTHER_VM = 8 };
@@ -458,12 +458,48 @@ sync_target(const Planner *planner)
     return NULL;
 }
 
+/* Samples each hour of a week, because a schedule may leave out nights or weekends. */
+static int64_t
+longest_gap_s(const char *schedule, int64_t now_s)
+{
+    enum { HOUR_S = 3600, WEEK_S = 7 * 24 * HOUR_S };
+    g_autoptr(GTimeZone) utc = g_time_zone_new_utc();
+    g_autoptr(Calendar) calendar = calendar_parse(schedule, NULL);
+    int64_t gap_s = 0;
+
+    for (int64_t at_s = now_s; calendar != NULL && at_s < now_s + WEEK_S;) {
+        int64_t first_s = calendar_next(calendar, at_s, utc);
+        int64_t second_s = first_s > 0 ? calendar_next(calendar, first_s, utc) : 0;
+
+        if (second_s == 0) {
+            return G_MAXINT32;
+        }
+        gap_s = MAX(gap_s, MAX(first_s - at_s, second_s - first_s));
+        at_s = MAX(at_s + HOUR_S, first_s);
+    }
+    return gap_s;
+}
+
+/* A max-loss in seconds must hold at any time, not only just after a run. */
+static int64_t
+assumed_age_s(const Planner *planner, const Target *target)
+{
+    const ProtectQuery *query = planner->query;
+    bool keeps_schedule = target->job != NULL && query->schedule == NULL;
+    const char *schedule = keeps_schedule ? target->job->schedule : query->schedule;
+
+    if (schedule != NULL && planner->config->max_loss_s > 0) {
+        return MIN(longest_gap_s(schedule, query->world->wall_s), query->world->wall_s - 1);
+    }
+    return keeps_schedule ? 0 : query->interval_s;
+}
+
 /* (transfer full): what @target will publish, just before its job's next run */
 static JsonObject *
 assumed_replicas(const Planner *planner, const Target *target)
 {
     const ProtectQuery *query = planner->query;
-    int64_t age_s = target->job == NULL || query->schedule != NULL ? query->interval_s : 0;
+    int64_t age_s = assumed_age_s(planner, target);
     JsonObject *replicas = json_object_new();
     JsonObject *row = q_json_with_int("time", query->world->wall_s - age_s);
     g_autoptr(GString) tags = g_string_new(NULL);
@@ -517,10 +553,10 @@ why_no_job(const Planner *planner, const Target *target)
 {
     const ProtectQuery *query = planner->query;
 
-    if (target->job != NULL) {
-        return target->job->remove_job != NULL ? "its job is still being removed" : NULL;
+    if (target->job != NULL && target->job->remove_job != NULL) {
+        return "its job is still being removed";
     }
-    if (target->received >= REPLICATION_JOBS_MAX) {
+    if (target->job == NULL && target->received >= REPLICATION_JOBS_MAX) {
         return "it has reached the limit of replication jobs";
     }
     return query->no_room != NULL ? g_hash_table_lookup(query->no_room, target->node) : NULL;

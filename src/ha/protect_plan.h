@@ -12,7 +12,7 @@ typedef struct {
     const GuestNeeds *needs;
     const GPtrArray *nodes; /* GuestNode, as for ha_fitness_apply() */
     const GPtrArray *jobs;  /* ReplicationJob: of the whole cluster */
-    GHashTable *no_room;    /* (nullable): node -> why a new replica does not fit there */
+    GHashTable *no_room;    /* (nullable): node -> why the missing replicas do not fit there */
 
     char **targets;       /* (nullable): each of them gets a replica; else the best node does */
     bool sync;            /* one job is to be synchronous */

@@ -112,6 +112,12 @@ storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, GError **erro
     return lock;
 }
 
+StorageLock *
+storage_lock_replica_space(CfsClient *cfs, int wait_ms, GError **error)
+{
+    return lock_named(cfs, "replica-space", true, wait_ms, error);
+}
+
 char *
 storage_volume_lock_name(const char *volid)
 {

@@ -14,6 +14,10 @@ typedef struct StorageLock StorageLock;
  *  Errors: Q_ERROR_BUSY "… got lock request timeout", Q_ERROR_NO_QUORUM */
 StorageLock *storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, GError **error);
 
+/** storage_lock_replica_space: a cluster lock, held from a check of the room for a new replica
+ *  until its job exists. Errors: as storage_lock() */
+StorageLock *storage_lock_replica_space(CfsClient *cfs, int wait_ms, GError **error);
+
 /** storage_lock_volume: held while a volume is freed, renamed or attached (guest/attach.h), and
  *  taken before the lock of its storage. Errors: as storage_lock() */
 StorageLock *storage_lock_volume(StorageSet *set, CfsClient *cfs, const char *volid, int wait_ms,

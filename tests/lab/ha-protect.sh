@@ -5,6 +5,7 @@
 idle() { on node1 qm create "$1" --memory 32 --startup down=1 "${guest_idle[@]}" "${@:2}" > /dev/null; }
 protect() { on node3 ha-manager protect "$@" 2>&1; }
 stored() { on node1 cat /etc/pve/replication.cfg /etc/pve/ha/resources.cfg 2> /dev/null; }
+reports_replica() { on node3 pvesh get /nodes/node3/storage/small/status --output-format json | holds '.used >= 24 * 1048576'; }
 as_user() { curl -ks -H "$token" -X POST "${url%/}/api2/json/nodes/node1/qemu/$1/protect"; }
 
 lab_up 3 --profile steady
@@ -55,12 +56,27 @@ is "$(protect 100 --sync 1)" "*make job 100-0 synchronous*VM 100 is protected*no
 
 # --- a stopped VM, and an interruption --------------------------------------------------------------
 is "$(protect 102 --dry-run 1)" "*job 102-0 to node3*state stopped*" "the target with room is chosen"
+on node1 pvesr create-local-job 102-7 node2 --disable 1
+is "$(protect 102 --target node2)" "cannot protect*storage 'small' has room for*" "a job without a replica needs room too"
 on node1 pvesr create-local-job 102-0 node3 --rate 1 --disable 1
 upid=$(as_user 102 | jq -r .data)
 soon 60 "*job 102-0: *transferred*" "the task shows the progress" on node1 pvesh get "/nodes/node1/tasks/$upid/log"
 on node1 pvesh delete "/nodes/node1/tasks/$upid"
 isnt "$(stored)" "*vm: 102*" "it is stopped before the resource exists"
 is "$(protect 102)" "*replica on node3 is complete*VM 102 stays stopped*" "the next run continues"
+
+# --- two tasks at once: node3 has room for one more replica -----------------------------------------
+on node2 mount -o remount,size=64m /var/lib/vz/small
+for n in 1 2; do
+    on "node$n" sh -c "qm create 11$n --memory 32 --virtio0 small:0.03 && pvesr create-local-job 11$n-0 node3 --rate 1 --disable 1 &&
+        dd if=/dev/urandom of=/var/lib/vz/small/images/11$n/vm-11$n-disk-0.raw bs=1M count=24 conv=notrunc status=none" > /dev/null
+done
+caught_up node1 node3 && within 60 reports_replica
+said=$(protect 111 --target node3 & protect 112 --target node3; wait)
+is "$said" "*cannot protect VM 11?: node3: storage 'small' has room for*" "one of two concurrent tasks is refused"
+is "$said" "*VM 11? stays stopped*" "and the other one succeeds"
+same "$(on node3 pvesr list | grep -ci '^11.*yes')" 1 "only one job is enabled"
+is "$(protect 102 --dry-run 1)" "*nothing to change*" "a complete replica needs no more room"
 
 lab power off node1 > /dev/null
 within 120 guest_runs_on 100 node2 && within 60 guest_runs_on 104 node3 && within 60 guest_runs_on 101 node2 node3

@@ -8,14 +8,14 @@
 #include "guest/resources.h"
 #include "ha/crm_socket.h"
 #include "ha/protect_plan.h"
+#include "ops/ha/protect_room.h"
 #include "replication/core/plan.h"
 #include "replication/files.h"
 #include "replication/job_status.h"
 #include "replication/sync_record.h"
-#include "replication/volumes.h"
+#include "storage/lock.h"
 #include "sys/clock.h"
 #include "sys/service.h"
-#include "sys/space.h"
 
 enum {
     POLL_MS = 500,
@@ -36,82 +36,6 @@ config_of(const HaWorld *world, uint32_t vmid)
     g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
 
     return ha_world_config(world, sid);
-}
-
-/* ------------------------------------------------------------------ room */
-
-/* (transfer full) (nullable) */
-static char *
-why_no_room(Ops *ops, const char *node, const char *storage, uint64_t bytes)
-{
-    g_autofree char *path = g_strdup_printf("/nodes/%s/storage/%s/status", node, storage);
-    g_autoptr(GError) error = NULL;
-    g_autoptr(JsonNode) response = ops->host->call_node(ops->data, node, "GET", path, NULL, &error);
-
-    if (response == NULL) {
-        return g_strdup_printf("cannot check storage '%s': %s", storage, error->message);
-    }
-    JsonObject *status = JSON_NODE_HOLDS_OBJECT(response) ? json_node_get_object(response) : NULL;
-    if (status == NULL || !q_json_bool(status, "active", false)) {
-        return g_strdup_printf("storage '%s' is not active", storage);
-    }
-    uint64_t free_bytes = (uint64_t)q_json_int(status, "avail", 0);
-    free_bytes -= MIN(free_bytes, q_space_reserve_bytes((uint64_t)q_json_int(status, "total", 0)));
-    g_autofree char *needed = g_format_size_full(bytes, G_FORMAT_SIZE_IEC_UNITS);
-    g_autofree char *left = g_format_size_full(free_bytes, G_FORMAT_SIZE_IEC_UNITS);
-    return bytes <= free_bytes ? NULL
-                               : g_strdup_printf("storage '%s' has room for %s, and the replica "
-                                                 "needs %s",
-                                                 storage, left, needed);
-}
-
-/* Returns: (transfer full): storage ID -> the bytes that a replica takes there */
-static JsonObject *
-replica_sizes(StorageSet *set, const GuestFile *file, GError **error)
-{
-    g_autoptr(JsonObject) sizes = json_object_new();
-    g_autoptr(GPtrArray) volids =
-        replication_present_volumes(set, file->config, file->vmid, false, error);
-
-    for (guint i = 0; volids != NULL && i < volids->len; i++) {
-        const char *volid = volids->pdata[i];
-        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
-        g_autoptr(StorageVolume) volume = storage_volume_stat(set, volid, error);
-        const Storage *storage = volume != NULL ? storage_get(set, id, error) : NULL;
-
-        if (storage == NULL) {
-            return NULL;
-        }
-        /* A linked clone uses less than its replica will. */
-        uint64_t bytes = storage_is_thin(storage, volume->format) && volume->parent == NULL
-                             ? volume->used_bytes
-                             : MAX(volume->used_bytes, volume->size_bytes);
-        json_object_set_int_member(sizes, id, q_json_int(sizes, id, 0) + (int64_t)bytes);
-    }
-    return volids != NULL ? g_steal_pointer(&sizes) : NULL;
-}
-
-/* Fills no_room of @query. */
-static bool
-check_replicable(Ops *ops, StorageSet *set, const GuestFile *file, const ProtectQuery *query,
-                 GError **error)
-{
-    g_autoptr(JsonObject) sizes = replica_sizes(set, file, error);
-    g_autoptr(GList) ids = sizes != NULL ? json_object_get_members(sizes) : NULL;
-
-    for (guint i = 0; i < query->nodes->len; i++) {
-        char *node = ((const GuestNode *)query->nodes->pdata[i])->name;
-        bool is_candidate = strcmp(node, ops->node) != 0 && ha_world_online(query->world, node);
-
-        for (GList *id = ids; is_candidate && id != NULL; id = id->next) {
-            char *why = why_no_room(ops, node, id->data, (uint64_t)q_json_int(sizes, id->data, 0));
-
-            if (why != NULL) {
-                g_hash_table_replace(query->no_room, node, why);
-            }
-        }
-    }
-    return sizes != NULL && (!query->sync || sync_check_nodes(ops->cfs, error));
 }
 
 /* ------------------------------------------------------------------ the plan */
@@ -175,8 +99,9 @@ plan_vm(Ops *ops, StorageSet *set, const GuestFile *file, const ProtectQuery *qu
     survey->replicated = disks->len > 0;
     if (guest_get_bool(section, "template", false)) {
         q_set_error(&refusal, Q_ERROR_INVALID, "it is a template, which never runs");
-    } else if (guest_disks_fit_ha(set, section, &refusal) && survey->replicated) {
-        check_replicable(ops, set, file, query, &refusal);
+    } else if (guest_disks_fit_ha(set, section, &refusal) && survey->replicated
+               && protect_room_check(ops, set, file, query, &refusal) && query->sync) {
+        sync_check_nodes(ops->cfs, &refusal);
     }
     survey->plan = protect_plan_new(query);
     if (refusal != NULL) {
@@ -471,7 +396,9 @@ log_warnings(Ops *ops, const ProtectPlan *plan, const ProtectPlan *earlier)
 static void
 log_outcome(Ops *ops, uint32_t vmid, const char *verdict, const ProtectPlan *plan)
 {
-    log_each(ops, "UNKNOWN", plan->unknown);
+    for (guint i = 0; i < plan->unknown->len; i++) {
+        ops_warn(ops, "UNKNOWN: %s", (const char *)plan->unknown->pdata[i]);
+    }
     ops_log(ops, "VM %u %s%s: %s", vmid, verdict,
             plan->unknown->len > 0 ? ", as far as is known" : "", plan->outcome);
 }
@@ -507,14 +434,17 @@ await_verdict(Ops *ops, const HaProtect *options, const ProtectPlan *plan, GErro
     }
 }
 
+/* @space: (inout): released when the jobs exist, because other plans then count their space */
 static bool
-carry_out(Ops *ops, const HaProtect *options, const ProtectPlan *plan, GError **error)
+carry_out(Ops *ops, const HaProtect *options, const ProtectPlan *plan, StorageLock **space,
+          GError **error)
 {
     for (guint i = 0; i < plan->jobs->len; i++) {
         if (!write_job(ops, options, plan->jobs->pdata[i], error)) {
             return false;
         }
     }
+    storage_unlock(g_steal_pointer(space));
     for (guint i = 0; i < plan->jobs->len; i++) {
         if (!await_job(ops, options->vmid, plan->jobs->pdata[i], error)) {
             return false;
@@ -527,8 +457,12 @@ bool
 ha_protect(Ops *ops, const HaProtect *options, GError **error)
 {
     g_auto(Survey) survey = { 0 };
+    g_autoptr(StorageLock) space = !options->dry_run && ops_cfs(ops, error) != NULL
+                                       ? storage_lock_replica_space(ops->cfs, IDLE_WAIT_MS, error)
+                                       : NULL;
 
-    if (!survey_vm(ops, options, &survey, error) || !check_problems(survey.plan, error)) {
+    if ((space == NULL && !options->dry_run) || !survey_vm(ops, options, &survey, error)
+        || !check_problems(survey.plan, error)) {
         return q_prefix_error(error, "cannot protect VM %u: ", options->vmid);
     }
     if (!survey.replicated) {
@@ -543,6 +477,6 @@ ha_protect(Ops *ops, const HaProtect *options, GError **error)
         log_outcome(ops, options->vmid, "is unchanged (dry run). With this plan", survey.plan);
         return true;
     }
-    return carry_out(ops, options, survey.plan, error)
+    return carry_out(ops, options, survey.plan, &space, error)
            || q_prefix_error(error, "protection of VM %u is incomplete: ", options->vmid);
 }

@@ -61,6 +61,12 @@ no_loss(HaWorld *world)
 }
 
 static void
+small_loss(HaWorld *world)
+{
+    cluster_config(world, "vm:100")->max_loss_s = 300;
+}
+
+static void
 in_error(HaWorld *world)
 {
     cluster_service(world, "vm:100")->state = HA_STATE_ERROR;
@@ -98,7 +104,11 @@ static const Case cases[] = {
     { "shared", SHARED, "if node1 fails, it restarts on node? and loses no completed write" },
     { "mixed", LOCAL SHARED, "100-0>node2 create|if * on node2 and loses the writes since*" },
     { "sync", LOCAL, "100-0>node2 create sync|if *no completed write", .sync = true },
-    { "job-kept", LOCAL, "100-0>node3|if *", .jobs = JOB, .full = "node3" },
+    { "job-kept", LOCAL, "100-0>node3|if *", .jobs = JOB },
+    { "job-without-room", LOCAL, "100-1>node2 create|if *", .jobs = JOB, .full = "node3" },
+    { "job-too-rare", LOCAL, "NO *shorter --schedule*", .jobs = JOB, .targets = "node3", .rules = "", .change = small_loss },
+    { "job-pauses", LOCAL, "NO *shorter --schedule*", .schedule = "mon..fri */1", .rules = "", .change = small_loss },
+    { "job-frequent", LOCAL, "100-0>node3|if *", .jobs = JOB "\tschedule */4\n", .rules = "", .change = small_loss },
     { "job-changed", LOCAL, "100-0>node3 enable sync schedule|if *", .jobs = JOB "\tdisable 1\n", .sync = true, .schedule = "*/5" },
     { "job-removed", LOCAL, "100-1>node2 create|if *", .jobs = JOB "\tremove_job full\n" },
     { "other-sync-job", LOCAL, "NO *one synchronous job*", .jobs = JOB "\tsync 1\n", .sync = true, .targets = "node2" },
