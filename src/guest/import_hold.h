@@ -10,6 +10,7 @@
 #define IMPORT_DIR "priv/import"
 /* One line: IMPORT_COPYING, IMPORT_HELD, or IMPORT_CONFIRMED and a unique ID. */
 #define IMPORT_STATE_FILE IMPORT_DIR "/state"
+#define IMPORT_JOURNAL_FILE IMPORT_DIR "/journal" /* see import/apply.c */
 #define IMPORT_COPYING "copying"
 #define IMPORT_HELD "held"
 #define IMPORT_CONFIRMED "confirmed"
@@ -25,3 +26,7 @@ bool guest_import_state_holds(const char *state);
 
 /** guest_import_check: Errors: Q_ERROR_BUSY with IMPORT_HOLD_TEXT, or those of cfsd */
 bool guest_import_check(CfsClient *cfs, GError **error);
+
+/** guest_import_awaits_placement: @vmid was replicated in a Quorate cluster, and is imported but
+ *  not confirmed. Any node may have its newest disks. @awaits: (out) */
+bool guest_import_awaits_placement(CfsClient *cfs, uint32_t vmid, bool *awaits, GError **error);

@@ -18,7 +18,6 @@
  * that exist are saved next, and only then is anything replaced. A line of the kind WAS_DISARMED
  * says that undoing the import must not arm HA.
  */
-#define JOURNAL_FILE IMPORT_DIR "/journal"
 #define STATUS_FILE "ha/manager_status"
 
 enum { NEW_DIRECTORY = 'd', NEW_FILE = 'n', OLD_FILE = 'o', WAS_DISARMED = 'h' };
@@ -374,7 +373,7 @@ static bool
 undo(CfsClient *cfs, GError **error)
 {
     uint64_t version;
-    g_autofree char *journal = cfs_read_or_empty(cfs, JOURNAL_FILE, &version, error);
+    g_autofree char *journal = cfs_read_or_empty(cfs, IMPORT_JOURNAL_FILE, &version, error);
     g_auto(GStrv) lines = journal != NULL ? journal_lines(journal) : NULL;
 
     /* The second pass finds what a daemon has derived during the first. */
@@ -398,7 +397,7 @@ begin(CfsClient *cfs, const char *journal, GError **error)
     if (!cluster_tree_make_dirs(cfs, txn, IMPORT_DIR, error)) {
         return false;
     }
-    cfs_txn_create(txn, JOURNAL_FILE, journal); /* fails if another node imports right now */
+    cfs_txn_create(txn, IMPORT_JOURNAL_FILE, journal); /* fails if another node imports right now */
     cfs_txn_write(txn, IMPORT_STATE_FILE, IMPORT_COPYING "\n");
     return cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/queries.h"
-#include "guest/history.h"
+#include "guest/import_hold.h"
 #include "ops/cluster/tree.h"
 #include "replication/files.h"
 #include "replication/own_disks.h"
@@ -13,6 +13,7 @@ typedef struct {
     bool force;
     GPtrArray *jobs;    /* ReplicationJob */
     GHashTable *online; /* a set of node names */
+    guint doubts;       /* copies that may be the newest, and cannot be compared */
 } Search;
 
 JsonObject *
@@ -67,7 +68,7 @@ known_nodes(const Search *search, uint32_t vmid, const char *owner)
 }
 
 static void
-warn_of_offline_copies(const Search *search, uint32_t vmid, GHashTable *known)
+warn_of_offline_copies(Search *search, uint32_t vmid, GHashTable *known)
 {
     g_autoptr(GPtrArray) nodes = q_sorted_keys(known);
 
@@ -75,6 +76,7 @@ warn_of_offline_copies(const Search *search, uint32_t vmid, GHashTable *known)
         if (!g_hash_table_contains(search->online, nodes->pdata[i])) {
             ops_warn(search->ops, "node '%s' is not online, and may have the newest disks of VM %u",
                      (char *)nodes->pdata[i], vmid);
+            search->doubts++;
         }
     }
 }
@@ -101,14 +103,14 @@ move_vm(Ops *ops, uint32_t vmid, const char *owner, const char *node, GError **e
 }
 
 static bool
-place_vm(const Search *search, uint32_t vmid, const char *owner, GError **error)
+place_vm(Search *search, uint32_t vmid, const char *owner, GError **error)
 {
     g_autoptr(GHashTable) known = known_nodes(search, vmid, owner);
     g_autoptr(GPtrArray) nodes = q_sorted_keys(search->online);
     g_autoptr(DataHistory) no_history = data_history_parse(NULL);
     DataPosition own = { 0 }, best = { 0 };
     const char *best_node = owner;
-    bool is_missing = false;
+    guint doubts_before = search->doubts;
 
     warn_of_offline_copies(search, vmid, known);
     for (guint i = 0; i < nodes->len; i++) {
@@ -117,24 +119,19 @@ place_vm(const Search *search, uint32_t vmid, const char *owner, GError **error)
         g_autoptr(JsonObject) copy = read_copy(search->ops, node, vmid, &cause);
 
         if (copy == NULL) {
-            g_autofree char *text =
-                g_strdup_printf("cannot read the disks of VM %u on node '%s': %s", vmid, node,
-                                cause != NULL ? cause->message : "");
-
-            if (!search->force && g_hash_table_contains(known, node)) {
-                return q_set_error(error, Q_ERROR_BUSY,
-                                   "%s; they may be the newest. If they are lost, add --force",
-                                   text);
-            }
-            ops_warn(search->ops, "%s", text);
+            ops_warn(search->ops, "cannot read the disks of VM %u on node '%s': %s", vmid, node,
+                     cause != NULL ? cause->message : "");
+            search->doubts += g_hash_table_contains(known, node);
             continue;
         }
         DataPosition position = data_position_parse(q_json_string(copy, "position", NULL));
         if (strcmp(node, owner) == 0) {
             own = position;
-            is_missing = !q_json_bool(copy, "present", false);
-        } else if (position.branch == 0 && g_hash_table_contains(known, node)) {
-            ops_warn(search->ops, "node '%s' has no usable replica of VM %u", node, vmid);
+        }
+        if (position.branch == 0 && g_hash_table_contains(known, node)) {
+            ops_warn(search->ops, "the disks of VM %u on node '%s' are %s", vmid, node,
+                     q_json_bool(copy, "present", false) ? "of unknown age" : "missing");
+            search->doubts++;
         }
         if (data_rank(no_history, position, best) > 0) {
             best = position;
@@ -145,14 +142,14 @@ place_vm(const Search *search, uint32_t vmid, const char *owner, GError **error)
         return true;
     }
     if (own.branch != 0) {
-        return move_vm(search->ops, vmid, owner, best_node, error);
+        return (search->doubts > doubts_before && !search->force)
+               || move_vm(search->ops, vmid, owner, best_node, error);
     }
     /* A pool that is not imported yet may have later writes than any copy that was found. */
     ops_warn(search->ops,
-             "the disks of VM %u on node '%s' are %s; to use the copy on node '%s': "
+             "to use the copy of VM %u on node '%s': "
              "mv /etc/pve/nodes/%s/qemu-server/%u.conf /etc/pve/nodes/%s/qemu-server/",
-             vmid, owner, is_missing ? "missing" : "of unknown age", best_node, owner, vmid,
-             best_node);
+             vmid, best_node, owner, vmid, best_node);
     return true;
 }
 
@@ -168,17 +165,19 @@ import_place_vms(Ops *ops, bool force, GError **error)
     for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
         uint32_t vmid = ((const ReplicationJob *)jobs->pdata[i])->vmid;
         g_autofree char *owner = guest_find_node(ops->cfs, vmid, NULL);
-        g_autoptr(DiskHistory) history = guest_history_read(ops->cfs, vmid, error);
+        bool awaits = false;
 
-        if (history == NULL) {
+        if (owner != NULL && g_hash_table_add(seen, GUINT_TO_POINTER(vmid))
+            && (!guest_import_awaits_placement(ops->cfs, vmid, &awaits, error)
+                || (awaits && !place_vm(&search, vmid, owner, error)))) {
             return false;
         }
-        /* The VMs of Proxmox VE have neither a disk history nor labels. */
-        if (owner != NULL && disk_history_serial(history) > 0
-            && g_hash_table_add(seen, GUINT_TO_POINTER(vmid))
-            && !place_vm(&search, vmid, owner, error)) {
-            return false;
-        }
+    }
+    if (search.doubts > 0 && !force) {
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "cannot confirm the import: the disks named above may be the newest. "
+                           "Join their nodes and mount their storages, run 'pvesr accept-copy "
+                           "VMID' on a VM's node to use the disks there, or add --force");
     }
     return jobs != NULL;
 }

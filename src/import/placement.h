@@ -11,5 +11,5 @@
 JsonObject *import_copy_position(CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** import_place_vms: moves each replicated VM to the online node that has its newest disks.
- *  @force: a copy that cannot be read is only a warning */
+ *  @force: a copy that cannot be compared is only a warning */
 bool import_place_vms(Ops *ops, bool force, GError **error);

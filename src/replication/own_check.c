@@ -6,6 +6,7 @@
 #include "base/sorted.h"
 #include "cfs/queries.h"
 #include "guest/branches.h"
+#include "guest/import_hold.h"
 #include "guest/sync.h"
 #include "replication/claim.h"
 #include "replication/files.h"
@@ -216,6 +217,25 @@ own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, c
     return verdict_text(own, verdict, best);
 }
 
+/* After an import, no node publishes its copy. Only the confirmation compares them. */
+static bool
+check_import(const OwnCopy *own, GError **error)
+{
+    uint32_t vmid = own->file->vmid;
+    bool awaits = false;
+
+    if (data_history_head(own->history) == 0 && !own->record->accepted
+        && !guest_import_awaits_placement(own->cfs, vmid, &awaits, error)) {
+        return false;
+    }
+    return !awaits
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "cannot use the disks of the imported VM %u: another node may have newer "
+                          "ones; to compare them: pvecm import --confirm; to use the disks as they "
+                          "are: pvesr accept-copy %u",
+                          vmid, vmid);
+}
+
 bool
 own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use, GError **error)
 {
@@ -223,7 +243,7 @@ own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use, GErro
     g_autofree char *why = own_copy_objection(own, published, use, &remedy);
 
     if (why == NULL) {
-        return true;
+        return check_import(own, error);
     }
     inspection_request(own->file->vmid, use != OWN_USE_RUN);
     return q_set_error(error, Q_ERROR_CONFLICT, "cannot use the disks of VM %u on node '%s': %s%s",

@@ -22,7 +22,7 @@ n mkdir $dir
 n pveum user add ada@pve; n pveum acl modify / --users ada@pve --roles Administrator
 token=$(n pveum user token add ada@pve ci --privsep 0 --output-format json | jq -r .value)
 quietly guest_create_idle node2 100
-for vmid in 101 102; do
+for vmid in 101 102 103; do
     quietly n qm create $vmid --memory 32 --virtio0 local:0.01,format=raw --startup down=1 "${guest_idle[@]}"
     quietly n pvesr create-local-job $vmid-0 node2
 done
@@ -88,11 +88,16 @@ same "$(n ls /etc/pve/nodes)" node1 "the nodes are new"
 n sed -i '/of node1/d' /etc/network/interfaces
 guide "tar -xOf" && n grep -q "of node1" /etc/network/interfaces; ok "the network is restored"
 guide "pvecm import" && guide "pvecm create"; ok "the archive is imported"
+soon 30 "*imported VM 102*accept-copy*" "a replicated VM does not start before its copies are compared" n qm start 102
+is "$(n pvecm import --confirm)" "*'node2' is not online*VM 102*--force*" "a node that has not joined holds the import"
+quietly n pvesr accept-copy 103 && quietly n qm start 103 && quietly n qm stop 103; ok "a VM starts with consent"
 quietly on node2 pvecm add --token "$(on node1 pvecm token)" --link0 10.77.0.2; ok "the other node joins"
 guest_is_nowhere 100 && guest_is_nowhere 101; ok "no VM starts before the confirmation"
 n pvesm set local --is_mountpoint /nowhere; on node2 mv /var/lib/vz/images{,.away}; caught_up node2
 is "$(n pvecm import --confirm)" "*cannot read the disks of VM 101*--force*" "a copy that cannot be read holds the import"
-on node2 mv -T /var/lib/vz/images{.away,}; n pvesm set local --delete is_mountpoint; caught_up node2
+n pvesm set local --delete is_mountpoint; caught_up node2
+soon 30 "*VM 102 on node 'node2' are missing*--force*" "so does a directory that is not mounted" n pvecm import --confirm
+on node2 mv -T /var/lib/vz/images{.away,}
 within 30 guide --confirm; ok "the import is confirmed"
 within 90 guest_runs_on 100 node2; ok "the HA VM on shared storage runs"
 within 30 guest_runs_on 101 node1; ok "the replicated one runs"
