@@ -15,6 +15,7 @@
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
+#include "sys/fd.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -476,12 +477,15 @@ diverged_status_text(JsonArray *records)
     return q_json_object_text(status, Q_JSON_COMPACT);
 }
 
+/* @names: (inout): of the files so far. Disks on two storages can have the same name. */
 static bool
-export_volume(StorageSet *set, JsonObject *row, const char *folder, GError **error)
+export_volume(StorageSet *set, JsonObject *row, const char *folder, GHashTable *names,
+              GError **error)
 {
     const char *kept = q_json_string(row, "kept", "");
-    g_autofree char *to =
-        g_build_filename(folder, volume_own_name(q_json_string(row, "volid", ":")), NULL);
+    const char *name = volume_own_name(q_json_string(row, "volid", ":"));
+    bool is_unique = g_hash_table_add(names, (gpointer)name);
+    g_autofree char *to = g_build_filename(folder, is_unique ? name : volume_own_name(kept), NULL);
     g_autofree char *from =
         storage_open(set, kept, error) ? storage_path(set, kept, NULL, NULL, NULL, error) : NULL;
 
@@ -489,7 +493,7 @@ export_volume(StorageSet *set, JsonObject *row, const char *folder, GError **err
         return false;
     }
     return access(to, F_OK) == 0 ? q_set_error(error, Q_ERROR_EXISTS, "'%s' already exists", to)
-                                 : copy_file(from, to, error);
+                                 : copy_file(from, to, error) && q_sync_path(to, 0, error);
 }
 
 bool
@@ -497,16 +501,17 @@ diverged_export(StorageSet *set, const char *name, const char *folder, GError **
 {
     g_autoptr(JsonObject) record = read_record(name);
     JsonArray *volumes = volumes_of(record, name, error);
+    g_autoptr(GHashTable) names = g_hash_table_new(g_str_hash, g_str_equal);
 
     if (volumes == NULL || !q_file_make_dir(folder, 0700, error)) {
         return false;
     }
     for (guint i = 0; i < json_array_get_length(volumes); i++) {
-        if (!export_volume(set, json_array_get_object_element(volumes, i), folder, error)) {
+        if (!export_volume(set, json_array_get_object_element(volumes, i), folder, names, error)) {
             return false;
         }
     }
-    return true;
+    return q_sync_path(folder, 0, error); /* the set may be discarded next */
 }
 
 /* Who has attached such a volume to the guest wants to keep it. */

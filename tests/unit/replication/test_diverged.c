@@ -187,6 +187,23 @@ test_files(void)
 }
 
 static void
+test_export_same_name(void)
+{
+    g_autoptr(StorageSet) set =
+        storage_set_parse("dir: one\n\tpath /var/lib/a\n\tcontent images\n\n"
+                          "dir: two\n\tpath /var/lib/b\n\tcontent images\n",
+                          "node1");
+    g_autofree char *first = place_disk(set, "one", "one"), *second = place_disk(set, "two", "two");
+
+    g_assert_true(diverged_keep(set, NULL, NAME, first, NULL));
+    g_assert_true(diverged_keep(set, NULL, NAME, second, NULL));
+    g_assert_true(diverged_export(set, NAME, "/var/lib/out", NULL));
+    assert_begins("/var/lib/out/vm-100-disk-0.raw", "one");
+    assert_begins("/var/lib/out/vm-100-diverged-1772226450-1.raw", "two");
+    g_assert_cmpint(place_sh("rm -r /var/lib/out /var/lib/quorate/diverged"), ==, 0);
+}
+
+static void
 test_btrfs(void)
 {
     if (place_has_btrfs()) {
@@ -209,6 +226,7 @@ main(int argc, char **argv)
     g_test_add_func("/diverged/same-second", test_same_second);
     g_test_add_func("/diverged/status-limit", test_status_limit);
     g_test_add_func("/diverged/files", test_files);
+    g_test_add_func("/diverged/export-same-name", test_export_same_name);
     g_test_add_func("/diverged/btrfs", test_btrfs);
     return g_test_run();
 }
