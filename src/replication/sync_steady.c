@@ -773,4 +773,8 @@ sync_steady_run(SyncSession *session)
         }
         check_if_due(&steady);
     }
+    /* Y8: a guest writes to its TPM as it shuts down, and a stopped VM stays in sync. */
+    if (sync_copy_tpm_has_changed(session->copy)) {
+        replication_request_now(session->record->job, NULL);
+    }
 }
