@@ -6,10 +6,13 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
+#include "guest/operation/stored.h"
+#include "guest/snapshot.h"
 #include "guest/sync.h"
 #include "replication/image.h"
 #include "replication/labels.h"
 #include "replication/points.h"
+#include "replication/run.h"
 #include "replication/stale.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
@@ -272,6 +275,29 @@ prepare_use(CfsClient *cfs, Replica *replica, const ReplicaContext *context, Sto
                || replica_remove_stale_snapshots(cfs, replica, context, set, config, error));
 }
 
+/* (transfer full) (nullable): the partly received memory of a snapshot that was never finished */
+static char *
+unfinished_memory(const GuestConfig *config, const Replica *replica)
+{
+    const char *name = guest_snapshot_partial(config);
+    const char *volid =
+        name != NULL ? guest_get(guest_config_snapshot(config, name), "vmstate") : NULL;
+
+    return volid != NULL && replica_is_partial(replica, volid) && !replica_has(replica, volid)
+               ? g_strdup(volid)
+               : NULL;
+}
+
+/* After the start, which must not wait for that. A failure only costs space. */
+static void
+delete_later(CfsClient *cfs, uint32_t vmid, const char *volid)
+{
+    GuestCall call = replication_call(cfs, vmid);
+    g_autoptr(Operation) operation = operation_begin_recovery(&call);
+
+    operation_store(&call, &(Effect){ EFFECT_VOLUME_CREATED, .owner = "", .volume = volid }, NULL);
+}
+
 /* An unfinished or stale image of a volume that the VM does not need must neither block the start
  * nor be attached later. */
 static bool
@@ -293,6 +319,7 @@ forget_unusable(CfsClient *cfs, GuestFile *file, Replica *replica, const Replica
     if (!replica_usable(replica, needed, NULL)) {
         return true; /* the start fails, and changes nothing */
     }
+    g_autofree char *memory = unfinished_memory(file->config, replica);
     for (guint i = 0; i < owned->len; i++) {
         const char *volid = owned->pdata[i];
         bool unusable = replica_is_stale(replica, context, volid)
@@ -307,7 +334,13 @@ forget_unusable(CfsClient *cfs, GuestFile *file, Replica *replica, const Replica
             changed = true;
         }
     }
-    return !changed || guest_file_write(cfs, file, error);
+    if (changed && !guest_file_write(cfs, file, error)) {
+        return false;
+    }
+    if (memory != NULL) {
+        delete_later(cfs, file->vmid, memory);
+    }
+    return true;
 }
 
 static void

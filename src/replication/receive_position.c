@@ -1,13 +1,17 @@
 #include <string.h>
 #include "guest/branches.h"
+#include "guest/snapshot.h"
 #include "replication/diverged.h"
+#include "replication/files.h"
 #include "replication/inspect.h"
 #include "replication/labels.h"
 #include "replication/orphan.h"
 #include "replication/own_disks.h"
 #include "replication/receive_priv.h"
 #include "replication/twins.h"
+#include "replication/verify_record.h"
 #include "storage/core/chain.h"
+#include "storage/core/volume_id.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -155,7 +159,29 @@ source_was_rolled_back(const Receiver *receiver, const Volume *volume)
     return g_strcmp0(job, receiver->job) == 0 && is_confirmed && !chain_has_twin(offered, last);
 }
 
-/* @extras: a greater size and snapshots count too, although they leave the position true */
+/* The VM continues from a replica that had failed its verification, and this copy may be intact. */
+static bool
+new_source_is_damaged(const Receiver *receiver)
+{
+    g_autoptr(GPtrArray) jobs = g_strcmp0(receiver->replica->source, receiver->source) != 0
+                                    ? replication_read_jobs(receiver->cfs, NULL)
+                                    : NULL;
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        ReplicationJob earlier = { .id = job->id, .target = (char *)receiver->source };
+        g_autoptr(Verification) record =
+            job->vmid == receiver->vmid ? verify_record_read(receiver->cfs, &earlier, NULL) : NULL;
+
+        if (record != NULL && verification_needs_repair(record)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* @extras: a greater size, snapshots and a damaged source count too, although they leave the
+ * position true */
 static bool
 is_doubtful(const Receiver *receiver, bool extras)
 {
@@ -175,7 +201,7 @@ is_doubtful(const Receiver *receiver, bool extras)
             return true;
         }
     }
-    return false;
+    return extras && new_source_is_damaged(receiver);
 }
 
 /* G3, where an older release has left one side without a position. Only times of the same node's
@@ -220,6 +246,31 @@ receive_may_overwrite(const Receiver *receiver)
            && may_overwrite(receiver, is_doubtful(receiver, true));
 }
 
+/* Adds the memory of unfinished and deleted snapshots. A run frees it unless the VM names it. */
+static void
+add_deleted_memory(const Receiver *receiver, const GPtrArray *from, GPtrArray *volids)
+{
+    const Replica *replica = receiver->replica;
+    g_autofree char *prefix = g_strdup_printf("vm-%u-state-", receiver->vmid);
+    g_autoptr(GuestFile) file =
+        guest_file_read(receiver->cfs, receiver->source, receiver->vmid, NULL);
+    const char *unfinished = file != NULL ? guest_snapshot_partial(file->config) : NULL;
+
+    for (guint i = 0; i < from->len; i++) {
+        const char *volid = from->pdata[i], *name = volume_own_name(volid);
+
+        if (!g_str_has_prefix(name, prefix)) {
+            continue;
+        }
+        name += strlen(prefix);
+        g_autofree char *snapshot = g_strndup(name, strcspn(name, "."));
+        if (g_strcmp0(snapshot, unfinished) == 0
+            || replica_has_stale_snapshot(replica, &receiver->context, snapshot)) {
+            g_ptr_array_add(volids, g_strdup(volid));
+        }
+    }
+}
+
 GPtrArray *
 receive_weigh_copy(Receiver *receiver)
 {
@@ -244,6 +295,8 @@ receive_weigh_copy(Receiver *receiver)
     }
     if (overwrites) {
         if (replica->found) {
+            add_deleted_memory(receiver, replica->now.volumes, volids);
+            add_deleted_memory(receiver, replica->partial, volids);
             replica_keep_only(replica, volids);
         }
         return NULL;

@@ -74,6 +74,42 @@ case_tpm() {
     soon 90 "$(disk_sum node1 "$state")" "a change of the TPM state just before a snapshot reaches the target" disk_sum node2 "$state"
 }
 
+case_tpm_stop() {
+    start_vm local --tpmstate0 local:1,version=v2.0,format=raw || return
+    state=$(path_of tpmstate0)
+    for round in 1 2 3; do # the session's own check may come first
+        [ $round = 1 ] || { on node1 qm start "$vmid" > /dev/null && sleep 3 && within 60 is_synced node1; } || return
+        on node1 sh -c 'dd if=/dev/urandom "of=$0" bs=1k seek=400 count=1 conv=notrunc,fsync status=none && pkill -F "$1"' \
+            "$state" "/run/qemu-server/$vmid.pid" && within 30 guest_is_nowhere "$vmid" || return
+        soon 30 "$(disk_sum node1 "$state")" "a change of the TPM state just before QEMU exits reaches the target" disk_sum node2 "$state"
+        gets_in_sync node1 "and the stopped VM is in sync"
+    done
+}
+
+tpm_sum() { on "$1" sh -c 'cat "$0" /dev/zero | head -c 4M | md5sum' "$state"; } # a replica is padded with zeroes
+
+case_tpm_memory() {
+    start_vm zfs --tpmstate0 zfs:1,version=v2.0 && on node1 qm snapshot "$vmid" one --vmstate 1 > /dev/null || return
+    state=$(path_of tpmstate0)
+    gets_in_sync node1 "after a snapshot with memory and a TPM, the job returns to sync"
+    same "$(memory_sum node2 one) $(tpm_sum node2)" "$(memory_sum node1 one) $(tpm_sum node1)" "with both"
+}
+
+damage_replica() {
+    on node2 sh -c 'touch -r "$0" /run/stamp && echo bad | dd "of=$0" conv=notrunc,fsync status=none && touch -r /run/stamp "$0"' "$disk"
+    lab_says '*differs from its source*' on node1 pvesr verify "$job"
+}
+
+case_damaged() {
+    guest_create_idle node1 "$vmid" --virtio0 local:0.01,format=raw > /dev/null || return
+    disk=$(path_of virtio0)
+    on node1 sh -c 'echo good | dd "of=$0" conv=notrunc,fsync status=none' "$disk"
+    on node1 pvesr create-local-job "$job" node2 --schedule yearly && within 60 job_copied_since node1 "$job" 0 && damage_replica || return
+    on node2 mv "/etc/pve/nodes/node1/qemu-server/$vmid.conf" /etc/pve/nodes/node2/qemu-server/ &&
+        within 30 on node2 qm start "$vmid" && within 60 on node2 pvesr run "$job" || return
+    same "$(on node1 sh -c "head -c 4 ${disk%/*}/*diverged*")" good "after a start from a damaged replica, the intact disk is set aside"
+}
+
 case_rate() {
     start_vm local && disable || return
     write node1 '-P 2 0 32M' && on node1 pvesr update "$job" --rate 1 --disable 0 && within 60 replica_is resync || return
@@ -135,6 +171,8 @@ case_memory() {
     isnt "$(on node2 pvesr log "$job")" "*@(full sync|set aside)*" "in place"
     on node1 sh -c 'awk "/^wchar/ { exit \$2 > 2e8 }" "/proc/$(pgrep -x zfs-fuse)/io"'; ok "without reading the 564 MiB for the memory"
     soon 60 '!(*two*)' "the unfinished snapshot is removed" on node2 qm listsnapshot "$vmid"
+    within 40 lacks_memory node2 two; ok "with its memory on the new source"
+    within 10 lacks_memory node1 two; ok "and on the old one"
     on node2 sh -c "ha-manager remove vm:$vmid && qm rollback $vmid one" > /dev/null && guest_runs_on "$vmid" node2; ok "the VM resumes from the other one"
     same "$(disk_sum node2)" "$good" "with its disk"
 }
@@ -155,7 +193,7 @@ case_diverged() {
 
 on node1 pvesh set /cluster/options --replication secure,network=10.77.1.0/24
 vmid=100 cases=${*:2}
-for name in ${cases:-repair zeroes held tpm rate firmware third memory diverged}; do
+for name in ${cases:-repair zeroes held tpm tpm_stop tpm_memory rate firmware third memory diverged damaged}; do
     job=$((++vmid))-0
     "case_$name" || lab_result 1 "the case '$name'"
 done
