@@ -5,6 +5,8 @@ PACKAGES ?= build-packages
 NINJA_FLAGS ?=
 # Warnings are errors with CI's compiler, GCC 12. Those of another version must not stop a user's build.
 MESON_FLAGS ?= $(if $(filter 12,$(shell $(CC) -dumpversion 2> /dev/null))$(filter 1,$(STRICT)),-Dwerror=true)
+# Debian leaves it out for normal users, and after `su` without `-`.
+export PATH := $(PATH):/usr/sbin
 
 .PHONY: all demo demo-lab demo-sim check check-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages install clean
 # Packages are installed before the build; Ninja runs its own jobs in parallel.

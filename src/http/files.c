@@ -1,4 +1,5 @@
 #include "http/files.h"
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include "http/reply.h"
@@ -52,12 +53,12 @@ http_files_new(void)
     HttpFiles *files = g_new0(HttpFiles, 1);
     g_autofree char *program = g_file_read_link("/proc/self/exe", NULL);
     g_autofree char *folder = g_path_get_dirname(program != NULL ? program : "/");
+    g_autofree char *built = g_build_filename(folder, "www", NULL);
+    /* The proxy's user cannot reach a build in a private home directory by its path. The
+     * descriptor is that of the parent of www, because each build replaces www. */
+    int fd = access(built, X_OK) == 0 ? open(folder, O_PATH | O_CLOEXEC) : -1;
 
-    files->root = g_build_filename(folder, "www", NULL);
-    if (access(files->root, X_OK) != 0) {
-        g_free(files->root);
-        files->root = g_strdup(INSTALLED);
-    }
+    files->root = fd >= 0 ? g_strdup_printf("/proc/self/fd/%d/www", fd) : g_strdup(INSTALLED);
     files->kept = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, kept_free);
     return files;
 }

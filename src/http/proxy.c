@@ -767,6 +767,7 @@ http_proxy_main(void)
     }
     http_server_set_certificate(proxy.server, proxy.of_machine);
     give_log_away();
+    proxy.files = http_files_new(); /* needs root to open a private build directory */
     if (!become_proxy(&error)) {
         q_err("%s", error->message);
         return 1;
@@ -776,7 +777,6 @@ http_proxy_main(void)
     proxy.log_writer = q_background_new(write_log_line, &proxy, LOG_QUEUE_BYTES);
     proxy.known = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     proxy.apid = http_upstream_new(Q_APID_SOCKET);
-    proxy.files = http_files_new();
     watch_cluster(&proxy);
     g_unix_signal_add(SIGHUP, on_hangup, &proxy);
     q_notify("READY=1");

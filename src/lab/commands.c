@@ -525,6 +525,16 @@ run_word(const Word *word, const char *name, int argc, char **argv, GError **err
     return word->run(lab, argv, error);
 }
 
+/* After `su` without `-`, Debian's PATH lacks the directory of corosync and nft. */
+static void
+add_sbin_to_path(void)
+{
+    const char *path = g_getenv("PATH");
+    g_autofree char *full = g_strconcat(path != NULL ? path : "/usr/bin", ":/usr/sbin", NULL);
+
+    g_setenv("PATH", full, TRUE);
+}
+
 int
 lab_main(int argc, char **argv)
 {
@@ -535,6 +545,7 @@ lab_main(int argc, char **argv)
 
     sigemptyset(&none); /* pid 1 and the hardware block what they read by descriptor */
     sigprocmask(SIG_SETMASK, &none, NULL);
+    add_sbin_to_path();
     while (at + 1 < argc && strcmp(argv[at], "--lab") == 0) {
         name = argv[at + 1];
         at += 2;

@@ -33,6 +33,7 @@ endforeach
 # Tests of the same kind that do not fit into the 20 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'setup',
+  'private-build',
   'host-names',
   'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
