@@ -9,6 +9,7 @@ records=/tmp/lab-$LAB_NAME.records
 # records_create NODE [options of qm create, with virtio0 and virtio1]
 records_create() {
     local node=$1 image; shift
+    lab_needs guest
     image=$(lab guest-image) && mkdir -p "$sync_dir/root/bin" || return
     trap 'status=$?; rm -rf "$sync_dir" "$records"; (exit "$status"); lab_end' EXIT
     cc -O2 -static -o "$sync_dir/root/bin/beat" "$(dirname "${BASH_SOURCE[0]}")/sync-records.c" || return

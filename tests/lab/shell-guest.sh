@@ -8,9 +8,10 @@ shell_folder() { echo "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/shared
 
 shell_initrd() { # FILE MODULES
     local image root module
+    lab_needs guest
     image=$(lab guest-image) && root=$(mktemp -d) || return
     for module in fuse virtiofs $2; do
-        find "$image/kernel" -name "$module.ko" -exec cp {} "$root" \;
+        find "$image/kernel" -name "$module.ko*" -exec xz -dcf {} \; > "$root/$module.ko"
     done
     cat > "$root/shell" <<END
 #!/bin/busybox sh
