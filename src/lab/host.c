@@ -80,7 +80,7 @@ lab_host_boot(const Lab *lab, int node, GError **error)
     if (pid < 0) {
         return -1;
     }
-    if (lab_net_plug(lab, node, error)) {
+    if (lab_net_plug(lab, node, pid, error)) {
         if (write(go[1], "g", 1) == 1 && read(report[0], word, sizeof word - 1) > 0
             && strcmp(word, "ready") == 0) {
             return pid;

@@ -181,7 +181,7 @@ forget_ports(int node)
 }
 
 bool
-lab_net_plug(const Lab *lab, int node, GError **error)
+lab_net_plug(const Lab *lab, int node, pid_t init_pid, GError **error)
 {
     g_autoptr(GString) ip = g_string_new(NULL);
     pid_t switch_pid = lab_net_switch_pid(lab, error);
@@ -191,14 +191,16 @@ lab_net_plug(const Lab *lab, int node, GError **error)
         return false;
     }
     forget_ports(node);
+    /* By path: iproute2 6.1 looks up a PID in the host's PID namespace, 6.15 in the machine's
+     * /proc. */
     for (int link = 0; link < LAB_LINKS; link++) {
         g_autofree char *port = g_strdup_printf("node%d.%d", node, link);
-        g_string_append_printf(
-            ip,
-            "link add %s type veth peer name eth%d netns 1 address 02:51:0a:4d:%02x:%02x\n"
-            "link set %s master br%d %s\n",
-            port, link, link, node, port, link,
-            lab_net_link_is_up(lab, node, link) ? "up" : "down");
+        g_string_append_printf(ip,
+                               "link add %s type veth peer name eth%d netns /proc/%d/ns/net "
+                               "address 02:51:0a:4d:%02x:%02x\n"
+                               "link set %s master br%d %s\n",
+                               port, link, (int)init_pid, link, node, port, link,
+                               lab_net_link_is_up(lab, node, link) ? "up" : "down");
     }
     bool ok =
         q_run_ok(ip_batch, &(QRunOptions){ .input = ip->str, .timeout_ms = COMMAND_TIMEOUT_MS },

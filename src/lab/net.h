@@ -14,9 +14,9 @@ bool lab_net_create(const Lab *lab, GError **error);
 /** lab_net_switch_main: the process that holds the namespace. Returns when told to end. */
 int lab_net_switch_main(void);
 
-/** lab_net_plug: gives a host its two links (peers "eth0", "eth1"): the one in whose PID namespace
- *  children of the caller are, whose pid 1 is in its network namespace. */
-bool lab_net_plug(const Lab *lab, int node, GError **error);
+/** lab_net_plug: gives a host its two links (peers "eth0", "eth1").
+ *  @init_pid is the PID of the host's init, as the caller sees it. */
+bool lab_net_plug(const Lab *lab, int node, pid_t init_pid, GError **error);
 
 /** lab_net_inside: run by the host itself: addresses, and vmbr0 around eth0. */
 bool lab_net_inside(int node, GError **error);
