@@ -84,21 +84,25 @@ oldest_row(const GPtrArray *group)
 char *
 cli_ha_status_text(JsonArray *rows, bool grouped)
 {
+    static const char *const detail_types[] = { "times", "watchdog", "outage", "warning", NULL };
     g_autoptr(GPtrArray) groups = group_rows(rows, grouped ? status_key : NULL);
-    GString *text = g_string_new(NULL);
+    g_autoptr(GString) details = g_string_new(NULL);
+    GString *state = g_string_new(NULL);
 
     for (guint i = 0; i < groups->len; i++) {
         const GPtrArray *group = groups->pdata[i];
         JsonObject *row = oldest_row(group);
+        const char *type = q_json_string(row, "type", "");
+        GString *text = grouped && g_strv_contains(detail_types, type) ? details : state;
 
-        g_string_append_printf(text, "%s ", q_json_string(row, "type", ""));
+        g_string_append_printf(text, "%s ", type);
         if (group->len > 1) {
             append_nodes(text, group);
         }
         g_string_append(text, group->len > 1 ? after_node(row) : q_json_string(row, "status", ""));
         g_string_append_c(text, '\n');
     }
-    return g_string_free(text, FALSE);
+    return g_string_free(g_string_append(state, details->str), FALSE);
 }
 
 static char *
@@ -130,9 +134,15 @@ cli_findings_text(JsonArray *findings, bool grouped)
     for (guint i = 0; i < groups->len; i++) {
         const GPtrArray *group = groups->pdata[i];
         JsonObject *row = group->pdata[0];
-        g_autofree char *lines = group->len > 1 ? finding_template(row) : finding_text(row);
+        g_autofree char *finding = group->len > 1 ? finding_template(row) : finding_text(row);
+        g_autoptr(GString) lines = g_string_new(finding);
 
-        g_string_append(text, lines);
+        /* Otherwise "pvecm delnode NODE" would seem to mean the nodes of the next group. */
+        if (grouped && group->len == 1 && *node_of(row) != '\0') {
+            g_autofree char *argument = g_strdup_printf(" %s\n", node_of(row));
+            g_string_replace(lines, " NODE\n", argument, 0);
+        }
+        g_string_append(text, lines->str);
         if (group->len > 1) {
             g_string_append(text, "        NODE: ");
             append_nodes(text, group);

@@ -39,9 +39,9 @@ test_status(void)
                     "lrm b (idle, watchdog standby, 10:01)\n"
                     "lrm d (old timestamp - dead?, 10:02)\n"
                     "lrm e (old timestamp - dead?, 10:03)\n"
+                    "service vm:100 (vm, started)\n"
                     "times a, b: 10 s\n"
-                    "times c: 20 s\n"
-                    "service vm:100 (vm, started)\n");
+                    "times c: 20 s\n");
 }
 
 static void
@@ -61,14 +61,14 @@ test_findings(void)
 {
     g_autoptr(JsonArray) rows = json_array_new();
 
-    add_finding(rows, "fault", "n3", "'n3' misses n10", "check n3");
+    add_finding(rows, "fault", "n3", "'n3' misses n10", "check NODE");
     add_finding(rows, "warning", "n1", "'n1' misses n10", "check n1");
     add_finding(rows, "warning", NULL, "One link", "Add one");
     add_finding(rows, "warning", "n2", "'n2' misses n10", "check n2");
     g_autofree char *piped = cli_findings_text(rows, false);
     g_autofree char *grouped = cli_findings_text(rows, true);
     g_assert_cmpstr(piped, ==,
-                    "fault   'n3' misses n10\n        check n3\n"
+                    "fault   'n3' misses n10\n        check NODE\n"
                     "warning 'n1' misses n10\n        check n1\n"
                     "warning One link\n        Add one\n"
                     "warning 'n2' misses n10\n        check n2\n");
