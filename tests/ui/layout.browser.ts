@@ -31,6 +31,7 @@ journey('a long VM name is shown whole', async (it) => {
     on('node1', 'qm', 'create', '200', '--name', NAME, '--memory', '32', '--virtio0', 'local:0.01', '--tags', 'db');
     await go(it, '/dc/guests');
     assert.equal(await clipped(it.getByRole('main').getByRole('cell', { name: NAME })), 0);
+    assert.equal(await clipped(it.locator('.tree').getByText(NAME)), 0);
     await inspect(it, 'long-name');
 });
 
@@ -38,6 +39,8 @@ journey('the buttons of a replication job need no scrolling', async (it) => {
     on('node1', 'pvesr', 'create-local-job', '200-0', 'node2');
     await go(it, '/dc/replication');
     await it.getByRole('row', { name: /OK.*200-0/ }).waitFor();
+    on('node1', 'pvesr', 'verify', '200-0');
+    await it.getByRole('row', { name: /verified.*200-0/ }).waitFor();
     await inspect(it, 'replication-jobs');
     for (const size of [PHONE, DESKTOP]) {
         await it.setViewportSize(size);

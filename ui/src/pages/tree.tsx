@@ -117,6 +117,11 @@ export function ResourceTree() {
         () => treeItems(resources.value.values(), view.value, filter, closed.value),
         [resources.value, view.value, filter, closed.value],
     );
+    /* Of all resources, so that scrolling and filtering do not change the tree's width. */
+    const longest = useMemo(
+        () => [...resources.value.values()].reduce((most, row) => Math.max(most, nameOf(row).length), 0),
+        [resources.value],
+    );
     const first = Math.max(0, Math.floor(top / HEIGHT) - AHEAD);
     const end = Math.min(items.length, first + Math.ceil((box.current?.clientHeight ?? 900) / HEIGHT) + 2 * AHEAD);
     return (
@@ -148,7 +153,12 @@ export function ResourceTree() {
                 <Icon name="cluster" />
                 {t('Datacenter')}
             </a>
-            <ul class="tree" ref={box} onScroll={(event) => setTop(event.currentTarget.scrollTop)}>
+            <ul
+                class="tree"
+                style={{ '--longest-name': String(longest) }}
+                ref={box}
+                onScroll={(event) => setTop(event.currentTarget.scrollTop)}
+            >
                 <li aria-hidden="true" style={{ height: `${first * HEIGHT}px` }} />
                 {items.slice(first, end).map((item) => (
                     <Item key={item.key} item={item} />
