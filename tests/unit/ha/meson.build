@@ -17,6 +17,7 @@ test('ha-storage-block', executable('test-ha-storage-block', 'test_storage_block
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 test('ha-vm-block', executable('test-ha-vm-block', 'test_vm_block.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120, is_parallel: false)
-test('ha-local-end', executable('test-ha-local-end', 'test_local_end.c', kwargs: test_build, dependencies: ha_dep),
+test('ha-local-end', if_allowed,
+    args: ['cgroups', executable('test-ha-local-end', 'test_local_end.c', kwargs: test_build, dependencies: ha_dep)],
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60, is_parallel: false)
 endif
