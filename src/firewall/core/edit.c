@@ -151,7 +151,8 @@ fw_edit_text(const FwEdit *edit)
         if (g_hash_table_lookup_extended(edit->replaced, GINT_TO_POINTER(line), NULL,
                                          &replacement)) {
             if (replacement != NULL) {
-                g_string_append(g_string_append(text, replacement), line_end(edit));
+                g_string_append(text, replacement);
+                g_string_append(text, line_end(edit));
             }
         } else if (line < end_of_file(edit)) {
             g_string_append_c(g_string_append(text, fw_file_line(edit->file, line)), '\n');

@@ -98,7 +98,9 @@ append_address(GString *text, uint8_t family, const char *field, const FwAddress
     g_string_append(text, family == 4 ? "ip " : "ip6 ");
     g_string_append(text, field);
     if (part != NULL) {
-        g_string_append(g_string_append(g_string_append(text, part->mask), " @"), part->name);
+        g_string_append(text, part->mask);
+        g_string_append(text, " @");
+        g_string_append(text, part->name);
     } else if (match->kind == FW_ADDRESS_RANGE) {
         fw_append_ip(g_string_append_c(text, ' '), &match->prefix.address);
         fw_append_ip(g_string_append_c(text, '-'), &match->last);
@@ -115,7 +117,8 @@ append_ports(GString *text, const char *header, const char *field, const FwPorts
     if (!ports->given) {
         return;
     }
-    fw_append_number(g_string_append(g_string_append(text, header), field), ports->first);
+    g_string_append(text, header);
+    fw_append_number(g_string_append(text, field), ports->first);
     if (ports->last != ports->first) {
         fw_append_number(g_string_append_c(text, '-'), ports->last);
     }
