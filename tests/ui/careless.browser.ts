@@ -251,7 +251,7 @@ journey('who is ignored by HA is not called protected', async (it) => {
     await it.getByRole('dialog').getByRole('button', { name: 'Protect' }).click();
     await it.getByText(/VM 101 is protected/).waitFor();
     await it.keyboard.press('Escape');
-    await it.getByText('Nothing runs unprotected.').waitFor();
+    await it.getByText('All running VMs are under HA.').waitFor();
     on('node1', 'ha-manager', 'remove', '101');
 });
 

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import type { Locator, Page } from 'playwright-core';
-import { eventually, go, inspect, journey, lab, logIn, newPage, on } from './browser.ts';
+import { eventually, go, inspect, journey, lab, logIn, newPage, on, shoot } from './browser.ts';
 
 /*
  * The console's section of docs/guide/tutorial.md. Every label is taken from that page, and the last journey
  * checks that none was left out. The lab has made the pool `tank` on each host, and no operating system is installed.
+ * The screenshots tutorial-create and tutorial-failover are the page's pictures.
  */
 const tutorial = readFileSync(`${process.env.UI}/../docs/guide/tutorial.md`, 'utf8').replace(/(?<!\n)\n(?!\n)/g, ' ');
 const labels = new Set(
@@ -136,6 +137,8 @@ journey('create the VM', async (it) => {
     await press(dialog(it), 'Confirm');
     await field(it, 'Start after creation').check();
     await field(it, 'Protect by HA').uncheck();
+    await dialog(it).getByText('Fits on node1').waitFor();
+    await shoot(it, 'tutorial-create');
     await press(dialog(it), 'Create');
     await taskEnds(it);
     await go(it, '/guest/100');
@@ -181,6 +184,10 @@ journey('fail over, and fail back', async (first) => {
     await open(it, 'Datacenter > HA > Timeline');
     await it.getByText('vm:100 runs on node2').waitFor();
     await inspect(it, 'tutorial-timeline');
+    await open(it, 'Datacenter > Overview');
+    await it.getByText(/1 went to node2/).waitFor();
+    await it.getByText('1 of 1 run').waitFor();
+    await inspect(it, 'tutorial-failover');
     const history = on('node2', 'ha-manager', 'history', 'vm:100');
     assert.match(history, /vm:100 is recovered from node1 on node[23]/);
     assert.doesNotMatch(history, /\w=\w/);

@@ -302,7 +302,7 @@ function Protection() {
                 <Readiness />
             </p>
             {bare.length === 0 ? (
-                <p class="muted">{t('Nothing runs unprotected.')}</p>
+                <p class="muted">{t('All running VMs are under HA.')}</p>
             ) : (
                 <details>
                     <summary>{t('{n} running {n:VM is|VMs are} not protected', { n: bare.length })}</summary>

@@ -604,7 +604,7 @@ export const de: Record<string, string> = {
     'Single node.': 'Einzelner Knoten.',
     disarmed: 'entschärft',
     '{n} {n:VM|VMs} protected': '{n} {n:VM|VMs} geschützt',
-    'Nothing runs unprotected.': 'Nichts läuft ungeschützt.',
+    'All running VMs are under HA.': 'Alle laufenden VMs stehen unter HA.',
     '{n} running {n:VM is|VMs are} not protected': '{n} {n:laufender VM ist|laufende VMs sind} nicht geschützt',
     '{n} of {all} run': '{n} von {all} laufen',
     '{n} should run but {n:does|do} not': '{n} {n:sollte|sollten} laufen, {n:tut|tun} es aber nicht',
