@@ -13,6 +13,7 @@
 #include "netd/client.h"
 #include "netd/firewall_client.h"
 #include "storage/core/type.h"
+#include "storage/core/volume_id.h"
 #include "storage/state.h"
 #include "sys/clock.h"
 
@@ -168,6 +169,27 @@ find_volume(const Lookup *lookup, const char *volume, char **path, GError **erro
     return *path != NULL;
 }
 
+/* A linked clone at @path needs its base image, unless it was rebased by hand. */
+static bool
+check_base(const Lookup *lookup, const char *volume, const char *path, GError **error)
+{
+    const char *colon = strchr(volume, ':');
+    g_auto(FileVolume) parsed = { 0 };
+
+    if (colon == NULL || !file_volume_parse(colon + 1, &parsed, NULL) || parsed.base == NULL) {
+        return true;
+    }
+    g_autofree char *directory = g_path_get_dirname(path);
+    g_autofree char *base = g_build_filename(directory, "..", parsed.base, NULL);
+    if (access(base, F_OK) == 0 || errno != ENOENT) {
+        return true;
+    }
+    g_autoptr(StorageVolume) image = storage_volume_stat(lookup->set, volume, NULL);
+    return image == NULL || g_strcmp0(image->parent, parsed.base) != 0
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "the base image of volume '%s' does not exist",
+                          volume);
+}
+
 /* @writes: only the file system is checked for that: the image of a template is immutable */
 static bool
 check_access(const Lookup *lookup, const char *volume, bool writes, GError **error)
@@ -185,9 +207,11 @@ check_access(const Lookup *lookup, const char *volume, bool writes, GError **err
         return true;
     }
     if (access(path, F_OK) == 0) {
-        return !writes || access(path, W_OK) == 0 || errno != EROFS
-               || q_set_error(error, Q_ERROR_IO, "volume '%s' is on a read-only file system",
-                              volume);
+        if (writes && access(path, W_OK) < 0 && errno == EROFS) {
+            return q_set_error(error, Q_ERROR_IO, "volume '%s' is on a read-only file system",
+                               volume);
+        }
+        return lookup->activate /* QEMU reports it */ || check_base(lookup, volume, path, error);
     }
     return errno == ENOENT
                ? q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volume)
