@@ -29,6 +29,8 @@ world_answer(const CrmSocket *socket, const char *snapshot)
     json_object_set_int_member(ok, "nodes", env->timing->nodes);
     json_object_set_int_member(ok, "lapse_ms", env->timing->lapse_ms);
     json_object_set_int_member(ok, "membership_ms", env->timing->membership_ms);
+    json_object_set_int_member(ok, "token_ms", env->timing->token_ms);
+    json_object_set_int_member(ok, "local_end_ms", env->timing->local_end_ms);
     json_object_set_string_member(ok, "snapshot", snapshot);
     return ok;
 }
@@ -129,6 +131,8 @@ crm_world_ask(HaTiming *timing, GError **error)
     }
     timing->lapse_ms = (int)q_json_int(answer, "lapse_ms", timing->lapse_ms);
     timing->membership_ms = (int)q_json_int(answer, "membership_ms", timing->membership_ms);
+    timing->token_ms = (int)q_json_int(answer, "token_ms", timing->token_ms);
+    timing->local_end_ms = (int)q_json_int(answer, "local_end_ms", timing->local_end_ms);
     g_autoptr(JsonObject) rows =
         q_json_parse_object(q_json_string(answer, "snapshot", ""), -1, error);
     HaWorld *world = rows != NULL ? ha_snapshot_world(rows, error) : NULL;

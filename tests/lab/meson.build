@@ -45,7 +45,7 @@ more_lab_tests = [
   'limited-users',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness', 'ha-protect',
-  'ha-replica-limits',
+  'ha-replica-limits', 'witness-distant',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'streams', 'migrate-throttle', 'migrate-catch-up',
   'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal',

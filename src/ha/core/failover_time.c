@@ -303,8 +303,9 @@ ha_failover_warning(const HaTiming *timing, HaTrial *trial)
     Delays delays = delays_of(&estimate);
     int membership_ms = g_hash_table_size(estimate.after->nodes) > 2 ? timing->membership_ms
                                                                      : timing->token_ms * 12 / 10;
-    int gap_ms =
-        timing->renew_ms + membership_ms + delays.witness_ms + EPOCH_COMMITS * delays.commit_ms;
+    /* As change_ms() in timing.c. The epoch may also wait for a commit that is under way. */
+    int gap_ms = timing->renew_ms + (2 * timing->heard_ms) + membership_ms + timing->reaction_ms
+                 + delays.witness_ms + ((EPOCH_COMMITS + 1) * delays.commit_ms);
 
     if (!estimate.after->quorate || delays.witness_ms == 0 || gap_ms <= timing->local_end_ms
         || !has_surviving_vm(estimate.after))
