@@ -262,14 +262,34 @@ ha_show_history(const CliCall *call, JsonNode *answer)
 }
 
 static void
-print_loss(JsonObject *loss)
+print_lost_nodes(JsonObject *row)
 {
-    JsonArray *nodes = q_json_array(loss, "nodes"), *unplaced = q_json_array(loss, "unplaced");
+    JsonArray *nodes = q_json_array(row, "nodes");
 
     printf("without");
     for (guint i = 0; i < json_array_get_length(nodes); i++) {
         printf(" %s", json_array_get_string_element(nodes, i));
     }
+}
+
+static void
+print_risks(JsonArray *rows)
+{
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        print_lost_nodes(row);
+        printf(": %s is at risk: %s\n", q_json_string(row, "sid", ""),
+               q_json_string(row, "why", ""));
+    }
+}
+
+static void
+print_loss(JsonObject *loss)
+{
+    JsonArray *unplaced = q_json_array(loss, "unplaced");
+
+    print_lost_nodes(loss);
     printf(":%s\n", q_json_bool(loss, "quorate", true)
                         ? ""
                         : " no majority remains, so no HA VM keeps running");
@@ -295,6 +315,7 @@ ha_show_safety(const CliCall *call, JsonNode *node)
         }
         if (group != NULL) {
             print_overcommitted(group);
+            print_risks(q_json_array(group, "risks"));
         }
     }
     JsonArray *faults = q_json_array(answer, "faults");

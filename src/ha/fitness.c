@@ -102,6 +102,7 @@ add_copy(HaConfig *config, const GuestNode *node, const GuestReplica *replica)
     ha_copies_add(config->copies, node->name, replica->time_s, replica->max_loss_s);
     ha_copies_doubt(config->copies, node->name, replica->doubt);
     ha_copies_place(config->copies, node->name, replica->position);
+    ((HaCopy *)g_hash_table_lookup(config->copies, node->name))->damaged = replica->damaged;
 }
 
 /* Returns: whether the VM can go there without any obstacle, warning or replica */
@@ -161,6 +162,10 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     if (config->copies != NULL) {
         g_hash_table_unref(g_steal_pointer(&config->copies));
     }
+    g_free(config->pending_error);
+    config->pending_error = g_strdup(guest_needs_pending_error(needs));
+    g_strfreev(config->exclusive);
+    config->exclusive = guest_needs_exclusive(needs);
     g_free(config->local_disks);
     config->local_disks = nodes->len > 0 ? local_disks_text(needs, nodes->pdata[0]) : NULL;
     config->copies = config->local_disks != NULL ? ha_copies_new() : NULL;

@@ -10,7 +10,7 @@
  * @leaves_lost_storage: its setting storage-loss is "relocate"
  *
  * Fills the fields of @config that say where it can go: unfit, leaves, obstacles, copies,
- * local_disks and no_uplink.
+ * local_disks, no_uplink, pending_error and exclusive.
  */
 void ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
                       bool leaves_lost_storage);

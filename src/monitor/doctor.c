@@ -292,6 +292,23 @@ add_overcommitted(Doctor *doctor, JsonArray *rows)
 }
 
 static void
+add_risks(Doctor *doctor, JsonArray *rows)
+{
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *risk = json_array_get_object_element(rows, i);
+        uint32_t vmid = ha_sid_vmid(q_json_string(risk, "sid", ""));
+        JsonObject *row = finding_add(
+            doctor, WARNING, "recovery",
+            "Run the job of a damaged replica. For a device or huge pages, check that the target "
+            "has enough for all these VMs.",
+            "The recovery of VM %u is at risk if node '%s' fails: %s", vmid,
+            q_json_string_at(q_json_array(risk, "nodes"), 0), q_json_string(risk, "why", ""));
+
+        json_object_set_int_member(row, "vmid", vmid);
+    }
+}
+
+static void
 add_readiness(Doctor *doctor, JsonObject *admission)
 {
     JsonArray *faults = q_json_array(admission, "faults");
@@ -334,6 +351,7 @@ check_recovery(Doctor *doctor)
         add_readiness(doctor, recovery->admission);
         add_losses(doctor, q_json_array(one, "losses"));
         add_overcommitted(doctor, q_json_array(one, "overcommitted"));
+        add_risks(doctor, q_json_array(one, "risks"));
         if (json_object_has_member(one, "warning")) {
             finding_add(doctor, WARNING, "recovery",
                         "Raise the tolerance, or use a closer witness.", "If a node fails, %s",

@@ -285,6 +285,46 @@ add_memory(GPtrArray *all, const GuestSection *section)
     }
 }
 
+/* Without the function, because a VM takes the whole IOMMU group. */
+static void
+name_pci_devices(GStrvBuilder *names, const GuestSection *section, const char *key)
+{
+    g_autofree char *mapping = guest_mapping_named(key, guest_get(section, key), NULL);
+    g_autoptr(QPropertyString) pci = guest_get_properties(section, key, NULL);
+    g_auto(GStrv) hosts = g_strsplit(pci != NULL ? q_property_get(pci, "host", "") : "", ";", -1);
+
+    if (mapping != NULL) {
+        g_autofree char *name = g_strdup_printf("PCI mapping '%s'", mapping);
+        g_strv_builder_add(names, name);
+    }
+    for (char **host = hosts; *host != NULL; host++) {
+        bool has_domain = strchr(*host, ':') != strrchr(*host, ':');
+        g_autofree char *device = g_ascii_strdown(*host, (gssize)strcspn(*host, "."));
+        g_autofree char *name =
+            g_strdup_printf("PCI device '%s%s'", has_domain ? "" : "0000:", device);
+
+        g_strv_builder_add(names, name);
+    }
+}
+
+static char **
+name_exclusive(const GuestSection *section, const GPtrArray *keys)
+{
+    g_autoptr(GStrvBuilder) names = g_strv_builder_new();
+    const char *pages = guest_get(section, "hugepages");
+
+    for (guint i = 0; i < keys->len; i++) {
+        if (g_str_has_prefix(keys->pdata[i], "hostpci")) {
+            name_pci_devices(names, section, keys->pdata[i]);
+        }
+    }
+    if (pages != NULL) {
+        g_strv_builder_add(names, strcmp(pages, "1024") == 0 ? "huge pages of 1 GiB"
+                                                             : "huge pages of 2 MiB");
+    }
+    return g_strv_builder_end(names);
+}
+
 /* ------------------------------------------------------------------ the whole configuration */
 
 /* A hook may set up a bridge or a virtual function, open an encrypted disk, or mount a file system
@@ -314,6 +354,7 @@ list_new(const GuestSection *section, uint32_t vmid)
     add_cloudinit(list->all, section);
     add_machine(list, section);
     add_memory(list->all, section);
+    list->exclusive = name_exclusive(section, keys);
     for (guint i = 0; guest_get(section, "hookscript") != NULL && i < list->all->len; i++) {
         Need *need = list->all->pdata[i];
         need->hook_may_create = hook_may_create(need);
@@ -326,6 +367,7 @@ list_free(NeedList *list)
 {
     g_ptr_array_unref(list->all);
     g_free(list->invalid);
+    g_strfreev(list->exclusive);
     g_free(list);
 }
 
@@ -399,6 +441,10 @@ hardware_error(const GuestSection *section, uint32_t vmid)
             guest_set(guest_config_main(hardware), keys->pdata[i],
                       guest_get(section, keys->pdata[i]));
         }
+    }
+    /* The address bits, which limit memory hotplug, may depend on the node. */
+    if (!guest_is_arm(section)) {
+        guest_set(guest_config_main(hardware), "cpu", "max,phys-bits=46");
     }
     g_autoptr(GuestCommand) command =
         guest_qemu_command(vmid, guest_config_main(hardware), &host, &error);
@@ -506,6 +552,18 @@ guest_needs_local_disks(const GuestNeeds *needs, const GuestNode *node)
         }
     }
     return disks;
+}
+
+const char *
+guest_needs_pending_error(const GuestNeeds *needs)
+{
+    return needs->pending_error;
+}
+
+char **
+guest_needs_exclusive(const GuestNeeds *needs)
+{
+    return needs->next->exclusive[0] != NULL ? g_strdupv(needs->next->exclusive) : NULL;
 }
 
 guint

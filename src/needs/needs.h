@@ -42,6 +42,13 @@ GArray *guest_needs_local_disks(const GuestNeeds *needs, const GuestNode *node);
 
 guint guest_needs_disk_count(const GuestNeeds *needs); /* without EFI disk and TPM state */
 
+/** guest_needs_pending_error: (nullable): why no node can start the VM with its pending changes */
+const char *guest_needs_pending_error(const GuestNeeds *needs);
+
+/** guest_needs_exclusive: (transfer full) (nullable): the PCI devices and huge pages of the next
+ *  start, named for messages. VMs with a name in common compete for that resource. */
+char **guest_needs_exclusive(const GuestNeeds *needs);
+
 typedef enum {
     GUEST_OBSTACLE_OFFLINE, /* a storage is lost on the node, or restricted to other nodes */
     GUEST_OBSTACLE_REPLICA, /* a local disk has no replica on the node */

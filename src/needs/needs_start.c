@@ -405,9 +405,9 @@ check_volumes(Check *check)
 static void
 check_verification(const Check *check)
 {
-    g_autofree char *vmid = g_strdup_printf("%u", check->needs->vmid);
+    GuestReplica replica;
 
-    if (q_json_bool(q_json_object(check->node->replicas, vmid), "differs", false)) {
+    if (guest_node_replica(check->node, check->needs->vmid, &replica) && replica.damaged) {
         obstacles_add(check->obstacles, GUEST_OBSTACLE_NOTICE, NULL,
                       "the replica on node '%s' has failed its verification, and may be damaged",
                       check->node->name);

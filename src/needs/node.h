@@ -89,6 +89,7 @@ typedef struct {
     const char *tags;      /* (nullable): guest_replica_tag() of each volume; NULL: it has all */
     const char *session;   /* (nullable): of a synchronous job */
     DataPosition position; /* unknown if an older release has written it */
+    bool damaged;          /* it has failed its verification, and awaits its repair */
 } GuestReplica;
 
 /**

@@ -6,6 +6,8 @@ lab_up 3 --profile steady
 
 what_if() { on node3 ha-manager what-if --fail node1; }
 bulk() { on node2 pvesh create "/cluster/bulk-action/guest/$1" --vms "$2" 2>&1; }
+doctor() { on node3 pvecm doctor; }
+damage() { on node2 sh -c "touch -r $1 /run/written && echo damage | dd of=$1 conv=notrunc status=none && touch -r /run/written $1"; }
 replicated() { # VMID MAX-LOSS OPTION…: its job runs only once
     on node1 qm create "$1" --memory 32 "${guest_idle[@]}" --start 1 "${@:3}" > /dev/null
     on node1 pvesr create-local-job "$1-0" node2 --schedule 2100-01-01
@@ -20,17 +22,41 @@ guest_create_idle node1 102 --start 1 > /dev/null
 within 60 ha_has_started node1 100 101
 soon 30 "*vm:101 *node1 -> node2*vm:100 does not run*max-loss*" "a schedule that ends does not override max-loss" what_if
 
-on node2 sh -c 'cd /var/lib/vz/small/images/101 && touch -r vm-101-disk-0.raw /run/written &&
-    echo damage | dd of=vm-101-disk-0.raw conv=notrunc status=none && touch -r /run/written vm-101-disk-0.raw'
+damage /var/lib/vz/small/images/101/vm-101-disk-0.raw
 is "$(on node1 pvesr verify 101-0 2>&1)" "*differs from its source*" "a verification finds a damaged replica"
 soon 30 "*WARN*has failed its verification*" "what-if warns of it" what_if
+is "$(on node3 ha-manager safety)" "*without node1: vm:101 is at risk: *verification*" "so does admission"
+is "$(doctor)" "*VM 101 is at risk*verification*" "and the doctor"
 on node1 pvesr run 101-0 > /dev/null
 soon 30 "!(*verification*)" "until it is repaired" what_if
+
+on node1 sh -c 'qm create 900 --memory 32 --virtio0 shared:0.004,format=qcow2 && qm template 900 && qm clone 900 103' > /dev/null
+on node1 qm set 103 --hotplug 0 "${guest_idle[@]}" > /dev/null && on node1 ha-manager add 103
+within 60 guest_runs_on 103 node1
+soon 30 "*vm:103 *node1 -> *" "a linked clone can be recovered" what_if
+on node1 qm set 103 --vga serial1 > /dev/null 2>&1
+soon 30 "*VM 103 cannot be recovered*pending changes are invalid*" "but not with an invalid pending change" doctor
+on node1 qm set 103 --revert vga > /dev/null
+on node1 mv /mnt/shared/images/900 /mnt/shared/base
+
+# Both replicas of a stopped VM have the same position. The one on node2 is more recent, preferred and damaged.
+guest_create_idle node1 104 --virtio0 local:0.004 > /dev/null
+for n in 3 2; do
+    on node1 pvesr create-local-job "104-$n" "node$n" --schedule 2100-01-01 && within 90 job_copied_since node1 "104-$n" 0
+done
+damage /var/lib/vz/images/104/vm-104-disk-0.raw
+is "$(on node1 pvesr verify 104-2 2>&1)" "*differs from its source*" "one of two equal replicas is damaged"
+on node1 ha-manager add 104 --failback 0 && on node1 ha-manager rules add node-affinity home --resources vm:104 --nodes node1:3,node2:2,node3:1
+within 60 guest_runs_on 104 node1
+soon 60 "*VM 103 cannot be recovered*base image*does not exist*" "a linked clone needs its base image" doctor
 
 on node2 fallocate -l 192M /var/lib/vz/small/other
 soon 60 "*storage 'small' is 95 % full*" "the target's storage is nearly full" on node3 ha-manager status
 lab power off node1 > /dev/null
 within 90 guest_runs_on 101 node2; ok "the VM gets its cloud-init drive there, and starts"
+within 90 guest_runs_on 104 node3; ok "HA starts the intact one of two equal replicas"
+on node2 mv /mnt/shared/base /mnt/shared/images/900
+within 90 guest_runs_on 103 node2 node3; ok "the linked clone is recovered when its base image is back"
 within 30 ha_says node2 'vm:100.*recovery-held' && guest_is_nowhere 100; ok "the VM with max-loss 0 is held"
 
 is "$(bulk shutdown 102)" "*WARN: VM 102: skipped*offline*" "a bulk shutdown reports a VM that it cannot reach"

@@ -88,6 +88,24 @@ add_overcommitted(const Admission *admission, JsonObject *result, GPtrArray *los
     }
 }
 
+static void
+add_risks(JsonObject *result, GPtrArray *lost, HaTrial *trial)
+{
+    g_autoptr(GPtrArray) moves = ha_trial_moves(trial);
+
+    for (guint i = 0; i < moves->len; i++) {
+        const HaTrialMove *move = moves->pdata[i];
+        g_autofree char *why = ha_outcome_risk(ha_trial_world(trial), moves, move);
+
+        if (why == NULL)
+            continue;
+        JsonObject *row = q_json_with_string("sid", move->sid);
+        json_object_set_string_member(row, "why", why);
+        json_object_set_array_member(row, "nodes", q_json_strings(lost));
+        json_array_add_object_element(q_json_array(result, "risks"), row);
+    }
+}
+
 /* @second: (nullable) */
 static void
 try_loss(const Admission *admission, JsonObject *result, char *first, char *second)
@@ -113,6 +131,7 @@ try_loss(const Admission *admission, JsonObject *result, char *first, char *seco
     if (json_array_get_length(unplaced) > 0)
         add_loss(result, lost, true, NULL, g_steal_pointer(&unplaced));
     add_overcommitted(admission, result, lost, trial);
+    add_risks(result, lost, trial);
     if (!json_object_has_member(result, "warning")) {
         g_autofree char *warning = ha_failover_warning(admission->timing, trial);
         q_json_set_optional(result, "warning", warning);
@@ -141,6 +160,7 @@ try_all(const Admission *admission, bool pairs)
     json_object_set_int_member(result, "complete", complete);
     json_object_set_array_member(result, "losses", json_array_new());
     json_object_set_array_member(result, "overcommitted", json_array_new());
+    json_object_set_array_member(result, "risks", json_array_new());
     for (guint a = 0; a < online->len; a++) {
         if (!pairs)
             try_loss(admission, result, online->pdata[a], NULL);
@@ -196,6 +216,17 @@ append_overcommit(GString *out, const char *verdict, JsonObject *result)
 }
 
 static void
+append_risk(GString *out, const char *verdict, JsonObject *result)
+{
+    JsonObject *row = first_of(result, "risks");
+
+    g_string_append_printf(out, "%s (", verdict);
+    append_nodes(out, row);
+    g_string_append_printf(out, ": %s: %s)", q_json_string(row, "sid", ""),
+                           q_json_string(row, "why", ""));
+}
+
+static void
 append_intolerable(GString *out, const Admission *admission, JsonObject *one)
 {
     JsonObject *loss = first_of(one, "losses");
@@ -230,10 +261,14 @@ sentence(const Admission *admission, JsonObject *answer)
     else if (json_array_get_length(admission->doubts) > 0)
         g_string_append_printf(out, "it is UNKNOWN whether a failure is tolerated (%s)",
                                json_array_get_string_element(admission->doubts, 0));
+    else if (length_of(one, "risks") > 0)
+        append_risk(out, "any one node may fail, but a recovery is at risk", one);
     else if (length_of(one, "overcommitted") > 0)
         append_overcommit(out, "any one node may fail, but memory would be overcommitted", one);
     else if (two != NULL && length_of(two, "losses") > 0)
         append_loss(out, "any one node may fail, not any two", two);
+    else if (two != NULL && length_of(two, "risks") > 0)
+        append_risk(out, "any one node may fail, any two only with a recovery at risk", two);
     else if (two != NULL && length_of(two, "overcommitted") > 0)
         append_overcommit(out, "any one node may fail, any two only with overcommitted memory",
                           two);

@@ -13,6 +13,7 @@
  *     complete       0: not all of these losses were tried, so ok is 0 too
  *     losses         [{nodes, quorate, why, unplaced: [{sid, why}]}]: those that leave a VM down
  *     overcommitted  [{nodes, node, memory_after, vm_memory}]: after the loss of `nodes`
+ *     risks          [{nodes, sid, why}]: recoveries that may fail; they leave ok as it is
  *     warning        (optional): as in what-if, for the first loss that has one
  *   unknown   [node]: online nodes whose memory is not known: it does not limit them here
  *   doubts    [text]: facts that are missing or stale

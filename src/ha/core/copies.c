@@ -135,10 +135,13 @@ ha_copies_compare(GHashTable *copies, const char *at, const char *a, const char 
     const HaCopy *x = g_hash_table_lookup(copies, a), *y = g_hash_table_lookup(copies, b);
     int grade_x = grade(x, g_strcmp0(at, a) == 0), grade_y = grade(y, g_strcmp0(at, b) == 0);
 
-    if (grade_x != BEHIND || grade_y != BEHIND)
+    if (grade_x != grade_y || x == NULL || y == NULL)
         return grade_x - grade_y;
-    return x->rank != y->rank ? x->rank - y->rank
-                              : (x->time_s > y->time_s) - (x->time_s < y->time_s);
+    if (grade_x == BEHIND && x->rank != y->rank)
+        return x->rank - y->rank;
+    if (grade_x == BEHIND && x->time_s != y->time_s)
+        return x->time_s > y->time_s ? 1 : -1;
+    return y->damaged - x->damaged;
 }
 
 /* Each copy may be of another schedule. What the rarest of them may lose, any may: else a guest

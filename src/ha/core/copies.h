@@ -20,6 +20,7 @@ typedef struct {
     int rank;              /* higher is newer; time_s decides between equals */
     bool current;          /* it has every write of the VM */
     bool abandoned;        /* the VM has left its branch, so its age does not limit the loss */
+    bool damaged;          /* it has failed its verification, and awaits its repair */
 } HaCopy;
 
 /* What a service may lose, beside a number of seconds. */
@@ -52,7 +53,8 @@ int64_t ha_copies_loss(GHashTable *copies, const char *at, const char *node, int
                        int64_t max_loss_s, bool *held);
 
 /** ha_copies_compare: positive if node @a has newer disks than @b. A copy in doubt counts as the
- *  oldest. @at: (nullable): the node with the VM's own disks, which are the newest */
+ *  oldest, and a damaged one loses a tie.
+ *  @at: (nullable): the node with the VM's own disks, which are the newest */
 int ha_copies_compare(GHashTable *copies, const char *at, const char *a, const char *b);
 
 /** ha_copies_keep_newest: removes from @nodes all but those with the newest disks. */

@@ -44,6 +44,20 @@ rank_copies(HaCopy **copies, const DataHistory *history, bool complete)
     }
 }
 
+/* A copy with the same writes as a damaged one is as recent, even if it was captured earlier. It
+ * must lose neither the choice nor the check of max-loss for its time. */
+static void
+share_times_of_damaged(HaCopy **copies, const DataHistory *history)
+{
+    for (guint i = 0; copies[i] != NULL; i++) {
+        for (guint k = 0; copies[i]->damaged && copies[k] != NULL; k++) {
+            if (data_compare(history, copies[i]->position, copies[k]->position) == DATA_EQUAL) {
+                copies[k]->time_s = MAX(copies[k]->time_s, copies[i]->time_s);
+            }
+        }
+    }
+}
+
 void
 ha_disks_apply(HaConfig *config, const DataHistory *history, uint64_t version, const char *fault)
 {
@@ -62,6 +76,7 @@ ha_disks_apply(HaConfig *config, const DataHistory *history, uint64_t version, c
         g_autofree HaCopy **copies = q_sorted_values(config->copies);
 
         rank_copies(copies, history, disks->owner == HA_OWNER_HOME || fault != NULL);
+        share_times_of_damaged(copies, history);
     }
 }
 

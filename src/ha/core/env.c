@@ -111,6 +111,8 @@ ha_config_free(HaConfig *config)
     g_strfreev(config->no_uplink);
     g_clear_pointer(&config->obstacles, g_hash_table_unref);
     g_free(config->local_disks);
+    g_free(config->pending_error);
+    g_strfreev(config->exclusive);
     ha_probe_free(config->probe);
     g_clear_pointer(&config->copies, g_hash_table_unref);
     ha_disks_clear(&config->disks);
@@ -165,6 +167,8 @@ ha_config_copy(const HaConfig *config)
     copy->no_uplink = g_strdupv(config->no_uplink);
     copy->obstacles = ha_obstacles_copy(config->obstacles);
     copy->local_disks = g_strdup(config->local_disks);
+    copy->pending_error = g_strdup(config->pending_error);
+    copy->exclusive = g_strdupv(config->exclusive);
     copy->probe = ha_probe_copy(config->probe);
     copy->copies = ha_copies_copy(config->copies);
     copy->disks.fault = g_strdup(config->disks.fault);

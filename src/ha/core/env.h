@@ -106,6 +106,10 @@ typedef struct {
     char **no_uplink;    /* nodes on which a bridge of its NICs has lost its uplink, or NULL */
     bool follows_uplink; /* network-loss: it migrates from such a node */
     HaDisks disks;
+
+    /* For predictions only; both are nullable. */
+    char *pending_error; /* why no node can start it with its pending changes */
+    char **exclusive;    /* host resources that VMs cannot share: "PCI mapping 'gpu'" */
 } HaConfig;
 bool ha_config_is_locked(const HaConfig *config); /* by another lock than that of hibernation */
 bool ha_config_fits(const HaConfig *config, const char *node);     /* it can start there */

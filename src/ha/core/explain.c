@@ -404,8 +404,9 @@ find_row(JsonObject *plan, const char *list, const char *key, const char *value)
 }
 
 static void
-explain_restart(Explain *explain, JsonObject *plan, const char *target)
+explain_restart(Explain *explain, JsonObject *plan, JsonObject *move)
 {
+    const char *target = q_json_string(move, "to", "");
     JsonObject *overcommitted = find_row(plan, "overcommitted", "node", target);
     JsonArray *unknown = q_json_array(plan, "unknown");
 
@@ -414,6 +415,8 @@ explain_restart(Explain *explain, JsonObject *plan, const char *target)
         g_autofree char *text = ha_outcome_overcommit_text(overcommitted);
         say(explain, "that overcommits memory: %s", text);
     }
+    if (json_object_has_member(move, "contention"))
+        say(explain, "that is not certain: %s", q_json_string(move, "contention", ""));
     if (json_array_get_length(unknown) > 0)
         say(explain, "that is not certain: %s", json_array_get_string_element(unknown, 0));
 }
@@ -438,7 +441,7 @@ explain_failure(Explain *explain, JsonObject *answer)
         say(explain, "if %s fails, it does not run: %s", service->node,
             q_json_string(down, "cause", ""));
     else if (runs && move != NULL)
-        explain_restart(explain, plan, q_json_string(move, "to", ""));
+        explain_restart(explain, plan, move);
     if (down != NULL || move != NULL)
         explain_replica(explain, down != NULL ? down : move, answer);
 }

@@ -171,6 +171,55 @@ ha_outcome_why_down(HaTrial *trial, HaView *view, const HaService *service, bool
     return brief ? g_strdup("no node may take it") : summarize_verdicts(trial, view, service);
 }
 
+/* ------------------------------------------------------------------ recoveries at risk */
+
+/* (nullable): the VM of @move, if that is a recovery with a start */
+static const HaConfig *
+restarted_config(const HaWorld *world, const HaTrialMove *move)
+{
+    const HaConfig *config = ha_world_config(world, move->sid);
+
+    return config != NULL && config->state == HA_REQUEST_STARTED
+                   && g_str_equal(move->action, "recover")
+               ? config
+               : NULL;
+}
+
+char *
+ha_outcome_contention(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move)
+{
+    const HaConfig *config = restarted_config(world, move);
+
+    for (guint i = 0; config != NULL && config->exclusive != NULL && i < moves->len; i++) {
+        const HaTrialMove *other = moves->pdata[i];
+        const HaConfig *rival =
+            g_str_equal(other->to, move->to) ? restarted_config(world, other) : NULL;
+
+        if (rival == NULL || rival == config || rival->exclusive == NULL)
+            continue;
+        for (char **name = config->exclusive; *name != NULL; name++) {
+            if (g_strv_contains((const char *const *)rival->exclusive, *name))
+                return g_strdup_printf(
+                    "%s also needs %s on node '%s', so one of the starts may fail", rival->sid,
+                    *name, move->to);
+        }
+    }
+    return NULL;
+}
+
+char *
+ha_outcome_risk(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move)
+{
+    const HaConfig *config = restarted_config(world, move);
+    const HaCopy *copy = config != NULL && config->copies != NULL
+                             ? g_hash_table_lookup(config->copies, move->to)
+                             : NULL;
+
+    if (copy != NULL && copy->damaged)
+        return g_strdup_printf("its replica on node '%s' has failed its verification", move->to);
+    return ha_outcome_contention(world, moves, move);
+}
+
 /* ------------------------------------------------------------------ memory */
 
 GHashTable *

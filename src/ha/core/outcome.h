@@ -16,6 +16,14 @@ bool ha_outcome_is_down(HaTrial *trial, const HaService *service);
  */
 char *ha_outcome_why_down(HaTrial *trial, HaView *view, const HaService *service, bool brief);
 
+/** ha_outcome_contention: (transfer full) (nullable): a host resource that the recovery @move needs
+ *  on its target, as does another of @moves. How much of it the target has is not known. */
+char *ha_outcome_contention(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move);
+
+/** ha_outcome_risk: (transfer full) (nullable): that, or that the recovery uses a damaged replica
+ */
+char *ha_outcome_risk(const HaWorld *world, const GPtrArray *moves, const HaTrialMove *move);
+
 /* What the VMs on an online node are configured to use. */
 typedef struct {
     int services;

@@ -123,8 +123,8 @@ put_positions(GString *out, GHashTable *copies)
         const HaCopy *copy = g_hash_table_lookup(copies, nodes->pdata[i]);
         g_autofree char *text = data_position_text(copy->position);
         ha_put_name(out, nodes->pdata[i]);
-        g_string_append_printf(out, "[\"%s\",%d,%d,%d]", text, copy->rank, copy->current,
-                               copy->abandoned);
+        g_string_append_printf(out, "[\"%s\",%d,%d,%d%s]", text, copy->rank, copy->current,
+                               copy->abandoned, copy->damaged ? ",1" : "");
     }
     g_string_append_c(out, '}');
 }
@@ -196,6 +196,8 @@ write_config(const HaConfig *config)
     ha_put_int(out, "follows_uplink", config->follows_uplink, 0);
     put_obstacles(out, config->obstacles);
     ha_put_string(out, "local_disks", config->local_disks);
+    ha_put_string(out, "pending_error", config->pending_error);
+    put_names(out, "exclusive", config->exclusive);
     ha_put_int(out, "order", config->order, 0);
     ha_put_int(out, "up_s", config->up_s, 0);
     put_probe(out, config->probe);
@@ -506,6 +508,8 @@ read_copies(JsonObject *rows, JsonObject *positions)
             copy->rank = (int)json_array_get_int_element(values, 1);
             copy->current = json_array_get_int_element(values, 2) != 0;
             copy->abandoned = json_array_get_int_element(values, 3) != 0;
+            copy->damaged =
+                json_array_get_length(values) > 4 && json_array_get_int_element(values, 4) != 0;
         }
     }
     return copies;
@@ -549,6 +553,8 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->follows_uplink = q_json_bool(row, "follows_uplink", false);
     config->obstacles = read_obstacles(q_json_object(row, "obstacles"));
     config->local_disks = get_string(row, "local_disks");
+    config->pending_error = get_string(row, "pending_error");
+    config->exclusive = read_names(q_json_array(row, "exclusive"));
     config->order = (int)q_json_int(row, "order", 0);
     config->up_s = (int)q_json_int(row, "up_s", 0);
     config->probe = read_probe(q_json_object(row, "probe"));

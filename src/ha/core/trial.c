@@ -11,12 +11,13 @@ struct HaTrial {
     HaLocal local;
     Crm *crm;
     int64_t now_ms;
-    bool hardware;       /* only a power device proves that a node is off */
-    bool committed;      /* in the step under way */
-    GHashTable *moves;   /* sid -> HaTrialMove */
-    GHashTable *failed;  /* names of nodes: a set */
-    GHashTable *leaving; /* likewise: they were shutting down when the trial began */
-    bool stalled;        /* an LRM left an order undone in this step */
+    bool hardware;         /* only a power device proves that a node is off */
+    bool committed;        /* in the step under way */
+    GHashTable *moves;     /* sid -> HaTrialMove */
+    GHashTable *failed;    /* names of nodes: a set */
+    GHashTable *leaving;   /* likewise: they were shutting down when the trial began */
+    GHashTable *recovered; /* sids: a set. Unlike a migration, that applies pending changes */
+    bool stalled;          /* an LRM left an order undone in this step */
     int waited_ms;
     int fencing_s; /* the longest of the failed nodes; it has been added to wall_s */
 };
@@ -182,6 +183,8 @@ note_move(HaTrial *trial, const char *sid, const char *from, const char *to, con
         g_hash_table_insert(trial->moves, move->sid, move);
     }
     replace(&move->to, to);
+    if (g_str_equal(action, "recover"))
+        g_hash_table_add(trial->recovered, g_strdup(sid));
     /* Who is recovered and moved on was down all the same. */
     if (g_strcmp0(move->action, "recover") != 0)
         move->action = action;
@@ -296,6 +299,8 @@ ha_trial_start_obstacle(const HaTrial *trial, const HaService *service)
         return g_strdup(fault);
     if (!ha_config_fits(config, service->node))
         return g_strdup(HA_STORAGE_LOST_TEXT);
+    if (config->pending_error != NULL && g_hash_table_contains(trial->recovered, service->sid))
+        return g_strdup_printf("its pending changes are invalid: %s", config->pending_error);
     return ha_config_is_locked(config) ? g_strdup_printf("it has the lock '%s'", config->lock)
                                        : NULL;
 }
@@ -411,6 +416,7 @@ ha_trial_new(const HaWorld *world, const HaTiming *timing)
     trial->now_ms = CLOCK_MS;
     trial->moves = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, move_free);
     trial->failed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    trial->recovered = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     trial->leaving = leaving_nodes(trial->world);
     g_hash_table_remove(trial->world->leases, HA_MANAGER_LEASE); /* pick_manager() grants it */
     return trial;
@@ -435,6 +441,7 @@ ha_trial_free(HaTrial *trial)
     g_hash_table_unref(trial->moves);
     g_hash_table_unref(trial->failed);
     g_hash_table_unref(trial->leaving);
+    g_hash_table_unref(trial->recovered);
     g_free(trial);
 }
 

@@ -108,8 +108,12 @@ moves_json(const WhatIf *what, GPtrArray *moves)
         const char *warning = config != NULL && g_str_equal(move->action, "recover")
                                   ? ha_obstacles_at(config->obstacles, move->to)->warning
                                   : NULL;
-        if (warning != NULL)
-            json_object_set_string_member(row, "warning", warning);
+        g_autofree char *contention =
+            ha_outcome_contention(ha_trial_world(what->trial), moves, move);
+        g_autofree char *all =
+            contention != NULL ? g_strjoin("; ", contention, warning, NULL) : g_strdup(warning);
+        q_json_set_optional(row, "warning", all);
+        q_json_set_optional(row, "contention", contention);
         if (config != NULL && g_str_equal(move->action, "recover"))
             ha_what_if_put_copy(row, config->copies, move->to, what->world->wall_s);
         json_array_add_object_element(rows, row);

@@ -444,6 +444,39 @@ test_firewall(Fixture *fixture, gconstpointer data)
     assert_obstacle(stopped, false, "cannot apply the firewall");
 }
 
+static void
+test_exclusive(void)
+{
+    g_autoptr(GuestConfig) config = guest_config_parse(
+        "hostpci0: 0A:00.1;0001:02:00\nhostpci1: mapping=gpu\n[PENDING]\nhugepages: any\n");
+    g_autoptr(GuestNeeds) needs = guest_needs_new(config, 100);
+    g_auto(GStrv) names = guest_needs_exclusive(needs);
+    g_autofree char *text = g_strjoinv(", ", names);
+
+    g_assert_cmpstr(text, ==,
+                    "PCI device '0000:0a:00', PCI device '0001:02:00', PCI mapping 'gpu', "
+                    "huge pages of 2 MiB");
+}
+
+static void
+test_valid_pending_changes(void)
+{
+    static const char *const cases[] = {
+        "cpu: host\nnuma: 1\nhotplug: memory\nmemory: 1033216\n",
+        "arch: aarch64\nbios: ovmf\n",
+        "machine: q35,viommu=intel\nostype: win11\nvga: qxl\n",
+        "numa: 1\nmemory: 2048\nhugepages: 1024\nnuma0: cpus=0-1,memory=2048\n",
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autofree char *text = g_strconcat(cases[i], "[PENDING]\ncores: 2\n", NULL);
+        g_autoptr(GuestConfig) config = guest_config_parse(text);
+        g_autoptr(GuestNeeds) needs = guest_needs_new(config, 100);
+
+        g_assert_cmpstr(guest_needs_pending_error(needs), ==, NULL);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -461,5 +494,7 @@ main(int argc, char **argv)
     ADD("firewall", test_firewall);
     ADD("migration", test_migration);
     ADD("forced-migration", test_forced_migration);
+    g_test_add_func("/needs/exclusive", test_exclusive);
+    g_test_add_func("/needs/valid-pending-changes", test_valid_pending_changes);
     return g_test_run();
 }

@@ -47,8 +47,13 @@ export interface Loss {
 }
 export interface Safety {
     text: string;
-    /** overcommitted, doubts: absent on a node of an older release */
-    one: { ok: number; losses: Loss[]; overcommitted?: { nodes: string[]; node: string }[] };
+    /** overcommitted, risks, doubts: absent on a node of an older release */
+    one: {
+        ok: number;
+        losses: Loss[];
+        overcommitted?: { nodes: string[]; node: string }[];
+        risks?: { nodes: string[]; sid: string; why: string }[];
+    };
     doubts?: string[];
     two?: { ok: number; losses: Loss[] };
     unknown: string[];

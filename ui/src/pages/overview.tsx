@@ -124,7 +124,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
     const bare = running.filter((guest) => !guest.hastate).length;
     const down: WhatIf['unplaced'][number] | undefined = plan.unplaced[0];
     const overcommits = safety.value?.one.overcommitted?.some((row) => row.nodes.includes(node));
-    const doubt = running.length > bare ? safety.value?.doubts?.[0] : undefined;
+    const doubt = running.length > bare ? recoveryDoubt(node) : undefined;
     const parts = [
         restartsText(plan, running.length - bare),
         down && t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(down.cause ?? down.why) }),
@@ -146,6 +146,12 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
             )}
         </>
     );
+}
+
+/** Why the recovery of the node's VMs may not work as predicted. */
+function recoveryDoubt(node: string): string | undefined {
+    const risk = safety.value?.one.risks?.find((row) => row.nodes.includes(node));
+    return risk ? `${risk.sid}: ${risk.why}` : safety.value?.doubts?.[0];
 }
 
 /** Of a node that is down: since when, and what has become of its guests. */

@@ -226,6 +226,38 @@ expect_prediction(Fixture *f, const char *node, int64_t loss_s, bool held)
 
 /* ------------------------------------------------------------------ the newest copy (G5) */
 
+static void
+damage_node3(Fixture *f)
+{
+    ((HaCopy *)g_hash_table_lookup(f->config->copies, "node3"))->damaged = true;
+    ha_disks_apply(f->config, f->history, VERSION, NULL);
+}
+
+/* The priority, the load, the time and max-loss would all choose node3. */
+static void
+test_intact_among_equals(Fixture *f, gconstpointer position)
+{
+    f->world->rules_text = g_strdup("node-affinity: a\n\tresources vm:100\n\tnodes node3:9\n");
+    f->config->failback = false;
+    publish(f, "node2", data_position_parse(position), 100);
+    publish(f, "node3", data_position_parse(position), 990);
+    damage_node3(f);
+    lose_node1(f);
+    expect(f, "started", "node2");
+}
+
+static void
+test_damaged_but_newer(Fixture *f, gconstpointer data)
+{
+    damage_node3(f);
+    g_autoptr(JsonObject) admission = ha_admission(f->world, &f->timing);
+    g_assert_cmpstr(q_json_string(admission, "text", ""), ==,
+                    "any one node may fail, but a recovery is at risk (node1: vm:100: its replica "
+                    "on node 'node3' has failed its verification)");
+    lose_node1(f);
+    expect(f, "started", "node3");
+}
+
 /* @rules: (nullable) */
 static void
 test_newest(Fixture *f, gconstpointer rules)
@@ -531,6 +563,9 @@ main(int argc, char **argv)
     ADD("priority", test_newest, "node-affinity: a\n\tresources vm:100\n\tnodes node2:9\n");
     ADD("together", test_newest,
         "resource-affinity: a\n\tresources vm:100,vm:101\n\taffinity positive\n");
+    ADD("intact-among-current", test_intact_among_equals, "7.0.0.f");
+    ADD("intact-among-older", test_intact_among_equals, "7.2.0.p");
+    ADD("damaged-but-newer", test_damaged_but_newer, NULL);
     ADD("without-position", test_without_position, NULL);
     ADD("max-loss", test_max_loss_takes_no_older_copy, NULL);
     ADD("current", test_current, NULL);

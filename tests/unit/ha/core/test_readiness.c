@@ -296,6 +296,44 @@ test_obstacle(void)
 }
 
 static void
+test_invalid_pending_change(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaQuestion question = { .maintenance = (const char *const[]){ "node1", NULL } };
+
+    cluster_config(world, "vm:100")->pending_error = g_strdup("no serial1");
+    expect_down(world, "its pending changes are invalid: no serial1");
+    g_autoptr(JsonObject) plan = ha_what_if(world, &timing, &question, NULL);
+    g_assert_cmpstr(q_json_string(first(plan, "moves"), "action", ""), ==, "migrate");
+}
+
+static void
+test_contention(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 4);
+    HaConfig *one = cluster_config(world, "vm:100"), *other = cluster_config(world, "vm:103");
+    const char *why = "vm:103 also needs gpu on node 'node2'";
+
+    one->exclusive = g_strsplit("nic gpu", " ", -1);
+    other->exclusive = g_strsplit("gpu", " ", -1);
+    g_autoptr(JsonObject) apart = lose_node1(world);
+    g_assert_false(json_object_has_member(find_move(apart, "vm:100"), "warning"));
+
+    one->unfit = g_strsplit("node3", " ", -1);
+    other->unfit = g_strdupv(one->unfit);
+    g_autoptr(JsonObject) together = lose_node1(world);
+    g_autoptr(JsonObject) admission = ha_admission(world, &timing);
+    g_autofree char *explained = explanation(world, "vm:100");
+    assert_has(q_json_string(find_move(together, "vm:100"), "warning", ""), why);
+    assert_has(q_json_string(admission, "text", ""), why);
+    assert_has(explained, why);
+
+    other->state = HA_REQUEST_STOPPED;
+    g_autoptr(JsonObject) alone = lose_node1(world);
+    g_assert_false(json_object_has_member(find_move(alone, "vm:100"), "warning"));
+}
+
+static void
 test_old_replica(void)
 {
     g_autoptr(HaWorld) world = one_vm(3);
@@ -555,6 +593,10 @@ test_witness_suspends_survivor(void)
     g_autoptr(JsonObject) near = lose_node1(world);
     g_assert_false(json_object_has_member(near, "warning"));
 
+    report_cfsd(world, "node2", "{\"witness_ms\":1200,\"commit_ms\":300}");
+    g_autoptr(JsonObject) slow = lose_node1(world);
+    g_assert_true(json_object_has_member(slow, "warning"));
+
     report_cfsd(world, "node2", "{\"witness_ms\":3000}");
     g_autoptr(JsonObject) far = lose_node1(world);
     g_autoptr(JsonObject) admission = ha_admission(world, &timing);
@@ -592,6 +634,8 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/witness", test_witness);
     g_test_add_func("/ha/core/readiness/lock", test_lock);
     g_test_add_func("/ha/core/readiness/obstacle", test_obstacle);
+    g_test_add_func("/ha/core/readiness/invalid-pending-change", test_invalid_pending_change);
+    g_test_add_func("/ha/core/readiness/contention", test_contention);
     g_test_add_func("/ha/core/readiness/old-replica", test_old_replica);
     g_test_add_func("/ha/core/readiness/deleted-replica", test_deleted_replica);
     g_test_add_func("/ha/core/readiness/unknown", test_unknown);
