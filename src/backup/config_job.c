@@ -131,18 +131,14 @@ config_job_path(CfsClient *cfs, const QSection *job, int64_t run_s, GError **err
                : NULL;
 }
 
-/* @storages: (nullable) */
+/* Leaves out the storage's retention, which users other than root can change. */
 static GHashTable *
-options_of(const QSection *job, const StorageConfig *storages)
+options_of(const QSection *job)
 {
     g_autoptr(GHashTable) given = backup_job_options(job);
     g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
-    const char *id = backup_options_storage(given, defaults);
-    const QSection *storage =
-        storages != NULL && id != NULL ? storage_config_find(storages, id, NULL) : NULL;
 
-    return backup_options_merge(
-        given, defaults, storage != NULL ? q_section_get(storage, "prune-backups", NULL) : NULL);
+    return backup_options_merge(given, defaults, NULL);
 }
 
 static void
@@ -164,8 +160,7 @@ remove_stale_partials(const char *directory, const char *archives)
 bool
 config_job_prune(CfsClient *cfs, const QSection *job, const char *newest, GError **error)
 {
-    g_autoptr(StorageConfig) storages = read_storages(cfs, error);
-    g_autoptr(GHashTable) options = options_of(job, storages);
+    g_autoptr(GHashTable) options = options_of(job);
     g_autofree char *directory = g_path_get_dirname(newest), *prefix = name_prefix(cfs, job);
     g_autofree char *pattern = g_strconcat(prefix, TIME_GLOB ".tar", NULL);
     g_autoptr(GPtrArray) names = q_dir_names(directory, pattern);
@@ -173,8 +168,7 @@ config_job_prune(CfsClient *cfs, const QSection *job, const char *newest, GError
     g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(q_clock_wall_s());
     StoragePrune keep;
 
-    if (storages == NULL
-        || !storage_prune_parse(backup_option(options, "prune-backups"), &keep, error)) {
+    if (!storage_prune_parse(backup_option(options, "prune-backups"), &keep, error)) {
         return false;
     }
     remove_stale_partials(directory, pattern);
@@ -201,7 +195,7 @@ config_job_prune(CfsClient *cfs, const QSection *job, const char *newest, GError
 void
 config_job_report(CfsClient *cfs, const QSection *job, int64_t run_s, const char *cause)
 {
-    g_autoptr(GHashTable) options = options_of(job, NULL);
+    g_autoptr(GHashTable) options = options_of(job);
     g_autofree char *text =
         g_strdup_printf("node '%s' " CONFIG_JOB_FAILED ": %s", cfs_client_node(cfs), cause);
 

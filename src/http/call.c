@@ -2,7 +2,6 @@
 #include <string.h>
 #include <sys/vfs.h>
 #include <unistd.h>
-#include <unistd.h>
 #include "access/core/trail.h"
 #include "access/keys.h"
 #include "access/login.h"

@@ -50,10 +50,28 @@ fields() {
 }
 same "$(fields)" '[0] [0] [""] 3221225472 3221225472' "without pve-compat, the fields are those of 0.3.0"
 is "$(call GET /nodes/node2/qemu/100/config)" "500 *does not exist: VM 100 is on node*" "as is the error for a VM on another node"
+is "$(call PUT $vm/config -d boot=order=scsi0%3Bnet0)" "400 *" "and for a resent boot order with a missing device"
+is "$(call GET /cluster/backup/gone)" "400 *No such job*" "and for a missing backup job"
+same "$(call GET /cluster/replication/100-9 | head -n 1)" "500 no such job '100-9'" "and for a missing replication job"
+same "$(task POST $vm/config -d delete=shares)" "WARNINGS: 1" "deleting an unset option warns"
 compat 1
 same "$(fields)" "[\"0\"] [0] [null] $bytes $bytes" "with it, those of Proxmox VE"
+is "$(call PUT $vm/config -d boot=order=scsi0%3Bnet0)" "200 *" "an unchanged boot order is accepted"
+is "$(call PUT $vm/config -d boot=order=scsi9)" "400 *" "a changed one still needs its devices"
+for verb in GET DELETE; do
+    for job in backup/gone replication/100-9; do
+        is "$(call $verb /cluster/$job | head -n 1)" "500 ?o such job *does not exist" "$verb $job reports a deleted object"
+    done
+done
+
+# --- an edit of the network waits for the lock that an apply holds
+on node2 flock /run/quorate/network.lock sh -c 'touch /run/locked; sleep 14' &
+within 10 on node2 test -e /run/locked
+is "$(call POST /nodes/node2/network -d iface=vmbr7 -d type=bridge)" "200 *" "a forwarded network edit waits for a slow apply"
+wait $!; call DELETE /nodes/node2/network > /dev/null
 
 # --- warnings
+same "$(task POST $vm/config -d delete=shares)" OK "deleting an unset option causes none"
 is "$(call POST /nodes/node2/firewall/rules -d type=in -d action=ACCEPT -d pos=1)" "200 *pos: is ignored*" "an ignored position is reported"
 is "$(call PUT /cluster/options -d console=vv -d language=fr)" "200 *console: has no effect*language: has no effect*" "no warning hides another"
 on node2 qm create 102 --memory 32

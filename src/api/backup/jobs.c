@@ -2,6 +2,7 @@
 #include <string.h>
 #include "api/backup/backup_priv.h"
 #include "api/backup/config.h"
+#include "api/compat.h"
 #include "api/qemu/qemu_priv.h"
 #include "backup/config_job.h"
 #include "backup/options.h"
@@ -170,13 +171,24 @@ api_backup_find_job(const QSectionConfig *config, const char *id, GError **error
     return job;
 }
 
+/* Terraform recognizes a deleted job by status 500 and "does not exist". */
+static const QSection *
+find_job_compat(ApiCall *call, const QSectionConfig *config, const char *id, GError **error)
+{
+    if (backup_jobs_find(config, id, NULL) == NULL && api_compat_is_on(call)) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "No such job '%s': it does not exist", id);
+        return NULL;
+    }
+    return api_backup_find_job(config, id, error);
+}
+
 static JsonNode *
 read_run(ApiCall *call, const void *data, GError **error)
 {
     const IdArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(QSectionConfig) config = cfs != NULL ? backup_jobs_read(cfs, error) : NULL;
-    const QSection *job = config != NULL ? api_backup_find_job(config, args->id, error) : NULL;
+    const QSection *job = config != NULL ? find_job_compat(call, config, args->id, error) : NULL;
 
     return job != NULL ? q_json_node_object(job_json(cfs, job)) : NULL;
 }
@@ -480,23 +492,26 @@ static const ApiMethod job_create = {
     .run = create_run,
 };
 
-/* Returns: (transfer full): the options that decide which archives the job deletes */
+/* Returns: (transfer full): the options that decide which archives the job writes and deletes */
 static char *
-retention_of(const QSection *job)
+archive_policy(const QSection *job)
 {
-    const char *own = q_section_get(job, "prune-backups", q_section_get(job, "maxfiles", NULL));
-    g_auto(GStrv) rules = q_split_list(own != NULL ? own : q_section_get(job, "storage", ""));
+    g_auto(GStrv) rules = q_split_list(q_section_get(job, "prune-backups", ""));
     g_autoptr(GHashTable) set = g_hash_table_new(g_str_hash, g_str_equal);
 
     for (char **rule = rules; *rule != NULL; rule++) {
         g_hash_table_add(set, *rule);
     }
     g_autoptr(GPtrArray) sorted = q_sorted_keys(set);
-    GString *text = g_string_new(q_section_get(job, "remove", "1"));
+    GString *text = g_string_new(NULL);
     for (guint i = 0; i < sorted->len; i++) {
         g_string_append_printf(text, ",%s", (char *)sorted->pdata[i]);
     }
-    g_string_append_printf(text, ";%s", q_section_get(job, "maxfiles", ""));
+    g_string_append_printf(text, "\n%s\n%s\n%s\n%d%d%d", q_section_get(job, "maxfiles", ""),
+                           q_section_get(job, "schedule", ""), q_section_get(job, "node", ""),
+                           q_section_get_bool(job, "remove", true),
+                           q_section_get_bool(job, "enabled", true),
+                           q_section_get_bool(job, "repeat-missed", false));
     return g_string_free(text, FALSE);
 }
 
@@ -513,15 +528,16 @@ update_job(ApiCall *call, QSectionConfig *config, const void *data, GError **err
 {
     const JobArgs *args = data;
     QSection *job = api_backup_find_job(config, args->id, error);
-    g_autofree char *before = job != NULL ? retention_of(job) : NULL;
+    g_autofree char *before = job != NULL ? archive_policy(job) : NULL;
 
     if (job == NULL || !check_privileges(call, job, error)
         || !delete_keys(call, job, args->delete, error) || !fill_job(call, job, args, error)) {
         return false;
     }
-    g_autofree char *after = retention_of(job);
+    g_autofree char *after = archive_policy(job);
     return strcmp(before, after) == 0
-           || check_config_job(call, job, "change the retention of", error);
+           || check_config_job(call, job, "change the schedule, node, state or retention of",
+                               error);
 }
 
 static JsonNode *
@@ -546,7 +562,7 @@ static bool
 remove_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
 {
     const IdArgs *args = data;
-    const QSection *job = api_backup_find_job(config, args->id, error);
+    const QSection *job = find_job_compat(call, config, args->id, error);
 
     return job != NULL && check_config_job(call, job, "delete", error)
            && q_section_config_remove(config, args->id);

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/await.h"
+#include "api/compat.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/cautions.h"
@@ -277,7 +278,10 @@ delete_keys(Setting *setting, GError **error)
             if (guest_key_find(names[i], NULL) == NULL) {
                 return api_blame(error, "delete", "unknown option '%s'", names[i]);
             }
-            api_warn(setting->call, "'%s' is not set", names[i]);
+            /* Some clients take a task that ends with warnings for failed. */
+            if (!setting->call->is_task || !api_compat_is_on(setting->call)) {
+                api_warn(setting->call, "'%s' is not set", names[i]);
+            }
         } else if (!delete_key(setting, names[i], error)) {
             return false;
         }
@@ -445,9 +449,15 @@ static bool
 check_boot_devices(const Setting *setting, const GuestSection *wanted, GError **error)
 {
     g_autoptr(GError) cause = NULL;
+    const char *boot = g_hash_table_lookup(setting->args->keys, "boot");
 
-    return !g_hash_table_contains(setting->args->keys, "boot")
-           || guest_check_boot(wanted, false, &cause)
+    if (boot == NULL || guest_check_boot(wanted, false, &cause)) {
+        return true;
+    }
+    /* Terraform resends the order that the VM was created with. */
+    g_autoptr(GuestConfig) stored = guest_config_parse(setting->file->text);
+    return (g_strcmp0(boot, guest_get(guest_config_main(stored), "boot")) == 0
+            && api_compat_is_on(setting->call))
            || qemu_blame(setting->call, error, "boot", cause->message);
 }
 

@@ -1,5 +1,6 @@
 #include "api/replication/methods.h"
 #include <string.h>
+#include "api/compat.h"
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
 #include "api/qemu/qemu_priv.h"
@@ -121,13 +122,15 @@ check_may(ApiCall *call, const char *id, const char *privilege, GError **error)
 }
 
 static QSection *
-find_job(const HaSections *jobs, const char *given, GError **error)
+find_job(ApiCall *call, const HaSections *jobs, const char *given, GError **error)
 {
     g_autofree char *id = replication_id_parse(given, NULL, NULL);
     QSection *section = q_section_config_find(jobs->config, id);
 
     if (section == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'", id);
+        /* Terraform recognizes a deleted job by "does not exist". */
+        q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'%s", id,
+                    api_compat_is_on(call) ? ": it does not exist" : "");
     }
     return section;
 }
@@ -229,7 +232,7 @@ read_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
+    QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
     return section != NULL ? q_json_node_object(job_json(section, jobs->digest)) : NULL;
 }
 
@@ -542,7 +545,7 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
+    QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
     if (section == NULL || !ha_sections_check_digest(jobs, args->digest, error)
         || !check_sync(cfs, jobs, args, error)
         || (args->remove_job != NULL && !check_removal(call, section, false, error))
@@ -597,7 +600,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
-    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
+    QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
     if (section == NULL || !check_removal(call, section, args->force, error)) {
         return NULL;
     }

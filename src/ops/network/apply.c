@@ -18,7 +18,7 @@
                          */
 
 enum {
-    LOCK_MS = 10000,
+    NETWORK_LOCK_MS = 25000, /* a node that forwards the request waits 30 s for the response */
     LEASE_POLL_US = 100000,
     GUARD_LOCK_MS = 3600 * 1000,
     NETWORK_TIMEOUT_S = 30, /* in passive mode, a link can stay blocked for 20 s after a loss */
@@ -339,7 +339,7 @@ apply_or_roll_back(Ops *ops, const Apply *apply, int timeout_ms, GError **error)
 bool
 network_apply(Ops *ops, const NetworkApplyOptions *options, GError **error)
 {
-    g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, LOCK_MS, error);
+    g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, NETWORK_LOCK_MS, error);
 
     if (lock == NULL) {
         return q_prefix_error(error, "another network change is in progress: ");
@@ -377,7 +377,7 @@ QFileLock *
 network_lock_plan(GError **error)
 {
     g_autoptr(GError) cause = NULL;
-    g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, LOCK_MS, &cause);
+    g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, NETWORK_LOCK_MS, &cause);
 
     if (access(INTERFACES_RECORD, F_OK) == 0) {
         q_set_error(error, Q_ERROR_BUSY, "a network change is being applied or rolled back");

@@ -133,7 +133,9 @@ function Preview({ values }: { values: Values }) {
             {error instanceof ApiError
                 ? (error.errors.schedule ?? error.message)
                 : t('Next runs: {times}', { times: times === '' ? t('none') : (times ?? '…') })}
-            {KEEP.every((name) => !values[name]) && `. ${t('The retention of the storage applies.')}`}
+            {values.selection !== 'none' &&
+                KEEP.every((name) => !values[name]) &&
+                `. ${t('The retention of the storage applies.')}`}
         </p>
     );
 }
