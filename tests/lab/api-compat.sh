@@ -51,8 +51,8 @@ mapping=/cluster/mapping
 same "$(get "$mapping/dir?check-node=node1" '.data[0].checks')" '[]' "a mapping that works has no problems"
 same "$(get "$mapping/dir?check-node=node2" '.data[0].checks[0].severity')" warning "a node without an entry is a warning"
 same "$(get "$mapping/usb?check-node=node2" '.data[0].errors[0].severity')" error "a missing device is an error"
-call PUT $mapping/dir/share -d map=node=node1,path=/var -d map=node=node2,path=/var -d description=both > /dev/null
-same "$(get $mapping/dir/share '.data | del(.digest)')" '{"description":"both","map":["node=node1,path=/var","node=node2,path=/var"]}' "PUT replaces the map"
+call PUT $mapping/dir/share -d map=node=node1,path=/mnt/shared -d map=node=node2,path=/mnt/shared -d description=both > /dev/null
+same "$(get $mapping/dir/share '.data | del(.digest)')" '{"description":"both","map":["node=node1,path=/mnt/shared","node=node2,path=/mnt/shared"]}' "PUT replaces the map"
 is "$(call PUT $mapping/dir/share -d description=x -d digest="$(printf %040d 0)")" "500 detected modified*" "not with an old digest"
 is "$(call PUT $mapping/pci/gpu -d mdev=1)" "200 OK*mdev has no effect*" "an option without effect is reported"
 is "$(on node1 sh -c 'qm create 510 --virtiofs0 share && qm showcmd 510')" "*vhost-user-fs-pci*" "a VM can use the mapping"

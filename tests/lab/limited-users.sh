@@ -56,8 +56,34 @@ is "$(as admin /cluster/backup/config -X PUT -d comment=text -d prune-backups=ke
 for change in prune-backups=keep-last=1 delete=prune-backups maxfiles=1; do
     is "$(as admin /cluster/backup/config -X PUT -d $change)" "*only root* 403" "but not prune root's archives with $change"
 done
-is "$(as admin /cluster/backup/config -X DELETE)" "*only root* 403" "nor delete the job"
+for change in enabled=0 schedule=hourly starttime=1:00 node=node2 repeat-missed=1; do
+    is "$(as admin /cluster/backup/config -X PUT -d $change)" "*only root* 403" "nor set $change"
+done
+is "$(as admin /cluster/backup/config -X PUT -d enabled=1 -d schedule=yearly -d repeat-missed=0 -d storage=local)" "* 200" "unchanged values can be resent"
+is "$(as admin /cluster/backup/config -X DELETE)" "*only root* 403" "an administrator cannot delete the job"
 n pvesh delete /cluster/backup/config; ok "root can"
+archives=/mnt/shared/root/config
+n mkdir -p $archives
+n pvesh create /cluster/backup --id plain --schedule yearly --config-dir $archives --storage local
+archive() { sleep 1; n pvesh create /nodes/node1/config-backup --id plain > /dev/null && n ls $archives | wc -l; }
+is "$(as store /storage/local -X PUT -d prune-backups=keep-last=1)" "* 200" "a storage administrator shortens the storage's retention"
+same "$(archive) $(archive)" "1 2" "which does not prune root's archives"
+n pvesh set /cluster/backup/plain --prune-backups keep-last=1
+same "$(archive)" 1 "the job's own retention does"
+
+# --- directory mappings; no VM uses them
+map() { as admin /cluster/mapping/dir -d id=share -d "map=node=node1,path=$1"; }
+remap() { as admin /cluster/mapping/dir/share -X PUT "$@"; }
+for path in / /etc/pve /var /var/lib/vz /var/lib/vz/link /var/run/../etc $archives ${archives%/*}/; do
+    is "$(map "$path")" "*only root* 403" "an administrator cannot map $path"
+done
+is "$(map /srv/share)" "* 200" "an ordinary directory can be mapped"
+is "$(remap -d map=node=node1,path=/root)" "*only root* 403" "but not redirected"
+n pvesh set /cluster/mapping/dir/share --map node=node1,path=/var/log; ok "root can map a system directory"
+is "$(remap -d map=path=/var/log,node=node1 -d map=node=node2,path=/srv/log)" "* 200" "root's entry can stay"
+is "$(remap -d map=node=node2,path=/var/log)" "*only root* 403" "but not move to another node"
+is "$(as admin /cluster/mapping/dir/share -X DELETE)" "* 200" "the mapping can be deleted"
+is "$(as admin /cluster/revisions -d "revision=$(newest mapping/directory.cfg)" -d dry-run=1)" "*only root can use* 403" "and only root can restore it"
 
 # --- data that was set aside, perhaps of an earlier VM with this ID
 aside=local:100/vm-100-diverged-1-0.raw

@@ -1,6 +1,7 @@
 #include "api/cluster/mapping.h"
 #include <string.h>
 #include "api/index.h"
+#include "api/storage/reserved.h"
 #include "cfs/queries.h"
 #include "guest/core/mapping.h"
 #include "guest/devices.h"
@@ -78,11 +79,16 @@ find_mapping(const MappingFile *file, const char *id, GError **error)
 
 /* @mapping: (nullable): NULL deletes @id */
 static JsonNode *
-write_mapping(const MappingFile *file, const char *id, const GuestMapping *mapping, GError **error)
+write_mapping(ApiCall *call, const MappingFile *file, const char *id, const GuestMapping *mapping,
+              GError **error)
 {
     g_autofree char *text = guest_mapping_replace(file->text, id, mapping);
     g_autoptr(GPtrArray) directory = cfs_list(file->cfs, "mapping", NULL);
 
+    if (strcmp(file->kind->name, "dir") == 0
+        && !api_mapping_check_reserved(call, file->text, text, error)) {
+        return NULL;
+    }
     if (directory == NULL) { /* if this fails, so does the write, or another request made it */
         cfs_try_mkdir(file->cfs, "mapping");
     }
@@ -245,7 +251,7 @@ create_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     return set_options(call, &file, args, mapping, error)
-               ? write_mapping(&file, args->id, mapping, error)
+               ? write_mapping(call, &file, args->id, mapping, error)
                : NULL;
 }
 
@@ -265,7 +271,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     }
     return delete_options(call, &file, args, mapping, error)
                    && set_options(call, &file, args, mapping, error)
-               ? write_mapping(&file, args->id, mapping, error)
+               ? write_mapping(call, &file, args->id, mapping, error)
                : NULL;
 }
 
@@ -276,7 +282,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
     g_auto(MappingFile) file = { 0 };
 
     return read_file(call, &file, error) && find_mapping(&file, args->id, error) != NULL
-               ? write_mapping(&file, args->id, NULL, error)
+               ? write_mapping(call, &file, args->id, NULL, error)
                : NULL;
 }
 

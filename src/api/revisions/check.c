@@ -258,6 +258,18 @@ check_copies(const Revert *revert, GError **error)
 }
 
 static bool
+check_mappings(const Revert *revert, GError **error)
+{
+    const HistoryWrite *write = history_plan_find(revert->plan, "mapping/directory.cfg");
+
+    if (write == NULL) {
+        return true;
+    }
+    g_autofree char *old = history_text(write->current), *new = history_text(write->result);
+    return api_mapping_check_reserved(revert->call, old, new, error);
+}
+
+static bool
 check_sdn_lock(const Revert *revert, GError **error)
 {
     g_autofree char *lock = cfs_read(revert->cfs, "sdn/.lock", NULL, NULL, NULL);
@@ -278,5 +290,5 @@ revert_check_files(Revert *revert, GError **error)
 {
     return check_no_new_problem(revert, error) && check_rules(revert, error)
            && check_sdn_lock(revert, error) && check_copies(revert, error)
-           && check_firewall(revert, error);
+           && check_mappings(revert, error) && check_firewall(revert, error);
 }

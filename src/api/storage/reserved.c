@@ -3,6 +3,8 @@
 #include <string.h>
 #include "backup/core/selection.h"
 #include "backup/jobs.h"
+#include "base/sorted.h"
+#include "guest/core/mapping.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/type.h"
 #include "sys/paths.h"
@@ -13,7 +15,7 @@
     "|/var/(backups|cache|lock|log|mail|run|spool)|" Q_DB_DIR "|" Q_STATE_DIR "[^/]*"              \
     "|/var/lib/(apt|ceph|corosync|dkms|dpkg|iscsi|nfs|pam|private|samba|sss|systemd)"
 #define RESERVED "(" SYSTEM_TREES ")(/.*)?|/|/var(/lib)?|/home(/[^/]+)?|(/var)?/tmp"
-/* A mount here would hide other storages. */
+/* A mount here would hide other storages, and a mapping would expose them. */
 #define STORAGE_PARENTS "/mnt(/pve)?|/var/lib/vz"
 /* These make mount(8) or its helpers use a file, directory or program of the host. */
 #define HOST_OPTIONS                                                                               \
@@ -29,19 +31,22 @@ normalize(const char *path)
 }
 
 static bool
-is_reserved(const char *given, const GPtrArray *jobs)
+is_reserved(const char *given, bool is_tree, const GPtrArray *jobs)
 {
     g_autofree char *directory = normalize(given);
+    g_autofree char *prefix = g_strconcat(directory, "/", NULL);
 
     for (guint i = 0; i < jobs->len; i++) {
         const char *option = q_section_get(jobs->pdata[i], BACKUP_CONFIG_DIR, NULL);
         g_autofree char *archives = option != NULL ? normalize(option) : NULL;
 
-        if (g_strcmp0(directory, archives) == 0) {
+        if (archives != NULL
+            && (strcmp(directory, archives) == 0
+                || (is_tree && g_str_has_prefix(archives, prefix)))) {
             return true;
         }
     }
-    return q_matches(RESERVED, directory);
+    return q_matches(RESERVED, directory) || (is_tree && q_matches(STORAGE_PARENTS, directory));
 }
 
 /* Returns: (transfer full): @path with the symbolic links of its existing part resolved */
@@ -61,19 +66,21 @@ resolve(const char *path)
     return g_steal_pointer(&whole);
 }
 
-/* @directory, @stored: (nullable): the new and the present value */
+/* @directory, @stored: (nullable): the new and the present value
+ * @is_tree: its subdirectories are affected too, as by a mount or a mapping */
 static bool
-check_directory(const char *directory, const char *stored, bool is_mount, const GPtrArray *jobs,
+check_directory(const char *directory, const char *stored, bool is_tree, const GPtrArray *jobs,
                 GError **error)
 {
     if (directory == NULL || g_strcmp0(directory, stored) == 0) {
         return true;
     }
     g_autofree char *real = resolve(directory);
-    if (is_reserved(directory, jobs) || is_reserved(real, jobs)
-        || (is_mount && q_matches(STORAGE_PARENTS, real))) {
+    /* After a symbolic link such as /var/run, ".." does not lead where normalize() assumes. */
+    if (q_matches(".*/\\.\\.(/.*)?", directory) || is_reserved(directory, is_tree, jobs)
+        || is_reserved(real, is_tree, jobs)) {
         return q_set_error(error, Q_ERROR_DENIED,
-                           "only root can use '%s' for a storage: it may hold system files or keys",
+                           "only root can use the directory '%s': it may hold system files or keys",
                            directory);
     }
     return true;
@@ -136,6 +143,49 @@ api_storage_check_reserved(ApiCall *call, const char *before, const char *after,
     for (guint i = 0; i < ids->len; i++) {
         if (!check_storage(storage_config_find(new, ids->pdata[i], NULL),
                            storage_config_find(old, ids->pdata[i], NULL), jobs, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns: (transfer full): "MAPPING,NODE,DIRECTORY" -> the directory (nullable) */
+static GHashTable *
+mapped_directories(const char *text)
+{
+    g_autoptr(GPtrArray) mappings = guest_mapping_list(text);
+    GHashTable *found = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+
+    for (guint i = 0; i < mappings->len; i++) {
+        const GuestMapping *mapping = mappings->pdata[i];
+
+        for (char **entry = mapping->map; *entry != NULL; entry++) {
+            g_autofree char *node = guest_mapping_property(*entry, "node");
+            char *path = guest_mapping_property(*entry, "path");
+
+            g_hash_table_insert(found, g_strjoin(",", mapping->id, node, path, NULL), path);
+        }
+    }
+    return found;
+}
+
+bool
+api_mapping_check_reserved(ApiCall *call, const char *before, const char *after, GError **error)
+{
+    if (api_is_root(call)) {
+        return true;
+    }
+    g_autoptr(GHashTable) old = mapped_directories(before), new = mapped_directories(after);
+    g_autoptr(GPtrArray) keys = q_sorted_keys(new);
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(QSectionConfig) config = cfs != NULL ? backup_jobs_read(cfs, error) : NULL;
+    if (config == NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
+    for (guint i = 0; i < keys->len; i++) {
+        if (!check_directory(g_hash_table_lookup(new, keys->pdata[i]),
+                             g_hash_table_lookup(old, keys->pdata[i]), true, jobs, error)) {
             return false;
         }
     }

@@ -6,3 +6,7 @@
  *  @before, @after: texts of storage.cfg */
 bool api_storage_check_reserved(ApiCall *call, const char *before, const char *after,
                                 GError **error);
+
+/** api_mapping_check_reserved: the same for two texts of mapping/directory.cfg */
+bool api_mapping_check_reserved(ApiCall *call, const char *before, const char *after,
+                                GError **error);

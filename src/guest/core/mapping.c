@@ -456,13 +456,12 @@ static const QPropertyRow usb_rows[] = {
 };
 /* clang-format on */
 
-/* (transfer full) (nullable) */
-static char *
-node_of(const char *entry)
+char *
+guest_mapping_property(const char *entry, const char *name)
 {
     g_auto(GStrv) parts = g_strsplit(entry, ",", -1);
 
-    return g_strdup(part(parts, "node"));
+    return g_strdup(part(parts, name));
 }
 
 guint
@@ -471,7 +470,7 @@ guest_mapping_count(const GuestMapping *mapping, const char *node)
     guint count = 0;
 
     for (char **entry = mapping->map; *entry != NULL; entry++) {
-        g_autofree char *named = node_of(*entry);
+        g_autofree char *named = guest_mapping_property(*entry, "node");
         count += g_strcmp0(named, node) == 0;
     }
     return count;
@@ -484,7 +483,7 @@ repeated_node(const GuestMapping *mapping)
     g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 
     for (char **entry = mapping->map; *entry != NULL; entry++) {
-        g_autofree char *node = node_of(*entry);
+        g_autofree char *node = guest_mapping_property(*entry, "node");
 
         if (node != NULL && !g_hash_table_add(seen, g_strdup(node))) {
             return g_steal_pointer(&node);

@@ -71,6 +71,9 @@ char *guest_mapping_replace(const char *text, const char *id, const GuestMapping
 /** guest_mapping_check: validates .map as a user has given it. Errors: Q_ERROR_INVALID */
 bool guest_mapping_check(const GuestMappingKind *kind, const GuestMapping *mapping, GError **error);
 
+/** guest_mapping_property: (transfer full) (nullable): the value of @name in an @entry of .map */
+char *guest_mapping_property(const char *entry, const char *name);
+
 guint guest_mapping_count(const GuestMapping *mapping, const char *node); /* of its entries */
 
 /** guest_mapping_without_effect: (transfer full) (nullable): a warning about settings that Quorate
