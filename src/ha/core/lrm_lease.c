@@ -6,6 +6,8 @@
  * it (S33) and decides to release it. Renewals and the local end are in lease_loop.c.
  */
 
+enum { RECORDS_MAX = 512 }; /* in one update, which has at most 1024 conditions */
+
 /* What was under way goes down with the gate; nobody is to count that as a failed start. */
 static void
 forget_work(Lrm *lrm)
@@ -229,6 +231,13 @@ send_records(Lrm *lrm, HaEnv *env, HaCommit *commit)
         lrm->records_commit = commit->id;
 }
 
+/* The step that follows this commit handles the remaining VMs. */
+static bool
+has_room(const HaCommit *commit)
+{
+    return commit->changes->len < RECORDS_MAX;
+}
+
 static void
 add_guard(HaEnv *env, HaCommit *commit, const HaConfig *config, HaGeneration guard)
 {
@@ -249,7 +258,7 @@ let_go(Lrm *lrm, HaEnv *env, const HaWorld *world, HaCommit *commit)
 {
     g_autoptr(GPtrArray) inside = q_sorted_keys(world->local->gates);
 
-    for (guint i = 0; i < inside->len; i++) {
+    for (guint i = 0; i < inside->len && has_room(commit); i++) {
         const char *sid = inside->pdata[i];
         const HaConfig *config = ha_world_config(world, sid);
         if (config == NULL || !(config->unmanaged || config->state == HA_REQUEST_IGNORED)
@@ -277,7 +286,7 @@ lrm_keep_records(Lrm *lrm, HaEnv *env, const HaWorld *world)
         return;
     g_autoptr(HaCommit) commit = ha_commit_new(lrm->lease_name, lrm->lease.generation);
     g_autoptr(GPtrArray) own = own_records(env, world);
-    for (guint i = 0; i < own->len; i++) {
+    for (guint i = 0; i < own->len && has_room(commit); i++) {
         const HaConfig *config = own->pdata[i];
         const HaService *service = ha_status_service(lrm->view, config->sid);
         if (service == NULL || g_hash_table_contains(local->busy, service->sid)
@@ -309,7 +318,7 @@ unguard_all(Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (lrm->records_commit != 0 || world->error != NULL)
         return false;
     commit = ha_commit_new(lrm->lease_name, lrm->lease.generation);
-    for (guint i = 0; i < own->len; i++) {
+    for (guint i = 0; i < own->len && has_room(commit); i++) {
         const HaConfig *config = own->pdata[i];
         if (ha_generation_compare(config->run->guard, lrm->lease.generation) == 0)
             add_guard(env, commit, config, (HaGeneration){ 0, 0 });

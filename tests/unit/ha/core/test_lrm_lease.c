@@ -162,6 +162,29 @@ test_order(void)
     tear_down(&f);
 }
 
+/* The cluster filesystem refuses an update with more than 1024 conditions. */
+static void
+test_batches(void)
+{
+    enum { VMS = 1100, CONDITIONS_MAX = 1024, STEPS = 3 };
+    Fixture f;
+
+    set_up(&f);
+    ha_world_free(f.world);
+    f.world = cluster_new(1, VMS);
+    f.world->local = &f.local;
+    f.world->boot = g_strdup("boot");
+    for (int step = 0; step < STEPS; step++) {
+        guint before = f.done->len;
+
+        g_assert_false(lrm_release(f.lrm, &f.env, f.world));
+        g_assert_cmpuint(f.done->len - before, <, CONDITIONS_MAX);
+    }
+    g_assert_cmpuint(f.done->len, ==, VMS);
+    g_assert_cmpuint(f.job, ==, 0); /* no VM leaves the gate before all are unguarded */
+    tear_down(&f);
+}
+
 /* It left, and came back into the gate by a migration while something else held the release up. */
 static void
 test_back_in_the_gate(void)
@@ -677,6 +700,7 @@ main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ha/core/lease/order", test_order);
+    g_test_add_func("/ha/core/lease/batches", test_batches);
     g_test_add_func("/ha/core/lease/back-in-the-gate", test_back_in_the_gate);
     g_test_add_func("/ha/core/lease/disarmed-while-one-waits", test_disarmed_while_one_waits);
     g_test_add_func("/ha/core/lease/disarmed-in-maintenance", test_disarmed_in_maintenance);
