@@ -2,6 +2,8 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
+#include "cfs/queries.h"
+#include "cluster/host_address.h"
 #include "guest/file.h"
 #include "guest/history.h"
 #include "guest/lifecycle.h"
@@ -610,12 +612,10 @@ complain(Receiver *receiver, const GError *error)
 static bool
 source_lives(const Receiver *receiver)
 {
-    g_autoptr(JsonObject) members =
-        cfs_client_call(receiver->cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
-    JsonObject *nodes = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    JsonObject *node = nodes != NULL ? q_json_object(nodes, receiver->source) : NULL;
-    const char *ip = node != NULL ? q_json_string(node, "ip", "") : "";
-    g_autoptr(GSocketAddress) address = g_inet_socket_address_new_from_string(ip, PROXYD_PORT);
+    g_autofree char *listed = cfs_node_address(receiver->cfs, receiver->source);
+    g_autofree char *ip = listed != NULL ? host_address_of(listed, NULL) : NULL;
+    g_autoptr(GSocketAddress) address =
+        ip != NULL ? g_inet_socket_address_new_from_string(ip, PROXYD_PORT) : NULL;
     g_autoptr(GSocketClient) client = g_socket_client_new();
 
     g_socket_client_set_enable_proxy(client, FALSE);

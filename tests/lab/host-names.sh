@@ -28,6 +28,15 @@ vm_create node1 100 && on node1 qm start 100 > /dev/null && vm_write node1 100 7
 same "$(content_of node2 100 disk)" 7 "a VM is replicated"
 is "$(on node1 qm migrate 100 node2 --online --with-local-disks 2>&1)" "*finished successfully*" "and migrates live"
 
+has_disk() { on node2 test -e /var/lib/vz/images/101/vm-101-disk-0.raw; }
+has_no_disk() { ! has_disk; }
+vm_create node1 101 && on node1 dd if=/dev/urandom of="$(paths_of node1 101 disk)" bs=1M count=8 conv=notrunc status=none
+on node1 sh -c 'setsid qm migrate 101 node2 --bwlimit 100 > /dev/null 2>&1 < /dev/null &'
+within 60 has_disk && task=$(on node1 pvesh get /nodes/node1/tasks --source active --typefilter qmigrate --output-format json | jq -er '.[0].pid') &&
+    unit node1 stop quorate-schedd && on node1 kill -KILL "$task" && within 25 has_no_disk
+ok "the target deletes the partial disk of a killed migration"
+unit node1 start quorate-schedd
+
 is "$(replace_at 10.77.0.13)" "*successfully added*" "a node is replaced by one whose name has another address"
 soon 30 "*release*" "requests reach it" on node2 pvesh get /nodes/node3/version
 is "$(replace_at 10.77.0.13)" "*successfully added*" "it is replaced at the same address"
