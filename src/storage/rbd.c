@@ -28,6 +28,20 @@ enum {
     WATCHER_MS = 3000
 };
 
+/* Returns: (transfer full): the path of a file on this node that contains @text */
+static char *
+local_conf(const char *id, const char *text)
+{
+    char *path = g_strdup_printf(CONF_DIR "/%s.conf", id);
+    g_autofree char *present = q_file_read(path, CONF_MAX_BYTES, NULL, NULL);
+
+    /* After a failure, rbd() reports that the file is missing. */
+    if (g_strcmp0(present, text) != 0 && q_file_make_dir(CONF_DIR, 0700, NULL)) {
+        q_file_write_atomic(path, text, strlen(text), 0600, NULL);
+    }
+    return path;
+}
+
 /* Proxmox VE passes the monitors on the command line, so its file lacks them or does not exist.
  * Returns: (transfer full): a file of this node with the monitors, followed by @given */
 static char *
@@ -40,14 +54,21 @@ completed_conf(const QSection *section, const char *given)
     g_autofree char *ours =
         storage_ceph_conf_text(id, q_section_get(section, "monhost", ""), has_key);
     g_autofree char *text = g_strconcat(ours, given, "\n", NULL);
-    char *path = g_strdup_printf(CONF_DIR "/%s.conf", id);
-    g_autofree char *present = q_file_read(path, CONF_MAX_BYTES, NULL, NULL);
 
-    /* After a failure, rbd() reports that the file is missing. */
-    if (g_strcmp0(present, text) != 0 && q_file_make_dir(CONF_DIR, 0700, NULL)) {
-        q_file_write_atomic(path, text, strlen(text), 0600, NULL);
-    }
-    return path;
+    return local_conf(id, text);
+}
+
+/* An edit of storage.cfg by hand does not update the generated file, whose content is @text.
+ * Returns: (transfer full): @text with the present monitors */
+static char *
+with_monitors(const QSection *section, const char *text)
+{
+    g_auto(GStrv) monitors = q_split_list(q_section_get(section, "monhost", ""));
+    g_autofree char *hosts = g_strjoinv(",", monitors);
+    g_autoptr(GRegex) value =
+        g_regex_new("(?<=^mon_host = ).*", G_REGEX_MULTILINE | G_REGEX_RAW, 0, NULL);
+
+    return g_regex_replace_literal(value, text, -1, 0, hosts, 0, NULL);
 }
 
 static char *
@@ -63,8 +84,14 @@ conf(const QSection *section)
                                                               G_REGEX_MULTILINE | G_REGEX_RAW, 0)
                                       : error->code == Q_ERROR_NOT_FOUND;
 
-    return is_incomplete ? completed_conf(section, text != NULL ? text : "")
-                         : g_steal_pointer(&path);
+    if (is_incomplete) {
+        return completed_conf(section, text != NULL ? text : "");
+    }
+    g_autofree char *updated =
+        text != NULL && storage_ceph_conf_is_ours(text) ? with_monitors(section, text) : NULL;
+    return updated != NULL && strcmp(updated, text) != 0
+               ? local_conf(q_section_id(section), updated)
+               : g_steal_pointer(&path);
 }
 
 static const char *
