@@ -86,3 +86,34 @@ is "$said $(companions)" "*nas.pw is removed* 3" "a dry run announces the loss o
 isnt "$said" "*@(hidden|not removed)*" "without showing it"
 revert --since "$since" > /dev/null
 same "$(companions)" 0 "reverted storages and realms leave no password"
+
+# --- a name that was given to another server
+add_both() { # SERVER
+    n pvesm add cifs nas --server "$1" --share vms --username ada --password hidden --disable 1 > /dev/null &&
+        n pveum realm add office --type ldap --server1 "$1" --base_dn dc=lab --user_attr uid --bind_dn cn=ada --password hidden
+}
+recreate() { n pvesm remove nas && n pveum realm delete office && add_both "$1"; }
+state() { echo "$(n cat /etc/pve/{storage,domains}.cfg | grep -c 'server1\? 10.77.0.2$') $(companions)"; }
+add_both 10.77.0.2
+since=$(mark)
+n pvesm set nas --content iso > /dev/null && n pveum realm modify office --server1 10.77.0.1 && revert --since "$since" > /dev/null
+same "$? $(state)" "0 2 2" "a reverted edit of the server keeps the password"
+recreate 10.77.0.2 && n pvesm set nas --content iso > /dev/null && revert --since "$since" > /dev/null
+same "$? $(state)" "0 2 2" "so does a re-creation with the same server"
+recreate 10.77.0.1 && revert --since "$since" > /dev/null
+same "$? $(state)" "0 2 0" "the old server does not get the password of the new one"
+
+n pvesm add dir spare --path /mnt/spare --disable 1 > /dev/null
+isnt "$(revert "$(newest storage.cfg)")" "*cannot*" "a storage without permissions is reverted"
+n pvesm add dir spare --path /mnt/spare --disable 1 > /dev/null && n pveum acl modify /storage/spare --users ada@pve --roles PVEDatastoreAdmin &&
+    revert "$(newest storage.cfg)" > /dev/null
+same "$? $(n grep -c spare /etc/pve/user.cfg)" "0 0" "a reverted storage leaves no permissions"
+
+# --- monitors that are edited by hand
+monitors() { n grep mon_host "$(n pvesm path far:vm-100-disk-0 | grep -o 'conf=[^:]*' | cut -d= -f2)"; }
+n pvesm add rbd far --monhost 10.77.0.2 --disable 1 > /dev/null
+n sed -i '/^rbd: far/,/^$/ { /disable/d; s/10.77.0.2/10.77.0.1 10.77.0.2/ }' /etc/pve/storage.cfg
+same "$(monitors)" "mon_host = 10.77.0.1,10.77.0.2" "librbd gets monitors that were edited in storage.cfg"
+n sed -i 1d /etc/pve/priv/ceph/far.conf
+same "$(monitors)" "mon_host = 10.77.0.2" "unless its file is the administrator's own"
+n pvesm remove far

@@ -1,9 +1,14 @@
-/* The API keeps files in priv/ for storages and realms. A revert updates them as the API does. */
+/* The API keeps files in priv/ for storages and realms, and permissions for storages. A revert
+ * updates them as the API does. */
 #include "api/revisions/revisions_priv.h"
 #include <string.h>
 #include "access/realms.h"
+#include "api/storage/storage_priv.h"
 #include "base/section_config.h"
 #include "storage/core/secret.h"
+#include "storage/core/type.h"
+
+enum { COMMIT_TRIES = 5 };
 
 /* @text: NULL removes the file. Returns: false if the file does not exist, or is being restored */
 static bool
@@ -79,9 +84,58 @@ follow_realm(Revert *revert, const QSection *before, const QSection *after)
     }
 }
 
-/* @follow: gets NULL as @after for a section that is removed */
+static bool
+has_same_server(const QSection *a, const QSection *b)
+{
+    const char *keys[] = { "server1", "server2", "issuer-url", storage_type_of(a)->server_key,
+                           NULL };
+
+    for (const char **key = keys; *key != NULL; key++) {
+        if (strcmp(q_section_get(a, *key, ""), q_section_get(b, *key, "")) != 0) {
+            return false;
+        }
+    }
+    return strcmp(q_section_type(a), q_section_type(b)) == 0;
+}
+
+/* Whether a command has removed section @id, and so its secrets, in or after the selected changes.
+ */
+static bool
+was_removed(const Selection *selection, const char *key, const char *id)
+{
+    g_autoptr(GArray) changes = history_log_changes(selection->log, key);
+    uint64_t first = UINT64_MAX;
+    bool was_present = true;
+
+    for (guint i = 0; i < selection->changes->len; i++) {
+        const HistoryVersion *version = g_array_index(selection->changes, HistoryChange, i).after;
+
+        first = strcmp(version->key, key) == 0 ? MIN(first, version->revision) : first;
+    }
+    for (guint i = 0; i < changes->len; i++) {
+        const HistoryVersion *version = g_array_index(changes, HistoryChange, i).after;
+        g_autoptr(GBytes) content = NULL;
+
+        if (version->revision < first
+            || !history_log_content(selection->log, version, &content, NULL)) {
+            continue;
+        }
+        g_autofree char *text = history_text(content);
+        g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+        bool is_present = q_section_config_find(config, id) != NULL;
+        if (was_present && !is_present && version->source == HISTORY_BY_COMMAND) {
+            return true;
+        }
+        was_present = is_present;
+    }
+    return false;
+}
+
+/* @selection: (nullable): with it, a section also counts as removed if an earlier one of its name
+ *   returns with another server
+ * @follow: gets NULL as @after for a section that is removed */
 static void
-follow_sections(Revert *revert, const char *key,
+follow_sections(Revert *revert, const Selection *selection, const char *key,
                 void (*follow)(Revert *revert, const QSection *before, const QSection *after))
 {
     const HistoryWrite *write = history_plan_find(revert->plan, key);
@@ -94,14 +148,49 @@ follow_sections(Revert *revert, const char *key,
     g_autoptr(QSectionConfig) after = q_section_config_parse(new);
     const GPtrArray *sections = q_section_config_sections(before);
     for (guint i = 0; i < sections->len; i++) {
-        follow(revert, sections->pdata[i],
-               q_section_config_find(after, q_section_id(sections->pdata[i])));
+        const QSection *present = sections->pdata[i];
+        const QSection *result = q_section_config_find(after, q_section_id(present));
+        bool is_replaced = selection != NULL && result != NULL && !has_same_server(present, result)
+                           && was_removed(selection, key, q_section_id(present));
+
+        follow(revert, present, is_replaced ? NULL : result);
     }
 }
 
 void
-revert_add_companions(Revert *revert)
+revert_add_companions(Revert *revert, const Selection *selection)
 {
-    follow_sections(revert, "storage.cfg", follow_storage);
-    follow_sections(revert, REALMS_FILE, follow_realm);
+    follow_sections(revert, selection, "storage.cfg", follow_storage);
+    follow_sections(revert, selection, REALMS_FILE, follow_realm);
+}
+
+static void
+drop_rights(Revert *revert, const QSection *before, const QSection *after)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (after != NULL) {
+        return;
+    }
+    for (int i = 0; i < COMMIT_TRIES; i++) {
+        CfsTxn *txn = cfs_txn_new();
+
+        g_clear_error(&error);
+        storage_drop_rights(revert->cfs, txn, q_section_id(before));
+        if (cfs_txn_commit(revert->cfs, txn, NULL, &error)) {
+            return;
+        }
+        if (!g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)) {
+            break;
+        }
+    }
+    g_ptr_array_add(revert->warnings,
+                    g_strdup_printf("cannot remove the permissions on storage '%s': %s",
+                                    q_section_id(before), error->message));
+}
+
+void
+revert_drop_storage_rights(Revert *revert)
+{
+    follow_sections(revert, NULL, "storage.cfg", drop_rights);
 }

@@ -60,7 +60,7 @@ make_plan(Revert *revert, const Selection *selection, GError **error)
             return false;
         }
     }
-    revert_add_companions(revert);
+    revert_add_companions(revert, selection);
     return true;
 }
 
@@ -145,6 +145,7 @@ static void
 follow_up(Revert *revert)
 {
     g_ptr_array_set_size(revert->attached, 0);
+    revert_drop_storage_rights(revert);
     for (guint i = 0; i < revert->plan->writes->len; i++) {
         const HistoryWrite *write = revert->plan->writes->pdata[i];
         const CfsRun *run = revert_run_of(revert, write->key);

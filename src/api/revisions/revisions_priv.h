@@ -50,4 +50,8 @@ char *revert_text_after(const Revert *revert, const char *path);
 const CfsRun *revert_run_of(const Revert *revert, const char *key); /* (nullable) */
 
 /** revert_add_companions: adds the files in priv/ of the plan's storages and realms to it. */
-void revert_add_companions(Revert *revert);
+void revert_add_companions(Revert *revert, const Selection *selection);
+
+/** revert_drop_storage_rights: after the commit, takes the removed storages out of ACLs and pools.
+ *  That is not in the plan, whose diff would show user.cfg to a caller who may not read it. */
+void revert_drop_storage_rights(Revert *revert);
