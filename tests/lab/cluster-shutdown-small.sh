@@ -33,3 +33,15 @@ on node1 ha-manager crm-command disarm-ha freeze && within 60 ha_says node1 disa
 [ -n "${OLD_BUILD:-}" ] || unit node2 stop quorate-schedd
 cycle; ok "also with HA disarmed, and a node that takes no part"
 ha_says node1 'disarmed.*freeze'; ok "HA stays disarmed"
+
+# The list of VMs is saved while node1 waits for node2, and put back as by a restored image of the system disk.
+list=/var/lib/quorate/cluster-shutdown.json
+has_started_up() { within 120 node_has_booted node1 && within 120 on node1 test ! -e $list; }
+vm_create node1 103 && vm_create node1 104 --onboot 1 && on node1 qm start 103 && on node1 qm start 104 &&
+    begin_shutdown node1 && within 120 all_off node1 node2 && power_on node1 && within 60 on node1 cp $list $list.saved &&
+    power_on node2 && has_started_up && guest_runs_on 103 node1 && on node1 qm stop 103
+ok "a VM is stopped after the startup" || exit
+unit node1 stop quorate-schedd
+on node1 sh -c "cp $list.saved $list; sync" && lab power reset node1 && has_started_up && within 60 guest_runs_on 104 node1
+ok "a node with a restored list starts its VM with onboot"
+same "$(on node1 qm status 103)" "status: stopped" "but not the stopped VM"

@@ -97,6 +97,11 @@ shutdown_report_open(ShutdownReport *report)
         }
     }
     report->json = json_object_new();
+    if (stored != NULL) {
+        q_json_set_optional(
+            report->json, "list-id",
+            q_json_string(stored, shutdown_goes_down(stored) ? "boot" : "list-id", NULL));
+    }
     json_object_set_array_member(report->json, "log", json_array_new());
 }
 

@@ -29,7 +29,7 @@ typedef struct {
 } ShutdownReport;
 
 /** shutdown_report_open: continues the report of this boot. Without one, it has no phase, and the
- *  VMs of SHUTDOWN_VMS_FILE are waiting. */
+ *  VMs of SHUTDOWN_VMS_FILE are waiting. "list-id" is then the boot that stopped them. */
 void shutdown_report_open(ShutdownReport *report);
 void shutdown_report_close(ShutdownReport *report); /* waits for the disk */
 

@@ -1,3 +1,4 @@
+#include <string.h>
 #include <unistd.h>
 #include "backup/cancel.h"
 #include "cfs/datacenter.h"
@@ -11,6 +12,8 @@
 #include "sys/clock.h"
 #include "task/task.h"
 
+#define USED_LISTS_PATH "nodes/%s/cluster-startups" /* one list ID per line, newest first */
+
 enum {
     WORKERS = 4,
     START_TRIES = 3,
@@ -18,6 +21,7 @@ enum {
     START_LATE_MS = 120000, /* other VMs wait this long for one whose turn has come */
     PLAIN_TRIES = 30,       /* one a second, until the API of a plain node responds */
     LOCK_WAIT_MS = 1000,
+    USED_LISTS_MAX_BYTES = 16 * 1024, /* about 400 startups */
 };
 
 typedef struct {
@@ -424,14 +428,52 @@ advance_record(Start *start, const char *missing, const GPtrArray *vms)
 
 /* ------------------------------------------------------------------ the task */
 
+static char *
+prepend_list_id(const char *text, gpointer id, GError **error)
+{
+    return g_strdup_printf("%s\n%.*s", (const char *)id, USED_LISTS_MAX_BYTES, text);
+}
+
+static void
+mark_list_used(const Start *start)
+{
+    const char *id = q_json_string(start->report.json, "list-id", "");
+    g_autofree char *path = g_strdup_printf(USED_LISTS_PATH, start->cluster->node);
+    g_autoptr(GError) error = NULL;
+
+    if (*id != '\0'
+        && !cfs_modify(start->cluster->cfs, path, prepend_list_id, (gpointer)id, &error)) {
+        ops_warn(start->ops, "cannot record the completed startup; continuing: %s", error->message);
+    }
+}
+
+/* A restored image of the system disk brings back a list whose VMs may have been stopped since.
+ * Returns: whether the list was dropped */
+static bool
+drop_used_list(Start *start)
+{
+    const char *id = q_json_string(start->report.json, "list-id", "");
+    g_autofree char *path = g_strdup_printf(USED_LISTS_PATH, start->cluster->node);
+    g_autofree char *used = cfs_read(start->cluster->cfs, path, NULL, NULL, NULL);
+
+    if (*id == '\0' || used == NULL || strstr(used, id) == NULL) {
+        return false;
+    }
+    g_print("ignoring the stored list of VMs: this node has already completed that startup\n");
+    g_ptr_array_set_size(start->report.vms, 0);
+    json_object_remove_member(start->report.json, "list-id");
+    return true;
+}
+
 /* A node that was lost early in the shutdown has no list of its own. */
 static void
 begin_report(Start *start)
 {
     const ShutdownCluster *cluster = start->cluster;
     g_autoptr(JsonObject) stored = shutdown_file_read(SHUTDOWN_VMS_FILE);
+    bool has_list = stored != NULL && !drop_used_list(start);
 
-    if (stored == NULL && shutdown_record_is_open(cluster)
+    if (!has_list && shutdown_record_is_open(cluster)
         && shutdown_has_rebooted(cluster, cluster->node)) {
         g_ptr_array_extend_and_steal(start->report.vms,
                                      shutdown_record_vms(cluster, cluster->node));
@@ -530,6 +572,9 @@ shutdown_start_run(Ops *ops, GError **error)
         start.cluster = cluster;
         start.ha = ha;
         done = tick(&start);
+        if (done) {
+            mark_list_used(&start);
+        }
         shutdown_report_set_phase(&start.report, done ? "done" : "starting");
         shutdown_report_publish(&start.report, cluster);
     }
