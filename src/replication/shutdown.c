@@ -7,6 +7,7 @@
 #include "replication/files.h"
 #include "replication/sync_record.h"
 #include "replication/sync_session.h"
+#include "replication/verify_record.h"
 #include "sys/clock.h"
 #include "sys/file_shared.h"
 #include "sys/paths.h"
@@ -97,7 +98,7 @@ typedef struct {
     GSubprocess *process; /* (nullable) */
     int tries;
     bool succeeded;
-    bool lacks_replica;
+    bool may_be_full; /* the replica is missing, or awaits a repair */
     int64_t ended_ms; /* of the last try */
     char *progress;   /* (nullable): as last seen in the job's state */
 } LastRun;
@@ -129,6 +130,37 @@ give_up(const LastRun *run, const char *why)
     g_print("job %s: the replica on node '%s' may lack the last writes of VM %u: %s\n",
             run->job->id, run->job->target, run->job->vmid, why);
     return true;
+}
+
+static bool
+awaits_repair(const Flush *flush, const ReplicationJob *job)
+{
+    g_autoptr(Verification) record = verify_record_read(flush->cfs, job, NULL);
+
+    return record != NULL && verification_needs_repair(record);
+}
+
+/* A session requests a run just before it exits if the TPM state has changed (Y8). */
+static bool
+awaits_session(const ReplicationJob *job)
+{
+    g_auto(ReplicationState) state = { 0 };
+
+    if (sync_session_exists(job->vmid)) {
+        return true;
+    }
+    replication_read_state(job->id, &state);
+    return job->sync && state.last_try_s == 0;
+}
+
+/* @targets: node name -> GuestNode, for one poll. A node's status lists all its replicas. */
+static const GuestNode *
+read_target(const Flush *flush, GHashTable *targets, char *name)
+{
+    if (!g_hash_table_contains(targets, name)) {
+        g_hash_table_insert(targets, name, guest_node_read(flush->cfs, flush->set, name, true));
+    }
+    return g_hash_table_lookup(targets, name);
 }
 
 /* By what the target has published, as HA judges it. */
@@ -164,7 +196,7 @@ has_room(const Flush *flush, const LastRun *run)
         if (other->job->vmid == vmid) {
             replication_read_state(other->job->id, &state);
             if (other->process != NULL || replication_is_running(&state)
-                || (run->lacks_replica && !other->lacks_replica)) {
+                || (run->may_be_full && !other->may_be_full)) {
                 return false;
             }
         }
@@ -202,7 +234,7 @@ watch(Flush *flush, LastRun *run, const ReplicationState *state)
 
 /* Returns: whether @run is finished */
 static bool
-step(Flush *flush, LastRun *run, GHashTable *online)
+step(Flush *flush, LastRun *run, GHashTable *online, GHashTable *targets)
 {
     const ReplicationJob *job = run->job;
     g_auto(ReplicationState) state = { 0 };
@@ -217,11 +249,11 @@ step(Flush *flush, LastRun *run, GHashTable *online)
     if (!g_hash_table_contains(online, job->target)) {
         return give_up(run, "that node is offline");
     }
-    g_autoptr(GuestNode) target = guest_node_read(flush->cfs, flush->set, job->target, true);
+    const GuestNode *target = read_target(flush, targets, job->target);
     bool exists = guest_node_replica(target, job->vmid, &replica);
     int64_t idle_ms = q_clock_mono_ms() - run->ended_ms;
-    run->lacks_replica = !exists;
-    if (exists && !sync_session_exists(job->vmid) && is_current(flush, job, &replica)) {
+    run->may_be_full = !exists || awaits_repair(flush, job);
+    if (!run->may_be_full && !awaits_session(job) && is_current(flush, job, &replica)) {
         g_print("job %s: the replica on node '%s' has all writes\n", job->id, job->target);
         return true;
     }
@@ -246,6 +278,8 @@ finish_runs(Flush *flush)
 
     for (; flush->runs->len > 0; g_usleep(POLL_MS * G_TIME_SPAN_MILLISECOND)) {
         g_autoptr(GHashTable) online = cfs_online_nodes(flush->cfs);
+        g_autoptr(GHashTable) targets =
+            g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)guest_node_free);
 
         if (!cfs_quorate(flush->cfs, NULL)) {
             if (q_clock_mono_ms() - quorate_ms >= QUORUM_MS) {
@@ -255,7 +289,7 @@ finish_runs(Flush *flush)
         }
         quorate_ms = q_clock_mono_ms();
         for (guint i = flush->runs->len; i-- > 0;) {
-            if (step(flush, flush->runs->pdata[i], online)) {
+            if (step(flush, flush->runs->pdata[i], online, targets)) {
                 g_ptr_array_remove_index(flush->runs, i);
             }
         }
