@@ -9,6 +9,7 @@
 #include "replication/own_check.h"
 #include "replication/report.h"
 #include "replication/schedule.h"
+#include "replication/shutdown.h"
 #include "replication/store.h"
 #include "replication/sync_mirror.h"
 #include "replication/sync_queue.h"
@@ -389,13 +390,22 @@ enter(SyncSession *session, Start *start, bool *needs_run, GError **error)
     return done || q_propagate_error(error, &cause);
 }
 
+/* A queued session would block that of a start, and the last run of a shutdown. */
+static bool
+stays_stopped(const SyncSession *session)
+{
+    return !guest_running(session->vmid) && !sync_start_is_expected(session->vmid)
+           && !replication_shutdown_is_flushing()
+           && replication_check_here(session->run.cfs, session->run.job, NULL);
+}
+
 static bool
 is_wanted(gpointer data)
 {
     const SyncSession *session = data;
     g_autoptr(GPtrArray) jobs = replication_read_jobs(session->run.cfs, NULL);
 
-    return vm_lives(session) && jobs != NULL
+    return (session->qemu.pid != 0 ? vm_lives(session) : stays_stopped(session)) && jobs != NULL
            && sync_job_is_active(replication_jobs_find(jobs, session->record->job));
 }
 
@@ -551,13 +561,33 @@ mirror_running(SyncSession *session, Start *start, GError **error)
     return done;
 }
 
-/* Whatever writes to the disks takes a run record first, and so changes the record's version. */
-static bool
-copy_stopped(SyncSession *session, GError **error)
+/* (transfer full). On ZFS and btrfs, only the first copy reads whole disks. */
+static SyncTurn *
+queue_stopped(SyncSession *session, GError **error)
 {
     g_auto(ReplicationState) state = { 0 };
+    bool streams = false;
+    uint64_t bytes = estimate_bytes(session, &streams);
 
-    if (!replication_run(&session->run, error)) {
+    replication_read_state(session->record->job, &state);
+    g_autoptr(SyncTurn) turn = sync_turn_wait(
+        session->vmid, streams && state.generation != NULL ? 0 : bytes,
+        datacenter_max_workers(session->run.cfs, COPIES_AT_ONCE), is_wanted, session, error);
+    if (turn != NULL && !is_wanted(session)) {
+        q_set_error(error, Q_ERROR_BUSY, "interrupted for another operation");
+        return NULL;
+    }
+    return g_steal_pointer(&turn);
+}
+
+/* Whatever writes to the disks takes a run record first, and so changes the record's version. */
+static bool
+copy_stopped(SyncSession *session, bool is_urgent, GError **error)
+{
+    g_auto(ReplicationState) state = { 0 };
+    g_autoptr(SyncTurn) turn = is_urgent ? NULL : queue_stopped(session, error);
+
+    if ((turn == NULL && !is_urgent) || !replication_run(&session->run, error)) {
         return false;
     }
     replication_read_state(session->record->job, &state);
@@ -604,11 +634,15 @@ synchronize(SyncSession *session, Start *start, GError **error)
     session->rate_bytes_s = (uint64_t)(session->run.job->rate_mb_s * 1e6);
     session->run.rate_bytes_s = &session->rate_bytes_s;
     prepare_record(session, run.start_id);
+    /* A replica that leaves sync only for this run must not wait behind long copies. */
+    g_autoptr(SyncRecord) before = running ? NULL : sync_job_status(cfs, session->run.job);
+    bool is_urgent = session->run.unlimited || (before != NULL && before->in_sync);
     if (!sync_record_withdraw(cfs, session->vmid, session->record, NULL, &session->version,
                               &cause)) {
         return cause->code == Q_ERROR_CONFLICT || q_propagate_error(error, &cause);
     }
-    return running ? mirror_running(session, start, error) : copy_stopped(session, error);
+    return running ? mirror_running(session, start, error)
+                   : copy_stopped(session, is_urgent, error);
 }
 
 /* The record may say that the replica is in sync, and writes may be waiting. */
