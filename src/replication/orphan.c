@@ -143,6 +143,17 @@ action_for(const DataHistory *history, const Replica *replica, const char *sourc
     return newest_target_action(history, replica->now.position, false, position);
 }
 
+/* The VM's file or history was deleted by hand, so this replica may be the newest copy. */
+static bool
+is_incomparable(CfsClient *cfs, const DataHistory *history, const Replica *replica)
+{
+    g_autofree char *owner = guest_find_node(cfs, replica->vmid, NULL);
+
+    return replica->state == REPLICA_IDLE && !replica_is_of_move(replica)
+           && (owner == NULL
+               || (data_history_head(history) == 0 && replica->now.position.branch != 0));
+}
+
 /* Found images stay as they are, and are listed until they are freed. */
 static bool
 keep_found(Replica *replica, StorageSet *set)
@@ -174,8 +185,9 @@ orphan_dispose(CfsClient *cfs, StorageSet *set, Replica *replica, const char *so
         *kept = keep_found(replica, set);
         return true;
     }
-    return (action_for(history, replica, source) == TARGET_OVERWRITE
-            || set_aside(cfs, set, replica, kept, error))
+    bool is_redundant = action_for(history, replica, source) == TARGET_OVERWRITE
+                        && !is_incomparable(cfs, history, replica);
+    return (is_redundant || set_aside(cfs, set, replica, kept, error))
            && replica_remove(replica, set, cfs, error);
 }
 
