@@ -8,6 +8,7 @@
 #include "replication/orphan.h"
 #include "replication/points.h"
 #include "replication/receive_priv.h"
+#include "replication/repair_backup.h"
 #include "storage/core/chain.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -281,6 +282,10 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
         return false;
     }
     unlink(volume->changes); /* of a run that was dropped while the storage was away */
+    if (there && volume->known) {
+        repair_backup_save(receiver->cfs, receiver->job, volume->volid, volume->path,
+                           volume->format);
+    }
     if (volume->offered != NULL && !receive_weigh_offer(receiver, volume, there, error)) {
         return false;
     }

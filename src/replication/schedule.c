@@ -15,6 +15,7 @@
 #include "replication/files.h"
 #include "replication/job_status.h"
 #include "replication/left.h"
+#include "replication/repair_backup.h"
 #include "replication/report.h"
 #include "replication/orphan.h"
 #include "replication/shutdown.h"
@@ -372,6 +373,7 @@ keep_house(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
     }
     schedule->house_ms = q_clock_mono_ms();
     diverged_watch_expire(cfs);
+    repair_backup_expire(q_clock_wall_s());
 }
 
 static void

@@ -110,6 +110,58 @@ case_damaged() {
     same "$(on node1 sh -c "head -c 4 ${disk%/*}/*diverged*")" good "after a start from a damaged replica, the intact disk is set aside"
 }
 
+case_source() {
+    start_vm local || return
+    good=$(on node2 sh -c 'head -c 64k "$0" | md5sum' "$disk")
+    on node1 dd if=/dev/urandom "of=$disk" bs=1M count=17 conv=notrunc,fsync status=none
+    ! on node1 pvesr verify "$job" > /dev/null 2>&1 && gets_in_sync node1 "a damaged source is copied to its replica" || return
+    same "$(on node2 sh -c "cat /var/lib/quorate/repaired/$job-*/*@0 | md5sum")" "$good" "whose intact blocks are saved"
+    same "$(on node2 sh -c "ls /var/lib/quorate/repaired/$job-* | wc -l")" 256 "up to a limit"
+}
+
+stop_guests() { on node1 sh -c 'for file in /run/qemu-server/*.pid; do qm stop "$(basename "$file" .pid)"; done; quorate guests stop' 2>&1; }
+
+# Without the scheduler, only the shutdown runs the jobs.
+case_shutdown() {
+    start_vm local --tpmstate0 local:1,version=v2.0,format=raw || return
+    local tpm_vmid=$vmid
+    state=$(path_of tpmstate0)
+    job=$((++vmid))-0
+    guest_create_idle node1 "$vmid" --virtio0 local:0.01,format=raw > /dev/null && disk=$(path_of virtio0) &&
+        on node1 pvesr create-local-job "$job" node2 --schedule yearly && within 60 job_copied_since node1 "$job" 0 &&
+        damage_replica && on node1 pkill -STOP -x quorate-schedd
+    ok "a replica awaits its repair"
+    on node1 sh -c 'dd if=/dev/urandom "of=$0" bs=1k seek=400 count=1 conv=notrunc,fsync status=none && pkill -F "$1"' \
+        "$state" "/run/qemu-server/$tpm_vmid.pid"
+    is "$(stop_guests)" "*job $job: replicating*job $job: the replica on node 'node2' has all writes*" "a shutdown runs its job"
+    same "$(disk_sum node2)" "$(disk_sum node1)" "which repairs it"
+    same "$(disk_sum node2 "$state")" "$(disk_sum node1 "$state")" "the shutdown also copies the last change of a TPM state"
+    on node1 pkill -CONT -x quorate-schedd
+}
+
+queue_is() { lab_says "$1" on node1 sh -c 'find /run/quorate -path "*/queue/*_*_*_*" | wc -l'; }
+add_stopped_vm() { # [options of the job]
+    job=$((++vmid))-0
+    guest_create_idle node1 "$vmid" --virtio0 local:0.01,format=raw > /dev/null && disk=$(path_of virtio0) &&
+        on node1 dd if=/dev/urandom "of=$disk" bs=1M count=10 conv=notrunc,fsync status=none &&
+        on node1 pvesr create-local-job "$job" node2 --sync 1 "$@" > /dev/null 2>&1
+}
+
+case_queue() {
+    add_stopped_vm && within 60 is_synced node1 && add_stopped_vm --disable 1 || return
+    local early=$((vmid - 1)) slow=$job
+    on node1 sh -c "pvesh set /cluster/options --max_workers 1 && sed -i '/^local: $slow/a\\\\trate 0.05' /etc/pve/replication.cfg && pvesr enable $slow"
+    within 30 queue_is 1 && add_stopped_vm && within 30 queue_is 2 && during 3 is_behind node1; ok "the copy of a stopped VM waits for its turn"
+    on node1 qm destroy "$vmid" --purge 1 > /dev/null && within 20 queue_is 1; ok "a VM that waits can be destroyed"
+    add_stopped_vm && within 30 queue_is 2 && on node1 qm migrate "$vmid" node2 > /dev/null && within 20 queue_is 1; ok "or migrated"
+    on node1 qm disk resize $early virtio0 +1M > /dev/null && within 30 queue_is 2 && on node1 qm start $early > /dev/null &&
+        within 30 job_has node1 $early-0 '."in-sync" == 1'; ok "or started, and then gets in sync without a turn"
+    add_stopped_vm && within 30 queue_is 2
+    on node1 pvesr update "$slow" --delete rate
+    gets_in_sync node1 "the next copy follows the slow one"
+    on node1 pvesh set /cluster/options --delete max_workers
+}
+
 case_rate() {
     start_vm local && disable || return
     write node1 '-P 2 0 32M' && on node1 pvesr update "$job" --rate 1 --disable 0 && within 60 replica_is resync || return
@@ -193,7 +245,7 @@ case_diverged() {
 
 on node1 pvesh set /cluster/options --replication secure,network=10.77.1.0/24
 vmid=100 cases=${*:2}
-for name in ${cases:-repair zeroes held tpm tpm_stop tpm_memory rate firmware third memory diverged damaged}; do
+for name in ${cases:-repair zeroes held tpm tpm_stop tpm_memory rate firmware third memory diverged damaged source queue shutdown}; do
     job=$((++vmid))-0
     "case_$name" || lab_result 1 "the case '$name'"
 done

@@ -6,8 +6,13 @@
 #include "cluster/tunnel_bypass.h"
 #include "place.h"
 #include "replication/claim.h"
+#include "replication/orphan.h"
 #include "replication/receive.h"
+#include "replication/repair_backup.h"
+#include "replication/store.h"
 #include "replication/stream.h"
+#include "replication/verify_record.h"
+#include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 
@@ -297,6 +302,64 @@ test_owned_here(gconstpointer has)
     }
 }
 
+/* ------------------------------------------------------------------ what is kept of a replica */
+
+/* @keeps_file: only the job is deleted, not the VM's file */
+static void
+test_orphan(gconstpointer keeps_file)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect("test", NULL);
+    CfsTxn *txn = cfs_txn_new();
+    Guest guest;
+
+    guest_begin(&guest, cfs);
+    prepare(&guest, HAS_COPY);
+    g_autofree char *path = config_path(&guest, "node2");
+    cfs_txn_remove(txn, "replication.cfg");
+    if (keeps_file == NULL) {
+        cfs_txn_remove(txn, path);
+    }
+    g_assert_true(cfs_txn_commit(cfs, txn, NULL, NULL));
+    g_autoptr(Replica) replica = replica_read(guest.vmid, guest.job);
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_assert_true(orphan_dispose(cfs, set, replica, NULL, &(bool){ false }, NULL));
+    g_assert_cmpint(disk_read(&guest), ==, '-');
+    g_autofree char *search =
+        g_strdup_printf("grep -qs a /var/lib/files/images/%u/*diverged*", guest.vmid);
+    g_assert_cmpint(place_sh(search) == 0, ==, keeps_file == NULL);
+    guest_clear(&guest);
+}
+
+static void
+add_difference(Verification *record, gpointer volid)
+{
+    verification_add(record, volid, (ByteRange){ FAR_BYTES, DISK_BYTES }); /* beyond the end */
+}
+
+static void
+test_repair_backup(void)
+{
+    const char *search = "grep -qs a " Q_STATE_DIR "/repaired/*/*@524288";
+    const int64_t day_s = 86400;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("test", NULL);
+    Guest guest;
+
+    guest_begin(&guest, cfs);
+    prepare(&guest, HAS_COPY);
+    ReplicationJob job = { .id = guest.job, .target = (char *)"node1" };
+    g_assert_true(verify_record_update(cfs, &job, add_difference, guest.volid, NULL));
+    for (const char *letter = "bc"; *letter != '\0'; letter++) { /* the repair is repeated */
+        source_go(&guest, CONNECT, END, *letter);
+        source_hang_up(&guest);
+        g_assert_cmpint(disk_read(&guest), ==, *letter);
+    }
+    repair_backup_expire(q_clock_wall_s() + 29 * day_s);
+    g_assert_cmpint(place_sh(search), ==, 0);
+    repair_backup_expire(q_clock_wall_s() + 31 * day_s);
+    g_assert_cmpint(place_sh(search), !=, 0);
+    guest_clear(&guest);
+}
+
 /* ------------------------------------------------------------------ the node */
 
 static void
@@ -351,5 +414,8 @@ main(int argc, char **argv)
     g_test_add_data_func("/receive/first-copy", GINT_TO_POINTER(HAS_NOTHING), test_owned_here);
     g_test_add_data_func("/receive/old-disk", GINT_TO_POINTER(HAS_OLD_DISK), test_owned_here);
     g_test_add_data_func("/receive/next-copy", GINT_TO_POINTER(HAS_COPY), test_owned_here);
+    g_test_add_data_func("/receive/orphan/without-vm", NULL, test_orphan);
+    g_test_add_data_func("/receive/orphan/with-vm", GINT_TO_POINTER(1), test_orphan);
+    g_test_add_func("/receive/repair-backup", test_repair_backup);
     return g_test_run();
 }
