@@ -303,6 +303,12 @@ verify_job(const ReplicationRun *run, GError **error)
     g_autoptr(GError) cause = NULL;
     Verifier verifier = { .request = run, .logged_ms = q_clock_mono_ms() };
 
+    if (lock != NULL && verify_record_awaits_run(run->cfs, job)) {
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "cannot verify job '%s': VM %u uses a replica that failed its "
+                           "verification; run the job first",
+                           job->id, job->vmid);
+    }
     if (lock == NULL || !q_file_write_atomic(marker, job->id, strlen(job->id), 0600, error)
         || !verify_record_update(run->cfs, job, record_start, NULL, error)) {
         return false;

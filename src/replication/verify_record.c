@@ -1,5 +1,6 @@
 #include "replication/verify_record.h"
 #include "cfs/queries.h"
+#include "replication/files.h"
 
 enum { MARKER_MAX_BYTES = 64 };
 
@@ -16,6 +17,20 @@ verify_record_read(CfsClient *cfs, const ReplicationJob *job, GError **error)
     g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, error);
 
     return text != NULL ? verification_parse(text, job->target) : NULL;
+}
+
+bool
+verify_record_awaits_run(CfsClient *cfs, const ReplicationJob *job)
+{
+    ReplicationJob earlier = { .id = job->id, .target = (char *)cfs_client_node(cfs) };
+    g_autoptr(Verification) record = verify_record_read(cfs, &earlier, NULL);
+    g_auto(ReplicationState) state = { 0 };
+
+    if (record == NULL || !verification_needs_repair(record)) {
+        return false;
+    }
+    replication_read_state(job->id, &state);
+    return state.last_sync_s < record->started_s;
 }
 
 typedef struct {

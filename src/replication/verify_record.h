@@ -15,6 +15,10 @@
 
 Verification *verify_record_read(CfsClient *cfs, const ReplicationJob *job, GError **error);
 
+/** verify_record_awaits_run: the VM continues from a replica that had failed its verification, and
+ *  @job has not run since. Its target needs that record to keep the intact disks. */
+bool verify_record_awaits_run(CfsClient *cfs, const ReplicationJob *job);
+
 /** verify_record_update: @edit is called again if another update came first. */
 typedef void (*VerifyEdit)(Verification *record, gpointer data);
 bool verify_record_update(CfsClient *cfs, const ReplicationJob *job, VerifyEdit edit, gpointer data,

@@ -59,11 +59,13 @@ find_due(CfsClient *cfs, GPtrArray *jobs)
         g_autoptr(GTimeZone) zone = g_time_zone_new_local();
         VerificationDue due =
             verification_due(record, job->verify_schedule, q_clock_wall_s(), zone);
+        if (due == VERIFICATION_NOT_DUE || verify_record_awaits_run(cfs, job)) {
+            continue;
+        }
         if (due == VERIFICATION_RESTART_SCHEDULE) {
             verify_record_update(cfs, job, restart_schedule, NULL,
                                  NULL); /* the next tick retries */
-        } else if (due == VERIFICATION_DUE && record->scheduled_s < oldest_s
-                   && is_ready(cfs, job)) {
+        } else if (record->scheduled_s < oldest_s && is_ready(cfs, job)) {
             chosen = job;
             oldest_s = record->scheduled_s;
         }

@@ -105,8 +105,12 @@ case_damaged() {
     disk=$(path_of virtio0)
     on node1 sh -c 'echo good | dd "of=$0" conv=notrunc,fsync status=none' "$disk"
     on node1 pvesr create-local-job "$job" node2 --schedule yearly && within 60 job_copied_since node1 "$job" 0 && damage_replica || return
-    on node2 mv "/etc/pve/nodes/node1/qemu-server/$vmid.conf" /etc/pve/nodes/node2/qemu-server/ &&
-        within 30 on node2 qm start "$vmid" && within 60 on node2 pvesr run "$job" || return
+    on node1 pvesr disable "$job" && on node2 mv "/etc/pve/nodes/node1/qemu-server/$vmid.conf" /etc/pve/nodes/node2/qemu-server/ &&
+        within 30 on node2 qm start "$vmid" && within 30 job_has node2 "$job" '.target == "node1"' || return
+    lab daemon stop node2 schedd && on node2 pvesr enable "$job"
+    is "$(on node2 pvesr verify "$job" 2>&1)" "*failed its verification*" "no verification replaces that result before the job has run"
+    lab daemon start node2 schedd && within 60 on node2 pvesr run "$job" || return
+    is "$(on node2 pvesr verify "$job" 2>&1)" "*matches its source*" "but afterwards"
     same "$(on node1 sh -c "head -c 4 ${disk%/*}/*diverged*")" good "after a start from a damaged replica, the intact disk is set aside"
 }
 
@@ -129,14 +133,14 @@ case_shutdown() {
     job=$((++vmid))-0
     guest_create_idle node1 "$vmid" --virtio0 local:0.01,format=raw > /dev/null && disk=$(path_of virtio0) &&
         on node1 pvesr create-local-job "$job" node2 --schedule yearly && within 60 job_copied_since node1 "$job" 0 &&
-        damage_replica && on node1 pkill -STOP -x quorate-schedd
+        damage_replica && lab daemon stop node1 schedd
     ok "a replica awaits its repair"
     on node1 sh -c 'dd if=/dev/urandom "of=$0" bs=1k seek=400 count=1 conv=notrunc,fsync status=none && pkill -F "$1"' \
         "$state" "/run/qemu-server/$tpm_vmid.pid"
     is "$(stop_guests)" "*job $job: replicating*job $job: the replica on node 'node2' has all writes*" "a shutdown runs its job"
     same "$(disk_sum node2)" "$(disk_sum node1)" "which repairs it"
     same "$(disk_sum node2 "$state")" "$(disk_sum node1 "$state")" "the shutdown also copies the last change of a TPM state"
-    on node1 pkill -CONT -x quorate-schedd
+    lab daemon start node1 schedd
 }
 
 queue_is() { lab_says "$1" on node1 sh -c 'find /run/quorate -path "*/queue/*_*_*_*" | wc -l'; }
