@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "api/setup/setup_priv.h"
 #include "cluster/cluster_paths.h"
+#include "ha/mirror.h"
 #include "netdev/interfaces_file.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
@@ -11,7 +12,7 @@
 
 #define LOCK_FILE Q_RUN_DIR "/setup.lock"
 
-enum { FURTHER_NODES = 2, TOKEN_HOURS = 4, LEFTOVER_WAIT_S = 180 };
+enum { FURTHER_NODES = 2, TOKEN_HOURS = 4, LEFTOVER_WAIT_S = 180, WATCHDOG_WAIT_S = 15 };
 
 static void
 setup_clear(Setup *setup)
@@ -153,9 +154,28 @@ confirm(Setup *setup, GError **error)
            && (yes || q_set_error(error, Q_ERROR_DENIED, "cancelled; nothing was changed"));
 }
 
+/* The LRM notices a new watchdog after some seconds. Until then, the doctor reports it missing. */
+static void
+wait_for_watchdog(Setup *setup)
+{
+    CfsClient *cfs = api_cfs(setup->call, NULL);
+
+    for (int waited_s = 0; cfs != NULL && waited_s < WATCHDOG_WAIT_S; waited_s++) {
+        g_autofree char *refusal = cfs_status_get(cfs, setup->call->node, HA_REFUSAL_KEY, NULL);
+
+        if (refusal != NULL && *refusal == '\0') {
+            return;
+        }
+        g_usleep(G_USEC_PER_SEC);
+    }
+}
+
 static bool
 run_plan(Setup *setup, GError **error)
 {
+    bool adds_watchdog = setup->plan->steps[SETUP_STEP_SOFTDOG] != NULL
+                         || setup->plan->steps[SETUP_STEP_VIRTUAL] != NULL;
+
     /* The network change may close the SSH session. */
     signal(SIGHUP, SIG_IGN);
     signal(SIGPIPE, SIG_IGN);
@@ -176,6 +196,9 @@ run_plan(Setup *setup, GError **error)
         if (step == SETUP_STEP_CLUSTER && setup->options.create != NULL) {
             api_log(setup->call, "other nodes can join from now on; 'pvecm token' prints a token");
         }
+    }
+    if (adds_watchdog) {
+        wait_for_watchdog(setup);
     }
     return true;
 }
