@@ -12,4 +12,4 @@ replication = static_library('replication',
   'transfer.c', 'volumes.c',
   'receive_verify.c', 'removal_guard.c', 'repair_backup.c', 'verify.c', 'verify_pass.c', 'verify_record.c', 'verify_repair.c', 'verify_schedule.c',
   dependencies: replication_deps + [dependency('libnbd').partial_dependency(compile_args: true), dependency('gnutls')])
-replication_dep = declare_dependency(link_with: replication, dependencies: replication_deps)
+replication_dep = declare_dependency(link_with: [replication, cluster], dependencies: replication_deps)
