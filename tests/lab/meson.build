@@ -2,25 +2,27 @@
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
   'partition', 'cfs-stored',
-  'ha-behaviour', 'ha-daemons', 'ha-rules', 'ha-migrate', 'ha-freeze', 'ha-times',
-  'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'api-rights',
-  'api-edges', 'api-compat', 'guest-life', 'storage', 'firewall-packets', 'firewall-api',
+  'ha-behaviour', 'ha-daemons', 'ha-rules', 'ha-migrate', 'ha-times',
+  'ha-suspend', 'fence-device', 'pvecm-join', 'access', 'api-rights',
+  'api-edges', 'api-compat', 'storage', 'firewall-packets', 'firewall-api',
   'backup', 'sdn',
   'newest-copy', 'replication-sync-short', 'witness-short', 'rolling-update-short', 'import-short',
 ]
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
-lab_tests = ['ha-failover', 'daemon-death', 'notify']
+lab_tests = ['ha-failover', 'daemon-death']
 foreach name : shared_lab_tests + lab_tests
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()],
-    suite: ['lab'] + (name == 'guest-life' ? ['lab-smoke'] : []), is_parallel: name in shared_lab_tests,
+    suite: 'lab', is_parallel: name in shared_lab_tests,
     priority: name in shared_lab_tests ? 1 : -1, timeout: 900)
 endforeach
 test('one-node', find_program('shared-lab'), suite: 'lab', priority: 2, timeout: 900,
   args: [meson.project_build_root(), '1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'])
-foreach name : ['migrate', 'replication']
-  test(name + '-short', find_program(name + '.sh'), args: [meson.project_build_root(), 'short'], suite: 'lab',
-    priority: 2, timeout: 900)
-endforeach
+test('replication-short', find_program('replication.sh'), args: [meson.project_build_root(), 'short'], suite: 'lab',
+  priority: 2, timeout: 900)
+test('guest-life', find_program('guest-life.sh'), args: [meson.project_build_root()], suite: ['lab-more', 'lab-smoke'],
+  timeout: 900)
+test('notify', find_program('notify.sh'), args: [meson.project_build_root()], suite: 'lab-more',
+  is_parallel: false, priority: -1, timeout: 900)
 test('migrate-faults', find_program('migrate-faults'), args: [meson.project_build_root(), 'short'],
   suite: 'lab-more', timeout: 600)
 journal_fault = shared_module('journal-fault', 'journal_fault.c', name_prefix: '', override_options: ['b_sanitize=none'])
@@ -35,7 +37,7 @@ more_lab_tests = [
   'setup',
   'private-build',
   'host-names',
-  'migrate', 'replication', 'polling', 'status-resend',
+  'ha-freeze', 'pvecm-kill', 'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
   'config-history', 'config-history-faults', 'config-history-guards', 'config-history-sync',

@@ -1,6 +1,5 @@
 #!/bin/bash
 # A running guest moves to another node and notices nothing; what is refused says why; cancelled, it stays.
-# With `short` after the build directory, it ends after the cases on shared storage.
 . "$(dirname "$0")/lib.sh"
 # Beside other labs this only shows that a cancel waits for nothing; bench/cancel.sh holds it to its limit.
 slack=5
@@ -136,7 +135,6 @@ caught_up node3
 is "$(on node3 qm list)" "*100*"                "and is on node3"
 
 is "$(lab history --overlaps 100)" "" "it never ran twice"
-[ "${2:-}" != short ] || exit 0
 
 # Snapshots go along inside the images of a guest that does not run, and its memory of then beside them.
 on node1 qm create 101 --name guest101 --memory 128 --cpu Nehalem --serial0 socket --virtio0 local:1,format=qcow2 \
