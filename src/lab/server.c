@@ -50,9 +50,11 @@ static const LabStorage storages[] = {
     { .name = "nfs", .programs = "ganesha.nfsd rpcbind", .packages = "nfs-ganesha nfs-ganesha-vfs rpcbind", .port = 2049,
       .script =
         "mkdir -p export /run/rpcbind /run/ganesha; rpcbind -w -h $IP\n"
+        /* Without this option, Ganesha 6 needs CAP_SYS_RESOURCE. Ganesha 4 does not know it. */
+        "flusher=; ! grep -qi allow_set_io_flusher_fail $(command -v ganesha.nfsd) || flusher='Allow_Set_Io_Flusher_Fail = true;'\n"
         "cat > ganesha.conf <<END\n"
         "NFS_CORE_PARAM { Protocols = 3,4; Bind_addr = $IP; NFS_Port = 2049; MNT_Port = 20048;\n"
-        "  Enable_NLM = false; Enable_RQUOTA = false; }\n"
+        "  Enable_NLM = false; Enable_RQUOTA = false; $flusher }\n"
         "NFSV4 { Grace_Period = 5; Lease_Lifetime = 5; RecoveryBackend = fs; RecoveryRoot = $PWD; }\n"
         "EXPORT { Export_Id = 1; Path = $PWD/export; Pseudo = /vm; Access_Type = RW;\n"
         "  Squash = No_Root_Squash; SecType = sys; Protocols = 3,4; Transports = TCP;\n"
