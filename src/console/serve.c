@@ -1,5 +1,6 @@
 #include "console/serve_priv.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pty.h>
 #include <signal.h>
@@ -202,6 +203,34 @@ console_serve_socket(const char *door, const char *path, const ConsoleGuard *gua
     return link_serve(&link, error);
 }
 
+typedef struct {
+    pid_t child;
+    int fd;
+} HeldTerminal;
+
+static gpointer
+close_after_exit(gpointer data)
+{
+    g_autofree HeldTerminal *held = data;
+    siginfo_t info;
+
+    TEMP_FAILURE_RETRY(waitid(P_PID, (id_t)held->child, &info, WEXITED | WNOWAIT));
+    close(held->fd);
+    return NULL;
+}
+
+/* util-linux's login (Debian 13) closes its terminal and reopens it. Unless the terminal stays open
+ * here, the master reads EIO in between, as if the shell had ended. */
+static void
+hold_terminal(int master, pid_t child)
+{
+    HeldTerminal held = { child, ioctl(master, TIOCGPTPEER, O_RDWR | O_NOCTTY | O_CLOEXEC) };
+
+    if (held.fd >= 0) {
+        g_thread_unref(g_thread_new("terminal", close_after_exit, g_memdup2(&held, sizeof held)));
+    }
+}
+
 pid_t
 link_run(Link *link, const char *const *argv, const char *terminal, int columns, int rows,
          GError **error)
@@ -217,6 +246,8 @@ link_run(Link *link, const char *const *argv, const char *terminal, int columns,
     }
     if (child < 0) {
         q_set_error_errno(error, errno, "cannot create a terminal");
+    } else {
+        hold_terminal(link->target, child);
     }
     link->is_pty = true;
     return child;

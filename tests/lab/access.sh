@@ -129,11 +129,11 @@ is "$(curl -ks "$url/../../etc/passwd" --path-as-is)" "*no such file*" "no path 
 on node2 qm create 100 --name web --memory 64 --cpu Nehalem --serial0 socket "${guest_idle[@]}"
 on node2 qm start 100
 be ada@pve second-secret
-enter() { # PATH WORD [SAY [SAY-AFTER-THE-TICKET]]: with $opened, and waits for WORD
+enter() { # PATH WORD [SAY [TYPED-INTO-THE-SHELL]]: with $opened, and waits for WORD
     local port pass
     port=$(jq .data.port <<< "$opened") pass=$(jq -r .data.ticket <<< "$opened")
     "$here/websocket.py" "$url/api2/json$(dirname "/nodes/node2/$1")/vncwebsocket?port=$port&vncticket=$(jq -rn --arg t "$pass" '$t | @uri')" \
-        "$ticket" --say "${3:-}$pass\n${4:-}" --until "$2" --seconds 60
+        "$ticket" --say "${3:-}$pass\n" --type "${4:-}" --until "$2" --seconds 60
 }
 console() { opened=$(api "/nodes/node2/$1" -X POST "${me[@]}"); enter "$@"; }
 is "$(console qemu/100/vncproxy RFB)" "RFB 003*" "a guest's screen is reached through another node"

@@ -11,6 +11,7 @@ words = argparse.ArgumentParser()
 words.add_argument('url')
 words.add_argument('cookie')
 words.add_argument('--say', action='append', default=[])
+words.add_argument('--type', help="sent after a shell's first output; login may discard earlier input")
 words.add_argument('--until', default='')
 words.add_argument('--seconds', type=float, default=10)
 args = words.parse_args()
@@ -79,4 +80,7 @@ while args.until.encode() not in said:
                  ('' if gone else ', and still there'))
     else:
         said += payload
+        if args.type and len(said) > len('OK'):
+            link.sendall(frame(2, args.type.encode().decode('unicode_escape').encode('latin-1')))
+            args.type = None
 sys.stdout.write(said.decode('latin-1'))
