@@ -88,7 +88,7 @@ same "$(on node1 pvesm free local:120/vm-120-disk-1.vmdk --delay 30)" "Removed v
 folder=/var/lib/vz/images/120/subvol-120-disk
 on node1 cp -a /etc/default $(on node1 sh -c "ls -d $folder-?.subvol")
 on node1 sh -c 'v=$(pvesm list local --vmid 120 | grep -o "^[^ ]*subvol"); pvesm export $v tar+size - | pvesm import local:120/subvol-120-disk-9.subvol tar+size -' > /dev/null
-on node1 diff -r /etc/default $folder-9.subvol/default; ok "and a folder"
+on node1 diff -r --no-dereference /etc/default $folder-9.subvol/default; ok "and a folder"
 on node1 sh -c 'pvesm export local:120/subvol-120-disk-9.subvol tar+size - | head -c 1500 |
     pvesm import local:120/subvol-120-disk-8.subvol tar+size -' > /dev/null 2>&1
 on node1 test ! -e $folder-8.subvol; ok "one that is cut leaves nothing"
