@@ -213,6 +213,10 @@ check_join(Setup *setup, GError **error)
     g_autoptr(GString) text = g_string_new(cause->message);
     g_string_replace(text, "An error occurred on the cluster node: ", "", 1);
     g_string_replace(text, "\nCluster join aborted!", "", 1);
+    g_string_replace(text, "detected the following error(s):\n* ", "", 1);
+    g_string_replace(text, "\nCheck if node may join a cluster failed!", "", 1);
+    g_string_replace(text, "\n* ", "; ", 0);
+    g_string_replace(text, "virtual guests", "VMs (back them up and destroy them first)", 1);
     if (needs_link) {
         g_string_append(text, "; give this host an address on the network of the cluster's link 1");
     } else if (cause->code == Q_ERROR_UNREACHABLE) {
