@@ -71,6 +71,13 @@ is "$(setup node2 --join "$(on node1 pvecm token)" --zfs "$disk2" --storage take
 same "$(state node2)" "$before" "before any change"
 interrupt HUP node2 --join "${tokens[0]}" --zfs "$disk2"; ok "a join survives the loss of its terminal"
 is "$(setup node2 --join "${tokens[0]}" --zfs "$disk2" --yes 1)" "*nothing to do*exit 0" "and can be repeated with its used token"
+on node3 qm create 105
+is "$(setup node3 --join "${tokens[1]}" --yes 1)" "*10.77.0.1: this host already contains VMs (*first)?exit [!0]*" "a host with a VM does not join"
+is "$(setup node3 --create home --yes 1)" "*exit 0" "it creates a cluster by mistake"
+is "$(on node3 pvecm leave --force 1 2>&1)" "*would lose their configuration*" "the only member does not leave with a VM"
+on node3 qm destroy 105
+is "$(on node3 pvecm leave 2>&1)" "*only member*--force 1*" "nor without confirmation"
+is "$(on node3 pvecm leave --force 1 2>&1)" "*backup old database*has left the cluster" "with it, the node leaves"
 is "$(answer node3 "${tokens[1]}" "" "")" "*link 1 on 10.77.1.3*lacks the storage*Console*exit 0" "a node joins on a terminal, without a disk"
 within 60 lab_is_whole; ok "three nodes are quorate"
 is "$(on node3 cat /etc/pve/storage.cfg)" "*zfspool: local-zfs*nodes node1,node2"$'\n'"*" "the storage is on two of them"

@@ -301,15 +301,44 @@ check_copies(Ops *ops, const char *node, bool force, GError **error)
     return true;
 }
 
+/* No other node keeps the configuration, which includes the VMs of deleted nodes. */
+static bool
+check_last_member(CfsClient *cfs, bool force, GError **error)
+{
+    g_autoptr(GPtrArray) nodes = cfs_list(cfs, "nodes", error);
+
+    if (nodes == NULL)
+        return false;
+    for (guint i = 0; i < nodes->len; i++) {
+        const CfsEntry *node = nodes->pdata[i];
+        bool guests = false;
+
+        if (node->is_dir && !check_guests(cfs, node->name, &guests, error))
+            return false;
+        if (guests)
+            return q_set_error(
+                error, Q_ERROR_BUSY,
+                "this node is the cluster's only member, and the VMs of node '%s' "
+                "would lose their configuration: back them up and destroy them first",
+                node->name);
+    }
+    return force
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "this node is the cluster's only member, so leaving discards its users, "
+                          "storage definitions and jobs; confirm with 'pvecm leave --force 1'");
+}
+
 bool
 cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *node,
                       const ClusterDelete *args, GError **error)
 {
     CfsClient *cfs = ops_cfs(ops, error);
     bool is_self = strcmp(node->name, ops->node) == 0;
+    g_autoptr(GArray) members = corosync_conf_nodes(conf);
+    bool is_last = members->len == 1;
     bool guests, blocks;
 
-    if (cfs == NULL
+    if (cfs == NULL || (is_last && !check_last_member(cfs, args->force, error))
         || !(is_self ? cluster_check_no_local_vms(error) : cluster_check_offline(node, error))
         || !cluster_check_idle(cfs, node, error) || !check_guests(cfs, node->name, &guests, error))
         return false;
@@ -324,14 +353,14 @@ cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *no
         return q_set_error(error, Q_ERROR_BUSY,
                            "cannot delete node '%s': %s. Change that first, or use --force",
                            node->name, users);
-    if (is_self && !cluster_has_online_majority(cfs, conf, node->name))
+    if (is_self && !is_last && !cluster_has_online_majority(cfs, conf, node->name))
         return q_set_error(error, Q_ERROR_BUSY,
                            "without node '%s' the cluster would have no quorum: start or delete "
                            "any offline nodes first",
                            node->name);
     if (guests)
         ops_warn(ops, "the configurations of its VMs stay in " Q_PVE_DIR "/nodes/%s", node->name);
-    if (users != NULL)
+    if (users != NULL && !is_last)
         ops_warn(ops, "left to change: %s", users);
     if (args->dry_run)
         ops_log(ops, "dry run: node '%s' can be removed; all users would have to log in again",

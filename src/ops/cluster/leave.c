@@ -146,8 +146,15 @@ begin_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **erro
     join_state_clear(state);
     *state =
         (JoinState){ .node = g_strdup(ops->node), .secret = join_secret_new(), .leaves = true };
-    return conf != NULL && check_heard(cfs, error)
-           && find_member(cfs, conf, ops->node, state, error)
+    if (conf == NULL || !check_heard(cfs, error))
+        return false;
+    g_autoptr(GArray) members = corosync_conf_nodes(conf);
+    if (members->len == 1) { /* there is no vote to hand over, and no member to notify */
+        state->host = g_strdup("");
+        state->fingerprint = g_strdup("");
+        return cluster_check_removal(ops, conf, &self, args, error);
+    }
+    return find_member(cfs, conf, ops->node, state, error)
            && cluster_check_removal(ops, conf, &self, args, error)
            && (args->dry_run || give_up_vote(ops, cfs, state, error));
 }
@@ -171,8 +178,10 @@ cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
     if (!become_alone(ops, &state, error))
         return false;
     /* The member changes the keys only now, so that this node does not receive the new ones. */
-    g_autofree char *said = cluster_join_request(&state, "/cluster/config/join-undo", &why);
-    if (said == NULL)
+    g_autofree char *said = *state.host != '\0'
+                                ? cluster_join_request(&state, "/cluster/config/join-undo", &why)
+                                : NULL;
+    if (said == NULL && why != NULL)
         ops_warn(ops, "cannot remove its entry on '%s': %s; it expires within 10 minutes",
                  state.host, why->message);
     g_autoptr(CfsClient) alone = cfs_client_connect("pvecm", error);
