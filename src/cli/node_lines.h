@@ -9,5 +9,6 @@
  *  before times and advice. */
 char *cli_ha_status_text(JsonArray *rows, bool grouped);
 
-/** cli_findings_text: (transfer full): the findings of `pvecm doctor`, with their remedies */
+/** cli_findings_text: (transfer full): the findings of `pvecm doctor`, with their remedies.
+ *  With @grouped, it adds "node" to the predictions in @findings. */
 char *cli_findings_text(JsonArray *findings, bool grouped);

@@ -78,11 +78,25 @@ test_findings(void)
                     "warning One link\n        Add one\n");
 }
 
+static void
+test_predictions(void)
+{
+    g_autoptr(JsonArray) rows = json_array_new();
+
+    add_finding(rows, "warning", NULL, "If node 'n1' fails, VMs stop", "Add one");
+    add_finding(rows, "warning", NULL, "If node 'n2' fails, VMs stop", "Add one");
+    g_autofree char *grouped = cli_findings_text(rows, true);
+    g_assert_cmpstr(
+        grouped, ==,
+        "warning If node 'NODE' fails, VMs stop\n        Add one\n        NODE: n1, n2\n");
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/node-lines/status", test_status);
     g_test_add_func("/node-lines/findings", test_findings);
+    g_test_add_func("/node-lines/predictions", test_predictions);
     return g_test_run();
 }
