@@ -98,6 +98,8 @@ caught_up node1
 refused node1 "*VM 100 already exists on node 'node2'" qm create 100
 refused node1 "*VM 100 is on node 'node2'" qm start 100
 refused node1 "*its size is a number of GiB, as in shared:32*" qm create 101 --scsi0 shared:1T
+refused node1 "*import-from needs an absolute path*" qm create 101 --scsi0 shared:0,import-from=debian.qcow2
+refused node1 "VM 4242 does not exist" qm recover 4242 --node-is-off node3
 refused node1 "*balloon value too large*" qm create 101 --memory 512 --balloon 1024
 refused node1 "*vcpus must be between 1 and*" qm create 101 --cores 2 --vcpus 3
 refused node1 "*args:*" qm create 101 --args "-name 'no end"

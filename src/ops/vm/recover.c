@@ -39,9 +39,14 @@ check_offline(CfsClient *cfs, const char *node, GError **error)
 static bool
 recover_stopped(Ops *ops, CfsClient *cfs, uint32_t vmid, const char *node, GError **error)
 {
-    g_autofree char *owner = guest_find_node(cfs, vmid, NULL);
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *owner = guest_find_node(cfs, vmid, &cause);
 
-    if (g_strcmp0(owner, node) != 0) {
+    if (owner == NULL) {
+        return cause != NULL ? q_propagate_error(error, &cause)
+                             : q_set_error(error, Q_ERROR_NOT_FOUND, "VM %u does not exist", vmid);
+    }
+    if (strcmp(owner, node) != 0) {
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "VM %u is not running anywhere: nothing prevents its start", vmid);
     }
