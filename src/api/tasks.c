@@ -88,7 +88,7 @@ static const ApiParam list_params[] = {
               .doc = "Started at or after, unix time."),
     API_PARAM(ListArgs, source, API_ENUM, .optional = true, .def = "archive",
               API_VALUES("archive", "active", "all"),
-              .doc = "Finished tasks, running tasks, or both."),
+              .doc = "Finished tasks, running and recently finished tasks, or both."),
     API_PARAM(ListArgs, start, API_INTEGER, .optional = true, .def = "0", API_MIN(0),
               .doc = "Number of tasks to skip."),
     API_PARAM(ListArgs, statusfilter, API_LIST, .optional = true,

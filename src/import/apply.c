@@ -7,6 +7,7 @@
 #include "guest/file.h"
 #include "guest/import_hold.h"
 #include "import/placement.h"
+#include "import/unreferenced.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "sys/clock.h"
@@ -19,6 +20,7 @@
  * says that undoing the import must not arm HA.
  */
 #define STATUS_FILE "ha/manager_status"
+#define FROM_ARCHIVE "a manifest.json\n" /* the first line, for an archive of `pvecm backup` */
 
 enum { NEW_DIRECTORY = 'd', NEW_FILE = 'n', OLD_FILE = 'o', WAS_DISARMED = 'h' };
 enum { BATCH_PARTS = 256, BATCH_BYTES = 256 * 1024, DISARM_WAIT_MS = 60000, POLL_US = 200000 };
@@ -198,7 +200,7 @@ static char *
 journal_new(const ImportSource *source, GHashTable *tree, bool disarmed)
 {
     g_autoptr(GPtrArray) paths = q_sorted_keys(source->files);
-    GString *journal = g_string_new(NULL);
+    GString *journal = g_string_new(source->manifest != NULL ? FROM_ARCHIVE : NULL);
 
     journal_add_parents(journal, tree, STATUS_FILE);
     for (guint i = 0; i < paths->len; i++) {
@@ -541,7 +543,11 @@ import_confirm(Ops *ops, bool force, GError **error)
             "the import is incomplete; run 'pvecm import --abort', and import again");
     }
     warn_of_absent_nodes(ops);
-    if (!import_place_vms(ops, force, error) || !journal_end(ops->cfs, confirmed, error)) {
+    g_autofree char *journal = cfs_read_or_empty(ops->cfs, IMPORT_JOURNAL_FILE, NULL, error);
+    if (journal == NULL || !import_place_vms(ops, force, error)
+        || (g_str_has_prefix(journal, FROM_ARCHIVE)
+            && !import_check_unreferenced(ops, force, error))
+        || !journal_end(ops->cfs, confirmed, error)) {
         return false;
     }
     cfs_log(ops->cfs, LOG_INFO, "pvecm", "root@pam", "the import was confirmed");

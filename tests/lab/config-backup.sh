@@ -22,6 +22,7 @@ n mkdir $dir
 n pveum user add ada@pve; n pveum acl modify / --users ada@pve --roles Administrator
 token=$(n pveum user token add ada@pve ci --privsep 0 --output-format json | jq -r .value)
 quietly guest_create_idle node2 100
+quietly on node2 qm create 104 --virtio0 local:0.01,format=raw
 for vmid in 101 102 103; do
     quietly n qm create $vmid --memory 32 --virtio0 local:0.01,format=raw --startup down=1 "${guest_idle[@]}"
     quietly n pvesr create-local-job $vmid-0 node2
@@ -73,6 +74,8 @@ is "$(n sh -c "sed 's/memory: 32/memory: 64/' $dir/cluster.tar > /run/x.tar; pve
 
 # --- the cluster goes on, then loses its system disks
 quietly n qm migrate 102 node2 --online --with-local-disks 1; ok "a VM migrates after the backup"
+quietly on node2 qm disk move 104 virtio0 shared --format raw; ok "a disk moves, and its old image stays"
+quietly n pvesm alloc local 101 vm-101-disk-7.raw 1M
 pid=$(guest_pid 101)
 has_restarted() { guest_runs_on 101 node1 && [ "$(guest_pid 101)" != "$pid" ] && n qm monitor 101 "info status" | grep -q running; }
 quietly n qm stop 101 && within 60 guest_is_nowhere 101 && quietly n qm start 101 && within 60 has_restarted; ok "and another one restarts"
@@ -98,6 +101,9 @@ is "$(n pvecm import --confirm)" "*cannot read the disks of VM 101*--force*" "a 
 n pvesm set local --delete is_mountpoint; caught_up node2
 soon 30 "*VM 102 on node 'node2' are missing*--force*" "so does a directory that is not mounted" n pvecm import --confirm
 on node2 mv -T /var/lib/vz/images{.away,}
+moved=shared:104/vm-104-disk-0.raw
+soon 30 "*VM 101*disk-7*VM 104 on node 'node2' owns '$moved'*--force*" "and so do disks that the archive lacks" n pvecm import --confirm
+quietly on node2 qm set 104 --virtio0 $moved && quietly n qm disk rescan; ok "they are attached, or listed as unused"
 within 30 guide --confirm; ok "the import is confirmed"
 within 90 guest_runs_on 100 node2; ok "the HA VM on shared storage runs"
 within 30 guest_runs_on 101 node1; ok "the replicated one runs"

@@ -28,7 +28,7 @@ static const ApiParam import_params[] = {
     API_PARAM(ImportArgs, abort, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Undo an import that is not confirmed yet. No volume is deleted."),
     API_PARAM(ImportArgs, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Confirm although a copy of a replicated VM's disks cannot be compared."),
+              .doc = "Confirm although a VM may have newer disks than those that it will use."),
     { 0 },
 };
 
