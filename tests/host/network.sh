@@ -68,3 +68,5 @@ done
 for n in 1 2; do within 300 is_cut_off;         ok "node$n is in the middle of a bad change"; done
 for n in 1 2; do lab power reset node$n; done
 rejoin node1 node2 && within 120 all_respond;   ok "after a reset both have the old configuration, with the bond and the VLANs"
+unit_time() { on node2 systemctl show --value -p "$2TimestampMonotonic" "$1"; } # UNIT EVENT
+[ "$(unit_time networking ExecMainExit)" -le "$(unit_time quorate-cfsd ExecMainStart)" ]; ok "the cluster starts after ifupdown2"
