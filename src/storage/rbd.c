@@ -59,14 +59,15 @@ completed_conf(const QSection *section, const char *given)
 }
 
 /* An edit of storage.cfg by hand does not update the generated file, whose content is @text.
+ * A mon_host that differs from the comment above it was edited too, and stays.
  * Returns: (transfer full): @text with the present monitors */
 static char *
 with_monitors(const QSection *section, const char *text)
 {
     g_auto(GStrv) monitors = q_split_list(q_section_get(section, "monhost", ""));
     g_autofree char *hosts = g_strjoinv(",", monitors);
-    g_autoptr(GRegex) value =
-        g_regex_new("(?<=^mon_host = ).*", G_REGEX_MULTILINE | G_REGEX_RAW, 0, NULL);
+    g_autoptr(GRegex) value = g_regex_new("^# monhost (.*)\nmon_host = \\K\\1$",
+                                          G_REGEX_MULTILINE | G_REGEX_RAW, 0, NULL);
 
     return g_regex_replace_literal(value, text, -1, 0, hosts, 0, NULL);
 }

@@ -114,6 +114,8 @@ monitors() { n grep mon_host "$(n pvesm path far:vm-100-disk-0 | grep -o 'conf=[
 n pvesm add rbd far --monhost 10.77.0.2 --disable 1 > /dev/null
 n sed -i '/^rbd: far/,/^$/ { /disable/d; s/10.77.0.2/10.77.0.1 10.77.0.2/ }' /etc/pve/storage.cfg
 same "$(monitors)" "mon_host = 10.77.0.1,10.77.0.2" "librbd gets monitors that were edited in storage.cfg"
-n sed -i 1d /etc/pve/priv/ceph/far.conf
-same "$(monitors)" "mon_host = 10.77.0.2" "unless its file is the administrator's own"
+n sed -i '/^mon_host/s/$/1/' /etc/pve/priv/ceph/far.conf
+same "$(monitors)" "mon_host = 10.77.0.21" "an edit of the generated file takes precedence"
+n sed -i '1d; /^mon_host/s/1$//' /etc/pve/priv/ceph/far.conf
+same "$(monitors)" "mon_host = 10.77.0.2" "so does a file that is the administrator's own"
 n pvesm remove far

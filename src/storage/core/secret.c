@@ -64,14 +64,12 @@ storage_ceph_conf_text(const char *id, const char *monitors, bool has_key)
     g_auto(GStrv) list = q_split_list(monitors);
     g_autofree char *hosts = g_strjoinv(",", list);
     g_autofree char *keyring = storage_secret_path("rbd", "keyring", id);
+    g_autofree char *auth =
+        has_key ? g_strconcat("cephx\nkeyring = /etc/pve/", keyring, NULL) : g_strdup("none");
 
-    return has_key ? g_strdup_printf(CONF_MARK "\n[global]\nmon_host = %s\n"
-                                               "auth_client_required = cephx\n"
-                                               "keyring = /etc/pve/%s\n",
-                                     hosts, keyring)
-                   : g_strdup_printf(CONF_MARK "\n[global]\nmon_host = %s\n"
-                                               "auth_client_required = none\n",
-                                     hosts);
+    return g_strdup_printf(CONF_MARK "\n[global]\n# monhost %s\nmon_host = %s\n"
+                                     "auth_client_required = %s\n",
+                           hosts, hosts, auth);
 }
 
 bool
