@@ -242,10 +242,11 @@ def with_diverged(vm):
         return
     with_replica(vm)
     migrate(NODE, "node2")
-    for volume in vm.disks().values():
-        vm.io(volume, "write -q -P 9 2M 64k")
 
     def run_job():
+        # An edit during the run that follows the migration cannot be told from that run's writes.
+        for volume in [] if vm.diverged() else vm.disks().values():
+            vm.io(volume, "write -q -P 9 2M 64k")
         must("pvesh", "create", f"/nodes/node2/replication/{vm.id}-0/schedule_now")
         eventually(lambda: expect(vm.diverged(), "nothing is set aside"), 8)
 
