@@ -9,11 +9,13 @@
 #include "guest/folders.h"
 #include "guest/hook.h"
 #include "guest/host.h"
+#include "guest/operation/core/effect.h"
 #include "guest/process_setup.h"
 #include "netd/client.h"
 #include "netd/firewall_client.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
+#include "storage/reserve.h"
 #include "storage/state.h"
 #include "sys/clock.h"
 
@@ -190,6 +192,23 @@ check_base(const Lookup *lookup, const char *volume, const char *path, GError **
                           volume);
 }
 
+/* An interrupted operation may have renamed it. The node that recovers the VM corrects that. */
+static bool
+is_being_renamed(const Lookup *lookup, const char *volume)
+{
+    g_autoptr(GPtrArray) effects = storage_journal_entries(lookup->cfs, NULL);
+
+    for (guint i = 0; effects != NULL && i < effects->len; i++) {
+        const Effect *effect = effects->pdata[i];
+
+        if ((effect->kind == EFFECT_VOLUME_CONVERTED || effect->kind == EFFECT_VOLUME_REASSIGNED)
+            && strcmp(effect->volume, volume) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* @writes: only the file system is checked for that: the image of a template is immutable */
 static bool
 check_access(const Lookup *lookup, const char *volume, bool writes, GError **error)
@@ -213,9 +232,11 @@ check_access(const Lookup *lookup, const char *volume, bool writes, GError **err
         }
         return lookup->activate /* QEMU reports it */ || check_base(lookup, volume, path, error);
     }
-    return errno == ENOENT
-               ? q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volume)
-               : q_set_error_errno(error, errno, "volume '%s'", volume);
+    if (errno != ENOENT) {
+        return q_set_error_errno(error, errno, "volume '%s'", volume);
+    }
+    return (!lookup->activate && is_being_renamed(lookup, volume))
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volume);
 }
 
 static bool
