@@ -40,10 +40,10 @@ call PUT $config -d delete=description,ballooning-target > /dev/null
 same "$(get $config '.data | del(.digest)')" '{"startall-onboot-delay":20}' "and their removal"
 
 on node1 sh -ec "pvesh create $vm/firewall/rules --type in --action ACCEPT; pvesh create /cluster/mapping/dir --id plain --map node=node1,path=/var
-    mkdir -p /srv/files/import; qemu-img create -qf qcow2 /srv/files/import/cloud.qcow2 3G
-    pvesm add dir files --path /srv/files --content import --nodes node1"
+    mkdir -p /var/lib/vz/files/import; qemu-img create -qf qcow2 /var/lib/vz/files/import/cloud.qcow2 3G
+    pvesm add dir files --path /var/lib/vz/files --content import --nodes node1"
 content=/nodes/node1/storage/files/content
-bytes=$(on node1 stat -c %s /srv/files/import/cloud.qcow2)
+bytes=$(on node1 stat -c %s /var/lib/vz/files/import/cloud.qcow2)
 fields() {
     echo "$(get $vm/firewall/rules/0 '[.data.pos]') $(get $vm/firewall/rules '[.data[].pos]')" \
         "$(get /cluster/mapping/dir/plain '[.data.description]') $(get $content '.data[0].size') $(get $content/import/cloud.qcow2 .data.size)"
@@ -122,7 +122,7 @@ is "$(call GET /nodes/node2/qemu/199/config)" "500 *does not exist*" "a missing 
 is_outage "$(call GET /nodes/node2/qemu/100/config)" "a VM on another node is not"
 is_outage "$(call DELETE /nodes/node1/qemu/102)" "nor does its deletion seem complete"
 is "$(call GET $content/import/nope.qcow2)" "500 *does not exist*" "a missing volume is reported as such"
-on node1 sh -ec 'pvesm set files --is_mountpoint yes; mv /srv/files/import /srv/away'
+on node1 sh -ec 'pvesm set files --is_mountpoint yes; mv /var/lib/vz/files/import /var/lib/vz/away'
 is_outage "$(call GET $content/import/cloud.qcow2)" "a volume of a storage that is not mounted is not"
 is_outage "$(call GET $content)" "nor is the storage empty"
 password=$(lab password)

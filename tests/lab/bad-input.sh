@@ -28,7 +28,7 @@ refused() {
 is_unchanged() { local before; before=$(everything "$1"); sleep 1; [ "$(everything "$1")" = "$before" ]; }
 at_rest() { local node; for node; do caught_up "$node" && within 60 is_unchanged "$node"; done; }
 
-on node3 sh -c '! test -e /etc/pve/user.cfg && pvesm add dir first --path /srv/first && pvesm remove first' > /dev/null
+on node3 sh -c '! test -e /etc/pve/user.cfg && pvesm add dir first --path /var/lib/vz/first && pvesm remove first' > /dev/null
 ok "a storage can be removed before there are users"
 lab daemon stop node3 apid
 on node3 sh -c 'rm -rf /etc/pve/nodes; qm create 100 && qm destroy 100' > /dev/null; ok "a guest can be made before quorate-apid has run"

@@ -9,9 +9,7 @@ helper=$(cd "$(dirname "$0")" && pwd)/lab-helper.py
 lab_needs lab
 is "$(setpriv --reuid 65534 --clear-groups "$QUORATE_LAB" --lab refused up 2>&1; echo " $?")" "*run it as root* 1" "refuses another user than root"
 is "$(unshare -m sh -c "mount -t tmpfs none /dev; $QUORATE_LAB --lab refused up --no-cluster" 2>&1; echo " $?")" "*/dev/fuse* 1" "refuses without FUSE"
-tools=$(mktemp -d); ln -s "$(command -v ip)" "$(command -v nft)" "$tools"
-is "$(PATH=$tools "$QUORATE_LAB" --lab refused up 2>&1; echo " $?")" "*'corosync'*apt-get install corosync* 1" "refuses without corosync, says what to install"
-rm -r "$tools"
+is "$(unshare -m sh -c "mount --bind /dev/null $(command -v corosync) && $QUORATE_LAB --lab refused up" 2>&1; echo " $?")" "*'corosync'*apt-get install corosync* 1" "refuses without corosync, says what to install"
 is "$(unshare -m sh -c "umount /sys/fs/cgroup/unified || umount -l /sys/fs/cgroup; $QUORATE_LAB --lab refused up --no-cluster" 2>&1; echo " $?")" "*cgroup2* 1" "refuses without cgroup2"
 is "$(QUORATE_LAB_DIR=/run/labs "$QUORATE_LAB" --lab refused up 2>&1; echo " $?")" "*QUORATE_LAB_DIR* 255" "refuses a folder that hosts cover"
 is "$("$QUORATE_LAB" --lab name-of-13-xx up 2>&1; echo " $?")" "*at most 12* 255" "refuses a name that is too long"
