@@ -83,6 +83,7 @@ case_restart() {
     shows "*is resumed*probe of VM 102 has not succeeded*State: running*" "and continues when the update does"
     on node2 ha-manager set vm:102 --probe tcp,address=127.0.0.1,port=8006
     shows "*State: done*" "a successful probe ends it"
+    on node2 ha-manager rules remove pinned
 }
 
 case_again() {
@@ -92,7 +93,7 @@ case_again() {
     is "$(update --nodes node3 --allow-shutdown 1 --health-timeout 15 --command true)" "*has stopped*probe of VM 103*" \
         "a restarted VM that stays unhealthy stops the update"
     is "$(update --nodes node1 --health-timeout 1 --command true)" "*has stopped*probe of VM 103*" "and a new update of another node"
-    give_up && on node3 ha-manager set vm:103 --delete probe
+    give_up && on node3 ha-manager set vm:103 --delete probe && on node3 ha-manager rules remove stays
 }
 
 case_accept() {
