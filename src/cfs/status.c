@@ -46,6 +46,7 @@ struct CfsStatus {
     GHashTable *packed;    /* keys that were only sent packed */
     guint plain_source;
     GHashTable *refused; /* keys whose last value was too long */
+    GHashTable *removed; /* own keys that a node which was away may still have */
 
     guint request_source;
     int requests_left;
@@ -263,6 +264,11 @@ merge_conditions(CfsStatus *status)
 static void
 set_own(CfsStatus *status, const char *key, const char *value)
 {
+    if (value[0] == '\0') {
+        g_hash_table_add(status->removed, g_strdup(key));
+    } else {
+        g_hash_table_remove(status->removed, key);
+    }
     apply(status, status->node, key, value);
     if (g_str_has_prefix(key, NODE_CONDITIONS_SOURCE_PREFIX)) {
         merge_conditions(status);
@@ -374,8 +380,12 @@ send_all(CfsStatus *status, bool with_log)
 {
     GHashTable *keys = keys_of(status, status->node);
     g_autoptr(GPtrArray) names = q_sorted_keys(keys);
+    g_autoptr(GPtrArray) removed = q_sorted_keys(status->removed);
 
     send_object(status, q_json_with_int("unpacks", 1));
+    for (guint i = 0; i < removed->len; i++) {
+        send_key(status, removed->pdata[i], "");
+    }
     for (guint i = 0; i < names->len; i++) {
         Value *value = g_hash_table_lookup(keys, names->pdata[i]);
         if (!g_str_has_prefix(names->pdata[i], NODE_CONDITIONS_SOURCE_PREFIX)) {
@@ -749,6 +759,7 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
     status->unpackers = g_hash_table_new(NULL, NULL);
     status->packed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->refused = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    status->removed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->finals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     return status;
 }
@@ -774,6 +785,7 @@ cfs_status_free(CfsStatus *status)
     g_hash_table_unref(status->unpackers);
     g_hash_table_unref(status->packed);
     g_hash_table_unref(status->refused);
+    g_hash_table_unref(status->removed);
     g_free(status->node);
     g_free(status);
 }

@@ -40,7 +40,6 @@ struct ReplicationSchedule {
     GPtrArray *waiting;     /* likewise: due at the last look, in order, but there was no room */
     int workers;            /* likewise */
     Inspection *inspection; /* of the thread that watches the copies */
-    char *told_times;       /* the jobs' durations and next runs, as last published; of the other */
     char *warned;           /* of what is wrong with the file; likewise */
     GHashTable *away;      /* targets that were away → looks since they are back; of the thread */
     GHashTable *requested; /* for replication_status_catch_up(); likewise */
@@ -282,21 +281,6 @@ replication_due_jobs(CfsClient *cfs, GError **error)
     return due;
 }
 
-/* ------------------------------------------------------------------ the copies that are here */
-
-/* @text (transfer full). Who never had anything to say stays silent. */
-static void
-tell_if_new(CfsClient *cfs, const char *key, char **told, char *text, bool nothing)
-{
-    g_autofree char *news = text;
-
-    if (g_strcmp0(news, *told) != 0 && (*told != NULL || !nothing)
-        && cfs_status_set(cfs, key, news, NULL)) {
-        g_free(*told);
-        *told = g_steal_pointer(&news);
-    }
-}
-
 /* ------------------------------------------------------------------ how the jobs are doing */
 
 static JsonArray *
@@ -316,7 +300,7 @@ job_times(const ReplicationJob *job, GHashTable *online, GTimeZone *zone)
 }
 
 static void
-tell_times(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
+tell_times(CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
 {
     g_autoptr(GHashTable) online = jobs->len > 0 ? cfs_online_nodes(cfs) : NULL;
     g_autoptr(GTimeZone) zone = jobs->len > 0 ? g_time_zone_new_local() : NULL;
@@ -328,8 +312,8 @@ tell_times(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const
             json_object_set_array_member(times, job->id, job_times(job, online, zone));
         }
     }
-    tell_if_new(cfs, REPLICATION_TIMES_KEY, &schedule->told_times,
-                q_json_object_text(times, Q_JSON_COMPACT), json_object_get_size(times) == 0);
+    g_autofree char *text = q_json_object_text(times, Q_JSON_COMPACT);
+    copy_reports_publish(cfs, REPLICATION_TIMES_KEY, text);
 }
 
 /* ------------------------------------------------------------------ what nobody wants */
@@ -485,7 +469,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         find_whole(look, jobs);
         look->workers = look->start->len > 0 ? datacenter_max_workers(cfs, WORKERS) : WORKERS;
         job_status_publish(cfs, ours);
-        tell_times(look->schedule, cfs, jobs, &turn);
+        tell_times(cfs, jobs, &turn);
     }
     if (cfs != NULL) {
     }

@@ -1,8 +1,26 @@
 #!/bin/bash
 # A node that has missed a member's status keys asks for them, and a node that is asked sends its keys again.
+# A removal reaches a node that was away.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 lab_up 2 --profile steady
+
+set_key() { # TEXT
+    on node2 python3 -c 'import json, socket, sys
+cfsd = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+cfsd.connect("/run/quorate/cfs.sock")
+for request in {"op": "hello", "program": "test", "version": 1}, {"id": 1, "op": "status.set", "key": "test-key", "text": sys.argv[1]}:
+    cfsd.send(json.dumps(request).encode())
+    assert "ok" in json.loads(cfsd.recv(65536))' "$1"
+}
+count_keys() { on node1 grep -c test-key /etc/pve/.version || true; }
+for restart in : "unit node2 restart quorate-cfsd"; do
+    set_key 1
+    soon 30 1 "node1 gets a key" count_keys
+    unit node2 stop corosync && $restart && within 30 set_key "" && unit node2 start corosync
+    soon 30 0 "and loses it if node2 has removed it while disconnected" count_keys
+done
+
 unit node2 stop quorate-cfsd
 
 # In the place of node2's daemon: a member of the group from which nothing arrives.

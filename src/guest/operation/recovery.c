@@ -88,8 +88,8 @@ publish(CfsClient *cfs)
         json_object_set_string_member(row, "text", text);
         json_array_add_object_element(json_node_get_array(list), row);
     }
-    g_autofree char *text = names->len > 0 ? q_json_text(list, Q_JSON_COMPACT) : g_strdup("");
-    if (strcmp(last != NULL ? last : "", text) != 0) {
+    g_autofree char *text = q_json_text(list, Q_JSON_COMPACT);
+    if (g_strcmp0(last, text) != 0) {
         cfs_status_set(cfs, OPERATION_STATUS_KEY, text, NULL);
     }
 }
