@@ -110,7 +110,8 @@ cheap "a crash of QEMU, with a write in flight" node1 'qm start 100'
 equal "the disks are equal"
 
 fill node1
-on node1 pvesr create-local-job 100-1 node3 --schedule '2100-01-01' > /dev/null 2>&1 && on node1 pvesr run --id 100-1 > /dev/null
+on node1 pvesr create-local-job 100-1 node3 --schedule '2100-01-01' > /dev/null 2>&1 &&
+    within 120 on node1 pvesr run --id 100-1 # refused during the first run, which starts by itself
 ok "a scheduled job to a third node"
 cheap "a live migration to the target" node2 'qm migrate 100 node2 --online'
 is "$said" "*the replica is in sync, so nothing needs to be sent*" "stays in sync until the switchover"
