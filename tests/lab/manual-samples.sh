@@ -31,6 +31,11 @@ shows firewall.md 'Test packet' '' \
 # The processors are those of this machine, so the models and the missing features differ.
 shows_soon guests.md 'best common model' 'AuthenticAMD|EPYC.*|x86-64-v3' on node1 pvecm cpu
 
+# Before the watchdog test: it finds that the lab's device fires late, which lengthens that node's times.
+on node2 pvesh set /cluster/options --ha tolerance=15
+shows_soon ha.md 'times node1' --exact on node2 ha-manager status
+on node2 pvesh set /cluster/options --delete ha
+
 shows fencing.md 'fence-test node1' '' on node2 ha-manager fence-test node1
 within 90 lab_is_whole && within 90 node_has_booted node1
 shows fencing.md 'watchdog-test node3' '' on node2 ha-manager watchdog-test node3
@@ -62,10 +67,6 @@ on node2 ha-manager remove vm:102
 on node2 qm stop 102
 shows ha-insight.md '--dry-run 1' '' \
     on node2 ha-manager rules add resource-affinity pair --resources vm:100,vm:101 --affinity positive --dry-run 1
-
-on node2 pvesh set /cluster/options --ha tolerance=15
-shows_soon ha.md 'times node1' --exact on node2 ha-manager status
-on node2 pvesh set /cluster/options --delete ha
 
 lab mtu node3 1300 0
 shows_soon network-faults.md 'has an MTU' '' on node2 pvecm status
