@@ -3,6 +3,8 @@
 # HA stays armed, which is harder than the procedure of the upgrade guide.
 . "$(dirname "$0")/lib.sh"
 [ -f "${OLD_PACKAGE:-}" ] || lab_skip "set OLD_PACKAGE to the package of an earlier version"
+. "$(dirname "$0")/../lab/network-lib.sh"
+network_unpack
 package=$(lab package) || exit 2
 bed_up 3 --storage nfs4 --package "$OLD_PACKAGE"
 disk=/srv/nfs4/images/130/vm-130-disk-0.raw
@@ -15,8 +17,10 @@ expected=$(dpkg-deb --fsys-tarfile "$package" | tar -xO ./usr/libexec/quorate/qu
 
 for node in $(lab_nodes); do
     lab exec "$node" -- sh -c 'cat > /srv/new.deb' < "$package"
+    # The hosts have no Internet, so apt gets a dependency that 0.3.0 lacks as a file.
+    cat "$network_packages"/ifenslave_*.deb | lab exec "$node" -- sh -c 'cat > /srv/ifenslave.deb'
     output=$(on "$node" env DEBIAN_FRONTEND=noninteractive \
-        apt-get install -q -y --reinstall -o Dpkg::Options::=--force-confold /srv/new.deb 2>&1)
+        apt-get install -q -y --reinstall -o Dpkg::Options::=--force-confold /srv/new.deb /srv/ifenslave.deb 2>&1)
     ok "$node: apt install" || echo "# ${output//$'\n'/$'\n# '}"
     # shellcheck disable=SC2016 # for the host
     same "$(on "$node" sh -c 'sha256sum < /proc/$(systemctl show --value -p MainPID quorate-lrmd)/exe')" "$expected" \
