@@ -28,9 +28,10 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 journal_fault = shared_module('journal-fault', 'journal_fault.c', name_prefix: '', override_options: ['b_sanitize=none'])
 test('operations', find_program('operations.sh'), args: [meson.project_build_root()], depends: journal_fault,
   suite: 'lab', priority: 2, timeout: 900)
+# Each runs many cases at a time, and they take longest: last, and alone.
 foreach part : ['interrupt', 'pairs', 'failover']
   test('operations-' + part, find_program('operations.sh'), args: [meson.project_build_root(), part], depends: journal_fault,
-    suite: 'lab-more', timeout: 3 * 3600)
+    suite: 'lab-more', is_parallel: false, priority: -2, timeout: 3 * 3600)
 endforeach
 # Tests of the same kind that do not fit into the 20 minutes of `make check`: `make check-more`.
 more_lab_tests = [
