@@ -1,6 +1,5 @@
 #include "import/unreferenced.h"
 #include "base/json.h"
-#include "base/sorted.h"
 #include "cfs/queries.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
@@ -19,21 +18,29 @@ is_unreferenced(Ops *ops, StorageSet *set, const char *node, uint32_t vmid, cons
     return reference == NULL;
 }
 
-/* Returns: the number of unreferenced disks. A storage that is down does not delay all VMs. */
-static guint
-check_storage(Ops *ops, StorageSet *set, const char *node, const char *id)
+typedef struct {
+    Ops *ops;
+    StorageSet *set;
+    GHashTable *online;
+    guint unreferenced, unlisted;
+} Check;
+
+/* Looks for disks of the VMs of @node. Any node can list a shared storage for an offline one. */
+static void
+check_storage(Check *check, const char *node, const char *id, const char *lister)
 {
-    g_autofree char *path = g_strdup_printf("/nodes/%s/storage/%s/content", node, id);
+    Ops *ops = check->ops;
+    g_autofree char *path = g_strdup_printf("/nodes/%s/storage/%s/content", lister, id);
     g_autoptr(JsonObject) parameters = q_json_with_string("content", "images");
     g_autoptr(GError) error = NULL;
     g_autoptr(JsonNode) list =
-        ops->host->call_node(ops->data, node, "GET", path, parameters, &error);
-    guint count = 0;
+        ops->host->call_node(ops->data, lister, "GET", path, parameters, &error);
 
     if (list == NULL) {
-        ops_warn(ops, "cannot look for newer disks on storage '%s' of node '%s': %s", id, node,
+        ops_warn(ops, "cannot look for newer disks on storage '%s' of node '%s': %s", id, lister,
                  error->message);
-        return 0;
+        check->unlisted++;
+        return;
     }
     JsonArray *rows = q_json_rows(list);
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
@@ -41,51 +48,72 @@ check_storage(Ops *ops, StorageSet *set, const char *node, const char *id)
         uint32_t vmid = (uint32_t)q_json_int(row, "vmid", 0);
         const char *volid = q_json_string(row, "volid", "");
 
-        if (is_unreferenced(ops, set, node, vmid, volid)) {
+        if (is_unreferenced(ops, check->set, node, vmid, volid)) {
             ops_warn(ops, "VM %u on node '%s' owns '%s', which is not in its configuration", vmid,
                      node, volid);
-            count++;
+            check->unreferenced++;
         }
     }
-    return count;
 }
 
-static guint
-check_node(Ops *ops, StorageSet *set, const char *node)
+static void
+check_node(Check *check, const char *node)
 {
-    g_autoptr(GPtrArray) ids = storage_set_ids(set);
-    guint count = 0;
+    g_autoptr(GPtrArray) ids = storage_set_ids(check->set);
+    const char *here = check->ops->node;
 
     for (guint i = 0; i < ids->len; i++) {
         const char *id = ids->pdata[i];
-        g_auto(GStrv) content = storage_section_content(storage_set_section(set, id, NULL));
+        const QSection *section = storage_set_section(check->set, id, NULL);
+        g_auto(GStrv) content = storage_section_content(section);
 
-        if (storage_available_on(set, id, node, NULL)
-            && g_strv_contains((const char *const *)content, "images")) {
-            count += check_storage(ops, set, node, id);
+        if (!storage_available_on(check->set, id, node, NULL)
+            || !g_strv_contains((const char *const *)content, "images")) {
+            continue;
+        }
+        if (g_hash_table_contains(check->online, node)) {
+            check_storage(check, node, id, node);
+        } else if (storage_section_is_shared(section)
+                   && storage_available_on(check->set, id, here, NULL)) {
+            check_storage(check, node, id, here);
+        } else {
+            ops_warn(check->ops,
+                     "cannot look for newer disks on storage '%s': node '%s' is not online", id,
+                     node);
+            check->unlisted++;
         }
     }
-    return count;
 }
 
 bool
 import_check_unreferenced(Ops *ops, bool force, GError **error)
 {
     g_autoptr(StorageSet) set = storage_set_read(ops->cfs, error);
+    g_autoptr(GPtrArray) nodes = set != NULL ? cfs_list(ops->cfs, "nodes", error) : NULL;
     g_autoptr(GHashTable) online = cfs_online_nodes(ops->cfs);
-    guint count = 0;
+    Check check = { .ops = ops, .set = set, .online = online };
 
-    if (set == NULL) {
+    if (nodes == NULL) {
         return false;
     }
     g_hash_table_add(online, g_strdup(ops->node)); /* also without a cluster */
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(online);
     for (guint i = 0; i < nodes->len; i++) {
-        count += check_node(ops, set, nodes->pdata[i]);
+        const char *node = ((CfsEntry *)nodes->pdata[i])->name;
+        g_autoptr(GArray) vmids = guest_list(ops->cfs, node, NULL);
+
+        if (vmids != NULL && vmids->len > 0) {
+            check_node(&check, node);
+        }
     }
-    return count == 0 || force
+    if (!force && check.unreferenced > 0) {
+        return q_set_error(
+            error, Q_ERROR_BUSY,
+            "cannot confirm the import: the disks named above may have been added or moved after "
+            "the backup. Attach them with 'qm set', list them as unused with 'qm disk rescan' on "
+            "their node, or add --force");
+    }
+    return force || check.unlisted == 0
            || q_set_error(error, Q_ERROR_BUSY,
-                          "cannot confirm the import: the disks named above may have been added or "
-                          "moved after the backup. Attach them with 'qm set', list them as unused "
-                          "with 'qm disk rescan' on their node, or add --force");
+                          "cannot confirm the import: a disk may have moved to a storage named "
+                          "above after the backup. Make those storages available, or add --force");
 }

@@ -6,6 +6,6 @@
  * a move, the VM would start from the old image. Only the storages show that.
  */
 
-/** import_check_unreferenced: refuses if a VM on an online node owns a disk that its file does not
- *  name. @force: that is only a warning */
+/** import_check_unreferenced: refuses if a VM owns a disk that its file does not name, or if a
+ *  storage of its node cannot be listed. @force: that is only a warning */
 bool import_check_unreferenced(Ops *ops, bool force, GError **error);

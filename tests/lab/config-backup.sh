@@ -104,6 +104,15 @@ on node2 mv -T /var/lib/vz/images{.away,}
 moved=shared:104/vm-104-disk-0.raw
 soon 30 "*VM 101*disk-7*VM 104 on node 'node2' owns '$moved'*--force*" "and so do disks that the archive lacks" n pvecm import --confirm
 quietly on node2 qm set 104 --virtio0 $moved && quietly n qm disk rescan; ok "they are attached, or listed as unused"
+n pvesm set shared --is_mountpoint /nowhere; caught_up node2
+is "$(n pvecm import --confirm)" "*newer disks on storage 'shared'*--force*" "a storage that cannot be listed holds the import"
+n pvesm set shared --delete is_mountpoint; caught_up node2
+n sh -c 'mkdir -p /etc/pve/nodes/gone/qemu-server; echo "memory: 32" > /etc/pve/nodes/gone/qemu-server/105.conf'
+within 30 n pvesm alloc shared 105 vm-105-disk-0.raw 1M
+said=$(n pvecm import --confirm)
+is "$said" "*VM 105 on node 'gone' owns 'shared:105/*--force*" "shared storage is searched for the VMs of an offline node"
+is "$said" "*storage 'local': node 'gone' is not online*" "its local storage is reported"
+n rm -r /etc/pve/nodes/gone
 within 30 guide --confirm; ok "the import is confirmed"
 within 90 guest_runs_on 100 node2; ok "the HA VM on shared storage runs"
 within 30 guest_runs_on 101 node1; ok "the replicated one runs"
