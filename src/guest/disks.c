@@ -279,13 +279,7 @@ check_allocation(StorageSet *set, const char *id, double gib, const GuestDrive *
         return q_set_error(error, Q_ERROR_INVALID,
                            "storage '%s' does not support content type 'images'", id);
     }
-    const char *source = q_property_get(drive->options, "import-from", NULL);
-    if (source != NULL && *source != '/' && strchr(source, ':') == NULL) {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "import-from needs an absolute path or STORAGE:VOLUME, not '%s'",
-                           source);
-    }
-    if (source != NULL) {
+    if (q_property_get(drive->options, "import-from", NULL) != NULL) {
         return gib == 0
                || q_set_error(error, Q_ERROR_INVALID,
                               "import-from uses the image's size: write %s:0,import-from=…", id);

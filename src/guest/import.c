@@ -51,6 +51,11 @@ find_image(StorageSet *set, const char *source, Image *image, GError **error)
     if (source[0] == '/') {
         return look_at(source, source, NULL, image, error);
     }
+    if (strchr(source, ':') == NULL) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "import-from needs an absolute path or STORAGE:VOLUME, not '%s'",
+                           source);
+    }
     g_autofree char *path = storage_path(set, source, &format, NULL, &content, error);
     if (path == NULL) {
         return false;
