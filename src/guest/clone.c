@@ -370,9 +370,8 @@ guest_clone(const GuestCall *call, const GuestClone *clone, GError **error)
 
 /* ------------------------------------------------------------------ templates */
 
-/* (transfer full) (nullable): what @volume is called since a command that has died in between */
-static char *
-made_base(StorageSet *set, const char *volume)
+char *
+guest_find_base(StorageSet *set, const char *volume)
 {
     const char *name = strrchr(volume, '/') != NULL ? strrchr(volume, '/') : strchr(volume, ':');
     g_autofree char *base =
@@ -391,7 +390,7 @@ make_base(const GuestCall *call, StorageSet *set, GuestFile *file, const GuestIm
           GError **error)
 {
     VolumeRelease release = { .set = set, .cfs = call->cfs, .vmid = call->vmid, .key = image->key };
-    char *known = made_base(set, image->volume);
+    char *known = guest_find_base(set, image->volume);
     Effect effect = { EFFECT_VOLUME_CONVERTED, .subject = image->key, .volume = image->volume };
     g_autofree char *volume = known != NULL ? known
                               : operation_store(call, &effect, error)
@@ -418,7 +417,7 @@ guest_template_settle(const GuestCall *call, StorageSet *set, GuestFile *file, c
 {
     g_autoptr(GError) cause = NULL;
     g_autoptr(StorageVolume) old = storage_volume_stat(set, effect->volume, &cause);
-    g_autofree char *base = old == NULL ? made_base(set, effect->volume) : NULL;
+    g_autofree char *base = old == NULL ? guest_find_base(set, effect->volume) : NULL;
 
     if (base == NULL) {
         return old != NULL || cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);

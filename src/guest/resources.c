@@ -4,12 +4,13 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "guest/clone.h"
 #include "guest/cpu.h"
 #include "guest/devices.h"
 #include "guest/folders.h"
 #include "guest/hook.h"
 #include "guest/host.h"
-#include "guest/operation/core/effect.h"
+#include "guest/operation/stored.h"
 #include "guest/process_setup.h"
 #include "netd/client.h"
 #include "netd/firewall_client.h"
@@ -192,17 +193,29 @@ check_base(const Lookup *lookup, const char *volume, const char *path, GError **
                           volume);
 }
 
+/* Returns: (transfer full) (nullable): the volume of @effect under its new name */
+static char *
+find_renamed(const Lookup *lookup, const Effect *effect)
+{
+    if (effect->kind == EFFECT_VOLUME_REASSIGNED && effect->target != NULL) {
+        return stored_find_volume(lookup->set, (uint32_t)effect->number, effect->target, NULL);
+    }
+    return effect->kind == EFFECT_VOLUME_CONVERTED ? guest_find_base(lookup->set, effect->volume)
+                                                   : NULL;
+}
+
 /* An interrupted operation may have renamed it. The node that recovers the VM corrects that. */
 static bool
-is_being_renamed(const Lookup *lookup, const char *volume)
+exists_renamed(const Lookup *lookup, const char *volume)
 {
     g_autoptr(GPtrArray) effects = storage_journal_entries(lookup->cfs, NULL);
 
     for (guint i = 0; effects != NULL && i < effects->len; i++) {
         const Effect *effect = effects->pdata[i];
+        g_autofree char *found =
+            g_strcmp0(effect->volume, volume) == 0 ? find_renamed(lookup, effect) : NULL;
 
-        if ((effect->kind == EFFECT_VOLUME_CONVERTED || effect->kind == EFFECT_VOLUME_REASSIGNED)
-            && strcmp(effect->volume, volume) == 0) {
+        if (found != NULL) {
             return true;
         }
     }
@@ -235,7 +248,7 @@ check_access(const Lookup *lookup, const char *volume, bool writes, GError **err
     if (errno != ENOENT) {
         return q_set_error_errno(error, errno, "volume '%s'", volume);
     }
-    return (!lookup->activate && is_being_renamed(lookup, volume))
+    return (!lookup->activate && exists_renamed(lookup, volume))
            || q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volume);
 }
 

@@ -38,6 +38,8 @@ on node1 qm set 103 --vga serial1 > /dev/null 2>&1
 soon 30 "*VM 103 cannot be recovered*pending changes are invalid*" "but not with an invalid pending change" doctor
 on node1 qm set 103 --revert vga > /dev/null
 on node1 mv /mnt/shared/images/900 /mnt/shared/base
+guest_create_idle node1 105 --virtio0 shared:0.004,format=raw > /dev/null && on node1 ha-manager add 105
+within 60 ha_has_started node1 105 && on node1 mv /mnt/shared/images/105/vm-105-disk-0.raw /mnt/shared/vm-106-disk-0.raw
 
 # Both replicas of a stopped VM have the same position. The one on node2 is more recent, preferred and damaged.
 guest_create_idle node1 104 --virtio0 local:0.004 > /dev/null
@@ -53,10 +55,16 @@ soon 60 "*VM 103 cannot be recovered*base image*does not exist*" "a linked clone
 on node2 fallocate -l 192M /var/lib/vz/small/other
 soon 60 "*storage 'small' is 95 % full*" "the target's storage is nearly full" on node3 ha-manager status
 lab power off node1 > /dev/null
+reassigned='{"effect":"volume-reassigned","id":"1","owner":"1","operation":"disk-reassign","node":"node1","number":106,'
+reassigned+='"volume":"shared:105/vm-105-disk-0.raw","target":"shared:vm-106-disk-0.raw"}'
+within 30 on node2 sh -c "echo '$reassigned' > /etc/pve/priv/operations/105"
 within 90 guest_runs_on 101 node2; ok "the VM gets its cloud-init drive there, and starts"
 within 90 guest_runs_on 104 node3; ok "HA starts the intact one of two equal replicas"
 on node2 mv /mnt/shared/base /mnt/shared/images/900
 within 90 guest_runs_on 103 node2 node3; ok "the linked clone is recovered when its base image is back"
+on node2 test -e /etc/pve/nodes/node1/qemu-server/105.conf; ok "a VM waits while its reassigned disk exists under neither name"
+on node2 sh -c 'cd /mnt/shared && mkdir images/106 && mv vm-106-disk-0.raw images/106/'
+within 90 guest_runs_on 105 node2 node3; ok "and is recovered when the new name appears"
 within 30 ha_says node2 'vm:100.*recovery-held' && guest_is_nowhere 100; ok "the VM with max-loss 0 is held"
 
 is "$(bulk shutdown 102)" "*WARN: VM 102: skipped*offline*" "a bulk shutdown reports a VM that it cannot reach"

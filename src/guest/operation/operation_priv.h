@@ -65,10 +65,6 @@ bool stored_abandon(CfsClient *cfs, uint32_t vmid, const char *volume, GError **
 bool stored_identify(StorageSet *set, const char *volume, int64_t *size_bytes, int64_t *created,
                      GError **error);
 
-/** stored_find_volume: (transfer full): the volume of VM @vmid with the storage and name of @name.
- *  Errors: Q_ERROR_NOT_FOUND */
-char *stored_find_volume(StorageSet *set, uint32_t vmid, const char *name, GError **error);
-
 /* ------------------------------------------------------------------ undo.c, undo_stored.c,
  * legacy.c */
 

@@ -41,3 +41,7 @@ bool operation_reserve_vm(const GuestCall *call, const char *word, GError **erro
 
 /** operation_check_unreserved: Errors: Q_ERROR_BUSY: an operation on another node fills @volume */
 bool operation_check_unreserved(CfsClient *cfs, uint32_t vmid, const char *volume, GError **error);
+
+/** stored_find_volume: (transfer full): the volume of VM @vmid with the storage and name of @name.
+ *  Errors: Q_ERROR_NOT_FOUND */
+char *stored_find_volume(StorageSet *set, uint32_t vmid, const char *name, GError **error);
