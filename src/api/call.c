@@ -600,6 +600,7 @@ run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
         if (cause == NULL) {
             q_set_error(&cause, Q_ERROR_INTERNAL, "failed for an unknown reason");
         }
+        api_compat_check_not_found(call, &cause);
         g_propagate_error(error, g_steal_pointer(&cause));
         return NULL;
     }

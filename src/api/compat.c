@@ -100,3 +100,18 @@ api_compat_adjust_error(ApiCall *call, GError *error)
         error->message = g_string_free(message, FALSE);
     }
 }
+
+void
+api_compat_check_not_found(ApiCall *call, GError **error)
+{
+    bool is_absent = g_error_matches(*error, Q_ERROR, Q_ERROR_NOT_FOUND)
+                     || strstr((*error)->message, "does not exist") != NULL;
+
+    if (is_absent && !call->is_cli && !call->is_task && api_compat_is_on(call)
+        && !cfs_quorate(api_cfs(call, NULL), NULL)) {
+        g_clear_error(error);
+        q_set_error(error, Q_ERROR_NO_QUORUM,
+                    "node '%s' has no quorum, so it cannot tell whether the object exists",
+                    call->node);
+    }
+}

@@ -16,3 +16,7 @@ void api_compat_adjust(const ApiMethod *method, JsonNode *answer);
 /** api_compat_adjust_error: rewords @error (nullable) if the VM is on another node. Terraform would
  *  take "does not exist" for a deletion when the VM migrates between two of its requests. */
 void api_compat_adjust_error(ApiCall *call, GError *error);
+
+/** api_compat_check_not_found: replaces *@error if it reports a missing object while this node has
+ *  no quorum: the other nodes may have created the object since. */
+void api_compat_check_not_found(ApiCall *call, GError **error);

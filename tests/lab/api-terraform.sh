@@ -148,7 +148,13 @@ soon 30 "200 *" "and succeeds afterwards" login
 
 # --- startall-onboot-delay
 within 60 guest_create_idle node2 101 --onboot 1
-lab power off node2; lab power on node2
+lab power off node2
+soon 60 "500 *has no quorum*" "without quorum, an unknown VM is not reported as missing" call GET /nodes/node1/qemu/199/config
+for object in /pools/new /access/users/new@pve /storage/new /cluster/backup/new /cluster/replication/199-0 /cluster/ha/resources/vm:199; do
+    is "$(call GET $object)" "500 *has no quorum*" "nor is $object"
+done
+is "$(call GET $vm/config)" "200 *" "a known VM can still be read"
+lab power on node2
 booted_ms=$(now_ms)
 within 120 guest_runs_on 101 node2 && [ $(($(now_ms) - booted_ms)) -ge 19000 ]
 ok "a VM starts at boot after the node's delay"
