@@ -3,8 +3,8 @@
 
 /*
  * What is replicated in memory only: status keys of each node, and the cluster log. In a process
- * group of its own; no order with the tree, no disk. A node's keys are its own: they go when its
- * daemon is started anew and come again when it sets them.
+ * group of its own; no order with the tree, no disk. Only a node sets its own keys. It loses them
+ * when its daemon restarts; the other nodes keep each value until it is set or removed again.
  */
 typedef struct CfsStatus CfsStatus;
 

@@ -40,7 +40,7 @@ struct ReplicationSchedule {
     GPtrArray *waiting;     /* likewise: due at the last look, in order, but there was no room */
     int workers;            /* likewise */
     Inspection *inspection; /* of the thread that watches the copies */
-    char *warned;           /* of what is wrong with the file; likewise */
+    char *warned;           /* the last problems logged for the file; of the scheduler thread */
     GHashTable *away;      /* targets that were away → looks since they are back; of the thread */
     GHashTable *requested; /* for replication_status_catch_up(); likewise */
     int64_t house_ms; /* monotonic: of the last look for what nobody wants any more; likewise */
@@ -470,8 +470,6 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         look->workers = look->start->len > 0 ? datacenter_max_workers(cfs, WORKERS) : WORKERS;
         job_status_publish(cfs, ours);
         tell_times(cfs, jobs, &turn);
-    }
-    if (cfs != NULL) {
     }
     g_task_return_boolean(task, TRUE);
 }
