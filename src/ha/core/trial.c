@@ -248,6 +248,7 @@ follow_requests(HaTrial *trial)
                                                                                : HA_MODE_ACTIVE;
         changed = changed || lrm->mode != mode;
         lrm->mode = mode;
+        lrm->timestamp_s++; /* its sign of life for silent.c: no LRM takes a lease in a trial */
     }
     return changed;
 }

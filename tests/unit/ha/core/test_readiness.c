@@ -193,6 +193,24 @@ test_lrm(void)
     }
 }
 
+/* node3 is idle, and starts the second VM while the CRM waits for node2. */
+static void
+test_idle_lrm_beside_stopped_one(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 4);
+    HaReports reports = healthy;
+
+    for (const char *const *sid = (const char *const[]){ "vm:101", "vm:102", NULL }; *sid != NULL;
+         sid++) {
+        g_hash_table_remove(world->status->services, *sid);
+        g_hash_table_remove(world->configs, *sid);
+    }
+    lease_of(world, "node2")->state = lease_of(world, "node3")->state = HA_LEASE_FREE;
+    reports.lrm.text = NULL;
+    report(world, "node2", &reports);
+    g_assert_cmpfloat_with_epsilon(expect_restart(world, "node3"), 10, 0.001);
+}
+
 static void
 test_no_master(void)
 {
@@ -628,6 +646,8 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/lrm", test_lrm);
     g_test_add_func("/ha/core/readiness/no-master", test_no_master);
     g_test_add_func("/ha/core/readiness/master-of-last-resort", test_master_of_last_resort);
+    g_test_add_func("/ha/core/readiness/idle-lrm-beside-stopped-one",
+                    test_idle_lrm_beside_stopped_one);
     g_test_add_func("/ha/core/readiness/frozen", test_frozen);
     g_test_add_func("/ha/core/readiness/votes", test_votes);
     g_test_add_func("/ha/core/readiness/node-already-off", test_node_already_off);
