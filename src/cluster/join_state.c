@@ -251,16 +251,17 @@ prune_backups(void)
 }
 
 bool
-join_finish(JoinState *state, JoinSay say, gpointer data, GError **error)
+join_back_up_database(JoinSay say, gpointer data, GError **error)
 {
     g_autoptr(GPtrArray) names = database_files(ASIDE_DIR);
-    g_autofree char *key = g_strconcat(COROSYNC_KEY_FILE, KEPT_SUFFIX, NULL);
-    g_autofree char *conf = g_strconcat(COROSYNC_CONF_FILE, KEPT_SUFFIX, NULL);
+    g_autofree char *base = NULL;
 
     if (!q_file_make_dir(BACKUP_DIR, 0700, error))
         return false;
-    g_autofree char *base =
-        g_strdup_printf(BACKUP_DIR "/config-%" G_GINT64_FORMAT ".db", q_clock_wall_s());
+    for (int64_t time_s = q_clock_wall_s(); base == NULL || access(base, F_OK) == 0; time_s++) {
+        g_free(base);
+        base = g_strdup_printf(BACKUP_DIR "/config-%" G_GINT64_FORMAT ".db", time_s);
+    }
     for (guint i = 0; i < names->len; i++) {
         const char *suffix = (const char *)names->pdata[i] + strlen(DATABASE);
         g_autofree char *from = g_build_filename(ASIDE_DIR, names->pdata[i], NULL);
@@ -274,5 +275,15 @@ join_finish(JoinState *state, JoinSay say, gpointer data, GError **error)
     }
     rmdir(ASIDE_DIR);
     prune_backups();
-    return remove_path(key, error) && remove_path(conf, error) && join_state_end(error);
+    return true;
+}
+
+bool
+join_finish(JoinState *state, JoinSay say, gpointer data, GError **error)
+{
+    g_autofree char *key = g_strconcat(COROSYNC_KEY_FILE, KEPT_SUFFIX, NULL);
+    g_autofree char *conf = g_strconcat(COROSYNC_CONF_FILE, KEPT_SUFFIX, NULL);
+
+    return join_back_up_database(say, data, error) && remove_path(key, error)
+           && remove_path(conf, error) && join_state_end(error);
 }

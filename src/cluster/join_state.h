@@ -55,5 +55,8 @@ bool join_start_services(GError **error);
 bool join_stop_services(JoinState *state, GError **error);
 bool join_undo_files(JoinState *state, GError **error);
 
-/** join_finish: the old database becomes a backup (10 are kept), the old files go. */
+/** join_back_up_database: the database that was set aside becomes a backup; 10 are kept. */
+bool join_back_up_database(JoinSay say, gpointer data, GError **error);
+
+/** join_finish: the old database becomes a backup, the old files go. */
 bool join_finish(JoinState *state, JoinSay say, gpointer data, GError **error);

@@ -302,8 +302,8 @@ check_copies(Ops *ops, const char *node, bool force, GError **error)
 }
 
 /* No other node keeps the configuration, which includes the VMs of deleted nodes. */
-static bool
-check_last_member(CfsClient *cfs, bool force, GError **error)
+bool
+cluster_check_last_member(CfsClient *cfs, bool force, GError **error)
 {
     g_autoptr(GPtrArray) nodes = cfs_list(cfs, "nodes", error);
 
@@ -338,7 +338,7 @@ cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *no
     bool is_last = members->len == 1;
     bool guests, blocks;
 
-    if (cfs == NULL || (is_last && !check_last_member(cfs, args->force, error))
+    if (cfs == NULL || (is_last && !cluster_check_last_member(cfs, args->force, error))
         || !(is_self ? cluster_check_no_local_vms(error) : cluster_check_offline(node, error))
         || !cluster_check_idle(cfs, node, error) || !check_guests(cfs, node->name, &guests, error))
         return false;
@@ -363,8 +363,8 @@ cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *no
     if (users != NULL && !is_last)
         ops_warn(ops, "left to change: %s", users);
     if (args->dry_run)
-        ops_log(ops, "dry run: node '%s' can be removed; all users would have to log in again",
-                node->name);
+        ops_log(ops, "dry run: node '%s' can be removed; all users would %s", node->name,
+                is_last ? "be deleted" : "have to log in again");
     return true;
 }
 

@@ -17,6 +17,10 @@ bool cluster_check_no_local_vms(GError **error);
  *  @without: (nullable): a node that does not count at all */
 bool cluster_has_online_majority(CfsClient *cfs, const CorosyncConf *conf, const char *without);
 
+/** cluster_check_last_member: whether the cluster's configuration may be discarded.
+ *  Errors: Q_ERROR_BUSY */
+bool cluster_check_last_member(CfsClient *cfs, bool force, GError **error);
+
 /** cluster_check_removal: all checks before @node is removed. Warns of what stays behind, and logs
  *  the result of a dry run. */
 bool cluster_check_removal(Ops *ops, const CorosyncConf *conf, const CorosyncNode *node,

@@ -159,6 +159,21 @@ begin_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **erro
            && (args->dry_run || give_up_vote(ops, cfs, state, error));
 }
 
+/* After a reboot, the only member may have been used again. */
+static bool
+resume_leave(Ops *ops, const ClusterDelete *args, const JoinState *state, GError **error)
+{
+    CfsClient *cfs = *state->host == '\0' ? ops_cfs(ops, NULL) : NULL;
+
+    if (cfs != NULL && !cluster_check_last_member(cfs, args->force, error))
+        return false;
+    ops_log(ops, "%s an interrupted leave",
+            args->dry_run ? "dry run: would complete" : "completing");
+    /* The next swap would delete the database that the interrupted one has set aside. */
+    return args->dry_run || state->step < JOIN_DATABASE
+           || join_back_up_database(ops_say, ops, error);
+}
+
 bool
 cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
 {
@@ -168,10 +183,8 @@ cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
 
     if (lock == NULL || !join_state_load(&state, error))
         return false;
-    if (state.leaves)
-        ops_log(ops, "%s an interrupted leave",
-                args->dry_run ? "dry run: would complete" : "completing");
-    else if (!begin_leave(ops, args, &state, error))
+    if (!(state.leaves ? resume_leave(ops, args, &state, error)
+                       : begin_leave(ops, args, &state, error)))
         return false;
     if (args->dry_run)
         return true;
