@@ -174,11 +174,12 @@ static void
 check_cloudinit(const Vm *vm)
 {
     const char *custom = guest_get(vm->main, "cicustom");
+    bool is_own = vm->check->source->manifest != NULL;
     bool keeps_id = custom != NULL
                     && (strstr(custom, "meta=") != NULL
                         || (strstr(custom, "user=") != NULL && strstr(custom, "network=") != NULL));
 
-    if (guest_has_cloudinit_drive(vm->main) && !keeps_id
+    if (guest_has_cloudinit_drive(vm->main) && !is_own && !keeps_id
         && !guest_get_bool(vm->main, "template", false)
         && g_strcmp0(guest_get(vm->main, "citype"), "opennebula") != 0) {
         import_report_add(

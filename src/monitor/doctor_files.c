@@ -223,9 +223,10 @@ check_backup(const FileCheck *check)
         }
     }
     if (!covered) {
-        finding_add(check->doctor, WARNING, "config-backup",
-                    "Add it to a job: pvesh set /cluster/backup/JOB --config-dir DIRECTORY",
-                    "No backup job includes the cluster's configuration");
+        finding_add(
+            check->doctor, WARNING, "config-backup",
+            "Create a job: pvesh create /cluster/backup --schedule daily --config-dir DIRECTORY",
+            "No backup job includes the cluster's configuration");
     }
 }
 

@@ -22,7 +22,7 @@ n mkdir $dir
 n pveum user add ada@pve; n pveum acl modify / --users ada@pve --roles Administrator
 token=$(n pveum user token add ada@pve ci --privsep 0 --output-format json | jq -r .value)
 quietly guest_create_idle node2 100
-quietly on node2 qm create 104 --virtio0 local:0.01,format=raw
+quietly on node2 qm create 104 --virtio0 local:0.01,format=raw --ide2 local:cloudinit
 for vmid in 101 102 103; do
     quietly n qm create $vmid --memory 32 --virtio0 local:0.01,format=raw --startup down=1 "${guest_idle[@]}"
     quietly n pvesr create-local-job $vmid-0 node2
@@ -90,6 +90,7 @@ for node in node1 node2; do within 90 on $node test -e /etc/pve/nodes/$node/pve-
 same "$(n ls /etc/pve/nodes)" node1 "the nodes are new"
 n sed -i '/of node1/d' /etc/network/interfaces
 guide "tar -xOf" && n grep -q "of node1" /etc/network/interfaces; ok "the network is restored"
+isnt "$(n pvecm import $dir/cluster.tar --dry-run)" "*instance ID*" "cloud-init's instance ID is not said to change"
 guide "pvecm import" && guide "pvecm create"; ok "the archive is imported"
 soon 30 "*imported VM 102*accept-copy*" "a replicated VM does not start before its copies are compared" n qm start 102
 is "$(n pvecm import --confirm)" "*'node2' is not online*VM 102*--force*" "a node that has not joined holds the import"
@@ -122,3 +123,4 @@ replicate node1 101-0 && replicate node2 102-0
 same "$(byte node2 101) $(byte node1 102)" "11 22" "replication continues"
 is "$(as_ada /version)" "* 200" "API tokens work"
 isnt "$(n cat /etc/pve/datacenter.cfg)" "*pve-compat*" "the cluster's options are its own"
+is "$(n pvesh delete /cluster/backup/config)" "*backed up the cluster's configuration*" "deleting the job gives a warning"

@@ -564,8 +564,14 @@ remove_job(ApiCall *call, QSectionConfig *config, const void *data, GError **err
     const IdArgs *args = data;
     const QSection *job = find_job_compat(call, config, args->id, error);
 
-    return job != NULL && check_config_job(call, job, "delete", error)
-           && q_section_config_remove(config, args->id);
+    if (job == NULL || !check_config_job(call, job, "delete", error)) {
+        return false;
+    }
+    if (q_section_get(job, BACKUP_CONFIG_DIR, NULL) != NULL) {
+        api_caution(call, "this job backed up the cluster's configuration; a job that replaces it "
+                          "needs the option '" BACKUP_CONFIG_DIR "' again");
+    }
+    return q_section_config_remove(config, args->id);
 }
 
 static JsonNode *

@@ -85,6 +85,9 @@ import_from(ApiCall *call, const ImportArgs *args, GError **error)
     g_autoptr(ImportSource) source = cfs != NULL ? import_source_read(args->source, error) : NULL;
     g_autoptr(ImportReport) report = import_report_new();
     g_autoptr(GError) obstacle = NULL;
+    const char *storages =
+        "     Repeat the changes to storages since the backup, and mount all of them:\n"
+        "     otherwise a VM whose disk has moved there starts from its old image.\n";
 
     if (source == NULL) {
         return NULL;
@@ -110,14 +113,15 @@ import_from(ApiCall *call, const ImportArgs *args, GError **error)
     }
     return g_strdup_printf("%sImported %u files. HA, onboot, replication and backup jobs wait for "
                            "your confirmation. Next:\n"
-                           "  1. %soin the other nodes under their old names.\n"
+                           "  1. %soin the other nodes under their old names.\n%s"
                            "  2. Make sure that no imported VM runs on the old cluster, or can "
                            "start there.\n"
                            "  3. Run 'pvecm import --confirm'. Until then, 'pvecm import --abort' "
                            "undoes the import.\n",
                            text, g_hash_table_size(source->files),
                            cfs_client_cluster(cfs)[0] == '\0' ? "Run 'pvecm create NAME', and j"
-                                                              : "J");
+                                                              : "J",
+                           source->manifest != NULL ? storages : "");
 }
 
 static JsonNode *
