@@ -317,7 +317,9 @@ set_keys(Setting *setting, GError **error)
         const char *present = guest_get(guest_config_main(setting->file->config), name);
 
         if (guest_value_unsets(name, value)) {
-            if (is_there(setting, name) && !delete_key(setting, name, error)) {
+            if (is_there(setting, name)
+                && !guest_empty_value_keeps(guest_config_main(setting->file->config), name)
+                && !delete_key(setting, name, error)) {
                 return false;
             }
             continue;

@@ -1,5 +1,6 @@
 #include "guest/core/empty_value.h"
 #include <string.h>
+#include "guest/core/machine.h"
 
 bool
 guest_key_unset_by_empty(const GuestKey *key)
@@ -22,4 +23,11 @@ bool
 guest_value_unsets(const char *name, const char *value)
 {
     return *value == '\0' && guest_key_unset_by_empty(guest_key_find(name, NULL));
+}
+
+/* Without its pinned version, Windows would get the hardware of another QEMU release. */
+bool
+guest_empty_value_keeps(const GuestSection *section, const char *name)
+{
+    return strcmp(name, "machine") == 0 && guest_windows_version(guest_get(section, "ostype")) != 0;
 }
