@@ -600,7 +600,6 @@ run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
         if (cause == NULL) {
             q_set_error(&cause, Q_ERROR_INTERNAL, "failed for an unknown reason");
         }
-        api_compat_check_not_found(call, &cause);
         g_propagate_error(error, g_steal_pointer(&cause));
         return NULL;
     }
@@ -642,6 +641,9 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
 
     if (cfs != NULL) {
         cfs_client_set_relay(cfs, relayed);
+    }
+    if (error != NULL && *error != NULL) {
+        api_compat_check_not_found(call, error);
     }
     return answer;
 }

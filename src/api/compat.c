@@ -101,13 +101,22 @@ api_compat_adjust_error(ApiCall *call, GError *error)
     }
 }
 
+/* A missing alias or entry of an IP set is reported as a wrong parameter. */
+static bool
+is_not_found(const GError *error)
+{
+    const GPtrArray *blames = q_error_blames(error);
+
+    return g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)
+           || strstr(error->message, "does not exist") != NULL
+           || (blames != NULL && blames->len > 1 && q_is_word_of("name cidr", blames->pdata[0])
+               && g_str_has_prefix(blames->pdata[1], "no such "));
+}
+
 void
 api_compat_check_not_found(ApiCall *call, GError **error)
 {
-    bool is_absent = g_error_matches(*error, Q_ERROR, Q_ERROR_NOT_FOUND)
-                     || strstr((*error)->message, "does not exist") != NULL;
-
-    if (is_absent && !call->is_cli && !call->is_task && api_compat_is_on(call)
+    if (is_not_found(*error) && !call->is_cli && !call->is_task && api_compat_is_on(call)
         && !cfs_quorate(api_cfs(call, NULL), NULL)) {
         g_clear_error(error);
         q_set_error(error, Q_ERROR_NO_QUORUM,

@@ -113,6 +113,10 @@ on node1 sh -ec 'qm destroy 100; qm create 100 --memory 32 --scsi0 local:0.01,fo
 same "$(get $resource '.data | [.sid, ."max-loss"]') $(get /cluster/replication/100-1 '.data | [.id, .sync]')" '["vm:100",null] ["100-1",null]' \
     "a new VM with the same ID inherits nothing"
 
+on node1 qm create 150 --ostype win10 > /dev/null
+machine=$(on node1 qm config 150 | grep '^machine: pc-') && on node1 qm set 150 --machine "" > /dev/null
+same "$? $(on node1 qm config 150 | grep ^machine)" "0 $machine" "an empty value keeps the machine version of a Windows VM"
+
 # --- outages do not read as deleted objects
 is_outage() { # RESPONSE NAME
     [[ $1 == 5* && $1 != *"does not exist"* && $1 != *"No such file"* ]]
@@ -150,9 +154,11 @@ soon 30 "200 *" "and succeeds afterwards" login
 within 60 guest_create_idle node2 101 --onboot 1
 lab power off node2
 soon 60 "500 *has no quorum*" "without quorum, an unknown VM is not reported as missing" call GET /nodes/node1/qemu/199/config
-for object in /pools/new /access/users/new@pve /storage/new /cluster/backup/new /cluster/replication/199-0 /cluster/ha/resources/vm:199; do
+for object in /pools/new /access/users/new@pve /storage/new /cluster/backup/new /cluster/replication/199-0 /cluster/ha/resources/vm:199 \
+    /cluster/firewall/aliases/new; do
     is "$(call GET $object)" "500 *has no quorum*" "nor is $object"
 done
+is "$(call POST /nodes/node1/qemu/199/status/stop)" "500 *has no quorum*" "nor the VM of a task"
 is "$(call GET $vm/config)" "200 *" "a known VM can still be read"
 lab power on node2
 booted_ms=$(now_ms)
