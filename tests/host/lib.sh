@@ -18,7 +18,7 @@ bed_up() { # NODES [options of up]
     [ -n "${BED:-}" ] || lab_up "$@"
     lab_size=$1 lab_is_up=1
     trap bed_end EXIT
-    for node in $(lab_nodes); do usage_at_start[$node]=$(daemon_usage "$node"); done
+    for node in $(lab_nodes); do record_usage "$node"; done
 }
 
 # --- what every case checks at its end ------------------------------------------------------------
@@ -35,6 +35,8 @@ daemon_usage() {
         name= pid=
     done' 2> /dev/null | sed -E 's/ $/ thread/; s/:?\[?[0-9]+\]?//g' | sort | uniq -c | awk '{ print $2, $3, $1 }'
 }
+
+record_usage() { usage_at_start[$1]=$(daemon_usage "$1"); } # NODE
 
 # grown_usage NODE: prints what a daemon has more of than at the start. It may keep one more file of a name open, and
 # four more of what comes with its pools of connections and threads. The LRM has two pidfds for each running VM, and

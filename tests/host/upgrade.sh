@@ -28,6 +28,7 @@ for node in $(lab_nodes); do
     within 300 lab_is_whole && caught_up node1 node2 node3; ok "$node: every node can write to /etc/pve"
     same "$(guest_processes 130)" "$process"    "$node: the VM is still the same process" || exit
     within 300 ha_has_started node2 130 && counter_advances storage $disk 1; ok "$node: and writes"
+    record_usage "$node" # of the new daemons
 done
 
 on node2 ha-manager migrate vm:130 node1 && within 600 ha_has_started node1 130 && counter_advances storage $disk 1
