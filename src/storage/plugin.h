@@ -50,6 +50,9 @@ typedef struct {
     /** take: as storage_take(); NULL: nobody can hold a volume. */
     bool (*take)(const QSection *section, const char *name, GError **error);
 
+    /** used_names: (nullable): for a type that shares its names with volumes that list() omits.
+     *  Returns: (transfer full) (element-type utf8): all of them */
+    GPtrArray *(*used_names)(const QSection *section, GError **error);
     /** reserve: under the storage's lock: chooses a free name (@wanted NULL) or takes @wanted, and
      *  makes it so that nobody else can. Returns: (transfer full): the volume's name */
     char *(*reserve)(const QSection *section, uint32_t vmid, const char *wanted, const char *format,

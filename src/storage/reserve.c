@@ -5,6 +5,7 @@
 #include "guest/operation/core/effect.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
+#include "storage/plugin.h"
 
 /* A reassignment reserves a name of another VM. Only VMs with unfinished work have a journal. */
 GPtrArray *
@@ -40,9 +41,51 @@ reserves(gconstpointer effect, gconstpointer volid)
 }
 
 static gboolean
-has_number(gconstpointer volume, gconstpointer pattern)
+has_number(gconstpointer name, gconstpointer pattern)
 {
-    return q_matches(pattern, volume_own_name(((const StorageVolume *)volume)->volid));
+    return q_matches(pattern, name);
+}
+
+/* Returns: (transfer full) (element-type utf8): the names that a new volume of @vmid cannot have */
+static GPtrArray *
+used_names(Storage *storage, uint32_t vmid, GError **error)
+{
+    const StoragePlugin *plugin = storage_plugin(storage);
+
+    if (plugin->used_names != NULL) {
+        return storage_activate(storage, error)
+                   ? plugin->used_names(storage_section(storage), error)
+                   : NULL;
+    }
+    g_autoptr(GPtrArray) volumes = storage_list(storage, "images", vmid, error);
+    GPtrArray *names = volumes != NULL ? g_ptr_array_new_with_free_func(g_free) : NULL;
+    for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
+        const StorageVolume *volume = volumes->pdata[i];
+
+        g_ptr_array_add(names, g_strdup(volume_own_name(volume->volid)));
+    }
+    return names;
+}
+
+/* After a crash, the cleanup deletes whichever volume has a recorded name. */
+static bool
+check_unused(StorageSet *set, Storage *storage, const char *volid, GError **error)
+{
+    bool exists = false;
+
+    if (storage_plugin(storage)->used_names != NULL) {
+        g_autoptr(GPtrArray) names = used_names(storage, 0, error);
+
+        if (names == NULL) {
+            return false;
+        }
+        exists = g_ptr_array_find_with_equal_func(names, volume_own_name(volid), g_str_equal, NULL);
+    } else {
+        g_autoptr(StorageVolume) volume = storage_volume_stat(set, volid, NULL);
+
+        exists = volume != NULL;
+    }
+    return !exists || q_set_error(error, Q_ERROR_EXISTS, "volume '%s' already exists", volid);
 }
 
 /* A missing disk keeps its name: an unfinished volume must not take its place in the VM. */
@@ -60,8 +103,7 @@ char *
 storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **error)
 {
     g_autoptr(GPtrArray) journal = storage_journal_entries(cfs, error);
-    g_autoptr(GPtrArray) all =
-        journal != NULL ? storage_list(storage, "images", vmid, error) : NULL;
+    g_autoptr(GPtrArray) all = journal != NULL ? used_names(storage, vmid, error) : NULL;
     g_autofree char *path =
         cfs != NULL ? g_strdup_printf("nodes/%s/qemu-server/%u.conf", cfs_client_node(cfs), vmid)
                     : NULL;
@@ -108,10 +150,7 @@ storage_choose_name(StorageSet *set, Storage *storage, CfsClient *cfs, uint32_t 
                            "or not cleaned up yet: choose another name",
                            volid, vmid);
     }
-    g_autoptr(StorageVolume) there =
-        is_given && record != NULL ? storage_volume_stat(set, volid, NULL) : NULL;
-    if (there != NULL) {
-        return q_set_error(error, Q_ERROR_EXISTS, "volume '%s' already exists", volid);
-    }
-    return record == NULL || record(volid, data, error);
+    return record == NULL
+           || ((!is_given || check_unused(set, storage, volid, error))
+               && record(volid, data, error));
 }
