@@ -288,6 +288,8 @@ class Checks:
         fenced = {(row["node"], row["begin_s"]) for row in self.cluster.get("/cluster/ha/timeline")
                   if "fenced_s" in row and row.get("services")}
         new, self.failovers = fenced - self.failovers, self.failovers | fenced
+        if new:
+            self.world.log(f"new failovers in HA's timeline: {sorted(new)}")
         return new
 
     def new_notifications(self):
