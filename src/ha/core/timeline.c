@@ -21,6 +21,7 @@ typedef struct {
 typedef struct {
     Incident *incident;
     JsonObject *row; /* among the incident's services once it is placed */
+    bool is_down;    /* its last recorded state is fence or recovery */
 } Casualty;
 
 typedef struct {
@@ -177,6 +178,13 @@ end_casualty(Timeline *timeline, Casualty *casualty, const char *state)
     g_hash_table_remove(timeline->casualties, sid);
 }
 
+/* Decisions are recorded before they are committed. A later one shows that a commit has failed. */
+static bool
+refutes_fencing(const Casualty *casualty, const Event *change)
+{
+    return casualty->is_down && (is(change, "from", "started") || is(change, "from", "stopped"));
+}
+
 /* Returns: (nullable): the casualty that @event is about, or makes of its service */
 static Casualty *
 find_casualty(Timeline *timeline, const Event *event)
@@ -187,6 +195,11 @@ find_casualty(Timeline *timeline, const Event *event)
     bool hit = changes && (is(event, "to", "fence") || is(event, "to", "recovery"));
     Incident *incident = hit ? g_hash_table_lookup(timeline->away, field(event, "node")) : NULL;
 
+    if (changes && casualty != NULL && refutes_fencing(casualty, event)) {
+        g_hash_table_remove(casualty->incident->waiting, sid);
+        g_hash_table_remove(timeline->casualties, sid);
+        casualty = NULL;
+    }
     if (incident != NULL && (casualty == NULL || casualty->incident != incident)) {
         if (casualty != NULL)
             end_casualty(timeline, casualty, "lost-again");
@@ -199,6 +212,8 @@ find_casualty(Timeline *timeline, const Event *event)
         end_casualty(timeline, casualty, "left"); /* that is another story */
         return NULL;
     }
+    if (changes && casualty != NULL)
+        casualty->is_down = hit;
     return casualty;
 }
 

@@ -100,6 +100,22 @@ test_node(void)
         g_str_has_prefix(q_json_string(first(failover, "steps"), "text", ""), "node-state"));
 }
 
+static void
+test_uncommitted_fence(void)
+{
+    g_autoptr(JsonObject) failover =
+        failover_of(LOST "11 service-state sid=vm:1 from=started to=fence node=n3\n"
+                         "11 fence-acknowledged node=n3\n"
+                         "30 node-state node=n3 from=unknown to=online\n"
+                         "400 service-state sid=vm:1 from=started to=migrate node=n3\n"
+                         "410 service-state sid=vm:1 from=migrate to=started node=n2\n"
+                         "411 service-runs sid=vm:1 node=n2\n",
+                    0);
+
+    g_assert_cmpuint(json_array_get_length(q_json_array(failover, "services")), ==, 0);
+    g_assert_cmpuint(json_array_get_length(q_json_array(failover, "waiting")), ==, 0);
+}
+
 /* Its successor misses a master only when that is off. */
 static void
 test_master_switched_off(void)
@@ -210,5 +226,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/timeline/late", test_late);
     g_test_add_func("/ha/timeline/services", test_services);
     g_test_add_func("/ha/timeline/lost-bytes", test_lost_bytes);
+    g_test_add_func("/ha/timeline/uncommitted-fence", test_uncommitted_fence);
     return g_test_run();
 }
