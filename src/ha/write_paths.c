@@ -243,10 +243,10 @@ reach_of_device(const StorageMap *map, dev_t device)
 static Reach
 reach_of_mount(const char *line)
 {
-    static const char *const local[] = { "ext2",      "ext3",     "ext4",   "xfs",   "btrfs",
-                                         "zfs",       "f2fs",     "tmpfs",  "ramfs", "overlay",
-                                         "hugetlbfs", "devtmpfs", "devpts", "proc",  "sysfs",
-                                         "cgroup2",   "rootfs",   NULL };
+    static const char *const local[] = { "ext2",      "ext3",     "ext4",     "xfs",   "btrfs",
+                                         "zfs",       "f2fs",     "tmpfs",    "ramfs", "overlay",
+                                         "hugetlbfs", "devtmpfs", "devpts",   "proc",  "sysfs",
+                                         "cgroup2",   "rootfs",   "fuse.zfs", NULL };
     static const char *const clients[] = { "nfs", "nfs4", "cifs", "smb3", NULL };
     const char *tail = strstr(line, " - ");
     g_auto(GStrv) fields = g_strsplit(tail != NULL ? tail + 3 : "?", " ", 2);
