@@ -41,8 +41,9 @@ print_decisions(JsonArray *rows)
         localtime_r(&at, &parts);
         strftime(when, sizeof when, "%F %T", &parts);
         for (guint e = 0; events != NULL && e < json_array_get_length(events); e++) {
-            printf("%s %s #%d %s\n", when, q_json_string(row, "node", ""),
-                   (int)q_json_int(row, "n", 0), json_array_get_string_element(events, e));
+            printf("%s %s #%d %s%s\n", when, q_json_string(row, "node", ""),
+                   (int)q_json_int(row, "n", 0), json_array_get_string_element(events, e),
+                   q_json_bool(row, "unconfirmed", false) ? " (unconfirmed)" : "");
         }
     }
 }

@@ -214,8 +214,13 @@ add_line(JsonArray *rows, const char *text, const char *sid)
     g_autoptr(JsonObject) line = q_json_parse_object(text, -1, NULL);
     JsonArray *events = line != NULL ? q_json_array(line, "events") : NULL;
     JsonArray *words = json_array_new(), *data = json_array_new();
+    const char *outcome = events != NULL ? q_json_string(line, "outcome", "") : "";
+    int64_t count = events != NULL ? json_array_get_length(events) : 0;
 
-    for (guint i = 0; events != NULL && i < json_array_get_length(events); i++) {
+    if (strcmp(outcome, HA_DECISION_REFUSED) == 0) {
+        count = MIN(count, q_json_int(line, "independent", 0));
+    }
+    for (guint i = 0; i < count; i++) {
         JsonObject *event = json_array_get_object_element(events, i);
         if (event != NULL && is_about(event, sid)) {
             g_autofree char *shown = event_words(event);
@@ -232,6 +237,9 @@ add_line(JsonArray *rows, const char *text, const char *sid)
     json_object_set_int_member(row, "n", q_json_int(line, "n", 0));
     json_object_set_int_member(row, "at_s", q_json_int(line, "at_s", 0));
     json_object_set_string_member(row, "node", q_json_string(line, "node", ""));
+    if (strcmp(outcome, HA_DECISION_UNKNOWN) == 0) {
+        json_object_set_int_member(row, "unconfirmed", 1);
+    }
     json_object_set_array_member(row, "events", words);
     json_object_set_array_member(row, "data", data);
     json_object_set_array_member(row, "sentences",

@@ -26,7 +26,8 @@ HaRecorder *ha_decisions_recorder(HaDecisions *decisions, HaEnv *inner);
  * @limit: of the newest, at most this many
  *
  * Returns: (transfer full): [{n, at_s, node, events: [text], data: [object]}], oldest first;
- * without @sid also events about nodes and the manager itself
+ * without @sid also events about nodes and the manager itself. Events of a refused commit are left
+ * out, and a row has unconfirmed=1 if its commit has an unknown outcome.
  */
 JsonArray *ha_decisions_read(const char *folder, const char *sid, guint limit);
 

@@ -43,6 +43,8 @@ static const ApiColumn history_columns[] = {
     { "events", API_STRINGS, .doc = "What was decided." },
     { "sentences", API_STRINGS, .optional = true,
       .doc = "The same in plain words; absent from nodes before 0.3.0." },
+    { "unconfirmed", API_BOOLEAN, .optional = true,
+      .doc = "The master did not learn whether the decision took effect." },
     { 0 },
 };
 

@@ -153,6 +153,9 @@ struct HaRecorder {
     gpointer data;
     uint64_t number;
     GHashTable *last; /* rows of the line before; NULL: the next is a base */
+    GString *held;    /* the line, without its end, that waits for the outcome of its commit */
+    uint64_t held_id;
+    guint held_told; /* how many of its events do not depend on the commit */
     /* of the step under way */
     HaTime now;
     const HaWorld *world;
@@ -319,11 +322,27 @@ ha_recorder_new(HaEnv *inner, HaDecided decided, gpointer data)
     return recorder;
 }
 
+/* @outcome: NULL if the events of the held line have taken effect */
+static void
+finish_line(HaRecorder *recorder, const char *outcome)
+{
+    g_autoptr(GString) line = g_steal_pointer(&recorder->held);
+
+    if (line == NULL)
+        return;
+    ha_put_string(line, "outcome", outcome);
+    if (outcome != NULL)
+        ha_put_int(line, "independent", recorder->held_told, 0);
+    g_string_append(line, "}\n");
+    recorder->decided(line->str, line->len, recorder->data);
+}
+
 void
 ha_recorder_free(HaRecorder *recorder)
 {
     if (recorder == NULL)
         return;
+    finish_line(recorder, HA_DECISION_UNKNOWN);
     g_clear_pointer(&recorder->last, g_hash_table_unref);
     g_free(recorder->memory);
     g_free(recorder->commit);
@@ -422,6 +441,7 @@ tell_decision(HaRecorder *recorder)
 {
     if (recorder->commit == NULL || recorder->memory == NULL)
         return;
+    finish_line(recorder, HA_DECISION_UNKNOWN); /* of a lease that is over */
     g_autofree char *events = events_text(recorder->crm, recorder->told);
     GHashTable *rows = rows_without_secrets(recorder->world);
     g_autoptr(GString) line = g_string_sized_new(4096);
@@ -442,11 +462,14 @@ tell_decision(HaRecorder *recorder)
     g_string_append(line, recorder->commit);
     ha_put_name(line, "events");
     g_string_append(line, events);
-    g_string_append(line, "}\n");
     g_clear_pointer(&recorder->last, g_hash_table_unref);
     recorder->last = rows;
     g_clear_pointer(&recorder->commit, g_free);
-    recorder->decided(line->str, line->len, recorder->data);
+    recorder->held = g_steal_pointer(&line);
+    recorder->held_id = recorder->crm->commit_id;
+    recorder->held_told = recorder->told->len;
+    if (!recorder->crm->commit_pending)
+        finish_line(recorder, NULL);
 }
 
 void
@@ -459,6 +482,12 @@ ha_recorder_step(HaRecorder *recorder)
 void
 ha_recorder_committed(HaRecorder *recorder, uint64_t id, const GError *error)
 {
+    bool is_unknown = g_error_matches(error, Q_ERROR, Q_ERROR_UNKNOWN);
+
+    if (id == recorder->held_id)
+        finish_line(recorder, error == NULL ? NULL
+                              : is_unknown  ? HA_DECISION_UNKNOWN
+                                            : HA_DECISION_REFUSED);
     crm_committed(recorder->crm, &recorder->env, id, error);
     tell_decision(recorder);
 }

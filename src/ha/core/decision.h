@@ -8,12 +8,18 @@
  * same core decides the same again.
  *
  * A line has: format, n (counts up), at_s (wall clock), node, base (true: `rows` is all; else what
- * differs from the line before: `rows` set, `gone` removed), answers, commit, events.
+ * differs from the line before: `rows` set, `gone` removed), answers, commit, events. A line is
+ * written when its commit has ended. If that failed, it also has outcome, and independent: the
+ * number of leading events that happened regardless.
  */
 typedef struct HaRecorder HaRecorder;
 
 /* A line that begins so holds no secret; those of earlier builds had ha/fence.cfg as it is. */
 #define HA_DECISION_BEGIN "{\"format\":2"
+
+/* Values of a line's outcome. */
+#define HA_DECISION_REFUSED "refused"
+#define HA_DECISION_UNKNOWN "unknown"
 
 typedef void (*HaDecided)(const char *line, size_t length, gpointer data);
 

@@ -178,7 +178,7 @@ end_casualty(Timeline *timeline, Casualty *casualty, const char *state)
     g_hash_table_remove(timeline->casualties, sid);
 }
 
-/* Decisions are recorded before they are committed. A later one shows that a commit has failed. */
+/* An unconfirmed decision may have failed, as may any in the record of an earlier release. */
 static bool
 refutes_fencing(const Casualty *casualty, const Event *change)
 {

@@ -12,6 +12,8 @@ typedef struct {
     HaLocal local;
     int64_t now_ms;
     int commits;
+    uint64_t commit_id;
+    bool is_async;
 } World;
 
 static HaTime
@@ -44,8 +46,11 @@ world_release(HaEnv *env, const char *name, HaGeneration generation)
 static HaOutcome
 world_commit(HaEnv *env, const HaCommit *commit, GError **error)
 {
-    ((World *)env)->commits++;
-    return HA_DONE;
+    World *world = (World *)env;
+
+    world->commits++;
+    world->commit_id = commit->id;
+    return world->is_async ? HA_PENDING : HA_DONE;
 }
 
 static void
@@ -220,6 +225,48 @@ test_read(void)
     remove_folder(folder);
 }
 
+/* Commit 1 and 3 are refused, 2 succeeds, 4 has an unknown outcome, and 5 never ends. */
+static void
+test_outcomes(void)
+{
+    g_autofree char *folder = make_folder();
+    g_autoptr(GError) conflict = g_error_new_literal(Q_ERROR, Q_ERROR_CONFLICT, "changed");
+    g_autoptr(GError) unknown = g_error_new_literal(Q_ERROR, Q_ERROR_UNKNOWN, "lost quorum");
+    const GError *outcomes[] = { conflict, NULL, conflict, unknown };
+    g_autofree World *world = world_new();
+    HaDecisions *decisions = ha_decisions_new(folder);
+    HaRecorder *recorder = ha_decisions_recorder(decisions, &world->env);
+    Crm *crm = crm_new(ha_recorder_env(recorder));
+
+    world->is_async = true;
+    ha_recorder_watch(recorder, crm);
+    for (int i = 0; i < 5; i++) {
+        world->now_ms += 1000;
+        ha_recorder_step(recorder);
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(outcomes); i++)
+        ha_recorder_committed(recorder, world->commit_id, outcomes[i]);
+    crm_free(crm);
+    ha_recorder_free(recorder);
+    ha_decisions_free(decisions);
+    ha_world_free(world->world);
+
+    g_autoptr(GPtrArray) lines = all_lines(folder);
+    g_autoptr(JsonArray) rows = ha_decisions_read(folder, NULL, 10);
+    g_autoptr(GString) shown = g_string_new(NULL);
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        g_autofree char *text = q_json_object_text(row, Q_JSON_COMPACT);
+
+        g_string_append_printf(shown, "%d:%s%s ", (int)q_json_int(row, "n", 0),
+                               strstr(text, "vm:100") != NULL ? "command" : "other",
+                               q_json_bool(row, "unconfirmed", false) ? "?" : "");
+    }
+    g_assert_cmpuint(lines->len, ==, 5);
+    g_assert_cmpstr(shown->str, ==, "1:other 2:command 4:command? 5:command? ");
+    remove_folder(folder);
+}
+
 /* From the base before the first to the last, also where another life of the daemon goes on. */
 static void
 test_export(void)
@@ -265,6 +312,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/decisions/goes-on", test_goes_on);
     g_test_add_func("/ha/decisions/full", test_full);
     g_test_add_func("/ha/decisions/read", test_read);
+    g_test_add_func("/ha/decisions/outcomes", test_outcomes);
     g_test_add_func("/ha/decisions/no-room", test_no_room);
     g_test_add_func("/ha/decisions/export", test_export);
     return g_test_run();
