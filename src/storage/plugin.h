@@ -116,6 +116,7 @@ const StoragePlugin *storage_plugin_find(const char *type); /* or NULL */
 /* What the functions of volume.h need beside the plugin; borrowed from the set. */
 const StoragePlugin *storage_plugin(const Storage *storage);
 const QSection *storage_section(const Storage *storage);
+StorageSet *storage_set_of(const Storage *storage);
 
 extern const StoragePlugin storage_dir, storage_btrfs, storage_nfs, storage_cifs, storage_cephfs,
     storage_iscsi, storage_iscsidirect, storage_lvm, storage_lvmthin, storage_zfspool, storage_rbd;

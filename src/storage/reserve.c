@@ -5,6 +5,7 @@
 #include "guest/operation/core/effect.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
+#include "storage/identity.h"
 #include "storage/plugin.h"
 
 /* A reassignment reserves a name of another VM. Only VMs with unfinished work have a journal. */
@@ -34,10 +35,33 @@ storage_journal_entries(CfsClient *cfs, GError **error)
     return effects_parse(all->str);
 }
 
-static gboolean
-reserves(gconstpointer effect, gconstpointer volid)
+/* Returns: (transfer full): the name of @volid on the storage of the volume @other */
+static char *
+on_storage_of(const char *volid, const char *other)
 {
-    return effect_reserves(effect, volid);
+    return g_strdup_printf("%.*s%s", (int)strcspn(other, ":"), other, volid + strcspn(volid, ":"));
+}
+
+/* Storages on the same directory, dataset or volume group share their names. */
+static bool
+is_reserved(VolumeResolver *resolver, const GPtrArray *journal, const char *volid)
+{
+    for (guint i = 0; i < journal->len; i++) {
+        const Effect *effect = journal->pdata[i];
+
+        if (effect->volume == NULL) {
+            continue;
+        }
+        g_autofree char *there = on_storage_of(volid, effect->volume);
+        g_autofree char *here = on_storage_of(effect->volume, volid);
+        if (effect_reserves(effect, volid)
+            || (effect_reserves(effect, there)
+                && volume_identity_overlaps(volume_resolve(resolver, effect->volume),
+                                            volume_resolve(resolver, here)))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static gboolean
@@ -108,6 +132,7 @@ storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **erro
         cfs != NULL ? g_strdup_printf("nodes/%s/qemu-server/%u.conf", cfs_client_node(cfs), vmid)
                     : NULL;
     g_autofree char *config = path != NULL ? cfs_read(cfs, path, NULL, NULL, NULL) : NULL;
+    g_autoptr(VolumeResolver) resolver = volume_resolver_new(storage_set_of(storage));
 
     for (int n = 0; all != NULL; n++) {
         g_autofree char *volid = g_strdup_printf("%s:vm-%u-disk-%d", storage_id(storage), vmid, n);
@@ -115,7 +140,7 @@ storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **erro
 
         if (!g_ptr_array_find_with_equal_func(all, pattern, has_number, NULL)
             && !is_configured(config, storage_id(storage), vmid, n)
-            && !g_ptr_array_find_with_equal_func(journal, volid, reserves, NULL)) {
+            && !is_reserved(resolver, journal, volid)) {
             return g_strdup(strchr(volid, ':') + 1);
         }
     }
@@ -144,7 +169,8 @@ storage_choose_name(StorageSet *set, Storage *storage, CfsClient *cfs, uint32_t 
     }
     g_autofree char *volid = is_file ? g_strdup_printf("%s:%u/%s", storage_id(storage), vmid, *name)
                                      : g_strdup_printf("%s:%s", storage_id(storage), *name);
-    if (g_ptr_array_find_with_equal_func(journal, volid, reserves, NULL)) {
+    g_autoptr(VolumeResolver) resolver = volume_resolver_new(set);
+    if (is_reserved(resolver, journal, volid)) {
         return q_set_error(error, Q_ERROR_EXISTS,
                            "the name of '%s' is reserved by an operation of VM %u that is running, "
                            "or not cleaned up yet: choose another name",

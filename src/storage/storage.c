@@ -225,6 +225,12 @@ storage_section(const Storage *storage)
     return storage->section;
 }
 
+StorageSet *
+storage_set_of(const Storage *storage)
+{
+    return storage->set;
+}
+
 char *
 storage_open_base(Storage *storage, GError **error)
 {

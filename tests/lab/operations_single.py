@@ -26,6 +26,10 @@ def reassignment(vm, library):
     content = "/nodes/node2/storage/shared/content"
     renamed = next(Path(f"/mnt/shared/images/{vm.other}").iterdir()).name
     refused("reserved", "pvesh", "create", content, "--vmid", vm.id, "--filename", old.split("/")[1], "--size", "1M")
+    must("pvesm", "add", "dir", "alias", "--path", "/mnt/shared", "--content", "images")
+    refused("reserved", "pvesh", "create", content.replace("shared", "alias"), "--vmid", vm.id,
+            "--filename", old.split("/")[1], "--size", "1M")
+    must("pvesm", "remove", "alias")
     refused("reassignment", "pvesh", "delete", f"{content}/shared:{vm.other}/{renamed}")
     run.send(signal.SIGKILL)
     run.finish()
