@@ -20,6 +20,10 @@ isnt "$(on node1 ls /etc/pve/priv/storage)" "*win*" "with its password"
 isnt "$(on node1 pveum acl list)" "*/storage/win*" "and the rights on it"
 on node1 sh -c 'printf "[client.admin]\n\tkey = abc\n" > /run/far.keyring; pvesm add rbd far --monhost 10.0.0.1 --disable 1 --keyring /run/far.keyring' > /dev/null
 is "$(on node1 cat /etc/pve/priv/ceph/far.keyring /etc/pve/priv/ceph/far.conf)" "*key = abc*mon_host = 10.0.0.1*" "a keyring has its place"
+on node1 sh -c 'sed -i "s/^mon_host.*/mon_host = 10.0.0.2/" /etc/pve/priv/ceph/far.conf; pvesm set far --content images' > /dev/null 2>&1
+is "$(on node1 cat /etc/pve/priv/ceph/far.conf)" "*mon_host = 10.0.0.2*" "a change of another option keeps edited monitors"
+on node1 pvesm set far --monhost 10.0.0.1 > /dev/null
+is "$(on node1 cat /etc/pve/priv/ceph/far.conf)" "*mon_host = 10.0.0.1*" "monhost replaces them"
 on node1 pvesm remove far; same "$(on node1 ls /etc/pve/priv/ceph)" "" "and goes, too"
 on node1 sh -c 'printf "dir: odd\n\tpath /srv\n\tcontend iso\n\n" >> /etc/pve/storage.cfg'
 is "$(on node1 pvesm status 2>&1)" "*WARN: storage.cfg: storage 'odd': key 'contend'*" "a misspelt key is told"

@@ -27,9 +27,19 @@ remove_file(CfsClient *cfs, CfsTxn *txn, const char *path)
     }
 }
 
-/* librbd finds a foreign cluster, and the key to it, in a file. */
+/* Whether @old was generated from the same monitors and key as @text. */
+static bool
+has_same_source(const char *old, const char *text)
+{
+    return strncmp(old, text, (size_t)(strstr(text, "\nmon_host") + 1 - text)) == 0
+           && (strstr(old, "\nkeyring") != NULL) == (strstr(text, "\nkeyring") != NULL);
+}
+
+/* librbd finds a foreign cluster, and the key to it, in a file.
+ * @sets_monitors: the request names the monitors, which overrides edits of the file. */
 static void
-keep_ceph_conf(CfsClient *cfs, CfsTxn *txn, const QSection *section, bool is_keyed)
+keep_ceph_conf(CfsClient *cfs, CfsTxn *txn, const QSection *section, bool is_keyed,
+               bool sets_monitors)
 {
     const char *id = q_section_id(section), *monitors = q_section_get(section, "monhost", NULL);
     g_autofree char *path = storage_ceph_conf_path(id);
@@ -39,7 +49,7 @@ keep_ceph_conf(CfsClient *cfs, CfsTxn *txn, const QSection *section, bool is_key
         && (old == NULL || storage_ceph_conf_is_ours(old))) {
         g_autofree char *text = storage_ceph_conf_text(id, monitors, is_keyed);
 
-        if (g_strcmp0(text, old) != 0) {
+        if (old == NULL || (sets_monitors ? strcmp(text, old) != 0 : !has_same_source(old, text))) {
             make_folder(cfs, path);
             cfs_txn_write(txn, path, text);
         }
@@ -73,7 +83,7 @@ storage_keep_secrets(CfsClient *cfs, CfsTxn *txn, const QSection *section, GHash
         }
         is_keyed = given != NULL || (old != NULL && !goes);
     }
-    keep_ceph_conf(cfs, txn, section, is_keyed);
+    keep_ceph_conf(cfs, txn, section, is_keyed, g_hash_table_contains(keys, "monhost"));
 }
 
 void
