@@ -163,8 +163,13 @@ begin_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **erro
 static bool
 resume_leave(Ops *ops, const ClusterDelete *args, const JoinState *state, GError **error)
 {
-    CfsClient *cfs = *state->host == '\0' ? ops_cfs(ops, NULL) : NULL;
+    bool is_last = *state->host == '\0';
+    CfsClient *cfs = is_last ? ops_cfs(ops, NULL) : NULL;
 
+    if (is_last && cfs == NULL && state->step < JOIN_DATABASE)
+        return q_set_error(error, Q_ERROR_UNREACHABLE,
+                           "cannot check that this node has no VMs: run 'systemctl start "
+                           "quorate-cfsd', and repeat the command");
     if (cfs != NULL && !cluster_check_last_member(cfs, args->force, error))
         return false;
     ops_log(ops, "%s an interrupted leave",
