@@ -98,11 +98,17 @@ import_check_unreferenced(Ops *ops, bool force, GError **error)
     }
     g_hash_table_add(online, g_strdup(ops->node)); /* also without a cluster */
     for (guint i = 0; i < nodes->len; i++) {
-        const char *node = ((CfsEntry *)nodes->pdata[i])->name;
-        g_autoptr(GArray) vmids = guest_list(ops->cfs, node, NULL);
+        const CfsEntry *node = nodes->pdata[i];
 
-        if (vmids != NULL && vmids->len > 0) {
-            check_node(&check, node);
+        if (!node->is_dir) {
+            continue;
+        }
+        g_autoptr(GArray) vmids = guest_list(ops->cfs, node->name, error);
+        if (vmids == NULL) {
+            return false;
+        }
+        if (vmids->len > 0) {
+            check_node(&check, node->name);
         }
     }
     if (!force && check.unreferenced > 0) {
