@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "base/sorted.h"
@@ -250,10 +251,10 @@ prune_backups(void)
     }
 }
 
-bool
-join_back_up_database(JoinSay say, gpointer data, GError **error)
+static bool
+move_to_backups(const char *folder, JoinSay say, gpointer data, GError **error)
 {
-    g_autoptr(GPtrArray) names = database_files(ASIDE_DIR);
+    g_autoptr(GPtrArray) names = database_files(folder);
     g_autofree char *base = NULL;
 
     if (!q_file_make_dir(BACKUP_DIR, 0700, error))
@@ -264,7 +265,7 @@ join_back_up_database(JoinSay say, gpointer data, GError **error)
     }
     for (guint i = 0; i < names->len; i++) {
         const char *suffix = (const char *)names->pdata[i] + strlen(DATABASE);
-        g_autofree char *from = g_build_filename(ASIDE_DIR, names->pdata[i], NULL);
+        g_autofree char *from = g_build_filename(folder, names->pdata[i], NULL);
         g_autofree char *to = g_strconcat(base, suffix, NULL);
         if (rename(from, to) != 0)
             return q_set_error_errno(error, errno, "moving '%s' to '%s'", from, to);
@@ -273,9 +274,28 @@ join_back_up_database(JoinSay say, gpointer data, GError **error)
         g_autofree char *line = g_strdup_printf("backup old database to '%s'", base);
         say(line, data);
     }
-    rmdir(ASIDE_DIR);
     prune_backups();
     return true;
+}
+
+bool
+join_back_up_database(JoinSay say, gpointer data, GError **error)
+{
+    if (!move_to_backups(ASIDE_DIR, say, data, error))
+        return false;
+    rmdir(ASIDE_DIR);
+    return true;
+}
+
+bool
+join_back_up_new_database(const JoinState *state, JoinSay say, gpointer data, GError **error)
+{
+    struct stat present, aside;
+
+    if (state->step < JOIN_DATABASE || stat(Q_DB_DIR "/" DATABASE, &present) != 0
+        || (stat(ASIDE_DIR "/" DATABASE, &aside) == 0 && aside.st_ino == present.st_ino))
+        return true;
+    return move_to_backups(Q_DB_DIR, say, data, error);
 }
 
 bool

@@ -58,5 +58,8 @@ bool join_undo_files(JoinState *state, GError **error);
 /** join_back_up_database: the database that was set aside becomes a backup; 10 are kept. */
 bool join_back_up_database(JoinSay say, gpointer data, GError **error);
 
+/** join_back_up_new_database: likewise the one that join_undo_files() would delete. */
+bool join_back_up_new_database(const JoinState *state, JoinSay say, gpointer data, GError **error);
+
 /** join_finish: the old database becomes a backup, the old files go. */
 bool join_finish(JoinState *state, JoinSay say, gpointer data, GError **error);

@@ -110,3 +110,42 @@ ok "it is killed again, with its database set aside"
 is "$(on node2 pvecm leave --force 1 2>&1)" "*has left the cluster" "it is completed"
 isnt "$(on node2 pvecm doctor)" "*was interrupted*" "the doctor no longer reports it"
 on node2 grep -rqa only-copy /var/lib/pve-cluster/backup; ok "and that database is kept as a backup"
+
+# --- the node is used between the interruption and the command that ends it
+create_own() { on node2 pvecm create own --link0 10.77.0.2 2>&1; }
+clear_by_hand() { # FILE… of /etc/corosync
+    unit node2 stop quorate-cfsd
+    unit node2 stop corosync
+    on node2 sh -c 'cd /etc/corosync && rm "$@" /var/lib/pve-cluster/config.db*' sh "$@"
+    unit node2 start quorate-cfsd
+    within 60 on node2 mkdir -p /etc/pve/nodes/node2/qemu-server
+}
+
+kill_at database && clear_by_hand corosync.conf && on node2 qm create 201 --description newer-copy
+on node2 pvecm add --abort > /dev/null && on node2 grep -rqa newer-copy /var/lib/pve-cluster/backup
+ok "an undo backs up the database that it replaces"
+within 60 on node2 touch /etc/pve/own
+kill_at database && clear_by_hand corosync.conf authkey && on node2 qm create 202
+is "$(on node2 pvecm add --abort 2>&1; on node2 qm list)" "*its configuration stays*202*" "a node that was cleared by hand keeps its new VM"
+on node2 qm destroy 202
+
+add > /dev/null && kill_pvecm_at request leave && on node2 qm create 203
+is "$(on node2 pvecm leave 2>&1)" "*still has guests*" "a resumed leave checks for new VMs"
+on node2 qm destroy 203
+kill_pvecm_at database leave && clear_by_hand corosync.conf authkey && on node2 qm create 204
+is "$(create_own)" "*repeat 'pvecm leave'*" "no cluster is created during a leave"
+is "$(on node2 pvecm leave 2>&1; on node2 qm list)" "*has left the cluster*204*" "a leave does not clear the node a second time"
+on node2 qm destroy 204
+
+kill_at files
+is "$(create_own)" "*pvecm add --abort*" "no cluster is created during a join"
+# Earlier releases allowed it.
+on node2 mv /var/lib/quorate/join.json /run && create_own > /dev/null && on node2 mv /run/join.json /var/lib/quorate
+on node2 pvecm add --abort > /dev/null && on node2 test -s /etc/corosync/authkey && on node2 touch /etc/pve/own
+ok "an old join's undo leaves a later cluster alone"
+
+kill_pvecm_at request leave --force 1 && on node1 pvecm leave --force 1 > /dev/null &&
+    on node1 pvecm add 10.77.0.2 --token "$(on node2 pvecm token)" --link0 10.77.0.1 > /dev/null 2>&1
+ok "the only member's leave is killed, and another node joins"
+is "$(on node2 pvecm leave 2>&1)" "*has left the cluster" "it leaves as one of two"
+within 30 on node1 touch /etc/pve/written; ok "and the other node keeps quorum"

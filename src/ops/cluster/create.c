@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "cluster/cluster_paths.h"
 #include "cluster/host_address.h"
+#include "cluster/join_state.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
@@ -88,6 +89,23 @@ create_links(Ops *ops, const ClusterCreate *args, CorosyncLink links[COROSYNC_LI
     return true;
 }
 
+/* The new cluster would get the other one's key, and an undo would take it away. */
+static bool
+check_not_interrupted(GError **error)
+{
+    g_auto(JoinState) state = { 0 };
+
+    if (!join_state_load(&state, error))
+        return false;
+    if (state.leaves)
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "this node has not finished leaving its cluster: repeat 'pvecm leave'");
+    return state.step < JOIN_FILES
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "a join to '%s' has not finished: undo it first with 'pvecm add --abort'",
+                          state.host);
+}
+
 bool
 cluster_create_check(Ops *ops, const ClusterCreate *args, GError **error)
 {
@@ -100,7 +118,7 @@ cluster_create_check(Ops *ops, const ClusterCreate *args, GError **error)
     if (there)
         return q_set_error(error, Q_ERROR_EXISTS, "cluster config '%s/%s' already exists",
                            Q_PVE_DIR, CLUSTER_CONF_PATH);
-    if (!cluster_check_own_name(ops, error))
+    if (!cluster_check_own_name(ops, error) || !check_not_interrupted(error))
         return false;
     bool ok = create_links(ops, args, links, error);
     corosync_links_clear(links);

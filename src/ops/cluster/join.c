@@ -477,12 +477,42 @@ finish(Ops *ops, JoinState *state, GError **error)
            && join_finish(state, certs.say, certs.data, error);
 }
 
+/* Whether the node has been cleared by hand, or has got another cluster, since @state was written.
+ * A node that was in a cluster before the join had a key. */
+static bool
+is_obsolete(const JoinState *state)
+{
+    if (state->step >= JOIN_DATABASE && access(COROSYNC_KEY_FILE, F_OK) != 0)
+        return true;
+    if (state->had_key || (state->step != JOIN_FILES && state->step != JOIN_DATABASE))
+        return false;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
+    g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, NULL) : NULL;
+    CorosyncNode self;
+
+    if (conf == NULL || !corosync_conf_node(conf, state->node, &self) || self.votes == 0)
+        return false;
+    g_autofree char *pending = cluster_tree_text(cfs, JOIN_PENDING_FILE, NULL, NULL);
+    return !join_pending_knows(pending, state->node, state->secret);
+}
+
+static bool
+discard_record(Join *join, GError **error)
+{
+    g_free(cluster_join_request(&join->state, "/cluster/config/join-undo", NULL));
+    if (!join_finish(&join->state, ops_say, join->ops, error))
+        return false;
+    ops_log(join->ops, "this node has been set up again since that join: its configuration stays");
+    return true;
+}
+
 /**
  * Both sides as they were before. While our vote may have been given, only the cluster can tell,
  * and if it has been, the join is completed instead.
+ * @is_former: an earlier command began the join, so the node may have been used since
  */
 static bool
-undo(Join *join, GError **error)
+undo(Join *join, bool is_former, GError **error)
 {
     g_autoptr(GError) why = NULL;
     bool voted = join->state.step == JOIN_VOTE;
@@ -492,6 +522,8 @@ undo(Join *join, GError **error)
         return q_set_error(
             error, Q_ERROR_BUSY,
             "this node was interrupted while leaving its cluster: repeat 'pvecm leave'");
+    if (is_former && is_obsolete(&join->state))
+        return discard_record(join, error);
     if (join->state.step == JOIN_DATABASE && !cluster_check_no_local_vms(error))
         return false;
     if (!voted && !join_stop_services(&join->state, error))
@@ -512,7 +544,8 @@ undo(Join *join, GError **error)
         && (!join_state_enter(&join->state, JOIN_DATABASE, error)
             || !cluster_check_no_local_vms(error) || !join_stop_services(&join->state, error)))
         return false;
-    if (!join_undo_files(&join->state, error) || !join_state_end(error))
+    if ((is_former && !join_back_up_new_database(&join->state, ops_say, join->ops, error))
+        || !join_undo_files(&join->state, error) || !join_state_end(error))
         return false;
     if (said == NULL)
         ops_log(join->ops,
@@ -534,7 +567,7 @@ undo_former(Join *join, GError **error)
                            "a join to '%s' was interrupted: undo it first with 'pvecm add --abort'",
                            join->state.host);
     ops_log(join->ops, "undoing an interrupted join to '%s'", join->state.host);
-    if (!undo(join, error))
+    if (!undo(join, true, error))
         return false;
     join->state.step = JOIN_NONE;
     return true;
@@ -663,7 +696,7 @@ cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
     }
     if (join.state.step != JOIN_NONE) {
         g_autoptr(GError) worse = NULL;
-        if (!undo(&join, &worse))
+        if (!undo(&join, false, &worse))
             q_prefix_error(&why, "%s; then: ", worse->message);
     }
     return q_propagate_error(error, &why);
@@ -683,5 +716,5 @@ cluster_join_abort(Ops *ops, const ClusterJoin *args, GError **error)
         ops_log(ops, "dry run: would undo the join to '%s'", join.state.host);
         return true;
     }
-    return undo(&join, error);
+    return undo(&join, true, error);
 }

@@ -9,6 +9,7 @@
 #include "cluster/join_client.h"
 #include "cluster/join_state.h"
 #include "cluster/join_token.h"
+#include "guest/file.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -159,24 +160,57 @@ begin_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **erro
            && (args->dry_run || give_up_vote(ops, cfs, state, error));
 }
 
-/* After a reboot, the only member may have been used again. */
+/* The interrupted leave, or the administrator, has already cleared the node. */
 static bool
-resume_leave(Ops *ops, const ClusterDelete *args, const JoinState *state, GError **error)
+is_alone(Ops *ops)
 {
-    bool is_last = *state->host == '\0';
-    CfsClient *cfs = is_last ? ops_cfs(ops, NULL) : NULL;
+    CfsClient *cfs = access(COROSYNC_KEY_FILE, F_OK) != 0 ? ops_cfs(ops, NULL) : NULL;
+    bool is_member = true;
 
-    if (is_last && cfs == NULL && state->step < JOIN_DATABASE)
-        return q_set_error(error, Q_ERROR_UNREACHABLE,
-                           "cannot check that this node has no VMs: run 'systemctl start "
-                           "quorate-cfsd', and repeat the command");
-    if (cfs != NULL && !cluster_check_last_member(cfs, args->force, error))
+    return cfs != NULL && cluster_tree_has(cfs, CLUSTER_CONF_PATH, &is_member, NULL) && !is_member;
+}
+
+/* The node may have been used since the interruption, so its present state decides. */
+static bool
+check_again(Ops *ops, const ClusterDelete *args, JoinState *state, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, NULL);
+    g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, NULL) : NULL;
+    g_autoptr(GArray) members = conf != NULL ? corosync_conf_nodes(conf) : NULL;
+    bool was_last = *state->host == '\0';
+    CorosyncNode self;
+
+    if (cfs == NULL)
+        return !was_last || state->step >= JOIN_DATABASE
+               || q_set_error(error, Q_ERROR_UNREACHABLE,
+                              "cannot check that this node has no VMs: run 'systemctl start "
+                              "quorate-cfsd', and repeat the command");
+    if (conf != NULL && corosync_conf_node(conf, ops->node, &self) && self.votes > 0)
+        return members->len > 1 ? begin_leave(ops, args, state, error)
+                                : cluster_check_last_member(cfs, args->force, error);
+    g_autoptr(GArray) vmids = guest_list(cfs, ops->node, error);
+    return vmids != NULL
+           && (vmids->len == 0 || args->force
+               || q_set_error(error, Q_ERROR_BUSY,
+                              "node '%s' still has guests: migrate them, or --force", ops->node));
+}
+
+static bool
+resume_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **error)
+{
+    bool is_cleared = is_alone(ops), is_set_aside = state->step >= JOIN_DATABASE;
+
+    if (!is_cleared && !check_again(ops, args, state, error))
         return false;
     ops_log(ops, "%s an interrupted leave",
             args->dry_run ? "dry run: would complete" : "completing");
+    if (args->dry_run)
+        return true;
+    if (is_cleared)
+        return join_finish(state, ops_say, ops, error);
     /* The next swap would delete the database that the interrupted one has set aside. */
-    return args->dry_run || state->step < JOIN_DATABASE
-           || join_back_up_database(ops_say, ops, error);
+    return (!is_set_aside || join_back_up_database(ops_say, ops, error))
+           && become_alone(ops, state, error);
 }
 
 bool
@@ -188,12 +222,12 @@ cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
 
     if (lock == NULL || !join_state_load(&state, error))
         return false;
-    if (!(state.leaves ? resume_leave(ops, args, &state, error)
-                       : begin_leave(ops, args, &state, error)))
+    bool resumes = state.leaves;
+    if (!(resumes ? resume_leave(ops, args, &state, error) : begin_leave(ops, args, &state, error)))
         return false;
     if (args->dry_run)
         return true;
-    if (!become_alone(ops, &state, error))
+    if (!resumes && !become_alone(ops, &state, error))
         return false;
     /* The member changes the keys only now, so that this node does not receive the new ones. */
     g_autofree char *said = *state.host != '\0'
