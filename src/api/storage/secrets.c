@@ -27,19 +27,24 @@ remove_file(CfsClient *cfs, CfsTxn *txn, const char *path)
     }
 }
 
-/* Whether @old was generated from the same monitors and key as @text. */
+/* Whether the file @old has what storage.cfg asks for, or had it before it was edited. */
 static bool
-has_same_source(const char *old, const char *text)
+is_current(const char *old, const char *monitors, bool is_keyed)
 {
-    return strncmp(old, text, (size_t)(strstr(text, "\nmon_host") + 1 - text)) == 0
-           && (strstr(old, "\nkeyring") != NULL) == (strstr(text, "\nkeyring") != NULL);
+    g_auto(GStrv) list = q_split_list(monitors);
+    g_autofree char *hosts = g_strjoinv(",", list);
+    g_autofree char *comment = g_strdup_printf("\n# monhost %s\n", hosts);
+    g_autofree char *option = g_strdup_printf("\nmon_host = %s\n", hosts);
+
+    return (strstr(old, comment) != NULL || strstr(old, option) != NULL)
+           && (!is_keyed || strstr(old, "\nkeyring") != NULL);
 }
 
 /* librbd finds a foreign cluster, and the key to it, in a file.
- * @sets_monitors: the request names the monitors, which overrides edits of the file. */
+ * @is_requested: the request names the monitors or the key, which overrides edits of the file. */
 static void
 keep_ceph_conf(CfsClient *cfs, CfsTxn *txn, const QSection *section, bool is_keyed,
-               bool sets_monitors)
+               bool is_requested)
 {
     const char *id = q_section_id(section), *monitors = q_section_get(section, "monhost", NULL);
     g_autofree char *path = storage_ceph_conf_path(id);
@@ -49,7 +54,8 @@ keep_ceph_conf(CfsClient *cfs, CfsTxn *txn, const QSection *section, bool is_key
         && (old == NULL || storage_ceph_conf_is_ours(old))) {
         g_autofree char *text = storage_ceph_conf_text(id, monitors, is_keyed);
 
-        if (old == NULL || (sets_monitors ? strcmp(text, old) != 0 : !has_same_source(old, text))) {
+        if (old == NULL
+            || (is_requested ? strcmp(text, old) != 0 : !is_current(old, monitors, is_keyed))) {
             make_folder(cfs, path);
             cfs_txn_write(txn, path, text);
         }
@@ -62,7 +68,7 @@ storage_keep_secrets(CfsClient *cfs, CfsTxn *txn, const QSection *section, GHash
 {
     const char *type = q_section_type(section), *id = q_section_id(section);
     static const char *const secrets[] = { "password", "keyring" };
-    bool is_keyed = false;
+    bool is_keyed = false, is_requested = g_hash_table_contains(keys, "monhost");
 
     for (size_t i = 0; i < G_N_ELEMENTS(secrets); i++) {
         g_autofree char *path = storage_secret_path(type, secrets[i], id);
@@ -82,8 +88,9 @@ storage_keep_secrets(CfsClient *cfs, CfsTxn *txn, const QSection *section, GHash
             cfs_txn_remove(txn, path);
         }
         is_keyed = given != NULL || (old != NULL && !goes);
+        is_requested = is_requested || given != NULL || goes;
     }
-    keep_ceph_conf(cfs, txn, section, is_keyed, g_hash_table_contains(keys, "monhost"));
+    keep_ceph_conf(cfs, txn, section, is_keyed, is_requested);
 }
 
 void
