@@ -272,7 +272,7 @@ check_reassignments(const Search *search, GError **error)
         for (guint k = 0; k < search->targets->len; k++) {
             const Target *target = &g_array_index(search->targets, Target, k);
 
-            if (effect_lends(effect, target->volid)
+            if (storage_effect_matches(search->resolver, effect_lends, effect, target->volid)
                 && (target->is_shared
                     || g_str_equal(effect->node, cfs_client_node(release->cfs)))) {
                 return q_set_error(error, Q_ERROR_BUSY,

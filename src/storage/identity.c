@@ -100,6 +100,23 @@ add_storage_names(GPtrArray *names, const QSection *section, const char *name)
 
 /* ------------------------------------------------------------------ names from the kernel */
 
+/* Adds @path with the links resolved in the part of it that exists. */
+static void
+add_real_path(GPtrArray *names, const char *path)
+{
+    g_autofree char *head = g_strdup(path);
+
+    for (; *head != '\0'; *strrchr(head, '/') = '\0') {
+        char *real = realpath(head, NULL);
+
+        if (real != NULL) {
+            g_ptr_array_add(names, g_strconcat(real, path + strlen(head), NULL));
+            free(real);
+            return;
+        }
+    }
+}
+
 static void
 stat_paths(GPtrArray *names)
 {
@@ -107,18 +124,17 @@ stat_paths(GPtrArray *names)
         const char *path = names->pdata[i];
         struct stat found;
 
-        if (path[0] != '/' || stat(path, &found) != 0) {
+        if (path[0] != '/') {
+            continue;
+        }
+        add_real_path(names, path);
+        if (stat(path, &found) != 0) {
             continue;
         }
         g_ptr_array_add(names, S_ISBLK(found.st_mode)
                                    ? g_strdup_printf("device:%ju", (uintmax_t)found.st_rdev)
                                    : g_strdup_printf("inode:%ju:%ju", (uintmax_t)found.st_dev,
                                                      (uintmax_t)found.st_ino));
-        char *real = realpath(path, NULL);
-        if (real != NULL) {
-            g_ptr_array_add(names, g_strdup(real));
-            free(real);
-        }
     }
 }
 

@@ -2,10 +2,8 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "cfs/queries.h"
-#include "guest/operation/core/effect.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
-#include "storage/identity.h"
 #include "storage/plugin.h"
 
 /* A reassignment reserves a name of another VM. Only VMs with unfinished work have a journal. */
@@ -42,22 +40,33 @@ on_storage_of(const char *volid, const char *other)
     return g_strdup_printf("%.*s%s", (int)strcspn(other, ":"), other, volid + strcspn(volid, ":"));
 }
 
-/* Storages on the same directory, dataset or volume group share their names. */
+/* Whether @volume is also on the storage of @other, under the same name. */
+static bool
+shares_names(VolumeResolver *resolver, const char *volume, const char *other)
+{
+    g_autofree char *alias = on_storage_of(volume, other);
+
+    return strcmp(volume, alias) == 0
+           || volume_identity_overlaps(volume_resolve(resolver, volume),
+                                       volume_resolve(resolver, alias));
+}
+
+bool
+storage_effect_matches(VolumeResolver *resolver, StorageEffectTest test, const Effect *effect,
+                       const char *volid)
+{
+    g_autofree char *alias = effect->volume != NULL ? on_storage_of(volid, effect->volume) : NULL;
+
+    return test(effect, volid)
+           || (alias != NULL && test(effect, alias)
+               && shares_names(resolver, effect->volume, volid));
+}
+
 static bool
 is_reserved(VolumeResolver *resolver, const GPtrArray *journal, const char *volid)
 {
     for (guint i = 0; i < journal->len; i++) {
-        const Effect *effect = journal->pdata[i];
-
-        if (effect->volume == NULL) {
-            continue;
-        }
-        g_autofree char *there = on_storage_of(volid, effect->volume);
-        g_autofree char *here = on_storage_of(effect->volume, volid);
-        if (effect_reserves(effect, volid)
-            || (effect_reserves(effect, there)
-                && volume_identity_overlaps(volume_resolve(resolver, effect->volume),
-                                            volume_resolve(resolver, here)))) {
+        if (storage_effect_matches(resolver, effect_reserves, journal->pdata[i], volid)) {
             return true;
         }
     }
@@ -114,13 +123,22 @@ check_unused(StorageSet *set, Storage *storage, const char *volid, GError **erro
 
 /* A missing disk keeps its name: an unfinished volume must not take its place in the VM. */
 static bool
-is_configured(const char *config, const char *storage, uint32_t vmid, int number)
+is_configured(VolumeResolver *resolver, const char *config, const char *volid)
 {
-    g_autofree char *id = g_regex_escape_string(storage, -1);
     g_autofree char *pattern =
-        g_strdup_printf("[ =]%s:([^,\\s]*/)?vm-%u-disk-%d\\b", id, vmid, number);
+        g_strdup_printf("[ =]\\K[\\w.-]+:([^,\\s]*/)?%s\\b[^,\\s]*", strchr(volid, ':') + 1);
+    g_autoptr(GRegex) regex = g_regex_new(pattern, G_REGEX_RAW, 0, NULL);
+    g_autoptr(GMatchInfo) match = NULL;
 
-    return config != NULL && g_regex_match_simple(pattern, config, G_REGEX_RAW, 0);
+    for (g_regex_match(regex, config != NULL ? config : "", 0, &match); g_match_info_matches(match);
+         g_match_info_next(match, NULL)) {
+        g_autofree char *configured = g_match_info_fetch(match, 0);
+
+        if (shares_names(resolver, configured, volid)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 char *
@@ -139,8 +157,7 @@ storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **erro
         g_autofree char *pattern = g_strdup_printf("[a-z]+-%u-disk-%d(\\..*)?", vmid, n);
 
         if (!g_ptr_array_find_with_equal_func(all, pattern, has_number, NULL)
-            && !is_configured(config, storage_id(storage), vmid, n)
-            && !is_reserved(resolver, journal, volid)) {
+            && !is_configured(resolver, config, volid) && !is_reserved(resolver, journal, volid)) {
             return g_strdup(strchr(volid, ':') + 1);
         }
     }

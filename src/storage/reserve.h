@@ -1,5 +1,6 @@
 #pragma once
-#include "storage/storage.h"
+#include "guest/operation/core/effect.h"
+#include "storage/identity.h"
 
 /*
  * The names of new volumes. An entry in a VM's journal reserves its volume's name until that volume
@@ -20,6 +21,12 @@ char *storage_clone_recorded(StorageSet *set, CfsClient *cfs, const char *volid,
 
 /** storage_journal_entries: (transfer full) (element-type Effect): of all VMs. @cfs: (nullable) */
 GPtrArray *storage_journal_entries(CfsClient *cfs, GError **error);
+
+/** storage_effect_matches: applies @test, such as effect_reserves(), also across storages that
+ *  share their names because they are on one directory, dataset or volume group. */
+typedef bool (*StorageEffectTest)(const Effect *effect, const char *volid);
+bool storage_effect_matches(VolumeResolver *resolver, StorageEffectTest test, const Effect *effect,
+                            const char *volid);
 
 /** storage_next_name: (transfer full): the first "vm-VMID-disk-N" that no volume has.
  *  @cfs: (nullable): and that is neither reserved nor in the VM's configuration */

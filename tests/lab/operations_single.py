@@ -29,6 +29,7 @@ def reassignment(vm, library):
     must("pvesm", "add", "dir", "alias", "--path", "/mnt/shared", "--content", "images")
     refused("reserved", "pvesh", "create", content.replace("shared", "alias"), "--vmid", vm.id,
             "--filename", old.split("/")[1], "--size", "1M")
+    refused("reassignment", "pvesh", "delete", f"{content.replace('shared', 'alias')}/alias:{vm.other}/{renamed}")
     must("pvesm", "remove", "alias")
     refused("reassignment", "pvesh", "delete", f"{content}/shared:{vm.other}/{renamed}")
     run.send(signal.SIGKILL)
@@ -36,6 +37,19 @@ def reassignment(vm, library):
     eventually(vm.check_journals)
     for vmid in (vm.id, vm.other):
         vm.check_volumes(vmid)
+
+
+def missing_disk(vm, library):
+    """a second storage on the same directory does not give away the name of a missing disk"""
+    must("qm", "create", vm.id, "--scsi0", "shared:0.001,format=raw")
+    path = Path(path_of(vm.disks()["scsi0"]))
+    path.unlink()
+    must("pvesm", "add", "dir", "second", "--path", "/mnt/shared", "--content", "images")
+    must("qm", "set", vm.id, "--scsi1", "second:0.001,format=raw")
+    expect(not path.exists(), "the new disk has taken the missing one's place")
+    must("qm", "destroy", vm.id)
+    eventually(vm.check_journals)
+    must("pvesm", "remove", "second")
 
 
 def replaced_volume(vm, library):
@@ -82,4 +96,4 @@ def unopened_efi_disk(vm, library):
     expect(vm.config()["efidisk0"].startswith("local:"), "the EFI disk has not moved")
 
 
-CASES = (reassignment, replaced_volume, wrong_request, unopened_efi_disk)
+CASES = (reassignment, missing_disk, replaced_volume, wrong_request, unopened_efi_disk)

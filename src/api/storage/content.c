@@ -682,7 +682,7 @@ lock_owner(ApiCall *call, StorageSet *set, const char *volid, Operation **lock, 
     }
     GuestCall guest = { api_cfs(call, NULL), vmid, .say = ops_say, .data = api_ops(call) };
     *lock = operation_begin_within(&guest, OPERATION_CLEANUP, OWNER_LOCK_MS, error);
-    return (*lock != NULL && operation_check_unreserved(guest.cfs, vmid, volid, error))
+    return (*lock != NULL && operation_check_unreserved(guest.cfs, set, vmid, volid, error))
            || q_prefix_error(error, "cannot delete '%s' while a task of VM %u runs: ", volid, vmid);
 }
 

@@ -125,15 +125,17 @@ stored_abandon(CfsClient *cfs, uint32_t vmid, const char *volume, GError **error
 }
 
 bool
-operation_check_unreserved(CfsClient *cfs, uint32_t vmid, const char *volume, GError **error)
+operation_check_unreserved(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volume,
+                           GError **error)
 {
+    g_autoptr(VolumeResolver) resolver = volume_resolver_new(set);
     g_autoptr(GPtrArray) effects = stored_read(cfs, vmid, NULL, error);
 
     for (guint i = 0; effects != NULL && i < effects->len; i++) {
         const Effect *effect = effects->pdata[i];
 
         if (effect->kind != EFFECT_VOLUME_CREATED || effect->abandoned
-            || !effect_reserves(effect, volume)
+            || !storage_effect_matches(resolver, effect_reserves, effect, volume)
             || g_str_equal(effect->node, cfs_client_node(cfs))) {
             continue;
         }

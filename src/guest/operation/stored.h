@@ -40,7 +40,8 @@ bool operation_write(const GuestCall *call, GuestFile *file, OperationUpdate upd
 bool operation_reserve_vm(const GuestCall *call, const char *word, GError **error);
 
 /** operation_check_unreserved: Errors: Q_ERROR_BUSY: an operation on another node fills @volume */
-bool operation_check_unreserved(CfsClient *cfs, uint32_t vmid, const char *volume, GError **error);
+bool operation_check_unreserved(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volume,
+                                GError **error);
 
 /** stored_find_volume: (transfer full): the volume of VM @vmid with the storage and name of @name.
  *  Errors: Q_ERROR_NOT_FOUND */

@@ -1,6 +1,7 @@
 #include "storage/identity.h"
 
 #define IMAGE "100/vm-100-disk-0.raw"
+#define MISSING "101/vm-101-disk-0.raw"
 
 static void
 assert_same(VolumeResolver *resolver, const char *volume, const char *other, bool expected)
@@ -86,6 +87,8 @@ test_links(void)
     assert_same(resolver, "real:" IMAGE, "link:" IMAGE, true);
     assert_same(resolver, "link:" IMAGE, hard, true);
     assert_same(resolver, "real:" IMAGE, "own:" IMAGE, false);
+    assert_same(resolver, "real:" MISSING, "link:" MISSING, true);
+    assert_same(resolver, "real:" MISSING, "own:" MISSING, false);
     g_assert_true(volume_is_shared(resolver, "link:" IMAGE));
     g_assert_false(volume_is_shared(resolver, "own:" IMAGE));
     g_assert_true(g_spawn_sync(NULL, (char **)clean, NULL, G_SPAWN_SEARCH_PATH, NULL, NULL, NULL,
