@@ -6,6 +6,8 @@ export interface Decision {
     events: string[];
     /** the events in plain words; absent from a node before 0.3.0 */
     sentences?: string[];
+    /** its master did not learn whether it took effect */
+    unconfirmed?: number;
 }
 export interface HaEvent {
     at: number;
@@ -15,6 +17,7 @@ export interface HaEvent {
     name: string;
     fields: Record<string, string>;
     sentence?: string;
+    unconfirmed?: number;
 }
 export interface Span {
     /**
@@ -52,8 +55,13 @@ export function parseEvent(text: string, at: number, by: string): HaEvent {
     return { at, by, name, fields };
 }
 
-export const eventsOf = ({ events, sentences, at_s, node, n }: Decision): HaEvent[] =>
-    events.map((text, place) => ({ ...parseEvent(text, at_s, node), n, sentence: sentences?.[place] ?? text }));
+export const eventsOf = ({ events, sentences, at_s, node, n, unconfirmed }: Decision): HaEvent[] =>
+    events.map((text, place) => ({
+        ...parseEvent(text, at_s, node),
+        n,
+        sentence: sentences?.[place] ?? text,
+        ...(unconfirmed ? { unconfirmed } : {}),
+    }));
 
 const QUIET_S = 60;
 /** How long an episode goes on after its last event: what came of it needs room in the picture. */

@@ -23,7 +23,8 @@ import { FenceDeliveries } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
 import { Outages } from './suspension.tsx';
 
-export const sentence = (event: HaEvent): string => said(event.sentence ?? event.name);
+export const sentence = (event: HaEvent): string =>
+    said(event.sentence ?? event.name) + (event.unconfirmed ? ` (${t('unconfirmed')})` : '');
 
 const SPANS: Record<string, [tone: string, word: string]> = {
     online: ['ok', later('online')],

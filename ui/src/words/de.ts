@@ -1010,6 +1010,7 @@ export const de: Record<string, string> = {
     'it is back, and was not fenced': 'er ist zurück und wurde nicht abgeschaltet',
     'it had nothing under HA, and is not fenced': 'er hatte nichts unter HA und wird nicht abgeschaltet',
     'not all of its VMs came up again': 'nicht alle seine VMs liefen wieder an',
+    unconfirmed: 'unbestätigt',
     'it left HA': 'nicht mehr unter HA',
     'that node was lost too': 'auch dieser Knoten fiel aus',
     'stopped or moved before': 'vorher gestoppt oder verschoben',
