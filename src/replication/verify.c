@@ -190,11 +190,25 @@ make_sync_point(Verifier *verifier, Run *run, const VerifyResult *result, GError
     return q_set_error(error, Q_ERROR_CONFLICT, "'%s' keeps changing", verifier->volid);
 }
 
+/* A resynchronization can take hours. */
+static bool
+wait_for_sync(const ReplicationRun *request, GError **error)
+{
+    g_autoptr(SyncRecord) record = sync_job_status(request->cfs, request->job);
+    Run run = { .run = request, .job = request->job };
+
+    if (record->in_sync) {
+        return true;
+    }
+    run_sayf(&run, "waiting until job '%s' is in sync", request->job->id);
+    return sync_job_wait(request->cfs, request->job, error);
+}
+
 static bool
 try_pass(Verifier *verifier, const ReplicationRun *request, GError **error)
 {
     const ReplicationJob *job = request->job;
-    g_autoptr(Operation) lock = !job->sync || sync_job_wait(request->cfs, job, error)
+    g_autoptr(Operation) lock = !job->sync || wait_for_sync(request, error)
                                     ? lock_disks(request->cfs, job->vmid, error)
                                     : NULL;
     g_auto(Run) run = { .run = request, .job = job };
