@@ -157,10 +157,12 @@ def pair(options, first, second, state, entry):
     try:
         pid = vm.pid()
         held = Run(vm, first, entry, "hold", options.library)
-        other = Run(vm, second, 0, "stop", options.library) if (first, second) != ("sync", "sync") else held
-        said = other.output()
-        if held.worker:
-            held.send(signal.SIGCONT)
+        try:
+            other = Run(vm, second, 0, "stop", options.library, first) if (first, second) != ("sync", "sync") else held
+            said = other.output()
+        finally:  # a stopped worker may hold a lock that other cases need
+            if held.worker:
+                held.send(signal.SIGCONT)
         held.finish()
         try:
             if "sync" not in (first, second) and not other.finish():

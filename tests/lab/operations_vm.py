@@ -309,10 +309,10 @@ def signal_scheduler(number):
 
 
 class Run:
-    """One command, whose worker gets a fault at its n-th journal entry."""
+    """One command, whose worker gets a fault at its n-th journal entry. `behind` names the VM's held operation."""
 
-    def __init__(self, vm, name, entry, action, library):
-        self.vm, self.name = vm, name
+    def __init__(self, vm, name, entry, action, library, behind=None):
+        self.vm, self.name, self.behind = vm, name, behind
         self.marker = Path(f"/run/fault-{vm.id}-{time.monotonic_ns()}")
         self.log = self.marker.with_suffix(".log")
         self.worker, self.line, self.began = None, "", time.monotonic()
@@ -354,7 +354,14 @@ class Run:
         return self.name == "sync" and self.vm.is_in_sync()
 
     def is_queued(self):
-        """These wait for a held operation much longer than the rest do: a verification, and a run for its session."""
+        """These wait for a held operation much longer than the rest do. They must end once it continues."""
+        if self.behind and self.name == "sync":  # the held worker occupies QEMU's monitor
+            log = Path("/var/log/quorate/quorate-sync.log")
+            return log.exists() and f"VM {self.vm.id}: cannot remove its mirrors, retrying" in log.read_text(errors="replace")
+        if (self.behind, self.name) == ("backup", "backup"):
+            return "waiting for another backup task" in self.output()
+        if (self.behind, self.name) == ("sync", "verify") and re.search("waiting until .* is in sync", self.output()):
+            return True
         if self.name == "replicate":
             return self.vm.has_session and time.monotonic() > self.began + 20
         return self.name == "verify" and re.search(r"waiting for .*\((task UPID:|process \d)", self.output())
