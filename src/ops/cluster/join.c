@@ -478,13 +478,16 @@ finish(Ops *ops, JoinState *state, GError **error)
 }
 
 /* Whether the node has been cleared by hand, or has got another cluster, since @state was written.
- * A node that was in a cluster before the join had a key. */
+ * A node that was in a cluster before the join had a key. A replacement can have votes in the
+ * cluster that it was joining. */
 static bool
 is_obsolete(const JoinState *state)
 {
-    if (state->step >= JOIN_DATABASE && access(COROSYNC_KEY_FILE, F_OK) != 0)
+    if (state->step >= (state->had_key ? JOIN_FILES : JOIN_DATABASE)
+        && access(COROSYNC_KEY_FILE, F_OK) != 0)
         return true;
-    if (state->had_key || (state->step != JOIN_FILES && state->step != JOIN_DATABASE))
+    if (state->had_key || state->may_replace
+        || (state->step != JOIN_FILES && state->step != JOIN_DATABASE))
         return false;
     g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, NULL) : NULL;
