@@ -100,20 +100,30 @@ add_storage_names(GPtrArray *names, const QSection *section, const char *name)
 
 /* ------------------------------------------------------------------ names from the kernel */
 
-/* Adds @path with the links resolved in the part of it that exists. */
+/* A missing file is named after the nearest directory above it that exists. */
 static void
-add_real_path(GPtrArray *names, const char *path)
+stat_path(GPtrArray *names, const char *path)
 {
     g_autofree char *head = g_strdup(path);
+    struct stat found;
 
-    for (; *head != '\0'; *strrchr(head, '/') = '\0') {
-        char *real = realpath(head, NULL);
+    while (stat(head, &found) != 0) {
+        char *slash = strrchr(head, '/');
 
-        if (real != NULL) {
-            g_ptr_array_add(names, g_strconcat(real, path + strlen(head), NULL));
-            free(real);
+        if (slash == NULL) {
             return;
         }
+        *slash = '\0';
+    }
+    const char *rest = path + strlen(head);
+    g_ptr_array_add(names, S_ISBLK(found.st_mode)
+                               ? g_strdup_printf("device:%ju%s", (uintmax_t)found.st_rdev, rest)
+                               : g_strdup_printf("inode:%ju:%ju%s", (uintmax_t)found.st_dev,
+                                                 (uintmax_t)found.st_ino, rest));
+    char *real = realpath(head, NULL);
+    if (real != NULL) {
+        g_ptr_array_add(names, g_strconcat(real, rest, NULL));
+        free(real);
     }
 }
 
@@ -121,20 +131,9 @@ static void
 stat_paths(GPtrArray *names)
 {
     for (guint i = 0, count = names->len; i < count; i++) {
-        const char *path = names->pdata[i];
-        struct stat found;
-
-        if (path[0] != '/') {
-            continue;
+        if (g_path_is_absolute(names->pdata[i])) {
+            stat_path(names, names->pdata[i]);
         }
-        add_real_path(names, path);
-        if (stat(path, &found) != 0) {
-            continue;
-        }
-        g_ptr_array_add(names, S_ISBLK(found.st_mode)
-                                   ? g_strdup_printf("device:%ju", (uintmax_t)found.st_rdev)
-                                   : g_strdup_printf("inode:%ju:%ju", (uintmax_t)found.st_dev,
-                                                     (uintmax_t)found.st_ino));
     }
 }
 

@@ -173,7 +173,8 @@ storage_choose_name(StorageSet *set, Storage *storage, CfsClient *cfs, uint32_t 
     g_autoptr(GPtrArray) journal = storage_journal_entries(cfs, error);
     bool is_given = *name != NULL;
 
-    if (journal == NULL || strcmp(format, "subvol") == 0 || (record == NULL && journal->len == 0)) {
+    if (journal == NULL || strcmp(format, "subvol") == 0
+        || (record == NULL && journal->len == 0 && (is_given || cfs == NULL))) {
         return journal != NULL;
     }
     if (!is_given) {

@@ -40,14 +40,16 @@ def reassignment(vm, library):
 
 
 def missing_disk(vm, library):
-    """a second storage on the same directory does not give away the name of a missing disk"""
+    """the name of a missing disk is not given away, even by a storage on a bind mount"""
     must("qm", "create", vm.id, "--scsi0", "shared:0.001,format=raw")
     path = Path(path_of(vm.disks()["scsi0"]))
     path.unlink()
-    must("pvesm", "add", "dir", "second", "--path", "/mnt/shared", "--content", "images")
+    must("pvesm", "alloc", "shared", vm.id, "", "1M", "--format", "raw")
+    must("mount", "--bind", "--mkdir", "/mnt/shared", "/run/second")
+    must("pvesm", "add", "dir", "second", "--path", "/run/second", "--content", "images")
     must("qm", "set", vm.id, "--scsi1", "second:0.001,format=raw")
     expect(not path.exists(), "the new disk has taken the missing one's place")
-    must("qm", "destroy", vm.id)
+    must("qm", "destroy", vm.id, "--destroy-unreferenced-disks", 1)
     eventually(vm.check_journals)
     must("pvesm", "remove", "second")
 
