@@ -172,6 +172,9 @@ def pair(options, first, second, state, entry):
             other.finish()
             if f"qm delsnapshot {vm.id} old" in held.output() + other.output():  # restored data that predates it
                 call("qm", "delsnapshot", vm.id, "old", "--force", 1)
+            if second == "snapshot-force":  # it goes on while the held worker occupies QEMU's monitor
+                drives = re.findall(r"(\w+): the snapshot stays in the image: .*QEMU does not respond", said)
+                vm.left_snapshots = {vm.disks()[drive]: ["old"] for drive in drives}
             check(vm, [first, second], state, pid)
         except Wrong as wrong:
             raise Wrong(f"{wrong}\nheld at {held.line}\n{held.output()}\nthen:\n{other.output()}") from wrong

@@ -63,6 +63,7 @@ class Vm:
         self.value = 1
         self.values = {1}  # that a disk may have at 1 MiB: all have the same
         self.has_job = self.has_session = False
+        self.left_snapshots = {}  # volume -> those that a forced removal has reported as left in the image
 
     def config_path(self, vmid=None):
         return next(Path("/etc/pve/nodes").glob(f"*/qemu-server/{vmid or self.id}.conf"), None)
@@ -178,7 +179,8 @@ class Vm:
         for volume in self.disks(vmid).values():
             if volume.endswith(".qcow2"):
                 info = json.loads(must("qemu-img", "info", "-U", "--output=json", path_of(volume)))
-                wanted = sorted(name for name, section in sections.items() if volume in section)
+                wanted = sorted([name for name, section in sections.items() if volume in section]
+                                + self.left_snapshots.get(volume, []))
                 expect(sorted(one["name"] for one in info.get("snapshots", [])) == wanted,
                         f"{volume} has other snapshots than {wanted}")
 
