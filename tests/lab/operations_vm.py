@@ -359,7 +359,8 @@ class Run:
         """These wait for a held operation much longer than the rest do. They must end once it continues."""
         if self.behind and self.name == "sync":  # the held worker occupies QEMU's monitor
             log = Path("/var/log/quorate/quorate-sync.log")
-            return log.exists() and f"VM {self.vm.id}: cannot remove its mirrors, retrying" in log.read_text(errors="replace")
+            warning = f"VM {self.vm.id}: cannot remove its mirrors, retrying"
+            return log.exists() and warning in log.read_text(errors="replace")
         if (self.behind, self.name) == ("backup", "backup"):
             return "waiting for another backup task" in self.output()
         if (self.behind, self.name) == ("sync", "verify") and re.search("waiting until .* is in sync", self.output()):
