@@ -171,6 +171,16 @@ sync_job_status(CfsClient *cfs, const ReplicationJob *job)
 }
 
 bool
+sync_job_needs_run(CfsClient *cfs, const ReplicationJob *job)
+{
+    g_autoptr(SyncRecord) record = sync_job_status(cfs, job);
+    g_auto(ReplicationState) state = { 0 };
+
+    replication_read_state(job->id, &state);
+    return !record->in_sync || state.last_try_s == 0;
+}
+
+bool
 sync_job_wait(CfsClient *cfs, const ReplicationJob *job, GError **error)
 {
     int64_t end_ms = q_clock_mono_ms() + SESSION_WAIT_MS;

@@ -36,5 +36,8 @@ const ReplicationJob *sync_job_find_active(GPtrArray *jobs, uint32_t vmid); /* (
  *  it is in sync. */
 SyncRecord *sync_job_status(CfsClient *cfs, const ReplicationJob *job);
 
+/** sync_job_needs_run: for a stopped VM: its disks have changed, or a run was requested. */
+bool sync_job_needs_run(CfsClient *cfs, const ReplicationJob *job);
+
 /** sync_job_wait: requests a session, and waits until @job is in sync or has failed again. */
 bool sync_job_wait(CfsClient *cfs, const ReplicationJob *job, GError **error);

@@ -87,13 +87,10 @@ is_here(GArray *here, uint32_t vmid)
     return false;
 }
 
-/* A stopped VM needs a run only when its disks have changed, or when one was requested. */
 static bool
-stopped_needs_run(CfsClient *cfs, const ReplicationJob *job, const ReplicationState *state)
+stopped_needs_run(CfsClient *cfs, const ReplicationJob *job)
 {
-    g_autoptr(SyncRecord) record = sync_job_status(cfs, job);
-
-    if (record->in_sync && state->last_try_s != 0) {
+    if (!sync_job_needs_run(cfs, job)) {
         return false;
     }
     g_autoptr(GPtrArray) runs = cfs_runs(cfs, job->vmid, NULL);
@@ -115,7 +112,7 @@ is_due(CfsClient *cfs, const ReplicationJob *job)
     g_clear_pointer(&lock, q_file_unlock);
     replication_read_state(job->id, &state);
     return sync_retry_s(state.last_try_s, state.fail_count) <= q_clock_wall_s()
-           && (guest_running(job->vmid) || stopped_needs_run(cfs, job, &state));
+           && (guest_running(job->vmid) || stopped_needs_run(cfs, job));
 }
 
 static bool

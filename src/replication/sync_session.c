@@ -631,6 +631,10 @@ synchronize(SyncSession *session, Start *start, GError **error)
     if (!running && !own_disks_check_source(cfs, session->vmid, error)) {
         return false;
     }
+    /* The start that requested this session may have failed already. */
+    if (!running && !session->run.unlimited && !sync_job_needs_run(cfs, session->run.job)) {
+        return true;
+    }
     session->rate_bytes_s = (uint64_t)(session->run.job->rate_mb_s * 1e6);
     session->run.rate_bytes_s = &session->rate_bytes_s;
     prepare_record(session, run.start_id);

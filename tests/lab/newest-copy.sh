@@ -63,6 +63,8 @@ before=$(on node1 cat /etc/pve/ha/sync/100)
 on node1 qm set 100 --args -no-such-option > /dev/null && ! on node1 qm start 100 > /dev/null 2>&1 &&
     job_in_sync node1 100-0 && [ "$(on node1 cat /etc/pve/ha/sync/100)" = "$before" ]
 ok "a failed start leaves the replica in sync"
+within 30 on node1 pvesr run 100-0 --session 1
+same "$? $(on node1 cat /etc/pve/ha/sync/100)" "0 $before" "also if the session that it requested begins late"
 on node1 qm set 100 "${guest_idle[@]}" > /dev/null && edit node1 100 88
 soon 40 88 "an edit of the stopped VM's disk reaches that replica" content_of node3 100 disk
 on node1 qm start 100 > /dev/null && within 60 job_in_sync node1 100-0
