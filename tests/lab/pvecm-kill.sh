@@ -126,6 +126,7 @@ on node2 pvecm add --abort > /dev/null && on node2 grep -rqa newer-copy /var/lib
 ok "an undo backs up the database that it replaces"
 within 60 on node2 touch /etc/pve/own
 kill_at database && clear_by_hand corosync.conf authkey && on node2 qm create 202
+is "$(on node2 pvecm add --abort --dry-run 1 2>&1)" "*would only delete the record*" "a dry run promises no undo on a cleared node"
 is "$(on node2 pvecm add --abort 2>&1; on node2 qm list)" "*its configuration stays*202*" "a node that was cleared by hand keeps its new VM"
 on node2 qm destroy 202
 

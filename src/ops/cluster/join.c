@@ -716,7 +716,8 @@ cluster_join_abort(Ops *ops, const ClusterJoin *args, GError **error)
     if (join.state.step == JOIN_NONE)
         return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no interrupted join on this node");
     if (args->dry_run && !join.state.leaves) {
-        ops_log(ops, "dry run: would undo the join to '%s'", join.state.host);
+        ops_log(ops, "dry run: would %s the join to '%s'",
+                is_obsolete(&join.state) ? "only delete the record of" : "undo", join.state.host);
         return true;
     }
     return undo(&join, true, error);
