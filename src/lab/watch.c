@@ -1,6 +1,5 @@
 #include "lab/watch.h"
 #include <ctype.h>
-#include <dirent.h>
 #include <fcntl.h>
 #include <glib-unix.h>
 #include <linux/ioctl.h>
@@ -17,6 +16,7 @@
 #include <unistd.h>
 #include "lab/socket.h"
 #include "lab/cgroup.h"
+#include "lab/cgroup_list.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/process.h"
@@ -64,9 +64,9 @@ struct LabWatch {
     const Lab *lab;
     Exits exits[LAB_NODES_MAX + 1];
     LabHistory *history;
-    DIR *proc;
-    GHashTable *processes; /* pid → Process, of our hosts */
-    GHashTable *foreign;   /* pid → seen in scan N: of nobody here */
+    LabCgroupList *members; /* no process of a host can leave the lab's cgroup */
+    GHashTable *processes;  /* pid → Process, of our hosts */
+    GHashTable *foreign;    /* pid → seen in scan N: of nobody here */
     guint scan;
     ino_t host_ns[LAB_NODES_MAX + 1]; /* PID namespaces; 0: off */
     int64_t looked_ms;
@@ -408,7 +408,9 @@ look_at_vcpus(LabWatch *watch)
         int vcpus;
 
         if (!process->counted) {
-            if (!process->is_guest && !is_other_program(process)
+            bool examined = process->other_ms == watch->scanned_ms;
+
+            if (!process->is_guest && !examined && !is_other_program(process)
                 && q_process_start_ticks(process->pid) != process->ticks) {
                 forget(process);
             }
@@ -429,23 +431,22 @@ scan(LabWatch *watch, bool all)
 {
     int64_t now = q_clock_mono_ms();
     bool look = now - watch->looked_ms >= LOOK_MS;
-    struct dirent *entry;
+    g_autoptr(GArray) pids = lab_cgroup_list_read(watch->members);
 
     watch->scan++;
     watch->scanned_ms = now;
-    rewinddir(watch->proc);
-    while ((entry = readdir(watch->proc)) != NULL) {
-        pid_t pid = isdigit((unsigned char)entry->d_name[0]) ? strtol(entry->d_name, NULL, 10) : 0;
+    for (guint i = 0; i < pids->len; i++) {
+        pid_t pid = g_array_index(pids, int, i);
         gpointer key = GINT_TO_POINTER(pid);
-        Process *known = pid != 0 ? g_hash_table_lookup(watch->processes, key) : NULL;
+        Process *known = g_hash_table_lookup(watch->processes, key);
 
         if (known != NULL) {
             if (all || look || now - known->seen_ms < YOUNG_MS) {
                 examine(known, now);
             }
-        } else if (pid != 0 && g_hash_table_contains(watch->foreign, key)) {
+        } else if (g_hash_table_contains(watch->foreign, key)) {
             g_hash_table_insert(watch->foreign, key, GUINT_TO_POINTER(watch->scan));
-        } else if (pid != 0) {
+        } else {
             meet(watch, pid, now);
         }
     }
@@ -531,7 +532,7 @@ lab_watch_new(const Lab *lab, GError **error)
 
     watch->lab = lab;
     watch->history = lab_history_new();
-    watch->proc = opendir("/proc");
+    watch->members = lab_cgroup_list_new(lab->cgroup);
     watch->processes = g_hash_table_new_full(NULL, NULL, NULL, process_free);
     watch->foreign = g_hash_table_new(NULL, NULL);
     for (int i = 1; i <= lab->nodes; i++) {

@@ -3,8 +3,8 @@
 #include "lab/lab.h"
 
 /*
- * Watches the guest processes of all hosts from the outside: /proc, pidfds and the CPU time of vCPU
- * threads. Lives in the hardware process; asks nothing of Quorate.
+ * Watches the guest processes of all hosts from the outside: cgroups, pidfds and the CPU time of
+ * vCPU threads. Lives in the hardware process; asks nothing of Quorate.
  */
 typedef struct LabWatch LabWatch;
 
