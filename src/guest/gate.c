@@ -14,6 +14,7 @@
 #include "guest/gate_boost.h"
 #include "guest/gate_notes.h"
 #include "guest/gate_priv.h"
+#include "guest/unkillable.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
@@ -199,6 +200,9 @@ gate_enter(CfsGeneration generation, uint32_t vmid, GError **error)
         return false;
     }
     gate_await_exit(vmid);
+    if (gate_empty(vmid)) {
+        guest_unkillable_forget(vmid); /* the note is about an earlier run */
+    }
     if (gate_is_frozen(generation, vmid)) {
         gate_tidy(generation, vmid); /* left by gate_kill_suspended() */
     }

@@ -8,6 +8,7 @@
 #include "guest/gate_notes.h"
 #include "guest/kill_mark.h"
 #include "guest/nfs_writes.h"
+#include "guest/unkillable.h"
 #include "guest/writes.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -278,7 +279,16 @@ kill_guest(uint32_t vmid, int wait_ms, bool awaits_memory, GError **error)
 bool
 gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
 {
-    return kill_guest(vmid, wait_ms, true, error);
+    g_autoptr(GError) failed = NULL;
+
+    if (kill_guest(vmid, wait_ms, true, &failed)) {
+        guest_unkillable_forget(vmid);
+        return true;
+    }
+    if (g_error_matches(failed, Q_ERROR, Q_ERROR_TIMEOUT)) {
+        guest_unkillable_note(vmid, failed->message);
+    }
+    return q_propagate_error(error, &failed);
 }
 
 bool

@@ -405,6 +405,15 @@ lease_loop_abandon(LeaseLoop *loop)
     return leave(loop);
 }
 
+LeaseState
+lease_loop_reset_host(LeaseLoop *loop, const char *why)
+{
+    enter(loop);
+    if (loop->state.phase == LEASE_HELD)
+        suspension_doom(loop->suspension, why);
+    return leave(loop);
+}
+
 void
 lease_loop_give_back(LeaseLoop *loop, HaGeneration generation)
 {

@@ -66,6 +66,9 @@ LeaseState lease_loop_end(LeaseLoop *loop, HaGeneration generation);
 LeaseState lease_loop_close(LeaseLoop *loop);
 /** lease_loop_abandon: stops renewing a held lease and leaves the watchdog to reset the host. */
 LeaseState lease_loop_abandon(LeaseLoop *loop);
+/** lease_loop_reset_host: kills the VMs of a held lease, and leaves the watchdog to reset the host
+ *  even if they all exit. */
+LeaseState lease_loop_reset_host(LeaseLoop *loop, const char *why);
 /** lease_loop_give_back: in LEASE_NONE: for a lease that expired before the loop got it. */
 void lease_loop_give_back(LeaseLoop *loop, HaGeneration generation);
 
