@@ -458,6 +458,7 @@ add_figures(HaWorld *world, const HaMirror *mirror)
         node->max_cpu = number_at(most, "max", 0);
         node->max_mem = number_at(most, "max", 1);
         node->reserved_mem = reserved_bytes(node->max_mem, most);
+        node->free_memory = ha_free_memory_parse(most != NULL ? q_json_object(most, "free") : NULL);
         node->has_capacity = node->max_cpu > 0 && node->max_mem > 0;
         node->link_flaps = most != NULL && json_object_has_member(most, "flapping-link");
         const char *refusal = ha_mirror_figures(mirror, node->name, HA_REFUSAL_KEY);

@@ -44,6 +44,7 @@ struct StatsSampler {
     int64_t taken_ms;  /* 0: never */
     double share, wait;
     GHashTable *guests; /* vmid -> Guest */
+    int64_t free_bytes; /* as published */
     guint samples;
     LinkFlaps *links;
     int flapping_link; /* -1: none */
@@ -342,10 +343,32 @@ arc_bytes(int64_t total_bytes)
     return stats_arc_reserve(arcstats, limit, total_bytes);
 }
 
+/* A VM that is still migrating to this node has only a part of its memory, and is not in @vmids. */
+static JsonObject *
+free_memory(StatsSampler *sampler, const char *meminfo, const GArray *vmids)
+{
+    JsonArray *running = json_array_new();
+
+    sampler->free_bytes =
+        ha_free_memory_to_publish(sampler->free_bytes, q_memory_available_bytes(meminfo),
+                                  stats_meminfo(meminfo, "MemTotal:"));
+    for (guint i = 0; vmids != NULL && i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+
+        if (g_hash_table_contains(sampler->guests, GUINT_TO_POINTER(vmid))) {
+            json_array_add_int_element(running, vmid);
+        }
+    }
+    JsonObject *object = q_json_with_int("bytes", sampler->free_bytes);
+    json_object_set_array_member(object, "vms", running);
+    return object;
+}
+
 /* For the HA managers, one key for all guests: they read it of every node. */
 static void
-tell_usage(StatsSampler *sampler, int64_t total, int64_t used)
+tell_usage(StatsSampler *sampler, const char *meminfo, int64_t used, const GArray *vmids)
 {
+    int64_t total = stats_meminfo(meminfo, "MemTotal:");
     g_autoptr(JsonObject) capacity = json_object_new();
     g_autoptr(JsonObject) usage = json_object_new();
     JsonObject *guests = json_object_new();
@@ -354,6 +377,7 @@ tell_usage(StatsSampler *sampler, int64_t total, int64_t used)
 
     json_object_set_array_member(capacity, "max", pair(get_nprocs(), (double)total));
     json_object_set_int_member(capacity, "arc", arc_bytes(total));
+    json_object_set_object_member(capacity, "free", free_memory(sampler, meminfo, vmids));
     json_object_set_string_member(capacity, "level", HA_LEVEL);
     if (sampler->flapping_link >= 0) {
         json_object_set_int_member(capacity, "flapping-link", sampler->flapping_link);
@@ -374,10 +398,8 @@ tell_usage(StatsSampler *sampler, int64_t total, int64_t used)
 }
 
 static void
-tell_guests(StatsSampler *sampler)
+tell_guests(StatsSampler *sampler, CfsClient *reader, const GArray *vmids)
 {
-    g_autoptr(CfsClient) reader = cfs_client_connect("quorate-schedd", NULL);
-    g_autoptr(GArray) vmids = reader != NULL ? guest_list(reader, sampler->node, NULL) : NULL;
     g_autofree char *net = q_file_read_or_empty("/proc/net/dev");
     bool all = sampler->samples % SAMPLES_PER_MINUTE == 1;
 
@@ -511,12 +533,14 @@ on_time(gpointer data)
     if (first) {
         return G_SOURCE_CONTINUE; /* what was used since boot is no use */
     }
+    g_autoptr(CfsClient) reader = cfs_client_connect("quorate-schedd", NULL);
+    g_autoptr(GArray) vmids = reader != NULL ? guest_list(reader, sampler->node, NULL) : NULL;
     g_autofree char *meminfo = q_file_read_or_empty("/proc/meminfo");
     int64_t used = used_memory(sampler, meminfo, container);
-    tell_usage(sampler, stats_meminfo(meminfo, "MemTotal:"), used);
+    tell_usage(sampler, meminfo, used, vmids);
     tell_node_line(sampler, meminfo, used);
     sampler->samples++;
-    tell_guests(sampler);
+    tell_guests(sampler, reader, vmids);
     tell_storages(sampler);
     return G_SOURCE_CONTINUE;
 }

@@ -197,6 +197,7 @@ ha_node_free(HaNode *node)
     g_free(node->refusal);
     g_free(node->cannot_write);
     ha_readiness_clear(&node->readiness);
+    ha_free_memory_clear(&node->free_memory);
     g_free(node);
 }
 

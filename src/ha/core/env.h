@@ -2,6 +2,7 @@
 #include "base/json.h"
 #include "ha/core/copies.h"
 #include "ha/core/event.h"
+#include "ha/core/free_memory.h"
 #include "ha/core/obstacles.h"
 #include "ha/core/probe.h"
 #include "ha/core/readiness.h"
@@ -145,6 +146,7 @@ typedef struct {
 
     double reserved_mem;   /* of max_mem, for the host and ZFS's ARC */
     HaReadiness readiness; /* only in predictions */
+    HaFreeMemory free_memory;
 } HaNode;
 void ha_node_free(HaNode *node);
 double ha_node_vm_memory(const HaNode *node); /* bytes that its VMs can have */

@@ -53,6 +53,11 @@ write_node(const HaNode *node)
     ha_put_int(out, "link_flaps", node->link_flaps, 0);
     ha_put_string(out, "refusal", node->refusal);
     ha_put_string(out, "cannot_write", node->cannot_write);
+    if (ha_free_memory_is_known(&node->free_memory)) {
+        g_autofree char *text = ha_free_memory_text(&node->free_memory);
+        ha_put_name(out, "free_memory");
+        g_string_append(out, text);
+    }
     return g_string_append_c(out, '}');
 }
 
@@ -433,6 +438,7 @@ read_node(HaWorld *world, const char *name, JsonObject *row)
     node->refusal = get_string(row, "refusal");
     node->cannot_write = get_string(row, "cannot_write");
     node->reserved_mem = get_number(row, "reserved_mem");
+    node->free_memory = ha_free_memory_parse(q_json_object(row, "free_memory"));
     g_hash_table_insert(world->nodes, g_strdup(name), node);
 }
 
@@ -739,6 +745,7 @@ copy_tables(HaWorld *copy, const HaWorld *world)
         node->refusal = g_strdup(node->refusal);
         node->cannot_write = g_strdup(node->cannot_write);
         node->readiness = ha_readiness_copy(&node->readiness);
+        node->free_memory = ha_free_memory_copy(&node->free_memory);
         g_hash_table_insert(copy->nodes, g_strdup(key), node);
     }
     g_hash_table_iter_init(&iter, world->lrm);

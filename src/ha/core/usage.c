@@ -6,6 +6,7 @@ typedef struct {
     char *sid;
     int nodes[2]; /* index of current and target; -1: none */
     double reserved;
+    bool unmeasured[2]; /* it needs memory on that node which the last measurement lacks */
     bool running;
     const HaConfig *config; /* or NULL */
 } Load;
@@ -16,7 +17,8 @@ typedef struct {
     bool summed;      /* cpu and mem are up to date */
     double cpu, mem;  /* as summed */
     double max_cpu, max_mem;
-    double reserved; /* memory of all that loads it, as configured: whole bytes, so exact */
+    double reserved;   /* memory of all that loads it, as configured: whole bytes, so exact */
+    double unmeasured; /* the part of that which has arrived since the measurement, or will */
 } Node;
 
 struct HaUsage {
@@ -119,6 +121,7 @@ change_load(HaUsage *usage, Load *load, int sign)
         else
             g_ptr_array_remove(node->loads, load);
         node->reserved += sign * load->reserved;
+        node->unmeasured += load->unmeasured[i] ? sign * load->reserved : 0;
         node->summed = false;
     }
 }
@@ -147,6 +150,13 @@ ha_usage_set(HaUsage *usage, const char *sid, const char *current, const char *t
     load->running = running;
     load->config = config;
     load->reserved = config != NULL && config->has_static ? config->max_mem : 0;
+    /* A resource in `error` or `recovery` keeps its node without a process. */
+    bool is_down = running && config != NULL && config->run == NULL && !config->runs;
+    for (int i = 0; i < 2; i++) {
+        load->unmeasured[i] = nodes[i] >= 0 && (i == 1 || !is_down)
+                              && !ha_free_memory_includes(&usage->nodes[nodes[i]].node->free_memory,
+                                                          ha_sid_vmid(sid));
+    }
     change_load(usage, load, 1);
 }
 
@@ -171,6 +181,16 @@ double
 ha_usage_free_memory(const HaUsage *usage, guint node)
 {
     return MAX(ha_node_vm_memory(usage->nodes[node].node) - usage->nodes[node].reserved, 0);
+}
+
+double
+ha_usage_measured_room(const HaUsage *usage, guint node)
+{
+    const HaFreeMemory *measured = &usage->nodes[node].node->free_memory;
+
+    return ha_free_memory_is_known(measured)
+               ? MAX(measured->bytes - usage->nodes[node].unmeasured, 0)
+               : INFINITY;
 }
 
 static double

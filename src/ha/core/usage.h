@@ -31,6 +31,10 @@ double ha_usage_needs(const HaUsage *usage, guint node, const HaConfig *config);
 bool ha_usage_fits(const HaUsage *usage, guint node, double bytes);
 double ha_usage_free_memory(const HaUsage *usage, guint node); /* bytes, if its size is known */
 
+/** ha_usage_measured_room: the bytes that @node has measured as free, less the configured memory of
+ *  the VMs that have arrived since or are about to; INFINITY without a measurement */
+double ha_usage_measured_room(const HaUsage *usage, guint node);
+
 /** ha_usage_score: @scores (array length=ha_usage_nodes()): lower is better, for placing @config */
 void ha_usage_score(HaUsage *usage, const HaConfig *config, double *scores);
 
