@@ -44,8 +44,8 @@ check_agent(CfsClient *cfs, uint32_t vmid, GError **error)
 
 /* Whether a program in the guest has opened the agent's port. If none has, nobody has to wait for
  * an answer: clients give up sooner than that. What QEMU does not tell counts as open. */
-static bool
-port_is_open(uint32_t vmid)
+bool
+guest_agent_port_is_open(uint32_t vmid)
 {
     g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
     g_autoptr(JsonNode) answer = qmp_command(qmp, "query-chardev", NULL, QMP_COMMAND_MS, NULL);
@@ -68,7 +68,7 @@ guest_agent(CfsClient *cfs, uint32_t vmid, const char *command, JsonObject *argu
         g_clear_pointer(&arguments, json_object_unref);
         return NULL;
     }
-    if (!port_is_open(vmid)) {
+    if (!guest_agent_port_is_open(vmid)) {
         g_clear_pointer(&arguments, json_object_unref);
         qmp_agent_is_silent(error);
         return NULL;

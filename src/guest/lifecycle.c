@@ -13,6 +13,7 @@
 #include "guest/operation/stored.h"
 #include "guest/pci.h"
 #include "guest/ports.h"
+#include "guest/poweroff.h"
 #include "guest/qmp.h"
 #include "storage/activation.h"
 #include "sys/clock.h"
@@ -343,10 +344,13 @@ guest_power_off(const GuestCall *call, const GuestFile *file, int timeout_s, GEr
 {
     GuestProcess process;
 
-    return !guest_process(call->vmid, &process)
-           || (ask_to_shut_down(call, file, error)
-               && (wait_for_power_off(call, &process, timeout_s)
-                   || q_set_error(error, Q_ERROR_TIMEOUT, "got timeout")));
+    if (!guest_process(call->vmid, &process)) {
+        return true;
+    }
+    guest_poweroff_request(call->vmid, &process, timeout_s);
+    return ask_to_shut_down(call, file, error)
+           && (wait_for_power_off(call, &process, timeout_s)
+               || q_set_error(error, Q_ERROR_TIMEOUT, "got timeout"));
 }
 
 /* A VM that a snapshot, backup or replication run has paused can shut down once it is resumed.

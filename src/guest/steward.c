@@ -346,6 +346,12 @@ guest_steward_new(const char *program, GuestWatchFunc notify, gpointer data)
     return steward;
 }
 
+const GuestWatch *
+guest_steward_watch(const GuestSteward *steward)
+{
+    return steward->watch;
+}
+
 void
 guest_steward_free(GuestSteward *steward)
 {

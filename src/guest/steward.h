@@ -17,4 +17,5 @@ GuestSteward *guest_steward_new(const char *program, GuestWatchFunc notify, gpoi
 
 /** guest_steward_look: look now, not only when it is time. */
 void guest_steward_look(GuestSteward *steward);
+const GuestWatch *guest_steward_watch(const GuestSteward *steward);
 void guest_steward_free(GuestSteward *steward);

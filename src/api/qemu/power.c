@@ -1,6 +1,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/frozen.h"
+#include "guest/poweroff.h"
 #include "guest/record.h"
 #include "sys/clock.h"
 
@@ -80,6 +81,7 @@ request_start(ApiCall *call, uint32_t vmid, GError **error)
     g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
     g_autoptr(GError) later = NULL;
 
+    guest_poweroff_forget(vmid); /* this request is newer than a power-off */
     if (cfs == NULL || !guest_ha_request(cfs, vmid, "started", error)) {
         return false;
     }
