@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <time.h>
 #include "ha/core/outcome.h"
+#include "ha/core/waits.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 
@@ -61,8 +62,13 @@ ha_show_explain(const CliCall *call, JsonNode *answer)
         printf("  %s\n", json_array_get_string_element(why, i));
     }
     for (guint i = 0; waits != NULL && i < json_array_get_length(waits); i++) {
-        printf("  waits for %s\n",
-               q_json_string(json_array_get_object_element(waits, i), "what", ""));
+        JsonObject *wait = json_array_get_object_element(waits, i);
+        g_autofree char *advice = ha_wait_advice(wait);
+
+        printf("  waits for %s\n", q_json_string(wait, "what", ""));
+        if (advice != NULL) {
+            printf("    %s\n", advice);
+        }
     }
     print_verdicts(row, "  ");
     if (q_json_array(row, "decisions") != NULL

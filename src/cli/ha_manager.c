@@ -160,6 +160,7 @@ static const CliCommand commands[] = {
     { "crm-command disarm-ha", &api_ha_disarm, CLI_WORDS("resource-mode") },
     { "crm-command arm-ha", &api_ha_arm },
     { "end-grace", &api_ha_end_grace },
+    { "recover", &api_ha_recover, CLI_WORDS("sid") },
     { "accept-loss", &api_ha_accept_loss, CLI_WORDS("sid") },
     { "fence-test", &api_ha_fence_test, CLI_WORDS("node", "device") },
     { "watchdog-test", &api_ha_watchdog_test, CLI_WORDS("node") },

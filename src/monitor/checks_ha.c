@@ -5,6 +5,7 @@
 #include "cfs/datacenter.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
+#include "ha/core/waits.h"
 #include "ha/crm_socket.h"
 #include "notify/store.h"
 #include "sys/clock.h"
@@ -55,6 +56,12 @@ append_explanation(GString *body, Explainer *explainer, const HaService *service
         g_string_append_c(body, '\n');
         append_rows(body, q_json_array(answer, "why"), "", NULL);
         append_rows(body, q_json_array(answer, "waits"), "waiting for ", "what");
+        g_autofree char *advice = json_object_has_member(answer, "wait")
+                                      ? ha_wait_advice(q_json_object(answer, "wait"))
+                                      : NULL;
+        if (advice != NULL) {
+            g_string_append_printf(body, "  %s\n", advice);
+        }
         append_rows(body,
                     service->state == HA_STATE_RECOVERY ? q_json_array(answer, "nodes") : NULL, "",
                     "text");
@@ -79,9 +86,8 @@ add_service(NotifyFindings *findings, Explainer *explainer, const HaService *ser
     if (is_error) {
         g_string_append_printf(body,
                                "HA has given up VM %s on node '%s'. Fix the cause, then run:\n"
-                               "  ha-manager set %s --state disabled\n"
-                               "  ha-manager set %s --state started\n",
-                               vmid, service->node, service->sid, service->sid);
+                               "  ha-manager recover %s\n",
+                               vmid, service->node, service->sid);
     } else {
         g_string_append_printf(body, "HA cannot recover VM %s from node '%s'.\n", vmid,
                                service->node);

@@ -16,6 +16,7 @@
 #include "monitor/checks.h"
 #include "monitor/doctor_files.h"
 #include "monitor/doctor_shutdown.h"
+#include "monitor/doctor_waits.h"
 #include "monitor/findings.h"
 #include "monitor/full_size.h"
 #include "monitor/planned_work.h"
@@ -67,8 +68,6 @@ remedy_of(const char *check)
         { "vm-paused",   "After an I/O error, free space on the VM's storage or repair it: the VM then resumes by itself. Otherwise reset the VM." },
         { "vm-unfinished", "The VM's node retries the cleanup. Remove the cause that the finding names, or power that node on." },
         { "vm-locked",   "Check the VM's last task. Repeat an interrupted rollback; otherwise run: qm unlock VMID" },
-        { "ha-error",    "Fix the cause that 'ha-manager explain' names, then set the resource to disabled, and back to started." },
-        { "ha-held",     "'ha-manager explain' shows what the recovery waits for." },
         { "storage",     "Check the storage's server and the network to it: pvesm status" },
         { "replica-sync", "Run 'pvesr status' on the VM's node, and check the job's target." },
         { "replica-age", "Run 'pvesr status' on the VM's node, and fix the job or shorten its schedule." },
@@ -93,9 +92,9 @@ static void
 check_conditions(Doctor *doctor)
 {
     static bool (*const checks[])(const MonitorCluster *, NotifyFindings *) = {
-        monitor_check_nodes,        monitor_check_paused, monitor_check_ha,
-        monitor_check_storages,     monitor_check_links,  monitor_check_replicas,
-        monitor_check_certificates, monitor_check_locks,  monitor_check_operations,
+        monitor_check_nodes, monitor_check_paused,     monitor_check_storages,
+        monitor_check_links, monitor_check_replicas,   monitor_check_certificates,
+        monitor_check_locks, monitor_check_operations,
     };
     g_autoptr(NotifyFindings) findings = notify_findings_new();
 
@@ -630,6 +629,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_interrupted_change(&doctor);
     doctor_check_shutdown(&doctor);
     check_conditions(&doctor);
+    doctor_check_waits(&doctor);
     doctor_check_files(&doctor);
     check_fencing(&doctor);
     doctor_check_planned_work(&doctor);

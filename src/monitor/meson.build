@@ -6,5 +6,6 @@ monitor = static_library('monitor',
   'checks.c', 'checks_ha.c', 'checks_lock.c', 'checks_node.c', 'doctor.c', 'exposition.c', 'facts.c', 'full_size.c', 'host_conditions.c', 'metrics.c', 'observer.c', 'samples.c',
   'upgrade_checks.c',
   'doctor_files.c',
+  'doctor_waits.c',
   dependencies: monitor_deps)
 monitor_dep = declare_dependency(link_with: monitor, dependencies: monitor_deps)

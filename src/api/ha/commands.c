@@ -4,6 +4,8 @@
 #include "api/ha/ha_priv.h"
 #include "guest/import_hold.h"
 #include "ops/ha/detach.h"
+#include "ops/ha/node_down.h"
+#include "ops/ha/recover.h"
 #include "ops/update/evacuate.h"
 #include "ops/update/state.h"
 
@@ -176,10 +178,9 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
 {
     const CommandArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
-    g_autofree char *line = g_strdup_printf("%s-node-maintenance %s", args->action, args->node);
     bool enable = strcmp(args->action, "enable") == 0;
 
-    if (cfs == NULL || !ha_check_node(cfs, "node", args->node, enable, error)
+    if (cfs == NULL || !ha_check_node(cfs, "node", args->node, enable && args->all_vms, error)
         || (!enable && !check_not_updating(cfs, args->node, error))) {
         return NULL;
     }
@@ -189,6 +190,10 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
                    : NULL;
     }
     g_autoptr(HaStatus) status = ha_status_read(cfs);
+    HaNodeState state = ha_status_node(status, args->node);
+    bool is_offline = !node_down_is_online(cfs, args->node) || state == HA_NODE_FENCE;
+    g_autofree char *line = g_strdup_printf("%s-%s-maintenance %s", args->action,
+                                            enable && is_offline ? "offline" : "node", args->node);
     return !enable || ha_check_armed(status, error) ? queue(call, line, error) : NULL;
 }
 
@@ -277,6 +282,31 @@ const ApiMethod api_ha_accept_loss = {
     .as_root = true,
     .needs_quorum = true,
     .run = accept_run,
+};
+
+static JsonNode *
+recover_run(ApiCall *call, const void *data, GError **error)
+{
+    const CommandArgs *args = data;
+    g_autofree char *sid = ha_sid_parse(args->sid, NULL, error);
+    CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
+
+    if (cfs == NULL || !is_managed(cfs, sid, error) || !has_guest(cfs, sid, error)) {
+        return NULL;
+    }
+    return ha_request_recovery(cfs, sid, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_ha_recover = {
+    .verb = API_POST,
+    .path = "/cluster/ha/resources/{sid}/recover",
+    .name = "ha_recover",
+    .doc = "Let HA continue with a resource that is in state error, or frozen on an offline node.",
+    .params = accept_params,
+    .access = MAY_ACT,
+    .as_root = true,
+    .needs_quorum = true,
+    .run = recover_run,
 };
 
 static JsonNode *

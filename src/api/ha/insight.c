@@ -10,6 +10,7 @@
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/core/rules.h"
+#include "ha/core/waits.h"
 #include "ha/core/what_if.h"
 #include "ha/crm_socket.h"
 #include "ha/fitness.h"
@@ -66,7 +67,11 @@ static const ApiColumn explain_columns[] = {
     { "loss", API_INTEGER, .optional = true,
       .doc = "Seconds of writes that this would lose at most; 0: none." },
     { "why", API_STRINGS, .doc = "Constraints that apply to it, with their sources." },
-    { "waits", API_ANY, .doc = "What it waits for; left_ms where its end is known." },
+    { "waits", API_ANY,
+      .doc = "What it waits for: what, reason, automatic; left_ms, remedy, command and run-on "
+             "where they apply." },
+    { "wait", API_ANY, .optional = true,
+      .doc = "The most important of those, as a sentence in text, if it should run and does not." },
     { "qmpstatus", API_STRING, .optional = true,
       .doc = "QEMU's state while the VM is paused; absent while it executes or is stopped." },
     { "pause-cause", API_STRING, .optional = true, .doc = "Why the VM is paused." },
@@ -202,9 +207,12 @@ add_way_out(CfsClient *cfs, const char *sid, JsonObject *answer)
     g_autoptr(HaDetachPlan) plan = ha_detach_plan(cfs, answer);
 
     if (plan != NULL) {
-        g_autofree char *line = g_strdup_printf(
-            "to start it on %s without %s: ha-manager accept-loss %s", plan->node, plan->text, sid);
-        json_array_add_string_element(q_json_array(answer, "why"), line);
+        g_autofree char *what = g_strdup_printf("its disks without a replica: %s", plan->text);
+        JsonArray *waits = q_json_array(answer, "waits");
+
+        json_array_add_object_element(waits,
+                                      ha_wait_new(HA_WAIT_MISSING_DISKS, sid, plan->node, what));
+        json_object_set_object_member(answer, "wait", ha_wait_choose(waits));
         json_object_set_string_member(answer, "missing-disks", plan->text);
     }
 }

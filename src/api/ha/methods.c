@@ -29,6 +29,7 @@ const ApiMethod *const api_ha_methods[] = {
     &api_ha_status_current,
     &api_ha_manager_status,
     &api_ha_accept_loss,
+    &api_ha_recover,
     &api_ha_arm,
     &api_ha_disarm,
     &api_ha_grace,

@@ -31,6 +31,7 @@ extern const ApiMethod api_ha_status_text;
 extern const ApiMethod api_ha_status_current;
 extern const ApiMethod api_ha_manager_status;
 extern const ApiMethod api_ha_accept_loss;
+extern const ApiMethod api_ha_recover;
 extern const ApiMethod api_ha_arm;
 extern const ApiMethod api_ha_disarm;
 

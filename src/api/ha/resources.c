@@ -481,8 +481,8 @@ check_error_state(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, const
     }
     return q_set_error(error, Q_ERROR_BUSY,
                        "service '%s' in error state, must be disabled and fixed first: ha-manager "
-                       "set %s --state disabled",
-                       sid, sid);
+                       "set %s --state disabled. To try again at once: ha-manager recover %s",
+                       sid, sid, sid);
 }
 
 static JsonNode *

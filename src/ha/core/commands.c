@@ -1,4 +1,5 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/frozen.h"
 #include "ha/core/shutdown_mode.h"
 #include "ha/core/motion.h"
 #include <string.h>
@@ -95,20 +96,23 @@ take_stop(HaRound *round, char **words)
         service_request_stopped(round, service);
 }
 
+/* Proxmox VE and earlier releases drop "enable-node-maintenance" for an offline node, so that case
+ * has a command of its own. */
 static void
 take_enable_maintenance(HaRound *round, char **words)
 {
     HaNodeState state = round_node(round, words[1]);
+    bool is_accepted = g_str_equal(words[0], "enable-offline-maintenance")
+                           ? ha_world_node(round->world, words[1]) != NULL
+                           : state == HA_NODE_ONLINE || state == HA_NODE_MAINTENANCE;
 
     if (round->status->disarm_mode != NULL)
         round_report(round, NULL, "maintenance of %s ignored: disarmed", words[1]);
-    else if (state == HA_NODE_ONLINE)
-        g_hash_table_add(round->status->requests, g_strdup(words[1]));
-    else if (state == HA_NODE_MAINTENANCE)
-        round_report(round, NULL, "%s is already in maintenance", words[1]);
-    else
+    else if (!is_accepted)
         round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND_REJECTED, HA_F_ARGV, words, HA_F_REASON,
                                        "node-not-online", HA_F_END));
+    else if (!g_hash_table_add(round->status->requests, g_strdup(words[1])))
+        round_report(round, NULL, "%s is already in maintenance", words[1]);
 }
 
 static void
@@ -151,20 +155,6 @@ take_disarm(HaRound *round, char **words)
     status->disarm_state = g_strdup("disarming");
 }
 
-/* A node that has not returned from a cluster shutdown is lost like any other. Its resources would
- * otherwise stay frozen, as they still do under the shutdown policy "freeze". */
-static void
-unfreeze_if_missing(HaRound *round, HaService *service)
-{
-    HaMode mode = HA_MODE_ACTIVE;
-
-    round_mode(round, service->node, &mode);
-    if (service->state == HA_STATE_FREEZE && mode != HA_MODE_RESTART
-        && !ha_world_online(round->world, service->node)
-        && round_request(round, service->sid) == HA_REQUEST_STARTED)
-        service_set(round, service, HA_STATE_STARTED, NULL, NULL, -1);
-}
-
 static void
 take_arm(HaRound *round, char **words)
 {
@@ -181,8 +171,6 @@ take_arm(HaRound *round, char **words)
         HaService *service = ha_status_service(status, sids->pdata[i]);
         const HaConfig *config = round_config(round, service->sid);
         service->guarded = false;
-        if (g_str_equal(status->disarm_mode, HA_DISARM_SHUTDOWN))
-            unfreeze_if_missing(round, service);
         if (!ignored || config == NULL || config->node == NULL
             || g_str_equal(config->node, service->node))
             continue;
@@ -206,6 +194,31 @@ take_accept_loss(HaRound *round, char **words)
         service->loss = HA_LOSS_ACCEPTED;
 }
 
+/* Run records keep a VM from starting twice, so neither way out needs a proof here. */
+static void
+take_recover(HaRound *round, char **words)
+{
+    HaService *service = ha_status_service(round->status, words[1]);
+    bool is_due = service != NULL && round->status->disarm_mode == NULL
+                  && (service->state == HA_STATE_ERROR
+                      || (service->state == HA_STATE_FREEZE
+                          && round_request(round, service->sid) == HA_REQUEST_STARTED
+                          && !ha_world_online(round->world, service->node)));
+
+    if (!is_due) {
+        round_report(round, words[1],
+                     "recover: it is neither in error nor frozen on an offline node");
+        return;
+    }
+    round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND, HA_F_ARGV, words, HA_F_END));
+    if (service->state == HA_STATE_FREEZE) {
+        service_thaw(round, service);
+        return;
+    }
+    g_clear_pointer(&service->failed_nodes, g_ptr_array_unref);
+    service_set(round, service, HA_STATE_STOPPED, NULL, NULL, -1);
+}
+
 static void
 take_command(HaRound *round, const char *line)
 {
@@ -220,8 +233,10 @@ take_command(HaRound *round, const char *line)
         { "relocate", 3, take_motion },
         { "stop", 3, take_stop },
         { "enable-node-maintenance", 2, take_enable_maintenance },
+        { "enable-offline-maintenance", 2, take_enable_maintenance },
         { "disable-node-maintenance", 2, take_disable_maintenance },
         { "accept-loss", 2, take_accept_loss },
+        { "recover", 2, take_recover },
         { "disarm-ha", 2, take_disarm },
         { "arm-ha", 1, take_arm },
     };

@@ -135,6 +135,7 @@ bool crm_awaits_returned(const Crm *crm, int64_t now_ms); /* returned.c: a node'
 void round_update_nodes(HaRound *round);
 void round_brake(
     HaRound *round); /* S37: before most of the cluster is fenced, two rounds agree on whom */
+bool round_offline_for(HaRound *round, const char *node, int64_t duration_ms); /* as seen here */
 bool round_node_lost(HaRound *round, const char *node);       /* away long enough to be fenced */
 bool round_fence(HaRound *round, const char *node);           /* true: it is fenced now */
 HaOutcome round_take_lease(HaRound *round, const char *node); /* its agent lease: fences it */
@@ -219,6 +220,9 @@ bool service_is_proven_dead(HaRound *round,
 /* recovery_copy.c. The round_ functions are for a service with copies. */
 HaAccess round_copy_access(HaRound *round, const HaService *service, const char *node);
 HaHold round_copy_hold(HaRound *round, const HaService *service, const char *node, int64_t *loss_s);
+/** round_could_host_in_maintenance: @node is in maintenance, and nothing else keeps @service away
+ */
+bool round_could_host_in_maintenance(HaRound *round, const HaService *service, const char *node);
 /** round_newer_copy: G5: (nullable): the node to use instead of @placed (nullable) */
 const char *round_newer_copy(HaRound *round, const HaService *service, const char *placed);
 const char *round_awaited_copy(HaRound *round, const HaService *service, const char *node);

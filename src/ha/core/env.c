@@ -315,7 +315,7 @@ ha_world_goes_down(const HaWorld *world, const char *node)
     const HaLrmStatus *lrm = g_hash_table_lookup(world->lrm, node);
 
     return lrm != NULL
-           && (lrm->mode == HA_MODE_SHUTDOWN || lrm->mode == HA_MODE_RESTART
+           && (lrm->host_goes_down || lrm->mode == HA_MODE_SHUTDOWN || lrm->mode == HA_MODE_RESTART
                || (lrm->mode == HA_MODE_MAINTENANCE
                    && !g_hash_table_contains(world->status->requests, node)));
 }
@@ -426,6 +426,7 @@ ha_datacenter_new(const char *default_profile)
     datacenter->margin = 0.1;
     datacenter->shutdown_policy = g_strdup("conditional");
     datacenter->max_workers = 4;
+    datacenter->reboot_wait_s = HA_REBOOT_WAIT_S;
     datacenter->profile = g_strdup(default_profile);
     return datacenter;
 }
@@ -489,6 +490,8 @@ ha_datacenter_set(HaDatacenter *datacenter, const char *section, const char *key
         replace(&datacenter->profile, value);
     else if (g_str_equal(section, "ha") && g_str_equal(key, "tolerance"))
         datacenter->tolerance_s = (int)g_ascii_strtoll(value, NULL, 10);
+    else if (g_str_equal(section, "ha") && g_str_equal(key, "reboot_wait"))
+        datacenter->reboot_wait_s = (int)g_ascii_strtoll(value, NULL, 10);
     else if (g_str_equal(section, "ha") && g_str_equal(key, "overcommit"))
         datacenter->holds_for_memory = !on;
     else if (g_str_equal(section, "fencing"))

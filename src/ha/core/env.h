@@ -200,9 +200,11 @@ typedef struct {
     int max_workers;       /* 4; 0: run in line */
     char *profile;         /* "fast", "steady", "classic" */
     int tolerance_s;       /* K, in place of the profile's; 0: not set */
+    int reboot_wait_s;     /* for a node that reboots, before its frozen VMs are recovered */
     HaFencing fencing;
     bool holds_for_memory; /* `overcommit=0`: a recovery waits until a node has the memory */
 } HaDatacenter;
+enum { HA_REBOOT_WAIT_S = 300 };
 HaDatacenter *ha_datacenter_new(const char *default_profile); /* all defaults */
 HaDatacenter *ha_datacenter_copy(const HaDatacenter *datacenter);
 void ha_datacenter_free(HaDatacenter *datacenter);

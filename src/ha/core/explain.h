@@ -1,6 +1,8 @@
 #pragma once
 #include "ha/core/env.h"
 
+typedef struct HaView HaView; /* view.h */
+
 /* What the snapshot does not tell, of which the asker may know something. All nullable. */
 typedef struct {
     GHashTable *lease_left; /* lease name -> int64_t *: ms that it may still live */
@@ -14,9 +16,13 @@ typedef struct {
  * Returns: (transfer full):
  *   sid, node, state, request
  *   why    [text]: what holds for it now, and on what grounds
- *   waits  [{what, left_ms}]: what it waits for; left_ms only if that is known
+ *   waits  [as ha_wait_new(), left_ms]: what it waits for; left_ms only if that is known
+ *   wait   as ha_wait_choose(), if it should run and does not
  *   next   node to which it goes, or where it stays; absent: nowhere
  *   nodes  [{node, verdict, text, score}]: verdicts as ha_verdict_name(); score only if it counts
  */
 JsonObject *ha_explain(const HaWorld *world, const HaTiming *timing, const char *sid,
                        const HaExplainFacts *facts, GError **error);
+
+/** ha_explain_wait: (transfer full) (nullable): only `wait` of ha_explain(), without its trials */
+JsonObject *ha_explain_wait(HaView *view, const char *sid, const HaExplainFacts *facts);

@@ -145,7 +145,8 @@ is_on_file(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     gpointer uid, value;
 
     if (filed == NULL || filed->mode != lrm->mode || !lrm_same_set(filed->ready, lrm->status->ready)
-        || filed->cfsd_level != world->cfsd_level
+        || filed->cfsd_level != world->cfsd_level || !filed->reports_shutdown
+        || filed->host_goes_down != lrm_host_goes_down(lrm)
         || g_strcmp0(filed->state, state_names[lrm->state]) != 0
         || g_hash_table_size(filed->results) != g_hash_table_size(lrm->status->results))
         return false;
@@ -174,6 +175,8 @@ write_status(Lrm *lrm, HaEnv *env, const HaWorld *world)
     g_free(lrm->status->state);
     lrm->status->state = g_strdup(state_names[lrm->state]);
     lrm->status->mode = lrm->mode;
+    lrm->status->host_goes_down = lrm_host_goes_down(lrm);
+    lrm->status->reports_shutdown = true;
     lrm->status->cfsd_level = world->cfsd_level;
     lrm->status->timestamp_s = world->wall_s;
 
@@ -408,6 +411,11 @@ transition(Lrm *lrm, HaEnv *env, const HaWorld *world)
 static bool
 waits_for_freeze(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
+    enum { HOST_PATIENCE_MS = 30 * 1000 }; /* A6: there may be no master */
+
+    if (lrm_host_goes_down(lrm)
+        && ha_elapsed_ms(lrm->told_to_leave, env->now(env)) >= HOST_PATIENCE_MS)
+        return false;
     return !is_suspended(lrm) && count_active(lrm, env, world) > 0;
 }
 
@@ -487,13 +495,20 @@ work_lost(Lrm *lrm, HaEnv *env, const HaWorld *world)
     lrm->left = lrm_release(lrm, env, world) && lrm_may_leave(lrm, env, world);
 }
 
-/* With the policy to move them away: who has nobody to take them would wait for ever. */
-static void
-stop_instead(Lrm *lrm, HaEnv *env)
+/* A6: a host that goes down migrates what it can, and then stops the rest. */
+static bool
+stops_remaining_vms(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    report(env, "no remaining node can take this node's services: stopping them");
+    bool is_alone = lrm_has_nowhere_to_go(lrm, env, world);
+
+    if (!lrm_evacuation_has_stalled(lrm, env, world) && (!is_alone || lrm_has_jobs(lrm)))
+        return false;
+    report(env, is_alone ? "no remaining node can take this node's services: stopping them"
+                         : "the remaining VMs cannot migrate: stopping them for the shutdown");
     lrm_queue_stops(lrm, env);
-    set_mode(lrm, lrm->shutdown == HA_SHUTDOWN_REBOOT ? HA_MODE_RESTART : HA_MODE_SHUTDOWN);
+    set_mode(lrm,
+             is_alone && lrm->shutdown == HA_SHUTDOWN_REBOOT ? HA_MODE_RESTART : HA_MODE_SHUTDOWN);
+    return true;
 }
 
 static void
@@ -508,8 +523,7 @@ work_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
             return;
         }
         bool lets_go = !is_over && count_active(lrm, env, world) == 0 && lrm->workers->len == 0;
-        if (!lets_go && lrm->workers->len == 0 && lrm_has_nowhere_to_go(lrm, env, world)) {
-            stop_instead(lrm, env);
+        if (!lets_go && stops_remaining_vms(lrm, env, world)) {
             write_status(lrm, env, world);
             return;
         }
@@ -642,8 +656,10 @@ lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
 /* ------------------------------------------------------------------ shutdown (12.6) */
 
 static void
-plan_shutdown(Lrm *lrm, HaEnv *env, const char *policy)
+plan_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
+    const char *policy =
+        world->datacenter != NULL ? world->datacenter->shutdown_policy : "conditional";
     bool reboot = lrm->shutdown == HA_SHUTDOWN_REBOOT;
     bool migrate = g_str_equal(policy, "migrate");
     bool freeze =
@@ -651,7 +667,8 @@ plan_shutdown(Lrm *lrm, HaEnv *env, const char *policy)
     const char *kind = reboot ? "reboot" : "shutdown", *plan, *ignored = NULL;
 
     lrm_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_REQUESTED, HA_F_POLICY, policy, HA_F_END));
-    if (!migrate)
+    /* In maintenance, stops_remaining_vms() comes after the migrations. */
+    if (!migrate && (lrm->mode != HA_MODE_MAINTENANCE || count_active(lrm, env, world) == 0))
         lrm_queue_stops(lrm, env);
     if (lrm->mode == HA_MODE_MAINTENANCE) {
         plan = "keep-maintenance";
@@ -679,11 +696,9 @@ lrm_shutdown(Lrm *lrm, HaEnv *env, HaShutdown kind)
     const HaWorld *world = env->read(env);
     lrm->shutdown_requested = true;
     lrm->shutdown = kind;
-    lrm->told_to_leave = env->now(env);
+    lrm->told_to_leave = lrm->evacuation_seen = lrm->migration_expected = env->now(env);
     if (kind != HA_SHUTDOWN_DAEMON) {
-        plan_shutdown(lrm, env,
-                      world->datacenter != NULL ? world->datacenter->shutdown_policy
-                                                : "conditional");
+        plan_shutdown(lrm, env, world);
     } else if (lrm->mode == HA_MODE_MAINTENANCE) {
         report(env, "reboot in maintenance: waiting until all services have migrated");
     } else {

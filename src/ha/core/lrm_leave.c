@@ -54,8 +54,8 @@ is_decisive(HaEnv *env, const HaWorld *world)
 
 /* ------------------------------------------------------------------ replicated VMs (G7) */
 
-static bool
-host_goes_down(const Lrm *lrm)
+bool
+lrm_host_goes_down(const Lrm *lrm)
 {
     return lrm->shutdown_requested && lrm->shutdown != HA_SHUTDOWN_DAEMON;
 }
@@ -102,7 +102,7 @@ has_stale_mark(HaEnv *env, const HaWorld *world, const HaConfig *config)
 void
 lrm_mark_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    bool down = host_goes_down(lrm);
+    bool down = lrm_host_goes_down(lrm);
     g_autoptr(GHashTable) due = NULL;
     g_autoptr(GError) error = NULL;
     GHashTableIter iter;
@@ -140,11 +140,11 @@ lrm_awaits_marks(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     GHashTableIter iter;
     gpointer value;
 
-    if (!host_goes_down(lrm) || !world->quorate || world->error != NULL
+    if (!lrm_host_goes_down(lrm) || !world->quorate || world->error != NULL
         || ha_elapsed_ms(lrm->told_to_leave, env->now(env)) >= MARK_MS)
         return false;
     const HaLrmStatus *filed = g_hash_table_lookup(world->lrm, env->node);
-    bool announced = filed != NULL && filed->mode == lrm->mode;
+    bool announced = filed != NULL && filed->mode == lrm->mode && filed->host_goes_down;
     g_hash_table_iter_init(&iter, world->configs); /* any: the order does not matter */
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         const HaConfig *config = value;
@@ -198,4 +198,86 @@ lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world)
             return false;
     }
     return true;
+}
+
+/* ------------------------------------------------------------------ VMs that cannot migrate */
+
+enum {
+    DECISION_MS = 10000, /* for a master to begin the next migration */
+    MIGRATION_TRIES = 3,
+    MIGRATION_TRIES_BY_POLICY = 15, /* 'migrate' asks to avoid a stop: about 12 minutes */
+};
+
+bool
+lrm_has_jobs(const Lrm *lrm)
+{
+    for (guint i = 0; i < lrm->workers->len; i++) {
+        if (((const Worker *)lrm->workers->pdata[i])->job_id != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Its migration is queued or will be retried, or waits for the task that has locked the VM. */
+static bool
+may_still_migrate(const HaWorld *world, const HaService *service)
+{
+    const HaConfig *config = ha_world_config(world, service->sid);
+    int failed = service->own_move != NULL ? service->own_move->failed : 0;
+    bool by_policy = g_str_equal(world->datacenter->shutdown_policy, "migrate");
+
+    if (config == NULL || config->run == NULL
+        || failed >= (by_policy ? MIGRATION_TRIES_BY_POLICY : MIGRATION_TRIES))
+        return false;
+    return service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE
+           || (service->state == HA_STATE_STARTED && (failed > 0 || ha_config_is_locked(config)));
+}
+
+static bool
+any_may_still_migrate(const Lrm *lrm, HaEnv *env, const HaWorld *world)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, lrm->view->services); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *service = value;
+        if (g_strcmp0(service->node, env->node) == 0 && may_still_migrate(world, service))
+            return true;
+    }
+    return false;
+}
+
+static bool
+is_migrating(const Lrm *lrm)
+{
+    for (guint i = 0; i < lrm->workers->len; i++) {
+        const Worker *worker = lrm->workers->pdata[i];
+        if (worker->job_id != 0
+            && (worker->command == HA_STATE_MIGRATE || worker->command == HA_STATE_RELOCATE))
+            return true;
+    }
+    return false;
+}
+
+bool
+lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world)
+{
+    if (!lrm_host_goes_down(lrm) || lrm->mode != HA_MODE_MAINTENANCE)
+        return false;
+    HaTime now = env->now(env);
+    const HaLeaseView *master = g_hash_table_lookup(world->leases, HA_MANAGER_LEASE);
+    bool has_master = master != NULL && master->state == HA_LEASE_HELD
+                      && ha_world_online(world, master->node)
+                      && ha_status_node(lrm->view, env->node) == HA_NODE_MAINTENANCE;
+
+    if (is_migrating(lrm)) {
+        lrm->evacuation_seen = now;
+        lrm->migration_expected = now;
+    } else if (any_may_still_migrate(lrm, env, world)
+               && ha_elapsed_ms(lrm->evacuation_seen, now) < MOST_MS) {
+        lrm->migration_expected = now;
+    }
+    int64_t patience_ms = DECISION_MS + (has_master ? 0 : 2 * (int64_t)env->timing->lapse_ms);
+    return !lrm_has_jobs(lrm) && ha_elapsed_ms(lrm->migration_expected, now) >= patience_ms;
 }

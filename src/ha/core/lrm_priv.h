@@ -28,7 +28,9 @@ struct Lrm {
     bool shutdown_requested;
     HaShutdown shutdown;
     HaTime told_to_leave;
-    bool stays; /* said: others need its vote */
+    HaTime evacuation_seen;    /* while the host goes down: when a migration last ran */
+    HaTime migration_expected; /* and when one was last running or still to come */
+    bool stays;                /* said: others need its vote */
     bool stop_failed;
     bool left;
     int idle_rounds;
@@ -105,6 +107,10 @@ bool lrm_must_wait(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker,
                    const HaConfig *config);
 
 /* lrm_leave.c */
+bool lrm_host_goes_down(const Lrm *lrm);
+bool lrm_has_jobs(const Lrm *lrm); /* a worker's task is running */
+/** lrm_evacuation_has_stalled: the host goes down in maintenance, and no more VMs will migrate */
+bool lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world);
 /** lrm_may_leave: done here; false: others that go down as well still need this node's vote */
 bool lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world);
 /** lrm_mark_shutdown: G7: sets the shutdown flag of replicated VMs while the host goes down, and

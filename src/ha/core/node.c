@@ -63,10 +63,10 @@ mark_seen(HaRound *round, const char *node)
     *seen = round->now_ms;
 }
 
-static bool
-away_for(HaRound *round, const char *node, int64_t duration_ms)
+bool
+round_offline_for(HaRound *round, const char *node, int64_t duration_ms)
 {
-    if (round_online(round, node))
+    if (ha_world_online(round->world, node))
         return false;
     const int64_t *seen = g_hash_table_lookup(round->crm->last_seen, node);
     if (seen == NULL) {
@@ -76,15 +76,18 @@ away_for(HaRound *round, const char *node, int64_t duration_ms)
     return round->now_ms - *seen >= duration_ms;
 }
 
-/* One whose guests are to leave stays so while HA is disarmed: it takes none when that is over. */
+/* A request counts once the node's LRM has seen it. An LRM that is offline, shuts down or is
+ * disarmed reports another mode, so then the request alone counts. */
 static bool
 is_in_maintenance(HaRound *round, const char *node)
 {
     HaMode mode;
 
-    return round_mode(round, node, &mode)
-           && (mode == HA_MODE_MAINTENANCE
-               || (mode == HA_MODE_DISARM && g_hash_table_contains(round->status->requests, node)));
+    if (!round_mode(round, node, &mode))
+        return false;
+    return mode == HA_MODE_MAINTENANCE
+           || (g_hash_table_contains(round->status->requests, node)
+               && (mode != HA_MODE_ACTIVE || !round_online(round, node)));
 }
 
 static void
@@ -96,7 +99,9 @@ update_online(HaRound *round, const char *node)
     if (state == HA_NODE_UNKNOWN || state == HA_NODE_GONE)
         round_node_back(round, node);
     mark_seen(round, node);
-    if (state == HA_NODE_ONLINE && maintenance)
+    if (maintenance
+        && (state == HA_NODE_ONLINE
+            || (state == HA_NODE_UNKNOWN && g_hash_table_contains(round->status->requests, node))))
         set_node(round, node, HA_NODE_MAINTENANCE);
     else if (state == HA_NODE_UNKNOWN || state == HA_NODE_GONE
              || (state == HA_NODE_MAINTENANCE && !maintenance))
@@ -106,8 +111,12 @@ update_online(HaRound *round, const char *node)
 static void
 update_away(HaRound *round, const char *node)
 {
-    bool maintenance = is_in_maintenance(round, node);
+    /* A node that was removed leaves no request to a new node of its name. */
+    bool is_member = ha_world_node(round->world, node) != NULL;
+    bool maintenance = is_member && is_in_maintenance(round, node);
 
+    if (!is_member)
+        g_hash_table_remove(round->status->requests, node);
     switch (ha_status_node(round->status, node)) {
     case HA_NODE_ONLINE:
         set_node(round, node, HA_NODE_UNKNOWN);
@@ -117,11 +126,13 @@ update_away(HaRound *round, const char *node)
             set_node(round, node, HA_NODE_UNKNOWN);
         break;
     case HA_NODE_UNKNOWN:
-        if (ha_world_node(round->world, node) == NULL)
+        if (!is_member)
             set_node(round, node, HA_NODE_GONE);
+        else if (g_hash_table_contains(round->status->requests, node))
+            set_node(round, node, HA_NODE_MAINTENANCE);
         break;
     case HA_NODE_GONE:
-        if (away_for(round, node, round->env->timing->forget_ms)) {
+        if (round_offline_for(round, node, round->env->timing->forget_ms)) {
             round_report(round, NULL, "node %s was removed from the cluster", node);
             g_hash_table_remove(round->status->nodes, node);
         }

@@ -182,6 +182,15 @@ is_left_for_repair(HaRound *round, HaService *service, const HaConfig *config)
     return true;
 }
 
+/* A VM that cannot leave may stay on a node in maintenance, also across a reboot of that node.
+ * round_newer_copy() does the same for local disks. */
+static bool
+may_restart_in_maintenance(HaRound *round, HaService *service, const HaConfig *config)
+{
+    return config != NULL && config->copies == NULL && !group_plan_waits(round, service)
+           && round_could_host_in_maintenance(round, service, service->node);
+}
+
 void
 service_recover(HaRound *round, HaService *service)
 {
@@ -208,6 +217,8 @@ service_recover_to(HaRound *round, HaService *service, const char *target)
         return; /* the next round follows this commit at once */
     }
     const char *chosen = target != NULL ? target : round_choose_anew(round, service, &cause);
+    if (chosen == NULL && may_restart_in_maintenance(round, service, config))
+        chosen = service->node;
     if (chosen == NULL) {
         g_free(conditions.node);
         if (!group_plan_waits(round, service))

@@ -49,6 +49,16 @@ round_copy_access(HaRound *round, const HaService *service, const char *node)
                                                                        : HA_ACCESS_READY;
 }
 
+bool
+round_could_host_in_maintenance(HaRound *round, const HaService *service, const char *node)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    return config != NULL && round_node(round, node) == HA_NODE_MAINTENANCE
+           && ha_copies_allow(config->copies, service->node, node)
+           && round_copy_access(round, service, node) == HA_ACCESS_AVOIDED;
+}
+
 static HaAccess
 access_of(const char *node, gconstpointer data)
 {

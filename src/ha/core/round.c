@@ -154,6 +154,13 @@ update_services(HaRound *round)
 
 /* ------------------------------------------------------------------ step 9: until nothing moves */
 
+/* Its node is offline, and it has waited for it in state freeze already, or was never frozen. */
+static bool
+is_being_recovered(HaRound *round, const HaService *service)
+{
+    return service->state == HA_STATE_STARTED && !ha_world_online(round->world, service->node);
+}
+
 static bool
 step_services(HaRound *round, HaService **services)
 {
@@ -165,7 +172,7 @@ step_services(HaRound *round, HaService **services)
         HaMode mode;
         service_step(round, service);
         if (service->node != NULL && round_mode(round, service->node, &mode)
-            && mode == HA_MODE_RESTART
+            && mode == HA_MODE_RESTART && !is_being_recovered(round, service)
             && (service->state == HA_STATE_STARTED || service->state == HA_STATE_STOPPED
                 || service->state == HA_STATE_REQUEST_STOP))
             service_set(round, service, HA_STATE_FREEZE, NULL, NULL, -1);

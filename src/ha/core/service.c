@@ -1,4 +1,5 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/frozen.h"
 #include "ha/core/group_plan.h"
 #include "ha/core/order.h"
 #include "ha/core/proof.h"
@@ -49,10 +50,10 @@ static const HaServiceMove moves[] = {
     { HA_STATE_RECOVERY,              HA_STATE_STARTED,               "node chosen" },
     { HA_STATE_RECOVERY,              HA_STATE_REQUEST_STOP,          "node chosen; it is to stop" },
     { HA_STATE_RECOVERY,              HA_STATE_STOPPED,               "no node, and it is disabled" },
-    { HA_STATE_FREEZE,                HA_STATE_STARTED,               "its local manager is back" },
+    { HA_STATE_FREEZE,                HA_STATE_STARTED,               "its LRM is back, or overdue" },
     { HA_STATE_FREEZE,                HA_STATE_REQUEST_STOP,          "its local manager is back" },
     { HA_STATE_FREEZE,                HA_STATE_RECOVERY,              "its node is back without one" },
-    { HA_STATE_ERROR,                 HA_STATE_STOPPED,               "a person disabled it" },
+    { HA_STATE_ERROR,                 HA_STATE_STOPPED,               "disabled, or to be retried" },
 };
 /* clang-format on */
 
@@ -696,26 +697,13 @@ step_started(HaRound *round, HaService *service)
     }
 }
 
-/* Its node was lost while HA let go of it: nothing proves its end but an administrator's word. */
-static bool
-is_stated_dead(HaRound *round, const HaService *service)
-{
-    const HaConfig *config = round_config(round, service->sid);
-
-    return config != NULL && config->run != NULL && config->run->stated_dead
-           && !ha_world_online(round->world, service->node)
-           && round_request(round, service->sid) == HA_REQUEST_STARTED;
-}
-
 static void
 step_freeze(HaRound *round, HaService *service)
 {
     HaMode mode;
 
-    if (is_stated_dead(round, service)) {
-        service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
+    if (service_leaves_offline_freeze(round, service))
         return;
-    }
     /* In maintenance it goes on as well: only so can it leave. */
     if (round_mode(round, service->node, &mode)
         && (mode == HA_MODE_ACTIVE || mode == HA_MODE_MAINTENANCE))

@@ -273,6 +273,7 @@ write_datacenter(const HaDatacenter *datacenter)
     ha_put_string(out, "shutdown_policy", datacenter->shutdown_policy);
     ha_put_int(out, "max_workers", datacenter->max_workers, 0);
     ha_put_string(out, "profile", datacenter->profile);
+    ha_put_int(out, "reboot_wait", datacenter->reboot_wait_s, HA_REBOOT_WAIT_S);
     ha_put_int(out, "fencing", datacenter->fencing, 0);
     ha_put_int(out, "holds_for_memory", datacenter->holds_for_memory, 0);
     return g_string_append_c(out, '}');
@@ -634,6 +635,7 @@ read_datacenter(JsonObject *row)
     datacenter->margin = get_number(row, "margin");
     datacenter->shutdown_policy = g_strdup(q_json_string(row, "shutdown_policy", "conditional"));
     datacenter->max_workers = (int)q_json_int(row, "max_workers", 0);
+    datacenter->reboot_wait_s = (int)q_json_int(row, "reboot_wait", HA_REBOOT_WAIT_S);
     datacenter->fencing = CLAMP(q_json_int(row, "fencing", 0), 0, HA_FENCING_BOTH);
     datacenter->holds_for_memory = q_json_bool(row, "holds_for_memory", false);
     return datacenter;

@@ -522,6 +522,8 @@ ha_lrm_status_parse(const char *text, GError **error)
     status->state = g_strdup(q_json_string(object, "state", NULL));
     status->mode = ha_mode_parse(q_json_string(object, "mode", NULL));
     status->timestamp_s = q_json_int(object, "timestamp", 0);
+    status->host_goes_down = q_json_bool(object, "host_goes_down", false);
+    status->reports_shutdown = json_object_has_member(object, "host_goes_down");
     status->cfsd_level = (int)CLAMP(q_json_int(object, "cfsd_level", 0), 0, G_MAXINT);
 
     JsonObject *results = q_json_object(object, "results");
@@ -576,6 +578,8 @@ ha_lrm_status_text(const HaLrmStatus *status)
         json_object_set_object_member(results, uids->pdata[i], entry);
     }
     json_object_set_object_member(object, "results", results);
+    if (status->reports_shutdown)
+        json_object_set_int_member(object, "host_goes_down", status->host_goes_down);
     if (status->cfsd_level > 0)
         json_object_set_int_member(object, "cfsd_level", status->cfsd_level);
     if (status->ready != NULL) {

@@ -130,6 +130,8 @@ typedef struct {
 typedef struct {
     char *state; /* "wait_for_agent_lock", "active", "lost_agent_lock", "maintenance" */
     HaMode mode;
+    bool host_goes_down;   /* a reboot or power-off has begun, in whichever mode */
+    bool reports_shutdown; /* false: its release does not have host_goes_down */
     int64_t timestamp_s;
     GHashTable *results; /* uid -> HaResult */
     GHashTable *ready;   /* sids that are probed and have answered (a set); NULL: none */

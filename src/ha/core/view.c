@@ -95,9 +95,9 @@ names(const HaRule *rule, const char *sid)
     return g_ptr_array_find_with_equal_func(rule->resources, sid, g_str_equal, NULL);
 }
 
-/* The resource rule that binds @sid to @other, in words: "rule 'web'". */
-static char *
-rule_words(const HaView *view, bool negative, const char *sid, const char *other)
+/* (nullable): the resource rule that binds @sid to @other */
+static const HaRule *
+binding_rule(const HaView *view, bool negative, const char *sid, const char *other)
 {
     GPtrArray *rules = ha_affinity_rules(view->round->crm->affinity);
 
@@ -105,9 +105,19 @@ rule_words(const HaView *view, bool negative, const char *sid, const char *other
         const HaRule *rule = rules->pdata[i];
         if (!rule->disabled && rule->type == HA_RULE_RESOURCE && rule->negative == negative
             && names(rule, sid) && names(rule, other))
-            return g_strdup_printf("rule '%s'", rule->id);
+            return rule;
     }
-    return g_strdup("a rule that follows from others");
+    return NULL;
+}
+
+/* The same in words: "rule 'web'". */
+static char *
+rule_words(const HaView *view, bool negative, const char *sid, const char *other)
+{
+    const HaRule *rule = binding_rule(view, negative, sid, other);
+
+    return rule != NULL ? g_strdup_printf("rule '%s'", rule->id)
+                        : g_strdup("a rule that follows from others");
 }
 
 /* The node rule of @sid or of its partners that objects most to @node, compared with @better
@@ -132,11 +142,19 @@ objecting_rule(const HaView *view, const char *sid, const char *node, const char
     return found;
 }
 
+static bool
+is_legacy_group(const HaView *view, const HaRule *rule)
+{
+    const char *text = view->round->rules_text;
+
+    return g_str_has_prefix(rule->id, "ha-group-")
+           && (text == NULL || strstr(text, rule->id) == NULL);
+}
+
 static char *
 node_rule_words(const HaView *view, const HaRule *rule)
 {
-    if (g_str_has_prefix(rule->id, "ha-group-")
-        && strstr(view->round->rules_text != NULL ? view->round->rules_text : "", rule->id) == NULL)
+    if (is_legacy_group(view, rule))
         return g_strdup_printf("group '%s'", rule->id + strlen("ha-group-"));
     return g_strdup_printf("rule '%s'", rule->id);
 }
@@ -273,6 +291,7 @@ by_node_rule(const Judged *judged, HaVerdict *verdict)
     const HaRule *strict = objecting_rule(judged->view, judged->service->sid, verdict->node, NULL);
     g_autofree char *rule = node_rule_words(judged->view, strict);
     g_autoptr(GPtrArray) allowed = q_sorted_keys(strict->nodes);
+    verdict->rule = is_legacy_group(judged->view, strict) ? NULL : strict;
     g_ptr_array_add(allowed, NULL);
     g_autofree char *list = g_strjoinv(", ", (char **)allowed->pdata);
     return rejects(verdict, HA_VERDICT_RULE, g_strdup_printf("%s allows only %s", rule, list));
@@ -306,6 +325,7 @@ by_partners(const Judged *judged, HaVerdict *verdict)
 
     if (partner != NULL) {
         g_autofree char *rule = rule_words(judged->view, true, sid, partner->sid);
+        verdict->rule = binding_rule(judged->view, true, sid, partner->sid);
         return rejects(
             verdict, HA_VERDICT_APART,
             g_strdup_printf("%s keeps it separate from %s, which is %s", rule, partner->sid,
@@ -489,8 +509,10 @@ ha_view_verdicts(HaView *view, const HaService *service)
     find_top(&judged);
     for (guint i = 0; i < nodes->len; i++) {
         HaVerdict *verdict = g_new0(HaVerdict, 1);
-        *verdict = (HaVerdict){ nodes->pdata[i], HA_VERDICT_WORSE,
-                                g_strdup("usable, but another is better"), NAN };
+        *verdict = (HaVerdict){ .node = nodes->pdata[i],
+                                .kind = HA_VERDICT_WORSE,
+                                .text = g_strdup("usable, but another is better"),
+                                .score = NAN };
         judge(&judged, verdict);
         g_ptr_array_add(verdicts, verdict);
     }

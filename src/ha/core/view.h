@@ -39,8 +39,9 @@ const char *ha_verdict_name(HaVerdictKind kind);
 typedef struct {
     const char *node; /* borrowed from the world */
     HaVerdictKind kind;
-    char *text;   /* for people, without the node's name */
-    double score; /* lower is better; NAN: not scored */
+    char *text;         /* for people, without the node's name */
+    const HaRule *rule; /* of rules.cfg, that forbids the node; or NULL. Borrowed from the view */
+    double score;       /* lower is better; NAN: not scored */
 } HaVerdict;
 
 /**

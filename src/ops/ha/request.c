@@ -31,10 +31,11 @@ is_looked_after(CfsClient *cfs, const HaStatus *status, const char *sid, GError 
                            sid, sid);
     }
     return service == NULL || service->state != HA_STATE_ERROR
-           || q_set_error(error, Q_ERROR_CONFLICT,
-                          "service '%s' in error state, must be disabled and fixed first: "
-                          "ha-manager set %s --state disabled",
-                          sid, sid);
+           || q_set_error(
+               error, Q_ERROR_CONFLICT,
+               "service '%s' in error state, must be disabled and fixed first: "
+               "ha-manager set %s --state disabled. To try again at once: ha-manager recover %s",
+               sid, sid, sid);
 }
 
 bool

@@ -2,6 +2,8 @@
 #include <string.h>
 #include "guest/file.h"
 #include "guest/record.h"
+#include "ops/ha/files.h"
+#include "ops/ha/recover.h"
 
 /* (transfer full): the commands that start the VM here; they depend on which node owns its file. */
 static char *
@@ -15,6 +17,29 @@ start_hint(Ops *ops, CfsClient *cfs, uint32_t vmid)
     return g_strdup_printf("to run it here: mv /etc/pve/nodes/%s/qemu-server/%u.conf "
                            "/etc/pve/qemu-server/ && qm start %u",
                            node, vmid, vmid);
+}
+
+/* Ends the wait of an HA VM for its node. Returns: (transfer full): what happens next */
+static char *
+hand_over(Ops *ops, CfsClient *cfs, uint32_t vmid)
+{
+    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
+    g_autofree char *requested = ha_requested_state(cfs, sid);
+    g_autoptr(HaStatus) status = ha_status_read(cfs);
+    const HaService *service = ha_status_service(status, sid);
+    g_autoptr(GError) error = NULL;
+
+    if (service == NULL || requested == NULL || g_strcmp0(status->disarm_mode, "ignore") == 0) {
+        return start_hint(ops, cfs, vmid);
+    }
+    bool is_stuck = service->state == HA_STATE_FREEZE || service->state == HA_STATE_ERROR;
+    if (strcmp(requested, "started") != 0 && service->state != HA_STATE_ERROR) {
+        return g_strdup_printf("to let HA start it: ha-manager set %s --state started", sid);
+    }
+    if (is_stuck && !ha_request_recovery(cfs, sid, &error)) {
+        return g_strdup(error->message);
+    }
+    return g_strdup_printf("HA recovers it; if it does not start, run: ha-manager explain %s", sid);
 }
 
 static bool
@@ -53,7 +78,7 @@ recover_stopped(Ops *ops, CfsClient *cfs, uint32_t vmid, const char *node, GErro
     if (!check_offline(cfs, node, error)) {
         return false;
     }
-    g_autofree char *hint = start_hint(ops, cfs, vmid);
+    g_autofree char *hint = hand_over(ops, cfs, vmid);
     ops_log(ops, "VM %u did not run on node '%s'; %s", vmid, node, hint);
     return true;
 }
@@ -78,7 +103,8 @@ vm_recover(Ops *ops, uint32_t vmid, const char *node, const char *user, GError *
         if (!guest_record_void(cfs, vmid, error)) {
             return false;
         }
-        ops_log(ops, "VM %u is already known to have stopped on node '%s'", vmid, node);
+        g_autofree char *hint = hand_over(ops, cfs, vmid);
+        ops_log(ops, "VM %u is already known to have stopped on node '%s'; %s", vmid, node, hint);
         return true;
     }
     if (!check_offline(cfs, node, error)) {
@@ -92,7 +118,7 @@ vm_recover(Ops *ops, uint32_t vmid, const char *node, const char *user, GError *
     if (!cfs_txn_commit(cfs, txn, NULL, error)) {
         return false;
     }
-    g_autofree char *hint = start_hint(ops, cfs, vmid);
+    g_autofree char *hint = hand_over(ops, cfs, vmid);
     ops_log(ops, "recorded that VM %u has stopped on node '%s'; %s", vmid, node, hint);
     return true;
 }

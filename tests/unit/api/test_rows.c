@@ -213,6 +213,7 @@ static const struct {
     { NULL, "storage-loss", "whether a service leaves a node that has lost its storage" },
     { NULL, "network-loss", "whether a service leaves a node whose bridge has lost its uplink" },
     { "POST /cluster/ha/resources/{sid}/accept-loss", NULL, "lets it, whatever is lost" },
+    { "POST /cluster/ha/resources/{sid}/recover", NULL, "the exit from error and freeze" },
     { "GET /cluster/ha/status/grace", NULL, "the wait for missing nodes after an outage" },
     { "POST /cluster/ha/status/end-grace", NULL, "ends that wait" },
     { "GET /nodes/{node}/qemu/{vmid}/placement", NULL, "where a guest can go, for the console" },

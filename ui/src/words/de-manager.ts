@@ -14,8 +14,8 @@ export const deManager: Sayings = {
     'the writes since the last replication': 'die Schreibvorgänge seit der letzten Replikation',
     'no completed write': 'keinen abgeschlossenen Schreibvorgang',
     /* Why a guest is where it is, and what it waits for. */
-    "a fence device to confirm that %s is off: datacenter.cfg says 'fencing: hardware'%t. If it is certainly off: qm recover %s --node-is-off %s":
-        "ein Fencing-Gerät, das bestätigt, dass %1 aus ist: datacenter.cfg sagt 'fencing: hardware'%2. Wenn er sicher aus ist: qm recover %3 --node-is-off %4",
+    "a fence device to confirm that %s is off: datacenter.cfg says 'fencing: hardware'%t":
+        "ein Fencing-Gerät, das bestätigt, dass %1 aus ist: datacenter.cfg sagt 'fencing: hardware'%2",
     ', and no tested device can power it off': ', und kein geprüftes Gerät kann ihn abschalten',
     '%s is back: it is not fenced, and its services continue there':
         '%1 ist zurück: Er wird nicht gefenct und macht weiter, wo er war',
@@ -84,8 +84,8 @@ export const deManager: Sayings = {
     'it cannot use its disks on %s: %t': 'seine Platten auf %1 sind nicht verwendbar: %2',
     'that needs your confirmation: %t': 'das braucht Ihre Bestätigung: %1',
     '%s, which may have newer disks, for %s s at most': '%1, wo neuere Platten liegen können, höchstens %2 s lang',
-    'a newer copy of its disks, or your confirmation that the writes after the newest replica are lost: ha-manager accept-loss %s':
-        'eine neuere Kopie seiner Platten oder Ihre Bestätigung des Verlusts: ha-manager accept-loss %1',
+    'a newer copy of its disks, or your confirmation that the writes after the newest replica are lost':
+        'eine neuere Kopie seiner Platten oder Ihre Bestätigung des Verlusts',
     'the replica may be inconsistent': 'das Replikat ist möglicherweise inkonsistent',
     'the VM was stopped for a shutdown, and the replica lacks its last writes':
         'die VM wurde mit ihrem Knoten heruntergefahren, und dem Replikat fehlen ihre letzten Schreibvorgänge',
@@ -100,11 +100,11 @@ export const deManager: Sayings = {
     'it is not running on %s, and starts on a node that can run it':
         'er läuft nicht auf %1 und soll starten, wo er kann',
     'its node %s is fenced': 'sein Knoten %1 ist sicher aus',
-    'proof that it no longer runs on %s, where HA did not protect it. Start %s again, or power it off and confirm that: qm recover %s --node-is-off %s':
-        'den Beweis, dass sein letzter Lauf auf %1 beendet ist: Er stand dort unter keiner Lease. Starten Sie %2 wieder, oder schalten Sie ihn ab und bestätigen Sie das: qm recover %3 --node-is-off %4',
+    'proof that it no longer runs on %s, where HA did not protect it':
+        'den Beweis, dass sein letzter Lauf auf %1 beendet ist: Er stand dort unter keiner Lease',
     '%s, or a check of its replica: %t': '%1 oder eine Prüfung seines Replikats: %2',
-    '%s, or your confirmation that the writes after the newest replica are lost: ha-manager accept-loss %s':
-        '%1 oder Ihre Bestätigung, dass verloren ist, was nach dem neuesten Replikat geschrieben wurde: ha-manager accept-loss %2',
+    '%s, or your confirmation that the writes after the newest replica are lost':
+        '%1 oder Ihre Bestätigung, dass verloren ist, was nach dem neuesten Replikat geschrieben wurde',
     "the CRM's next round, which assigns it to %s": 'die nächste Runde des CRM, die ihn %1 gibt',
     'a node that can take it; the reasons for each node follow':
         'einen Knoten, der ihn nehmen darf; warum es jetzt keiner darf, steht unten',
@@ -118,14 +118,48 @@ export const deManager: Sayings = {
     'it is stopped, on %s': 'er ist gestoppt, auf %1',
     'it is to be started on %s': 'er soll auf %1 starten',
     "the CRM's next round": 'die nächste Runde des CRM',
-    "it is frozen on %s while that node's LRM restarts, or while HA is disarmed":
-        'er bleibt auf %1 unberührt, solange dessen LRM neu startet oder HA entschärft ist',
     'the LRM of %s to be active again': 'den LRM von %1, bis er wieder aktiv ist',
-    'if that node cannot come back: qm recover %s --node-is-off %s':
-        'wenn dieser Knoten nicht zurückkommen kann: qm recover %1 --node-is-off %2',
-    'it is in state error on %s: HA does nothing with it until you intervene. When it is certainly stopped: ha-manager set %s --state disabled, then --state started':
-        'er ist auf %1 im Fehlerzustand: Nichts geschieht mit ihm, bis Sie eingreifen. Wenn er sicher gestoppt ist: ha-manager set %2 --state disabled, dann --state started',
     "the command '%t', which the CRM has accepted": "den Befehl '%1', den der CRM angenommen hat",
+    'it is frozen on %s while that node reboots, or its LRM restarts':
+        'er bleibt auf %1 unberührt, solange dieser Knoten oder sein LRM neu startet',
+    'it is frozen on %s while HA is disarmed': 'er bleibt auf %1 unberührt, solange HA entschärft ist',
+    'it is frozen on %s, which is offline': 'er wartet auf %1, der offline ist',
+    "%s to return, without a limit: the shutdown policy is 'freeze'":
+        "die Rückkehr von %1, ohne Frist: Die Shutdown-Richtlinie ist 'freeze'",
+    '%s to return; after %s s offline, HA recovers the VM':
+        'die Rückkehr von %1; nach %2 s startet HA die VM anderswo',
+    'it is in state error on %s: HA does nothing with it until you intervene':
+        'er ist auf %1 im Fehlerzustand: Nichts geschieht mit ihm, bis Sie eingreifen',
+    'you: HA has given up after a failure': 'Sie: HA hat nach einem Fehler aufgegeben',
+    'memory on a node that can run it': 'Arbeitsspeicher auf einem geeigneten Knoten',
+    'the end of the maintenance of %s: no other node can take it':
+        'das Ende der Wartung von %1: Kein anderer Knoten kann ihn nehmen',
+    "a node that rule '%s' allows": "einen Knoten, den die Regel '%1' erlaubt",
+    'its disks without a replica: %t': 'seine Platten ohne Replikat: %1',
+    'Bring the missing nodes back, or repair the cluster network':
+        'Starten Sie die fehlenden Knoten, oder reparieren Sie das Clusternetz',
+    'If this lasts, start the CRM': 'Wenn das anhält, starten Sie den CRM',
+    'Check quorate-lrmd and the watchdog on %s': 'Prüfen Sie quorate-lrmd und den Watchdog auf %1',
+    'To recover it now': 'Um ihn sofort anderswo zu starten',
+    'If %s is certainly off': 'Wenn %1 sicher aus ist',
+    'Start %s again, or power it off and confirm that':
+        'Starten Sie %1 wieder, oder schalten Sie ihn ab und bestätigen Sie das',
+    'To start it on another node now': 'Um ihn jetzt auf einem anderen Knoten zu starten',
+    'Start %s again, or start the VM on another node':
+        'Starten Sie %1 wieder, oder starten Sie die VM auf einem anderen Knoten',
+    'To arm HA': 'Um HA wieder scharf zu schalten',
+    'Fix the cause, then let HA try again': 'Beheben Sie die Ursache, und lassen Sie HA es erneut versuchen',
+    'To start it from the newest replica, and lose the later writes':
+        'Um ihn vom neuesten Replikat zu starten und spätere Schreibvorgänge zu verlieren',
+    'To use that replica as it is, run on %s': 'Um dieses Replikat unverändert zu verwenden, auf %1',
+    'To start it on %s without those disks': 'Um ihn auf %1 ohne diese Platten zu starten',
+    'Bring a node back, or provide what the VM lacks on one of them':
+        'Starten Sie einen Knoten wieder, oder stellen Sie auf einem bereit, was der VM fehlt',
+    'To start it on %s': 'Um ihn auf %1 zu starten',
+    'To start it against that rule': 'Um ihn entgegen dieser Regel zu starten',
+    "Stop or migrate other VMs, or set 'ha: overcommit=1' in datacenter.cfg":
+        "Stoppen oder migrieren Sie andere VMs, oder setzen Sie 'ha: overcommit=1' in datacenter.cfg",
+    'If no task is working on the VM, run on %s': 'Wenn keine Aufgabe an der VM arbeitet, auf %1',
     'node affinity': 'Knoten-Affinität',
     'keep separate': 'getrennt halten',
     'keep together': 'zusammen halten',
@@ -144,7 +178,7 @@ export const deManager: Sayings = {
     'it is ignored: HA does nothing with it': 'er wird ignoriert: HA tut nichts mit ihm',
     'there is no such VM: its configuration is on no node':
         'diese VM gibt es nicht: Ihre Konfiguration liegt auf keinem Knoten',
-    'HA to be armed again: ha-manager crm-command arm-ha': 'das Ende der Entschärfung: ha-manager crm-command arm-ha',
+    'HA to be armed again': 'das Ende der Entschärfung',
     "the CRM's next round, which starts to manage it": 'die nächste Runde des CRM, die ihn aufnimmt',
     'it is no longer configured: the CRM stops managing it':
         'er ist nicht mehr konfiguriert: Der CRM verwaltet ihn nicht mehr',
@@ -182,8 +216,6 @@ export const deManager: Sayings = {
         'sein neuestes Replikat ist älter, als max-loss erlaubt, oder möglicherweise inkonsistent',
     'in a recovery on %s: %t': 'bei einem Neustart auf %1: %2',
     'its storage on %s': 'seinen Speicher auf %1',
-    'to start it on %s without %t: ha-manager accept-loss %s':
-        'um ihn auf %1 ohne %2 zu starten: ha-manager accept-loss %3',
     "%s: '%s' has no replica on node '%s'": "%1: '%2' hat kein Replikat auf Knoten '%3'",
     "%t; the CD-ROM image '%s' is ejected": "%1; das CD-ROM-Abbild '%2' wird ausgeworfen",
     '%t, so the start fails unless the pre-start hook creates it':
@@ -225,8 +257,6 @@ export const deManager: Sayings = {
     'if %s fails, it does not run: %t': 'wenn %1 ausfällt, läuft er nicht: %2',
     'that overcommits memory: %t': 'das überbucht den Arbeitsspeicher: %1',
     'that is not certain: %t': 'das ist nicht sicher: %1',
-    "memory: stop or migrate other VMs, or set 'ha: overcommit=1' in datacenter.cfg":
-        "Arbeitsspeicher: Stoppen oder migrieren Sie andere VMs, oder setzen Sie 'ha: overcommit=1' in datacenter.cfg",
     'no remaining node has a working quorate-crmd, so none becomes the master':
         'auf keinem übrigen Knoten arbeitet quorate-crmd, also wird keiner Master',
     'it is frozen until the LRM of its node runs again': 'er ist eingefroren, bis der LRM seines Knotens wieder läuft',

@@ -491,6 +491,7 @@ start_lrm(Fixture *f, const char *node, bool goes_down)
     lrm->shutdown = HA_SHUTDOWN_POWEROFF;
     lrm->told_to_leave = env_now(&f->env);
     lrm->mode = lrm_of(f, node)->mode = goes_down ? HA_MODE_SHUTDOWN : HA_MODE_ACTIVE;
+    lrm_of(f, node)->host_goes_down = goes_down;
     return lrm;
 }
 

@@ -239,33 +239,6 @@ test_power_wanted(void)
     }
 }
 
-/* Frozen by a disarm, its node was lost unguarded: it waits for that node, or for somebody's word.
- */
-static void
-test_frozen_and_lost(void)
-{
-    for (int stated = 0; stated <= 1; stated++) {
-        g_autoptr(HaWorld) world = cluster_new(3, 1);
-        HaTiming timing;
-        HaRound round;
-
-        ha_timing("fast", NULL, &timing, NULL);
-        HaEnv env = { .node = "node2", .timing = &timing, .now = now_of, .emit = emit_nothing };
-        Crm crm = { .unplaced = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
-        cluster_node(world, "node1")->online = false;
-        cluster_config(world, "vm:100")->run->stated_dead = stated;
-        ((HaLrmStatus *)g_hash_table_lookup(world->lrm, "node1"))->mode = HA_MODE_DISARM;
-        cluster_service(world, "vm:100")->state = HA_STATE_FREEZE;
-        round_begin(&round, &crm, &env, world, world->status);
-        round_build_usage(&round);
-        HaService *service = ha_status_service(round.status, "vm:100");
-        service_step(&round, service);
-        g_assert_cmpint(service->state, ==, stated ? HA_STATE_RECOVERY : HA_STATE_FREEZE);
-        round_end(&round);
-        g_hash_table_unref(crm.unplaced);
-    }
-}
-
 /* Its home was in maintenance, and has been taken out of the cluster since. */
 static void
 test_lost_home(void)
@@ -301,7 +274,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/service/asked-on-the-way", test_asked_on_the_way);
     g_test_add_func("/ha/core/service/stranded", test_stranded);
     g_test_add_func("/ha/core/service/ended-with-the-lease", test_ended_with_the_lease);
-    g_test_add_func("/ha/core/service/frozen-and-lost", test_frozen_and_lost);
     g_test_add_func("/ha/core/service/never-ready", test_never_ready);
     g_test_add_func("/ha/core/service/power-wanted", test_power_wanted);
     g_test_add_func("/ha/core/service/lost-home", test_lost_home);

@@ -1,0 +1,30 @@
+#pragma once
+#include "ha/core/explain.h"
+#include "ha/core/view.h"
+#include "ha/core/waits.h"
+
+/* What explain.c and explain_state.c share. */
+
+typedef struct {
+    const char *sid;
+    const HaWorld *world;
+    const HaTiming *timing;
+    const HaExplainFacts *facts;
+    HaView *view;
+    const HaService *service; /* NULL: configured, not taken up yet */
+    const HaConfig *config;   /* NULL: managed, no longer configured */
+    JsonArray *why;
+    JsonArray *waits;
+} Explain;
+
+void explain_say(Explain *explain, const char *format, ...) G_GNUC_PRINTF(2, 3);
+
+/** explain_wait: @object: as for ha_wait_new(). @left_ms: -1 if the end is not known */
+void explain_wait(Explain *explain, HaWaitReason reason, const char *object, int64_t left_ms,
+                  const char *format, ...) G_GNUC_PRINTF(5, 6);
+
+/** explain_state: what the resource does and waits for. @verdicts: NULL without a service */
+void explain_state(Explain *explain, GPtrArray *verdicts);
+
+/** explain_is_running: a start of it is on record, and lives */
+bool explain_is_running(const Explain *explain);

@@ -1,0 +1,99 @@
+#include "monitor/doctor_waits.h"
+#include "ha/core/explain.h"
+#include "ha/core/view.h"
+#include "ha/core/waits.h"
+#include "ha/crm_socket.h"
+#include "notify/store.h"
+
+enum { EXPLAINED_MAX = 200 }; /* each one costs a placement */
+
+static void
+add_finding(Doctor *doctor, const HaService *service, JsonObject *wait)
+{
+    uint32_t vmid = ha_sid_vmid(service->sid);
+    g_autofree char *advice = wait != NULL ? ha_wait_advice(wait) : NULL;
+    g_autofree char *detail =
+        wait != NULL ? g_strconcat(": ", q_json_string(wait, "text", ""), NULL) : g_strdup("");
+    JsonObject *row;
+
+    if (advice == NULL) {
+        advice = g_strdup_printf("For details, run: ha-manager explain %s", service->sid);
+    }
+    if (service->state == HA_STATE_ERROR) {
+        row = finding_add(doctor, FAULT, "ha-error", advice, "VM %u is in HA state error", vmid);
+    } else if (service->state == HA_STATE_RECOVERY || !q_json_bool(wait, "automatic", true)) {
+        row = finding_add(doctor, FAULT, "ha-held", advice, "The recovery of VM %u is blocked%s",
+                          vmid, detail);
+    } else {
+        row = finding_add(doctor, WARNING, "ha-waiting", advice, "VM %u is not running%s", vmid,
+                          detail);
+    }
+    json_object_set_string_member(row, "node", service->node);
+    json_object_set_int_member(row, "vmid", vmid);
+    if (wait != NULL) {
+        q_json_set_optional(row, "command", q_json_string(wait, "command", NULL));
+    }
+}
+
+/* A start or a failover that is under way is no finding, and the lack of quorum is another one. */
+static bool
+is_reported(JsonObject *wait)
+{
+    static const HaWaitReason passing[] = { HA_WAIT_QUORUM, HA_WAIT_MASTER_LEASE, HA_WAIT_CRM,
+                                            HA_WAIT_LRM,    HA_WAIT_FENCE,        HA_WAIT_ORDER };
+
+    for (size_t i = 0; wait != NULL && i < G_N_ELEMENTS(passing); i++) {
+        if (g_str_equal(q_json_string(wait, "reason", ""), ha_wait_row(passing[i])->id)) {
+            return false;
+        }
+    }
+    return wait != NULL;
+}
+
+static void
+check_services(Doctor *doctor, const HaStatus *status, HaView *view)
+{
+    const HaExplainFacts facts = { .node = cfs_client_node(doctor->cluster->cfs) };
+    g_autofree const HaService **services = q_sorted_values(status->services);
+    int explained = 0;
+
+    for (guint i = 0; services[i] != NULL; i++) {
+        const HaService *service = services[i];
+        g_autoptr(JsonObject) wait = view != NULL && explained < EXPLAINED_MAX
+                                         ? ha_explain_wait(view, service->sid, &facts)
+                                         : NULL;
+
+        explained += wait != NULL;
+        if (wait == NULL && service->state == HA_STATE_ERROR) {
+            wait = ha_wait_new(HA_WAIT_ERROR, service->sid, NULL, "");
+        }
+        if (service->state == HA_STATE_ERROR || service->state == HA_STATE_RECOVERY
+            || is_reported(wait)) {
+            add_finding(doctor, service, wait);
+        }
+    }
+}
+
+void
+doctor_check_waits(Doctor *doctor)
+{
+    CfsClient *cfs = doctor->cluster->cfs;
+    HaTiming timing;
+
+    if (!doctor->uses_ha) {
+        return;
+    }
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
+    if (world != NULL && world->error == NULL) {
+        g_autoptr(HaView) view = ha_view_new(world, &timing, cfs_client_node(cfs));
+
+        check_services(doctor, world->status, view);
+        return;
+    }
+    /* Without this node's CRM, only the states are known. */
+    g_autofree char *text = notify_store_read(cfs, "ha/manager_status", NULL, NULL);
+    g_autoptr(HaStatus) status = ha_status_parse(text, NULL);
+    if (status != NULL) {
+        check_services(doctor, status, NULL);
+    }
+}

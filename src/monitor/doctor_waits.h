@@ -1,0 +1,5 @@
+#pragma once
+#include "monitor/findings.h"
+
+/** doctor_check_waits: HA VMs that should run and do not, with the remedies of ha/core/waits.h */
+void doctor_check_waits(Doctor *doctor);
