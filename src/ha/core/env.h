@@ -106,6 +106,7 @@ typedef struct {
 
     char **no_uplink;    /* nodes on which a bridge of its NICs has lost its uplink, or NULL */
     bool follows_uplink; /* network-loss: it migrates from such a node */
+    bool stays_off;      /* on-poweroff: it is not restarted after its guest has powered off */
     HaDisks disks;
 
     /* For predictions only; both are nullable. */
@@ -224,6 +225,10 @@ typedef struct {
     GHashTable *ready;   /* sids that are probed and have answered (a set); NULL: none */
     bool gate_dead;      /* the last HA_GUARD_END is proven (S30) */
     HaGeneration gate_dead_of;
+
+    /* Both outlive the LRM, but not the boot. NULL: none. */
+    GHashTable *powered_off; /* sid -> char *: the start id of a run whose guest has powered off */
+    GHashTable *asked_off;   /* those of them that Quorate had asked to (a set) */
 } HaLocal;
 
 /* clang-format off */
@@ -458,6 +463,8 @@ struct HaEnv {
     HaOutcome (*power)(HaEnv *env, const HaPowerRun *run, GError **error);
 
     void (*emit)(HaEnv *env, const HaEvent *event);
+
+    void (*forget_poweroff)(HaEnv *env, const char *sid); /* removes it from HaLocal.powered_off */
 
     /* For the lease loop's suspension (suspension.h); all NULL: VMs are killed instead. */
     void (*lease_drop)(HaEnv *env); /* forgets an expired lease without releasing it (S59) */

@@ -133,6 +133,8 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_SERVICE_RUNS] = { "service-runs", HA_INFO, "service {sid}: runs on {node}[; waiting for its {with} probe]" },
     [HA_EVENT_SERVICE_ANSWERS] = { "service-answers", HA_INFO, "service {sid}: answers on {node}" },
     [HA_EVENT_SERVICE_FOUND_DEAD] = { "service-found-dead", HA_WARN, "service {sid}: stopped unexpectedly" },
+    [HA_EVENT_SERVICE_POWERED_OFF] = { "service-powered-off", HA_INFO, "service {sid}: the guest has powered off; starting it again" },
+    [HA_EVENT_SERVICE_STAYS_OFF] = { "service-stays-off", HA_NOTICE, "service {sid}: the guest has powered off, and on-poweroff is stop: its requested state is now stopped" },
     [HA_EVENT_SERVICE_UNHEALTHY] = { "service-unhealthy", HA_WARN, "service {sid}: {text}; reset {tries} within an hour" },
     [HA_EVENT_SERVICE_GIVEN_UP] = { "service-given-up", HA_ERR, "service {sid}: {text}; after {tries} resets within an hour another node is tried" },
     [HA_EVENT_START_PAUSED] = { "start-paused", HA_WARN, "service {sid}: stopped {tries} times within ten minutes; restarting in {seconds} s" },

@@ -108,16 +108,18 @@ typedef enum {
     HA_EVENT_SERVICE_RUNS,       /* where HA has taken it, its process lives */
     HA_EVENT_SERVICE_ANSWERS,    /* and it has answered its probe there */
     HA_EVENT_SERVICE_FOUND_DEAD, /* a guest ended by itself; it is started again */
-    HA_EVENT_SERVICE_UNHEALTHY,  /* a guest does not answer its probe: it is reset */
-    HA_EVENT_SERVICE_GIVEN_UP,   /* reset too often: another node is tried */
-    HA_EVENT_START_PAUSED,       /* a guest ends on and on */
-    HA_EVENT_START_WAITS,        /* another service has to be up first */
-    HA_EVENT_NODE_FLAPS,         /* it comes and goes: no new services */
-    HA_EVENT_NODE_QUIET,         /* it does not any more */
-    HA_EVENT_CANNOT_LEAVE,       /* its node is in maintenance, and no other may take it */
-    HA_EVENT_MOVE_AGAIN,         /* a move that HA decided on by itself failed: tried again */
-    HA_EVENT_SUSPENDING,         /* the lease expired: this node suspends its guarded VMs */
-    HA_EVENT_SUSPENSION_DONE,    /* each is suspended or proven dead */
+    HA_EVENT_SERVICE_POWERED_OFF,
+    HA_EVENT_SERVICE_STAYS_OFF,
+    HA_EVENT_SERVICE_UNHEALTHY, /* a guest does not answer its probe: it is reset */
+    HA_EVENT_SERVICE_GIVEN_UP,  /* reset too often: another node is tried */
+    HA_EVENT_START_PAUSED,      /* a guest ends on and on */
+    HA_EVENT_START_WAITS,       /* another service has to be up first */
+    HA_EVENT_NODE_FLAPS,        /* it comes and goes: no new services */
+    HA_EVENT_NODE_QUIET,        /* it does not any more */
+    HA_EVENT_CANNOT_LEAVE,      /* its node is in maintenance, and no other may take it */
+    HA_EVENT_MOVE_AGAIN,        /* a move that HA decided on by itself failed: tried again */
+    HA_EVENT_SUSPENDING,        /* the lease expired: this node suspends its guarded VMs */
+    HA_EVENT_SUSPENSION_DONE,   /* each is suspended or proven dead */
     HA_EVENT_SERVICE_SUSPENDED,
     HA_EVENT_SERVICE_RESUMED,
     HA_EVENT_SERVICE_KILLED, /* it cannot be suspended, or cannot be resumed */
