@@ -47,6 +47,10 @@ within 90 ha_has_started node1 100; ok "for a VM with a local and a shared disk"
 before=$(stored)
 is "$(protect 100)" "*nothing to change*VM 100 is protected*restarts on node2*" "a second run gives the verdict"
 same "$(stored) $(guest_pid 100)" "$before $pid" "and changes nothing; the VM has kept its process"
+is "$(protect 100)" "*hint: *protect 100 --storage-loss relocate*" "it offers to recover from a failed local storage"
+is "$(protect 100 --storage-loss relocate)" "*plan: set storage-loss to relocate*is protected*" "which is planned"
+is "$(on node1 ha-manager config)" "*storage-loss relocate*" "and set"
+isnt "$(protect 100)" "*storage-loss*" "and then no longer offered"
 is "$(protect 101)" "*needs no replication*WARN: *is ejected*plan: *VM 101 is protected*" "a local ISO is reported first"
 on node1 pvesr create-local-job 104-5 node3 --disable 1 && on node1 ha-manager add 104 --state ignored --max-loss 0
 is "$(protect 104)" "*max-loss*use --sync 1*" "max-loss 0 needs a synchronous job"

@@ -14,6 +14,7 @@ typedef struct {
     bool sync, dry_run;
     char **target;
     char *schedule;
+    char *storage_loss;
 } ProtectArgs;
 
 static bool
@@ -38,7 +39,11 @@ check_repeats(const char *name, const char *value, GError **error)
                       "Nodes that get a replica of its local disks. By default one is chosen."),   \
         API_PARAM(ProtectArgs, schedule, API_TEXT, .optional = true, .max_length = 128,            \
                   .format = "pve-calendar-event", .check = check_repeats,                          \
-                  .doc = "Schedule of these jobs. By default a new job runs every minute.")
+                  .doc = "Schedule of these jobs. By default a new job runs every minute."),       \
+        API_PARAM(ProtectArgs, storage_loss, API_ENUM, API_NAME("storage-loss"), .optional = true, \
+                  API_VALUES("report", "relocate"),                                                \
+                  .doc = "With relocate, HA also recovers the VM when a storage of its disks is "  \
+                         "lost for 30 s. By default the resource's option stays as it is.")
 
 static bool
 change_as_caller(gpointer data, bool create, const char *path, JsonObject *parameters,
@@ -67,6 +72,7 @@ options_of(const ProtectArgs *args)
                         .dry_run = args->dry_run,
                         .targets = args->target,
                         .schedule = args->schedule != NULL ? g_strstrip(args->schedule) : NULL,
+                        .storage_loss = args->storage_loss,
                         .change = change_as_caller };
 }
 
@@ -159,6 +165,8 @@ static const ApiColumn preview_columns[] = {
     { "steps", API_STRINGS, .doc = "The changes that would be made." },
     { "outcome", API_STRING, .optional = true, .doc = "What a loss of its node would then cause." },
     { "replicated", API_BOOLEAN, .doc = "The VM has local disks, which need a replica." },
+    { "offers-relocate", API_BOOLEAN, .optional = true,
+      .doc = "Only storage-loss=relocate would recover the VM if its local storage fails." },
     { 0 },
 };
 

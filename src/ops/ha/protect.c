@@ -8,6 +8,7 @@
 #include "guest/resources.h"
 #include "ha/crm_socket.h"
 #include "ha/protect_plan.h"
+#include "ops/ha/files.h"
 #include "ops/ha/protect_room.h"
 #include "replication/core/plan.h"
 #include "replication/files.h"
@@ -38,12 +39,32 @@ config_of(const HaWorld *world, uint32_t vmid)
     return ha_world_config(world, sid);
 }
 
+/* Returns: (transfer full) (nullable): the option as it is set */
+static char *
+read_storage_loss(CfsClient *cfs, uint32_t vmid)
+{
+    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
+    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, NULL);
+    const QSection *section = resources != NULL ? ha_find_resource(resources, sid, NULL) : NULL;
+
+    return section != NULL ? g_strdup(q_section_get(section, "storage-loss", NULL)) : NULL;
+}
+
+static bool
+changes_storage_loss(CfsClient *cfs, const HaProtect *options)
+{
+    g_autofree char *present = read_storage_loss(cfs, options->vmid);
+
+    return options->storage_loss != NULL && g_strcmp0(present, options->storage_loss) != 0;
+}
+
 /* ------------------------------------------------------------------ the plan */
 
 typedef struct {
     ProtectPlan *plan;
     GPtrArray *steps; /* texts */
     bool replicated;
+    bool offers_relocate; /* a dead local disk would stop it, and nobody has chosen that */
 } Survey;
 
 static void
@@ -150,6 +171,13 @@ survey_vm(Ops *ops, const HaProtect *options, Survey *survey, GError **error)
     };
     plan_vm(ops, set, file, &query, survey);
     survey->steps = list_steps(options, survey->plan, config_of(world, options->vmid));
+    if (survey->plan->problems->len == 0 && changes_storage_loss(cfs, options)) {
+        g_ptr_array_add(survey->steps,
+                        g_strdup_printf("set storage-loss to %s", options->storage_loss));
+    }
+    g_autofree char *storage_loss = read_storage_loss(cfs, options->vmid);
+    survey->offers_relocate =
+        survey->replicated && options->storage_loss == NULL && storage_loss == NULL;
     return true;
 }
 
@@ -163,6 +191,7 @@ ha_protect_preview(Ops *ops, const HaProtect *options, GError **error)
     }
     const ProtectPlan *plan = survey.plan;
     JsonObject *preview = q_json_with_int("replicated", survey.replicated);
+    json_object_set_int_member(preview, "offers-relocate", survey.offers_relocate);
     json_object_set_array_member(preview, "problems", q_json_strings(plan->problems));
     json_object_set_array_member(preview, "warnings", q_json_strings(plan->warnings));
     json_object_set_array_member(preview, "unknown", q_json_strings(plan->unknown));
@@ -328,8 +357,20 @@ write_resource(Ops *ops, const HaProtect *options, const HaConfig *config, GErro
             "a shutdown, or the startup after it, is in progress: try again afterwards");
     }
     json_object_set_string_member(parameters, "state", state);
+    q_json_set_optional(parameters, "storage-loss", options->storage_loss);
     q_json_set_optional(parameters, "inherit", config->unmanaged ? "0" : NULL);
     return options->change(ops->data, config->unmanaged, path, parameters, error);
+}
+
+static bool
+write_storage_loss(Ops *ops, const HaProtect *options, const HaConfig *config, GError **error)
+{
+    g_autoptr(JsonObject) parameters = q_json_with_string("sid", config->sid);
+    g_autofree char *path = g_strconcat("/cluster/ha/resources/", config->sid, NULL);
+
+    q_json_set_optional(parameters, "storage-loss", options->storage_loss);
+    return !changes_storage_loss(ops->cfs, options)
+           || options->change(ops->data, false, path, parameters, error);
 }
 
 /* The transfer may have taken hours, so the state is chosen now. */
@@ -345,7 +386,7 @@ manage_vm(Ops *ops, const HaProtect *options, GError **error)
             return world != NULL && q_set_error(error, Q_ERROR_NOT_FOUND, "it no longer exists");
         }
         if (protect_plan_state(config, false) == NULL) {
-            return true;
+            return write_storage_loss(ops, options, config, error);
         }
         if (!is_changing_state(ops, config)) {
             return write_resource(ops, options, config, error);
@@ -472,6 +513,13 @@ ha_protect(Ops *ops, const HaProtect *options, GError **error)
     log_each(ops, "plan", survey.steps);
     if (survey.steps->len == 0) {
         ops_log(ops, "plan: nothing to change");
+    }
+    if (survey.offers_relocate) {
+        ops_log(ops,
+                "hint: if its local storage fails while the node keeps running, VM %u stays "
+                "there. To start it from the replica then: ha-manager protect %u --storage-loss "
+                "relocate",
+                options->vmid, options->vmid);
     }
     if (options->dry_run) {
         log_outcome(ops, options->vmid, "is unchanged (dry run). With this plan", survey.plan);

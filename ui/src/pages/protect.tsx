@@ -13,13 +13,15 @@ interface Plan {
     unknown: string[];
     steps: string[];
     outcome?: string;
+    'offers-relocate'?: number;
 }
 
-const request = (guest: Resource, { sync, target }: Values) => ({
+const request = (guest: Resource, { sync, target, relocate }: Values) => ({
     node: String(guest.node),
     vmid: Number(guest.vmid),
     sync: sync === '1',
     target: target || undefined,
+    'storage-loss': relocate === '1' ? ('relocate' as const) : undefined,
 });
 
 function Lines({ of, title, lines }: { of: string; title: string; lines: string[] }) {
@@ -41,11 +43,14 @@ function Preview({ guest, values }: { guest: Resource; values: Values }) {
     );
     return (
         <Show of={plan}>
-            {({ problems, warnings, unknown, steps, outcome }) => (
+            {({ problems, warnings, unknown, steps, outcome, 'offers-relocate': offersRelocate }) => (
                 <div class="fit" role="status">
                     <Lines of="error" title={t('It cannot be protected')} lines={problems} />
                     <Lines of="queued" title={t('Planned changes')} lines={steps} />
                     <Lines of="warn" title={t('Limits of the protection')} lines={[...warnings, ...unknown]} />
+                    {offersRelocate && problems.length === 0 ? (
+                        <p>{t('If its local storage fails while the node keeps running, the VM stays there.')}</p>
+                    ) : null}
                     <Lines of="ok" title={t('Expected result')} lines={outcome ? [outcome] : []} />
                 </div>
             )}
@@ -72,6 +77,12 @@ export function protect(guest: Resource): void {
                 label: t('Synchronous'),
                 kind: 'check',
                 help: t('A failover loses no completed write, but each write waits for the other node.'),
+            },
+            {
+                name: 'relocate',
+                label: t('Recover from a failed storage'),
+                kind: 'check',
+                help: t('If a storage of its disks is lost for 30 s, HA kills the VM and starts it on another node.'),
             },
         ],
         preview: (values) => <Preview key={JSON.stringify(values)} guest={guest} values={values} />,

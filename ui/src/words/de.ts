@@ -333,6 +333,11 @@ export const de: Record<string, string> = {
         'Repliziert ihre lokalen Platten, falls vorhanden, und nimmt sie in HA auf. Die VM wird weder gestartet noch gestoppt.',
     'A failover loses no completed write, but each write waits for the other node.':
         'Ein Failover verliert keinen abgeschlossenen Schreibvorgang, aber jeder wartet auf den anderen Knoten.',
+    'Recover from a failed storage': 'Bei Speicherausfall wiederherstellen',
+    'If a storage of its disks is lost for 30 s, HA kills the VM and starts it on another node.':
+        'Fehlt ein Speicher ihrer Platten 30 s lang, beendet HA die VM und startet sie auf einem anderen Knoten.',
+    'If its local storage fails while the node keeps running, the VM stays there.':
+        'Fällt ihr lokaler Speicher aus, während der Knoten weiterläuft, bleibt die VM dort.',
     'Protect it': 'Schützen',
     chosen: 'gewählt',
     usable: 'brauchbar',
