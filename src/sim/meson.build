@@ -10,5 +10,6 @@ sim = static_library('sim',
   'fast/fast.c', 'fast/faults.c', 'fast/files.c', 'fast/grace.c', 'fast/guest.c', 'fast/host.c', 'fast/lease.c', 'fast/liveness.c', 'fast/main.c',
   'fast/migrate.c', 'fast/net.c', 'fast/plan.c', 'fast/power.c', 'fast/rules.c', 'fast/storage.c', 'fast/story.c',
   'fast/suspend.c', 'fast/times.c', 'fast/uplink.c', 'fast/watchdog.c',
+  'fast/availability.c', 'fast/reboots.c', 'fast/remedy.c',
   dependencies: sim_deps)
 sim_dep = declare_dependency(link_with: sim, link_args: '-Wl,--wrap=q_hash128', dependencies: sim_deps)

@@ -35,6 +35,21 @@ service_thaw(HaRound *round, HaService *service)
     service_set(round, service, HA_STATE_STARTED, NULL, NULL, -1);
 }
 
+/* For a VM with local disks, the recovery chooses the node with the newest copy instead. */
+static bool
+relocates_as_requested(HaRound *round, HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+    g_autofree char *target = g_strdup(service->command_node);
+
+    if (target == NULL || config->run != NULL || config->copies != NULL
+        || !round_online(round, target) || !round_can_host(round, service, target))
+        return false;
+    service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
+    service_recover_to(round, service, target);
+    return true;
+}
+
 bool
 service_leaves_offline_freeze(HaRound *round, HaService *service)
 {
@@ -49,6 +64,7 @@ service_leaves_offline_freeze(HaRound *round, HaService *service)
     if (wait_ms > 0)
         round_report(round, service->sid, "%s has not returned within %d s", service->node,
                      (int)(wait_ms / 1000));
-    service_thaw(round, service);
+    if (!relocates_as_requested(round, service))
+        service_thaw(round, service);
     return true;
 }

@@ -1,4 +1,4 @@
-#include "sim/fast/fast_priv.h"
+#include "sim/fast/availability.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -399,15 +399,20 @@ fast_end(Fast *fast)
 }
 
 void
-fast_go(Fast *fast)
+fast_go_until(Fast *fast, int64_t until_ms)
 {
-    fast_at(fast, 100, NULL, -1, tick, 0, NULL, NULL);
     for (Event *event;
-         !fast->over
-         && (event = wheel_pop(fast->wheel, fast->now_ms, fast->options->length_ms)) != NULL;) {
+         !fast->over && (event = wheel_pop(fast->wheel, fast->now_ms, until_ms)) != NULL;) {
         fast->now_ms = event->at_ms;
         deliver(fast, event);
     }
+}
+
+void
+fast_go(Fast *fast)
+{
+    fast_at(fast, 100, NULL, -1, tick, 0, NULL, NULL);
+    fast_go_until(fast, fast->options->length_ms);
 }
 
 static void
@@ -428,6 +433,8 @@ fast_run(uint64_t seed, const FastOptions *options, const GArray *faults, FastRe
     fast_result_begin(result);
     set_up(&fast, seed, faults);
     fast_go(&fast);
+    if (options->checks_availability)
+        availability_check(&fast, faults);
     fast_end(&fast);
 }
 

@@ -56,6 +56,8 @@ typedef enum {
     FAULT_TIMES, /* the tolerance is changed, and changed again later (S61) */
     FAULT_OUTAGE, /* all links are cut, and come back one host after the other (S59) */
     FAULT_UPLINK, /* the VM bridge of a host, or of all, loses its uplink */
+    FAULT_PLANNED_REBOOT, /* under any policy, also in maintenance with a VM that cannot leave */
+    FAULT_NO_RETURN,      /* the same, and the host never boots again */
     FAULT_END
 } FastFault;
 /* clang-format on */
@@ -72,9 +74,10 @@ typedef struct {
     guint hosts;  /* 0: drawn by the seed, 3 to FAST_HOSTS */
     guint guests; /* 0: drawn by the seed, 3 to 10 */
     int64_t length_ms;
-    uint64_t kinds;      /* bit mask of FastFault; 0: all */
-    const char *profile; /* NULL: drawn by the seed, fast or steady */
-    bool combined_rules; /* all kinds of affinity rules at once, from the start */
+    uint64_t kinds;           /* bit mask of FastFault; 0: all */
+    const char *profile;      /* NULL: drawn by the seed, fast or steady */
+    bool combined_rules;      /* all kinds of affinity rules at once, from the start */
+    bool checks_availability; /* the history goes on until all is well again (availability.h) */
     FILE *trace;
 } FastOptions;
 

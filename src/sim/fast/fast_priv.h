@@ -165,6 +165,8 @@ struct Host {
     int no_uplink;            /* how many faults keep its VM bridge without an uplink */
     int slow_tasks;           /* its tasks are swapped out, some of them */
     bool going_down;          /* in order: no daemon is started again */
+    bool waits_for_lrm;       /* the shutdown that begins now has no time limit */
+    bool is_lost;             /* once it is off, it does not boot again */
     bool leaving[PROCS];
     bool kept_down[PROCS]; /* by an administrator: nobody starts it again */
     int masked[PROCS];     /* the same, after a boot too: how many faults keep it so */
@@ -418,8 +420,9 @@ struct Fast {
 };
 
 /* fast.c */
-void fast_begin(Fast *fast, uint64_t seed); /* options, result and tell are set */
-void fast_go(Fast *fast);                   /* until its time is up, or it is over */
+void fast_begin(Fast *fast, uint64_t seed);       /* options, result and tell are set */
+void fast_go(Fast *fast);                         /* until its time is up, or it is over */
+void fast_go_until(Fast *fast, int64_t until_ms); /* after fast_go() */
 void fast_end(Fast *fast);
 void fast_result_begin(FastResult *result);
 void fast_at(Fast *fast, int64_t at_ms, Host *host, int proc, FastFunc func, uint64_t number,
@@ -675,6 +678,7 @@ void check_granted(Fast *fast, const char *lease, HaGeneration before, HaGenerat
 void check_heard(Fast *fast, HaGeneration generation, int64_t sent_ms);
 const HaConfig *check_config(Fast *fast, const char *sid); /* as committed */
 const HaRun *check_record(Fast *fast, const Qemu *qemu);
+bool check_runs_anywhere(Fast *fast, const char *sid);
 void check_killed(Host *host);
 void check_stalled(Host *host);
 void check_cannot_write(Host *host);

@@ -1,4 +1,4 @@
-#include "sim/fast/fast_priv.h"
+#include "sim/fast/availability.h"
 
 /* Faults, carried out: what each kind does to the world, and how it ends. */
 
@@ -627,6 +627,8 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_TIMES]       = { begin_times, end_times, false },
     [FAULT_OUTAGE]      = { begin_outage, end_outage, false },
     [FAULT_UPLINK]      = { begin_uplink, end_uplink, true },
+    [FAULT_PLANNED_REBOOT] = { begin_planned_reboot, end_planned_reboot, false },
+    [FAULT_NO_RETURN]   = { begin_planned_reboot, end_planned_reboot, false },
 };
 /* clang-format on */
 

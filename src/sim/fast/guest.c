@@ -1,6 +1,7 @@
 #include "sim/fast/fast_priv.h"
 #include <string.h>
 #include "sim/command.h"
+#include "sim/fast/availability.h"
 
 /* Guests: tasks that start, stop and move them by the steps of S40 and S41, and their processes. */
 
@@ -368,6 +369,7 @@ stop_kill(Task *task)
     } else if (qemu != NULL) {
         g_free(task->start_id);
         task->start_id = g_strdup(qemu->start_id);
+        availability_check_stop(qemu);
         guest_die(qemu, true);
         stop_record(task);
     } else if (task->kind == HA_JOB_MOVE) {

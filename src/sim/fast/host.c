@@ -367,7 +367,7 @@ host_power_on(Host *host)
 static void
 boot_again(Fast *fast, Host *host, uint64_t boots, gpointer data)
 {
-    if (!host->power && host->boots == boots)
+    if (!host->power && !host->is_lost && host->boots == boots)
         host_power_on(host);
 }
 
@@ -377,7 +377,7 @@ host_switch_on(Host *host)
 {
     int64_t ready_ms = host->powered_ms + SELF_TEST_MS;
 
-    if (host->power)
+    if (host->power || host->is_lost)
         return;
     if (host->boots == 0 || host->fast->now_ms >= ready_ms)
         host_power_on(host);
@@ -460,7 +460,7 @@ host_shut_down(Host *host, HaShutdown kind)
     check_disturbed(fast, host->index);
     lrm_shutdown(host->lrm, &host->lrm_seat.env, kind);
     host_step_soon(host, PROC_LRMD);
-    if (!fast->orderly_shutdown)
+    if (!fast->orderly_shutdown && !host->waits_for_lrm)
         fast_at(fast, fast->now_ms + 60000, host, -1, power_down, host->boots, NULL, NULL);
 }
 

@@ -243,8 +243,8 @@ lacks_guard(Fast *fast, const HaConfig *config)
     return false;
 }
 
-static bool
-runs_anywhere(Fast *fast, const char *sid)
+bool
+check_runs_anywhere(Fast *fast, const char *sid)
 {
     for (guint i = 0; i < fast->alive->len; i++) {
         const Qemu *qemu = fast->alive->pdata[i];
@@ -298,7 +298,7 @@ is_owed(Fast *fast, const HaConfig *config)
 {
     /* Let go in the very last moment after all, wanted no more, or HA's again as any other is. */
     if (fast->committed->world.status->disarm_mode == NULL || config->state != HA_REQUEST_STARTED
-        || is_cluster_shutdown(fast) || runs_anywhere(fast, config->sid)
+        || is_cluster_shutdown(fast) || check_runs_anywhere(fast, config->sid)
         || (config->run != NULL && ha_generation_none(config->run->guard)))
         g_hash_table_remove(fast->owed, config->sid);
     return g_hash_table_contains(fast->owed, config->sid);
@@ -326,7 +326,8 @@ waits_for_others(Fast *fast, const HaConfig *config)
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         const HaConfig *other = value;
         if (comes_first(config, other)
-            && (!runs_anywhere(fast, other->sid) || g_hash_table_contains(fast->sick, other->sid)))
+            && (!check_runs_anywhere(fast, other->sid)
+                || g_hash_table_contains(fast->sick, other->sid)))
             return true;
     }
     return false;
@@ -537,7 +538,7 @@ check_recovery(Fast *fast)
     for (guint i = 0; i < sids->len; i++) {
         const HaConfig *config = check_config(fast, sids->pdata[i]);
         fast->result->checks++;
-        bool well = runs_anywhere(fast, config->sid) && !lacks_guard(fast, config);
+        bool well = check_runs_anywhere(fast, config->sid) && !lacks_guard(fast, config);
         bool late = should_run(fast, config) && !well && has_a_place(fast, config->sid)
                     && !is_being_switched_off(fast, config->node);
         int64_t since_ms = late_since(fast, config->sid, late);

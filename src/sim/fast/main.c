@@ -236,7 +236,7 @@ print_failovers(const Fuzz *fuzz)
 int
 fast_main(int argc, char **argv)
 {
-    Fuzz fuzz = { .first = 1, .seeds = 100 };
+    Fuzz fuzz = { .options.checks_availability = true, .first = 1, .seeds = 100 };
     int64_t began_ms = cpu_ms();
 
     if (!parse_arguments(argc, argv, &fuzz))

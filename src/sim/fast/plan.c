@@ -4,14 +4,15 @@
 /* Which faults a seed draws, and the fewest of them that still break something. */
 
 static const char *const names[FAULT_END] = {
-    "crash",      "blackout",   "freeze",      "partition",  "one-way",   "partial",   "links",
-    "flap",       "loss",       "stop",        "kill",       "restart",   "reboot",    "slow-disk",
-    "full-disk",  "clock-rate", "clock-jump",  "bad-starts", "bad-stops", "bad-moves", "slow-tasks",
-    "slow-fence", "bad-fence",  "guest",       "request",    "by-hand",   "rules",     "resources",
-    "options",    "nodes",      "maintenance", "disarm",     "storage",   "watchdog",  "masked",
-    "dying",      "figures",    "lock",        "gone",       "settings",  "sick",      "copies",
-    "status",     "groups",     "commands",    "stated",     "stall",     "times",     "outage",
-    "uplink",
+    "crash",       "blackout",  "freeze",         "partition",  "one-way",    "partial",
+    "links",       "flap",      "loss",           "stop",       "kill",       "restart",
+    "reboot",      "slow-disk", "full-disk",      "clock-rate", "clock-jump", "bad-starts",
+    "bad-stops",   "bad-moves", "slow-tasks",     "slow-fence", "bad-fence",  "guest",
+    "request",     "by-hand",   "rules",          "resources",  "options",    "nodes",
+    "maintenance", "disarm",    "storage",        "watchdog",   "masked",     "dying",
+    "figures",     "lock",      "gone",           "settings",   "sick",       "copies",
+    "status",      "groups",    "commands",       "stated",     "stall",      "times",
+    "outage",      "uplink",    "planned-reboot", "no-return",
 };
 
 const char *
@@ -58,6 +59,8 @@ draw(QRandom *random, const FastOptions *options, int64_t from_ms, int64_t to_ms
     case FAULT_REBOOT:
         plan.lasts_ms = q_random_between(random, 3000, 40000);
         break;
+    case FAULT_PLANNED_REBOOT:
+    case FAULT_NO_RETURN:
     case FAULT_RULES:
     case FAULT_NODES:
     case FAULT_MAINTENANCE:

@@ -129,7 +129,7 @@ test_policy_freeze_needs_a_command(Fixture *f, gconstpointer line)
     expect_after(f, 86400, "freeze node1");
     expect_wait(f, "frozen", "ha-manager recover vm:100");
     queue(f, line);
-    expect_after(f, 1, "started node2");
+    expect_after(f, 1, g_str_has_suffix(line, "node3") ? "started node3" : "started node2");
 }
 
 /* A VM that HA had let go of may still run: no time and no request replaces the proof. */
@@ -214,7 +214,7 @@ main(int argc, char **argv)
         { "/ha/frozen/reboot",             test_reboot_times_out },
         { "/ha/frozen/reboot-old-release", test_reboot_times_out, "old" },
         { "/ha/frozen/recover",            test_policy_freeze_needs_a_command, "recover vm:100" },
-        { "/ha/frozen/relocate",           test_policy_freeze_needs_a_command, "relocate vm:100 node2" },
+        { "/ha/frozen/relocate",           test_policy_freeze_needs_a_command, "relocate vm:100 node3" },
         { "/ha/frozen/maintenance",        test_policy_freeze_needs_a_command, "enable-offline-maintenance node1" },
         { "/ha/frozen/proof-restart",      test_running_vm_needs_proof, "restart" },
         { "/ha/frozen/proof-disarm",       test_running_vm_needs_proof, "disarm" },
