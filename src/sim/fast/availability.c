@@ -269,6 +269,17 @@ faults_end_ms(const Fast *fast, const GArray *faults)
     return end_ms;
 }
 
+/* An administrator whose change was lost gets an error, and repeats it. */
+static void
+repeat_lost_edits(Fast *fast, const GArray *faults)
+{
+    if (fast->lost_edits == 0 || net_open(fast) == NULL)
+        return;
+    fast->lost_edits = 0;
+    for (guint i = 0; i < faults->len; i++)
+        fault_repeat_edit(fast, &g_array_index(faults, FaultPlan, i));
+}
+
 void
 availability_check(Fast *fast, const GArray *faults)
 {
@@ -280,6 +291,7 @@ availability_check(Fast *fast, const GArray *faults)
         if (fast->over)
             return;
         power_hosts_on(fast);
+        repeat_lost_edits(fast, faults);
         g_autofree char *work = unfinished_work(fast);
         bool has_quorum = net_open(fast) != NULL;
         if (!has_quorum)

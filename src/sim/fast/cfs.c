@@ -512,6 +512,8 @@ cfs_opened(Fast *fast, Ring *ring)
             op_answer(first->op, ANSWER_UNKNOWN, -1); /* it happened, and its caller is away */
         commit_first(fast);
     }
+    for (guint i = 0; i < fast->tail->len; i++)
+        fast->lost_edits += ((const Accepted *)fast->tail->pdata[i])->op == NULL;
     fast_say(fast, NULL, "%u updates of the last view survive, %u do not", keep, fast->tail->len);
     /* Numbers are not used twice, whatever becomes of those that had them. */
     uint64_t sequence = fast->state->sequence;

@@ -406,6 +406,7 @@ struct Fast {
     guint gives;            /* of fenced leases, since @gives_ms */
     int64_t gives_ms;
     int64_t edited_ms; /* last change by an administrator */
+    guint lost_edits;  /* those that did not survive a change of membership */
     int64_t late_ms;   /* until then a task is swapped out */
     int unquiet;       /* how many lasting faults are on that are no change of membership */
     guint disturbed_host;
@@ -442,6 +443,7 @@ void fast_say(Fast *fast, Host *host, const char *format, ...) G_GNUC_PRINTF(3, 
 /* faults.c */
 void fault_begin(Fast *fast, Host *host, uint64_t number, gpointer plan);
 void fault_end_later(Fast *fast, Host *host, const FaultPlan *plan); /* it could not end now */
+void fault_repeat_edit(Fast *fast, const FaultPlan *plan); /* that ends it, if an edit does */
 const char *fault_node(Fast *fast, guint what);
 bool fault_bit(guint what, guint index);
 guint fault_mix(guint what, guint a, guint b); /* a second drawing from the same dice */

@@ -651,6 +651,16 @@ fault_end_later(Fast *fast, Host *host, const FaultPlan *plan)
 }
 
 void
+fault_repeat_edit(Fast *fast, const FaultPlan *plan)
+{
+    const FaultKind *kind = &kinds[plan->kind];
+
+    if (kind->end == end_file || kind->end == end_maintenance || kind->end == end_planned_reboot
+        || kind->end == end_disarm || kind->end == end_nodes)
+        kind->end(fast, fast->hosts[plan->host % fast->count], plan);
+}
+
+void
 fault_begin(Fast *fast, Host *host, uint64_t number, gpointer data)
 {
     const FaultPlan *plan = data;
