@@ -252,7 +252,9 @@ lrm_text(View *view, const char *node, const HaLrmStatus *lrm, const CfsLease *l
     }
     /* Who is idle holds no lease, and its file stays as it is when it goes. */
     if (!g_hash_table_contains(view->online, node) || (active && !is_held_by(lease, node))) {
-        return g_strdup_printf("%s (old timestamp - dead?, %s)", node, when);
+        return g_strdup_printf(
+            "%s (old timestamp - dead?, %s)%s", node, when,
+            g_hash_table_contains(view->status->requests, node) ? ", in maintenance" : "");
     }
     if (lrm->mode == HA_MODE_MAINTENANCE) {
         return g_strdup_printf("%s (maintenance mode, watchdog %s, %s)", node,

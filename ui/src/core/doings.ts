@@ -46,6 +46,8 @@ export function doings(services: readonly Service[], statusOf: (node: string) =>
 export interface Wait {
     what: string;
     left_ms?: number;
+    remedy?: string;
+    command?: string;
 }
 
 /** When all that is waited for is over, in seconds like @now_s; undefined if one of the ends is not known. */

@@ -162,6 +162,7 @@ function Options() {
                                 label: t('HA settings'),
                                 parts: all({
                                     shutdown_policy: t('Shutdown policy'),
+                                    reboot_wait: t('Wait for a rebooting node (s)'),
                                     profile: t('Timing profile'),
                                     tolerance: t('Tolerance without quorum'),
                                     grace: t('Grace period (s)'),

@@ -4,6 +4,7 @@ import { byText, clock, duration, later } from '../core/text.ts';
 import { guestOf, ha, now, quorate, resources } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Card, First, useLoad } from '../parts/page.tsx';
+import { Remedy } from '../parts/remedy.tsx';
 import { State } from '../parts/status.tsx';
 import { said, t } from '../words/words.ts';
 import { acceptLoss } from './ha-forms.tsx';
@@ -11,7 +12,7 @@ import { acceptLoss } from './ha-forms.tsx';
 const SENTENCES: Record<Work, [state: string, text: string]> = {
     silent: ['warn', later('{node} does not respond: if it stays offline, {n} {n:VM restarts|VMs restart} elsewhere')],
     lost: ['fence', later('{node} is being fenced: {n} {n:VM restarts|VMs restart} afterwards')],
-    left: ['freeze', later('{n} {n:VM is|VMs are} left on {node}, which is down: nothing restarts {n:it|them}')],
+    left: ['freeze', later('{n} {n:VM waits|VMs wait} for {node}, which is down')],
     recovery: ['recovery', later('{n} {n:VM|VMs} of {node} {n:waits|wait} for a node to start on')],
     held: ['recovery-held', later('{n} {n:VM|VMs} of {node} {n:needs|need} your confirmation')],
     starting: ['starting', later('{n} {n:VM is|VMs are} being started on {node}')],
@@ -78,10 +79,13 @@ function Line({ doing: { work, node, sids } }: { doing: Doing }) {
                 </div>
             )}
             {data?.end_s === undefined &&
-                data?.waits.map(({ what }) => (
-                    <p key={what} class="muted wrap">
-                        {t('It waits for')} {said(what)}
-                    </p>
+                data?.waits.map((wait) => (
+                    <div key={wait.what} class="muted">
+                        <p class="wrap">
+                            {t('It waits for')} {said(wait.what)}
+                        </p>
+                        <Remedy wait={wait} />
+                    </div>
                 ))}
             <First of={byText(data?.refusals ?? [])} n={NAMES}>
                 {({ nodes, text }) => (

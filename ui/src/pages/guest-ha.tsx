@@ -1,4 +1,5 @@
 import { call } from '../api/call.ts';
+import type { Wait } from '../core/doings.ts';
 import { SYNC_POLL_MS } from '../core/replication.ts';
 import type { Resource } from '../core/resource.ts';
 import { duration } from '../core/text.ts';
@@ -6,6 +7,7 @@ import { eventsOf, type Decision } from '../core/timeline.ts';
 import { ha, quorate, replications } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
+import { Remedy } from '../parts/remedy.tsx';
 import { At, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { said, t } from '../words/words.ts';
@@ -19,7 +21,7 @@ export interface Explanation {
     next?: string;
     state?: string;
     why: string[];
-    waits: { what: string; left_ms?: number }[];
+    waits: Wait[];
     'missing-disks'?: string;
     decisions?: Decision[];
     nodes?: { node: string; verdict: string; text: string; score?: number }[];
@@ -88,6 +90,14 @@ const startWithout = (sid: string, disks: string) =>
         run: () => call('POST /cluster/ha/resources/{sid}/accept-loss', { sid }),
     });
 
+const recover = (sid: string) =>
+    confirm({
+        title: t('Recover {sid}', { sid }),
+        text: t('HA starts the VM again, if necessary on another node.'),
+        action: t('Recover now'),
+        run: () => call('POST /cluster/ha/resources/{sid}/recover', { sid }),
+    });
+
 function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
     const answer = explain(guest);
     return (
@@ -105,6 +115,11 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                             {t('Start from the replica')}
                         </Button>
                     )}
+                    {waits.some(({ command }) => command?.startsWith('ha-manager recover ')) && (
+                        <Button writes onClick={() => recover(`vm:${guest.vmid}`)}>
+                            {t('Recover now')}
+                        </Button>
+                    )}
                     {missing && (
                         <Button writes onClick={() => startWithout(`vm:${guest.vmid}`, missing)}>
                             {t('Start without the missing disks')}
@@ -120,6 +135,7 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                                         {one.left_ms !== undefined && (
                                             <b> {t('(at most {time})', { time: duration(one.left_ms / 1000) })}</b>
                                         )}
+                                        <Remedy wait={one} />
                                     </li>
                                 ))}
                             </ul>

@@ -350,7 +350,6 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
                     <Button
                         icon="wrench"
                         writes
-                        off={away}
                         onClick={() => (kept ? endMaintenance(node) : void beginMaintenance(node))}
                     >
                         {kept ? t('End maintenance') : t('Maintenance')}

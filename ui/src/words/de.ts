@@ -125,6 +125,10 @@ export const de: Record<string, string> = {
     'Start without them': 'Ohne sie starten',
     'Start without the missing disks': 'Ohne die fehlenden Platten starten',
     'It could not start there: {why}': 'Er könnte dort nicht starten: {why}',
+    'Wait for a rebooting node (s)': 'Warten auf einen neu startenden Knoten (s)',
+    'Recover now': 'Jetzt wiederherstellen',
+    'Recover {sid}': '{sid} wiederherstellen',
+    'HA starts the VM again, if necessary on another node.': 'HA startet die VM wieder, wenn nötig auf einem anderen Knoten.',
     'Start from the replica': 'Vom Replikat starten',
     'Start {sid} from its newest replica': '{sid} vom neuesten Replikat starten',
     'Everything that the VM wrote after that replica is lost. If you wait for its old node to return, nothing is lost.':
@@ -1089,8 +1093,7 @@ export const de: Record<string, string> = {
         '{node} antwortet nicht: Bleibt er weg, {n:startet|starten} {n} {n:VM|VMs} anderswo neu',
     '{node} is being fenced: {n} {n:VM restarts|VMs restart} afterwards':
         '{node} wird gefenct: {n} {n:VM startet|VMs starten} neu, sobald er sicher aus ist',
-    '{n} {n:VM is|VMs are} left on {node}, which is down: nothing restarts {n:it|them}':
-        '{n} {n:VM bleibt|VMs bleiben} auf dem ausgefallenen {node}: Nichts startet sie neu',
+    '{n} {n:VM waits|VMs wait} for {node}, which is down': '{n} {n:VM wartet|VMs warten} auf {node}, der ausgefallen ist',
     '{n} {n:VM|VMs} of {node} {n:waits|wait} for a node to start on':
         '{n} {n:VM|VMs} von {node} {n:wartet|warten} auf einen Knoten zum Starten',
     '{n} {n:VM|VMs} of {node} {n:needs|need} your confirmation':
