@@ -5,15 +5,17 @@ import pathlib
 import re
 import time
 
+import availability
 import copies
+import interruptions
 import predictions
+import replicas
 import settle
 from cluster import Refused, Unknown
 from model import FAR_DATA, SCRATCH_VMID, has_large_disk
 from observers import seconds_after
 from setup import until_done
 
-NOTIFIED_WITHIN_S = 45
 STALL_S = 8
 UNEXPECTED = re.compile("migration (problems|aborted)|ended without result|invalid .*ticket|certificate")
 HARMLESS_FAULTS = ("clock", "one_link")
@@ -26,7 +28,6 @@ class Checks:
         self.cluster = world.cluster
         self.observers = world.observers
         self.archives = set()
-        self.notifications = set()  # IDs, from earlier rounds
         self.failovers = set()
         self.usage = {}  # of each daemon process when it was first seen
         self.long_stalls = set()  # VM IDs, in this round
@@ -35,22 +36,27 @@ class Checks:
 
     def after_round(self):
         world = self.world
-        seen, problems, stuck = settle.settle(world)
+        healed = time.monotonic()
+        seen, problems, locked = settle.settle(world)
         unnotified = []
-        if stuck and not problems:
-            unnotified = list(self.notified([(kind, vmid) for vmid, kind in stuck.items()]))
-            settle.repair(world, stuck)
-            seen, problems, stuck = settle.settle(world)
-            problems += [(2, f"VM {vmid} cannot be repaired after {kind}") for vmid, kind in stuck.items()]
+        if locked and not problems:
+            unnotified = list(world.notifications.require([("vm-locked", vmid) for vmid in locked]))
+            settle.repeat_rollbacks(world, locked)
+            seen, problems, locked = settle.settle(world)
+            problems += [(2, f"VM {vmid} is still locked after its rollback was repeated") for vmid in locked]
         world.log("settled" if not problems else "not settled")
         found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *self.failures(), *problems,
-                 *unnotified, *predictions.check(world)]
+                 *unnotified, *predictions.check(world), *interruptions.check(world)]
         if not problems:
             for check in (self.files, self.survivors, self.large_disks, self.restores, self.leftovers, self.growth):
                 found += check()
             found += self.reachable(seen)
-            found += self.notified(list(self.expected_notifications()))
+            found += availability.responses(world, [vmid for vmid in seen if seen[vmid]["power"] == "running"])
+            found += world.notifications.require(list(self.expected_notifications()))
+            found += replicas.check_jobs(world, healed)
+            found += availability.doctor(world)
             found += self.job_runs_once()
+        found += world.traffic.check()
         for vmid, facts in seen.items():
             world.vms[vmid].settle(facts)
         world.updating, world.violations = False, []
@@ -104,7 +110,8 @@ class Checks:
 
     def may_stall(self, vm):
         """After an operation on it, a fault of one of its nodes, or faults that leave no healthy majority."""
-        events = [event for event in self.world.events if event.outcome != "refused"]
+        events = [event for event in self.world.events
+                  if event.outcome != "refused" and not event.harmless and event.name not in interruptions.UNNOTICED]
         faulty = {node for event in events if event.outcome == "fault" for node in event.nodes}
         return (vm.may_boot or any(event.vmid == vm.vmid or event.name == "cpu_load" for event in events)
                 or faulty & settle.nodes_of(self.world, vm) or 2 * len(faulty) >= len(self.cluster.nodes))
@@ -227,7 +234,7 @@ class Checks:
         for line in text.splitlines():
             yield 5, f"left over: {line}"
         for node, root in self.roots().items():
-            for path in (root / "sys/fs/cgroup/quorate.slice").glob("**/1[0-9][0-9]"):
+            for path in (root / "sys/fs/cgroup/quorate.slice").glob("**/[1-9][0-9][0-9]"):
                 time.sleep(0 if self.is_running_on(int(path.name), node) else 10)
                 if path.exists() and not self.is_running_on(int(path.name), node):
                     yield 5, f"left over: the cgroup of VM {path.name} on {node}"
@@ -292,27 +299,8 @@ class Checks:
             self.world.log(f"new failovers in HA's timeline: {sorted(new)}")
         return new
 
-    def new_notifications(self):
-        history = until_done(self.cluster.get, "/cluster/notifications/history")
-        return [row for row in history if row["id"] not in self.notifications]
-
-    def notified(self, expected):
-        deadline = time.monotonic() + NOTIFIED_WITHIN_S
-        while expected:
-            new = self.new_notifications()
-            expected = [(kind, vmid) for kind, vmid in expected if not any(
-                row["type"] == kind and row["severity"] in ("warning", "error")
-                and str((row.get("fields") or {}).get("vmid", vmid)) in (str(vmid), "None") for row in new)]
-            if not expected or time.monotonic() > deadline:
-                break
-            time.sleep(2)
-        for kind, vmid in expected:
-            yield 7, f"there is no notification of type {kind}" + (f" for VM {vmid}" if vmid else "")
-
     def job_runs_once(self):
-        """Also marks this round's notifications as seen."""
-        new = self.new_notifications()
-        self.notifications |= {row["id"] for row in new}
+        new = self.world.notifications.take_new()
         self.job_runs += sum((row.get("fields") or {}).get("job-id") == "hourly" for row in new)
         if self.job_runs > 2 + (time.monotonic() - self.watched_since) // 3600:
             yield 4, f"the hourly backup job has run {self.job_runs} times"

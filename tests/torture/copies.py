@@ -47,6 +47,20 @@ def census(cluster, nodes, timeout=10):
         return [image for images in pool.map(read, nodes) for image in images]
 
 
+def copy_holders(world, images, vmid, node):
+    """The other nodes that have each of the VM's volumes on NODE, the one with the newest record first."""
+    def volumes(holder):
+        return [image for image in images if (image.vmid, image.node) == (vmid, holder) and not image.is_diverged]
+
+    def newest(holder):
+        return max((number for image in volumes(holder) for number in image.records.values()), default=0)
+
+    paths = {image.path for image in volumes(node)}
+    return sorted((other for other in world.cluster.nodes
+                   if other != node and paths and paths <= {image.path for image in volumes(other)}),
+                  key=newest, reverse=True)
+
+
 def was_erased(vm, node, since):
     return any(event.erased.get(vm.vmid, 0) > since and node in event.nodes for event in vm.events)
 

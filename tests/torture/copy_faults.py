@@ -4,8 +4,9 @@ import contextlib
 import subprocess
 import time
 
+import availability
 from cluster import Refused, Unknown
-from copies import census
+from copies import census, copy_holders
 from faults import FAULTS, fault, lab
 from setup import until_done
 
@@ -35,7 +36,8 @@ def status_of(world, node):
 
 
 def shut_down(world, node):
-    lab(world, "shutdown", node)
+    with availability.goes_down(world, node, "shutdown"):
+        lab(world, "shutdown", node)
     wait_until(lambda: status_of(world, node)["power"] == "off")
 
 
@@ -68,20 +70,6 @@ def power_all(world, _node, dice, event):
         lab(world, "power", "off", node)
     yield
     start_all(world, dice)
-
-
-def copy_holders(world, images, vmid, node):
-    """The other nodes that have each of the VM's volumes on NODE, the one with the newest record first."""
-    def volumes(holder):
-        return [image for image in images if (image.vmid, image.node) == (vmid, holder) and not image.is_diverged]
-
-    def newest(holder):
-        return max((number for image in volumes(holder) for number in image.records.values()), default=0)
-
-    paths = {image.path for image in volumes(node)}
-    return sorted((other for other in world.cluster.nodes
-                   if other != node and paths and paths <= {image.path for image in volumes(other)}),
-                  key=newest, reverse=True)
 
 
 def request(world, vmid, node, action):

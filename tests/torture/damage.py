@@ -5,6 +5,7 @@ Each kind of damage is a generator that does it to a node, yields, and repairs i
 import contextlib
 import time
 
+import availability
 import membership  # noqa: F401 (registers its faults)
 import predictions
 from copies import census
@@ -196,3 +197,5 @@ def predicted_power_cut(world, _node, dice, event):
             while not predictions.is_decided(world, cut):
                 time.sleep(0.5)
             time.sleep(predictions.FRESH_S)  # for the guests' first reports, and the probes' writes
+            if not event.damage:
+                availability.check_without(world, cut.node, cut.images)

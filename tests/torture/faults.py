@@ -1,13 +1,15 @@
 """Every fault that the lab can make. Each is a generator that injects it, yields, and heals it.
 
 `restarts` says whether the product may stop or restart the VMs of the fault's nodes. A `planned` one must lose no write.
-One that comes `alone` has a round without other steps. copy_faults.py and damage.py add more.
+No VM may notice a `harmless` one. One that comes `alone` has a round without other steps.
+copy_faults.py and damage.py add more.
 """
 import contextlib
 import os
 import signal
 import subprocess
 
+import availability
 import predictions
 
 FAULTS = {}
@@ -17,11 +19,11 @@ SERVERS = ("nfs", "iscsi", "rbd")
 FSYNC_DELAYS_MS = (50, 200, 600, 1500)
 
 
-def fault(weight, seconds=(1, 14), restarts=False, planned=False, alone=False):
+def fault(weight, seconds=(1, 14), restarts=False, planned=False, alone=False, harmless=False):
     def register(function):
         FAULTS[function.__name__] = made = contextlib.contextmanager(function)
         made.weight, made.seconds, made.restarts = weight, seconds, restarts
-        made.planned, made.alone = planned, alone
+        made.planned, made.alone, made.harmless = planned, alone, harmless
         return made
 
     return register
@@ -40,7 +42,8 @@ def power(world, node, dice, event):
 
 @fault(2, (1, 2), restarts=True, planned=True)
 def reboot(world, node, _dice, _event):
-    lab(world, "reboot", node)
+    with availability.goes_down(world, node, "reboot"):
+        lab(world, "reboot", node)
     yield
 
 
@@ -73,7 +76,7 @@ def outage(world, _node, dice, event):
     lab(world, "heal")
 
 
-@fault(2)
+@fault(2, harmless=True)
 def one_link(world, node, _dice, _event):
     lab(world, "link", "down", node, 1)
     yield
@@ -115,7 +118,7 @@ def loss(world, node, dice, _event):
 @fault(5, (1, 2))
 def kill_daemon(world, node, dice, event):
     name = dice.choice(DAEMONS)
-    event.restarts = name in LEASE_DAEMONS
+    event.restarts, event.harmless = name in LEASE_DAEMONS, name not in LEASE_DAEMONS
     lab(world, "daemon", "kill", node, name)
     yield
 
@@ -123,7 +126,7 @@ def kill_daemon(world, node, dice, event):
 @fault(3)
 def stop_daemon(world, node, dice, event):
     name = dice.choice(DAEMONS)
-    event.restarts = name in LEASE_DAEMONS
+    event.restarts, event.harmless = name in LEASE_DAEMONS, name not in LEASE_DAEMONS
     lab(world, "daemon", "stop", node, name)
     yield
     lab(world, "daemon", "start", node, name)
@@ -189,7 +192,7 @@ def read_only_disk(world, node, _dice, _event):
     lab(world, "power", "reset", node)  # only a boot repairs it
 
 
-@fault(3, (5, 18))
+@fault(3, (5, 18), harmless=True)
 def clock(world, node, dice, _event):
     lab(world, "clock", node, dice.choice([-90000, -7200, -45, 45, 7200, 90000]))
     yield

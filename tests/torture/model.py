@@ -4,6 +4,8 @@ import re
 import time
 
 FIRST_VMID, CLONE_VMIDS, SCRATCH_VMID = 101, (151, 152), 199
+FIRST_EVENT_VMID = 201
+LINUX_ADDRESS, EVENT_ADDRESS = "10.77.0.201", "10.77.0.202"  # of the Linux guests of the set-up and of an event
 HOOK = "shared:snippets/hook"
 SCHEDULE_S = 15
 SCHEDULE = f"*:*:0/{SCHEDULE_S}"
@@ -25,6 +27,7 @@ class Event:
     restarts: bool = False  # the guest, or those on its nodes, may boot again
     rewinds: bool = False  # the disk may go back to an earlier state
     planned: bool = False
+    harmless: bool = False  # a fault that no VM may notice
     images: list = dataclasses.field(default_factory=list)  # on the other nodes, just after a fault has begun
     erased: dict = dataclasses.field(default_factory=dict)  # VM ID: when a fault destroyed its data on those nodes
     damage: dict = dataclasses.field(default_factory=dict)  # before a predicted power cut: where each kind is done

@@ -11,6 +11,7 @@ import threading
 import time
 
 from cluster import Refused, Unknown
+from model import EVENT_ADDRESS, LINUX_ADDRESS
 
 PROBE = (pathlib.Path(__file__).parent / "probe.py").read_text()
 RECORD = re.compile(rb"R (\w{8}) (\w{8}) (\w{8}) (\w{8})")
@@ -56,8 +57,9 @@ class Observers:
         self.wrote = 0  # when the last one was acknowledged
         self.loads = []  # (time, machine_load())
         self.packets = {}  # (VM ID, port): when it was last seen
+        self.responses = {}  # boot, or VM ID of a Linux guest: when it last responded on its network
         self.selector = selectors.DefaultSelector()
-        self.serials = set()  # PIDs of the QEMUs that are connected
+        self.serials = {}  # by the PID of their QEMU
         self.probes = {}
         self.running = True
         self.threads = [threading.Thread(target=work, daemon=True) for work in (self.connect, self.read)]
@@ -79,6 +81,15 @@ class Observers:
     def executes_on(self, vmid, since):
         reports = self.reports.get(vmid)
         return reports[-1].node if reports and reports[-1].time > since else None
+
+    def responds(self, vmid, since):
+        reports = self.reports.get(vmid)
+        return bool(reports) and self.responses.get(vmid if reports[-1].found is None else reports[-1].boot, 0) > since
+
+    def send(self, vmid, data):
+        """To the serial port of its guest."""
+        for process in self.alive(vmid):
+            self.serials[process["pid"]].send(data)
 
     def connect(self):
         while self.running:
@@ -103,7 +114,7 @@ class Observers:
         except OSError:
             serial.close()
             return
-        self.serials.add(process["pid"])
+        self.serials[process["pid"]] = serial
 
         def on_line(line):
             if report := parse_report(line, process["node"]):
@@ -113,8 +124,9 @@ class Observers:
 
     def start_probe(self, node):
         first = int(time.monotonic() * 10)  # above every number of its predecessor
-        self.probes[node] = subprocess.Popen(self.cluster.command("exec", node, "--", "python3", "-ISc", PROBE, first),
-                                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        command = self.cluster.command("exec", node, "--", "python3", "-ISc", PROBE, first, LINUX_ADDRESS, EVENT_ADDRESS)
+        self.probes[node] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                             stderr=subprocess.DEVNULL)
         self.selector.register(self.probes[node].stdout, selectors.EVENT_READ, [b"", self.on_probe_line, None])
 
     def on_probe_line(self, line):
@@ -122,6 +134,8 @@ class Observers:
         if fact == "wrote":
             self.files[subject] = int(number)
             self.wrote = time.monotonic()
+        elif fact in ("response", "arp"):
+            self.responses[subject if fact == "response" else int(subject)] = time.monotonic()
         else:
             self.packets[int(subject), int(number)] = time.monotonic()
 
@@ -139,5 +153,5 @@ class Observers:
                 if not data:
                     self.selector.unregister(key.fileobj)
                     key.fileobj.close()
-                    self.serials.discard(pid)
+                    self.serials.pop(pid, None)
             time.sleep(0.02)  # a guest sends single bytes

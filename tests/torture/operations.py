@@ -6,7 +6,7 @@ import re
 import time
 
 from cluster import Refused, Unknown
-from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, HOOK, LARGE_MIB, SNAPSHOTS, Event
+from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, HOOK, LARGE_MIB, SCHEDULE, SNAPSHOTS, Event
 
 OPERATIONS = {}
 API = json.loads((pathlib.Path(__file__).parent / "../../docs/reference/openapi.json").read_text())["paths"]
@@ -364,7 +364,7 @@ def change_replication(act):
     try:
         job = replication_job(act)
     except NotPossible:
-        act.change("POST /cluster/replication", id=f"{act.vm.vmid}-0", type="local", target=act.target)
+        act.change("POST /cluster/replication", id=f"{act.vm.vmid}-0", type="local", target=act.target, schedule=SCHEDULE)
         return
     if act.dice.random() < 0.2:
         act.change("DELETE /cluster/replication/{id}", {"id": job})

@@ -3,11 +3,12 @@ import collections
 import random
 
 from damage import DAMAGE, FAULTS
+from event_list import EVENTS
 from model import CLONE_VMIDS, FILE_STORAGES, FIRST_VMID
 from operations import OPERATIONS
 
 OPERATIONS_WITHIN_S = 10
-PREDICT_EVERY = 4  # rounds
+CYCLE = ("operations", "event", "operations", "predicted", "event")  # of the rounds
 LIMITED_SHARE = {"take_foreign_data": 1, "browse": 0.7}
 LOCAL_STORAGES = ("local", "btrfs", "zfs")
 MAKES_VM = ("clone", "create", "restore_as_new")
@@ -108,6 +109,26 @@ def draw_predicted_cut(dice, setup):
              "where": "vm", "seconds": 0, "damage": damage}]
 
 
+def event_step(dice, name, variant):
+    return {"at": 0, "event": name, "variant": variant or dice.choice(EVENTS[name].variants), "pick": dice.randrange(10000)}
+
+
+def deal_events(dice, setup):
+    """Yields rounds with each event that the set-up allows, before any comes again."""
+    names = [name for name, event in sorted(EVENTS.items()) if event.is_drawn and event.storage in setup["storages"]]
+    while True:
+        for name in dice.sample(names, len(names)):
+            yield [event_step(dice, name, None)]
+
+
+def force_events(seed, wanted):
+    """A plan with one round for each (event, variant or None) of WANTED, on the seed's set-up and what the events need."""
+    dice = random.Random(seed)
+    setup = draw_setup(dice)
+    setup["storages"] += sorted({EVENTS[name].storage for name, _ in wanted} - set(setup["storages"]))
+    return {"seed": seed, "setup": setup, "rounds": [[event_step(dice, *one)] for one in wanted]}
+
+
 def draw(seed, rounds):
     dice = random.Random(seed)
     setup = draw_setup(dice)
@@ -115,8 +136,10 @@ def draw(seed, rounds):
                                           for option in ("ha", "replication", "owned")})
     past["can_snapshot"] = [vm["vmid"] for vm in setup["vms"]
                             if vm["format"] == "qcow2" or vm["storage"] in ("btrfs", "zfs", "rbd")]
-    drawn = [draw_predicted_cut(dice, setup) if number % PREDICT_EVERY == 1 else draw_round(dice, setup, past)
-             for number in range(rounds)]
+    events = deal_events(dice, setup)
+    kinds = {"operations": lambda: draw_round(dice, setup, past), "predicted": lambda: draw_predicted_cut(dice, setup),
+             "event": lambda: next(events)}
+    drawn = [kinds[CYCLE[number % len(CYCLE)]]() for number in range(rounds)]
     return {"seed": seed, "setup": setup, "rounds": drawn}
 
 

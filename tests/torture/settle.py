@@ -5,6 +5,7 @@ import time
 
 from cluster import Refused, Unknown
 from model import facts_of
+from remedies import AFTER_COMMAND_S, Remedies
 
 SETTLE_S = 100
 UPDATE_S, UPDATE_RUNS = 120, (2, "the rolling update still runs")  # it may wait that long for HA before it fails
@@ -86,9 +87,13 @@ def read_vm(world, vmid, row, ha_row):
     return facts_of(node, config, snapshots, ha_row is not None) | {"power": power}, problems
 
 
+def executes(world, vmid):
+    return world.observers.executes_on(vmid, time.monotonic() - SILENT_S)
+
+
 def compare_with_outside(world, vmid, facts):
     alive = [process["node"] for process in world.observers.alive(vmid)]
-    executing = world.observers.executes_on(vmid, time.monotonic() - SILENT_S)
+    executing = executes(world, vmid)
     if alive != ([] if facts["power"] == "stopped" else [facts["node"]]):
         yield f"it is said to be {facts['power']} on {facts['node']}, and has QEMU processes on {alive}"
     elif alive and executing != (facts["node"] if facts["power"] == "running" else None):
@@ -96,12 +101,12 @@ def compare_with_outside(world, vmid, facts):
 
 
 def look(world):
-    """Returns the facts of all VMs, the problems, and the VMs that need an administrator with the event that says so."""
+    """Returns the facts of all VMs, the problems, and the VMs that an interrupted rollback has left locked."""
     cluster = world.cluster
     unwell = [node["node"] for node in cluster.status()["nodes"] if not (node["member"] and node["quorate"])]
     if unwell:
-        return {}, [(2, f"{unwell} are not in the cluster")], {}
-    problems, seen, stuck = [], {}, {}
+        return {}, [(2, f"{unwell} are not in the cluster")], []
+    problems, seen, locked = [], {}, []
     for node in cluster.nodes:
         problems += [(2, f"task {task['upid']} still runs")
                      for task in cluster.get(f"/nodes/{node}/tasks", node, source="active") if "endtime" not in task]
@@ -115,23 +120,16 @@ def look(world):
         seen[vmid], differences = read_vm(world, vmid, rows.get(vmid), ha_row)
         facts = seen[vmid]
         if facts["power"] == "locked":
-            stuck[vmid] = "vm-locked"
-            continue
-        was_erased = any(vmid in event.erased for event in (*vm.events, *world.events))
-        if (ha_row or {}).get("state") == "recovery-held" and was_erased:
-            stuck[vmid] = "ha-held"
+            locked.append(vmid)
             continue
         problems += [(2, f"VM {vmid}: {text}") for text in (*differences, *compare_with_outside(world, vmid, facts))]
-        if harm_to(world, vm) and (facts["power"] == "io-error" or (ha_row or {}).get("state") == "error"):
-            stuck[vmid] = "vm-paused" if facts["power"] == "io-error" else "ha-error"
-            continue
         if (ha_row or {}).get("state") == "error":
-            problems.append((2, f"VM {vmid} is in HA's state error, without a fault of its node or storage"))
+            problems.append((2, f"VM {vmid} is in HA's state error"))
         for fact, value in facts.items():
             values = allowed(world, vm, fact)
             if values is not None and value not in values and (facts["exists"] or fact == "exists"):
                 problems.append((2 if fact == "power" else 4, f"VM {vmid}: {fact} is {value!r}, not one of {values}"))
-    return seen, problems, stuck
+    return seen, problems, locked
 
 
 def end_planned_work(world):
@@ -163,18 +161,25 @@ def only_linux_is_silent(world, problems):
 def settle(world):
     """Returns what look() returns, once it has found the same, and no problem, twice in a row."""
     began = time.monotonic()
-    deadline, before = began + SETTLE_S, None
+    deadline, before, remedies = began + SETTLE_S, None, Remedies(world)
     while True:
         try:
             world.power_on_fenced_nodes()
-            result = ({}, [UPDATE_RUNS], {}) if end_planned_work(world) else look(world)
+            result = ({}, [UPDATE_RUNS], []) if end_planned_work(world) else look(world)
         except (Refused, Unknown) as error:
-            result = {}, [(2, f"the API fails: {error}")], {}
+            result = {}, [(2, f"the API fails: {error}")], []
         if result[1] == [UPDATE_RUNS] and time.monotonic() - began < UPDATE_S:
             deadline = time.monotonic() + SETTLE_S
         if only_linux_is_silent(world, result[1]):
             deadline = max(deadline, began + BOOT_S)
-        if (result == before and not result[1]) or time.monotonic() > deadline:
+        down = [vmid for vmid, facts in result[0].items() if facts["ha"] and vmid not in result[2]
+                and allowed(world, world.vms[vmid], "power") == {"running"} and not executes(world, vmid)]
+        if remedies.apply(down, is_late=time.monotonic() > deadline):
+            deadline = max(deadline, time.monotonic() + AFTER_COMMAND_S)
+        if time.monotonic() > deadline:
+            result[1].extend((9, f"VM {vmid} is still down after {time.monotonic() - began:.0f} s") for vmid in down)
+            return result
+        if result == before and not result[1]:
             return result
         if result[1] and (not before or result[1][:1] != before[1][:1]):
             world.log(f"waiting: {result[1][0][1]}")
@@ -182,21 +187,11 @@ def settle(world):
         time.sleep(2)
 
 
-def repair(world, stuck):
-    for vmid, kind in stuck.items():
-        node = world.places[vmid]
-        world.log(f"repairing VM {vmid} after {kind}")
+def repeat_rollbacks(world, vmids):
+    """Their disks are half rolled back, so the round has lost data."""
+    for vmid in vmids:
+        node, snapshot = world.places[vmid], interrupted_rollback(world, vmid)
+        world.log(f"repeating the rollback of VM {vmid}")
         with contextlib.suppress(Refused, Unknown):  # the next look reports it
-            if kind == "vm-locked":
-                snapshot = interrupted_rollback(world, vmid)
-                world.cluster.change(node, "POST", f"/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", start=1)
-            elif kind == "ha-held":
-                world.vms[vmid].loss_accepted = True
-                world.cluster.change(node, "POST", f"/cluster/ha/resources/vm:{vmid}/accept-loss")
-            elif kind == "vm-paused":
-                world.cluster.change(node, "POST", f"/nodes/{node}/qemu/{vmid}/status/resume")
-            else:
-                world.cluster.change(node, "PUT", f"/cluster/ha/resources/vm:{vmid}", state="disabled")
-                time.sleep(3)
-                world.cluster.change(node, "PUT", f"/cluster/ha/resources/vm:{vmid}", state="started")
+            world.cluster.change(node, "POST", f"/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", start=1)
         world.vms[vmid].apply({"power": "running"}, True)

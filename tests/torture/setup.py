@@ -4,7 +4,7 @@ import subprocess
 import time
 
 from cluster import Refused, Unknown
-from model import FAR_DATA, HOOK, LARGE_MIB, SCHEDULE, has_large_disk
+from model import FAR_DATA, HOOK, LARGE_MIB, LINUX_ADDRESS, SCHEDULE, has_large_disk
 
 SYSTEM_DISK_MIB = 512
 LUN_NAME = "iscsi:0.0.{0}.lun{0}"
@@ -50,11 +50,12 @@ def vm_options(vm):
     return options
 
 
-def linux_options(cluster):
+def linux_options(cluster, address=LINUX_ADDRESS, args=""):
     image = cluster.lab("guest-image", timeout=900).strip()
     line = "console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr hb=/dev/vda period=250 qga=1"
+    line += f" ip={address}/24 sh=1"
     return {"memory": 128, "cpu": "Nehalem", "agent": 1,
-            "args": f'-kernel {image}/vmlinuz -initrd {image}/initrd-qga.img -append "{line}" {memory_args(128)}'}
+            "args": f'-kernel {image}/vmlinuz -initrd {image}/initrd-qga.img -append "{line}" {memory_args(128)}{args}'}
 
 
 def witness_command(cluster, *words):
@@ -66,9 +67,9 @@ def start_witness(cluster):
         return subprocess.Popen(witness_command(cluster), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 
-def create_vm(world, root, vm):
-    cluster, vmid, node = world.cluster, vm["vmid"], vm["node"]
-    options = vm_options(vm) | (linux_options(cluster) if vm["agent"] else {})
+def create_vm(world, vm):
+    cluster, root, vmid, node = world.cluster, world.as_root, vm["vmid"], vm["node"]
+    options = vm_options(vm) | (linux_options(cluster) if vm["agent"] else {}) | vm.get("options", {})
     if vm["storage"] == "iscsi":
         number = world.setup["vms"].index(vm) + 1
         with (cluster.directory / f"servers/iscsi/lun{number}.raw").open("r+b") as lun:
@@ -80,6 +81,12 @@ def create_vm(world, root, vm):
         volume = cluster.get(f"/nodes/{node}/qemu/{vmid}/config")["virtio0"].split(",")[0]
         path = cluster.on(node, "pvesm", "path", volume).strip()
         cluster.on(node, "qemu-io", "-f", vm["format"], "-c", f"write {FAR_DATA}", path)
+    if vm.get("data_mib"):
+        volume = cluster.get(f"/nodes/{node}/qemu/{vmid}/config")["virtio0"].split(",")[0]
+        root("PUT", f"/nodes/{node}/qemu/{vmid}/resize", disk="virtio0", size=f"+{vm['data_mib']}M")
+        path = cluster.on(node, "pvesm", "path", volume).strip()
+        cluster.on(node, "dd", "if=/dev/urandom", f"of={path}", "bs=1M", "seek=8", f"count={vm['data_mib']}",
+                   "conv=notrunc,fsync")
     if vm["firewall"]:
         root("POST", f"/nodes/{node}/qemu/{vmid}/firewall/rules", type="in", action="DROP", proto="udp", dport=9, enable=1)
         root("PUT", f"/nodes/{node}/qemu/{vmid}/firewall/options", enable=1, policy_in="ACCEPT")
@@ -99,7 +106,7 @@ def create_vm(world, root, vm):
                 world.log(f"VM {vmid} has scheduled replication only: {error}")
     root("POST", f"/nodes/{node}/qemu/{vmid}/status/start")
     if vm["ha"]:
-        root("POST", "/cluster/ha/resources", sid=f"vm:{vmid}", state="started")
+        root("POST", "/cluster/ha/resources", sid=f"vm:{vmid}", state="started", **vm.get("ha_options", {}))
 
 
 def build(world):
@@ -109,10 +116,7 @@ def build(world):
     cluster.lab("up", "--nodes", setup["nodes"], setup["fencing"], "--system-disk", SYSTEM_DISK_MIB, "--clocks",
                 "--boot-delay", 2, *(["--storage", ",".join(servers)] if servers else []), timeout=600)
     until_done(cluster.log_in)
-
-    def root(method, path, /, **parameters):
-        return until_done(cluster.change, "node1", method, path, **parameters)
-
+    root = world.as_root
     if setup["nodes"] == 2:
         token = subprocess.check_output(witness_command(cluster, "setup", "10.77.0.254"), text=True,
                                         stderr=subprocess.DEVNULL).strip()
@@ -140,5 +144,5 @@ def build(world):
     cluster.credentials["limited"] = {"Authorization": f"PVEAPIToken={token['full-tokenid']}={token['value']}"}
 
     for vm in setup["vms"]:
-        create_vm(world, root, vm)
+        create_vm(world, vm)
     root("POST", "/cluster/backup", id="hourly", schedule="hourly", vmid=setup["vms"][-1]["vmid"], storage="backups")

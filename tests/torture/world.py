@@ -8,13 +8,16 @@ import random
 import threading
 import time
 
+import events
 import setup
 from cluster import Cluster, Refused, Unknown
 from copies import census
 from damage import FAULTS
-from model import CLONE_VMIDS, Event, Vm
+from model import CLONE_VMIDS, FIRST_EVENT_VMID, Event, Vm
+from notifications import Notifications
 from observers import Observers
 from operations import Act, NotPossible, is_entitled, says_outcome_is_open
+from replicas import Traffic
 
 GIVEN_MIB = 8
 
@@ -36,10 +39,15 @@ class World:
         self.in_maintenance = set()
         self.undeleted = set()  # (node, VM ID): its destruction has reported disks that remain
         self.updating = self.disarmed = False
+        self.lost = set()  # nodes that stay off for now
+        self.notifications = Notifications(self.cluster)
+        self.event_vmids = itertools.count(FIRST_EVENT_VMID)
+        self.clean_up = contextlib.ExitStack()  # of an event, after the round's checks
+        self.frozen = contextlib.ExitStack()  # file systems, which would keep the lab from being removed
         self.lock = threading.Lock()
         self.sizes = itertools.count(GIVEN_MIB + 1)
         self.places = {vm["vmid"]: vm["node"] for vm in self.setup["vms"]}
-        self.observers = self.witness = self.master = None
+        self.observers = self.traffic = self.witness = self.master = None
 
     vm_options = staticmethod(setup.vm_options)
 
@@ -47,8 +55,10 @@ class World:
         self.cluster.lab("down", check=False)
         setup.build(self)
         self.observers = Observers(self.cluster)
+        self.traffic = Traffic(self)
 
     def down(self):
+        self.frozen.close()
         if self.observers:
             self.observers.stop()
         if self.witness:
@@ -61,6 +71,13 @@ class World:
         self.timeline.append(line)
         if self.verbose:
             print(f"{line}\n", end="", flush=True)  # in one piece, since threads share the output
+
+    def as_root(self, method, path, /, **parameters):
+        """A change that has to succeed."""
+        return setup.until_done(self.cluster.change, self.online()[0], method, path, **parameters)
+
+    def online(self):
+        return [node for node in self.cluster.nodes if node not in self.lost]
 
     def next_size_mib(self):
         return next(self.sizes)
@@ -152,7 +169,8 @@ class World:
             node = self.master or node
         fault = FAULTS[step["fault"]]
         event = Event(step["fault"], near_vmid=step["vm"], nodes=(node,), restarts=fault.restarts,
-                      planned=fault.planned, outcome="fault", damage=step.get("damage", {}))
+                      planned=fault.planned, harmless=fault.harmless, outcome="fault",
+                      damage=step.get("damage", {}))
         self.events.append(event)
         with fault(self, node, dice, event):
             end = time.monotonic() + step["seconds"]
@@ -165,7 +183,7 @@ class World:
         """A fence device may switch a node off after its fault has ended."""
         with contextlib.suppress(Refused, Unknown):
             for node in self.cluster.status()["nodes"]:
-                if node["power"] == "off":
+                if node["power"] == "off" and node["node"] not in self.lost:
                     self.cluster.lab("power", "on", node["node"], check=False)
 
     def begin_round(self):
@@ -186,6 +204,10 @@ class World:
 
     def play(self, steps):
         self.begin_round()
+        if "event" in steps[0]:  # it has its round to itself
+            events.play(self, steps[0])
+            self.log("the event has ended")
+            return
         errors = []
 
         def run(step):

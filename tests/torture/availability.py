@@ -1,0 +1,139 @@
+"""Checks 9, 10 and 12: VMs run and respond, planned work ends, and the doctor reports only what is broken."""
+import contextlib
+import pathlib
+import re
+import time
+
+import replicas
+import settle
+from cluster import Refused, Unknown
+from copies import copy_holders
+from remedies import AFTER_COMMAND_S, Remedies
+from setup import until_done
+
+FAILOVER_S = 55  # beyond the tolerance: the lease, 30 s for a node with a replica, and the starts
+GOES_DOWN_S = 100  # less than the 120 s after which a lab host no longer waits for its LRM
+RESPONDS_S, DOCTOR_S = 20, 75
+# The risks of the lab, and of configurations that the operations may choose: a check of the doctor, and its text.
+RISKS = {
+    "no-kvm": "", "config-backup": "", "backup": "", "notification": "has ever worked", "watchdog": "has not been tested",
+    "fence-device": "has not passed a test", "replica-durability": "",
+    "recovery": "that HA does not recover|cannot be recovered if node",
+}
+WITHOUT_A_NODE = ("recovery", "replica-sync", "replica-age", "redundancy")
+
+
+def holds_within(seconds, condition, every_s=0.5):
+    deadline = time.monotonic() + seconds
+    while True:
+        with contextlib.suppress(Refused, Unknown):
+            if condition():
+                return True
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(every_s)
+
+
+def host_of(world, node):
+    """The directory in /proc of its first process, which exists until this boot of it ends. None if it is off."""
+    pid = next(row["pid"] for row in world.cluster.status()["nodes"] if row["node"] == node)
+    return pid and pathlib.Path(f"/proc/{pid}")
+
+
+@contextlib.contextmanager
+def goes_down(world, node, request, seconds=GOES_DOWN_S):
+    """Around the REQUEST of a reboot or shutdown. Returns as soon as the node is off."""
+    host, began = host_of(world, node), time.monotonic()
+    yield
+    if host and not holds_within(began + seconds - time.monotonic(), lambda: not host.exists(), 0.05):
+        world.violations.append((10, f"{node} is still up {seconds} s after its {request} was requested"))
+        world.cluster.lab("power", "reset" if request == "reboot" else "off", node, check=False)
+
+
+def responses(world, vmids):
+    since = time.monotonic() - 2
+    holds_within(RESPONDS_S, lambda: all(world.observers.responds(vmid, since) for vmid in vmids))
+    for vmid in vmids:
+        if not world.observers.responds(vmid, since):
+            yield 9, f"VM {vmid} does not respond on its network"
+
+
+def tolerance_s(world):
+    given = re.search(r"tolerance=(\d+)", world.setup["options"].get("ha", ""))
+    return int(given[1]) if given else 5
+
+
+def require_running(world, vmids, situation, extra_s=0):
+    """The HA VMs must run on online nodes and respond, if need be after their commands. Returns whether they do."""
+    began, remedies = time.monotonic(), Remedies(world)
+    deadline = began + tolerance_s(world) + FAILOVER_S + extra_s
+
+    def has_started(vmid):
+        return any(process["node"] not in world.lost and process["cont_ms"] for process in world.observers.alive(vmid))
+
+    while down := [vmid for vmid in vmids if settle.executes(world, vmid) not in world.online()]:
+        if all(has_started(vmid) and world.vms[vmid].setup.get("agent") for vmid in down):
+            deadline = max(deadline, began + settle.BOOT_S)
+        if remedies.apply(down, is_late=time.monotonic() > deadline):
+            deadline = max(deadline, time.monotonic() + AFTER_COMMAND_S)
+        if time.monotonic() > deadline:
+            world.violations += [(9, f"VM {vmid} is still down after {time.monotonic() - began:.0f} s, {situation}")
+                                 for vmid in down]
+            return False
+        time.sleep(2)
+    world.log(f"VMs {vmids} run after {time.monotonic() - began:.0f} s, {situation}")
+    world.violations += responses(world, vmids)
+    return True
+
+
+def can_run_without(world, node, images):
+    """The running HA VMs that do not need NODE. IMAGES: a census from before it was lost."""
+    rules = until_done(world.cluster.get, "/cluster/ha/rules")
+    jobs = until_done(world.cluster.get, "/cluster/replication")
+
+    def can_run(vmid):
+        if any(rule.get("affinity") and f"vm:{vmid}" in rule["resources"].split(",") for rule in rules):
+            return False
+        targets = {job["target"] for job in jobs if job["guest"] == vmid and replicas.is_active(job)}
+        return (not any((image.vmid, image.node) == (vmid, node) for image in images)
+                or targets & set(copy_holders(world, images, vmid, node)))
+
+    return [vmid for vmid, vm in world.vms.items()
+            if vm.facts.get("ha") == {True} and vm.facts.get("power") == {"running"} and can_run(vmid)]
+
+
+def check_without(world, node, images, extra_s=0, then=None):
+    """The checks while NODE stays lost. THEN ends the round's other faults, which must not have delayed the recoveries."""
+    world.lost.add(node)
+    all_run = require_running(world, can_run_without(world, node, images), f"while {node} stays lost", extra_s)
+    if then:
+        then()
+    if all_run:
+        world.violations += [*replicas.check_jobs(world, 0), *doctor(world)]
+    world.lost.remove(node)
+
+
+def is_true(world, finding):
+    if finding["check"] in RISKS and re.search(RISKS[finding["check"]], finding["text"]):
+        return True
+    if not world.lost:
+        return False
+    stranded = {vmid for vmid, reports in list(world.observers.reports.items()) if reports[-1].node in world.lost}
+    return (finding["check"] in WITHOUT_A_NODE or finding.get("node") in world.lost or finding.get("vmid") in stranded
+            or any(f"'{node}'" in finding["text"] for node in world.lost))
+
+
+def doctor(world):
+    untrue = [{"check": "doctor", "text": "it does not respond"}]
+
+    def is_content():
+        findings = world.cluster.get("/cluster/doctor", world.online()[0])["findings"]
+        untrue[:] = [finding for finding in findings if not is_true(world, finding)]
+        return not untrue
+
+    began = time.monotonic()
+    holds_within(DOCTOR_S, is_content, 3)
+    if time.monotonic() > began + 3:
+        world.log(f"waited {time.monotonic() - began:.0f} s for the doctor")
+    for finding in untrue:
+        yield 12, f"the doctor reports what the round has not left broken: {finding['check']}: {finding['text']}"
