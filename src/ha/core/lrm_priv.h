@@ -57,6 +57,11 @@ struct Lrm {
     uint64_t records_commit; /* pending; 0: none */
     uint64_t marks_commit;   /* of shutdown flags (G7), under way; 0: none */
     bool marks_refused;
+    struct {
+        uint64_t commit;  /* of their requested states, pending; 0: none */
+        uint64_t version; /* of resources.cfg, on which the last one was conditional */
+        GPtrArray *sids;  /* char *: in it, until the snapshot shows it; NULL: none */
+    } poweroffs;
 
     /* the lease and what hangs on it */
     char *lease_name;
@@ -119,6 +124,13 @@ void lrm_mark_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world);
 bool lrm_awaits_marks(const Lrm *lrm, HaEnv *env, const HaWorld *world); /* for a bounded time */
 /** lrm_has_nowhere_to_go: the node goes down, and none stays that could take its services */
 bool lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world);
+
+/* lrm_poweroff.c */
+void lrm_follow_poweroffs(Lrm *lrm, HaEnv *env, const HaWorld *world); /* in each step */
+void lrm_poweroffs_committed(Lrm *lrm, const GError *error);
+bool lrm_has_powered_off(const HaEnv *env, const HaWorld *world, const char *sid);
+/** lrm_stays_off: the CRM still has it as started, but `on-poweroff` forbids a start */
+bool lrm_stays_off(const HaEnv *env, const HaWorld *world, const HaService *service);
 
 /* lrm_resume.c */
 /** lrm_resume: in each step. Returns: true: VMs wait to be resumed, which comes before all else */
