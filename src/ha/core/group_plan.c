@@ -131,15 +131,79 @@ can_be_recovered(HaRound *round, const HaService *service)
     return false;
 }
 
-/* A migration is charged only to a group that could stay: not to one that violates a rule, nor for
- * a node that the group fails back to anyway. */
+static bool
+has_equal_node(HaRound *round, const HaGroup *group, const char *node)
+{
+    for (int i = 0; i < (int)ha_usage_nodes(round->usage); i++) {
+        if (ha_group_priority(group, node_name(round, i)) == ha_group_priority(group, node)
+            && !g_str_equal(node_name(round, i), node))
+            return true;
+    }
+    return false;
+}
+
+/* Whether a group that is kept separate from @group is on @node, and prefers it more. */
+static bool
+is_outranked(HaRound *round, const HaGroup *group, const char *node)
+{
+    for (guint i = 0; i < group->apart->len; i++) {
+        const HaGroup *other = group->apart->pdata[i];
+        if (other->node_rules->len == 0 || ha_group_priority(other, node) < 0
+            || (group->node_rules->len > 0
+                && ha_group_priority(other, node) <= ha_group_priority(group, node)))
+            continue;
+        for (guint m = 0; m < other->sids->len; m++) {
+            const HaService *service = member(round, other, m);
+            if (service != NULL && service->target == NULL && g_strcmp0(service->node, node) == 0
+                && !has_equal_node(round, other, node))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool
+is_split_and_shares(HaRound *round, const HaGroup *group)
+{
+    const char *node = NULL;
+    bool is_split = false, shares = false;
+
+    for (guint i = 0; group->sids->len > 1 && i < group->sids->len; i++) {
+        const HaService *service = member(round, group, i);
+        if (service == NULL || round_is_lost(round, service))
+            continue;
+        is_split = is_split || (node != NULL && !g_str_equal(node, service->node));
+        shares = shares || round_shares_node(round, service);
+        node = service->node;
+    }
+    return is_split && shares;
+}
+
+/* Where both kinds of resource rule are broken at once, the VMs choose in the order of their IDs,
+ * so that the result is the same as in Proxmox VE. Not a group with node rules, which would return.
+ */
+static bool
+is_tangled(HaRound *round, const HaGroup *group)
+{
+    if (group->node_rules->len > 0)
+        return false;
+    for (guint i = 0; i < group->apart->len; i++) {
+        if (is_split_and_shares(round, group->apart->pdata[i]))
+            return true;
+    }
+    return is_split_and_shares(round, group);
+}
+
+/* Each member that is not on a node is charged a migration to it, unless the group could stay on
+ * none of its present nodes, or fails back to that node anyway. */
 static void
 add_move_costs(HaRound *round, const HaSearchUnit *unit, int64_t *costs)
 {
     const HaGroup *group = unit->group;
     int nodes = (int)ha_usage_nodes(round->usage), priority = HA_FORBIDDEN;
-    g_autofree bool *present = g_new0(bool, nodes + 1);
+    g_autofree int *present = g_new0(int, nodes + 1);
     int64_t running = 0;
+    bool yields = false;
 
     for (guint i = 0; i < group->sids->len; i++) {
         const HaService *service = member(round, group, i);
@@ -148,22 +212,28 @@ add_move_costs(HaRound *round, const HaSearchUnit *unit, int64_t *costs)
         running++;
         int node = ha_usage_find(round->usage, service->node);
         if (node != HA_NOWHERE && costs[node] != HA_COST_NEVER) {
-            present[node] = true;
+            present[node]++;
             priority = MAX(priority, ha_group_priority(group, service->node));
+            yields = yields || is_outranked(round, group, service->node);
         }
         if (service->own_move != NULL && service->own_move->failed > 0)
             add_cost(costs, ha_usage_find(round->usage, service->own_move->to), 2 * HA_COST_DELAY);
     }
     bool open = unit->unplaced_cost > 0;
     bool misplaced = unit->unplaced_cost % HA_COST_DOWN >= HA_COST_VIOLATION;
+    bool is_free = misplaced && (priority == HA_FORBIDDEN || is_tangled(round, group));
     bool fails_back = open && priority != HA_FORBIDDEN && round_group_fails_back(round, group);
     for (int node = 0; node < nodes; node++) {
         const char *name = node_name(round, node);
-        if (present[node] || costs[node] == HA_COST_NEVER)
+        if (costs[node] == HA_COST_NEVER)
             continue;
-        if (!misplaced && !(fails_back && ha_group_priority(group, name) > priority))
-            add_cost(costs, node, running * HA_COST_MOVE);
-        if (round_is_shaky(round, name) || round_lacks_uplink(round, group, NULL, name))
+        int there = ha_group_priority(group, name);
+        /* A group that joins on a less preferred node would fail back afterwards. */
+        int64_t moving = fails_back && there < priority ? running : running - present[node];
+        if (!is_free && !(fails_back && there > priority))
+            add_cost(costs, node, moving * (yields ? HA_COST_YIELD : HA_COST_MOVE));
+        if (present[node] == 0
+            && (round_is_shaky(round, name) || round_lacks_uplink(round, group, NULL, name)))
             add_cost(costs, node, 4 * HA_COST_DELAY);
     }
 }

@@ -12,6 +12,7 @@
 #define HA_COST_VIOLATION (INT64_C(1) << 38) /* a running group stays where it must not */
 #define HA_COST_STALE (INT64_C(1) << 29)     /* a VM is recovered from an older replica */
 #define HA_COST_MOVE (INT64_C(1) << 20)      /* a running VM is migrated */
+#define HA_COST_YIELD (INT64_C(1) << 14)     /* it is, to leave its node to a higher priority */
 #define HA_COST_LATER (INT64_C(1) << 10)     /* no node is left for a VM that is not fenced yet */
 #define HA_COST_DELAY INT64_C(1)             /* a node is not free yet, or is unreliable */
 #define HA_COST_NEVER INT64_C(-1)

@@ -19,6 +19,7 @@ struct HaTrial {
     GHashTable *recovered; /* sids: a set. Unlike a migration, that applies pending changes */
     bool stalled;          /* an LRM left an order undone in this step */
     int waited_ms;
+    int migrations;
     int fencing_s; /* the longest of the failed nodes; it has been added to wall_s */
 };
 
@@ -31,6 +32,7 @@ move_free(gpointer data)
     g_free(move->from);
     g_free(move->to);
     g_free(move->started_on);
+    g_free(move->via);
     g_free(move);
 }
 
@@ -182,7 +184,10 @@ note_move(HaTrial *trial, const char *sid, const char *from, const char *to, con
         move->from = g_strdup(from);
         g_hash_table_insert(trial->moves, move->sid, move);
     }
+    if (g_strcmp0(move->action, "migrate") == 0 && move->via == NULL)
+        move->via = g_strdup(move->to);
     replace(&move->to, to);
+    trial->migrations += g_str_equal(action, "migrate");
     if (g_str_equal(action, "recover"))
         g_hash_table_add(trial->recovered, g_strdup(sid));
     /* Who is recovered and moved on was down all the same. */
@@ -317,6 +322,16 @@ is_carried_out(HaTrial *trial, const HaService *service)
     return obstacle == NULL;
 }
 
+/* As the nodes' next measurements would, if every VM used all of its memory. */
+static void
+note_memory(HaTrial *trial, const HaService *service, const HaConfig *config)
+{
+    HaNode *node = g_hash_table_lookup(trial->world->nodes, service->node);
+
+    ha_free_memory_assume(&node->free_memory, ha_sid_vmid(service->sid), config->max_mem,
+                          service->state == HA_STATE_STARTED);
+}
+
 /* Returns: whether there was anything to carry out. */
 static bool
 carry_out(HaTrial *trial)
@@ -334,6 +349,8 @@ carry_out(HaTrial *trial)
         const HaResult *known = g_hash_table_lookup(lrm->results, service->uid);
         if (known != NULL && known->rc == HA_RC_OK)
             continue;
+        if (config != NULL)
+            note_memory(trial, service, config);
         if (config != NULL && service->target != NULL) {
             replace(&config->node, service->target);
             g_clear_pointer(&config->run, ha_run_free); /* it named the old node */
@@ -548,6 +565,12 @@ ha_trial_waited_ms(const HaTrial *trial)
     return trial->waited_ms;
 }
 
+int
+ha_trial_migrations(const HaTrial *trial)
+{
+    return trial->migrations;
+}
+
 HaView *
 ha_trial_view(const HaTrial *trial)
 {
@@ -604,7 +627,13 @@ bool
 ha_trial_run(HaTrial *trial)
 {
     g_hash_table_remove_all(trial->moves);
-    trial->waited_ms = 0;
+    trial->waited_ms = trial->migrations = 0;
+    return ha_trial_continue(trial);
+}
+
+bool
+ha_trial_continue(HaTrial *trial)
+{
     if (!trial->world->quorate || !take_office(trial))
         return true;
     for (int round = 0; round < ROUNDS_MAX; round++) {

@@ -14,6 +14,7 @@ typedef struct {
     char *to;
     const char *action; /* "recover", "migrate", "relocate", "start" */
     char *started_on;   /* where it ran after its recovery, if it was moved again; or NULL */
+    char *via;          /* the target of its first migration, if another follows; or NULL */
 } HaTrialMove;
 
 /** ha_trial_new: @world is copied, @timing borrowed. Automatic rebalancing is off in it: it has no
@@ -36,6 +37,8 @@ void ha_trial_command(HaTrial *trial, const char *line);
 
 /** ha_trial_run: until nothing moves. Returns: false: it still does after many rounds */
 bool ha_trial_run(HaTrial *trial);
+bool ha_trial_continue(HaTrial *trial); /* likewise, but its moves are added to the last run's */
+int ha_trial_migrations(const HaTrial *trial); /* of the last run, with those that were undone */
 
 /** ha_trial_moves: (element-type HaTrialMove) (transfer full): of the last run, by sid; several
  *  moves of one service are one, from its first node to its last. */

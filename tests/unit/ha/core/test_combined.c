@@ -8,7 +8,7 @@
 
 /* Combined affinity rules: the real CRM on drawn clusters, against exhaustive search. */
 
-enum { MOST_NODES = 5, MOST_VMS = 7, MOST_RULES = 8, CLUSTERS = 10000 };
+enum { MOST_NODES = 5, MOST_VMS = 7, MOST_RULES = 8, CLUSTERS = 10000, NEW_RULES = 10000 };
 enum { DOWN = -1 };
 
 typedef enum { PREFER, STRICT, TOGETHER, SEPARATE } Kind;
@@ -24,6 +24,7 @@ typedef struct {
     Rule rules[MOST_RULES];
     guint online;
     guint no_failback;
+    guint replicas[MOST_VMS]; /* the nodes that have its disks; 0: they are shared */
 } Drawn;
 
 static bool
@@ -116,7 +117,8 @@ agrees(const Drawn *drawn, guint rules, const int *at, int vm)
                 return false;
         }
     }
-    return has(drawn->online, at[vm]);
+    return has(drawn->online, at[vm])
+           && (drawn->replicas[vm] == 0 || has(drawn->replicas[vm], at[vm]));
 }
 
 /* Whether all VMs can run. @kept: (nullable): VMs stay on these nodes, unless that is DOWN */
@@ -279,6 +281,132 @@ test_against_exhaustive_search(void)
     g_test_message("%d refused, %d complete (%d only by migrating a healthy VM), %d incomplete",
                    counts.refused, counts.complete, counts.with_migration, counts.incomplete);
     g_assert_cmpint(MIN(MIN(counts.refused, counts.with_migration), counts.incomplete), >, 100);
+}
+
+/* ------------------------------------------------------------------ a new rule */
+
+static int
+fewest_migrations(const Drawn *drawn, const int *before)
+{
+    int fewest = drawn->vms;
+
+    for (guint moved = 0; moved < 1U << drawn->vms; moved++) {
+        int kept[MOST_VMS] = { 0 };
+        for (int vm = 0; vm < drawn->vms; vm++)
+            kept[vm] = has(moved, vm) ? DOWN : before[vm];
+        if (__builtin_popcount(moved) < fewest && can_place(drawn, G_MAXUINT, kept))
+            fewest = __builtin_popcount(moved);
+    }
+    return fewest;
+}
+
+/* The VMs begin on two of the nodes, and half of them have replicas instead of shared disks. */
+static HaWorld *
+draw_world(QRandom *random, Drawn *drawn)
+{
+    HaWorld *world = cluster_new(drawn->nodes, drawn->vms);
+
+    for (int vm = 0; vm < drawn->vms; vm++) {
+        g_autofree char *sid = g_strdup_printf("vm:%d", 100 + vm);
+        HaConfig *config = cluster_config(world, sid);
+        int home = (int)q_random_between(random, 0, 1);
+
+        config->node[4] = config->run->node[4] = cluster_service(world, sid)->node[4] =
+            (char)('1' + home);
+        config->failback = !has(drawn->no_failback, vm);
+        if (q_random_chance(random, 0.5))
+            continue;
+        drawn->replicas[vm] = 1U << home | draw_mask(random, drawn->nodes, 2);
+        config->copies = ha_copies_new();
+        for (int node = 0; node < drawn->nodes; node++) {
+            g_autofree char *name = g_strdup_printf("node%d", node + 1);
+            if (has(drawn->replicas[vm], node))
+                ha_copies_add(config->copies, name, 0, 60);
+        }
+    }
+    return world;
+}
+
+static void
+drop_preferences(Drawn *drawn)
+{
+    for (int i = 0; i < drawn->count; i++) {
+        memset(drawn->rules[i].priority, 0, sizeof drawn->rules[i].priority);
+        if (drawn->rules[i].kind == PREFER)
+            drawn->rules[i].kind = STRICT;
+    }
+}
+
+/* Whether the last rule keeps VMs together, of which one is on a node with a VM that has to be
+ * separate from the group. For compatibility, the number of migrations does not decide then. */
+static bool
+joins_with_conflict(const Drawn *drawn, const int *at)
+{
+    guint group = drawn->rules[drawn->count - 1].vms, separate = 0;
+
+    for (int i = 0; i < drawn->count * drawn->count; i++) {
+        const Rule *rule = &drawn->rules[i % drawn->count];
+        group |= rule->kind == TOGETHER && (rule->vms & group) != 0 ? rule->vms : 0;
+    }
+    for (int i = 0; i < drawn->count; i++) {
+        const Rule *rule = &drawn->rules[i];
+        separate |= rule->kind == SEPARATE && (rule->vms & group) != 0 ? rule->vms & ~group : 0;
+    }
+    for (int i = 0; i < drawn->vms * drawn->vms; i++) {
+        int member = i / drawn->vms, other = i % drawn->vms;
+        if (has(group, member) && has(separate, other) && at[member] == at[other])
+            return drawn->rules[drawn->count - 1].kind == TOGETHER;
+    }
+    return false;
+}
+
+/* The last rule is added to a cluster at rest. Returns: how many migrations follow */
+static int
+add_last_rule(const Drawn *drawn, HaWorld *world, bool has_preferences)
+{
+    Drawn earlier = *drawn;
+    int before[MOST_VMS] = { 0 }, after[MOST_VMS] = { 0 };
+    g_autofree char *text = rules_text(drawn);
+
+    earlier.count--;
+    world->rules_text = rules_text(&earlier);
+    g_autoptr(HaTrial) trial = ha_trial_new(world, timing());
+    g_assert_cmpint(settle(trial, &earlier, before), ==, drawn->vms);
+    ha_trial_set_rules(trial, text);
+    g_assert_cmpint(settle(trial, drawn, after), ==, drawn->vms);
+
+    /* A dry run prints these moves. Only a failback can make a VM migrate twice. */
+    g_autoptr(GPtrArray) moves = ha_trial_moves(trial);
+    int printed = (int)moves->len;
+    for (guint i = 0; has_preferences && i < moves->len; i++)
+        printed += ((HaTrialMove *)moves->pdata[i])->via != NULL;
+    has_preferences = has_preferences || joins_with_conflict(drawn, before);
+    g_assert_cmpint(ha_trial_migrations(trial), ==, printed);
+    if (!has_preferences)
+        g_assert_cmpint(moves->len, ==, fewest_migrations(drawn, before));
+    return (int)moves->len;
+}
+
+static void
+test_new_rule(void)
+{
+    int several = 0;
+
+    for (uint64_t seed = 1; seed <= NEW_RULES; seed++) {
+        QRandom random;
+        q_random_seed(&random, seed);
+        Drawn drawn = draw(&random);
+        bool has_preferences = seed % 2 == 0;
+        drawn.count = (int)q_random_between(&random, 2, drawn.count);
+        if (!has_preferences)
+            drop_preferences(&drawn);
+        g_autoptr(HaWorld) world = draw_world(&random, &drawn);
+        if (g_test_verbose())
+            g_test_message("seed %d", (int)seed);
+        if (can_place(&drawn, G_MAXUINT, NULL))
+            several += add_last_rule(&drawn, world, has_preferences) > 1;
+    }
+    g_assert_cmpint(several, >, 100);
 }
 
 /* ------------------------------------------------------------------ priorities */
@@ -456,6 +584,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/combined/member-cannot", test_what_a_member_cannot_do);
     g_test_add_func("/ha/core/combined/locked", test_locked_vm_is_not_displaced);
     g_test_add_func("/ha/core/combined/failback-predicted", test_failback_is_predicted);
+    g_test_add_func("/ha/core/combined/new-rule", test_new_rule);
     g_test_add_func("/ha/core/combined/bound", test_bound);
     g_test_add_func("/ha/core/combined/exhaustive", test_against_exhaustive_search);
     return g_test_run();

@@ -454,8 +454,7 @@ test_new_rule(void)
     g_autoptr(JsonObject) bad =
         ask(world, NULL, NULL, "resource-affinity: one\n\tresources vm:100\n\taffinity negative\n");
 
-    /* Both go: while the first is on its way, it still counts where it was. */
-    check_moves(answer, "vm:100 node1>node2 migrate; vm:103 node1>node3 migrate");
+    check_moves(answer, "vm:100 node1>node2 migrate");
     g_assert_cmpuint(json_array_get_length(q_json_array(bad, "rules")), ==, 1);
     check_moves(bad, "");
 }
