@@ -1,5 +1,10 @@
 #include "guest/cluster_shutdown.h"
+#include <string.h>
 #include "guest/file.h"
+#include "sys/clock.h"
+#include "sys/file.h"
+
+enum { HOLD_MS = 30000 };
 
 bool
 guest_check_no_cluster_shutdown(const char *action, uint32_t vmid, GError **error)
@@ -14,6 +19,28 @@ guest_cluster_shutdown_is_pending(void)
 {
     return g_file_test(SHUTDOWN_REQUEST_FILE, G_FILE_TEST_EXISTS)
            || g_file_test(SHUTDOWN_VMS_FILE, G_FILE_TEST_EXISTS);
+}
+
+/* The file has the end of the hold on the boot clock, and the VM IDs. A space follows each. */
+bool
+guest_startup_hold(const GArray *vmids, GError **error)
+{
+    g_autoptr(GString) text = g_string_new(NULL);
+
+    g_string_printf(text, "%" G_GINT64_FORMAT " ", q_clock_boot_ms() + HOLD_MS);
+    for (guint i = 0; i < vmids->len; i++) {
+        g_string_append_printf(text, "%u ", g_array_index(vmids, uint32_t, i));
+    }
+    return q_file_write_atomic(SHUTDOWN_STARTING_FILE, text->str, text->len, 0600, error);
+}
+
+bool
+guest_startup_is_held(uint32_t vmid)
+{
+    g_autofree char *text = q_file_read_or_empty(SHUTDOWN_STARTING_FILE);
+    g_autofree char *word = g_strdup_printf(" %u ", vmid);
+
+    return strstr(text, word) != NULL && q_clock_boot_ms() < g_ascii_strtoll(text, NULL, 10);
 }
 
 bool

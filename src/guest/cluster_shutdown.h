@@ -17,6 +17,16 @@ bool guest_check_no_cluster_shutdown(const char *action, uint32_t vmid, GError *
 /** guest_cluster_shutdown_is_pending: this node is going down, or has VMs to start after that. */
 bool guest_cluster_shutdown_is_pending(void);
 
+/**
+ * guest_startup_hold:
+ * @vmids: (element-type uint32_t): the VMs whose turn in the start order has not come
+ *
+ * HA knows only the order of its own VMs, so the startup task holds their starts on this node back.
+ * The hold expires after half a minute unless it is renewed, so it ends with that task.
+ */
+bool guest_startup_hold(const GArray *vmids, GError **error);
+bool guest_startup_is_held(uint32_t vmid);
+
 /** guest_starts_ahead_of_ha: after a cluster shutdown, an HA VM starts before HA is armed. Its QEMU
  *  needs the same options as if HA had started it. */
 bool guest_starts_ahead_of_ha(CfsClient *cfs, uint32_t vmid);

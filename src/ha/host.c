@@ -6,6 +6,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 #include "cfs/conditions.h"
+#include "guest/cluster_shutdown.h"
 #include "guest/gate.h"
 #include "ha/host_priv.h"
 #include "sys/clock.h"
@@ -247,6 +248,9 @@ env_submit(HaEnv *env, const HaJob *job, int *rc)
 {
     HaHost *host = (HaHost *)env;
 
+    if (job->kind == HA_JOB_START && guest_startup_is_held(ha_sid_vmid(job->sid))) {
+        return HA_REFUSED;
+    }
     return ha_jobs_submit(host->jobs, job, ha_world_config(host->world, job->sid), rc);
 }
 

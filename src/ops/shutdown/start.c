@@ -30,6 +30,8 @@ typedef struct {
     char *missing;           /* the nodes that were last logged as awaited */
     GPtrArray *absent;       /* the awaited VMs of those nodes, when the record was last open */
     int64_t recovery_end_ms; /* until then, later VMs wait for HA to recover them */
+    int64_t turn;            /* the rank that starts now */
+    GArray *held;            /* the IDs of the VMs of later ranks, which HA must not start yet */
     /* Of one tick: */
     const ShutdownCluster *cluster;
     const HaStatus *ha;
@@ -283,7 +285,8 @@ watch_recovery(const Start *start, JsonObject *vm)
             || probe_has_succeeded(start, service->node, shutdown_vm_id(vm)))) {
         json_object_set_int_member(vm, "up-ms", q_clock_boot_ms() + q_json_int(vm, "up", 0) * 1000);
     }
-    if (service == NULL || q_clock_boot_ms() >= q_json_int(vm, "up-ms", start->recovery_end_ms)) {
+    int64_t end_ms = shutdown_vm_rank(vm) <= start->turn ? start->recovery_end_ms : G_MAXINT64;
+    if (service == NULL || q_clock_boot_ms() >= q_json_int(vm, "up-ms", end_ms)) {
         shutdown_vm_set(vm, "up");
     }
 }
@@ -393,7 +396,7 @@ was_armed_by_hand(const Start *start)
            && ha->master_node != NULL && ha->disarm_mode == NULL;
 }
 
-/* HA knows only the order of its own VMs, so it is armed when it has to recover the next one. */
+/* HA is armed when it has to recover the next VM. hold_later_vms() keeps the order from then on. */
 static bool
 is_turn_of_ha(const Start *start, const GPtrArray *vms)
 {
@@ -522,6 +525,32 @@ start_due_vms(Start *start, int64_t turn)
     return any;
 }
 
+/* Returns: whether a VM of a missing node is among them, which HA may still assign to this one */
+static bool
+hold_later_vms(Start *start, const GPtrArray *vms, int64_t turn)
+{
+    bool has_absent = false;
+
+    if (turn != start->turn) {
+        start->turn = turn;
+        start->recovery_end_ms = q_clock_boot_ms() + START_LATE_MS;
+    }
+    g_array_set_size(start->held, 0);
+    if (shutdown_record_is_open(start->cluster)
+        && !json_object_has_member(start->cluster->record, "ha")) {
+        return false; /* HA was not disarmed, so it does not wait for missing nodes */
+    }
+    for (guint i = 0; i < vms->len; i++) {
+        uint32_t vmid = shutdown_vm_id(vms->pdata[i]);
+
+        if (shutdown_vm_is(vms->pdata[i], "waiting") && shutdown_vm_rank(vms->pdata[i]) > turn) {
+            g_array_append_val(start->held, vmid);
+            has_absent = has_absent || shutdown_vm_find(start->absent, vmid) != NULL;
+        }
+    }
+    return has_absent;
+}
+
 /* Returns: whether this node is done */
 static bool
 tick(Start *start)
@@ -538,16 +567,18 @@ tick(Start *start)
         shutdown_vms_add(all, q_json_object(cluster->reports, cluster->online->pdata[i]));
     }
     if (!shutdown_phase_is(q_json_object(cluster->reports, cluster->node), "starting")) {
+        hold_later_vms(start, start->report.vms, G_MININT64);
         return false; /* @all lacks this node's VMs until its report is published */
     }
     g_autofree char *missing = update_absent(start);
     for (guint i = 0; i < start->absent->len; i++) {
         g_ptr_array_add(all, json_object_ref(start->absent->pdata[i]));
     }
+    bool holds_absent = hold_later_vms(start, all, shutdown_order_starting_rank(all));
     if (is_open) {
         advance_record(start, missing, all);
     }
-    return !start_due_vms(start, shutdown_order_starting_rank(all)) && !is_open;
+    return !start_due_vms(start, start->turn) && !is_open && !holds_absent;
 }
 
 bool
@@ -555,10 +586,11 @@ shutdown_start_run(Ops *ops, GError **error)
 {
     g_autoptr(QFileLock) lock = shutdown_task_lock(LOCK_WAIT_MS, error);
     g_autoptr(GPtrArray) absent = shutdown_vms_new();
-    Start start = { .ops = ops, .absent = absent };
+    g_autoptr(GArray) held = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+    Start start = { .ops = ops, .absent = absent, .held = held };
     bool done = false;
 
-    if (lock == NULL || !q_file_write_atomic(SHUTDOWN_STARTING_FILE, "", 0, 0600, error)) {
+    if (lock == NULL || !guest_startup_hold(held, error)) {
         return false;
     }
     shutdown_report_open(&start.report);
@@ -566,12 +598,14 @@ shutdown_start_run(Ops *ops, GError **error)
         g_autoptr(ShutdownCluster) cluster = shutdown_cluster_read();
 
         if (!cluster->quorate || shutdown_in_progress(cluster) != NULL) {
+            guest_startup_hold(held, NULL);
             continue;
         }
         g_autoptr(HaStatus) ha = ha_status_read(cluster->cfs);
         start.cluster = cluster;
         start.ha = ha;
         done = tick(&start);
+        guest_startup_hold(held, NULL); /* without it, VMs start too early at worst */
         if (done) {
             mark_list_used(&start);
         }
