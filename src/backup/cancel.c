@@ -2,6 +2,7 @@
 #include <string.h>
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation.h"
+#include "ha/core/planned_move.h"
 #include "sys/clock.h"
 
 enum { CANCEL_WAIT_MS = 10000, KILL_WAIT_MS = 2000, POLL_US = 20 * 1000 };
@@ -61,14 +62,31 @@ backup_check_cancelled(GError **error)
     return cause == BACKUP_NOT_CANCELLED || q_set_error(error, Q_ERROR_BUSY, "%s", causes[cause]);
 }
 
-const char *
-backup_ha_needs(CfsClient *cfs, uint32_t vmid)
+/* Returns: (nullable): borrowed from *@status */
+static const HaService *
+read_service(CfsClient *cfs, uint32_t vmid, HaStatus **status)
 {
     g_autofree char *text = cfs_read(cfs, "ha/manager_status", NULL, NULL, NULL);
     g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
-    g_autoptr(HaStatus) status =
-        text != NULL && strstr(text, sid) != NULL ? ha_status_parse(text, NULL) : NULL;
-    const HaService *service = status != NULL ? ha_status_service(status, sid) : NULL;
+
+    *status = text != NULL && strstr(text, sid) != NULL ? ha_status_parse(text, NULL) : NULL;
+    return *status != NULL ? ha_status_service(*status, sid) : NULL;
+}
+
+bool
+backup_ha_yields(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(HaStatus) status = NULL;
+    const HaService *service = read_service(cfs, vmid, &status);
+
+    return service != NULL && g_strcmp0(service->options, HA_MOVE_OPTIONAL) == 0;
+}
+
+const char *
+backup_ha_needs(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(HaStatus) status = NULL;
+    const HaService *service = read_service(cfs, vmid, &status);
 
     if (service == NULL || status->disarm_mode != NULL) {
         return NULL;

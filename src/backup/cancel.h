@@ -21,5 +21,8 @@ bool backup_check_cancelled(GError **error);
 /** backup_ha_needs: (nullable): "start", "stop" or "migrate" if HA is about to do that to the VM */
 const char *backup_ha_needs(CfsClient *cfs, uint32_t vmid);
 
+/** backup_ha_yields: HA's migration of the VM is optional, so a backup that has begun goes first */
+bool backup_ha_yields(CfsClient *cfs, uint32_t vmid);
+
 /** backup_cancel: ends the backup of a VM, if one is running, and waits until the VM is free. */
 bool backup_cancel(CfsClient *cfs, uint32_t vmid, GError **error);

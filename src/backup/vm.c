@@ -86,7 +86,7 @@ check_ha(Backup *backup, GError **error)
     }
     const char *action = backup_ha_needs(backup->call.cfs, backup->call.vmid);
     backup->ha_polled_ms = q_clock_mono_ms();
-    return action == NULL
+    return action == NULL || backup_ha_yields(backup->call.cfs, backup->call.vmid)
            || q_set_error(error, Q_ERROR_BUSY, "cancelled: HA has to %s the VM", action);
 }
 

@@ -115,6 +115,9 @@ print_moves(JsonObject *answer, const char *which, const char *title)
                                    : "WARN: its replica is not in sync: recent writes are lost");
         }
         print_replica(move, "    ");
+        if (json_object_has_member(move, "via")) {
+            printf("    it migrates to %s first\n", q_json_string(move, "via", ""));
+        }
         if (json_object_has_member(move, "warning")) {
             printf("    WARN: %s\n", q_json_string(move, "warning", ""));
         }

@@ -302,11 +302,12 @@ static const ApiColumn what_if_columns[] = {
     { "settled", API_BOOLEAN, .doc = "Whether the placement became stable." },
     { "pending", API_ANY, .doc = "Migrations that would happen anyway." },
     { "moves", API_ANY,
-      .doc =
-          "Moves that follow: sid, from, to, action, warning, in-sync, replica, loss (seconds)." },
+      .doc = "Moves that follow: sid, from, to, via, action, warning, in-sync, replica, loss "
+             "(seconds)." },
     { "unplaced", API_ANY, .doc = "Resources that would not run, with the reason for each node." },
     { "staying", API_ANY, .optional = true,
-      .doc = "Resources that cannot leave the nodes entering maintenance, with the reason for each "
+      .doc = "Resources that cannot leave a node for its maintenance or a rule, with the reason "
+             "for each "
              "node." },
     { "rules", API_ANY, .doc = "Rules that would not be in force, and why." },
     { "nodes", API_ANY,

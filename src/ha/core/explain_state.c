@@ -3,6 +3,7 @@
 #include "ha/core/fence.h"
 #include "ha/core/frozen.h"
 #include "ha/core/order.h"
+#include "ha/core/planned_move_priv.h"
 #include "ha/core/proof.h"
 
 /* What a resource does in each state, and what it waits for. waits.c has the remedies. */
@@ -128,6 +129,26 @@ explain_lost(Explain *explain)
         node);
     wait_for_brake(explain);
     wait_for_fence(explain, node);
+}
+
+static void
+explain_planned_move(Explain *explain)
+{
+    HaRound *round = ha_view_round(explain->view);
+    const HaService *service = explain->service;
+    const char *target = NULL;
+
+    if (explain->config == NULL || explain->world->status->disarm_mode != NULL)
+        return;
+    g_autofree char *shortage = round_move_lacks_memory(round, service, &target);
+    g_autofree char *lock = shortage == NULL ? round_move_wait(round, service, &target) : NULL;
+    if (shortage != NULL)
+        explain_wait(explain, HA_WAIT_MOVE_MEMORY, target, -1,
+                     "memory on %s before it migrates there: %s", target, shortage);
+    else if (lock != NULL)
+        explain_wait(explain, explain->config->lock != NULL ? HA_WAIT_LOCK : HA_WAIT_OBSTACLE,
+                     service->node, -1, "the end of a lock before it migrates to %s: %s", target,
+                     lock);
 }
 
 /* On its way from or to a node in maintenance, and what is in that way. */
@@ -280,6 +301,7 @@ explain_started(Explain *explain)
                     service->failed_nodes->len,
                     explain->config != NULL ? explain->config->max_relocate : 1);
     explain_home(explain);
+    explain_planned_move(explain);
 }
 
 static void

@@ -204,6 +204,7 @@ lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world)
 
 enum {
     DECISION_MS = 10000, /* for a master to begin the next migration */
+    MEASURE_MS = 15000,  /* for a target to measure how little memory its new VMs use */
     MIGRATION_TRIES = 3,
     MIGRATION_TRIES_BY_POLICY = 15, /* 'migrate' asks to avoid a stop: about 12 minutes */
 };
@@ -279,5 +280,7 @@ lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world)
         lrm->migration_expected = now;
     }
     int64_t patience_ms = DECISION_MS + (has_master ? 0 : 2 * (int64_t)env->timing->lapse_ms);
+    if (ha_elapsed_ms(lrm->told_to_leave, lrm->evacuation_seen) > 0)
+        patience_ms += MEASURE_MS;
     return !lrm_has_jobs(lrm) && ha_elapsed_ms(lrm->migration_expected, now) >= patience_ms;
 }

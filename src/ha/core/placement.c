@@ -91,36 +91,6 @@ disk_excludes(const HaRound *round, const HaService *service, const HaConfig *co
     return service->state == HA_STATE_STARTED && config != NULL && config->run == NULL;
 }
 
-double
-round_memory_needed(HaRound *round, const HaService *service, guint node)
-{
-    HaAffinity *affinity = round->crm->affinity;
-    GPtrArray *together = affinity != NULL ? ha_affinity_together(affinity, service->sid) : NULL;
-    double bytes = ha_usage_needs(round->usage, node, round_config(round, service->sid));
-
-    for (guint i = 0; together != NULL && i < together->len; i++) {
-        if (round_request(round, together->pdata[i]) == HA_REQUEST_STARTED)
-            bytes += ha_usage_needs(round->usage, node, round_config(round, together->pdata[i]));
-    }
-    return bytes;
-}
-
-bool
-round_lacks_memory(HaRound *round, const HaService *service, const char *node)
-{
-    if (!round->world->datacenter->holds_for_memory
-        || round_request(round, service->sid) != HA_REQUEST_STARTED)
-        return false;
-    /* Else a failback would overcommit the node that the recovery has just avoided. */
-    bool may_stay = service->state == HA_STATE_STARTED && round_online(round, service->node);
-    if (service->state != HA_STATE_RECOVERY && !(may_stay && g_strcmp0(service->node, node) != 0))
-        return false;
-    int index = ha_usage_find(round->usage, node);
-    return index >= 0
-           && !ha_usage_fits(round->usage, (guint)index,
-                             round_memory_needed(round, service, (guint)index));
-}
-
 /* A node that is on record as switched off is refused by all (S35); one that takes no lease starts
  * nothing. @service: NULL if it is not managed yet */
 static bool

@@ -1,5 +1,5 @@
-#include "ha/core/crm_priv.h"
 #include <math.h>
+#include "ha/core/planned_move_priv.h"
 
 /* Automatic rebalancing: one motion at a time, when the imbalance lasts (ha.md 11.5). */
 
@@ -91,7 +91,7 @@ add_figures(HaRound *round, const HaService *service, HaUsageMove *move)
     move->mem += dynamic ? config->mem : config->max_mem;
 }
 
-/* By what is configured, or where use is measured by that: there guests may be promised more. */
+/* A move for balance alone does not overcommit its target, by the figures that it balances. */
 static bool
 has_room(const HaRound *round, const HaUsageMove *move)
 {
@@ -124,7 +124,8 @@ add_candidates(HaRound *round, GPtrArray *members, GArray *candidates)
         if (g_str_equal(target, leader->node) || g_hash_table_contains(apart, target))
             continue;
         move.to = (guint)ha_usage_find(round->usage, target);
-        if (has_room(round, &move))
+        if (has_room(round, &move)
+            && round_check_move(round, leader, target, NULL) == HA_MOVE_MAY_BEGIN)
             g_array_append_val(candidates, ((Candidate){ leader->sid, members, target, move }));
     }
     return true;
@@ -193,6 +194,11 @@ move_best(HaRound *round, double before)
                                    best->leader, HA_F_TO, best->target, HA_F_BEFORE, before,
                                    HA_F_AFTER, after, HA_F_END));
     round_queue_motion(round, action, best->leader, best->target);
+    for (guint i = 0; i < best->members->len; i++) {
+        HaService *member = ha_status_service(round->status, best->members->pdata[i]);
+        if (g_strcmp0(member->command, "migrate") == 0 && member->command_options == NULL)
+            member->command_options = g_strdup(HA_MOVE_OPTIONAL);
+    }
 }
 
 /* Rounds of ours come each second: what is held is meant in rounds of ten. */

@@ -2,6 +2,7 @@
 #include <math.h>
 #include <string.h>
 #include "ha/core/group_plan.h"
+#include "ha/core/planned_move_priv.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 
@@ -391,14 +392,14 @@ by_memory(const Judged *judged, HaVerdict *verdict)
     HaRound *round = judged->view->round;
     guint index = (guint)ha_usage_find(round->usage, verdict->node);
     double needed = round_memory_needed(round, judged->service, index);
+    char *shortage = round_memory_shortage(round, judged->service, verdict->node);
 
-    if (ha_usage_fits(round->usage, index, needed))
-        return false;
-    bool holds = round_lacks_memory(round, judged->service, verdict->node);
-    return rejects(verdict, HA_VERDICT_CAPACITY,
-                   g_strdup_printf("it needs %.1f GiB, %.1f GiB are left%s", needed / GIB,
-                                   ha_usage_free_memory(round->usage, index) / GIB,
-                                   holds ? ", and datacenter.cfg has 'ha: overcommit=0'" : ""));
+    if (shortage != NULL)
+        return rejects(verdict, HA_VERDICT_CAPACITY, shortage);
+    return !ha_usage_fits(round->usage, index, needed)
+           && rejects(verdict, HA_VERDICT_CAPACITY,
+                      g_strdup_printf("it needs %.1f GiB, %.1f GiB are left", needed / GIB,
+                                      ha_usage_free_memory(round->usage, index) / GIB));
 }
 
 static bool

@@ -30,6 +30,7 @@ static const HaWaitRow rows[HA_WAIT_REASONS] = {
     [HA_WAIT_MAINTENANCE]   = { "maintenance",   false, "To start it on {object}", "ha-manager crm-command node-maintenance disable {object}" },
     [HA_WAIT_RULE]          = { "rule",          true,  "To start it against that rule", "ha-manager rules set {object} --disable 1" },
     [HA_WAIT_MEMORY]        = { "memory",        true,  "Stop or migrate other VMs, or set 'ha: overcommit=1' in datacenter.cfg" },
+    [HA_WAIT_MOVE_MEMORY]   = { "move-memory",   true,  "Stop or migrate other VMs, or override this check", "ha-manager migrate vm:{vmid} {object}" },
     [HA_WAIT_OBSTACLE]      = { "obstacle",      true },
     [HA_WAIT_LOCK]          = { "lock",          true,  "If no task is working on the VM, run on {object}", "qm unlock {vmid}", true },
     [HA_WAIT_ORDER]         = { "order",         true },

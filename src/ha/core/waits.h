@@ -28,6 +28,7 @@ typedef enum {
     HA_WAIT_MAINTENANCE,
     HA_WAIT_RULE,
     HA_WAIT_MEMORY,
+    HA_WAIT_MOVE_MEMORY, /* it runs, and its planned migration waits */
     HA_WAIT_OBSTACLE,
     HA_WAIT_LOCK,
     HA_WAIT_ORDER,

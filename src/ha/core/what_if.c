@@ -2,6 +2,7 @@
 #include "base/sorted.h"
 #include "ha/core/failover_time.h"
 #include "ha/core/outcome.h"
+#include "ha/core/planned_move_priv.h"
 
 typedef struct {
     const HaQuestion *question;
@@ -10,6 +11,7 @@ typedef struct {
     HaTrial *trial;
     JsonObject *answer;
     GHashTable *before; /* node -> HaLoad */
+    GHashTable *waits;  /* sid -> why its migration does not begin at once */
 } WhatIf;
 
 static bool
@@ -108,10 +110,13 @@ moves_json(const WhatIf *what, GPtrArray *moves)
         const char *warning = config != NULL && g_str_equal(move->action, "recover")
                                   ? ha_obstacles_at(config->obstacles, move->to)->warning
                                   : NULL;
+        if (warning == NULL)
+            warning = g_hash_table_lookup(what->waits, move->sid);
         g_autofree char *contention =
             ha_outcome_contention(ha_trial_world(what->trial), moves, move);
         g_autofree char *all =
             contention != NULL ? g_strjoin("; ", contention, warning, NULL) : g_strdup(warning);
+        q_json_set_optional(row, "via", move->via);
         q_json_set_optional(row, "warning", all);
         q_json_set_optional(row, "contention", contention);
         if (config != NULL && g_str_equal(move->action, "recover"))
@@ -191,7 +196,22 @@ tell_unplaced(WhatIf *what)
     json_object_set_array_member(what->answer, "unplaced", rows);
 }
 
-/* Whoever wants a node empty asks for what neither moves nor ends. */
+static bool
+breaks_rule(WhatIf *what, HaView **view, const char *sid)
+{
+    if (*view == NULL)
+        *view = ha_trial_view(what->trial);
+    HaRound *round = ha_view_round(*view);
+    const HaService *service = ha_status_service(round->status, sid);
+
+    return service->state == HA_STATE_STARTED && service->running
+           && round_online(round, service->node)
+           && ha_affinity_group(round->crm->affinity, sid) != NULL
+           && (round_shares_node(round, service)
+               || round_choose(round, service, HA_PREFER_STAY) == NULL);
+}
+
+/* The resources that maintenance or a rule would move, and that no other node can take. */
 static void
 tell_staying(WhatIf *what)
 {
@@ -204,9 +224,11 @@ tell_staying(WhatIf *what)
         const HaService *service = ha_status_service(world->status, sids->pdata[i]);
         const HaConfig *config = ha_world_config(world, service->sid);
         if (config == NULL || config->unmanaged || config->state != HA_REQUEST_STARTED
-            || service->node == NULL || !is_in(what->question->maintenance, service->node))
+            || service->node == NULL)
             continue;
-        json_array_add_object_element(rows, stuck_row(what, &view, service));
+        if (is_in(what->question->maintenance, service->node)
+            || (what->question->rules_text != NULL && breaks_rule(what, &view, service->sid)))
+            json_array_add_object_element(rows, stuck_row(what, &view, service));
     }
     json_object_set_array_member(what->answer, "staying", rows);
 }
@@ -261,6 +283,35 @@ drop_futile_moves(WhatIf *what, GPtrArray *moves)
     }
 }
 
+static bool
+plans_moves(const HaQuestion *question)
+{
+    return question->maintenance != NULL || question->rules_text != NULL;
+}
+
+/* A lock only delays a planned move, so the prediction shows the move and names the lock. */
+static void
+pass_locks(WhatIf *what)
+{
+    const HaWorld *world = ha_trial_world(what->trial);
+    g_autofree HaConfig **configs = q_sorted_values(world->configs);
+    g_autoptr(HaView) view = ha_trial_view(what->trial);
+    HaRound *round = ha_view_round(view);
+
+    for (guint i = 0; configs[i] != NULL; i++) {
+        const HaService *service = ha_status_service(round->status, configs[i]->sid);
+        const char *target = NULL;
+        g_autofree char *why = service != NULL ? round_move_wait(round, service, &target) : NULL;
+        if (why != NULL)
+            g_hash_table_insert(what->waits, g_strdup(service->sid),
+                                g_strconcat("the migration waits while ", why, NULL));
+    }
+    for (guint i = 0; configs[i] != NULL; i++) {
+        if (g_hash_table_contains(what->waits, configs[i]->sid))
+            g_clear_pointer(&configs[i]->lock, g_free);
+    }
+}
+
 static void
 answer(WhatIf *what)
 {
@@ -272,19 +323,25 @@ answer(WhatIf *what)
     what->before = ha_outcome_loads(ha_trial_world(what->trial));
     ask(what);
     settled = ha_trial_run(what->trial) && settled;
+    bool has_failure = what->question->fail != NULL && what->question->fail[0] != NULL;
+    for (guint waits = 0; plans_moves(what->question) && !has_failure;) {
+        pass_locks(what);
+        if (g_hash_table_size(what->waits) == waits)
+            break;
+        waits = g_hash_table_size(what->waits);
+        settled = ha_trial_continue(what->trial) && settled;
+    }
     g_autoptr(GPtrArray) moves = ha_trial_moves(what->trial);
     drop_futile_moves(what, moves);
     json_object_set_int_member(answer, "quorate", ha_trial_world(what->trial)->quorate);
     json_object_set_int_member(answer, "settled", settled);
     json_object_set_array_member(answer, "moves", moves_json(what, moves));
     tell_unplaced(what);
-    if (what->question->maintenance != NULL && ha_trial_world(what->trial)->quorate)
+    if (plans_moves(what->question) && ha_trial_world(what->trial)->quorate)
         tell_staying(what);
     tell_rules(what);
     tell_nodes(what);
-    g_autofree char *warning = what->question->fail != NULL && what->question->fail[0] != NULL
-                                   ? ha_failover_warning(what->timing, what->trial)
-                                   : NULL;
+    g_autofree char *warning = has_failure ? ha_failover_warning(what->timing, what->trial) : NULL;
     q_json_set_optional(answer, "warning", warning);
     json_object_set_array_member(answer, "unknown", ha_outcome_unknown(what->world));
     json_object_set_object_member(answer, "time",
@@ -315,7 +372,9 @@ ha_what_if(const HaWorld *world, const HaTiming *timing, const HaQuestion *quest
     }
     what.trial = ha_trial_new(world, timing);
     what.answer = json_object_new();
+    what.waits = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     answer(&what);
+    g_hash_table_unref(what.waits);
     g_hash_table_unref(what.before);
     ha_trial_free(what.trial);
     return what.answer;

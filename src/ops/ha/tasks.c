@@ -5,6 +5,7 @@
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"
 #include "ha/commit.h"
+#include "ha/core/planned_move.h"
 #include "ops/ha/files.h"
 #include "ops/ha/migrate.h"
 #include "ops/vm/config.h"
@@ -161,7 +162,9 @@ ha_task_run(Ops *ops, const TaskWork *work, GError **error)
         return ops_blame(ops, error, "generation", "expected EPOCH.SEQUENCE");
     }
     cfs_client_set_relay(guest.cfs, kind != HA_JOB_START);
-    cancel_backup(ops, &guest);
+    if (g_strcmp0(q_json_string(arguments, "options", NULL), HA_MOVE_OPTIONAL) != 0) {
+        cancel_backup(ops, &guest);
+    }
     if (kind == HA_JOB_STOP) {
         guest.skiplock = q_json_bool(arguments, "skiplock", false);
         return stop_guest(&guest, q_json_int(arguments, "timeout", -1), error);

@@ -6,6 +6,7 @@
 #include "ops/shutdown/local.h"
 #include "ops/shutdown/plan.h"
 #include "ops/update/plan.h"
+#include "ops/update/replicas.h"
 #include "ops/update/request.h"
 #include "ops/update/vms.h"
 #include "sys/clock.h"
@@ -18,6 +19,8 @@ enum {
     ROUNDS_MAX = 5,          /* VMs may be started here while others leave */
     EARLIER_VM_MS = 120000,  /* for a VM of a lower start order, besides its `up` delay */
     TASK_POLL_MS = 1000,
+    MEMORY_WAIT_MS = 25000, /* for two measurements of every node */
+    MEMORY_POLL_MS = 5000,
 };
 
 static void G_GNUC_PRINTF(2, 3) report(const Evacuation *evacuation, const char *format, ...)
@@ -125,22 +128,36 @@ record_set(Ops *ops, const char *vmid, const char *target, GError **error)
 
 /* ------------------------------------------------------------------ waiting for tasks */
 
+/* Returns: (transfer full): in words; "" if a reboot would interrupt nothing */
+static char *
+awaited_work(Ops *ops, JsonObject *transfers, GError **error)
+{
+    g_autofree char *upid = update_awaited_task(ops, error);
+
+    if (upid == NULL) {
+        return NULL;
+    }
+    return *upid != '\0' ? g_strconcat("task ", upid, NULL)
+                         : update_awaited_transfer(ops, transfers, error);
+}
+
 /* These two have no time limit, since a backup may take a day. A cancellation ends them. */
 static bool
 await_tasks(Ops *ops, const Evacuation *evacuation, GError **error)
 {
+    g_autoptr(JsonObject) transfers = json_object_new();
     g_autofree char *reported = NULL;
 
     while (evacuation->awaits_all_tasks && !is_cancelled(evacuation)) {
-        g_autofree char *upid = update_awaited_task(ops, error);
+        g_autofree char *work = awaited_work(ops, transfers, error);
 
-        if (upid == NULL || *upid == '\0') {
-            return upid != NULL;
+        if (work == NULL || *work == '\0') {
+            return work != NULL;
         }
-        if (g_strcmp0(upid, reported) != 0) {
-            report(evacuation, "waiting for task %s", upid);
+        if (g_strcmp0(work, reported) != 0) {
+            report(evacuation, "waiting for %s", work);
             g_free(reported);
-            reported = g_steal_pointer(&upid);
+            reported = g_steal_pointer(&work);
         }
         g_usleep(TASK_POLL_MS * G_TIME_SPAN_MILLISECOND);
     }
@@ -207,6 +224,7 @@ set_maintenance(Ops *ops, bool enable, GError **error)
 typedef struct {
     bool is_moving;        /* one of them migrates now */
     const HaService *last; /* (nullable): one of them; one whose move failed if there is any */
+    uint32_t busy;         /* one that a task has locked, if none migrates; else 0 */
 } HaProgress;
 
 static bool
@@ -216,8 +234,10 @@ has_failed(const HaService *service)
 }
 
 static HaProgress
-ha_progress(const HaStatus *status, const char *node, bool leaving)
+ha_progress(Ops *ops, const HaStatus *status, bool leaving)
 {
+    g_autoptr(GPtrArray) remaining = g_ptr_array_new();
+    const char *node = ops->node;
     HaProgress progress = { 0 };
     GHashTableIter iter;
     gpointer value;
@@ -234,7 +254,13 @@ ha_progress(const HaStatus *status, const char *node, bool leaving)
         if (remains && !is_down) {
             progress.is_moving = progress.is_moving || moves;
             progress.last = has_failed(progress.last) ? progress.last : service;
+            g_ptr_array_add(remaining, service->sid);
         }
+    }
+    for (guint i = 0; !progress.is_moving && progress.busy == 0 && i < remaining->len; i++) {
+        uint32_t vmid = ha_sid_vmid(remaining->pdata[i]);
+
+        progress.busy = update_vm_is_busy(ops, vmid) ? vmid : 0;
     }
     return progress;
 }
@@ -248,7 +274,7 @@ await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
 
     for (;; g_usleep(UPDATE_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
         g_autoptr(HaStatus) status = ha_status_read(ops->cfs);
-        HaProgress progress = ha_progress(status, ops->node, leaving);
+        HaProgress progress = ha_progress(ops, status, leaving);
         bool is_taken = g_hash_table_contains(status->requests, ops->node) == leaving;
 
         if ((is_taken && progress.last == NULL) || (leaving && is_cancelled(evacuation))) {
@@ -259,9 +285,8 @@ await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
         }
         if (progress.is_moving) {
             active_ms = q_clock_mono_ms();
-        } else if (progress.last != NULL
-                   && update_vm_is_busy(ops, ha_sid_vmid(progress.last->sid))) {
-            if (!await_unlock(ops, evacuation, ha_sid_vmid(progress.last->sid))) {
+        } else if (progress.busy != 0) {
+            if (!await_unlock(ops, evacuation, progress.busy)) {
                 return true;
             }
             active_ms = q_clock_mono_ms();
@@ -326,19 +351,40 @@ find_busy(JsonArray *plan)
     return 0;
 }
 
-/* A locked VM also holds back those that a rule keeps with it, so such a plan is not used.
+static bool
+lacks_memory(JsonArray *plan)
+{
+    for (guint i = 0; i < json_array_get_length(plan); i++) {
+        if (q_json_bool(json_array_get_object_element(plan, i), "lacks-memory", false)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A locked VM also holds back those that a rule keeps with it, so such a plan is not used. Neither
+ * is one that may rest on measurements from before the previous node's VMs returned.
  * Returns: (transfer full): empty after a cancellation */
 static JsonArray *
 plan_when_idle(Ops *ops, const Evacuation *evacuation, GError **error)
 {
+    int waited_ms = 0;
+
     while (await_tasks(ops, evacuation, error)) {
         g_autoptr(JsonArray) plan =
             is_cancelled(evacuation) ? json_array_new() : evacuation_plan(ops, ops->node, error);
 
-        if (plan == NULL || find_busy(plan) == 0) {
+        if (plan != NULL && find_busy(plan) != 0) {
+            await_unlock(ops, evacuation, find_busy(plan));
+        } else if (plan != NULL && lacks_memory(plan) && waited_ms < MEMORY_WAIT_MS) {
+            if (waited_ms == 0) {
+                report(evacuation, "waiting for a new measurement of the free memory");
+            }
+            g_usleep(MEMORY_POLL_MS * G_TIME_SPAN_MILLISECOND);
+            waited_ms += MEMORY_POLL_MS;
+        } else {
             return g_steal_pointer(&plan);
         }
-        await_unlock(ops, evacuation, find_busy(plan));
     }
     return NULL;
 }

@@ -1,6 +1,7 @@
 #include "ops/update/plan.h"
 #include <string.h>
 #include "cfs/conditions.h"
+#include "ha/core/planned_move.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/plan.h"
 #include "ops/update/request.h"
@@ -80,19 +81,24 @@ allowed_nodes(const Planner *planner, JsonObject *vm, GString *reasons, GError *
     return allowed != NULL ? json_array_ref(allowed) : json_array_new();
 }
 
-/* Returns: (nullable): why @node does not take a VM that could migrate there */
-static const char *
+/* Returns: (transfer full) (nullable): why @node does not take a VM that could migrate there */
+static char *
 refusal(const Planner *planner, const char *node, int64_t memory_bytes)
 {
     g_autoptr(GPtrArray) conditions = cfs_conditions_read(planner->ops->cfs, node);
+    HaMoveFacts facts = { .needed_bytes = (double)memory_bytes,
+                          .free_bytes = (double)free_bytes(planner, node),
+                          .may_overcommit = true };
+    char *why = NULL;
 
     if (g_hash_table_contains(planner->ha->requests, node)) {
-        return "the node is in maintenance";
+        return g_strdup("the node is in maintenance");
     }
     if (node_conditions_find(conditions, NODE_CANNOT_WRITE, NULL) != NULL) {
-        return "the node cannot write to its system disk";
+        return g_strdup("the node cannot write to its system disk");
     }
-    return free_bytes(planner, node) < memory_bytes ? "not enough free memory" : NULL;
+    ha_move_judge(&facts, &why);
+    return why;
 }
 
 static bool
@@ -107,7 +113,7 @@ place_unmanaged(const Planner *planner, JsonObject *vm, GError **error)
     }
     for (guint i = 0; i < json_array_get_length(allowed); i++) {
         const char *node = json_array_get_string_element(allowed, i);
-        const char *why = refusal(planner, node, q_json_int(vm, "memory", 0));
+        g_autofree char *why = refusal(planner, node, q_json_int(vm, "memory", 0));
 
         if (why != NULL) {
             add_reason(reasons, node, why);
@@ -136,6 +142,9 @@ place_managed(const Planner *planner, JsonObject *vm, GError **error)
         JsonObject *verdict = json_array_get_object_element(verdicts, i);
 
         add_reason(reasons, q_json_string(verdict, "node", ""), q_json_string(verdict, "text", ""));
+        if (strcmp(q_json_string(verdict, "verdict", ""), "capacity") == 0) {
+            json_object_set_int_member(vm, "lacks-memory", 1);
+        }
     }
     if (stays != NULL) {
         set_reasons(vm, reasons);

@@ -8,7 +8,8 @@
  *
  * Returns: (transfer full): an object for each VM that runs on @node, largest first, with "vmid",
  *   "name", "ha" (HA moves it), and "target" or, if it cannot migrate live, "reason". A locked VM
- *   has "lock", and neither of the two while a task may hold that lock.
+ *   has "lock", and neither of the two while a task may hold that lock. An HA VM for which
+ *   a node has too little memory has "lacks-memory".
  */
 JsonArray *evacuation_plan(Ops *ops, const char *node, GError **error);
 

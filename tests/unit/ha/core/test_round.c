@@ -118,6 +118,11 @@ test_balances_only_into_room(void)
     cluster_config(world, "vm:100")->max_cpu = cluster_config(world, "vm:102")->max_cpu = 16;
     cluster_node(world, "node1")->max_mem = cluster_node(world, "node2")->max_mem = 4 * GIB;
     g_assert_cmpuint(count_moves(world), ==, 1);
+    cluster_config(world, "vm:100")->lock = g_strdup("backup");
+    cluster_config(world, "vm:102")->lock = g_strdup("snapshot");
+    g_assert_cmpuint(count_moves(world), ==, 0);
+    g_clear_pointer(&cluster_config(world, "vm:102")->lock, g_free);
+    g_assert_cmpuint(count_moves(world), ==, 1);
     cluster_node(world, "node2")->max_mem = 3.9 * GIB;
     g_assert_cmpuint(count_moves(world), ==, 0);
 }
