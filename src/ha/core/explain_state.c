@@ -292,6 +292,8 @@ explain_started(Explain *explain)
                          "the LRM of %s to take it over: until then it is not protected",
                          service->node);
         explain_probe(explain);
+        if (explain->config->stays_off)
+            explain_say(explain, "it stays off if its guest powers off: on-poweroff is stop");
     } else {
         explain_not_running(explain);
     }
