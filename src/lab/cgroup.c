@@ -130,6 +130,17 @@ lab_cgroup_wait_empty(const char *path, int timeout_ms)
     return true;
 }
 
+uint64_t
+lab_cgroup_cpu_us(const char *path)
+{
+    static const char key[] = "usage_usec ";
+    g_autofree char *file = g_build_filename(path, "cpu.stat", NULL);
+    g_autofree char *text = q_file_read(file, FILE_MAX_BYTES, NULL, NULL);
+    const char *at = text != NULL ? strstr(text, key) : NULL;
+
+    return at != NULL ? strtoull(at + strlen(key), NULL, 10) : 0;
+}
+
 static void
 collect(const char *path, GArray *pids)
 {

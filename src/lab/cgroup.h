@@ -1,4 +1,5 @@
 #pragma once
+#include <stdint.h>
 #include <sys/types.h>
 #include "base/error.h"
 
@@ -22,6 +23,9 @@ bool lab_cgroup_populated(const char *path); /* false also if it does not exist 
 
 /** lab_cgroup_wait_empty: Returns: false if processes are still there after @timeout_ms */
 bool lab_cgroup_wait_empty(const char *path, int timeout_ms);
+
+/** lab_cgroup_cpu_us: Returns: the CPU time of the subtree, with removed children; 0 if unknown */
+uint64_t lab_cgroup_cpu_us(const char *path);
 
 /** lab_cgroup_pids: (transfer full) (element-type int): of the whole subtree */
 GArray *lab_cgroup_pids(const char *path);

@@ -243,6 +243,19 @@ kill_all(const Lab *lab, GError **error)
     return true;
 }
 
+/* For tools/cpu-time. */
+static void
+log_cpu_time(const Lab *lab)
+{
+    const char *path = g_getenv("QUORATE_CPU_LOG");
+    FILE *log = path != NULL ? fopen(path, "ae") : NULL;
+
+    if (log != NULL) {
+        fprintf(log, "%" G_GUINT64_FORMAT "\n", lab_cgroup_cpu_us(lab->cgroup));
+        fclose(log);
+    }
+}
+
 bool
 lab_down(Lab *lab, bool look, GError **error)
 {
@@ -259,6 +272,7 @@ lab_down(Lab *lab, bool look, GError **error)
     }
     g_ptr_array_extend_and_steal(left, lab_machine_leftovers(lab));
     if (lab->cgroup != NULL) {
+        log_cpu_time(lab);
         lab_cgroup_remove(lab->cgroup);
     }
     nftw(lab->dir, remove_one, REMOVE_DEPTH, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
