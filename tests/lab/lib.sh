@@ -14,6 +14,9 @@
 # command returns is asserted at once; what a manager, a guest or another node does then is waited for. A limit is
 # either a promise of the product, and then the test's name has it, or so generous that only a failure reaches it.
 #
+# A script of this directory gets a long HA tolerance, so that a stalled lab suspends no VM; a failover then takes about
+# 26 s. Those in the file timing-tests, and scripts elsewhere, keep the times that they ask for.
+#
 # The build folder is the test's first word, or $QUORATE_BUILD, or ../../build. A skipped test says why and exits 77.
 # The lab goes with the test, also when it is interrupted; KEEP=1 leaves it.
 
@@ -30,6 +33,11 @@ if [ -n "${QUORATE_TESTBED:-}" ]; then
 fi
 LAB_NAME=${LAB_NAME:-t$$}
 lab_tests=0 lab_failed=0 lab_is_up= lab_size=0
+lab_tolerance_s=0
+if [ -z "${QUORATE_TESTBED:-}" ] && [ "$(dirname "$0")" -ef "$(dirname "${BASH_SOURCE[0]}")" ] &&
+    ! grep -v '^#' "$(dirname "$0")/timing-tests" | tr ' ' '\n' | grep -Fx -- "${0##*/}" > /dev/null; then
+    lab_tolerance_s=20
+fi
 # The sanitizer's search for leaks never ends in a process whose children get PIDs of their own: who boots a host.
 export ASAN_OPTIONS=detect_leaks=0
 
@@ -61,6 +69,7 @@ lab_use_two_releases() {
         fi
     done
     QUORATE_LAB=$programs/quorate-lab
+    lab_tolerance_s=0 # an old release may lack the option
 }
 
 lab_result() { # STATUS NAME
@@ -152,7 +161,9 @@ lab_up() { # NODES [options of up]
     trap 'exit 130' INT TERM HUP
     trap 'lab_needs guest' USR1
     if [ -n "${LAB_SHARED:-}" ]; then # see shared-lab
-        same "$lab_size $*" "$LAB_SHARED --profile steady" "the shared lab fits this test" || exit
+        local wanted="$lab_size $*"
+        wanted=${wanted/--profile steady/} # the long tolerance overrides it
+        same "$(xargs <<< "$wanted") $((lab_tolerance_s > 0))" "$LAB_SHARED 1" "the shared lab fits this test" || exit
         return
     fi
     lab_is_up=1
@@ -167,11 +178,15 @@ lab_up() { # NODES [options of up]
         exit 1
     fi
     [[ " $* " != *" --installer "* ]] || return 0 # hosts of the test bed without Quorate
+    [[ " $* " =~ \ --(no-cluster|profile\ classic)\  ]] || lab_set_tolerance node1 || { lab_result 1 "the tolerance is set"; exit 1; }
     for node in $(lab_nodes); do
         within 60 on "$node" test -e "/etc/pve/nodes/$node/pve-ssl.pem"
         [[ " $* " == *" --no-cluster "* ]] || caught_up "$node"
     done
 }
+
+# lab_set_tolerance NODE: the long one. A test that forms its own cluster calls it before it uses HA.
+lab_set_tolerance() { [ "$lab_tolerance_s" = 0 ] || on "$1" pvesh set /cluster/options --ha "tolerance=$lab_tolerance_s"; }
 
 # What `make check-asan` is for: a daemon that ends so begins anew, and the test might not notice.
 lab_sanitized() {

@@ -9,7 +9,8 @@ witnessd='quorate-witnessd --state /var/lib/quorate/witness'
 writes() { on "$1" sh -c '[ -e /etc/pve/.version ] && hostname > /etc/pve/probe'; }
 
 on node1 pvecm create pair --link0 10.77.0.1 > /dev/null &&
-    on node2 pvecm add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 10.77.0.2 > /dev/null && caught_up node1 node2
+    on node2 pvecm add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 10.77.0.2 > /dev/null &&
+    lab_set_tolerance node1 && caught_up node1 node2
 ok "a cluster of two" || exit
 token=$(on node3 sh -c "$witnessd setup 10.77.0.3")
 on node3 sh -c "setsid $witnessd > /var/log/quorate/witness.log 2>&1 &"
