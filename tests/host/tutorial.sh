@@ -5,20 +5,14 @@
 # holds the counter. The hosts have no Internet and may be emulated, so they already have the package's dependencies, the
 # compiled OpenZFS module with its tools, and RSA keys. PROFILE=steady also sets that HA profile, for a busy machine.
 . "$(dirname "$0")/lib.sh"
-tutorial=$(dirname "$0")/../../docs/guide/tutorial.md
+# shellcheck source=tests/lab/tutorial-lib.sh
+. "$(dirname "$0")/../lab/tutorial-lib.sh"
 disk=/dev/zvol/local-zfs/vm-100-disk-0
-
-# commands FIRST LAST: the lines of the code blocks in these numbered sections
-commands() {
-    awk -v first="$1" -v last="$2" '/^## / { section = $2 + 0 }
-        /^```/ { inside = !inside; next }
-        inside && section >= first && section <= last { if (sub(/\\$/, "")) printf "%s", $0; else print }' "$tutorial"
-}
 
 # enter FIRST LAST: runs them, each on the host of its prompt. `said` is the output of the last one.
 enter() {
     local lines line command
-    mapfile -t lines < <(commands "$1" "$2")
+    mapfile -t lines < <(tutorial_commands "$1" "$2")
     for line in "${lines[@]}"; do
         command=${line#*# }
         [[ $command != *TOKEN* ]] || { command=${command/TOKEN/"${tokens[0]}"}; tokens=("${tokens[@]:1}" "${tokens[0]}"); }
@@ -37,7 +31,7 @@ prepared() {
 }
 is_prepared() { soon 300 "/dev/watchdog /sys/class/net/vmbr0 /usr/bin/pvecm local-zfs 10.77.0.${1#node}" "$2" prepared "$1"; }
 
-count=$(commands 1 4 | sed -E 's/&&|\|+|;/\n/g' | wc -l)
+count=$(tutorial_commands 1 4 | sed -E 's/&&|\|+|;/\n/g' | wc -l)
 ((count > 0 && count <= 10)); ok "a protected VM takes $count commands" || exit
 
 bed_up 3 --installer --watchdog none --storage '' --memory 2048

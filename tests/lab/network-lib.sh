@@ -5,15 +5,21 @@
 network_packages=$(realpath "$QUORATE_BUILD")/network-packages
 network_source=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
 
+network_download() { (cd "$1" && apt-get download -qq "${@:2}" ifupdown ifupdown2 bridge-utils ifenslave 2> /dev/null); }
+
 # network_unpack: before lab_up
 network_unpack() {
     local work package root
     [ ! -d "$network_packages" ] || return 0
     work=$(mktemp -d "$network_packages.XXXXXX")
-    if ! (cd "$work" && apt-get download -qq ifupdown ifupdown2 bridge-utils ifenslave 2> /dev/null); then
+    # The machine's package lists may be missing or out of date.
+    if ! network_download "$work" && ! { mkdir -p "$work/lists/partial" &&
+        apt-get update -qq -o "Dir::State::Lists=$work/lists" -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= > /dev/null 2>&1
+        network_download "$work" -o "Dir::State::Lists=$work/lists" -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=; }; then
         rm -r "$work"
         lab_skip "apt cannot download ifupdown and ifupdown2"
     fi
+    rm -rf "$work/lists"
     for package in ifupdown ifupdown2 bridge-utils ifenslave; do
         root=$work/ifupdown
         [ $package != ifupdown2 ] || root=$work/ifupdown2

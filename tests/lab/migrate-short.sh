@@ -1,0 +1,28 @@
+#!/bin/bash
+# Live migration of a working guest, on shared storage and with a local disk, and offline migration. migrate.sh has the other cases.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+lab_needs guest
+lab_up 3
+
+is_intact() { # NODE
+    guest_runs_on 100 "$1"; ok "it runs only on $1"
+    same "$(guest_read 100) $(guest_boot_id 100)" "paid 17 EUR $boot" "with its data, and without a restart"
+}
+
+guest_create node1 100 --virtio0 shared:0.0625,cache=none > /dev/null && on node1 qm start 100 && guest_write 100 "paid 17 EUR"
+ok "a guest has written to its disk" || exit
+boot=$(guest_boot_id 100)
+is "$(on node1 qm migrate 100 node2 2>&1)" "*without --online*" "a running VM needs --online"
+is "$(on node1 qm migrate 100 node2 --online 2>&1)" "*(TLS)*migration finished successfully*" "it migrates, encrypted"
+is_intact node2
+
+on node2 qm disk move 100 virtio0 local --delete 1 > /dev/null; ok "its disk moves to local storage while it runs"
+on node2 qm migrate 100 node3 --online --with-local-disks 1 > /dev/null; ok "it migrates with that disk"
+is_intact node3
+soon 60 "" "the source keeps no disk" on node2 find /var/lib/vz/images -name 'vm-100-*'
+
+checksum() { on "$1" sh -c 'cat /var/lib/vz/images/100/vm-100-disk-* | cksum'; }
+on node3 qm stop 100 && before=$(checksum node3) && on node3 qm migrate 100 node1 > /dev/null; ok "the stopped VM migrates"
+same "$(checksum node1)" "$before" "with the content of its disk"
+same "$(lab history --overlaps)" "" "it never ran twice"

@@ -1,0 +1,28 @@
+#!/bin/bash
+# The crash of a VM reaches a real SMTP server and a webhook, and shows in the metrics. notify.sh has the failover of the sender.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/lab/notify-lib.sh
+. "$(dirname "$0")/notify-lib.sh"
+lab_up 3
+receiver_start
+
+on node2 pvesh create $NOTIFY/endpoints/smtp --name mail --server $RECEIVER --mode insecure \
+    --from-address cluster@example.org --mailto ops@example.org && add_webhook node2 hook &&
+    on node2 pvesh create $NOTIFY/matchers --name crashes --match-field exact:type=vm-crashed --target mail --target hook
+ok "two targets and a matcher are created" || exit
+token=$(metrics_token node2)
+caught_up node1 node3
+guest_create_idle node1 100 > /dev/null && on node1 qm start 100; ok "a VM runs" || exit
+
+soon 60 '*pve_up{id="qemu/100"} 1*' "another node's metrics show that" scrape node3 "$token"
+same "$(scrape node3 "$token" | promtool check metrics 2>&1 | grep -v '^pve_')" "" "promtool objects only to inherited names"
+is "$(scrape node3 "${token%=*}=wrong" 2>&1)" "*401*" "they need a valid token"
+
+on node1 pkill -KILL -F /run/qemu-server/100.pid
+within 120 has_received '.via == "hook" and .fields.type == "vm-crashed" and .fields.vmid == "100"'; ok "its crash is posted to the webhook"
+within 60 has_received '.via == "smtp25" and .to == ["ops@example.org"] and (.title | test("100"))'; ok "and mailed"
+same "$(received true 'map(.id) | unique | length')" 1 "the matcher lets no other event through"
+within 60 history_has node3 '.type == "vm-crashed" and ([.targets[] | select(.state == "sent") | .name] | sort) == ["hook", "mail"]'
+ok "the history has the result for each target"
+soon 60 '*pve_up{id="qemu/100"} 0*' "the metrics follow" scrape node3 "$token"

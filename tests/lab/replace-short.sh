@@ -1,0 +1,23 @@
+#!/bin/bash
+# A node loses its system disk, and a new installation takes its place. replace-guide.sh runs all commands of the guide.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+lab_up 3
+
+conf() { on node1 sed /config_version/d /etc/pve/corosync.conf; }
+join() { on node3 pvecm add --token "$token" --link0 10.77.0.3 --link1 10.77.1.3 "$@" 2>&1; echo "exit $?"; }
+image=/var/lib/vz/images/100/vm-100-disk-0.raw
+
+guest_create_idle node3 100 --virtio0 local:0.01,format=raw > /dev/null && on node3 qemu-io -f raw -c 'write -q -P 1 0 1M' $image
+ok "node3 has a VM on its local storage" || exit
+before=$(conf) data=$(on node3 cksum $image) token=$(on node1 pvecm token)
+
+lab power off node3 && lab reinstall node3 && lab power on node3 && within 120 on node3 test -e /etc/pve/nodes/node3/pve-ssl.pem
+ok "node3 is installed again" || exit
+soon 60 "*use --replace 1*exit [!0]*" "a plain join is refused" join
+soon 60 "*can be replaced*exit 0" "the replacement has a dry run" join --replace 1 --dry-run 1
+is "$(join --replace 1)" "*successfully added*exit 0" "the host takes the old place" || exit
+within 120 lab_is_whole && caught_up node1 node3
+same "$(conf)" "$before" "with the same entry"
+within 60 on node1 pvesh create /nodes/node3/qemu/100/status/start && guest_runs_on 100 node3; ok "another node starts its VM there"
+same "$(on node3 cksum $image)" "$data" "with the old disk"

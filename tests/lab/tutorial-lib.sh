@@ -1,0 +1,11 @@
+# shellcheck shell=bash
+# For the tests of docs/guide/tutorial.md, in the lab and on the test bed.
+
+tutorial=$(dirname "${BASH_SOURCE[0]}")/../../docs/guide/tutorial.md
+
+# tutorial_commands FIRST LAST: the lines of the code blocks in these numbered sections
+tutorial_commands() {
+    awk -v first="$1" -v last="$2" '/^## / { section = $2 + 0 }
+        /^```/ { inside = !inside; next }
+        inside && section >= first && section <= last { if (sub(/\\$/, "")) printf "%s", $0; else print }' "$tutorial"
+}
