@@ -5,10 +5,12 @@ PACKAGES ?= build-packages
 NINJA_FLAGS ?=
 # Warnings are errors with CI's compiler, GCC 12. Those of another version must not stop a user's build.
 MESON_FLAGS ?= $(if $(filter 12,$(shell $(CC) -dumpversion 2> /dev/null))$(filter 1,$(STRICT)),-Dwerror=true)
+CHECK_OPTIONS = $(if $(filter 1,$(STRICT)),--strict) $(if $(filter 1,$(RECORD)),--record) \
+    $(if $(filter undefined,$(origin SHARD)),,'--shard=$(SHARD)')
 # Debian leaves it out for normal users, and after `su` without `-`.
 export PATH := $(PATH):/usr/sbin
 
-.PHONY: all demo demo-lab demo-sim check check-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages install clean
+.PHONY: all demo demo-lab demo-sim check check-more options-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages install clean
 # Packages are installed before the build; Ninja runs its own jobs in parallel.
 .NOTPARALLEL:
 
@@ -41,11 +43,16 @@ demo-sim: $(BUILD)/build.ninja
 
 # Unit, golden, simulator and lab tests; ends with "N passed, N failed". STRICT=1 fails what this machine cannot run.
 check: deps all
-	@tools/check $(if $(filter 1,$(STRICT)),--strict) $(BUILD)
+	@tools/check $(CHECK_OPTIONS) $(BUILD)
 
-# The lab tests and simulated histories that do not fit into `make check`.
-check-more: deps all
-	@tools/check --more $(BUILD)
+# The lab tests and simulated histories that do not fit into `make check`. SHARD=K/8 runs an eighth of them.
+# RECORD=1 writes their durations to tests/durations, by which the shards are balanced.
+check-more: options-more deps all
+	@tools/check --more $(CHECK_OPTIONS) $(BUILD)
+
+# Bad options fail before the build.
+options-more:
+	@tools/check --dry-run --more $(CHECK_OPTIONS) $(BUILD)
 
 # The same code under the address and undefined-behaviour sanitizers: unit tests, simulators, one lab run.
 # Every named library is linked: the sanitizer offers crypt(), and without libcrypt that is empty.
@@ -77,9 +84,10 @@ fuzz: deps all
 mutants: deps
 	@tests/sim/ha-mutants; ha=$$?; tests/sim/cfs-mutants && exit $$ha
 
-# Files that are newer than the first release; part of `make check`.
+# The linters on files that are newer than the first release, the layout of all C files, and the linters' own tests.
 lint: deps-lint $(BUILD)/build.ninja
-	@tools/lint $(BUILD)
+	@ninja -C $(BUILD) build.ninja > /dev/null
+	@meson test -C $(BUILD) --no-rebuild --print-errorlogs --logbase lint --suite lint
 
 # Other versions lay out some macros and conditions differently.
 fmt:

@@ -37,8 +37,6 @@ subdir('ui')
 
 test('tools', find_program('house/test-tools'), suite: 'house', protocol: 'tap')
 test('tidy', find_program('../tools/tidy'), args: [meson.project_source_root()], suite: 'house', timeout: 120)
-test('lint', find_program('../tools/lint'), args: [meson.project_build_root()], suite: 'house', timeout: 900)
-test('linters', find_program('house/test-lint'), suite: 'house', protocol: 'tap', timeout: 600)
 test('reference', find_program('house/test-reference'), suite: 'house', protocol: 'tap',
   args: [meson.project_build_root() / 'quorate', meson.project_source_root()])
 test('torture-methods', find_program('torture/test-methods'), suite: 'house', protocol: 'tap')
@@ -46,7 +44,14 @@ test('torture-predictions', find_program('torture/test-predictions'), suite: 'ho
 test('alerts', find_program('house/test-alerts'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('newest-copy', find_program('house/test-newest-copy'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('release', find_program('house/test-release'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
+test('shards', find_program('house/test-shards'), suite: 'house', args: [meson.project_build_root()], timeout: 120)
 test('guide', find_program('house/test-guide'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
+test('guide-tests', find_program('house/test-guide-tests'), suite: 'house', protocol: 'tap', args: [meson.project_build_root()], timeout: 120)
 test('manual', find_program('house/test-manual'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('published', find_program('house/test-published'), suite: 'house', protocol: 'tap',
   args: [meson.project_build_root() / 'quorate', meson.project_source_root()])
+
+# `make lint`
+test('lint', find_program('../tools/lint'), args: [meson.project_build_root()], suite: 'lint', timeout: 3600)
+test('format', find_program('../tools/tidy'), args: [meson.project_source_root(), '--format'], suite: 'lint', timeout: 600)
+test('linters', find_program('house/test-lint'), suite: 'lint', protocol: 'tap', timeout: 1800)

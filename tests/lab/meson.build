@@ -1,22 +1,30 @@
-# End to end, in an administrator's words, on a lab of its own each. Root and namespaces needed: elsewhere
-# they are skipped, and say so. Those that wait more than they work run side by side …
-shared_lab_tests = [
-  'partition', 'cfs-stored',
-  'ha-behaviour', 'ha-daemons', 'ha-rules', 'ha-migrate', 'ha-times',
-  'ha-suspend', 'fence-device', 'pvecm-join', 'access', 'api-rights',
-  'api-edges', 'api-compat', 'storage', 'firewall-packets', 'firewall-api',
-  'backup', 'sdn',
-  'newest-copy', 'replication-sync-short', 'witness-short', 'rolling-update-short', 'import-short',
+# End to end, in an administrator's words. Root and namespaces needed: elsewhere they are skipped, and say so.
+# These have a lab of their own each, and run side by side. tools/check runs those of the file timing-tests last.
+own_lab_tests = [
+  'partition', 'cfs-stored', 'ha-behaviour', 'ha-daemons', 'ha-times', 'ha-suspend', 'fence-device', 'pvecm-join',
+  'storage', 'firewall-packets', 'backup', 'newest-copy', 'witness-short', 'import-short', 'tutorial', 'clocks-short',
 ]
-# … and those that look at how long things take, one after the other: last, as all others must end before each.
+# These measure times while a guest boots, so each runs alone.
 lab_tests = ['ha-failover', 'daemon-death']
-foreach name : shared_lab_tests + lab_tests
+foreach name : own_lab_tests + lab_tests
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()],
-    suite: 'lab', is_parallel: name in shared_lab_tests,
-    priority: name in shared_lab_tests ? 1 : -1, timeout: 900)
+    suite: 'lab', is_parallel: name in own_lab_tests,
+    priority: name in own_lab_tests ? 1 : -1, timeout: 900)
 endforeach
-test('one-node', find_program('shared-lab'), suite: 'lab', priority: 2, timeout: 900,
-  args: [meson.project_build_root(), '1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'])
+# The scripts of a row share a lab: its number of nodes, then the scripts in their order. The file shared-lab has the rules.
+shared_labs = {
+  'one-node': ['1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'],
+  'one-node-life': ['1', 'guest-life-short', 'node-disks-short', 'config-backup-short'],
+  'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'firewall-api'],
+  'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
+  'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
+  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'notify-short',
+    'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
+  'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'replace-short'],
+}
+foreach name, words : shared_labs
+  test(name, find_program('shared-lab'), args: [meson.project_build_root(), words], suite: 'lab', priority: 2, timeout: 1200)
+endforeach
 test('replication-short', find_program('replication.sh'), args: [meson.project_build_root(), 'short'], suite: 'lab',
   priority: 2, timeout: 900)
 test('guest-life', find_program('guest-life.sh'), args: [meson.project_build_root()], suite: ['lab-more', 'lab-smoke'],
@@ -28,12 +36,16 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 journal_fault = shared_module('journal-fault', 'journal_fault.c', name_prefix: '', override_options: ['b_sanitize=none'])
 test('operations', find_program('operations.sh'), args: [meson.project_build_root()], depends: journal_fault,
   suite: 'lab', priority: 2, timeout: 900)
-# Each runs many cases at a time, and they take longest: last, and alone.
-foreach part : ['interrupt', 'pairs', 'failover']
-  test('operations-' + part, find_program('operations.sh'), args: [meson.project_build_root(), part], depends: journal_fault,
-    suite: 'lab-more', is_parallel: false, priority: -2, timeout: 3 * 3600)
+# Each runs many cases at a time, so it runs alone. `make check-more` has three samples, and `make soak` all cases.
+foreach part, sample : { 'interrupt': ['--sample', '100'], 'pairs': ['--sample', '100'], 'failover': [] }
+  foreach n : ['3', '5', '7']
+    test('operations-' + part + '-' + n, find_program('operations.sh'), args: [meson.project_build_root(), part, sample],
+      env: { 'SEED': n, 'ENTRIES': n }, depends: journal_fault, suite: 'lab-more', is_parallel: false, priority: -2, timeout: 1200)
+  endforeach
+  test('soak-operations-' + part, find_program('operations.sh'), args: [meson.project_build_root(), part],
+    depends: journal_fault, suite: 'soak', is_parallel: false, timeout: 3 * 3600)
 endforeach
-# Tests of the same kind that do not fit into the 20 minutes of `make check`: `make check-more`.
+# Tests of the same kind that do not fit into the 20 minutes of `make check`: `make check-more`. tests/durations has their times.
 more_lab_tests = [
   'setup',
   'private-build',

@@ -1,0 +1,80 @@
+"""Decides which tests tools/check runs on a quiet machine, and which belong to a shard."""
+
+import dataclasses
+import json
+import pathlib
+import re
+import subprocess
+
+SOURCE = pathlib.Path(__file__).resolve().parent.parent
+DURATIONS = SOURCE / "tests" / "durations"
+UNKNOWN_DURATION_S = 150
+SHARDS_MAX = 64
+
+
+@dataclasses.dataclass(frozen=True)
+class Test:
+    name: str
+    suites: frozenset[str]
+    scripts: frozenset[str]  # the file names of the programs that it runs
+    alone: bool  # no other test runs beside it
+    quiet: bool  # only other tests about timing do
+
+
+def read_list(path: pathlib.Path) -> list[list[str]]:
+    """The words of each line that is not empty or a comment."""
+    return [words for line in path.read_text().splitlines() if (words := line.partition("#")[0].split())]
+
+
+def scripts_of(command: list[str]) -> frozenset[str]:
+    """Meson puts the interpreter before a script that is not executable."""
+    names = [pathlib.Path(word).name for word in command]
+    if "shared-lab" in names:
+        return frozenset(f"{test.split()[0]}.sh" for test in command[names.index("shared-lab") + 3 :])
+    return frozenset(names[:2])
+
+
+def read_tests(build: pathlib.Path) -> list[Test]:
+    timing = {name for words in read_list(SOURCE / "tests" / "lab" / "timing-tests") for name in words}
+    text = subprocess.run(["meson", "introspect", "--tests", build], capture_output=True, text=True, check=True).stdout
+    tests = []
+    for row in json.loads(text):
+        suites = frozenset(suite.partition(":")[2] for suite in row["suite"])
+        scripts, alone = scripts_of(row["cmd"]), not row["is_parallel"]
+        tests.append(Test(row["name"], suites, scripts, alone, alone or bool(scripts & timing)))
+    return tests
+
+
+def of_make_check(tests: list[Test]) -> list[Test]:
+    return [test for test in tests if not test.suites & {"lint", "lab-more", "soak"}]
+
+
+def read_durations() -> dict[str, int]:
+    return {name: int(seconds) for name, seconds in read_list(DURATIONS)}
+
+
+def record_durations(measured: dict[str, int]) -> None:
+    comments = [line for line in DURATIONS.read_text().splitlines() if line.startswith("#")]
+    rows = [f"{name} {seconds}" for name, seconds in sorted((read_durations() | measured).items())]
+    DURATIONS.write_text("\n".join(comments + rows) + "\n")
+
+
+def parse_shard(text: str) -> tuple[int, int]:
+    match = re.fullmatch(r"([0-9]+)/([0-9]+)", text)
+    if not match or not 1 <= int(match[1]) <= int(match[2]) <= SHARDS_MAX:
+        raise ValueError(f"invalid shard '{text}': expected K/N with 1 <= K <= N <= {SHARDS_MAX}, such as 3/8")
+    return int(match[1]), int(match[2])
+
+
+def cost_s(test: Test, durations: dict[str, int]) -> float:
+    """What the test adds to a run of `make check-more` on two CPUs."""
+    side_by_side = 1 if test.alone else 2 if test.quiet else 3
+    return durations.get(test.name, UNKNOWN_DURATION_S) / side_by_side
+
+
+def split(tests: list[Test], count: int, durations: dict[str, int]) -> list[list[Test]]:
+    """Gives each test, the most costly first, to the shard that is shortest so far. The result is the same on every machine."""
+    shards: list[list[Test]] = [[] for _ in range(count)]
+    for test in sorted(tests, key=lambda test: (-cost_s(test, durations), test.name)):
+        min(shards, key=lambda shard: sum(cost_s(other, durations) for other in shard)).append(test)
+    return shards
