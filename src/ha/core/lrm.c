@@ -589,6 +589,15 @@ count_round(Lrm *lrm, HaEnv *env)
     return true;
 }
 
+/* A6: nothing restarts cfsd on a host that goes down. Without a lease, nothing is left to hand
+ * over. */
+static bool
+leaves_without_cfsd(const Lrm *lrm, const HaWorld *world)
+{
+    return lrm_host_goes_down(lrm) && world->error != NULL && !lrm->has_lease && !lrm->ending
+           && lrm->lease.suspended == 0 && ha_generation_none(world->local->owner);
+}
+
 void
 lrm_step(Lrm *lrm, HaEnv *env)
 {
@@ -621,6 +630,7 @@ lrm_step(Lrm *lrm, HaEnv *env)
         return; /* begun for whatever reason, it is brought to its end */
     transition(lrm, env, world);
     work(lrm, env, world);
+    lrm->left = lrm->left || leaves_without_cfsd(lrm, world);
     if (lrm->left && lrm->has_lease) /* a VM did not stop: the watchdog has to reset this host */
         lrm_follow_lease(lrm, lease_loop_abandon(lrm->loop));
 }

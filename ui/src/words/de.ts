@@ -126,7 +126,6 @@ export const de: Record<string, string> = {
     'Start without the missing disks': 'Ohne die fehlenden Platten starten',
     'It could not start there: {why}': 'Er könnte dort nicht starten: {why}',
     'Wait for a rebooting node (s)': 'Warten auf einen neu startenden Knoten (s)',
-    'Recover now': 'Jetzt wiederherstellen',
     'Recover {sid}': '{sid} wiederherstellen',
     'HA starts the VM again, if necessary on another node.': 'HA startet die VM wieder, wenn nötig auf einem anderen Knoten.',
     'Start from the replica': 'Vom Replikat starten',
