@@ -27,6 +27,7 @@ class Event:
     restarts: bool = False  # the guest, or those on its nodes, may boot again
     rewinds: bool = False  # the disk may go back to an earlier state
     planned: bool = False
+    freezes: bool = False  # a reboot under the shutdown policy freeze
     harmless: bool = False  # a fault that no VM may notice
     images: list = dataclasses.field(default_factory=list)  # on the other nodes, just after a fault has begun
     erased: dict = dataclasses.field(default_factory=dict)  # VM ID: when a fault destroyed its data on those nodes

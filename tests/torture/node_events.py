@@ -8,13 +8,14 @@ import availability
 import settle
 from availability import holds_within
 from cluster import Refused, Unknown
+from copies import census
 from events import event
 from faults import DAEMONS, lab
-from model import Event
+from model import SNAPSHOTS, Event
 
 POLICIES = ("conditional", "failover", "freeze", "migrate")
 REBOOT_S, LEAVE_S = 60, 60  # the guests have 1 s to shut down, and a migration takes a few
-GRACE_S = 10
+GRACE_S, REBOOT_WAIT_S = 10, 20
 SLOW_KIB_S = 2  # a migration or backup then outlasts the round
 # The lab's supervisor takes the requests that systemd takes on a real host. Each argument is a verb and its units.
 SERVICES_SCRIPT = """
@@ -31,26 +32,45 @@ for verb, *units in map(str.split, sys.argv[1:]):
 
 
 def reboot_node(run, returns=True):
-    with run.fault("reboot", nodes=(run.node,), restarts=True, planned=True) as record:
+    with run.fault("reboot", nodes=(run.node,), restarts=True, planned=True, freezes=run.variant == "freeze") as record:
         with availability.goes_down(run.world, run.node, "reboot", REBOOT_S), contextlib.suppress(Unknown):
             run.world.log(f"rebooting {run.node}")
             run.cluster.call(run.node, "POST", f"/nodes/{run.node}/status", command="reboot")
         if not returns:
             lab(run.world, "power", "off", run.node)
-            run.stay_lost(record, run.node)
+            run.stay_lost(record, run.node, extra_s=REBOOT_WAIT_S)
+
+
+def stop_vms_that_cannot_leave(run):
+    """The policy `migrate` waits for them without a limit, and the manual tells the administrator to stop them."""
+    world = run.world
+    can_leave = availability.can_run_without(world, run.node, census(run.cluster, run.nodes))
+    for vmid, vm in world.vms.items():
+        has_snapshots = any(vm.seen.get(f"snapshot:{name}") for name in SNAPSHOTS)
+        if (vm.seen.get("ha") and vm.seen["node"] == run.node and vm.seen["power"] != "stopped"
+                and (vmid not in can_leave or has_snapshots)):
+            step = {"operation": "stop", "vm": vmid, "user": "root", "pick": 0}
+            world.operate(step)
+            world.clean_up.callback(world.operate, step | {"operation": "start"})
+
+
+def prepare_reboot(run, options=""):
+    run.set_options(ha=f"shutdown_policy={run.variant}{options}")
+    run.create_vms({}, {"storage": "local", "replication": "scheduled"})
+    if run.variant == "migrate":
+        stop_vms_that_cannot_leave(run)
 
 
 @event(*POLICIES)
 def reboot_and_return(run):
-    run.set_options(ha=f"shutdown_policy={run.variant}")
-    run.create_vms({}, {"storage": "local", "replication": "scheduled"})
+    prepare_reboot(run)
     reboot_node(run)
 
 
 @event(*POLICIES)
 def reboot_without_return(run):
-    run.set_options(ha=f"shutdown_policy={run.variant}")
-    run.create_vms({}, {"storage": "local", "replication": "scheduled"})
+    has_limit = "reboot_wait" in run.cluster.on(run.node, "pvesh", "usage", "/cluster/options", "--verbose")
+    prepare_reboot(run, f",reboot_wait={REBOOT_WAIT_S}" if has_limit else "")
     reboot_node(run, returns=False)
 
 

@@ -28,7 +28,11 @@ def has_lost_data(world, vm):
 
 
 class Remedies:
-    """Each VM gets one command at most. No fault here destroys the proof of a stop, so only lost data justifies it."""
+    """Each VM gets one command at most.
+
+    No fault here destroys the proof of a stop. So only lost data justifies a command, or the shutdown policy `freeze`,
+    with which the administrator has asked the VM to wait for its node.
+    """
 
     def __init__(self, world):
         self.world = world
@@ -63,11 +67,11 @@ class Remedies:
         world.log(f"VM {vm.vmid} waits ({wait['reason']}): {wait['text']}; running: {wait['command']}")
         if has_lost_data(world, vm):
             vm.loss_accepted = True
-        else:
+        elif not any(event.freezes and vm.seen.get("node") in event.nodes and world.lost for event in world.events):
             world.violations.append((14, f"VM {vm.vmid} needed '{wait['command']}', but has lost no data: {wait['text']}"))
         if state in NOTIFICATIONS:
             world.violations += world.notifications.require([(NOTIFICATIONS[state], vm.vmid)])
         try:
-            world.cluster.on(world.online()[0], "sh", "-ec", wait["command"], timeout=90)
+            world.cluster.on(wait.get("run-on", world.online()[0]), "sh", "-ec", wait["command"], timeout=90)
         except (Refused, Unknown) as error:
             world.violations.append((9, f"the command for VM {vm.vmid} fails: {error}"))
