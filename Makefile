@@ -68,7 +68,7 @@ check-hosts: deps all
 
 # Drawn operations and faults in the lab: docs/internals/torture.md.
 torture: deps all
-	@tests/torture/run $(BUILD) $(if $(SEED),--seed $(SEED)) $(if $(ROUNDS),--rounds $(ROUNDS))
+	@tests/torture/run $(or $(AGAINST),$(BUILD)) $(if $(SEED),--seed $(SEED)) $(if $(ROUNDS),--rounds $(ROUNDS)) $(if $(EVENT),--event $(EVENT))
 
 # The long ones: hours, not minutes.
 soak: deps all
