@@ -125,7 +125,7 @@ read_files(const char *path, GError **error)
         }
         const void *data = g_bytes_get_data(content, &size);
         bytes += size + (name != NULL ? strlen(name) : 0);
-        if (++count > TREE_ENTRIES_MAX || bytes > TREE_BYTES_MAX) {
+        if (++count > TREE_ENTRIES_MAX || bytes > TREE_BYTES_MAX + TREE_RESERVE_BYTES) {
             break;
         }
         g_variant_builder_add(files, "(^ay@ay)", name != NULL ? name : "",

@@ -414,6 +414,7 @@ read_state(Replica *r, const MessageHeader *header, QReader *reader)
     if (r->plan != NULL && !is_foreign(r, r->plan->config, &said) && r->late_ms == 0)
         r->late_ms = r->now.mono_ms;
     config_unref(member->config);
+    said.diffs_known_by = member->diffs_known_by; /* reported before its STATE */
     *member = said;
     if (said.node_id == r->node_id && said.nonce == r->nonce) /* a plan takes two more such trips */
         r->state_due_ms = MAX(r->state_due_ms, r->state_ms + 4 * (r->now.mono_ms - r->state_ms));

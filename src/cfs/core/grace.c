@@ -189,6 +189,7 @@ grace_send_report(Replica *r)
     q_put_var(message, own->wait.n_nodes);
     for (size_t i = 0; i < own->wait.n_nodes; i++)
         q_put_var(message, own->wait.nodes[i]);
+    q_put_var(message, UPDATE_LEVEL); /* for sender_read_level() */
     replica_multicast(r, message);
 }
 

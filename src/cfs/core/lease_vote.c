@@ -321,8 +321,10 @@ read_heard(Replica *r, const MessageHeader *header, QReader *reader)
     uint64_t number = q_get_var(reader);
     size_t n = q_get_count(reader, 2);
 
-    if (n == 0)
+    if (n == 0) {
         grace_read_report(r, header->node_id, reader);
+        sender_read_level(r, header, reader);
+    }
     /* S4: who knows newer voters than we do may have let them decide without us. */
     if (replica_config(r) == NULL || number > replica_config(r)->number)
         return;

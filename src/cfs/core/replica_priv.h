@@ -70,6 +70,7 @@ typedef struct {
     uint64_t register_epoch; /* highest that it knows of the witness's register (S3) */
     Config *config;          /* theirs; NULL: none */
     bool other_version;      /* it speaks another version of the protocol, and we have said so */
+    uint64_t diffs_known_by; /* its incarnation that has reported UPDATE_LEVEL_DIFF; 0: none */
     /* In the plan: */
     bool in_plan, joined, is_installed;
     uint64_t confirm; /* position up to which its order is ours (S11) */
@@ -176,9 +177,11 @@ typedef struct {
     RequestStage stage;
     uint64_t number;
     int64_t sent_ms;
-    GBytes *update; /* encoded */
-    GBytes *body;   /* the envelope as sent */
-    size_t from;    /* where in it to begin when it is sent: the order has what is before */
+    GBytes *update;  /* encoded */
+    GBytes *diffs;   /* the same with differences of files; NULL: it has none */
+    bool uses_diffs; /* @body has those */
+    GBytes *body;    /* the envelope as sent */
+    size_t from;     /* where in it to begin when it is sent: the order has what is before */
     /* A take: */
     char *take;
     uint64_t query;  /* the vote that allows it; 0: none */
@@ -485,6 +488,7 @@ Request *sender_add(Replica *r, uint64_t client, uint64_t id, Update *update);
 void sender_cancel(Replica *r, uint64_t client, uint64_t id);
 void sender_settle(Replica *r);
 void sender_idle(Replica *r);
+void sender_read_level(Replica *r, const MessageHeader *header, QReader *reader);
 void sender_refuse(Replica *r);
 void sender_give_up(Replica *r);
 bool sender_asked(const Replica *r);

@@ -9,6 +9,7 @@ request_free(gpointer data)
     Request *request = data;
 
     g_clear_pointer(&request->update, g_bytes_unref);
+    g_clear_pointer(&request->diffs, g_bytes_unref);
     g_clear_pointer(&request->body, g_bytes_unref);
     g_free(request->take);
     g_free(request);
@@ -32,6 +33,48 @@ answer_code(Replica *r, Request *request, UpdateCode code)
         answer(r, request, &result);
 }
 
+/* ------------------------------------------------------------------ differences of files */
+
+/* The level follows a member's grace report, where earlier releases stop. */
+void
+sender_read_level(Replica *r, const MessageHeader *header, QReader *reader)
+{
+    Member *member = replica_member(r, header->node_id);
+
+    if (member != NULL && !reader->failed && reader->offset < reader->length
+        && q_get_var(reader) >= UPDATE_LEVEL_DIFF)
+        member->diffs_known_by = header->incarnation;
+}
+
+/* Only the members of the plan evaluate what is sent in it. An earlier release that joins later
+ * cannot replay the log, and fetches the state instead. */
+static bool
+all_know_diffs(const Replica *r)
+{
+    for (guint i = 0; i < r->members->len; i++) {
+        const Member *member = &g_array_index(r->members, Member, i);
+        if (member->in_plan && member->node_id != r->node_id
+            && member->diffs_known_by != member->incarnation)
+            return false;
+    }
+    return true;
+}
+
+static bool
+fits(GBytes *update)
+{
+    return update != NULL && g_bytes_get_size(update) <= UPDATE_BYTES_MAX - 1024;
+}
+
+/* Returns: (nullable): the encoding of @request that this epoch can take */
+static GBytes *
+usable_form(const Replica *r, const Request *request)
+{
+    if (fits(request->diffs) && all_know_diffs(r))
+        return request->diffs;
+    return fits(request->update) ? request->update : NULL;
+}
+
 /* ------------------------------------------------------------------ in */
 
 Request *
@@ -42,6 +85,8 @@ sender_add(Replica *r, uint64_t client, uint64_t id, Update *update)
     request->client = client;
     request->id = id;
     request->update = update_encode(update);
+    if (update_use_diffs(update, r->visible->tree))
+        request->diffs = update_encode(update);
     update_free(update);
     g_queue_push_tail(&r->waiting, request);
     r->returned++;
@@ -66,7 +111,7 @@ sender_request(Replica *r, uint64_t client, uint64_t id, Update *update)
     } else {
         update_void_proofs(update);
         Request *request = sender_add(r, client, id, update);
-        if (g_bytes_get_size(request->update) > UPDATE_BYTES_MAX - 1024) {
+        if (!fits(request->update) && !fits(request->diffs)) {
             g_queue_remove(&r->waiting, request);
             answer_code(r, request, UPDATE_TOO_BIG);
             request_free(request);
@@ -203,8 +248,11 @@ make_body(Replica *r, Request *request)
         g_autoptr(GBytes) encoded = update_encode(nothing);
         update_free(nothing);
         envelope_encode(bytes, &envelope, encoded);
+        request->uses_diffs = false;
     } else {
-        envelope_encode(bytes, &envelope, request->update);
+        GBytes *form = usable_form(r, request);
+        envelope_encode(bytes, &envelope, form);
+        request->uses_diffs = form == request->diffs;
     }
     g_clear_pointer(&request->body, g_bytes_unref);
     request->body = g_byte_array_free_to_bytes(bytes);
@@ -228,7 +276,14 @@ collect_again(Replica *r, GPtrArray *requests)
         if (request->number < reach.number)
             continue;
         request->from = request->number == reach.number ? reach.offset : 0;
-        if (request->from == 0 && (request->abandoned || request->query != 0)) {
+        bool is_unreadable = request->uses_diffs && !all_know_diffs(r); /* since a new epoch */
+        if (is_unreadable && !request->abandoned && usable_form(r, request) == NULL) {
+            answer_code(r, request, UPDATE_UNKNOWN);
+            request->abandoned = true;
+        }
+        if (is_unreadable)
+            request->from = 0;
+        if (request->from == 0 && (request->abandoned || request->query != 0 || is_unreadable)) {
             /* A vote belongs to its view; the take is decided anew, without one. */
             request->query = 0;
             make_body(r, request);
@@ -294,6 +349,11 @@ sender_idle(Replica *r)
     bool gathered = gathered_ms(r) <= r->now.mono_ms;
     while (gathered && r->flight.length < REPLICA_IN_FLIGHT_MAX && r->waiting.length > 0) {
         Request *request = g_queue_pop_head(&r->waiting);
+        if (usable_form(r, request) == NULL) {
+            answer_code(r, request, UPDATE_TOO_BIG);
+            request_free(request);
+            continue;
+        }
         request->stage = REQUEST_FLIGHT;
         request->sent_ms = r->now.mono_ms;
         make_body(r, request);

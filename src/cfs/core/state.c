@@ -242,7 +242,7 @@ apply(Edit *edit, const UpdateEnvelope *envelope, const UpdatePlace *place, uint
         /* S35: the power of that boot was off; whatever sends this must not be believed. */
         if (record_boot_refused(edit->state->records, envelope->node, envelope->boot, change))
             return UPDATE_DENIED;
-        UpdateCode code = change->kind <= CHANGE_TREE_LAST
+        UpdateCode code = change->kind <= CHANGE_TREE_LAST || change->kind == CHANGE_DIFF
                               ? tree_change_apply(edit, change, envelope, place)
                               : record_change_apply(edit, change, envelope, place);
         if (code != UPDATE_DONE)

@@ -9,6 +9,7 @@
 
 #define TREE_FILE_MAX (1024 * 1024)        /* bytes of one file */
 #define TREE_BYTES_MAX (128 * 1024 * 1024) /* bytes of all files together */
+#define TREE_RESERVE_BYTES (8 << 20)       /* beyond that, for the status files of HA */
 #define TREE_ENTRIES_MAX (256 * 1024)      /* files and folders, the root not counted */
 #define TREE_NAME_MAX 256                  /* bytes of one name */
 #define TREE_PATH_MAX 4095                 /* bytes of a path */

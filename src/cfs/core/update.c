@@ -480,10 +480,11 @@ change_is_complete(const UpdateChange *change)
         [CHANGE_MTIME] = 1,       [CHANGE_UNLOCK] = 1,     [CHANGE_RUN] = 3,
         [CHANGE_MIG] = 5,         [CHANGE_OFF] = 2,        [CHANGE_DEAD] = 1,
         [CHANGE_LEASE_GIVE] = 1,  [CHANGE_LEASE_TAKE] = 2, [CHANGE_LEASE_RELEASE] = 1,
-        [CHANGE_LEASE_TIMES] = 1,
+        [CHANGE_LEASE_TIMES] = 1, [CHANGE_DIFF] = 1,
     };
     bool needs_data = change->kind == CHANGE_CREATE || change->kind == CHANGE_WRITE
-                      || change->kind == CHANGE_CONFIG || change->kind == CHANGE_EPOCH;
+                      || change->kind == CHANGE_CONFIG || change->kind == CHANGE_EPOCH
+                      || change->kind == CHANGE_DIFF;
 
     for (int i = 0; i < texts[change->kind]; i++) {
         if (change->text[i] == NULL)

@@ -8,8 +8,9 @@
  */
 typedef struct Update Update;
 
-/* Which updates this build knows. 0: those of the first release; 1: S56, S57 and S61 as well. */
-#define UPDATE_LEVEL 1
+/* Which updates this build knows. 0: those of the first release; 1: S56, S57 and S61 as well;
+ * 2: differences of files as well. */
+#define UPDATE_LEVEL 2
 
 Update *update_new(void);
 void update_free(Update *update);
@@ -30,7 +31,8 @@ void update_if_mig(Update *update, uint32_t vmid, const char *mig_id); /* NULL: 
 /* ---- changes of the tree. Content is (transfer none). */
 /** exclusive: fails with EEXIST if there is one; else an existing file stays as it is. */
 void update_create(Update *update, const char *path, GBytes *content, bool exclusive);
-/** The whole content; makes the file if it is not there. Last writer wins. */
+/** The whole content; makes the file if it is not there. Last writer wins. If the update has a
+ *  condition on the file's version, only the difference from that version may be sent. */
 void update_write(Update *update, const char *path, GBytes *content);
 
 /** One stretch of a file; the file grows with zeros where needed. */

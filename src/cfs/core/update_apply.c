@@ -1,4 +1,5 @@
 #include <string.h>
+#include "cfs/core/diff.h"
 #include "cfs/core/state.h"
 
 /* Changes of the tree: what is allowed, and with which errno not (cfs.md 4 to 6). */
@@ -187,6 +188,29 @@ apply_patch(Edit *edit, const UpdateChange *change, const UpdateEnvelope *envelo
     return set_content(edit, &place, data, envelope, writer);
 }
 
+/* A9: a full tree refuses other changes, but not the status that a failover writes. */
+static UpdateCode
+apply_diff(Edit *edit, const UpdateChange *change, const UpdateEnvelope *envelope, uint32_t writer)
+{
+    Place place;
+    UpdateCode code = find_existing(edit->state->tree, change->text[0], &place);
+
+    if (code != UPDATE_DONE)
+        return code;
+    const TreeEntry *entry = place.entry;
+    g_autoptr(GBytes) data =
+        entry->type == TREE_FILE ? diff_apply(entry->data, change->data) : NULL;
+    if (data == NULL)
+        return UPDATE_BAD;
+    uint64_t others = tree_figures(edit->state->tree).bytes - tree_entry_size(entry);
+    if (!update_may_use_reserve(change->text[0])
+        || others + g_bytes_get_size(data) > TREE_BYTES_MAX + TREE_RESERVE_BYTES)
+        return set_content(edit, &place, data, envelope, writer);
+    replace_entry(edit, entry, entry->parent, entry->name, data, writer, envelope->time_s,
+                  envelope->time_s);
+    return UPDATE_DONE;
+}
+
 static UpdateCode
 apply_mkdir(Edit *edit, const UpdateChange *change, const UpdateEnvelope *envelope, uint32_t writer)
 {
@@ -323,6 +347,7 @@ tree_change_apply(Edit *edit, const UpdateChange *change, const UpdateEnvelope *
         [CHANGE_PATCH] = apply_patch,   [CHANGE_REMOVE] = apply_remove,
         [CHANGE_MKDIR] = apply_mkdir,   [CHANGE_RENAME] = apply_rename,
         [CHANGE_MTIME] = apply_mtime,   [CHANGE_UNLOCK] = apply_unlock,
+        [CHANGE_DIFF] = apply_diff,
     };
 
     return kinds[change->kind](edit, change, envelope, place->id.node);

@@ -54,8 +54,11 @@ typedef enum {
     CHANGE_HELLO,       /* nothing: the envelope says the boot */
     /* unknown to the first release: sent only when every voter knows them */
     CHANGE_LEASE_TIMES, /* name, generation, number: K, number2: L, data: lease_times.c */
+    /* of the tree; sent only in an epoch whose members all have UPDATE_LEVEL_DIFF */
+    CHANGE_DIFF, /* path[0], data: diff.h */
 } UpdateChangeKind;
-#define CHANGE_KINDS (CHANGE_LEASE_TIMES + 1)
+#define CHANGE_KINDS (CHANGE_DIFF + 1)
+#define UPDATE_LEVEL_DIFF 2
 #define CHANGE_TREE_LAST CHANGE_UNLOCK
 #define UPDATE_TEXTS 5
 #define UPDATE_PARTS_MAX 1024 /* conditions, changes, ranges of a change */
@@ -87,6 +90,9 @@ typedef struct {
 
 UpdateChange *update_add_change(Update *update, UpdateChangeKind kind);
 void update_void_proofs(Update *update); /* once, before it is sent */
+/** update_use_diffs: replaces writes by differences from @tree. Returns: whether it replaced any */
+bool update_use_diffs(Update *update, const Tree *tree);
+bool update_may_use_reserve(const char *path); /* TREE_RESERVE_BYTES */
 GBytes *update_encode(const Update *update);
 Update *update_decode(QReader *reader); /* NULL: malformed */
 

@@ -10,6 +10,7 @@ enum {
     SHARED_FILES = 5,
     GUESTS = 4,
     BIG_BYTES = 150 * 1024,
+    STATUS_BYTES = 4096,
 };
 
 typedef enum {
@@ -239,6 +240,12 @@ op_act(SimNode *node)
     Clocks now = sim_clocks(node);
     g_autofree char *content = fresh_content(node);
 
+    if (load->next_id % 4 != 0) { /* a status whose beginning changes, and whose rest stays */
+        g_autofree char *rest = g_strnfill(STATUS_BYTES, 's');
+        g_autofree char *beginning = content;
+
+        content = g_strconcat(beginning, rest, NULL);
+    }
     if (!holder->held || holder->process != node->process
         || !lease_hold_alive(&holder->hold, &now)) {
         return;
@@ -249,6 +256,10 @@ op_act(SimNode *node)
 
     call->generation = holder->generation;
     update_if_lease(update, holder->name, holder->generation);
+    const TreeEntry *status = tree_lookup(replica_tree(node->replica), "c/status");
+    if (status != NULL && call->id % 2 == 0) { /* large contents are then sent as differences */
+        update_if_version(update, "c/status", status->version);
+    }
     update_write(update, "c/status", bytes);
     sim_request(node, call->id, update);
 }

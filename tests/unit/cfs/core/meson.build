@@ -6,3 +6,4 @@ foreach name : ['alone', 'config', 'lease', 'records', 'sender', 'tree', 'update
 endforeach
 # Several replicas, in the simulator's network.
 test('cfs-core-vote', executable('test-cfs-core-vote', 'test_vote.c', kwargs: test_build, dependencies: sim_dep), suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('cfs-core-diff', executable('test-cfs-core-diff', 'test_diff.c', kwargs: test_build, dependencies: sim_dep), suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)

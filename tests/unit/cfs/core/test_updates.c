@@ -172,6 +172,38 @@ test_limits(void)
     }
 }
 
+static UpdateCode
+write_over(Bench *bench, const char *path, const char *text)
+{
+    g_autoptr(GBytes) content = g_bytes_new(text, strlen(text));
+    Update *update = update_new();
+
+    update_if_version(update, path, tree_lookup(replica_tree(bench->replica), path)->version);
+    update_write(update, path, content);
+    return bench_update(bench, update).code;
+}
+
+/* A9 */
+static void
+test_full_tree_takes_ha_status(void)
+{
+    g_autoptr(Bench) bench = bench_new(false);
+    g_autofree char *big = g_strnfill(TREE_FILE_MAX, 'b');
+    const char *half = big + (TREE_FILE_MAX / 2);
+
+    bench_update(bench, make(MKDIR, "ha", NULL));
+    bench_write(bench, "ha/manager_status", half);
+    bench_write(bench, "ha/rules.cfg", half);
+    for (int i = 1; i < TREE_BYTES_MAX / TREE_FILE_MAX; i++) {
+        g_autofree char *path = g_strdup_printf("big%d", i);
+        g_assert_cmpint(bench_write(bench, path, big), ==, UPDATE_DONE);
+    }
+    g_assert_cmpint(write_over(bench, "ha/rules.cfg", big), ==, UPDATE_FULL);
+    g_assert_cmpint(write_over(bench, "ha/manager_status", big), ==, UPDATE_DONE);
+    bench_restart(bench);
+    g_assert_cmpint(write_over(bench, "ha/manager_status", big + 1), ==, UPDATE_DONE);
+}
+
 /* All or nothing: what came before the change that fails is taken back. */
 static void
 test_atomic(void)
@@ -221,6 +253,7 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/core/updates/errno", test_errno);
     g_test_add_func("/cfs/core/updates/patch", test_patch_keeps_the_rest);
     g_test_add_func("/cfs/core/updates/limits", test_limits);
+    g_test_add_func("/cfs/core/updates/full-tree-takes-ha-status", test_full_tree_takes_ha_status);
     g_test_add_func("/cfs/core/updates/atomic", test_atomic);
     g_test_add_func("/cfs/core/updates/conditions", test_conditions);
     return g_test_run();
