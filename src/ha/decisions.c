@@ -154,7 +154,8 @@ keep(const char *text, size_t length, gpointer data)
         g_free(line);
         lost = true;
     }
-    decisions->bytes += length;
+    /* A base does not count: in a large cluster, every decision would then begin a file. */
+    decisions->bytes += decisions->in_file > 0 ? length : 0;
     if (++decisions->in_file >= FILE_DECISIONS || decisions->bytes >= FILE_BYTES || lost) {
         decisions->in_file = 0;
         decisions->bytes = 0;

@@ -26,6 +26,7 @@ static void
 forget_state(Crm *crm)
 {
     forget_commit(crm);
+    commit_parts_clear(&crm->parts);
     g_clear_pointer(&crm->status, ha_status_free);
     g_hash_table_remove_all(crm->last_seen);
     g_clear_pointer(&crm->affinity, ha_affinity_free);
@@ -385,6 +386,16 @@ add_status(HaRound *round)
     change->version = round->world->status_version;
 }
 
+/* Only its requested states are committed. */
+static void
+void_round(HaRound *round)
+{
+    crm_power_decided(round->crm, HA_REFUSED);
+    g_ptr_array_set_size(round->events, 0);
+    ha_status_free(round->status);
+    round->status = ha_status_copy(round->world->status);
+}
+
 /* The status goes first, so that whoever loses a race finds out by it. @news: it says something
  * that the one on record does not. */
 static void
@@ -394,10 +405,12 @@ commit_round(HaRound *round, bool news)
     HaEnv *env = round->env;
     g_autoptr(GError) error = NULL;
 
-    if (!round->stopped && (news || round->commit->changes->len > 0))
-        add_status(round);
-    else if (round->stopped)
+    if (round->stopped)
         g_ptr_array_set_size(round->commit->changes, 0);
+    if (commit_parts_end_round(&crm->parts, round->commit))
+        void_round(round);
+    else if (!round->stopped && (news || round->commit->changes->len > 0))
+        add_status(round);
 
     HaOutcome outcome = HA_DONE;
     if (round->commit->changes->len > 0) {
@@ -408,8 +421,10 @@ commit_round(HaRound *round, bool news)
     }
     crm_note_progress(crm, env,
                       outcome == HA_DONE || g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT));
-    if (outcome != HA_PENDING)
+    if (outcome != HA_PENDING) {
         crm_power_decided(crm, outcome);
+        commit_parts_note_outcome(&crm->parts, env, error);
+    }
     if (outcome == HA_REFUSED) {
         emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, error->message,
                                HA_F_END));
@@ -459,6 +474,7 @@ manage(Crm *crm, HaEnv *env, const HaWorld *world)
     HaRound round;
 
     round_begin(&round, crm, env, world, base);
+    commit_parts_begin_round(&crm->parts, round.now_ms);
     round.counts = round_counts(crm, env);
     g_free(round.status->master_node);
     round.status->master_node = g_strdup(env->node);
@@ -471,6 +487,10 @@ manage(Crm *crm, HaEnv *env, const HaWorld *world)
     crm->settled = !news && round_is_settled(&round);
     commit_round(&round, news);
     crm->quiet_version = waits || round.commit->changes->len > 0 ? 0 : world->version;
+    if (crm->parts.has_deferred && round.commit->changes->len == 0) {
+        crm->quiet_version = 0;
+        crm->wake_ms = round.now_ms;
+    }
 
     round_end(&round);
 
@@ -560,6 +580,7 @@ crm_committed(Crm *crm, HaEnv *env, uint64_t id, const GError *error)
     crm_power_decided(crm, error == NULL                                      ? HA_DONE
                            : g_error_matches(error, Q_ERROR, Q_ERROR_UNKNOWN) ? HA_PENDING
                                                                               : HA_REFUSED);
+    commit_parts_note_outcome(&crm->parts, env, error);
     if (error == NULL) {
         tell(env, crm->events);
         ha_status_free(crm->status);

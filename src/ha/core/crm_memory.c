@@ -74,6 +74,7 @@ crm_memory_text(const Crm *crm)
     put_set(out, "unplaced", crm->unplaced);
     ha_put_string(out, "brake", crm->brake);
     crm_resign_put(crm, out);
+    commit_parts_put(&crm->parts, out);
     crm_silent_put(crm, out);
     crm_returned_put(crm, out);
     crm_power_put(crm, out);
@@ -167,6 +168,7 @@ crm_memory_restore(JsonObject *memory, HaEnv *env, const HaWorld *world)
     crm->commit_id = (uint64_t)q_json_int(memory, "commit_id", 0);
     restore_tables(crm, memory);
     crm_resign_restore(crm, memory);
+    commit_parts_restore(&crm->parts, memory);
     crm_silent_restore(crm, q_json_object(memory, "silent"));
     crm_returned_restore(crm, q_json_object(memory, "returned"));
     crm_power_restore(crm, q_json_object(memory, "power"));

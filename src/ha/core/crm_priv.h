@@ -1,6 +1,7 @@
 #pragma once
 #include "base/sorted.h"
 #include "ha/core/affinity.h"
+#include "ha/core/commit_parts.h"
 #include "ha/core/crm.h"
 #include "ha/core/disks.h"
 #include "ha/core/rules.h"
@@ -70,6 +71,7 @@ struct Crm {
     char *brake; /* nodes that a round before wanted to fence at once (S37), joined; or NULL */
 
     /* a commit under way */
+    CommitParts parts;
     uint64_t commit_id;
     HaStatus *next;    /* its status; NULL: no commit is under way */
     GPtrArray *events; /* to be told once it is committed */

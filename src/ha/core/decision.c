@@ -47,12 +47,14 @@ put_status(GString *out, const char *text, const HaStatus *before)
     if (after == NULL)
         return;
     g_autoptr(GPtrArray) sids = q_sorted_keys(after->services);
+    g_autoptr(GString) old = g_string_new(NULL);
+    g_autoptr(GString) new = g_string_new(NULL);
     ha_put_name(out, "services");
     g_string_append_c(out, '{');
     for (guint i = 0; i < sids->len; i++) {
         const HaService *was = ha_status_service(before, sids->pdata[i]);
-        g_autoptr(GString) old = g_string_new(NULL);
-        g_autoptr(GString) new = g_string_new(NULL);
+        g_string_truncate(old, 0);
+        g_string_truncate(new, 0);
         if (was != NULL)
             ha_put_service(old, was);
         ha_put_service(new, ha_status_service(after, sids->pdata[i]));
@@ -375,34 +377,44 @@ ha_recorder_begin_anew(HaRecorder *recorder)
     g_clear_pointer(&recorder->last, g_hash_table_unref);
 }
 
+/* The sorted keys of @rows that @other (nullable) lacks, or has with another value if @by_value. */
+static GPtrArray *
+differing_keys(GHashTable *rows, GHashTable *other, bool by_value)
+{
+    g_autoptr(GHashTable) differing = g_hash_table_new(g_str_hash, g_str_equal);
+    GHashTableIter iter;
+    gpointer key, value;
+
+    g_hash_table_iter_init(&iter, rows); /* sorted below */
+    while (g_hash_table_iter_next(&iter, &key, &value)) {
+        const char *theirs = other != NULL ? g_hash_table_lookup(other, key) : NULL;
+        if (theirs == NULL || (by_value && strcmp(theirs, value) != 0))
+            g_hash_table_add(differing, key);
+    }
+    return q_sorted_keys(differing);
+}
+
 static void
 put_rows(GString *out, GHashTable *rows, GHashTable *last)
 {
-    g_autoptr(GPtrArray) keys = q_sorted_keys(rows);
-    bool first = true;
+    g_autoptr(GPtrArray) keys = differing_keys(rows, last, true);
 
     ha_put_name(out, "rows");
     g_string_append_c(out, '{');
     for (guint i = 0; i < keys->len; i++) {
-        const char *value = g_hash_table_lookup(rows, keys->pdata[i]);
-        if (last != NULL && g_strcmp0(g_hash_table_lookup(last, keys->pdata[i]), value) == 0)
-            continue;
         ha_put_name(out, keys->pdata[i]);
-        g_string_append(out, value);
+        g_string_append(out, g_hash_table_lookup(rows, keys->pdata[i]));
     }
     g_string_append_c(out, '}');
     if (last == NULL)
         return;
-    g_autoptr(GPtrArray) before = q_sorted_keys(last);
+    g_autoptr(GPtrArray) gone = differing_keys(last, rows, false);
     ha_put_name(out, "gone");
     g_string_append_c(out, '[');
-    for (guint i = 0; i < before->len; i++) {
-        if (g_hash_table_contains(rows, before->pdata[i]))
-            continue;
-        if (!first)
+    for (guint i = 0; i < gone->len; i++) {
+        if (i > 0)
             g_string_append_c(out, ',');
-        first = false;
-        ha_put_text(out, before->pdata[i]);
+        ha_put_text(out, gone->pdata[i]);
     }
     g_string_append_c(out, ']');
 }

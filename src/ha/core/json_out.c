@@ -43,14 +43,28 @@ ha_put_string(GString *out, const char *name, const char *value)
     ha_put_text(out, value);
 }
 
+/* Without printf(): a snapshot has several numbers for each of thousands of resources. */
+static void
+put_digits(GString *out, uint64_t value)
+{
+    char digits[20];
+    size_t at = sizeof digits;
+
+    do {
+        digits[--at] = (char)('0' + value % 10);
+        value /= 10;
+    } while (value > 0);
+    g_string_append_len(out, digits + at, (gssize)(sizeof digits - at));
+}
+
 void
 ha_put_int(GString *out, const char *name, int64_t value, int64_t usual)
 {
     if (value == usual)
         return;
     ha_put_name(out, name);
-    if (value >= 0 && value <= 9) /* the flags of thousands of resources */
-        g_string_append_c(out, (char)('0' + value));
+    if (value >= 0)
+        put_digits(out, (uint64_t)value);
     else
         g_string_append_printf(out, "%" G_GINT64_FORMAT, value);
 }
@@ -63,7 +77,10 @@ ha_put_number(GString *out, const char *name, double value)
     if (value == 0)
         return;
     ha_put_name(out, name);
-    g_string_append(out, g_ascii_formatd(text, sizeof text, "%.17g", value));
+    if (value > 0 && value < 1e15 && value == (double)(uint64_t)value)
+        put_digits(out, (uint64_t)value);
+    else
+        g_string_append(out, g_ascii_formatd(text, sizeof text, "%.17g", value));
 }
 
 void
@@ -133,5 +150,24 @@ ha_put_service(GString *out, const HaService *service)
         ha_put_int(out, "timeout", service->timeout_s, -1);
     ha_put_string(out, "uid", service->uid);
     ha_put_int(out, "unanswered", service->unanswered, 0);
+    g_string_append_c(out, '}');
+}
+
+void
+ha_put_result(GString *out, const HaResult *result)
+{
+    g_string_append_c(out, '{');
+    if (result->ends != NULL) {
+        ha_put_name(out, "ends");
+        g_string_append_c(out, '[');
+        for (guint i = 0; i < result->ends->len; i++)
+            g_string_append_printf(out, "%s%" G_GINT64_FORMAT, i > 0 ? "," : "",
+                                   g_array_index(result->ends, int64_t, i));
+        g_string_append_c(out, ']');
+    }
+    ha_put_int(out, "exit_code", result->rc, G_MININT64);
+    ha_put_string(out, "sid", result->sid);
+    ha_put_string(out, "state", ha_state_name(result->state));
+    ha_put_string(out, "why", result->why);
     g_string_append_c(out, '}');
 }

@@ -15,3 +15,4 @@ void ha_put_generation(GString *out, const char *name, HaGeneration generation);
 
 /** ha_put_service: the value alone: an object as manager_status has it, keys in byte order. */
 void ha_put_service(GString *out, const HaService *service);
+void ha_put_result(GString *out, const HaResult *result); /* as in lrm_status */

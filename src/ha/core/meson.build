@@ -3,6 +3,7 @@ ha_core = static_library('ha-core',
   'lrm_health.c', 'lrm_lease.c', 'lrm_leave.c', 'lrm_resume.c', 'matching.c', 'motion.c', 'node.c', 'obstacles.c', 'order.c', 'outcome.c', 'placement.c', 'planned_move.c', 'power.c', 'probe.c', 'proof.c', 'readiness.c', 'rebalance.c', 'recovery.c', 'recovery_copy.c', 'retime.c', 'resign.c', 'returned.c', 'round.c', 'rules.c',
   'rules_check.c', 'search.c', 'service.c', 'silent.c', 'snapshot.c', 'status.c', 'status_groups.c', 'suspended.c', 'suspension.c', 'timeline.c', 'timing.c', 'trial.c', 'uplink.c', 'usage.c', 'view.c', 'watchdog.c', 'watchdog_lateness.c', 'what_if.c',
   'explain_state.c', 'frozen.c', 'waits.c',
+  'commit_parts.c', 'json_rows.c', 'resource_limits.c', 'status_table.c',
   dependencies: [base_dep, operation_core_dep, cc.find_library('m')])
 ha_core_dep = declare_dependency(link_with: ha_core, dependencies: [base_dep, operation_core_dep])
 pure += ha_core

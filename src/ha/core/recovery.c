@@ -9,9 +9,6 @@
 /* A service whose node is lost: whether it is proven to have ended there, and where it goes then.
  */
 
-/* An update has at most 1024 conditions. A recovery takes three, and two more for a replica. */
-enum { COMMIT_CHANGES_MAX = 256 };
-
 /* It was never dead: its node came back with it before anything was proven, or it had arrived on
  * another node, and the one that moved it was lost before it could say so. */
 static bool
@@ -149,7 +146,8 @@ may_use_copy(HaRound *round, HaService *service, const HaConfig *config, const c
 {
     int64_t loss_s = 0;
 
-    if (round->approvals >= HA_HISTORIES_MAX || round_waits_for_copy(round, service, node))
+    if ((round->approvals >= HA_HISTORIES_MAX && !round->crm->predicts)
+        || round_waits_for_copy(round, service, node))
         return false;
     HaHold hold = round_copy_hold(round, service, node, &loss_s);
     int seconds = (int)MIN(loss_s, G_MAXINT);
@@ -212,7 +210,8 @@ service_recover_to(HaRound *round, HaService *service, const char *target)
         && (is_left_for_repair(round, service, config)
             || !may_recover(round, service, config, &conditions)))
         return;
-    if (round->commit->changes->len >= COMMIT_CHANGES_MAX) {
+    if (!round->crm->predicts
+        && !commit_parts_may_recover(&round->crm->parts, round->commit, service->sid)) {
         g_free(conditions.node);
         return; /* the next round follows this commit at once */
     }

@@ -247,6 +247,13 @@ compare_largest_first(gconstpointer a, gconstpointer b, gpointer round)
     return x > y ? -1 : x < y;
 }
 
+static gint
+compare_started_first(gconstpointer a, gconstpointer b, gpointer round)
+{
+    return (round_request(round, (*(HaService *const *)b)->sid) == HA_REQUEST_STARTED)
+           - (round_request(round, (*(HaService *const *)a)->sid) == HA_REQUEST_STARTED);
+}
+
 /* Those that wait for a node change places, the largest first: small ones fit into what is left. */
 static void
 order_recoveries(HaRound *round, HaService **services)
@@ -258,6 +265,8 @@ order_recoveries(HaRound *round, HaService **services)
             g_ptr_array_add(waiting, services[i]);
     }
     g_ptr_array_sort_with_data(waiting, compare_largest_first, round); /* equals keep their order */
+    if (waiting->len > HA_HISTORIES_MAX) /* A5: they may need several commits */
+        g_ptr_array_sort_with_data(waiting, compare_started_first, round);
     for (guint i = 0, next = 0; next < waiting->len; i++) {
         if (services[i]->state == HA_STATE_RECOVERY)
             services[i] = waiting->pdata[next++];

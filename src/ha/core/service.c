@@ -161,6 +161,12 @@ service_request_stopped(HaRound *round, const HaService *service)
 {
     if (round_request(round, service->sid) != HA_REQUEST_STARTED)
         return;
+    if (commit_parts_is_refused(&round->crm->parts, HA_PART_REQUESTS)) {
+        round_report(round, service->sid,
+                     "stop dropped: 'ha/resources.cfg' cannot be written. If that file or "
+                     "/etc/pve is full, make room and repeat the stop");
+        return;
+    }
     HaChange *change = ha_commit_add(round->commit, HA_CHANGE_SET_REQUEST, service->sid);
 
     change->text = g_strdup("stopped");
@@ -747,6 +753,18 @@ follow_configuration(HaRound *round, HaService *service)
     group_plan_update(round, service);
 }
 
+/* Without its requested state, the VM would be stopped and started again at once. */
+static void
+drop_unwritable_stop(HaRound *round, HaService *service)
+{
+    if (!commit_parts_is_refused(&round->crm->parts, HA_PART_REQUESTS)
+        || g_strcmp0(service->command, "stop") != 0
+        || round_request(round, service->sid) != HA_REQUEST_STARTED)
+        return;
+    service_request_stopped(round, service); /* reports it */
+    drop_command(service);
+}
+
 void
 service_step(HaRound *round, HaService *service)
 {
@@ -764,6 +782,7 @@ service_step(HaRound *round, HaService *service)
         /* HA_STATE_FENCE waits for round_fence() */
     };
 
+    drop_unwritable_stop(round, service);
     forget_lost_home(round, service);
     follow_configuration(round, service);
     if (steps[service->state] != NULL)

@@ -310,6 +310,28 @@ add_status(GHashTable *rows, const HaStatus *status)
     }
 }
 
+/* Many results get a row each, so that a record of changes does not repeat all of them. */
+static void
+add_lrm(GHashTable *rows, const char *node, const HaLrmStatus *lrm)
+{
+    enum { RESULTS_IN_ROW_MAX = 64 };
+    g_autoptr(GHashTable) none = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autofree char *kind = g_strconcat("result/", node, "/", NULL);
+    HaLrmStatus head = *lrm;
+    GHashTableIter iter;
+    gpointer uid, result;
+
+    if (g_hash_table_size(lrm->results) > RESULTS_IN_ROW_MAX)
+        head.results = none;
+    g_hash_table_insert(rows, g_strconcat("lrm/", node, NULL), ha_lrm_status_text(&head));
+    g_hash_table_iter_init(&iter, lrm->results); /* into a table: the order does not matter */
+    while (head.results == none && g_hash_table_iter_next(&iter, &uid, &result)) {
+        GString *out = g_string_new(NULL);
+        ha_put_result(out, result);
+        add_row(rows, kind, uid, out);
+    }
+}
+
 static void
 add_file(GHashTable *rows, const char *name, const char *text)
 {
@@ -334,8 +356,7 @@ ha_snapshot_rows(const HaWorld *world)
         add_row(rows, "node/", key, write_node(value));
     g_hash_table_iter_init(&iter, world->lrm);
     while (g_hash_table_iter_next(&iter, &key, &value))
-        g_hash_table_insert(rows, g_strconcat("lrm/", (char *)key, NULL),
-                            ha_lrm_status_text(value));
+        add_lrm(rows, key, value);
     g_hash_table_iter_init(&iter, world->configs);
     while (g_hash_table_iter_next(&iter, &key, &value))
         add_row(rows, "config/", key, write_config(value));
@@ -710,6 +731,21 @@ read_status(HaWorld *world, JsonObject *rows, GPtrArray *keys, GError **error)
     return world->status != NULL;
 }
 
+static void
+read_results(HaWorld *world, JsonObject *rows, GPtrArray *keys)
+{
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        const char *name = g_str_has_prefix(key, "result/") ? key + strlen("result/") : "";
+        const char *slash = strchr(name, '/');
+        g_autofree char *node = slash != NULL ? g_strndup(name, slash - name) : NULL;
+        HaLrmStatus *lrm = node != NULL ? g_hash_table_lookup(world->lrm, node) : NULL;
+        JsonObject *row = lrm != NULL ? q_json_object(rows, key) : NULL;
+        if (row != NULL)
+            ha_lrm_status_read_result(lrm, slash + 1, row, NULL);
+    }
+}
+
 HaWorld *
 ha_snapshot_world(JsonObject *rows, GError **error)
 {
@@ -727,6 +763,7 @@ ha_snapshot_world(JsonObject *rows, GError **error)
         g_ptr_array_add(world->commands, g_strdup(json_array_get_string_element(commands, i)));
     if (world->datacenter == NULL)
         world->datacenter = ha_datacenter_new("fast");
+    read_results(world, rows, keys);
     return read_status(world, rows, keys, error) ? g_steal_pointer(&world) : NULL;
 }
 

@@ -2,6 +2,7 @@
 #include "ha/core/ends.h"
 #include "base/sorted.h"
 #include "ha/core/json_out.h"
+#include "ha/core/json_rows.h"
 #include "ha/core/status_groups.h"
 #include <string.h>
 
@@ -308,6 +309,43 @@ parse_services(HaStatus *status, JsonObject *object, GError **error)
     return true;
 }
 
+typedef struct {
+    GHashTable *services;
+    GHashTable *patterns; /* JsonObject -> the first HaService that was made of it */
+} ServiceRows;
+
+static bool
+take_service(const char *sid, JsonObject *common, const char *uid, gpointer data)
+{
+    ServiceRows *rows = data;
+    const HaService *pattern = g_hash_table_lookup(rows->patterns, common);
+    HaService *service =
+        pattern != NULL ? service_copy(pattern) : ha_service_from_json(sid, common, NULL);
+
+    if (service == NULL)
+        return false;
+    g_free(service->sid);
+    g_free(service->uid);
+    service->sid = g_strdup(sid);
+    service->uid = g_strdup(uid);
+    if (pattern == NULL)
+        g_hash_table_insert(rows->patterns, common, service);
+    return g_hash_table_insert(rows->services, g_strdup(sid), service);
+}
+
+/* Returns: (transfer full): @text without the services; NULL: none were read */
+static char *
+scan_services(HaStatus *status, const char *text)
+{
+    g_autoptr(GHashTable) patterns = g_hash_table_new(NULL, NULL);
+    char *rest = ha_json_rows_scan(text, "service_status", "uid", take_service,
+                                   &(ServiceRows){ status->services, patterns });
+
+    if (rest == NULL)
+        g_hash_table_remove_all(status->services);
+    return rest;
+}
+
 static void
 parse_nodes(HaStatus *status, JsonObject *states, JsonObject *requests)
 {
@@ -349,7 +387,8 @@ ha_status_parse(const char *text, GError **error)
 
     if (text == NULL || *text == '\0')
         return g_steal_pointer(&status);
-    g_autoptr(JsonObject) object = q_json_parse_object(text, -1, error);
+    g_autofree char *rest = scan_services(status, text);
+    g_autoptr(JsonObject) object = q_json_parse_object(rest != NULL ? rest : text, -1, error);
     if (object == NULL) {
         q_prefix_error(error, "manager_status: ");
         return NULL;
@@ -368,13 +407,6 @@ ha_status_parse(const char *text, GError **error)
     if (!parse_services(status, q_json_object(object, "service_status"), error))
         return NULL;
     return g_steal_pointer(&status);
-}
-
-static void
-set_string(JsonObject *object, const char *name, const char *value)
-{
-    if (value != NULL)
-        json_object_set_string_member(object, name, value);
 }
 
 static void
@@ -432,12 +464,13 @@ ha_status_text(const HaStatus *status)
     g_string_append_c(out, '}');
     ha_put_name(out, "service_status");
     gsize services_at = g_string_append_c(out, '{')->len;
-    for (guint i = 0; i < sids->len; i++) {
+    size_t max_bytes = HA_STATUS_PLAIN_MAX_BYTES - sizeof "},\"timestamp\":-9223372036854775807}";
+    for (guint i = 0; i < sids->len && out->len <= max_bytes; i++) {
         ha_put_name(out, sids->pdata[i]);
         ha_put_service(out, ha_status_service(status, sids->pdata[i]));
     }
-    if (out->len + sizeof "},\"timestamp\":-9223372036854775807}" > HA_STATUS_PLAIN_MAX_BYTES)
-        ha_status_put_groups(g_string_truncate(out, services_at), status);
+    if (out->len > max_bytes)
+        ha_status_put_compact(g_string_truncate(out, services_at), status, max_bytes);
     g_string_append_c(out, '}');
     ha_put_int(out, "timestamp", status->timestamp_s, G_MININT64);
     return g_string_free(g_string_append_c(out, '}'), FALSE);
@@ -509,16 +542,39 @@ read_ends(HaLrmStatus *status, const char *uid, JsonArray *ends)
         ha_ends_note(result, json_array_get_int_element(ends, i));
 }
 
+void
+ha_lrm_status_read_result(HaLrmStatus *status, const char *uid, JsonObject *result, const char *sid)
+{
+    HaState state = HA_STATE_NONE;
+
+    ha_state_parse(q_json_string(result, "state", NULL), &state);
+    ha_lrm_status_set(status, uid, sid != NULL ? sid : q_json_string(result, "sid", ""), state,
+                      (int)q_json_int(result, "exit_code", HA_RC_CRASHED),
+                      q_json_string(result, "why", NULL));
+    read_ends(status, uid, q_json_array(result, "ends"));
+}
+
+static bool
+take_result(const char *uid, JsonObject *common, const char *sid, gpointer status)
+{
+    ha_lrm_status_read_result(status, uid, common, sid);
+    return true;
+}
+
 HaLrmStatus *
 ha_lrm_status_parse(const char *text, GError **error)
 {
-    g_autoptr(JsonObject) object = q_json_parse_object(text, -1, error);
+    HaLrmStatus *status = ha_lrm_status_new();
+    g_autofree char *rest = ha_json_rows_scan(text, "results", "sid", take_result, status);
+    g_autoptr(JsonObject) object = q_json_parse_object(rest != NULL ? rest : text, -1, error);
 
     if (object == NULL) {
         q_prefix_error(error, "lrm_status: ");
+        ha_lrm_status_free(status);
         return NULL;
     }
-    HaLrmStatus *status = ha_lrm_status_new();
+    if (rest == NULL)
+        g_hash_table_remove_all(status->results);
     status->state = g_strdup(q_json_string(object, "state", NULL));
     status->mode = ha_mode_parse(q_json_string(object, "mode", NULL));
     status->timestamp_s = q_json_int(object, "timestamp", 0);
@@ -530,14 +586,8 @@ ha_lrm_status_parse(const char *text, GError **error)
     g_autoptr(GList) uids = results != NULL ? json_object_get_members(results) : NULL;
     for (GList *item = uids; item != NULL; item = item->next) {
         JsonObject *result = q_json_object(results, item->data);
-        HaState state = HA_STATE_NONE;
-        if (result == NULL)
-            continue;
-        ha_state_parse(q_json_string(result, "state", NULL), &state);
-        ha_lrm_status_set(status, item->data, q_json_string(result, "sid", ""), state,
-                          (int)q_json_int(result, "exit_code", HA_RC_CRASHED),
-                          q_json_string(result, "why", NULL));
-        read_ends(status, item->data, q_json_array(result, "ends"));
+        if (result != NULL)
+            ha_lrm_status_read_result(status, item->data, result, NULL);
     }
     JsonArray *ready = q_json_array(object, "ready");
     for (guint i = 0; ready != NULL && i < json_array_get_length(ready); i++)
@@ -546,48 +596,68 @@ ha_lrm_status_parse(const char *text, GError **error)
 }
 
 static void
-put_ends(JsonObject *entry, const GArray *ends)
+put_ready(GString *out, GHashTable *ready)
 {
-    JsonArray *times = json_array_new();
+    if (ready == NULL)
+        return;
+    g_autoptr(GPtrArray) sids = q_sorted_keys(ready);
+    ha_put_name(out, "ready");
+    g_string_append_c(out, '[');
+    for (guint i = 0; i < sids->len; i++) {
+        if (i > 0)
+            g_string_append_c(out, ',');
+        ha_put_text(out, sids->pdata[i]);
+    }
+    g_string_append_c(out, ']');
+}
 
-    for (guint i = 0; i < ends->len; i++)
-        json_array_add_int_element(times, g_array_index(ends, int64_t, i));
-    json_object_set_array_member(entry, "ends", times);
+/* How much of each result is written. The CRM needs only its uid and code. */
+typedef enum { RESULT_WHOLE, RESULT_WITHOUT_WHY, RESULT_BARE } ResultDetail;
+
+static void
+put_results(GString *out, GHashTable *results, ResultDetail detail)
+{
+    g_autoptr(GPtrArray) uids = q_sorted_keys(results);
+
+    ha_put_name(out, "results");
+    g_string_append_c(out, '{');
+    for (guint i = 0; i < uids->len; i++) {
+        HaResult result = *(const HaResult *)g_hash_table_lookup(results, uids->pdata[i]);
+        if (detail >= RESULT_WITHOUT_WHY)
+            result.why = NULL;
+        if (detail >= RESULT_BARE) {
+            result.sid = NULL;
+            result.ends = NULL;
+        }
+        ha_put_name(out, uids->pdata[i]);
+        ha_put_result(out, &result);
+    }
+    g_string_append_c(out, '}');
+}
+
+static GString *
+lrm_text(const HaLrmStatus *status, ResultDetail detail)
+{
+    GString *out = g_string_new("{");
+
+    ha_put_int(out, "cfsd_level", status->cfsd_level, 0);
+    if (status->reports_shutdown)
+        ha_put_int(out, "host_goes_down", status->host_goes_down, -1);
+    ha_put_string(out, "mode", ha_mode_name(status->mode));
+    put_ready(out, status->ready);
+    put_results(out, status->results, detail);
+    ha_put_string(out, "state", status->state);
+    ha_put_int(out, "timestamp", status->timestamp_s, G_MININT64);
+    return g_string_append_c(out, '}');
 }
 
 char *
 ha_lrm_status_text(const HaLrmStatus *status)
 {
-    g_autoptr(JsonObject) object = json_object_new();
-    JsonObject *results = json_object_new();
-    g_autoptr(GPtrArray) uids = q_sorted_keys(status->results);
-
-    set_string(object, "state", status->state);
-    set_string(object, "mode", ha_mode_name(status->mode));
-    json_object_set_int_member(object, "timestamp", status->timestamp_s);
-    for (guint i = 0; i < uids->len; i++) {
-        const HaResult *result = g_hash_table_lookup(status->results, uids->pdata[i]);
-        JsonObject *entry = json_object_new();
-        set_string(entry, "sid", result->sid);
-        set_string(entry, "state", ha_state_name(result->state));
-        json_object_set_int_member(entry, "exit_code", result->rc);
-        if (result->why != NULL)
-            set_string(entry, "why", result->why);
-        if (result->ends != NULL)
-            put_ends(entry, result->ends);
-        json_object_set_object_member(results, uids->pdata[i], entry);
+    for (ResultDetail detail = RESULT_WHOLE;; detail++) {
+        GString *out = lrm_text(status, detail);
+        if (out->len <= HA_STATUS_PLAIN_MAX_BYTES || detail == RESULT_BARE)
+            return g_string_free(out, FALSE);
+        g_string_free(out, TRUE);
     }
-    json_object_set_object_member(object, "results", results);
-    if (status->reports_shutdown)
-        json_object_set_int_member(object, "host_goes_down", status->host_goes_down);
-    if (status->cfsd_level > 0)
-        json_object_set_int_member(object, "cfsd_level", status->cfsd_level);
-    if (status->ready != NULL) {
-        JsonArray *ready = json_array_new();
-        g_autoptr(GPtrArray) sids = q_sorted_keys(status->ready);
-        for (guint i = 0; i < sids->len; i++)
-            json_array_add_string_element(ready, sids->pdata[i]);
-        json_object_set_array_member(object, "ready", ready);
-    }
-    return q_json_object_text(object, Q_JSON_COMPACT);
 }

@@ -140,6 +140,10 @@ typedef struct {
 
 HaLrmStatus *ha_lrm_status_new(void);
 HaLrmStatus *ha_lrm_status_parse(const char *text, GError **error);
+/** ha_lrm_status_read_result: @result as a member of "results". @sid: NULL: it is in @result */
+void ha_lrm_status_read_result(HaLrmStatus *status, const char *uid, JsonObject *result,
+                               const char *sid);
+/** ha_lrm_status_text: drops details of the results if they would not fit into a file */
 char *ha_lrm_status_text(const HaLrmStatus *status);
 void ha_lrm_status_free(HaLrmStatus *status);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaLrmStatus, ha_lrm_status_free)

@@ -2,6 +2,7 @@
 #include "base/json_write.h"
 #include "base/sorted.h"
 #include "ha/core/json_out.h"
+#include "ha/core/status_table.h"
 
 static void
 string_free(gpointer string)
@@ -9,10 +10,9 @@ string_free(gpointer string)
     g_string_free(string, TRUE);
 }
 
-void
-ha_status_put_groups(GString *out, const HaStatus *status)
+static void
+put_groups(GString *out, const HaService *const *services)
 {
-    g_autofree const HaService **services = q_sorted_values(status->services);
     g_autoptr(GHashTable) groups =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, string_free);
     g_autoptr(GString) common = g_string_new(NULL);
@@ -46,6 +46,59 @@ ha_status_put_groups(GString *out, const HaStatus *status)
     g_string_append_c(out, ']');
 }
 
+static void
+drop_reasons(HaService **services)
+{
+    for (; *services != NULL; services++) {
+        if ((*services)->own_move != NULL) {
+            g_clear_pointer(&(*services)->own_move->why, g_free);
+        }
+    }
+}
+
+/* A VM may then be tried on more nodes than its max_relocate allows. */
+static void
+drop_older_failures(HaService **services)
+{
+    enum { FAILED_NODES_KEPT = 2 };
+
+    for (; *services != NULL; services++) {
+        GPtrArray *nodes = (*services)->failed_nodes;
+
+        if (nodes != NULL && nodes->len > FAILED_NODES_KEPT) {
+            g_ptr_array_remove_range(nodes, 0, nodes->len - FAILED_NODES_KEPT);
+        }
+    }
+}
+
+void
+ha_status_put_compact(GString *out, const HaStatus *status, size_t max_bytes)
+{
+    static const struct {
+        void (*drop)(HaService **services);
+        void (*put)(GString *out, const HaService *const *services);
+    } fallbacks[] = {
+        { drop_reasons, put_groups },
+        { NULL, ha_status_put_table },
+        { drop_older_failures, ha_status_put_table },
+    };
+    g_autofree const HaService **services = q_sorted_values(status->services);
+    gsize begin = out->len;
+
+    put_groups(out, services);
+    if (out->len <= max_bytes) {
+        return;
+    }
+    g_autoptr(HaStatus) copy = ha_status_copy(status);
+    g_autofree HaService **reduced = q_sorted_values(copy->services);
+    for (size_t i = 0; i < G_N_ELEMENTS(fallbacks) && out->len > max_bytes; i++) {
+        if (fallbacks[i].drop != NULL) {
+            fallbacks[i].drop(reduced);
+        }
+        fallbacks[i].put(g_string_truncate(out, begin), (const HaService *const *)reduced);
+    }
+}
+
 static JsonObject *
 object_at(JsonNode *pair, guint index)
 {
@@ -57,22 +110,18 @@ object_at(JsonNode *pair, guint index)
     return node != NULL && JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
 }
 
-JsonObject *
-ha_status_expand_groups(JsonObject *document)
+/* Returns: (transfer full): NULL if @groups is damaged */
+static JsonObject *
+expand_groups(JsonArray *groups)
 {
-    JsonObject *stored = document != NULL ? q_json_object(document, "service_status") : NULL;
-    JsonArray *groups = stored != NULL ? q_json_array(stored, "groups") : NULL;
-
-    if (groups == NULL) {
-        return document;
-    }
     g_autoptr(JsonObject) services = json_object_new();
+
     for (guint i = 0; i < json_array_get_length(groups); i++) {
         JsonObject *common = object_at(json_array_get_element(groups, i), 0);
         JsonObject *members = object_at(json_array_get_element(groups, i), 1);
 
         if (common == NULL || members == NULL) {
-            return document;
+            return NULL;
         }
         g_autoptr(GList) sids = json_object_get_members(members);
         for (const GList *sid = sids; sid != NULL; sid = sid->next) {
@@ -82,8 +131,22 @@ ha_status_expand_groups(JsonObject *document)
             json_object_set_object_member(services, sid->data, service);
         }
     }
+    return g_steal_pointer(&services);
+}
+
+JsonObject *
+ha_status_expand_groups(JsonObject *document)
+{
+    JsonObject *stored = document != NULL ? q_json_object(document, "service_status") : NULL;
+    JsonArray *groups = stored != NULL ? q_json_array(stored, "groups") : NULL;
+    JsonArray *table = stored != NULL ? q_json_array(stored, "table") : NULL;
+    JsonObject *services = groups != NULL ? expand_groups(groups) : ha_status_expand_table(table);
+
+    if (services == NULL) {
+        return document;
+    }
     JsonObject *expanded = q_json_object_copy(document);
     json_object_unref(document);
-    json_object_set_object_member(expanded, "service_status", g_steal_pointer(&services));
+    json_object_set_object_member(expanded, "service_status", services);
     return expanded;
 }
