@@ -3,6 +3,7 @@
 #include "cfs/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "ha/core/env.h"
+#include "ha/core/resource_limits.h"
 #include "ha/core/timing.h"
 
 static char *
@@ -39,7 +40,7 @@ fits_ha(const Tree *tree, const CorosyncConf *conf, GError **error)
 static bool
 keeps_ha(const Tree *tree, const CorosyncConf *old, const CorosyncConf *fresh, GError **error)
 {
-    g_autofree char *resources = text_at(tree, "ha/resources.cfg");
+    g_autofree char *resources = text_at(tree, CFS_RESOURCES_PATH);
 
     return resources == NULL || resources[0] == '\0' || !fits_ha(tree, old, NULL)
            || fits_ha(tree, fresh, error)
@@ -48,9 +49,21 @@ keeps_ha(const Tree *tree, const CorosyncConf *old, const CorosyncConf *fresh, G
 }
 
 bool
+cfs_is_guarded(const char *path)
+{
+    return strcmp(path, CFS_GUARDED_PATH) == 0 || strcmp(path, CFS_RESOURCES_PATH) == 0;
+}
+
+bool
 cfs_guard_content(const Tree *tree, const char *path, GBytes *content, const char *node,
                   Update *update, GError **error)
 {
+    if (strcmp(path, CFS_RESOURCES_PATH) == 0) {
+        g_autofree char *before = text_at(tree, path);
+        g_autofree char *after = text_of(content);
+
+        return ha_resources_fit(before, after, error);
+    }
     if (strcmp(path, CFS_GUARDED_PATH) != 0) {
         return true;
     }
@@ -92,10 +105,12 @@ cfs_guard_rename(const Tree *tree, const char *from, const char *to, const char 
     if (source != NULL && strcmp(from, to) != 0 && !cfs_guard_remove(from, local, error)) {
         return false;
     }
-    if (strcmp(to, CFS_GUARDED_PATH) != 0 || source == NULL || source->type != TREE_FILE
+    if (!cfs_is_guarded(to) || source == NULL || source->type != TREE_FILE
         || strcmp(from, to) == 0) {
         return true; /* what else is wrong with it, the update says */
     }
-    update_if_version(update, from, source->version);
+    if (strcmp(to, CFS_GUARDED_PATH) == 0) {
+        update_if_version(update, from, source->version);
+    }
     return cfs_guard_content(tree, to, source->data, node, update, error);
 }

@@ -115,6 +115,9 @@ int
 mount_refused(const GError *error)
 {
     q_warn("refused: %s", error->message);
+    if (g_error_matches(error, Q_ERROR, Q_ERROR_FULL)) {
+        return EFBIG;
+    }
     return g_error_matches(error, Q_ERROR, Q_ERROR_DENIED) ? EACCES : EINVAL;
 }
 
@@ -124,7 +127,7 @@ mount_guard(CfsMount *mount, const char *path, const void *data, size_t length, 
     g_autoptr(GBytes) content = NULL;
     g_autoptr(GError) error = NULL;
 
-    if (strcmp(path, CFS_GUARDED_PATH) != 0) {
+    if (!cfs_is_guarded(path)) {
         return 0;
     }
     content = g_bytes_new(data, length);

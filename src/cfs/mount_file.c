@@ -6,6 +6,7 @@
 #include "cfs/history.h"
 #include "cfs/secret.h"
 #include "cfs/writing.h"
+#include "sys/log.h"
 
 /*
  * Open files. Writes are collected and become one update at close(), fsync() or the last release;
@@ -35,6 +36,7 @@ struct Writing {
     GQueue waiters; /* Waiter, oldest first */
     pid_t pids[PIDS_MAX];
     unsigned pid_count;
+    GBytes *emptied; /* resources.cfg before a flush that left it empty; or NULL */
 };
 
 typedef struct {
@@ -75,6 +77,7 @@ writing_free(gpointer data)
     Writing *writing = data;
 
     write_buffer_free(writing->buffer);
+    g_clear_pointer(&writing->emptied, g_bytes_unref);
     g_ptr_array_unref(writing->handles);
     g_free(writing);
 }
@@ -285,6 +288,33 @@ build_draft(Writing *writing, Update **result)
     return 0;
 }
 
+static void
+on_restored(const CfsOutcome *outcome, gpointer data)
+{
+    if (cfs_outcome_errno(outcome) != 0) {
+        q_warn("cannot restore '" CFS_RESOURCES_PATH "' after a refused write: %s",
+               g_strerror(cfs_outcome_errno(outcome)));
+    }
+}
+
+/* A shell's redirection commits an empty file first. If what follows is refused, every VM would be
+ * left without HA. */
+static void
+restore_emptied(Writing *writing, const TreeEntry *entry, const char *path)
+{
+    g_autoptr(GBytes) content = g_steal_pointer(&writing->emptied);
+
+    if (content == NULL || tree_entry_size(entry) > 0) {
+        return;
+    }
+    Update *update = update_new();
+    update_if_version(update, path, entry->version);
+    update_write(update, path, content);
+    cfs_history_update(writing->mount->daemon->history,
+                       (CfsWriter){ .pid = writing->pids[0], .continues = true }, update,
+                       on_restored, NULL, NULL);
+}
+
 /* Returns: errno, or 0 with @update (NULL: nothing changed) */
 static int
 build_flush(Writing *writing, Update **result)
@@ -307,7 +337,12 @@ build_flush(Writing *writing, Update **result)
     int errnum = mount_guard(mount, path, write_buffer_data(writing->buffer),
                              write_buffer_length(writing->buffer), update);
     if (errnum != 0) {
+        restore_emptied(writing, entry, path);
         return errnum;
+    }
+    if (writing->emptied == NULL && write_buffer_length(writing->buffer) == 0
+        && strcmp(path, CFS_RESOURCES_PATH) == 0) {
+        writing->emptied = g_bytes_ref(entry->data);
     }
     write_buffer_flush(writing->buffer, path, update);
     *result = g_steal_pointer(&update);

@@ -365,7 +365,9 @@ add_all(Build *build, const char *member, AddPart add, GError **error)
             return q_set_error(error, Q_ERROR_INVALID, "\"%s\"[%u] is not an object", member, i);
         }
         if (!add(build, json_node_get_object(node), error)) {
-            return q_prefix_error(error, "\"%s\"[%u]: ", member, i);
+            /* The message of a limit is meant for the user. */
+            return (error == NULL || !g_error_matches(*error, Q_ERROR, Q_ERROR_FULL))
+                   && q_prefix_error(error, "\"%s\"[%u]: ", member, i);
         }
     }
     return true;
