@@ -366,6 +366,7 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
     cfs_client_set_relay(host->cfs, local);
     host->beacon = ha_beacon_new(host->cfs, local ? Q_WATCHDOG_SOCKET : NULL);
     host->mirror = ha_mirror_new(host->cfs, on_mirror_news, host);
+    host->cache = ha_world_cache_new(host->mirror);
     new_lease_parts(host, program);
     host->fenced =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)ha_keeper_free);
@@ -387,6 +388,7 @@ ha_host_free(HaHost *host)
     cfs_client_free(host->cfs);
     cfs_client_free(host->leases);
     ha_beacon_free(host->beacon);
+    ha_world_cache_free(host->cache);
     ha_mirror_free(host->mirror);
     ha_keeper_free(host->own);
     g_hash_table_unref(host->fenced);

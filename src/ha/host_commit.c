@@ -1,6 +1,7 @@
 #include "base/data_history.h"
 #include "guest/writes.h"
 #include "ha/commit.h"
+#include "ha/core/commit_parts.h"
 #include "ha/host_priv.h"
 #include "ha/notice.h"
 #include "sys/clock.h"
@@ -69,7 +70,11 @@ on_committed(CfsClient *client, JsonObject *ok, const GError *error, gpointer da
 
     pending->sequence = ok != NULL ? (uint64_t)q_json_int(ok, "sequence", 0) : 0;
     pending->error = ok == NULL ? g_error_copy(error) : NULL;
-    pending->host->no_room = g_error_matches(error, Q_ERROR, Q_ERROR_FULL);
+    pending->host->was_rejected = ha_commit_is_rejected(error);
+    pending->host->is_in_doubt = ok == NULL && !pending->host->was_rejected;
+    if (ok != NULL) {
+        pending->host->committed_sequence = pending->sequence;
+    }
     pending->until_ms = q_clock_boot_ms() + SEEN_WAIT_MS;
     pending->timer = g_timeout_add(SEEN_WAIT_MS + 1, on_wait_over, pending);
     if (pending->error != NULL) {
@@ -119,6 +124,25 @@ make_history_directory(HaHost *host, const HaCommit *commit)
     }
 }
 
+/* With a condition on its version, cfsd sends only what has changed in an LRM's status. Nobody else
+ * writes that file, so the condition holds if the mirror has seen our last commit. */
+static void
+require_own_status(const HaHost *host, const HaCommit *commit, CfsTxn *txn)
+{
+    const HaChange *first = commit->changes->len > 0 ? commit->changes->pdata[0] : NULL;
+
+    if (first == NULL || first->kind != HA_CHANGE_LRM_STATUS || host->is_in_doubt
+        || !ha_mirror_settled(host->mirror)
+        || ha_mirror_sequence(host->mirror) < host->committed_sequence) {
+        return;
+    }
+    g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", host->node);
+    const HaFile *file = ha_mirror_file(host->mirror, path);
+    if (file != NULL) {
+        cfs_txn_if_version(txn, path, file->version);
+    }
+}
+
 HaOutcome
 ha_host_commit(HaEnv *env, const HaCommit *commit, GError **error)
 {
@@ -129,7 +153,8 @@ ha_host_commit(HaEnv *env, const HaCommit *commit, GError **error)
     if (txn == NULL) {
         return HA_REFUSED;
     }
-    if (!host->no_room) { /* a recovery matters more than its notification */
+    require_own_status(host, commit, txn);
+    if (!host->was_rejected) { /* a recovery matters more than its notification */
         ha_notice_add(txn, commit, host->node);
     }
     make_history_directory(host, commit);

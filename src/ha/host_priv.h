@@ -12,6 +12,7 @@
 #include "ha/mirror.h"
 #include "ha/self_fences.h"
 #include "ha/watchdog_client.h"
+#include "ha/world_cache.h"
 
 struct HaHost {
     HaEnv env; /* first: the core hands it back */
@@ -50,10 +51,13 @@ struct HaHost {
     GQueue commits;     /* PendingCommit: answered, waiting to be seen */
     GHashTable *said;   /* warnings about files, said once (a set) */
     HaJournal *journal;
-    bool no_room; /* the last commit found /etc/pve full: the next has no notice */
+    bool was_rejected;           /* the last commit: the next has no notice */
+    bool is_in_doubt;            /* the last commit has failed otherwise */
+    uint64_t committed_sequence; /* of the last one that has succeeded */
 
     /* what was read */
     HaWorld *world;
+    HaWorldCache *cache;
     uint64_t version; /* counts the changes of world and local */
     bool dirty;
     int64_t rebuild_ms; /* not before, unless what we did ourselves is to be seen; 0: at once */

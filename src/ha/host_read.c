@@ -301,8 +301,8 @@ rebuild(HaHost *host)
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
     int64_t begun_us = g_get_monotonic_time();
 
-    g_clear_pointer(&host->world, ha_world_free);
-    host->world = ha_world_build(host->mirror, host->node, host->boot, warnings);
+    host->world = ha_world_cache_update(host->cache, g_steal_pointer(&host->world), host->node,
+                                        host->boot, warnings);
     host->version++;
     say_warnings(host, warnings);
     if (host->role == HA_HOST_LRM) {

@@ -63,6 +63,15 @@ ha_mirror_sequence(const HaMirror *mirror)
     return mirror->sequence;
 }
 
+GHashTable *
+ha_mirror_take_changes(HaMirror *mirror)
+{
+    GHashTable *changes = mirror->changes;
+
+    mirror->changes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    return changes;
+}
+
 const HaFile *
 ha_mirror_file(const HaMirror *mirror, const char *path)
 {

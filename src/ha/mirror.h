@@ -39,6 +39,12 @@ bool ha_mirror_alive(const HaMirror *mirror); /* connected, and was settled sinc
 /** ha_mirror_sequence: of the newest committed update that was told. */
 uint64_t ha_mirror_sequence(const HaMirror *mirror);
 
+#define HA_MIRROR_RECORDS ":records"
+#define HA_MIRROR_MEMBERS ":members" /* or the quorum */
+/** ha_mirror_take_changes: Returns: (transfer full): a set of what has changed since the last call:
+ *  paths, "NODE KEY" of status keys, and the two names above. NULL at the first call. */
+GHashTable *ha_mirror_take_changes(HaMirror *mirror);
+
 /* All borrowed, valid until the main loop runs again; NULL if there is none. */
 const HaFile *ha_mirror_file(const HaMirror *mirror, const char *path);
 GPtrArray *ha_mirror_paths(const HaMirror *mirror);  /* (transfer container) sorted */

@@ -33,6 +33,22 @@ ask_free(gpointer data)
     g_free(ask);
 }
 
+static guint
+ask_hash(gconstpointer data)
+{
+    const Ask *ask = data;
+
+    return ask->kind + (ask->path != NULL ? g_str_hash(ask->path) : 0);
+}
+
+static gboolean
+ask_equal(gconstpointer a, gconstpointer b)
+{
+    const Ask *left = a, *right = b;
+
+    return left->kind == right->kind && g_strcmp0(left->path, right->path) == 0;
+}
+
 /* ------------------------------------------------------------------ asking */
 
 static void pump(HaMirror *mirror);
@@ -40,16 +56,13 @@ static void pump(HaMirror *mirror);
 void
 mirror_want(HaMirror *mirror, AskKind kind, const char *path)
 {
-    for (GList *item = mirror->waiting.head; item != NULL; item = item->next) {
-        const Ask *other = item->data;
-
-        if (other->kind == kind && g_strcmp0(other->path, path) == 0) {
-            return; /* not sent yet: its answer will be new enough */
-        }
+    if (g_hash_table_contains(mirror->queued, &(Ask){ .kind = kind, .path = (char *)path })) {
+        return; /* not sent yet: its answer will be new enough */
     }
     Ask *ask = g_new0(Ask, 1);
     *ask = (Ask){ mirror, mirror->era, kind, g_strdup(path) };
     g_queue_push_tail(&mirror->waiting, ask);
+    g_hash_table_add(mirror->queued, ask);
 }
 
 static bool
@@ -291,6 +304,7 @@ send_ask(HaMirror *mirror, Ask *ask)
         json_object_set_string_member(arguments, ops[ask->kind].argument,
                                       ask->kind == ASK_NODES ? "nodes" : ask->path);
     }
+    g_hash_table_remove(mirror->queued, ask);
     mirror->in_flight++;
     cfs_client_send(mirror->client, ops[ask->kind].op, arguments, on_answer, ask);
 }
@@ -370,6 +384,7 @@ ha_mirror_lost(HaMirror *mirror)
     mirror->era++;
     mirror->in_flight = 0;
     mirror->sequence = 0; /* numbers of a restarted cfsd go on, but who knows which it has told */
+    g_hash_table_remove_all(mirror->queued);
     g_queue_clear_full(&mirror->waiting, ask_free);
     mirror->news(true, mirror->data);
 }
@@ -394,6 +409,7 @@ ha_mirror_new(CfsClient *client, HaMirrorNews news, gpointer data)
     mirror->news = news;
     mirror->data = data;
     g_queue_init(&mirror->waiting);
+    mirror->queued = g_hash_table_new(ask_hash, ask_equal);
     mirror->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, mirror_file_free);
     mirror->leases =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_object_unref);
@@ -416,6 +432,8 @@ ha_mirror_free(HaMirror *mirror)
         g_source_remove(mirror->retry_source);
     }
     g_queue_clear_full(&mirror->waiting, ask_free);
+    g_hash_table_unref(mirror->queued);
+    g_clear_pointer(&mirror->changes, g_hash_table_unref);
     g_hash_table_unref(mirror->files);
     g_hash_table_unref(mirror->leases);
     g_hash_table_unref(mirror->figures);

@@ -36,8 +36,10 @@ struct HaMirror {
     bool alive;  /* settled once since it was connected */
     bool failed; /* an answer was missing: read all again soon */
     bool changed;
-    bool told;      /* of a newer update, whatever it was */
-    GQueue waiting; /* Ask */
+    bool told;           /* of a newer update, whatever it was */
+    GHashTable *changes; /* for ha_mirror_take_changes(); NULL: nobody asks */
+    GQueue waiting;      /* Ask */
+    GHashTable *queued;  /* the same, as a set */
     int in_flight;
     uint64_t sequence;
     GHashTable *files;   /* path -> HaFile */

@@ -20,13 +20,24 @@ mirror_file_free(gpointer data)
 }
 
 static void
+note_change(HaMirror *mirror, const char *name)
+{
+    mirror->changed = true;
+    if (mirror->changes != NULL) {
+        g_hash_table_add(mirror->changes, g_strdup(name));
+    }
+}
+
+static void
 take_file(HaMirror *mirror, const char *path, JsonObject *ok)
 {
     const HaFile *old = g_hash_table_lookup(mirror->files, path);
     uint64_t version = ok != NULL ? (uint64_t)q_json_int(ok, "version", 0) : 0;
 
     if (ok == NULL) {
-        mirror->changed |= g_hash_table_remove(mirror->files, path);
+        if (g_hash_table_remove(mirror->files, path)) {
+            note_change(mirror, path);
+        }
         return;
     }
     if (old != NULL && old->version == version) {
@@ -36,7 +47,7 @@ take_file(HaMirror *mirror, const char *path, JsonObject *ok)
     file->text = cfs_json_content(ok);
     file->version = version;
     g_hash_table_replace(mirror->files, g_strdup(path), file);
-    mirror->changed = true;
+    note_change(mirror, path);
 }
 
 /* Files that we hold below @folder, but which are not in the listing, are gone. */
@@ -50,8 +61,8 @@ forget_missing(HaMirror *mirror, const char *folder, GHashTable *present)
     g_hash_table_iter_init(&iter, mirror->files);
     while (g_hash_table_iter_next(&iter, &path, NULL)) {
         if (g_str_has_prefix(path, prefix) && !g_hash_table_contains(present, path)) {
+            note_change(mirror, path);
             g_hash_table_iter_remove(&iter);
-            mirror->changed = true;
         }
     }
 }
@@ -152,7 +163,7 @@ take_records(HaMirror *mirror, JsonObject *ok)
     mirror->boots = boots != NULL ? json_object_ref(boots) : json_object_new();
     mirror->cfsd_level = ok != NULL ? (int)q_json_int(ok, "level", 0) : 0;
     mirror->lineage = ok != NULL ? (uint64_t)q_json_int(ok, "lineage", 0) : 0;
-    mirror->changed = true;
+    note_change(mirror, HA_MIRROR_RECORDS);
 }
 
 static void
@@ -167,7 +178,7 @@ take_members(HaMirror *mirror, JsonObject *ok)
     if (old == NULL || !same_json(old, fresh)) {
         g_clear_pointer(&mirror->members, json_object_unref);
         mirror->members = json_object_ref(ok);
-        mirror->changed = true;
+        note_change(mirror, HA_MIRROR_MEMBERS);
     }
 }
 
@@ -183,10 +194,12 @@ take_figures(HaMirror *mirror, const char *name, JsonObject *ok)
         text = lost;
     }
     if (text == NULL) {
-        mirror->changed |= g_hash_table_remove(mirror->figures, name);
+        if (g_hash_table_remove(mirror->figures, name)) {
+            note_change(mirror, name);
+        }
     } else if (g_strcmp0(text, g_hash_table_lookup(mirror->figures, name)) != 0) {
         g_hash_table_replace(mirror->figures, g_strdup(name), g_strdup(text));
-        mirror->changed = true;
+        note_change(mirror, name);
     }
 }
 
@@ -252,8 +265,10 @@ mirror_take(HaMirror *mirror, const Ask *ask, JsonObject *ok)
                        && *q_json_string(answer, "why", "") == '\0';
         take_grace(mirror, ok);
         take_slow_disks(mirror, ok);
-        mirror->changed |=
-            quorate != mirror->quorate || epoch != mirror->epoch || witness != mirror->witness;
+        if (quorate != mirror->quorate) {
+            note_change(mirror, HA_MIRROR_MEMBERS);
+        }
+        mirror->changed |= epoch != mirror->epoch || witness != mirror->witness;
         mirror->quorate = quorate;
         mirror->witness = witness;
         mirror->epoch = epoch;

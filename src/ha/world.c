@@ -7,6 +7,7 @@
 #include "guest/core/config.h"
 #include "guest/core/pending.h"
 #include "ha/fitness.h"
+#include "ha/world_priv.h"
 #include "replication/core/job.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"
@@ -248,14 +249,20 @@ ha_resources_check(const QSectionConfig *resources, GPtrArray *warnings)
     read_services(resources, world->configs, warnings);
 }
 
-static void
-add_services(HaWorld *world, const HaMirror *mirror, GPtrArray *warnings)
+GHashTable *
+world_configs_new(void)
 {
-    const HaFile *file = ha_mirror_file(mirror, HA_RESOURCES);
-    g_autoptr(QSectionConfig) resources = q_section_config_parse(file != NULL ? file->text : NULL);
+    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)ha_config_free);
+}
 
-    world->resources_version = file != NULL ? file->version : 0;
-    read_services(resources, world->configs, warnings);
+bool
+world_read_resources(const char *text, GHashTable *configs, GPtrArray *warnings)
+{
+    g_autoptr(QSectionConfig) resources = q_section_config_parse(text);
+
+    read_services(resources, configs, warnings);
+    return q_section_config_warnings(resources)->len == 0
+           && q_section_config_sections(resources)->len == g_hash_table_size(configs);
 }
 
 static HaConfig *
@@ -272,14 +279,16 @@ unmanaged_guest(const char *sid)
 
 /* Where each guest is: the folder that its configuration stands in. */
 static void
-add_guests(HaWorld *world, const HaMirror *mirror)
+add_guests(HaWorld *world, const HaMirror *mirror, GHashTable *paths)
 {
     GHashTableIter iter;
-    gpointer path, file;
+    gpointer path;
 
-    g_hash_table_iter_init(&iter, ha_mirror_files(mirror)); /* each is one guest: in any order */
-    while (g_hash_table_iter_next(&iter, &path, &file)) {
-        if (!ha_is_guest_path(path)) {
+    g_hash_table_iter_init(&iter, paths); /* each is one guest: in any order */
+    while (g_hash_table_iter_next(&iter, &path, NULL)) {
+        const HaFile *file = ha_mirror_file(mirror, path);
+
+        if (file == NULL || !ha_is_guest_path(path)) {
             continue;
         }
         const GuestSummary *facts = guest_facts(file, path);
@@ -290,7 +299,7 @@ add_guests(HaWorld *world, const HaMirror *mirror)
         }
         g_free(config->node);
         config->node = g_strdup(facts->node);
-        config->version = ((const HaFile *)file)->version;
+        config->version = file->version;
         config->lock = g_strdup(facts->lock);
         config->max_cpu = facts->cpus;
         config->max_mem = facts->memory_bytes;
@@ -514,11 +523,18 @@ check_firewalls(const HaMirror *mirror, const GPtrArray *nodes)
     }
 }
 
+/* @config is a resource, so the file exists. */
 static bool
-is_to_leave(const QSectionConfig *resources, const HaConfig *config)
+is_to_leave(const HaMirror *mirror, const HaConfig *config)
 {
+    const HaFile *file = ha_mirror_file(mirror, HA_RESOURCES);
     g_autofree char *vmid = g_strdup_printf("%u", ha_sid_vmid(config->sid));
-    const QSection *section = q_section_config_find(resources, vmid);
+
+    if (file->derived == NULL) {
+        ha_file_derive(file, q_section_config_parse(file->text),
+                       (GDestroyNotify)q_section_config_free);
+    }
+    const QSection *section = q_section_config_find(file->derived, vmid);
 
     return section != NULL
            && strcmp(q_section_get(section, "storage-loss", "report"), "relocate") == 0;
@@ -606,9 +622,6 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
     }
     check_firewalls(mirror, nodes);
     guest_nodes_compare(nodes);
-    const HaFile *services = any_gone ? ha_mirror_file(mirror, HA_RESOURCES) : NULL;
-    g_autoptr(QSectionConfig) resources =
-        q_section_config_parse(services != NULL ? services->text : NULL);
     g_hash_table_iter_init(&iter, world->configs);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         HaConfig *config = value;
@@ -625,7 +638,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
         const HaFile *file = ha_mirror_file(mirror, path);
         if (file != NULL) {
             ha_fitness_apply(config, guest_facts(file, path)->needs, nodes,
-                             any_gone && is_to_leave(resources, config));
+                             any_gone && is_to_leave(mirror, config));
             add_replication(config, guest_facts(file, path)->needs, mirror, nodes);
         }
     }
@@ -640,7 +653,8 @@ add_lrm_status(HaWorld *world, const HaMirror *mirror, GPtrArray *warnings)
     g_hash_table_iter_init(&iter, world->nodes);
     while (g_hash_table_iter_next(&iter, &name, NULL)) {
         g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", (char *)name);
-        const HaFile *file = ha_mirror_file(mirror, path);
+        const HaFile *file =
+            g_hash_table_contains(world->lrm, name) ? NULL : ha_mirror_file(mirror, path);
         g_autoptr(GError) error = NULL;
         HaLrmStatus *status = file != NULL ? ha_lrm_status_parse(file->text, &error) : NULL;
 
@@ -743,10 +757,13 @@ add_commands(HaWorld *world, const HaMirror *mirror)
 static void
 add_status(HaWorld *world, const HaMirror *mirror)
 {
-    g_autofree char *text = text_and_version(mirror, "ha/manager_status", &world->status_version);
+    const HaFile *file = ha_mirror_file(mirror, "ha/manager_status");
     g_autoptr(GError) error = NULL;
 
-    world->status = ha_status_parse(text, &error);
+    world->status_version = file != NULL ? file->version : 0;
+    if (world->status == NULL) {
+        world->status = ha_status_parse(file != NULL ? file->text : NULL, &error);
+    }
     if (world->status == NULL) {
         world->error = g_strdup_printf("%s; HA decides nothing until '/etc/pve/ha/manager_status' "
                                        "is removed; it is then recreated",
@@ -758,9 +775,30 @@ add_status(HaWorld *world, const HaMirror *mirror)
 HaWorld *
 ha_world_build(const HaMirror *mirror, const char *node, const char *boot, GPtrArray *warnings)
 {
+    const HaFile *resources = ha_mirror_file(mirror, HA_RESOURCES);
+    WorldSeed seed = { .configs = world_configs_new() };
+
+    world_read_resources(resources != NULL ? resources->text : NULL, seed.configs, warnings);
+    return world_complete(seed, mirror, node, boot, warnings);
+}
+
+/* A new input of HaConfig must be one whose change world_cache.c notices. */
+HaWorld *
+world_complete(WorldSeed seed, const HaMirror *mirror, const char *node, const char *boot,
+               GPtrArray *warnings)
+{
     HaWorld *world = ha_world_new();
     const HaFile *datacenter = ha_mirror_file(mirror, DATACENTER_FILE);
+    const HaFile *resources = ha_mirror_file(mirror, HA_RESOURCES);
 
+    world->status = seed.status;
+    if (seed.lrm != NULL) {
+        g_hash_table_unref(world->lrm);
+        world->lrm = seed.lrm;
+    }
+    g_hash_table_unref(world->configs);
+    world->configs = seed.configs;
+    world->resources_version = resources != NULL ? resources->version : 0;
     world->boot = g_strdup(boot);
     world->quorate = ha_mirror_quorate(mirror);
     world->witness = ha_mirror_witness(mirror);
@@ -770,8 +808,8 @@ ha_world_build(const HaMirror *mirror, const char *node, const char *boot, GPtrA
     add_nodes(world, mirror, node);
     add_status(world, mirror);
     add_lrm_status(world, mirror, warnings);
-    add_services(world, mirror, warnings);
-    add_guests(world, mirror);
+    add_guests(world, mirror,
+               seed.guest_paths != NULL ? seed.guest_paths : ha_mirror_files(mirror));
     add_runs(world, mirror);
     add_figures(world, mirror);
     ha_world_apply_pending(world);

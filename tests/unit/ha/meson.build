@@ -9,6 +9,8 @@ test('ha-decisions', executable('test-ha-decisions', 'test_decisions.c', kwargs:
 test('ha-world', if_allowed,
     args: ['root', executable('test-ha-world', 'test_world.c', kwargs: test_build, dependencies: ha_dep)],
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
+test('ha-world-cache', executable('test-ha-world-cache', 'test_world_cache.c', kwargs: test_build, dependencies: ha_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-protect-plan', executable('test-ha-protect-plan', 'test_protect_plan.c', 'core/cluster.c',
     kwargs: test_build, dependencies: ha_dep), suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-fence-run', executable('test-ha-fence-run', 'test_fence_run.c', kwargs: test_build, dependencies: ha_dep),
