@@ -45,3 +45,32 @@ has_sparse_data() {
 
 node_cpu_ms() { on "$1" sh -c 'awk "/^usage_usec/ { print int(\$2 / 1000) }" "$(findmnt -nft cgroup2 -o TARGET)/cpu.stat"'; } # with its VMs
 node_sent() { on "$1" sh -c 'cat /sys/class/net/eth*/statistics/tx_"$0"' "$2" | awk '{ sum += $1 } END { printf "%.0f\n", sum }'; } # NODE bytes|packets
+
+# add_stopped_resources FIRST LAST: HA VMs without disks, with options and a comment, dealt out to three nodes. The files of
+# 500 VMs are created in one update, because a write through the mount waits for the disks.
+add_stopped_resources() {
+    on node1 python3 -c 'import json, os, socket, sys
+vmids = range(int(sys.argv[1]), int(sys.argv[2]) + 1)
+with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as link:
+    link.connect("/run/quorate/cfs.sock")
+    requests = [{"op": "hello", "program": "sizes", "version": 1}]
+    for start in range(0, len(vmids), 500):
+        files = [{"create": f"nodes/node{vmid % 3 + 1}/qemu-server/{vmid}.conf", "text": "memory: 32\n"} for vmid in vmids[start:start + 500]]
+        requests.append({"id": start + 1, "op": "update", "do": files})
+    for request in requests:
+        link.send(json.dumps(request).encode())
+        response = json.loads(link.recv(65536))
+        assert "ok" in response, response
+os.makedirs("/etc/pve/ha", exist_ok=True)
+with open("/etc/pve/ha/resources.cfg", "a") as resources:
+    for vmid in vmids:
+        resources.write(f"vm: {vmid}\n\tcomment Shop of customer {vmid}\n\tfailback 0\n\tmax_relocate 2\n\tmax_restart 2\n\tstate stopped\n\n")' "$1" "$2"
+}
+
+# resources_are_stopped COUNT NODE…: the LRMs of these nodes together report so many HA VMs as stopped
+resources_are_stopped() {
+    [ "$(on "$2" sh -c 'for node; do grep -o "\"state\":\"stopped\"" "/etc/pve/nodes/$node/lrm_status"; done | wc -l' - "${@:2}")" = "$1" ]
+}
+
+# power_off_all: before a lab with thousands of VMs ends, whose statistics would be written otherwise
+power_off_all() { local node; for node in $(lab_nodes); do lab power off "$node" > /dev/null 2>&1; done; return 0; }
