@@ -156,7 +156,7 @@ static void
 check_keys(const QSection *section, GPtrArray *warnings)
 {
     static const char known[] = "state group comment failback max_restart max_relocate probe "
-                                "depends max-loss storage-loss network-loss";
+                                "depends max-loss storage-loss network-loss on-poweroff";
     g_autoptr(GPtrArray) keys = q_section_keys(section);
 
     for (guint i = 0; i < keys->len; i++) {
@@ -174,6 +174,8 @@ check_keys(const QSection *section, GPtrArray *warnings)
                    || (strcmp(key, "network-loss") == 0
                        && !q_is_word_of("report migrate relocate", value))) {
             complain(warnings, section, "%s '%s' is unknown; using report", key, value);
+        } else if (strcmp(key, "on-poweroff") == 0 && !q_is_word_of("restart stop", value)) {
+            complain(warnings, section, "%s '%s' is unknown; using restart", key, value);
         }
     }
 }
@@ -196,6 +198,7 @@ config_of_section(const QSection *section, GPtrArray *warnings)
     config->group = g_strdup(q_section_get(section, "group", NULL));
     config->follows_uplink =
         q_is_word_of("migrate relocate", q_section_get(section, "network-loss", "report"));
+    config->stays_off = strcmp(q_section_get(section, "on-poweroff", "restart"), "stop") == 0;
     config->max_loss_s = HA_LOSS_AUTO;
     if (!ha_loss_parse(q_section_get(section, "max-loss", "auto"), &config->max_loss_s)) {
         complain(warnings, section,
