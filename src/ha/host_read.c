@@ -7,6 +7,7 @@
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
 #include "guest/nfs_writes.h"
+#include "guest/poweroff.h"
 #include "ha/commit.h"
 #include "ha/host_priv.h"
 #include "ha/world.h"
@@ -164,6 +165,28 @@ note_nfs_writes(HaLocal *local)
     }
 }
 
+/* After the processes: a power-off is recorded before its QEMU exits. */
+static void
+note_poweroffs(HaLocal *local)
+{
+    g_autoptr(GArray) vmids = guest_poweroff_vmids();
+
+    local->powered_off = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    local->asked_off = new_set();
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        bool requested = false;
+        char *start_id = guest_poweroff_read(vmid, &requested);
+
+        if (start_id != NULL) {
+            g_hash_table_insert(local->powered_off, g_strdup_printf("vm:%u", vmid), start_id);
+        }
+        if (requested) {
+            g_hash_table_add(local->asked_off, g_strdup_printf("vm:%u", vmid));
+        }
+    }
+}
+
 static void
 read_local(HaHost *host)
 {
@@ -178,6 +201,7 @@ read_local(HaHost *host)
     }
     note_gates(local, host);
     note_nfs_writes(local);
+    note_poweroffs(local);
     ha_jobs_busy(host->jobs, local->busy);
     ha_health_look(host->health, host->world, local);
     local->owner = (HaGeneration){ 0, 0 };
@@ -216,7 +240,7 @@ same_local(const HaLocal *a, const HaLocal *b)
            && ha_generation_compare(a->gate_dead_of, b->gate_dead_of) == 0
            && same_table(a->running, b->running) && same_table(a->busy, b->busy)
            && same_table(a->gates, b->gates) && same_table(a->sick, b->sick)
-           && same_table(a->ready, b->ready);
+           && same_table(a->powered_off, b->powered_off) && same_table(a->ready, b->ready);
 }
 
 void
@@ -231,6 +255,8 @@ ha_host_refresh_local(HaHost *host)
     g_clear_pointer(&before.gates, g_hash_table_unref);
     g_clear_pointer(&before.sick, g_hash_table_unref);
     g_clear_pointer(&before.ready, g_hash_table_unref);
+    g_clear_pointer(&before.powered_off, g_hash_table_unref);
+    g_clear_pointer(&before.asked_off, g_hash_table_unref);
 }
 
 /* ------------------------------------------------------------------ the snapshot */
