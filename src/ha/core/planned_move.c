@@ -55,8 +55,15 @@ is_healthy(HaRound *round, const HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    return service->state == HA_STATE_STARTED && config != NULL && !round_is_lost(round, service)
-           && (service->running || config->run != NULL) && !ha_config_leaves(config, service->node);
+    if (service->state != HA_STATE_STARTED || config == NULL || round_is_lost(round, service)
+        || ha_config_leaves(config, service->node)) {
+        return false;
+    }
+    /* A prediction has no run record for a VM that has just migrated. */
+    const HaNode *node = ha_world_node(round->world, service->node);
+    return service->running || config->run != NULL
+           || (service->awaited && node != NULL
+               && ha_free_memory_includes(&node->free_memory, ha_sid_vmid(service->sid)));
 }
 
 bool
@@ -160,7 +167,7 @@ round_check_move(HaRound *round, const HaService *service, const char *node, cha
     facts.is_forbidden = !ha_motion_allowed(affinity, service->sid, node);
     facts.lock = awaited_lock(round, service);
     /* Half of a group's move, or of a swap, would break a rule for as long as the lock lasts. */
-    if (round_move_is_optional(round, service)) {
+    if (affinity != NULL && round_move_is_optional(round, service)) {
         note_locks(round, ha_affinity_together(affinity, service->sid), node, false, &facts);
         note_locks(round, ha_affinity_apart(affinity, service->sid), node, true, &facts);
     }

@@ -327,7 +327,13 @@ static void
 note_memory(HaTrial *trial, const HaService *service, const HaConfig *config)
 {
     HaNode *node = g_hash_table_lookup(trial->world->nodes, service->node);
+    HaNode *target = service->state == HA_STATE_MIGRATE && service->target != NULL
+                         ? g_hash_table_lookup(trial->world->nodes, service->target)
+                         : NULL;
 
+    if (target != NULL)
+        ha_free_memory_assume(&target->free_memory, ha_sid_vmid(service->sid), config->max_mem,
+                              true);
     ha_free_memory_assume(&node->free_memory, ha_sid_vmid(service->sid), config->max_mem,
                           service->state == HA_STATE_STARTED);
 }
