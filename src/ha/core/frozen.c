@@ -12,6 +12,7 @@ ha_frozen_wait_ms(HaRound *round, const HaService *service)
     const HaDatacenter *datacenter = round->world->datacenter;
 
     if (lrm == NULL || lrm->mode != HA_MODE_RESTART || (run != NULL && run->stated_dead)
+        || (config != NULL && config->node != NULL && !g_str_equal(config->node, service->node))
         || ha_world_node(round->world, service->node) == NULL
         || g_hash_table_contains(round->status->requests, service->node))
         return 0;

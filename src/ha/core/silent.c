@@ -11,6 +11,8 @@
  * waits longer for its local manager: a node that boots starts that last.
  */
 enum { BOOT_PATIENCE_MS = 20 * 1000, FORGET_MS = 10 * 60 * 1000 };
+/* A1: an idle LRM gives no sign of life, so it is tried again sooner if a VM has no other node. */
+enum { FORGET_IF_NEEDED_MS = 60 * 1000 };
 
 typedef struct {
     int64_t since_ms;
@@ -132,9 +134,11 @@ listen_to(HaRound *round, const HaNode *node)
     /* An LRM that publishes or withdraws a refusal is alive too. */
     int64_t written_s = node->refusal != NULL ? -1 - status_s : status_s;
     Silent *known = g_hash_table_lookup(silent, node->name);
+    GHashTable *unplaced = round->crm->unplaced;
+    bool is_needed = unplaced != NULL && g_hash_table_size(unplaced) > 0;
 
     if (known != NULL && known->given_up && known->written_s == written_s
-        && round->now_ms - known->since_ms < FORGET_MS)
+        && round->now_ms - known->since_ms < (is_needed ? FORGET_IF_NEEDED_MS : FORGET_MS))
         return;
     int64_t most_ms = is_excused(round, node) ? 0 : patience_ms(round, node->name);
     if (most_ms == 0) {

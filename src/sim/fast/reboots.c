@@ -87,6 +87,8 @@ boot_when_off(Fast *fast, Host *host, uint64_t boots, gpointer data)
 {
     if (host->boots != boots || (host->power && !host->going_down))
         return;
+    if (host_runs(host) && !host->procs[PROC_LRMD].alive)
+        host_power_off(host, "shutdown"); /* also if its LRM was killed */
     if (host->power || fast->now_ms - host->powered_ms < REBOOT_MS)
         fast_at(fast, fast->now_ms + 1000, host, -1, boot_when_off, boots, NULL, NULL);
     else
