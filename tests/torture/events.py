@@ -80,8 +80,8 @@ class EventRun:
             vm = PLAIN_VM | {"vmid": vmid, "node": self.node} | properties
             world.log(f"creating VM {vmid} on {vm['node']}: {properties}")
             world.vms[vmid], world.places[vmid] = Vm(vmid, vm), vm["node"]
-            setup.create_vm(world, vm)
             world.clean_up.callback(self.destroy_vm, vmid)
+            setup.create_vm(world, vm)
         for vmid in vmids:
             self.await_that(f"VM {vmid} is protected", lambda vmid=vmid: self.is_protected(vmid))
             row = {"node": world.places[vmid], "status": "running"}

@@ -62,11 +62,17 @@ def guest_reboot(run):
         await_next_boot(run, vmid, "reboot")
 
 
-@event("no_probe", *PROBES)
+@event("no_probe", *PROBES, "stays_off")
 def guest_poweroff(run):
-    vmid = create_guest(run)
+    stays_off = run.variant == "stays_off"
+    vmid = create_guest(run, ha_options={"on-poweroff": "stop"} if stays_off else {})
     with run.fault("guest_poweroff", vmid=vmid, restarts=True, planned=True):
-        await_next_boot(run, vmid, "poweroff")
+        if not stays_off:
+            await_next_boot(run, vmid, "poweroff")
+            return
+        run.world.observers.send(vmid, b"p")
+        run.world.vms[vmid].apply({"power": "stopped"}, True)
+        run.await_that(f"VM {vmid} is off", lambda: not run.world.observers.alive(vmid), 30)
 
 
 @event("no_probe", *PROBES)

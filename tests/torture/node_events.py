@@ -54,8 +54,8 @@ def stop_vms_that_cannot_leave(run):
             world.clean_up.callback(world.operate, step | {"operation": "start"})
 
 
-def prepare_reboot(run, options=""):
-    run.set_options(ha=f"shutdown_policy={run.variant}{options}")
+def prepare_reboot(run):
+    run.set_options(ha=f"shutdown_policy={run.variant}")
     run.create_vms({}, {"storage": "local", "replication": "scheduled"})
     if run.variant == "migrate":
         stop_vms_that_cannot_leave(run)
@@ -69,8 +69,10 @@ def reboot_and_return(run):
 
 @event(*POLICIES)
 def reboot_without_return(run):
-    has_limit = "reboot_wait" in run.cluster.on(run.node, "pvesh", "usage", "/cluster/options", "--verbose")
-    prepare_reboot(run, f",reboot_wait={REBOOT_WAIT_S}" if has_limit else "")
+    prepare_reboot(run)
+    with contextlib.suppress(Refused):  # an older release has no such limit
+        options = run.cluster.get("/cluster/options")["ha"] | {"reboot_wait": REBOOT_WAIT_S}
+        run.cluster.change(run.node, "PUT", "/cluster/options", ha=",".join(f"{key}={options[key]}" for key in options))
     reboot_node(run, returns=False)
 
 
