@@ -100,7 +100,7 @@ static const DatacenterOption options[] = {
     { "description", DATACENTER_STRING, .max_length = TEXT_MAX, .doc = "Free-form description." },
     { "email_from", DATACENTER_STRING, .doc = "Sender of notification mails whose target has no from-address." },
     { "fencing", DATACENTER_ENUM, .def = "watchdog", VALUES("watchdog", "hardware", "both"), .doc = "Fencing method. The default acts as both; a fence device is used only after it has been tested." },
-    { "ha", DATACENTER_PROPERTIES, ha_rows, .doc = "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic,tolerance=SECONDS,grace=SECONDS,overcommit=0|1" },
+    { "ha", DATACENTER_PROPERTIES, ha_rows, .doc = "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic,tolerance=SECONDS,grace=SECONDS,reboot_wait=SECONDS,overcommit=0|1" },
     { "history", DATACENTER_PROPERTIES, history_rows, .doc = "Limits of the configuration history: days=N,size=MIB" },
     { "http_proxy", DATACENTER_STRING, .keeps_invalid = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },
     { "keyboard", DATACENTER_ENUM, .doc = "Default keyboard layout of VMs, from their next start.",
