@@ -73,7 +73,7 @@ def cost_s(test: Test, durations: dict[str, int]) -> float:
 
 
 def split(tests: list[Test], count: int, durations: dict[str, int]) -> list[list[Test]]:
-    """Gives each test, the most costly first, to the shard that is shortest so far. The result is the same on every machine."""
+    """Gives each test, the most costly first, to the shard that is shortest so far."""
     shards: list[list[Test]] = [[] for _ in range(count)]
     for test in sorted(tests, key=lambda test: (-cost_s(test, durations), test.name)):
         min(shards, key=lambda shard: sum(cost_s(other, durations) for other in shard)).append(test)
