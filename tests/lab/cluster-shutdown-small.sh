@@ -18,7 +18,7 @@ is "$(on node1 pvecm doctor)" "*VM 101 did not start after the cluster shutdown*
 
 witnessd='quorate-witnessd --state /var/lib/quorate/witness'
 token=$(on node3 sh -c "$witnessd setup 10.77.0.3; setsid $witnessd > /dev/null 2>&1 &")
-on node1 pvecm create pair --link0 10.77.0.1 > /dev/null
+on node1 pvecm create pair --link0 10.77.0.1 > /dev/null && lab_set_tolerance node1
 on node2 pvecm add 10.77.0.1 --link0 10.77.0.2 --token "$(on node1 pvecm token)" > /dev/null
 caught_up node1 node2 && on node1 pvecm qdevice setup "$token" > /dev/null &&
     vm_create node2 102 && on node2 qm start 102 && on node1 ha-manager add vm:100 && within 90 ha_has_started node1 100

@@ -88,6 +88,7 @@ is "$(on node1 pvecm delnode node1 2>&1)" "Cannot delete myself from cluster!" "
 is "$(on node1 pvecm delnode node9 2>&1)" "Node/IP: node9 is not a known host of the cluster." "nor whom nobody knows"
 is "$(on node1 pvecm delnode node3 2>&1)" "*still a member of the running cluster*" "nor who is there"
 is "$(on node1 pvecm expected 1 2>&1)" "Unable to set expected votes*" "votes that are present stay expected"
+lab_set_tolerance node1
 on node1 ha-manager crm-command node-maintenance enable node3
 within 60 on node1 grep -q node_request /etc/pve/ha/manager_status
 within 60 ha_says node1 'lrm node3 (\(maintenance\|idle\)'

@@ -14,7 +14,8 @@ conf() { on node1 sed /config_version/d /etc/pve/corosync.conf; }
 reinstall() { lab reinstall node2 && lab power on node2 && within 120 on node2 test -e /etc/pve/nodes/node2/pve-ssl.pem; }
 fail_node2() { lab power off node2 && within 90 lab_says '*granted quorum to this half*' on node1 pvecm status; }
 
-on node1 pvecm create pair --link0 10.77.0.1 > /dev/null && join 10.77.0.2 > /dev/null && caught_up node1 node2
+on node1 pvecm create pair --link0 10.77.0.1 > /dev/null && join 10.77.0.2 > /dev/null && lab_set_tolerance node1 &&
+    caught_up node1 node2
 token=$(on node3 sh -c "$witnessd setup 10.77.1.3")
 on node3 sh -c "setsid $witnessd > /var/log/quorate/witness.log 2>&1 &"
 within 30 lab_says '*LISTEN*' on node3 ss -Hltn 'sport = 5407' && on node1 pvecm qdevice setup "$token" > /dev/null &&
