@@ -262,7 +262,14 @@ cfs_frame_new(JsonObject *message, GError **error)
 {
     g_autoptr(JsonObject) owned = message;
     g_autoptr(CfsFrame) frame = g_new0(CfsFrame, 1);
+    JsonObject *ok = q_json_object(owned, "ok");
 
+    /* A large file is not encoded only to find that it does not fit. */
+    if (ok != NULL && json_object_has_member(ok, "version")
+        && strlen(q_json_string(ok, "text", "")) > CFS_FRAME_MAX_BYTES
+        && !move_content_out(frame, ok, error)) {
+        return NULL;
+    }
     frame->text = q_json_object_text(owned, Q_JSON_COMPACT);
     frame->length = strlen(frame->text);
     if (frame->length > CFS_FRAME_MAX_BYTES && must_travel_whole(owned, frame->length)) {

@@ -177,6 +177,9 @@ on_mirror_news(bool differs, gpointer data)
     HaHost *host = data;
 
     host->dirty = host->dirty || differs;
+    if (differs && !ha_mirror_only_edits(host->mirror)) {
+        host->rebuild_ms = MIN(host->rebuild_ms, host->urgent_ms);
+    }
     ha_host_settle_commits(host);
     tell_current(host);
     if (differs) {

@@ -61,6 +61,7 @@ struct HaHost {
     uint64_t version; /* counts the changes of world and local */
     bool dirty;
     int64_t rebuild_ms; /* not before, unless what we did ourselves is to be seen; 0: at once */
+    int64_t urgent_ms;  /* what rebuild_ms becomes if more than configurations has changed */
     bool configured;    /* timing was computed from files at least once */
     bool timing_read;   /* LRM: the step before the first snapshot has had its chance */
     void (*current)(gpointer data); /* waits for the mirror to catch up; NULL: nobody does */

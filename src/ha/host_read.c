@@ -14,7 +14,7 @@
 #include "sys/clock.h"
 #include "witness/client.h"
 
-enum { REBUILD_PAUSE_MS = 250, PARSE_SLICE_MS = 250 };
+enum { REBUILD_PAUSE_MS = 250, PARSE_SLICE_MS = 250, VMS_PER_GATHER_MS = 10, GATHER_MAX_MS = 1000 };
 
 /* ------------------------------------------------------------------ staying out of HA */
 
@@ -337,7 +337,14 @@ rebuild(HaHost *host)
     ha_host_configure(host);
     host->dirty = false;
     int64_t pause_ms = (g_get_monotonic_time() - begun_us) * 10 / 1000;
-    host->rebuild_ms = q_clock_boot_ms() + MIN(pause_ms, REBUILD_PAUSE_MS);
+    host->urgent_ms = q_clock_boot_ms() + MIN(pause_ms, REBUILD_PAUSE_MS);
+    host->rebuild_ms = host->urgent_ms;
+    /* An LRM visits every resource for each snapshot, at real-time priority. So in a large cluster
+     * it gathers edits of configurations; orders of the master are not delayed. */
+    if (host->role == HA_HOST_LRM) {
+        int64_t gather_ms = g_hash_table_size(host->world->configs) / VMS_PER_GATHER_MS;
+        host->rebuild_ms = MAX(host->rebuild_ms, q_clock_boot_ms() + MIN(gather_ms, GATHER_MAX_MS));
+    }
 }
 
 /* S18: a restarted LRM has less than K to continue the lease of its predecessor. That needs only

@@ -7,7 +7,8 @@
 #include "sys/clock.h"
 #include "sys/log.h"
 
-enum { QUEUE_MAX = 4096, FILE_MAX_BYTES = 32 * 1024 * 1024, REPEAT_MS = 5000 };
+/* A round logs up to three lines for each of 10,000 resources at once. */
+enum { QUEUE_MAX = 32768, FILE_MAX_BYTES = 32 * 1024 * 1024, REPEAT_MS = 5000 };
 
 typedef struct {
     HaLevel level;

@@ -63,6 +63,12 @@ ha_mirror_sequence(const HaMirror *mirror)
     return mirror->sequence;
 }
 
+bool
+ha_mirror_only_edits(const HaMirror *mirror)
+{
+    return mirror->alive && mirror->only_edits;
+}
+
 GHashTable *
 ha_mirror_take_changes(HaMirror *mirror)
 {

@@ -39,6 +39,9 @@ bool ha_mirror_alive(const HaMirror *mirror); /* connected, and was settled sinc
 /** ha_mirror_sequence: of the newest committed update that was told. */
 uint64_t ha_mirror_sequence(const HaMirror *mirror);
 
+/** ha_mirror_only_edits: in the last news, nothing but VM files and ha/resources.cfg differed */
+bool ha_mirror_only_edits(const HaMirror *mirror);
+
 #define HA_MIRROR_RECORDS ":records"
 #define HA_MIRROR_MEMBERS ":members" /* or the quorum */
 /** ha_mirror_take_changes: Returns: (transfer full): a set of what has changed since the last call:

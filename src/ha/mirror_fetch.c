@@ -322,10 +322,11 @@ pump(HaMirror *mirror)
     if (mirror->failed && mirror->retry_source == 0) {
         mirror->retry_source = g_timeout_add(RETRY_MS, on_retry, mirror);
     }
-    if (!mirror->failed && (mirror->changed || mirror->told || !mirror->alive)) {
-        bool differs = mirror->changed || !mirror->alive;
+    if (!mirror->failed && (mirror->changed || mirror->edited || mirror->told || !mirror->alive)) {
+        bool differs = mirror->changed || mirror->edited || !mirror->alive;
 
-        mirror->changed = mirror->told = false;
+        mirror->only_edits = !mirror->changed && mirror->alive;
+        mirror->changed = mirror->edited = mirror->told = false;
         mirror->alive = true;
         mirror->news(differs, mirror->data);
     }

@@ -36,6 +36,8 @@ struct HaMirror {
     bool alive;  /* settled once since it was connected */
     bool failed; /* an answer was missing: read all again soon */
     bool changed;
+    bool edited;         /* VM files or ha/resources.cfg, which do not count as @changed */
+    bool only_edits;     /* in the last news */
     bool told;           /* of a newer update, whatever it was */
     GHashTable *changes; /* for ha_mirror_take_changes(); NULL: nobody asks */
     GQueue waiting;      /* Ask */

@@ -22,7 +22,10 @@ mirror_file_free(gpointer data)
 static void
 note_change(HaMirror *mirror, const char *name)
 {
-    mirror->changed = true;
+    bool is_edit = ha_is_guest_path(name) || strcmp(name, "ha/resources.cfg") == 0;
+
+    mirror->edited |= is_edit;
+    mirror->changed |= !is_edit;
     if (mirror->changes != NULL) {
         g_hash_table_add(mirror->changes, g_strdup(name));
     }

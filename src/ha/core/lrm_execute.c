@@ -79,12 +79,21 @@ is_answered(Lrm *lrm, HaEnv *env, const HaWorld *world, const HaService *service
 void
 lrm_queue_services(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    g_autofree const HaService **services = q_sorted_values(lrm->view->services);
+    g_autoptr(GHashTable) own = g_hash_table_new(g_str_hash, g_str_equal);
+    GHashTableIter iter;
+    gpointer sid, value;
 
+    g_hash_table_iter_init(&iter, lrm->view->services); /* sorted below */
+    while (g_hash_table_iter_next(&iter, &sid, &value)) {
+        const HaService *service = value;
+        if (g_strcmp0(service->node, env->node) == 0 && service->uid != NULL
+            && !(service->state == HA_STATE_STOPPED && is_answered(lrm, env, world, service)))
+            g_hash_table_insert(own, sid, value);
+    }
+    g_autofree const HaService **services = q_sorted_values(own);
     for (guint i = 0; services[i] != NULL; i++) {
         const HaService *service = services[i];
-        if (g_strcmp0(service->node, env->node) != 0 || service->uid == NULL
-            || service->state == HA_STATE_RECOVERY || service->state == HA_STATE_FREEZE
+        if (service->state == HA_STATE_RECOVERY || service->state == HA_STATE_FREEZE
             || service->state == HA_STATE_REQUEST_START
             || (lrm->shutdown_requested && lrm->mode == HA_MODE_RESTART
                 && service->state == HA_STATE_STARTED)
