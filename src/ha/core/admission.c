@@ -1,7 +1,10 @@
 #include "ha/core/admission.h"
+#include <string.h>
 #include "base/sorted.h"
+#include "ha/core/commit_parts.h"
 #include "ha/core/failover_time.h"
 #include "ha/core/outcome.h"
+#include "ha/core/snapshot.h"
 
 /* A trial's cost grows with the VMs and nodes in it. This many take about half a second. */
 enum { PAIRS_WORK_MAX = 25000 };
@@ -25,6 +28,111 @@ static JsonObject *
 first_of(JsonObject *object, const char *name)
 {
     return json_array_get_object_element(q_json_array(object, name), 0);
+}
+
+/* ------------------------------------------------------------------ what can be left out */
+
+static void
+add_vmids(GHashTable *vmids, const char *text)
+{
+    static const char digits[] = "0123456789";
+
+    while (text != NULL && *(text += strcspn(text, digits)) != '\0') {
+        g_hash_table_add(vmids, GUINT_TO_POINTER((guint)g_ascii_strtoull(text, NULL, 10)));
+        text += strspn(text, digits);
+    }
+}
+
+/* Every number in the rules and the queued commands: too many do no harm. */
+static GHashTable *
+named_vmids(const HaWorld *world)
+{
+    GHashTable *vmids = g_hash_table_new(NULL, NULL);
+
+    add_vmids(vmids, world->rules_text);
+    for (guint i = 0; i < world->commands->len; i++) {
+        add_vmids(vmids, world->commands->pdata[i]);
+    }
+    return vmids;
+}
+
+static bool
+is_resting(const HaConfig *config, const HaService *service, GHashTable *named)
+{
+    return service != NULL && service->state == HA_STATE_STOPPED && service->command == NULL
+           && config->state != HA_REQUEST_STARTED && config->run == NULL && config->group == NULL
+           && !g_hash_table_contains(named, GUINT_TO_POINTER(ha_sid_vmid(config->sid)));
+}
+
+/* Returns: (transfer container): the entries of @table whose keys are not in @keys */
+static GHashTable *
+all_but(GHashTable *table, GHashTable *keys)
+{
+    GHashTable *rest = g_hash_table_new(g_str_hash, g_str_equal);
+    GHashTableIter iter;
+    gpointer key, value;
+
+    g_hash_table_iter_init(&iter, table); /* into a table: in any order */
+    while (g_hash_table_iter_next(&iter, &key, &value)) {
+        if (!g_hash_table_contains(keys, key)) {
+            g_hash_table_insert(rest, key, value);
+        }
+    }
+    return rest;
+}
+
+static void
+borrowed_lrm_free(gpointer data)
+{
+    g_hash_table_unref(((HaLrmStatus *)data)->results);
+    g_free(data);
+}
+
+static HaWorld *
+copy_without(const HaWorld *world, GHashTable *sids, GHashTable *uids)
+{
+    g_autoptr(GHashTable) configs = all_but(world->configs, sids);
+    g_autoptr(GHashTable) services = all_but(world->status->services, sids);
+    g_autoptr(GHashTable) lrms =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, borrowed_lrm_free);
+    HaStatus status = *world->status;
+    HaWorld borrowed = *world;
+    GHashTableIter iter;
+    gpointer node, value;
+
+    g_hash_table_iter_init(&iter, world->lrm); /* into a table: in any order */
+    while (g_hash_table_iter_next(&iter, &node, &value)) {
+        HaLrmStatus *lrm = g_memdup2(value, sizeof *lrm);
+
+        lrm->results = all_but(lrm->results, uids);
+        g_hash_table_insert(lrms, node, lrm);
+    }
+    status.services = services;
+    borrowed.status = &status;
+    borrowed.configs = configs;
+    borrowed.lrm = lrms;
+    return ha_world_copy(&borrowed);
+}
+
+HaWorld *
+ha_world_without_resting(const HaWorld *world)
+{
+    g_autoptr(GHashTable) named = named_vmids(world);
+    g_autoptr(GHashTable) sids = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GHashTable) uids = g_hash_table_new(g_str_hash, g_str_equal);
+    GHashTableIter iter;
+    gpointer sid, config;
+
+    g_hash_table_iter_init(&iter, world->configs); /* into sets: in any order */
+    while (g_hash_table_iter_next(&iter, &sid, &config)) {
+        const HaService *service = ha_status_service(world->status, sid);
+
+        if (is_resting(config, service, named) && service->uid != NULL) {
+            g_hash_table_add(sids, sid);
+            g_hash_table_add(uids, service->uid);
+        }
+    }
+    return g_hash_table_size(sids) > HA_COMMIT_CHANGES_MAX ? copy_without(world, sids, uids) : NULL;
 }
 
 /* ------------------------------------------------------------------ one loss */
@@ -303,7 +411,8 @@ add_faults(JsonArray *rows, const HaNode *node)
 JsonObject *
 ha_admission(const HaWorld *world, const HaTiming *timing)
 {
-    g_autoptr(HaTrial) settled = ha_trial_new(world, timing);
+    g_autoptr(HaWorld) reduced = ha_world_without_resting(world);
+    g_autoptr(HaTrial) settled = ha_trial_new(reduced != NULL ? reduced : world, timing);
     g_autofree const HaNode **nodes = q_sorted_values(world->nodes);
     g_autoptr(GPtrArray) online = g_ptr_array_new();
     JsonArray *unknown = json_array_new(), *faults = json_array_new();

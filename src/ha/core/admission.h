@@ -25,3 +25,13 @@ JsonObject *ha_admission(const HaWorld *world, const HaTiming *timing);
 /** ha_admission_tolerates: how many nodes may fail, whichever they are: 0, 1 or 2.
  *  @with_overcommit: also if memory is overcommitted then */
 int ha_admission_tolerates(JsonObject *admission, bool with_overcommit);
+
+/**
+ * ha_world_without_resting:
+ *
+ * Stopped resources that no rule names have no effect on where the others are recovered, because
+ * the CRM takes them last if there are many. A prediction for the others can leave them out.
+ *
+ * Returns: (transfer full): a copy of @world without them; NULL if they are few
+ */
+HaWorld *ha_world_without_resting(const HaWorld *world);

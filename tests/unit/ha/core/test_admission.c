@@ -217,6 +217,30 @@ test_large(void)
     g_assert_nonnull(answer);
 }
 
+/* Many stopped VMs are left out of the trials, but not one that a rule ties to a running VM. */
+static void
+test_many_stopped(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 900);
+
+    for (int vmid = 103; vmid < 1000; vmid++) {
+        g_autofree char *sid = g_strdup_printf("vm:%d", vmid);
+        cluster_config(world, sid)->state = HA_REQUEST_STOPPED;
+        g_clear_pointer(&cluster_config(world, sid)->run, ha_run_free);
+        cluster_service(world, sid)->state = HA_STATE_STOPPED;
+    }
+    g_autoptr(JsonObject) answer = ha_admission(world, &timing);
+    g_assert_true(is_ok(answer, "one"));
+
+    world->rules_text =
+        g_strdup("node-affinity: home\n\tresources vm:103\n\tnodes node1\n\tstrict 1\n\n"
+                 "resource-affinity: pair\n\tresources vm:100,vm:103\n\taffinity positive\n");
+    g_autoptr(HaWorld) reduced = ha_world_without_resting(world);
+    g_autoptr(JsonObject) tied = ha_admission(world, &timing);
+    g_assert_cmpuint(g_hash_table_size(reduced->status->services), ==, 4);
+    g_assert_false(is_ok(tied, "one"));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -235,5 +259,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/admission/disarmed", test_disarmed);
     g_test_add_func("/ha/core/admission/refusing-nodes", test_refusing_nodes);
     g_test_add_func("/ha/core/admission/power-only", test_power_only);
+    g_test_add_func("/ha/core/admission/many-stopped", test_many_stopped);
     return g_test_run();
 }
