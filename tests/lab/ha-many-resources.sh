@@ -38,7 +38,7 @@ is "$(on node1 cp /run/resources /etc/pve/ha/resources.cfg 2>&1)" "*File too lar
 is "$(on node1 sed -i '$a vm: 101' /etc/pve/ha/resources.cfg 2>&1)" "*File too large*" "and an edit"
 same "$(count_resources)" 10000 "the file is as it was"
 
-on node1 timeout 120 qm stop 100 > /dev/null && guest_is_nowhere 100
+on node1 qm stop 100 > /dev/null && within 60 guest_is_nowhere 100
 ok "qm stop stops a VM"
 within 60 files_agree; ok "the nodes have the same files"
 lab power off node3
