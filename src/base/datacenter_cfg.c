@@ -108,7 +108,7 @@ static const DatacenterOption options[] = {
     { "language", DATACENTER_ENUM, .keeps_invalid = true, .doc = "Default language of the web console. It supports en and de; other values are only stored.",
       VALUES("ar", "ca", "da", "de", "en", "es", "eu", "fa", "fr", "hr", "he", "it", "ja", "ka", "kr", "nb", "nl", "nn", "pl", "pt_BR", "ru", "sl", "sv", "tr", "ukr", "zh_CN", "zh_TW") },
     { "mac_prefix", DATACENTER_STRING, .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Prefix of generated MAC addresses. Without it they are random and locally administered." },
-    { "max_workers", DATACENTER_INTEGER, .min = 1, .doc = "Maximum number of VMs that a node starts, stops or migrates in parallel." },
+    { "max_workers", DATACENTER_INTEGER, .min = 1, .doc = "Maximum number of VMs that a node starts, stops or migrates in parallel. HA counts recoveries, other starts and kills separately." },
     { "migration", DATACENTER_PROPERTIES, moving_rows, .doc = "[type=]secure|insecure,network=CIDR,postcopy=0|1" },
     { "migration_max_downtime", DATACENTER_NUMBER, .min = 0.001, .max = DATACENTER_DOWNTIME_MAX_S, .def = "1", .doc = "Seconds up to which the allowed downtime rises while a migration does not converge." },
     { "migration_unsecure", DATACENTER_BOOLEAN, .doc = "Deprecated form of migration type=insecure." },

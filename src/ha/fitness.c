@@ -77,14 +77,34 @@ local_disks_text(const GuestNeeds *needs, const GuestNode *node)
     return text != NULL ? g_string_free(text, FALSE) : NULL;
 }
 
-/* The LRM waits for a storage. With any other obstacle it tries the start, which fails with the
- * reason and counts towards max_restart. */
+/* A3: the LRM waits for these. The node stays fit, so that a recovery does not prefer an older
+ * replica to the VM's own disks because a bridge is late. */
+static void
+judge_home_resources(HaConfig *config, GPtrArray *obstacles, const GuestNode *node)
+{
+    for (guint i = obstacles->len; i-- > 0;) {
+        const GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (guest_obstacle_blocks(obstacle) && obstacle->hook_resource != NULL) {
+            g_free(config->left_to_hook);
+            config->left_to_hook = g_strdup(obstacle->text);
+        }
+        /* On its own node, a VM is emulated if KVM does not work. */
+        if (obstacle->hook_resource != NULL || g_strcmp0(obstacle->key, "kvm") == 0) {
+            g_ptr_array_remove_index(obstacles, i);
+        }
+    }
+    g_autofree char *why = guest_obstacles_text(obstacles, true);
+    ha_obstacles_add(&config->obstacles, node->name, why, NULL, NULL);
+}
+
 static void
 judge_home(Fitness *fitness, const GuestNode *node)
 {
     g_autoptr(GPtrArray) obstacles = guest_needs_check_start(fitness->needs, node, true);
 
     if (!has_kind(obstacles, GUEST_OBSTACLE_OFFLINE)) {
+        judge_home_resources(fitness->config, obstacles, node);
         return;
     }
     g_autofree char *why = why_no_start(obstacles);
@@ -156,6 +176,7 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     g_clear_pointer(&config->unfit, g_strfreev);
     g_clear_pointer(&config->leaves, g_strfreev);
     g_clear_pointer(&config->no_uplink, g_strfreev);
+    g_clear_pointer(&config->left_to_hook, g_free);
     if (config->obstacles != NULL) {
         g_hash_table_unref(g_steal_pointer(&config->obstacles));
     }

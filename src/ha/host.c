@@ -409,6 +409,7 @@ ha_host_free(HaHost *host)
     g_clear_pointer(&host->local.gates, g_hash_table_unref);
     g_clear_pointer(&host->local.sick, g_hash_table_unref);
     g_clear_pointer(&host->local.ready, g_hash_table_unref);
+    g_clear_pointer(&host->local.unkillable, g_hash_table_unref);
     g_clear_pointer(&host->world, ha_world_free);
     g_hash_table_unref(host->said);
     ha_journal_free(host->journal);

@@ -8,6 +8,7 @@
 #include "guest/lifecycle.h"
 #include "guest/nfs_writes.h"
 #include "guest/poweroff.h"
+#include "guest/unkillable.h"
 #include "ha/commit.h"
 #include "ha/host_priv.h"
 #include "ha/world.h"
@@ -192,7 +193,7 @@ read_local(HaHost *host)
 {
     HaLocal *local = &host->local;
 
-    local->sick = local->ready = NULL;
+    local->sick = local->ready = local->unkillable = NULL;
     local->running = new_set();
     local->busy = new_set();
     local->gates = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -201,6 +202,7 @@ read_local(HaHost *host)
     }
     note_gates(local, host);
     note_nfs_writes(local);
+    local->unkillable = guest_unkillable_read(local->gates);
     note_poweroffs(local);
     ha_jobs_busy(host->jobs, local->busy);
     ha_health_look(host->health, host->world, local);
@@ -240,7 +242,8 @@ same_local(const HaLocal *a, const HaLocal *b)
            && ha_generation_compare(a->gate_dead_of, b->gate_dead_of) == 0
            && same_table(a->running, b->running) && same_table(a->busy, b->busy)
            && same_table(a->gates, b->gates) && same_table(a->sick, b->sick)
-           && same_table(a->powered_off, b->powered_off) && same_table(a->ready, b->ready);
+           && same_table(a->powered_off, b->powered_off) && same_table(a->ready, b->ready)
+           && same_table(a->unkillable, b->unkillable);
 }
 
 void
@@ -255,6 +258,7 @@ ha_host_refresh_local(HaHost *host)
     g_clear_pointer(&before.gates, g_hash_table_unref);
     g_clear_pointer(&before.sick, g_hash_table_unref);
     g_clear_pointer(&before.ready, g_hash_table_unref);
+    g_clear_pointer(&before.unkillable, g_hash_table_unref);
     g_clear_pointer(&before.powered_off, g_hash_table_unref);
     g_clear_pointer(&before.asked_off, g_hash_table_unref);
 }

@@ -164,6 +164,10 @@ is_locked(HaJobs *jobs, const HaJob *job, const HaConfig *config)
     if (job->kind == HA_JOB_START && !ha_config_is_locked(config)) {
         return false;
     }
+    if (job->kind == HA_JOB_STOP && job->timeout_s == 0
+        && ha_config_backup_hangs(config, config->node)) {
+        return false;
+    }
     if (job->kind == HA_JOB_MOVE && strcmp(config->lock, "backup") == 0
         && operation_has_journal(ha_sid_vmid(job->sid), OPERATION_BACKUP)) {
         return false; /* the task cancels the backup */

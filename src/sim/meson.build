@@ -11,5 +11,6 @@ sim = static_library('sim',
   'fast/migrate.c', 'fast/net.c', 'fast/plan.c', 'fast/power.c', 'fast/rules.c', 'fast/storage.c', 'fast/story.c',
   'fast/suspend.c', 'fast/times.c', 'fast/uplink.c', 'fast/watchdog.c',
   'fast/availability.c', 'fast/reboots.c', 'fast/remedy.c',
+  'fast/late.c', 'fast/slow_moves.c', 'fast/unkillable.c',
   dependencies: sim_deps)
 sim_dep = declare_dependency(link_with: sim, link_args: '-Wl,--wrap=q_hash128', dependencies: sim_deps)

@@ -66,12 +66,14 @@ within 60 any_log_has lrmd 'vm:101: tcp probe of 127.0.0.1 port 9: .*reset 1 wit
 within 90 any_log_has lrmd 'vm:101: .*another node is tried'; ok "and given up here after three times"
 on node1 ha-manager set vm:101 --delete probe,depends --state stopped; ok "it is left in peace"
 
-# --- containers
+# --- containers. VM 102 of the next case fails meanwhile: both take a minute to reach the state error.
+on node1 qm create 102 --memory 32 --args -nonsense
+on node1 ha-manager add vm:102 --max_restart 0 --max_relocate 0
 on node1 mkdir -p /etc/pve/nodes/node1/lxc
 on node1 sh -c 'echo "hostname: c" > /etc/pve/nodes/node1/lxc/200.conf'
 on node1 ha-manager add ct:200; ok "a container is accepted in the configuration"
 within 60 any_log_has lrmd 'ct:200: containers cannot be run'; ok "and its start says why it cannot be"
-within 60 ha_says node1 'ct:200 (node1, error)'; ok "it is given up"
+within 150 ha_says node1 'ct:200 (node1, error)'; ok "it is given up"
 is "$(refused ha-manager set ct:200 --comment later)" "*must be disabled and fixed first*" "and has to be disabled before anything else"
 on node1 ha-manager set ct:200 --state disabled
 on node1 rm /etc/pve/nodes/node1/lxc/200.conf
@@ -82,8 +84,6 @@ is "$(refused ha-manager migrate ct:200 node2)" "*restore its configuration file
 on node1 ha-manager remove ct:200; ok "and taken out again"
 
 # --- one that QEMU refuses
-on node1 qm create 102 --memory 32 --args -nonsense
-on node1 ha-manager add vm:102 --max_restart 0 --max_relocate 0
 within 60 ha_says node1 'vm:102 (node1, error)'; ok "a guest that does not start is given up"
 is "$(on node1 ha-manager explain 102)" "*what failed last on node1 (qmstart): *invalid option*" "and explain tells what QEMU said"
 on node1 ha-manager remove vm:102

@@ -342,6 +342,7 @@ says_the_same(const HaStatus *status, const HaStatus *next)
         || g_hash_table_size(status->nodes) != g_hash_table_size(next->nodes)
         || g_hash_table_size(status->requests) != g_hash_table_size(next->requests)
         || g_hash_table_size(status->flaps) != g_hash_table_size(next->flaps)
+        || g_hash_table_size(status->resets) != g_hash_table_size(next->resets)
         || g_hash_table_size(status->services) != g_hash_table_size(next->services))
         return false;
     /* All of them are compared: the order does not matter. */
@@ -353,6 +354,11 @@ says_the_same(const HaStatus *status, const HaStatus *next)
     g_hash_table_iter_init(&iter, status->requests);
     while (g_hash_table_iter_next(&iter, &key, NULL)) {
         if (!g_hash_table_contains(next->requests, key))
+            return false;
+    }
+    g_hash_table_iter_init(&iter, status->resets);
+    while (g_hash_table_iter_next(&iter, &key, &value)) {
+        if (g_hash_table_lookup(next->resets, key) != value)
             return false;
     }
     g_hash_table_iter_init(&iter, status->flaps);

@@ -234,6 +234,14 @@ void round_end_copy_wait(HaRound *round, const HaService *service);
 bool service_leaves_faulty_disks(HaRound *round, HaService *service);
 bool service_leaves_failed_starts(HaRound *round, HaService *service); /* only without a loss */
 
+/** round_can_recover: another node would start @service without consent if its own were fenced */
+bool round_can_recover(HaRound *round, const HaService *service);
+
+/* escalation.c */
+void round_escalate(HaRound *round);
+/** service_awaits_kill: it is to run and cannot be killed, so only a fence changes its state */
+bool service_awaits_kill(HaRound *round, HaService *service);
+
 /* again.c */
 void round_own_move(HaRound *round, HaService *service, const char *to); /* it begins */
 void round_own_move_failed(HaRound *round, HaService *service, const HaResult *result);

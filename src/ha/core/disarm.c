@@ -14,10 +14,15 @@ is_in_transit(const HaService *service)
            || service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE;
 }
 
+/* A start that waits for an obstacle may do so for good. */
 static bool
-holds_up(const HaService *service)
+holds_up(HaRound *round, const HaService *service)
 {
-    return is_in_transit(service) || service->awaited;
+    const HaConfig *config = service->awaited ? round_config(round, service->sid) : NULL;
+
+    return is_in_transit(service)
+           || (service->awaited
+               && (config == NULL || ha_config_lacks(config, service->node) == NULL));
 }
 
 static void
@@ -168,7 +173,7 @@ round_disarm(HaRound *round, GPtrArray **held_up)
         take_back_ended(round, sids);
     for (guint i = 0; i < sids->len && !at_once; i++) {
         const HaService *service = ha_status_service(status, sids->pdata[i]);
-        if (!holds_up(service))
+        if (!holds_up(round, service))
             continue;
         if (!said)
             defer(round, service);

@@ -112,6 +112,7 @@ ha_config_free(HaConfig *config)
     g_clear_pointer(&config->obstacles, g_hash_table_unref);
     g_free(config->local_disks);
     g_free(config->pending_error);
+    g_free(config->left_to_hook);
     g_strfreev(config->exclusive);
     ha_probe_free(config->probe);
     g_clear_pointer(&config->copies, g_hash_table_unref);
@@ -144,6 +145,19 @@ ha_config_leaves(const HaConfig *config, const char *node)
     return config->leaves != NULL && g_strv_contains((const char *const *)config->leaves, node);
 }
 
+const char *
+ha_config_lacks(const HaConfig *config, const char *node)
+{
+    return ha_config_fits(config, node) ? ha_obstacles_at(config->obstacles, node)->start : NULL;
+}
+
+bool
+ha_config_backup_hangs(const HaConfig *config, const char *node)
+{
+    return g_strcmp0(config->lock, "backup") == 0 && config->run != NULL
+           && ha_config_leaves(config, node);
+}
+
 bool
 ha_config_lacks_uplink(const HaConfig *config, const char *node)
 {
@@ -167,6 +181,7 @@ ha_config_copy(const HaConfig *config)
     copy->no_uplink = g_strdupv(config->no_uplink);
     copy->obstacles = ha_obstacles_copy(config->obstacles);
     copy->local_disks = g_strdup(config->local_disks);
+    copy->left_to_hook = g_strdup(config->left_to_hook);
     copy->pending_error = g_strdup(config->pending_error);
     copy->exclusive = g_strdupv(config->exclusive);
     copy->probe = ha_probe_copy(config->probe);

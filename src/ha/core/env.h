@@ -108,6 +108,7 @@ typedef struct {
     bool follows_uplink; /* network-loss: it migrates from such a node */
     bool stays_off;      /* on-poweroff: it is not restarted after its guest has powered off */
     HaDisks disks;
+    char *left_to_hook; /* what its node lacks, but its pre-start hook may create; or NULL */
 
     /* For predictions only; both are nullable. */
     char *pending_error; /* why no node can start it with its pending changes */
@@ -117,6 +118,11 @@ bool ha_config_is_locked(const HaConfig *config); /* by another lock than that o
 bool ha_config_fits(const HaConfig *config, const char *node);     /* it can start there */
 bool ha_config_migrates(const HaConfig *config, const char *node); /* it can be moved there */
 bool ha_config_leaves(const HaConfig *config, const char *node);
+/** ha_config_lacks: (nullable): why it cannot start on @node, its own, although its storages are
+ *  there: a missing bridge, for example (A3) */
+const char *ha_config_lacks(const HaConfig *config, const char *node);
+/** ha_config_backup_hangs: it is to leave a lost storage, so its backup cannot end either */
+bool ha_config_backup_hangs(const HaConfig *config, const char *node);
 bool ha_config_lacks_uplink(const HaConfig *config, const char *node);
 void ha_config_free(HaConfig *config);
 HaConfig *ha_config_copy(const HaConfig *config);
@@ -225,6 +231,8 @@ typedef struct {
     GHashTable *ready;   /* sids that are probed and have answered (a set); NULL: none */
     bool gate_dead;      /* the last HA_GUARD_END is proven (S30) */
     HaGeneration gate_dead_of;
+
+    GHashTable *unkillable; /* sid -> char *: why its kill has not ended; NULL: none */
 
     /* Both outlive the LRM, but not the boot. NULL: none. */
     GHashTable *powered_off; /* sid -> char *: the start id of a run whose guest has powered off */

@@ -28,3 +28,7 @@ void explain_state(Explain *explain, GPtrArray *verdicts);
 
 /** explain_is_running: a start of it is on record, and lives */
 bool explain_is_running(const Explain *explain);
+
+/* explain_lrm.c */
+void explain_attempts(Explain *explain);   /* of a VM that its LRM is to start */
+bool explain_unkillable(Explain *explain); /* false: it is not */

@@ -1,4 +1,5 @@
 #include "ha/core/ends.h"
+#include "ha/core/escalation.h"
 #include "ha/core/explain_priv.h"
 #include "ha/core/fence.h"
 #include "ha/core/frozen.h"
@@ -206,7 +207,8 @@ explain_is_running(const Explain *explain)
     const HaRun *run = explain->config != NULL ? explain->config->run : NULL;
     const HaNode *node = run != NULL ? ha_world_node(explain->world, run->node) : NULL;
 
-    return node != NULL && node->online && g_strcmp0(node->boot, run->boot) == 0;
+    return node != NULL && node->online && g_strcmp0(node->boot, run->boot) == 0
+           && ha_unkillable(explain->world, explain->config) == NULL;
 }
 
 static bool
@@ -230,8 +232,7 @@ explain_not_running(Explain *explain)
     else
         explain_wait(explain, HA_WAIT_LRM, NULL, -1, "the LRM of %s to report whether it runs",
                      node);
-    if (!ha_config_fits(explain->config, node))
-        explain_wait(explain, HA_WAIT_OBSTACLE, NULL, -1, "its storage on %s", node);
+    explain_attempts(explain);
     explain_order(explain);
     if (ha_config_is_locked(explain->config))
         explain_wait(explain, HA_WAIT_LOCK, node, -1,
@@ -539,6 +540,6 @@ explain_state(Explain *explain, GPtrArray *verdicts)
     wait_for_manager(explain);
     if (explain->service == NULL)
         explain_unmanaged(explain);
-    else
+    else if (!explain_unkillable(explain))
         explain_service(explain, verdicts);
 }

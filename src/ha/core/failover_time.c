@@ -54,12 +54,36 @@ is_to_run(const HaWorld *world, const char *sid)
     return config != NULL && config->state == HA_REQUEST_STARTED;
 }
 
+/* The LRM's queue of recovery starts has slots of its own (LrmQueue), so only earlier recoveries
+ * are ahead in it. Returns: (transfer full): node -> their number */
+static GHashTable *
+count_queued_recoveries(const HaWorld *world)
+{
+    g_autofree const HaService **services = q_sorted_values(world->status->services);
+    GHashTable *counts = g_hash_table_new(g_str_hash, g_str_equal);
+
+    for (guint i = 0; services[i] != NULL; i++) {
+        const HaConfig *config = ha_world_config(world, services[i]->sid);
+        char *node = services[i]->node;
+
+        if (services[i]->awaited && config != NULL && !ha_order_is_up(world, config)
+            && ha_config_fits(config, node) && ha_config_lacks(config, node) == NULL)
+            g_hash_table_insert(
+                counts, node,
+                GINT_TO_POINTER(1 + GPOINTER_TO_INT(g_hash_table_lookup(counts, node))));
+    }
+    return counts;
+}
+
 /* The node that has most to do, of those that @recovered moves end on, or others begin on. A guest
  * that is to be off costs no time: it is only noted down elsewhere. */
 static int
-longest_queue(const HaWorld *world, GPtrArray *moves, bool recovered, const char **node)
+longest_queue(const Estimate *estimate, bool recovered, const char **node)
 {
-    g_autoptr(GHashTable) counts = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GHashTable) counts = recovered ? count_queued_recoveries(estimate->before)
+                                             : g_hash_table_new(g_str_hash, g_str_equal);
+    const HaWorld *world = estimate->after;
+    const GPtrArray *moves = estimate->moves;
     int most = 0;
 
     for (guint i = 0; i < moves->len; i++) {
@@ -323,7 +347,7 @@ ha_failover_time(const HaWorld *world, const HaTiming *timing, HaTrial *trial, G
     int workers = MAX(world->datacenter->max_workers, 1);
     JsonObject *time = json_object_new();
     const char *node = NULL;
-    int starts = longest_queue(estimate.after, moves, true, &node);
+    int starts = longest_queue(&estimate, true, &node);
 
     if (starts > 0) {
         g_autoptr(GPtrArray) recovered = recovered_configs(&estimate);
@@ -337,7 +361,7 @@ ha_failover_time(const HaWorld *world, const HaTiming *timing, HaTrial *trial, G
         add_part(&estimate, ceil((double)starts / workers) * START_S,
                  "%d starts on %s, %d at a time, %d s each", starts, node, workers, START_S);
     }
-    int leaving = longest_queue(estimate.after, moves, false, &node);
+    int leaving = longest_queue(&estimate, false, &node);
     if (leaving > 0)
         add_part(&estimate, ceil((double)leaving / workers) * MOVE_S,
                  "%d migrations off %s, %d at a time, %d s each", leaving, node, workers, MOVE_S);

@@ -25,7 +25,9 @@ lrm_new(HaEnv *env, LeaseLoop *loop)
     Lrm *lrm = g_new0(Lrm, 1);
 
     lrm->workers = g_ptr_array_new_with_free_func(worker_free);
-    lrm->retries = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    lrm->attempts = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, lrm_attempts_free);
+    lrm->failed_stops = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    lrm->killed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     lrm->known_down = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     lrm->resets =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_array_unref);
@@ -47,7 +49,9 @@ lrm_free(Lrm *lrm)
         return;
     ha_status_free(lrm->view);
     g_ptr_array_unref(lrm->workers);
-    g_hash_table_unref(lrm->retries);
+    g_hash_table_unref(lrm->attempts);
+    g_hash_table_unref(lrm->failed_stops);
+    g_hash_table_unref(lrm->killed);
     g_hash_table_unref(lrm->known_down);
     g_hash_table_unref(lrm->resets);
     g_hash_table_unref(lrm->up_since);
@@ -147,6 +151,7 @@ is_on_file(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (filed == NULL || filed->mode != lrm->mode || !lrm_same_set(filed->ready, lrm->status->ready)
         || filed->cfsd_level != world->cfsd_level || !filed->reports_shutdown
         || filed->host_goes_down != lrm_host_goes_down(lrm)
+        || !ha_lrm_waits_equal(filed->waits, lrm->status->waits)
         || g_strcmp0(filed->state, state_names[lrm->state]) != 0
         || g_hash_table_size(filed->results) != g_hash_table_size(lrm->status->results))
         return false;
@@ -166,6 +171,8 @@ write_status(Lrm *lrm, HaEnv *env, const HaWorld *world)
 
     if (!world->quorate)
         return;
+    if (world->error == NULL)
+        lrm_update_waits(lrm, env, world);
     /* Gone with the tree that it was written to: this node has joined another cluster since. */
     if (world->error == NULL && !g_hash_table_contains(world->lrm, env->node))
         lrm->dirty = true;
@@ -608,6 +615,7 @@ lrm_step(Lrm *lrm, HaEnv *env)
     lrm->wake_ms = env->now(env).boot_ms + MIN(env->timing->round_ms, env->timing->renew_ms);
     lrm->counts = count_round(lrm, env);
     lrm_keep(lrm, env, world);
+    lrm_escalate(lrm, env, world);
     if ((lrm->ending || lrm->lost) && (lrm->state == LRM_ACTIVE || lrm->state == LRM_MAINTENANCE))
         lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
     lrm->lost = false;

@@ -140,30 +140,6 @@ drop_old_results(Lrm *lrm)
     }
 }
 
-/* A failed start is tried again here as often as configured, before the master hears of it. */
-static bool
-tries_again(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker)
-{
-    const HaConfig *config = ha_world_config(world, worker->sid);
-    int tries = GPOINTER_TO_INT(g_hash_table_lookup(lrm->retries, worker->sid));
-    int most = config != NULL ? config->max_restart : 0;
-
-    /* A storage that is late at boot is found lost while the start waits for it. */
-    if (config != NULL && (!ha_config_fits(config, env->node) || config->disks.fault != NULL))
-        return true;
-    if (tries >= most) {
-        lrm_emit(env, ha_event_new(HA_EVENT_START_RETRIES_EXHAUSTED, HA_F_SID, worker->sid,
-                                   HA_F_TRIES, tries, HA_F_END));
-        g_hash_table_remove(lrm->retries, worker->sid);
-        return false;
-    }
-    tries++;
-    g_hash_table_insert(lrm->retries, g_strdup(worker->sid), GINT_TO_POINTER(tries));
-    lrm_emit(env, ha_event_new(HA_EVENT_START_RETRY, HA_F_TRIES, tries, HA_F_SID, worker->sid,
-                               HA_F_END));
-    return true;
-}
-
 /* Returns: true: it has a result, so drop_old_results() is due. That visits every service. */
 static bool
 finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const char *why)
@@ -179,15 +155,20 @@ finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const
                                && (runs_here(world, worker->sid)
                                    || g_hash_table_contains(world->local->gates, worker->sid)));
     } else {
+        g_autofree char *reason = g_strdup(why);
         bool again = false;
         if (worker->command == HA_STATE_STARTED && rc == HA_RC_OK) {
-            g_hash_table_remove(lrm->retries, worker->sid);
+            g_hash_table_remove(lrm->attempts, worker->sid);
             g_hash_table_remove(lrm->known_down, worker->sid);
         } else if (worker->command == HA_STATE_STARTED && rc == HA_RC_ERROR) {
-            again = tries_again(lrm, env, world, worker);
+            again = lrm_start_failed(lrm, env, world, worker, &reason);
+        } else if (worker->command == HA_STATE_REQUEST_STOP && rc != HA_RC_OK) {
+            g_hash_table_add(lrm->failed_stops, g_strdup(worker->sid));
+        } else if (worker->command == HA_STATE_REQUEST_STOP) {
+            g_hash_table_remove(lrm->failed_stops, worker->sid);
         }
         if (!again) {
-            ha_lrm_status_set(lrm->status, worker->uid, worker->sid, worker->command, rc, why);
+            ha_lrm_status_set(lrm->status, worker->uid, worker->sid, worker->command, rc, reason);
             has_result = lrm->dirty = true;
         }
     }
@@ -225,6 +206,34 @@ job_result(HaEnv *env, const Worker *worker, int rc)
 
 enum { BEGUN = -2, NOT_YET = -3 }; /* beside result codes */
 
+/* A5. A start or a kill takes seconds, and so does handing over a stopped VM on shared storage. A
+ * VM that leaves a lost storage is as good as down. */
+static LrmQueue
+queue_of(const Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker)
+{
+    const HaService *service = ha_status_service(lrm->view, worker->sid);
+    const HaConfig *config = ha_world_config(world, worker->sid);
+
+    if (service == NULL || config == NULL || worker->uid == NULL)
+        return LRM_QUEUE_SLOW;
+    if (worker->command == HA_STATE_STARTED)
+        return service->awaited || g_hash_table_contains(lrm->status->results, worker->uid)
+                   ? LRM_QUEUE_RECOVERY
+                   : LRM_QUEUE_START;
+    bool is_quick = worker->target != NULL
+                        ? config->copies == NULL && !runs_here(world, worker->sid)
+                        : worker->timeout_s == 0;
+    return is_quick || ha_config_leaves(config, env->node) ? LRM_QUEUE_RELEASE : LRM_QUEUE_SLOW;
+}
+
+static bool
+has_slot(const Lrm *lrm, const HaWorld *world, const Worker *worker)
+{
+    int most = world->datacenter != NULL ? world->datacenter->max_workers : 4;
+
+    return most <= 0 || lrm->under_way[worker->queue] < most;
+}
+
 static int
 submit(Lrm *lrm, HaEnv *env, Worker *worker, HaJobKind kind)
 {
@@ -246,6 +255,7 @@ submit(Lrm *lrm, HaEnv *env, Worker *worker, HaJobKind kind)
         return job_result(env, worker, rc);
     case HA_PENDING:
         worker->job_id = job.id;
+        lrm->under_way[worker->queue]++;
         return BEGUN;
     default:
         return NOT_YET;
@@ -281,20 +291,27 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
                         : ha_config_is_locked(config)              ? "the end of its lock"
                         : waits_for_other_node(env, world, worker) ? "a node that can write"
                                                                    : NULL;
+    if (!ha_config_fits(config, env->node))
+        lrm_refund_attempts(lrm, worker);
     if (lacks != NULL) {
         if (worker->waited == 0 && lrm->counts)
             lrm_emit(env, ha_event_new(HA_EVENT_START_WAITS, HA_F_SID, worker->sid, HA_F_WITH,
                                        lacks, HA_F_END));
         return NOT_YET;
     }
-    if (lrm_pauses(lrm, world, worker) || lrm_must_wait(lrm, env, world, worker, config))
+    LrmAttempt attempt = lrm_next_attempt(lrm, env, world, worker, config);
+    if (attempt == LRM_ATTEMPT_NONE_LEFT)
+        return HA_RC_ERROR;
+    if (attempt == LRM_ATTEMPT_LATER || !has_slot(lrm, world, worker)
+        || lrm_pauses(lrm, world, worker) || lrm_must_wait(lrm, env, world, worker, config))
         return NOT_YET;
     lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STARTING, HA_F_SID, worker->sid, HA_F_END));
     return submit(lrm, env, worker, HA_JOB_START);
 }
 
 /* The CRM does not act on a failed stop of a service that is in state stopped, so the LRM retries
- * for as long as the VM runs. Each retry is a task with a log of its own. */
+ * for as long as the VM runs. It repeats the request for a VM that has to leave a lost storage.
+ * Each retry is a task with a log of its own. */
 static bool
 waits_to_retry_stop(const Lrm *lrm, const Worker *worker)
 {
@@ -302,8 +319,11 @@ waits_to_retry_stop(const Lrm *lrm, const Worker *worker)
     const HaResult *last = worker->command == HA_STATE_STOPPED
                                ? g_hash_table_lookup(lrm->status->results, worker->uid)
                                : NULL;
+    bool has_failed = worker->command == HA_STATE_STOPPED
+                          ? last != NULL && last->rc != HA_RC_OK
+                          : !worker->reset && g_hash_table_contains(lrm->failed_stops, worker->sid);
 
-    return last != NULL && last->rc != HA_RC_OK && worker->waited < RETRY_ROUNDS;
+    return has_failed && worker->waited < RETRY_ROUNDS;
 }
 
 static int
@@ -312,7 +332,9 @@ execute_stop(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
     if (!runs_here(world, worker->sid))
         return HA_RC_OK;
     /* It would be refused at once, and tried at once again. Who shuts the node down cannot wait. */
-    if (worker->uid != NULL && (config->lock != NULL || waits_to_retry_stop(lrm, worker)))
+    bool is_locked = config->lock != NULL && !ha_config_backup_hangs(config, env->node);
+    if (!has_slot(lrm, world, worker)
+        || (worker->uid != NULL && (is_locked || waits_to_retry_stop(lrm, worker))))
         return NOT_YET;
     if (config->disks.replicated && lrm_awaits_marks(lrm, env, world))
         return NOT_YET;
@@ -336,7 +358,7 @@ execute_move(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
                  ha_event_new(HA_EVENT_START_BALANCE_IGNORED, HA_F_SID, worker->sid, HA_F_END));
         return HA_RC_IGNORED;
     }
-    return submit(lrm, env, worker, HA_JOB_MOVE);
+    return has_slot(lrm, world, worker) ? submit(lrm, env, worker, HA_JOB_MOVE) : NOT_YET;
 }
 
 static int
@@ -360,6 +382,13 @@ execute(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
         lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_NOT_HERE, HA_F_SID, worker->sid, HA_F_END));
         return HA_RC_WRONG_NODE;
     }
+    /* It may no longer look like a running VM, but it has not stopped either (A6). */
+    if (lrm_why_unkillable(lrm, world, worker->sid) != NULL)
+        return worker->command == HA_STATE_STARTED || worker->reset
+                       || (worker->uid != NULL && waits_to_retry_stop(lrm, worker))
+                   ? NOT_YET
+                   : job_result(env, worker, HA_RC_ERROR);
+    worker->queue = queue_of(lrm, env, world, worker);
     switch (worker->command) {
     case HA_STATE_STARTED:
         return execute_start(lrm, env, world, worker, config);
@@ -389,8 +418,9 @@ is_void(const Lrm *lrm, const Worker *worker)
     if (worker->uid == NULL)
         return false;
     const HaService *service = ha_status_service(lrm->view, worker->sid);
-    return service == NULL
-           || (service->state == HA_STATE_RECOVERY && worker->command == HA_STATE_STARTED);
+    bool is_start = worker->command == HA_STATE_STARTED;
+    return service == NULL || (service->state == HA_STATE_RECOVERY && is_start)
+           || ((is_start || worker->reset) && g_strcmp0(service->uid, worker->uid) != 0);
 }
 
 bool
@@ -398,13 +428,12 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     g_autoptr(GPtrArray) waiting = g_ptr_array_new();
     bool has_results = false;
-    int under_way = 0;
-    int most = world->datacenter != NULL ? world->datacenter->max_workers : 4;
 
+    memset(lrm->under_way, 0, sizeof lrm->under_way);
     for (guint i = lrm->workers->len; i-- > 0;) {
         Worker *worker = lrm->workers->pdata[i];
         if (worker->job_id != 0)
-            under_way++;
+            lrm->under_way[worker->queue]++;
         else if (is_void(lrm, worker))
             g_ptr_array_remove_index(lrm->workers, i);
         else
@@ -413,17 +442,13 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
     g_ptr_array_sort(waiting, compare_waiting);
     for (guint i = 0; i < waiting->len; i++) {
         Worker *worker = waiting->pdata[i];
-        if (most > 0 && under_way >= most) {
-            worker->waited += lrm->counts;
-            continue;
-        }
         int rc = execute(lrm, env, world, worker);
         if (rc == NOT_YET)
             worker->waited += lrm->counts;
-        else if (rc == BEGUN)
-            under_way++;
-        else
-            has_results = finish(lrm, env, world, worker, rc, NULL) || has_results;
+        else if (rc != BEGUN)
+            has_results =
+                finish(lrm, env, world, worker, rc, lrm_why_unkillable(lrm, world, worker->sid))
+                || has_results;
     }
     if (has_results)
         drop_old_results(lrm);

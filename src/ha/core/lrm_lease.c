@@ -296,7 +296,8 @@ lrm_keep_records(Lrm *lrm, HaEnv *env, const HaWorld *world)
             HaChange *change = ha_commit_add(commit, HA_CHANGE_RUN_CLEAR, service->sid);
             change->start_id = g_strdup(config->run->start_id);
         } else if (service->state != HA_STATE_FREEZE && g_strcmp0(service->node, env->node) == 0
-                   && g_hash_table_contains(local->running, service->sid)
+                   && (g_hash_table_contains(local->running, service->sid)
+                       || lrm_why_unkillable(lrm, world, service->sid) != NULL)
                    && ha_generation_compare(config->run->guard, lrm->lease.generation) != 0
                    && move_into_gate(lrm, env, local, service->sid, lrm->lease.generation)) {
             add_guard(env, commit, config, lrm->lease.generation);

@@ -6,6 +6,15 @@
 
 typedef enum { LRM_WAIT_FOR_AGENT_LOCK, LRM_ACTIVE, LRM_LOST_AGENT_LOCK, LRM_MAINTENANCE } LrmState;
 
+/* Each has max_workers slots of its own, so that urgent work never waits for slow work (A5). */
+typedef enum {
+    LRM_QUEUE_RECOVERY, /* starts after a failover, a relocation or a crash */
+    LRM_QUEUE_START,    /* other starts */
+    LRM_QUEUE_RELEASE,  /* kills, and what else lets a VM that is down start somewhere */
+    LRM_QUEUE_SLOW,     /* shutdowns and migrations */
+    LRM_QUEUES
+} LrmQueue;
+
 /* One thing to do with one service. */
 typedef struct {
     char *sid;
@@ -20,6 +29,7 @@ typedef struct {
     int crashes;     /* of its tasks, which ended without a result */
     char *behind;    /* said: it waits for this service; NULL: for none */
     uint64_t job_id; /* under way; 0: waiting */
+    LrmQueue queue;  /* of that job */
 } Worker;
 
 struct Lrm {
@@ -43,9 +53,12 @@ struct Lrm {
     HaStatus *view;
     uint64_t view_version;
 
-    GPtrArray *workers;     /* Worker */
-    GHashTable *retries;    /* sid -> count */
-    GHashTable *known_down; /* sids whose end is counted already, or was our doing (a set) */
+    GPtrArray *workers; /* Worker */
+    int under_way[LRM_QUEUES];
+    GHashTable *attempts;     /* sid -> its failed starts, or its obstacle (lrm_attempts.c) */
+    GHashTable *failed_stops; /* sids whose last stop has failed (a set) */
+    GHashTable *killed;       /* sid -> HaTime *: since when it is known to be unkillable */
+    GHashTable *known_down;   /* sids whose end is counted already, or was our doing (a set) */
     GHashTable *resets;     /* sid -> GArray of int64_t: when it was reset, within the last hour */
     GHashTable *up_since;   /* sid -> int64_t *: since when one that others wait for is up */
     HaLrmStatus *status;    /* results; state and mode are set when it is written */
@@ -97,6 +110,23 @@ void worker_free(gpointer data);
 void lrm_queue_services(Lrm *lrm, HaEnv *env, const HaWorld *world);
 void lrm_queue_stops(Lrm *lrm, HaEnv *env);
 bool lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world); /* false: none is left */
+
+/* lrm_attempts.c */
+typedef enum { LRM_ATTEMPT_NOW, LRM_ATTEMPT_LATER, LRM_ATTEMPT_NONE_LEFT } LrmAttempt;
+LrmAttempt lrm_next_attempt(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
+                            const HaConfig *config);
+/** lrm_start_failed: @why: (inout) (nullable): the error, and then the one to report.
+ *  Returns: true: the CRM is not told yet */
+bool lrm_start_failed(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker, char **why);
+void lrm_refund_attempts(Lrm *lrm,
+                         const Worker *worker); /* its storage has turned out to be lost */
+void lrm_list_attempts(Lrm *lrm, HaEnv *env, const HaWorld *world, GHashTable **waits);
+void lrm_attempts_free(gpointer data);
+
+/* lrm_escalate.c */
+void lrm_escalate(Lrm *lrm, HaEnv *env, const HaWorld *world); /* in each step */
+const char *lrm_why_unkillable(const Lrm *lrm, const HaWorld *world, const char *sid); /* or NULL */
+void lrm_update_waits(Lrm *lrm, HaEnv *env, const HaWorld *world); /* in its status */
 
 /* lrm_health.c */
 void lrm_check_health(Lrm *lrm, HaEnv *env, const HaWorld *world); /* before workers are run */

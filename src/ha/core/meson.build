@@ -4,6 +4,7 @@ ha_core = static_library('ha-core',
   'rules_check.c', 'search.c', 'service.c', 'silent.c', 'snapshot.c', 'status.c', 'status_groups.c', 'suspended.c', 'suspension.c', 'timeline.c', 'timing.c', 'trial.c', 'uplink.c', 'usage.c', 'view.c', 'watchdog.c', 'watchdog_lateness.c', 'what_if.c',
   'explain_state.c', 'frozen.c', 'waits.c',
   'commit_parts.c', 'json_rows.c', 'resource_limits.c', 'status_table.c',
+  'escalation.c', 'explain_lrm.c', 'lrm_attempts.c', 'lrm_escalate.c', 'lrm_waits.c',
   dependencies: [base_dep, operation_core_dep, cc.find_library('m')])
 ha_core_dep = declare_dependency(link_with: ha_core, dependencies: [base_dep, operation_core_dep])
 pure += ha_core

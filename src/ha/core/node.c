@@ -85,7 +85,7 @@ is_in_maintenance(HaRound *round, const char *node)
 
     if (!round_mode(round, node, &mode))
         return false;
-    return mode == HA_MODE_MAINTENANCE
+    return mode == HA_MODE_MAINTENANCE || ha_status_reset(round->status, node) != HA_RESET_NONE
            || (g_hash_table_contains(round->status->requests, node)
                && (mode != HA_MODE_ACTIVE || !round_online(round, node)));
 }

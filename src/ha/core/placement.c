@@ -1,5 +1,6 @@
 #include "ha/core/crm_priv.h"
 #include "base/sorted.h"
+#include "ha/core/escalation.h"
 #include <string.h>
 
 /* Where one service goes (ha.md 8), and the tables that this needs in a round (9.4, 9.5, 11.1). */
@@ -52,12 +53,27 @@ lacks_storage(const HaConfig *config, const HaService *service, const char *node
            || g_strcmp0(config->run->node, node) != 0 || ha_config_leaves(config, node);
 }
 
+/* A3: it is down, and @node lacks a bridge or the like. It leaves its own node only when the LRM
+ * has waited for that, because that node may just be the slower one to boot. */
+static bool
+lacks_resource(const HaRound *round, const HaConfig *config, const HaService *service,
+               const char *node)
+{
+    if (config == NULL || service == NULL || config->state != HA_REQUEST_STARTED
+        || service->state == HA_STATE_RECOVERY || ha_config_lacks(config, node) == NULL
+        || (config->run != NULL && g_str_equal(config->run->node, node)))
+        return false;
+    const HaLrmWait *wait = ha_lrm_wait(round->world, node, config->sid, HA_LRM_WAIT_OBSTACLE);
+    return g_strcmp0(service->node, node) != 0 || (wait != NULL && wait->overdue);
+}
+
 bool
 round_is_stuck(HaRound *round, const HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    return lacks_storage(config, service, service->node)
+    return (lacks_storage(config, service, service->node)
+            || lacks_resource(round, config, service, service->node))
            && (config->run == NULL || g_strcmp0(config->run->node, service->node) != 0);
 }
 
@@ -99,7 +115,8 @@ can_host(HaRound *round, const HaService *service, const HaConfig *config, const
     bool new_there = is_new_there(service, node);
 
     if ((new_there && (round_power_lied(round, node) || round_refusal(round, node) != NULL))
-        || lacks_storage(config, service, node) || disk_excludes(round, service, config, node))
+        || lacks_resource(round, config, service, node) || lacks_storage(config, service, node)
+        || disk_excludes(round, service, config, node))
         return false;
     if (config == NULL || service == NULL)
         return true;

@@ -70,7 +70,8 @@ bool
 round_move_is_optional(HaRound *round, const HaService *service)
 {
     return is_healthy(round, service) && !round_seeks_uplink(round, service)
-           && !ha_world_goes_down(round->world, service->node);
+           && !ha_world_goes_down(round->world, service->node)
+           && ha_status_reset(round->status, service->node) == HA_RESET_NONE;
 }
 
 double

@@ -169,6 +169,50 @@ round_waits_for_copy(HaRound *round, const HaService *service, const char *node)
     return waited_s(round, service) < HA_COPY_WAIT_S;
 }
 
+/* ------------------------------------------------------------------ before a reset (A6) */
+
+static HaAccess
+access_after_fence(const char *node, gconstpointer data)
+{
+    return g_strcmp0(((const Choice *)data)->service->node, node) == 0 ? HA_ACCESS_OFFLINE
+                                                                       : access_of(node, data);
+}
+
+static bool
+has_memory_for(HaRound *round, const HaService *service, const char *node)
+{
+    int index = ha_usage_find(round->usage, node);
+
+    return !round->world->datacenter->holds_for_memory
+           || (index >= 0
+               && ha_usage_fits(round->usage, (guint)index,
+                                round_memory_needed(round, service, (guint)index)));
+}
+
+bool
+round_can_recover(HaRound *round, const HaService *service)
+{
+    Choice choice;
+
+    choice_init(&choice, round, service);
+    choice.query.access = access_after_fence;
+    if (choice.query.config->copies != NULL) {
+        const char *node = ha_disks_choose(&choice.query);
+
+        return node != NULL && ha_disks_hold(&choice.query, node, NULL) == HA_HOLD_NONE
+               && has_memory_for(round, service, node);
+    }
+    for (guint i = 0; i < round->online->len; i++) {
+        const char *node = ((const HaNode *)round->online->pdata[i])->name;
+
+        if (access_after_fence(node, &choice) >= HA_ACCESS_AVOIDED
+            && has_memory_for(round, service, node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ------------------------------------------------------------------ on a healthy node (G8) */
 
 /* (nullable): its configuration, if it has local disks on its node that no task is working on */
@@ -177,7 +221,9 @@ idle_config(HaRound *round, const HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    return config != NULL && config->copies != NULL && !ha_config_is_locked(config)
+    return config != NULL && config->copies != NULL
+                   && (!ha_config_is_locked(config)
+                       || ha_config_backup_hangs(config, service->node))
                    && g_strcmp0(config->node, service->node) == 0
                    && ha_world_online(round->world, service->node)
                ? config

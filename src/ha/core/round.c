@@ -499,6 +499,7 @@ round_run(HaRound *round)
     round_note_uplinks(round);
     round_take_commands(round);
     round_power_step(round);
+    round_escalate(round);
 
     g_autoptr(GPtrArray) held_up = NULL;
     if (round->status->disarm_mode != NULL) {

@@ -2,6 +2,7 @@
 #include "ha/core/frozen.h"
 #include "ha/core/group_plan.h"
 #include "ha/core/order.h"
+#include "ha/core/planned_move_priv.h"
 #include "ha/core/proof.h"
 #include "ha/core/view.h"
 #include <string.h>
@@ -20,6 +21,7 @@ static const HaServiceMove moves[] = {
     { HA_STATE_REQUEST_START,         HA_STATE_STARTED,               "node chosen" },
     { HA_STATE_REQUEST_START,         HA_STATE_REQUEST_START_BALANCE, "a better node chosen" },
     { HA_STATE_REQUEST_STOP,          HA_STATE_STOPPED,               "it does not run" },
+    { HA_STATE_REQUEST_STOP,          HA_STATE_STARTED,               "it could not be stopped, and is to run" },
     { HA_STATE_REQUEST_STOP,          HA_STATE_ERROR,                 "it could not be stopped" },
     { HA_STATE_REQUEST_STOP,          HA_STATE_FENCE,                 "its node is lost" },
     { HA_STATE_REQUEST_STOP,          HA_STATE_FREEZE,                "its local manager restarts" },
@@ -53,7 +55,8 @@ static const HaServiceMove moves[] = {
     { HA_STATE_FREEZE,                HA_STATE_STARTED,               "its LRM is back, or overdue" },
     { HA_STATE_FREEZE,                HA_STATE_REQUEST_STOP,          "its local manager is back" },
     { HA_STATE_FREEZE,                HA_STATE_RECOVERY,              "its node is back without one" },
-    { HA_STATE_ERROR,                 HA_STATE_STOPPED,               "disabled, or to be retried" },
+    { HA_STATE_ERROR,                 HA_STATE_STOPPED,               "disabled, stopped, or to be retried" },
+    { HA_STATE_ERROR,                 HA_STATE_FENCE,                 "its node is lost with it" },
 };
 /* clang-format on */
 
@@ -364,7 +367,9 @@ step_request_stop(HaRound *round, HaService *service)
     } else {
         round_emit(round, ha_event_new(HA_EVENT_STOP_FAILED, HA_F_SID, service->sid, HA_F_RC,
                                        result->rc, HA_F_END));
-        service_set(round, service, HA_STATE_ERROR, NULL, NULL, -1);
+        bool is_to_run = round_request(round, service->sid) == HA_REQUEST_STARTED;
+        g_clear_pointer(&service->failed_nodes, g_ptr_array_unref);
+        service_set(round, service, is_to_run ? HA_STATE_STARTED : HA_STATE_ERROR, NULL, NULL, -1);
     }
 }
 
@@ -591,8 +596,12 @@ started_move(HaRound *round, HaService *service, const char *chosen)
                      service->node);
     emit_move(round, service->sid, target, live ? "migrate" : "relocate", "policy");
     round_own_move(round, service, target);
+    /* A5: a backup may begin before the LRM has seen this. */
+    bool is_optional = live && round_move_is_optional(round, service);
     service_set(round, service, live ? HA_STATE_MIGRATE : HA_STATE_RELOCATE, service->node, target,
                 -1);
+    if (is_optional)
+        replace(&service->options, HA_MOVE_OPTIONAL);
 }
 
 /* Whoever waits for the node to be empty is to know why it is not: once, until that changes. */
@@ -722,11 +731,28 @@ step_freeze(HaRound *round, HaService *service)
         leave_stranded(round, service);
 }
 
+/* A6: the error of a VM that could not be stopped ends with its process, or with its node. */
+static void
+end_failed_stop(HaRound *round, HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    if (config == NULL || service->failed_nodes != NULL)
+        return;
+    if (config->run == NULL && config->state == HA_REQUEST_STOPPED)
+        service_set(round, service, HA_STATE_STOPPED, NULL, NULL, -1);
+    else if (config->run != NULL && g_strcmp0(config->run->node, service->node) == 0
+             && round_node_lost(round, service->node))
+        service_set(round, service, HA_STATE_FENCE, NULL, NULL, -1);
+}
+
 static void
 step_error(HaRound *round, HaService *service)
 {
-    if (round_request(round, service->sid) != HA_REQUEST_DISABLED)
+    if (round_request(round, service->sid) != HA_REQUEST_DISABLED) {
+        end_failed_stop(round, service);
         return;
+    }
     g_clear_pointer(&service->failed_nodes, g_ptr_array_unref);
     service_set(round, service, HA_STATE_STOPPED, NULL, NULL, -1);
 }
@@ -785,6 +811,6 @@ service_step(HaRound *round, HaService *service)
     drop_unwritable_stop(round, service);
     forget_lost_home(round, service);
     follow_configuration(round, service);
-    if (steps[service->state] != NULL)
+    if (steps[service->state] != NULL && !service_awaits_kill(round, service))
         steps[service->state](round, service);
 }

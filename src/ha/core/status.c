@@ -13,6 +13,7 @@ static const char *const state_names[HA_STATES] = {
 };
 static const char *const node_state_names[] = { "unknown", "online", "maintenance", "fence",
                                                 "gone" };
+static const char *const reset_names[] = { "none", "evacuating", "ordered" };
 static const char *const mode_names[] = { "active", "restart", "shutdown", "maintenance",
                                           "disarm" };
 
@@ -155,6 +156,7 @@ ha_status_new(void)
 
     status->nodes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->requests = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    status->resets = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->flaps = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     status->services =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)ha_service_free);
@@ -179,6 +181,9 @@ ha_status_copy(const HaStatus *status)
     g_hash_table_iter_init(&iter, status->requests);
     while (g_hash_table_iter_next(&iter, &key, NULL))
         g_hash_table_add(copy->requests, g_strdup(key));
+    g_hash_table_iter_init(&iter, status->resets);
+    while (g_hash_table_iter_next(&iter, &key, &value))
+        g_hash_table_insert(copy->resets, g_strdup(key), value);
     g_hash_table_iter_init(&iter, status->flaps);
     while (g_hash_table_iter_next(&iter, &key, &value))
         g_hash_table_insert(copy->flaps, g_strdup(key), g_memdup2(value, sizeof(HaFlaps)));
@@ -199,6 +204,7 @@ ha_status_free(HaStatus *status)
     g_hash_table_unref(status->nodes);
     g_hash_table_unref(status->requests);
     g_hash_table_unref(status->flaps);
+    g_hash_table_unref(status->resets);
     g_hash_table_unref(status->services);
     g_free(status);
 }
@@ -207,6 +213,21 @@ HaNodeState
 ha_status_node(const HaStatus *status, const char *node)
 {
     return GPOINTER_TO_INT(g_hash_table_lookup(status->nodes, node));
+}
+
+HaReset
+ha_status_reset(const HaStatus *status, const char *node)
+{
+    return GPOINTER_TO_INT(g_hash_table_lookup(status->resets, node));
+}
+
+void
+ha_status_set_reset(HaStatus *status, const char *node, HaReset reset)
+{
+    if (reset == HA_RESET_NONE)
+        g_hash_table_remove(status->resets, node);
+    else
+        g_hash_table_insert(status->resets, g_strdup(node), GINT_TO_POINTER(reset));
 }
 
 bool
@@ -380,6 +401,18 @@ parse_flaps(HaStatus *status, JsonObject *object)
     }
 }
 
+static void
+parse_resets(HaStatus *status, JsonObject *object)
+{
+    g_autoptr(GList) nodes = object != NULL ? json_object_get_members(object) : NULL;
+
+    for (GList *item = nodes; item != NULL; item = item->next) {
+        int reset = find_name(reset_names, G_N_ELEMENTS(reset_names),
+                              q_json_string(object, item->data, ""));
+        ha_status_set_reset(status, item->data, MAX(reset, 0));
+    }
+}
+
 HaStatus *
 ha_status_parse(const char *text, GError **error)
 {
@@ -398,6 +431,7 @@ ha_status_parse(const char *text, GError **error)
     status->timestamp_s = q_json_int(object, "timestamp", 0);
     parse_nodes(status, q_json_object(object, "node_status"),
                 q_json_object(object, "node_request"));
+    parse_resets(status, q_json_object(object, "node_reset"));
     parse_flaps(status, q_json_object(object, "node_flaps"));
     JsonObject *disarm = q_json_object(object, "disarm");
     if (disarm != NULL) {
@@ -407,6 +441,20 @@ ha_status_parse(const char *text, GError **error)
     if (!parse_services(status, q_json_object(object, "service_status"), error))
         return NULL;
     return g_steal_pointer(&status);
+}
+
+static void
+put_resets(GString *out, const HaStatus *status)
+{
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(status->resets);
+
+    if (nodes->len == 0)
+        return;
+    ha_put_name(out, "node_reset");
+    g_string_append_c(out, '{');
+    for (guint i = 0; i < nodes->len; i++)
+        ha_put_string(out, nodes->pdata[i], reset_names[ha_status_reset(status, nodes->pdata[i])]);
+    g_string_append_c(out, '}');
 }
 
 static void
@@ -456,6 +504,7 @@ ha_status_text(const HaStatus *status)
         }
         g_string_append_c(out, '}');
     }
+    put_resets(out, status);
     ha_put_name(out, "node_status");
     g_string_append_c(out, '{');
     for (guint i = 0; i < nodes->len; i++)
@@ -506,6 +555,7 @@ ha_lrm_status_free(HaLrmStatus *status)
     g_free(status->state);
     g_hash_table_unref(status->results);
     g_clear_pointer(&status->ready, g_hash_table_unref);
+    g_clear_pointer(&status->waits, g_hash_table_unref);
     g_free(status);
 }
 
@@ -589,6 +639,7 @@ ha_lrm_status_parse(const char *text, GError **error)
         if (result != NULL)
             ha_lrm_status_read_result(status, item->data, result, NULL);
     }
+    status->waits = ha_lrm_waits_parse(q_json_object(object, "waits"));
     JsonArray *ready = q_json_array(object, "ready");
     for (guint i = 0; ready != NULL && i < json_array_get_length(ready); i++)
         ha_lrm_status_set_ready(status, q_json_string_at(ready, i));
@@ -648,6 +699,7 @@ lrm_text(const HaLrmStatus *status, ResultDetail detail)
     put_results(out, status->results, detail);
     ha_put_string(out, "state", status->state);
     ha_put_int(out, "timestamp", status->timestamp_s, G_MININT64);
+    ha_lrm_waits_put(out, status->waits);
     return g_string_append_c(out, '}');
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/json.h"
+#include "ha/core/lrm_waits.h"
 
 /* The documents of the managers: manager_status and nodes/NODE/lrm_status (interfaces.md, ha.md
  * 16). */
@@ -89,12 +89,16 @@ typedef struct {
     int64_t back_s[HA_FLAPS];
 } HaFlaps;
 
+/* What the CRM does about a node on which a VM cannot be killed (escalation.h). */
+typedef enum { HA_RESET_NONE, HA_RESET_EVACUATING, HA_RESET_ORDERED } HaReset;
+
 typedef struct {
     char *master_node; /* or NULL */
     int64_t timestamp_s;
     GHashTable *nodes;    /* name -> GINT_TO_POINTER(HaNodeState) */
     GHashTable *requests; /* names of nodes with a maintenance request (a set) */
     GHashTable *flaps;    /* name -> HaFlaps, of those that came back lately (flap.c) */
+    GHashTable *resets;   /* name -> GINT_TO_POINTER(HaReset), other than HA_RESET_NONE */
     char *disarm_mode;    /* "freeze", "ignore"; NULL: armed */
     char *disarm_state;   /* "deferred", "disarming", "disarmed" */
     GHashTable *services; /* sid -> HaService */
@@ -109,6 +113,8 @@ HaStatus *ha_status_parse(const char *text, GError **error);
 char *
 ha_status_text(const HaStatus *status); /* (transfer full): keys sorted: equal text if equal */
 HaNodeState ha_status_node(const HaStatus *status, const char *node); /* absent: unknown */
+HaReset ha_status_reset(const HaStatus *status, const char *node);
+void ha_status_set_reset(HaStatus *status, const char *node, HaReset reset);
 /** ha_status_awaits_fencing: @node or one of its resources is in state fence. Such a node takes no
  *  lease: the CRM could never complete the fencing. */
 bool ha_status_awaits_fencing(const HaStatus *status, const char *node);
@@ -135,6 +141,7 @@ typedef struct {
     int64_t timestamp_s;
     GHashTable *results; /* uid -> HaResult */
     GHashTable *ready;   /* sids that are probed and have answered (a set); NULL: none */
+    GHashTable *waits;   /* lrm_waits.h */
     int cfsd_level;      /* HaWorld.cfsd_level of its node */
 } HaLrmStatus;
 

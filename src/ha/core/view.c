@@ -355,6 +355,8 @@ by_disks(const Judged *judged, HaVerdict *verdict)
     if (!ha_config_fits(config, verdict->node))
         return rejects(verdict, HA_VERDICT_REPLICA,
                        g_strdup(obstacle->start != NULL ? obstacle->start : HA_STORAGE_LOST_TEXT));
+    if (obstacle->start != NULL && config->run == NULL)
+        return rejects(verdict, HA_VERDICT_REPLICA, g_strdup(obstacle->start));
     if (config->disks.fault != NULL && g_strcmp0(config->node, verdict->node) == 0)
         return rejects(verdict, HA_VERDICT_REPLICA, g_strdup(config->disks.fault));
     if (!ha_copies_allow(config->copies, service->node, verdict->node))

@@ -36,6 +36,8 @@ static const HaWaitRow rows[HA_WAIT_REASONS] = {
     [HA_WAIT_ORDER]         = { "order",         true },
     [HA_WAIT_BACKOFF]       = { "backoff",       true },
     [HA_WAIT_PROBE]         = { "probe",         true },
+    [HA_WAIT_KILL]          = { "kill",          true },
+    [HA_WAIT_RESET]         = { "reset",         false, "Repair its storage, or stop the VMs of {object} and reboot it", "pvesh create /nodes/{object}/status --command reboot" },
 };
 /* clang-format on */
 

@@ -34,6 +34,8 @@ typedef enum {
     HA_WAIT_ORDER,
     HA_WAIT_BACKOFF,
     HA_WAIT_PROBE,
+    HA_WAIT_KILL,
+    HA_WAIT_RESET,
     HA_WAIT_REASONS
 } HaWaitReason;
 

@@ -2,6 +2,7 @@
 #include <unistd.h>
 #include "backup/cancel.h"
 #include "cfs/conditions.h"
+#include "guest/frozen.h"
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"
 #include "ha/commit.h"
@@ -12,14 +13,33 @@
 #include "ops/vm/migrate.h"
 #include "sys/realtime.h"
 
+/* A6: the last step of a shutdown takes the VM's file locks, which a task that hangs on a dead
+ * storage may hold for good. A lock in the configuration still protects the VM. */
 static bool
-stop_guest(GuestCall *guest, int64_t timeout_s, GError **error)
+shut_down_or_kill(Ops *ops, const GuestCall *guest, GError **error)
+{
+    g_autoptr(GError) failed = NULL;
+
+    if (guest_shutdown(guest, true, &failed)) {
+        return true;
+    }
+    g_autoptr(GuestFile) file = guest_file_read(guest->cfs, NULL, guest->vmid, NULL);
+    if (failed->code != Q_ERROR_BUSY || file == NULL
+        || !guest_file_check_lock(file, guest->skiplock, NULL) || guest_is_frozen(guest->vmid)) {
+        return q_propagate_error(error, &failed);
+    }
+    ops_warn(ops, "cannot stop VM %u in order, killing it: %s", guest->vmid, failed->message);
+    return guest_kill(guest, error);
+}
+
+static bool
+stop_guest(Ops *ops, GuestCall *guest, int64_t timeout_s, GError **error)
 {
     if (timeout_s == 0) {
         return guest_kill(guest, error);
     }
     guest->timeout_s = timeout_s > 0 ? (int)MIN(timeout_s, G_MAXINT) : 0;
-    return guest_shutdown(guest, true, error);
+    return shut_down_or_kill(ops, guest, error);
 }
 
 /* Before the VM is stopped: one that cannot start there is better left running here. */
@@ -123,7 +143,7 @@ move_guest(Ops *ops, const GuestCall *guest, JsonObject *arguments, GError **err
     }
     if (guest_running(guest->vmid)) {
         ops_log(ops, "stopping VM %u to relocate it", guest->vmid);
-        if (!guest_shutdown(guest, true, error)) {
+        if (!shut_down_or_kill(ops, guest, error)) {
             return false;
         }
     }
@@ -167,7 +187,7 @@ ha_task_run(Ops *ops, const TaskWork *work, GError **error)
     }
     if (kind == HA_JOB_STOP) {
         guest.skiplock = q_json_bool(arguments, "skiplock", false);
-        return stop_guest(&guest, q_json_int(arguments, "timeout", -1), error);
+        return stop_guest(ops, &guest, q_json_int(arguments, "timeout", -1), error);
     }
     return ops_check_quorum(ops, error)
            && (kind == HA_JOB_START ? guest_start(&guest, error)

@@ -58,8 +58,8 @@ void
 availability_check_stop(const Qemu *qemu)
 {
     /* These ask for a stop or a relocation, or make a VM unhealthy. */
-    static const FastFault causes[] = { FAULT_REQUEST, FAULT_RESOURCES, FAULT_COMMANDS, FAULT_SICK,
-                                        FAULT_STORAGE };
+    static const FastFault causes[] = { FAULT_REQUEST, FAULT_RESOURCES, FAULT_COMMANDS,  FAULT_SICK,
+                                        FAULT_STORAGE, FAULT_LATE,      FAULT_UNKILLABLE };
     Fast *fast = qemu->host->fast;
 
     if (fast->options->checks_availability && !qemu->host->going_down
@@ -125,8 +125,8 @@ static bool
 may_need_command(Fast *fast, const HaConfig *config)
 {
     /* These make its starts or stops fail, which may use up its attempts (A3). */
-    static const FastFault failures[] = { FAULT_BAD_STARTS, FAULT_BAD_STOPS, FAULT_SICK,
-                                          FAULT_GONE };
+    static const FastFault failures[] = { FAULT_BAD_STARTS, FAULT_BAD_STOPS, FAULT_SICK, FAULT_GONE,
+                                          FAULT_LATE };
     const HaWorld *world = &fast->committed->world;
     const HaService *service = ha_status_service(world->status, config->sid);
     const HaRun *run = config->run;

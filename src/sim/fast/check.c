@@ -169,6 +169,39 @@ pace_of(Fast *fast, const char *sid)
     return g_hash_table_lookup(fast->paces, sid);
 }
 
+void
+check_start_ended(Fast *fast, const char *sid, bool ok)
+{
+    pace_of(fast, sid)->failed_ms = ok ? 0 : fast->now_ms;
+}
+
+/* On the slowest clock that NTP may cause (S24). */
+int64_t
+check_retry_due_ms(Fast *fast, const char *sid)
+{
+    int64_t failed_ms = pace_of(fast, sid)->failed_ms;
+
+    return failed_ms != 0 ? failed_ms + (HA_ERROR_AFTER_MS * 11 / 10) : 0;
+}
+
+Qemu *
+check_running(Fast *fast, const char *sid)
+{
+    for (guint i = 0; i < fast->alive->len; i++) {
+        Qemu *qemu = fast->alive->pdata[i];
+        if (qemu->continued && !qemu->paused && !qemu->frozen && g_str_equal(qemu->sid, sid))
+            return qemu;
+    }
+    return NULL;
+}
+
+bool
+check_is_undisturbed(const Fast *fast, uint64_t events)
+{
+    return fast->fault_events == events && fast->count >= 3 && fast->swapped_out == 0
+           && fast->slowest_disk_ms == 0 && fast->witness_ms == 0 && fast->combined == NULL;
+}
+
 /* 38: unless a fault or an administrator has interfered since the recovery. */
 static void
 check_started_first(Host *host, const HaJob *job)

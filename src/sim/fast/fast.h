@@ -58,6 +58,9 @@ typedef enum {
     FAULT_UPLINK, /* the VM bridge of a host, or of all, loses its uplink */
     FAULT_PLANNED_REBOOT, /* under any policy, also in maintenance with a VM that cannot leave */
     FAULT_NO_RETURN,      /* the same, and the host never boots again */
+    FAULT_LATE,       /* a VM crashes while its bridge, storage or hook is late (A3) */
+    FAULT_SLOW_MOVES, /* a host crashes while the others migrate for long (A5) */
+    FAULT_UNKILLABLE, /* a killed QEMU does not exit (A6) */
     FAULT_END
 } FastFault;
 /* clang-format on */

@@ -22,7 +22,7 @@ typedef struct Qemu Qemu;
 typedef struct Slot Slot;
 typedef struct PowerRun PowerRun;
 
-enum { FAST_HOSTS = 32, FAST_STORAGES = 3 };
+enum { FAST_HOSTS = 32, FAST_STORAGES = 3, FAST_BRIDGES = 2 };
 
 typedef enum { PROC_COROSYNC, PROC_CFSD, PROC_CRMD, PROC_LRMD, PROC_WATCHDOGD, PROCS } ProcKind;
 
@@ -160,13 +160,15 @@ struct Host {
     int64_t usual_disk_ms; /* that, without a fault */
     int cannot_write;      /* it has that condition; its reserve or other nodes take its commits */
     int64_t cannot_write_ms;
-    int disk_stuck;           /* none ends */
-    int lacks[FAST_STORAGES]; /* how many faults keep it from each */
-    int no_uplink;            /* how many faults keep its VM bridge without an uplink */
-    int slow_tasks;           /* its tasks are swapped out, some of them */
-    bool going_down;          /* in order: no daemon is started again */
-    bool waits_for_lrm;       /* the shutdown that begins now has no time limit */
-    bool is_lost;             /* once it is off, it does not boot again */
+    int disk_stuck;              /* none ends */
+    int lacks[FAST_STORAGES];    /* how many faults keep it from each */
+    int no_bridge[FAST_BRIDGES]; /* how many faults keep each from it */
+    Qemu *unkillable;            /* killed, and still in its gate; or NULL */
+    int no_uplink;               /* how many faults keep its VM bridge without an uplink */
+    int slow_tasks;              /* its tasks are swapped out, some of them */
+    bool going_down;             /* in order: no daemon is started again */
+    bool waits_for_lrm;          /* the shutdown that begins now has no time limit */
+    bool is_lost;                /* once it is off, it does not boot again */
     bool leaving[PROCS];
     bool kept_down[PROCS]; /* by an administrator: nobody starts it again */
     int masked[PROCS];     /* the same, after a boot too: how many faults keep it so */
@@ -337,6 +339,7 @@ typedef struct {
     guint jobs;
     const char *recovered_to; /* and not started since; interned */
     uint64_t fault_events;    /* at that recovery */
+    int64_t failed_ms;        /* when its last start failed; 0: it succeeded */
 } Pace;
 
 /* An update in order: accepted, and committed once a majority has it on disk. */
@@ -382,6 +385,8 @@ struct Fast {
     GPtrArray *runs;    /* PowerRun: all there ever were */
     bool has_power;     /* each node hangs on a power device that was tested */
     int fence_slow;
+    int slow_moves;        /* how many faults keep migrations from ending */
+    int64_t hook_fails_ms; /* until then, every start fails */
     double start_fails, stop_fails, move_fails, fence_fails;
     double swapped_out;    /* how many tasks, everywhere and always */
     GHashTable *failures;  /* of services that fail on purpose (command.h) */
@@ -644,6 +649,18 @@ void check_uplinks(Fast *fast);
 bool storage_lacks(const Host *host, const char *sid);
 bool storage_holds_up(const Qemu *qemu); /* it lives, and does nothing */
 
+/* late.c, slow_moves.c, unkillable.c */
+void begin_late(Fast *fast, Host *host, const FaultPlan *plan);
+void end_late(Fast *fast, Host *host, const FaultPlan *plan);
+bool late_fails_start(const Host *host, const char *sid);
+void begin_slow_moves(Fast *fast, Host *host, const FaultPlan *plan);
+void end_slow_moves(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_unkillable(Fast *fast, Host *host, const FaultPlan *plan);
+void end_unkillable(Fast *fast, Host *host, const FaultPlan *plan);
+Qemu *unkillable_find(const Host *host, const char *sid); /* or NULL */
+void unkillable_release(Host *host);                      /* it exits */
+void unkillable_show(Host *host);                         /* in what its LRM sees */
+
 /* copies.c: receivers of replication (S51) */
 void copies_begin(Fast *fast, uint64_t seed);
 void copies_tick(Fast *fast);
@@ -688,6 +705,11 @@ void check_recovery(Fast *fast);
 void check_disturbed(Fast *fast, guint host); /* FAST_HOSTS: no single one */
 void check_unquiet(Fast *fast, int more);     /* a lasting fault begins or ends */
 void check_tick(Fast *fast);
+Qemu *check_running(Fast *fast, const char *sid); /* on any host; or NULL */
+/* Only @events begins and ends of faults so far, in a cluster of three or more without delays. */
+bool check_is_undisturbed(const Fast *fast, uint64_t events);
+void check_start_ended(Fast *fast, const char *sid, bool ok);
+int64_t check_retry_due_ms(Fast *fast, const char *sid); /* A3: at the latest; 0: none is due */
 void check_created(Qemu *qemu);
 
 enum { ANSWER_OK, ANSWER_CONFLICT, ANSWER_NO_QUORUM, ANSWER_UNKNOWN };

@@ -629,6 +629,9 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_UPLINK]      = { begin_uplink, end_uplink, true },
     [FAULT_PLANNED_REBOOT] = { begin_planned_reboot, end_planned_reboot, false },
     [FAULT_NO_RETURN]   = { begin_planned_reboot, end_planned_reboot, false },
+    [FAULT_LATE]        = { begin_late, end_late, true },
+    [FAULT_SLOW_MOVES]  = { begin_slow_moves, end_slow_moves, true },
+    [FAULT_UNKILLABLE]  = { begin_unkillable, end_unkillable, true },
 };
 /* clang-format on */
 

@@ -108,6 +108,7 @@ guest_refresh_local(Host *host)
             g_hash_table_add(local->running, g_strdup(qemu->sid));
         g_hash_table_insert(local->gates, g_strdup(qemu->sid), g_strdup(qemu->gate));
     }
+    unkillable_show(host);
     for (guint i = 0; i < host->tasks->len; i++) {
         const Task *task = host->tasks->pdata[i];
         g_hash_table_add(local->busy, g_strdup(task->sid));
@@ -168,6 +169,8 @@ task_end(Task *task, int rc)
     Host *host = task->host;
 
     task->dead = true;
+    if (task->kind == HA_JOB_START)
+        check_start_ended(host->fast, task->sid, rc == HA_RC_OK);
     if (task->kind == HA_JOB_MOVE && rc == HA_RC_OK && task->id != 0)
         tell_move(host, HA_EVENT_MOVE_END, task->sid, task->target, task->live);
     guest_changed(host);
@@ -279,7 +282,7 @@ start_exec(Task *task)
     Fast *fast = host->fast;
 
     if (is_off_limits(host, task->sid) || storage_lacks(host, task->sid)
-        || fast_chance(fast, fast->start_fails)
+        || fast_chance(fast, fast->start_fails) || late_fails_start(host, task->sid)
         || command_fails(fast->failures, task->sid, host->name, 2)) {
         task_end(task, HA_RC_ERROR);
         return;
@@ -312,6 +315,10 @@ start_enter(Task *task)
     bool guarded = !ha_generation_none(task->generation);
     g_autofree char *gate = guarded ? ha_generation_text(task->generation) : g_strdup("u");
 
+    if (unkillable_find(host, task->sid) != NULL) {
+        task_end(task, HA_RC_ERROR);
+        return;
+    }
     /* S41: first into the gate, then check, then exec. */
     if (is_off_limits(host, task->sid) || (guarded && !g_hash_table_contains(host->gates, gate))) {
         task_end(task, HA_RC_ERROR);
@@ -383,7 +390,8 @@ static void
 guard_move(Task *task)
 {
     Host *host = task->host;
-    Qemu *qemu = guest_find(host, task->sid);
+    Qemu *stuck = unkillable_find(host, task->sid);
+    Qemu *qemu = stuck != NULL ? stuck : guest_find(host, task->sid);
     bool guarded = !ha_generation_none(task->generation);
     g_autofree char *gate = guarded ? ha_generation_text(task->generation) : g_strdup("u");
     g_autofree char *leaves = ha_generation_text(task->leaves);

@@ -416,6 +416,7 @@ host_power_off(Host *host, const char *how)
     g_hash_table_remove_all(host->gates);
     g_hash_table_remove_all(host->ending);
     suspend_power_off(host);
+    unkillable_release(host);
     lease_forget(host);
     device_off(host);
     g_array_set_size(host->promises, 0);
@@ -552,6 +553,7 @@ host_free(Host *host)
     g_hash_table_unref(host->local.gates);
     g_hash_table_unref(host->local.ready);
     g_hash_table_unref(host->local.sick);
+    g_clear_pointer(&host->local.unkillable, g_hash_table_unref);
     seat_clear(&host->crm_seat);
     seat_clear(&host->lrm_seat);
     if (host->visible != NULL)

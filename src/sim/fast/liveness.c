@@ -542,6 +542,8 @@ check_recovery(Fast *fast)
         bool late = should_run(fast, config) && !well && has_a_place(fast, config->sid)
                     && !is_being_switched_off(fast, config->node);
         int64_t since_ms = late_since(fast, config->sid, late);
+        if (since_ms > 0)
+            since_ms = MAX(since_ms, check_retry_due_ms(fast, config->sid));
         /* A node that boots starts its local manager last. */
         int64_t most_ms = bound_ms + (is_frozen(fast, config->sid) ? 20000 : 0);
         if (since_ms > 0 && fast->now_ms - since_ms > most_ms)

@@ -207,6 +207,10 @@ switch_over(Task *task)
         give_up(task);
         return;
     }
+    if (task->host->fast->slow_moves > 0) {
+        task_later(task, 400, 400, switch_over);
+        return;
+    }
     source->paused = true;
     task_later(task, 5, 80, no_return);
 }

@@ -12,7 +12,8 @@ static const char *const names[FAULT_END] = {
     "maintenance", "disarm",    "storage",        "watchdog",   "masked",     "dying",
     "figures",     "lock",      "gone",           "settings",   "sick",       "copies",
     "status",      "groups",    "commands",       "stated",     "stall",      "times",
-    "outage",      "uplink",    "planned-reboot", "no-return",
+    "outage",      "uplink",    "planned-reboot", "no-return",  "late",       "slow-moves",
+    "unkillable",
 };
 
 const char *
@@ -83,6 +84,9 @@ draw(QRandom *random, const FastOptions *options, int64_t from_ms, int64_t to_ms
             plan.lasts_ms = q_random_between(random, LEASE_STALL_MS - 5000, 2 * LEASE_STALL_MS);
         break;
     case FAULT_UPLINK:
+    case FAULT_LATE:
+    case FAULT_SLOW_MOVES:
+    case FAULT_UNKILLABLE:
     case FAULT_MASKED: /* for good, as far as anybody waits for it */
         plan.lasts_ms = q_random_between(random, 5000, 120000);
         break;

@@ -336,7 +336,8 @@ end_gate(Host *host, HaGeneration generation)
         g_hash_table_remove(host->gates, gate);
     }
     guest_kill_gate(host, gate);
-    if (!suspend_prove_dead(host, NULL))
+    if (!suspend_prove_dead(host, NULL)
+        || (host->unkillable != NULL && g_str_equal(host->unkillable->gate, gate)))
         return HA_REFUSED;
     if (fast->now_ms < *proven_ms) {
         fast_at(fast, *proven_ms, host, PROC_LRMD, proven, 0, NULL, NULL);

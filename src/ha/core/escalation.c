@@ -1,0 +1,186 @@
+#include "ha/core/escalation.h"
+#include "ha/core/crm_priv.h"
+
+const HaLrmWait *
+ha_lrm_wait(const HaWorld *world, const char *node, const char *sid, HaLrmWaitKind kind)
+{
+    const HaLrmStatus *lrm = node != NULL ? g_hash_table_lookup(world->lrm, node) : NULL;
+
+    return lrm != NULL ? ha_lrm_waits_find(lrm->waits, sid, kind) : NULL;
+}
+
+/* In the present boot of @node. */
+static bool
+is_recorded_on(const HaWorld *world, const HaConfig *config, const char *node)
+{
+    const HaNode *info = ha_world_node(world, node);
+
+    return config->run != NULL && info != NULL && g_str_equal(config->run->node, node)
+           && g_strcmp0(config->run->boot, info->boot) == 0;
+}
+
+const HaLrmWait *
+ha_unkillable(const HaWorld *world, const HaConfig *config)
+{
+    const HaLrmWait *wait =
+        config != NULL && config->run != NULL
+            ? ha_lrm_wait(world, config->run->node, config->sid, HA_LRM_WAIT_KILL)
+            : NULL;
+
+    return wait != NULL && is_recorded_on(world, config, config->run->node) ? wait : NULL;
+}
+
+/* ------------------------------------------------------------------ the cost of a reset */
+
+static bool
+keeps_quorum(const HaWorld *world, const HaStatus *status, const char *without)
+{
+    g_autofree const HaNode **nodes = q_sorted_values(world->nodes);
+    int total = 0, left = 0;
+
+    for (guint i = 0; nodes[i] != NULL; i++) {
+        const char *name = nodes[i]->name;
+
+        total += nodes[i]->weight;
+        if (nodes[i]->online && !g_str_equal(name, without) && !ha_world_goes_down(world, name)
+            && ha_status_reset(status, name) != HA_RESET_ORDERED) {
+            left += nodes[i]->weight;
+        }
+    }
+    return ha_world_goes_on(world, left, total);
+}
+
+/* An HA VM that has lost its disks does no work either, and is recovered after the reset. */
+static bool
+works_on(const HaWorld *world, const HaStatus *status, const HaConfig *config, const char *node)
+{
+    bool has_lost_disks = ha_status_service(status, config->sid) != NULL
+                          && (config->disks.fault != NULL || ha_config_leaves(config, node));
+
+    return is_recorded_on(world, config, node) && !has_lost_disks
+           && ha_unkillable(world, config) == NULL;
+}
+
+HaResetCost
+ha_reset_cost(const HaWorld *world, const HaStatus *status, const char *node, const char **sid)
+{
+    g_autofree const HaConfig **configs = q_sorted_values(world->configs);
+    HaResetCost cost = HA_RESET_IS_FREE;
+
+    if (!keeps_quorum(world, status, node)) {
+        return HA_RESET_COSTS_QUORUM;
+    }
+    for (guint i = 0; configs[i] != NULL && cost != HA_RESET_COSTS_MIGRATION; i++) {
+        const HaService *service = ha_status_service(status, configs[i]->sid);
+        const char *target = service != NULL ? service->target : NULL;
+
+        if (!works_on(world, status, configs[i], node) && g_strcmp0(target, node) != 0) {
+            continue;
+        }
+        cost = target != NULL ? HA_RESET_COSTS_MIGRATION : HA_RESET_COSTS_VM;
+        if (sid != NULL) {
+            *sid = configs[i]->sid;
+        }
+    }
+    return cost;
+}
+
+/* ------------------------------------------------------------------ the CRM */
+
+static const HaLrmWait *
+awaited_kill(HaRound *round, const HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+    const HaLrmWait *wait = ha_unkillable(round->world, config);
+
+    return wait != NULL && g_strcmp0(config->run->node, service->node) == 0
+                   && round_request(round, service->sid) == HA_REQUEST_STARTED
+                   && (service->state == HA_STATE_STARTED
+                       || service->state == HA_STATE_REQUEST_STOP)
+               ? wait
+               : NULL;
+}
+
+bool
+service_awaits_kill(HaRound *round, HaService *service)
+{
+    if (awaited_kill(round, service) == NULL) {
+        return false;
+    }
+    service->running = false;
+    service_load(round, service);
+    if (round_node_lost(round, service->node)) {
+        service_set(round, service, HA_STATE_FENCE, NULL, NULL, -1);
+    }
+    return true;
+}
+
+/* Returns: (nullable): a service that waits for a kill on @node; with @gains, only one that another
+ * node could start after a reset */
+static const HaService *
+find_overdue(HaRound *round, const char *node, bool gains)
+{
+    const HaLrmStatus *lrm = g_hash_table_lookup(round->world->lrm, node);
+
+    if (lrm == NULL || lrm->waits == NULL || !ha_world_online(round->world, node)) {
+        return NULL;
+    }
+    g_autoptr(GPtrArray) sids = q_sorted_keys(lrm->waits);
+    for (guint i = 0; i < sids->len; i++) {
+        const HaService *service = ha_status_service(round->status, sids->pdata[i]);
+        const HaLrmWait *wait = service != NULL && g_strcmp0(service->node, node) == 0
+                                    ? awaited_kill(round, service)
+                                    : NULL;
+
+        if (wait != NULL && (!gains || (wait->overdue && round_can_recover(round, service)))) {
+            return service;
+        }
+    }
+    return NULL;
+}
+
+/* An evacuation lasts until the VM has exited: it takes memory from the other nodes, and would
+ * otherwise end and begin in turn. */
+static void
+escalate_node(HaRound *round, const char *node)
+{
+    HaReset before = ha_status_reset(round->status, node), next = HA_RESET_NONE;
+    const HaService *service = find_overdue(round, node, true);
+
+    if (service != NULL) {
+        HaResetCost cost = ha_reset_cost(round->world, round->status, node, NULL);
+
+        next = cost == HA_RESET_IS_FREE        ? HA_RESET_ORDERED
+               : cost == HA_RESET_COSTS_QUORUM ? HA_RESET_NONE
+                                               : HA_RESET_EVACUATING;
+    }
+    if (next == HA_RESET_NONE && before != HA_RESET_NONE
+        && find_overdue(round, node, false) != NULL) {
+        next = HA_RESET_EVACUATING;
+    }
+    if (next == before) {
+        return;
+    }
+    ha_status_set_reset(round->status, node, next);
+    if (next == HA_RESET_ORDERED) {
+        round_report(round, service->sid, "cannot be killed on %s: resetting that node", node);
+    } else if (before == HA_RESET_NONE) {
+        round_report(round, service->sid,
+                     "cannot be killed on %s: migrating the other VMs away, to reset that node",
+                     node);
+    }
+}
+
+void
+round_escalate(HaRound *round)
+{
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(round->status->nodes);
+
+    if (round->status->disarm_mode != NULL) {
+        g_hash_table_remove_all(round->status->resets);
+        return;
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        escalate_node(round, nodes->pdata[i]);
+    }
+}

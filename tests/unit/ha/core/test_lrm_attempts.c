@@ -1,0 +1,211 @@
+#include "cluster.h"
+#include "ha/core/lrm_priv.h"
+
+/* The LRM of node1, which has vm:100, vm:103, vm:106 and so on. All of them run at first. */
+typedef struct {
+    HaEnv env; /* first: the core hands it back */
+    HaTiming timing;
+    HaWorld *world;
+    HaLocal local;
+    int64_t now_ms;
+    bool starts_fail;
+    GString *starts; /* the second of each start */
+    int moves;       /* they never end */
+    Lrm *lrm;
+} Fixture;
+
+enum { BEGIN_MS = 1000000 };
+
+static HaTime
+env_now(HaEnv *env)
+{
+    int64_t ms = ((Fixture *)env)->now_ms;
+
+    return (HaTime){ ms, ms };
+}
+
+static HaOutcome
+env_submit(HaEnv *env, const HaJob *job, int *rc)
+{
+    Fixture *f = (Fixture *)env;
+
+    if (job->kind != HA_JOB_START) {
+        f->moves++;
+        return HA_PENDING;
+    }
+    g_string_append_printf(f->starts, "%d ", (int)((f->now_ms - BEGIN_MS) / 1000));
+    if (!f->starts_fail) {
+        g_hash_table_add(f->local.running, g_strdup(job->sid));
+    }
+    *rc = f->starts_fail ? HA_RC_ERROR : HA_RC_OK;
+    return HA_DONE;
+}
+
+static void
+env_emit(HaEnv *env, const HaEvent *event)
+{
+    g_test_message("%s", ha_event_name(event));
+}
+
+static void
+set_up(Fixture *f, gconstpointer data)
+{
+    *f = (Fixture){ .now_ms = BEGIN_MS, .starts = g_string_new(NULL), .world = cluster_new(3, 18) };
+    ha_timing("fast", NULL, &f->timing, NULL);
+    f->env = (HaEnv){ .node = "node1",
+                      .timing = &f->timing,
+                      .now = env_now,
+                      .submit = env_submit,
+                      .emit = env_emit };
+    f->world->local = &f->local;
+    f->world->boot = g_strdup("boot");
+    f->local.running = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    f->local.busy = g_hash_table_new(g_str_hash, g_str_equal);
+    f->lrm = lrm_new(&f->env, NULL);
+    f->lrm->has_lease = f->lrm->kept = f->lrm->counts = true;
+    f->lrm->view = ha_status_copy(f->world->status);
+    for (int vmid = 103; vmid < 118; vmid += 3) {
+        g_hash_table_add(f->local.running, g_strdup_printf("vm:%d", vmid));
+    }
+    g_clear_pointer(&cluster_config(f->world, "vm:100")->run, ha_run_free);
+}
+
+static void
+tear_down(Fixture *f, gconstpointer data)
+{
+    lrm_free(f->lrm);
+    ha_world_free(f->world);
+    g_hash_table_unref(f->local.running);
+    g_hash_table_unref(f->local.busy);
+    g_string_free(f->starts, TRUE);
+}
+
+/* Returns: the second in which the LRM has a result for vm:100; -1: none up to @last_s */
+static int
+work_until(Fixture *f, int last_s)
+{
+    for (; f->now_ms <= BEGIN_MS + (last_s * 1000L); f->now_ms += 1000) {
+        lrm_queue_services(f->lrm, &f->env, f->world);
+        lrm_run_workers(f->lrm, &f->env, f->world);
+        if (g_hash_table_contains(f->lrm->status->results, "1.1-100")) {
+            return (int)((f->now_ms - BEGIN_MS) / 1000);
+        }
+    }
+    return -1;
+}
+
+static void
+test_spread(void)
+{
+    static const struct {
+        int max_restart, max_relocate;
+        const char *failed_on, *starts;
+        int reported_s;
+    } cases[] = {
+        { 1, 1, NULL, "0 3 ", 3 }, /* another node follows soon */
+        { 0, 1, NULL, "0 ", 0 },          { 1, 1, "node2", "0 60 ", 60 },
+        { 1, 1, "node1", "15 60 ", 60 }, /* no other node could take it */
+        { 3, 0, NULL, "0 7 27 60 ", 60 }, { 0, 0, NULL, "0 ", 60 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Fixture f;
+
+        g_test_message("case %zu", i);
+        set_up(&f, NULL);
+        f.starts_fail = true;
+        cluster_config(f.world, "vm:100")->max_restart = cases[i].max_restart;
+        cluster_config(f.world, "vm:100")->max_relocate = cases[i].max_relocate;
+        if (cases[i].failed_on != NULL) {
+            HaService *service = ha_status_service(f.lrm->view, "vm:100");
+
+            service->failed_nodes = g_ptr_array_new_with_free_func(g_free);
+            g_ptr_array_add(service->failed_nodes, g_strdup(cases[i].failed_on));
+        }
+        g_assert_cmpint(work_until(&f, 100), ==, cases[i].reported_s);
+        g_assert_cmpstr(f.starts->str, ==, cases[i].starts);
+        tear_down(&f, NULL);
+    }
+}
+
+/* The first start comes before the node has published the obstacle. */
+static void
+test_obstacle(Fixture *f, gconstpointer data)
+{
+    HaConfig *config = cluster_config(f->world, "vm:100");
+
+    config->max_relocate = 0;
+    f->starts_fail = true;
+    work_until(f, 1);
+    ha_obstacles_add(&config->obstacles, "node1", "no bridge", NULL, NULL);
+    g_assert_cmpint(work_until(f, 299), ==, -1);
+    g_assert_cmpstr(f->starts->str, ==, "0 122 242 ");
+
+    g_clear_pointer(&config->obstacles, g_hash_table_unref);
+    g_string_truncate(f->starts, 0);
+    g_assert_cmpint(work_until(f, 400), ==, 360);
+    g_assert_cmpstr(f->starts->str, ==, "300 360 "); /* all attempts were left */
+}
+
+static void
+test_left_to_hook(Fixture *f, gconstpointer data)
+{
+    HaConfig *config = cluster_config(f->world, "vm:100");
+
+    config->max_relocate = 0;
+    config->left_to_hook = g_strdup("no bridge");
+    f->starts_fail = true;
+    g_assert_cmpint(work_until(f, 99), ==, -1);
+    g_clear_pointer(&config->left_to_hook, g_free);
+    f->starts_fail = false;
+    g_assert_cmpint(work_until(f, 200), ==, 100);
+    g_assert_cmpstr(f->starts->str, ==, "0 100 ");
+}
+
+/* Else the LRM could not exit for a restart. */
+static void
+test_withdrawn(Fixture *f, gconstpointer data)
+{
+    HaService *service = ha_status_service(f->lrm->view, "vm:100");
+
+    ha_obstacles_add(&cluster_config(f->world, "vm:100")->obstacles, "node1", "no bridge", NULL,
+                     NULL);
+    work_until(f, 1);
+    g_assert_true(lrm_run_workers(f->lrm, &f->env, f->world));
+    service->state = HA_STATE_FREEZE;
+    service->uid[0] = '2';
+    g_assert_false(lrm_run_workers(f->lrm, &f->env, f->world));
+}
+
+static void
+test_recovery_passes_migrations(Fixture *f, gconstpointer data)
+{
+    HaService *recovered = ha_status_service(f->lrm->view, "vm:100");
+
+    for (int vmid = 103; vmid < 118; vmid += 3) {
+        g_autofree char *sid = g_strdup_printf("vm:%d", vmid);
+        HaService *service = ha_status_service(f->lrm->view, sid);
+
+        service->state = HA_STATE_MIGRATE;
+        service->target = g_strdup("node2");
+    }
+    recovered->state = HA_STATE_RECOVERY;
+    work_until(f, 9);
+    recovered->state = HA_STATE_STARTED;
+    recovered->awaited = true;
+    g_assert_cmpint(work_until(f, 20), ==, 10);
+    g_assert_cmpint(f->moves, ==, 4); /* of five: max_workers still limits them */
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_test_add_func("/lrm-attempts/spread", test_spread);
+    g_test_add("/lrm-attempts/obstacle", Fixture, NULL, set_up, test_obstacle, tear_down);
+    g_test_add("/lrm-attempts/left-to-hook", Fixture, NULL, set_up, test_left_to_hook, tear_down);
+    g_test_add("/lrm-attempts/withdrawn", Fixture, NULL, set_up, test_withdrawn, tear_down);
+    g_test_add("/lrm-attempts/recovery-passes-migrations", Fixture, NULL, set_up,
+               test_recovery_passes_migrations, tear_down);
+    return g_test_run();
+}
