@@ -198,6 +198,7 @@ write_config(const HaConfig *config)
     put_names(out, "unfit", config->unfit);
     put_names(out, "leaves", config->leaves);
     put_names(out, "no_uplink", config->no_uplink);
+    ha_put_int(out, "stays_off", config->stays_off, 0);
     ha_put_int(out, "follows_uplink", config->follows_uplink, 0);
     put_obstacles(out, config->obstacles);
     ha_put_string(out, "local_disks", config->local_disks);
@@ -579,6 +580,7 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->unfit = read_names(q_json_array(row, "unfit"));
     config->leaves = read_names(q_json_array(row, "leaves"));
     config->no_uplink = read_names(q_json_array(row, "no_uplink"));
+    config->stays_off = q_json_bool(row, "stays_off", false);
     config->follows_uplink = q_json_bool(row, "follows_uplink", false);
     config->obstacles = read_obstacles(q_json_object(row, "obstacles"));
     config->local_disks = get_string(row, "local_disks");
