@@ -56,7 +56,7 @@ more_lab_tests = [
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
   'config-history', 'config-history-faults', 'config-history-guards', 'config-history-sync',
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
-  'many-vms',
+  'many-vms', 'ha-many-resources',
   'config-backup', 'config-mistakes',
   'limited-users',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
