@@ -105,7 +105,9 @@ lrm_note_end(Lrm *lrm, HaEnv *env, const HaWorld *world, HaResult *result)
         return;
     ha_ends_note(result, world->wall_s);
     lrm->dirty = true;
-    lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_FOUND_DEAD, HA_F_SID, result->sid, HA_F_END));
+    HaEventKind kind = lrm_has_powered_off(env, world, result->sid) ? HA_EVENT_SERVICE_POWERED_OFF
+                                                                    : HA_EVENT_SERVICE_FOUND_DEAD;
+    lrm_emit(env, ha_event_new(kind, HA_F_SID, result->sid, HA_F_END));
 
     int pause_s = ha_ends_pause_s(result, world->wall_s);
     if (pause_s > 0)
