@@ -10,8 +10,10 @@
 #include "base/property_string.h"
 #include "guest/changes.h"
 #include "guest/crash.h"
+#include "guest/frozen.h"
 #include "guest/kill_mark.h"
 #include "guest/operation/operation.h"
+#include "guest/poweroff.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
 #include "sys/clock.h"
@@ -38,6 +40,7 @@ typedef struct {
     char *io_error;   /* (nullable): of the last I/O error that paused it */
     bool has_run;     /* a QEMU that fails before is reported by its start or migration */
     bool is_expected; /* the guest has powered off, or QEMU was asked to quit */
+    HaGuestState state;
 } Watched;
 
 struct GuestWatch {
@@ -145,6 +148,31 @@ end_guest(Watched *guest, bool by_itself)
     }
 }
 
+/* Every other run state of QEMU is a pause, a sleep, or a step of a start, snapshot or migration.
+ */
+static HaGuestPhase
+phase_of(const char *status)
+{
+    if (strcmp(status, "running") == 0) {
+        return HA_GUEST_RUNNING;
+    }
+    if (strcmp(status, "guest-panicked") == 0) {
+        return HA_GUEST_PANICKED;
+    }
+    return q_is_word_of("internal-error watchdog", status) ? HA_GUEST_HALTED : HA_GUEST_PAUSED;
+}
+
+static void
+set_phase(Watched *guest, HaGuestPhase phase)
+{
+    bool panics = phase == HA_GUEST_PANICKED && guest->state.phase != phase;
+
+    guest->state.phase = phase;
+    if (panics) {
+        tell(guest, GUEST_WATCH_PANICKED);
+    }
+}
+
 static void
 take_status(Watched *guest, const char *status)
 {
@@ -156,44 +184,72 @@ take_status(Watched *guest, const char *status)
         halt = strcmp(status, halts[i]) == 0 ? halts[i] : halt;
     }
     guest->has_run = guest->has_run || halt != NULL || strcmp(status, "running") == 0;
+    set_phase(guest, phase_of(status));
     if (halt != guest->halt) {
         guest->halt = halt;
         tell(guest, GUEST_WATCH_HALT);
     }
 }
 
+/* @data: (nullable): of the SHUTDOWN event; NULL if that came while no LRM was listening */
+static void
+take_shutdown(Watched *guest, JsonObject *data)
+{
+    const char *reason = data != NULL ? q_json_string(data, "reason", "-") : "guest-shutdown";
+
+    if (guest->kill_source == 0 && strcmp(reason, "guest-shutdown") == 0) {
+        guest_poweroff_record(guest->vmid, &guest->process);
+    }
+    guest->state.phase = HA_GUEST_PAUSED;
+    guest->is_expected = guest->is_expected || !q_is_word_of("host-signal host-error", reason);
+    end_guest(guest, data == NULL || q_json_bool(data, "guest", true));
+}
+
+static void
+take_event(Watched *guest, const char *name, JsonObject *data)
+{
+    const char *action = data != NULL ? q_json_string(data, "action", "") : "";
+
+    if (strcmp(name, "SHUTDOWN") == 0) {
+        take_shutdown(guest, data);
+    } else if (q_is_word_of("STOP SUSPEND", name) && guest->state.phase == HA_GUEST_RUNNING) {
+        set_phase(guest, HA_GUEST_PAUSED);
+    } else if (q_is_word_of("RESUME WAKEUP", name)) {
+        guest->state.resumes++;
+    } else if (strcmp(name, "RESET") == 0 && data != NULL && !q_json_bool(data, "guest", true)) {
+        guest->state.resets++;
+    } else if (strcmp(name, "RESET") == 0) {
+        guest->state.reboots++;
+    } else if (strcmp(name, "GUEST_PANICKED") == 0) {
+        set_phase(guest, HA_GUEST_PANICKED);
+    } else if (strcmp(name, "WATCHDOG") == 0 && q_is_word_of("shutdown poweroff", action)) {
+        guest_poweroff_request(guest->vmid, &guest->process, 0); /* not the guest's decision */
+    } else if (strcmp(name, "BLOCK_IO_ERROR") == 0 && strcmp(action, "stop") == 0) {
+        g_free(guest->io_error);
+        guest->io_error = g_strdup(q_json_string(data, "reason", NULL));
+        tell(guest, GUEST_WATCH_IO_ERROR);
+    }
+    if (q_is_word_of("STOP RESUME SUSPEND WAKEUP RESET", name)) {
+        say(guest, "query-status"); /* the event does not say why */
+    }
+}
+
 static void
 handle_event(Watched *guest, JsonObject *message)
 {
-    static const char *const changes[] = { "STOP", "RESUME", "SUSPEND", "WAKEUP", NULL };
     const char *name = q_json_string(message, "event", NULL);
+    JsonObject *answer = q_json_object(message, "return");
+    const char *status = answer != NULL ? q_json_string(answer, "status", NULL) : NULL;
 
     if (json_object_has_member(message, "QMP")) {
         say(guest, "qmp_capabilities");
         say(guest, "query-status");
-        return;
-    }
-    JsonObject *answer = q_json_object(message, "return");
-    const char *status = answer != NULL ? q_json_string(answer, "status", NULL) : NULL;
-    if (g_strcmp0(name, "SHUTDOWN") == 0 || g_strcmp0(status, "shutdown") == 0) {
-        JsonObject *data = q_json_object(message, "data");
-        guest->is_expected =
-            guest->is_expected || data == NULL
-            || !q_is_word_of("host-signal host-error", q_json_string(data, "reason", "-"));
-        end_guest(guest, data == NULL || q_json_bool(data, "guest", true));
+    } else if (g_strcmp0(status, "shutdown") == 0) {
+        take_shutdown(guest, NULL);
     } else if (status != NULL) {
         take_status(guest, status);
-    } else if (name != NULL && g_strv_contains(changes, name)) {
-        say(guest, "query-status"); /* the event does not say why */
-    } else if (g_strcmp0(name, "GUEST_PANICKED") == 0) {
-        tell(guest, GUEST_WATCH_PANICKED);
-    } else if (g_strcmp0(name, "BLOCK_IO_ERROR") == 0) {
-        JsonObject *data = q_json_object(message, "data");
-        if (data != NULL && strcmp(q_json_string(data, "action", ""), "stop") == 0) {
-            g_free(guest->io_error);
-            guest->io_error = g_strdup(q_json_string(data, "reason", NULL));
-            tell(guest, GUEST_WATCH_IO_ERROR);
-        }
+    } else if (name != NULL) {
+        take_event(guest, name, q_json_object(message, "data"));
     }
 }
 
@@ -365,6 +421,21 @@ guest_watch_new(GuestWatchFunc notify, gpointer data)
     watch->scan_source = g_timeout_add_seconds(SCAN_S, scan, watch);
     scan(watch);
     return watch;
+}
+
+HaGuestState
+guest_watch_state(const GuestWatch *watch, uint32_t vmid, const GuestProcess *process)
+{
+    const Watched *guest = g_hash_table_lookup(watch->guests, GUINT_TO_POINTER(vmid));
+    bool is_known = guest != NULL && guest->process.start_ticks == process->start_ticks;
+    HaGuestState state = is_known ? guest->state : (HaGuestState){ .phase = HA_GUEST_RUNNING };
+
+    /* QEMU reports neither a frozen cgroup nor a shutdown through the guest agent. */
+    if (guest_is_frozen(vmid)
+        || (state.phase == HA_GUEST_RUNNING && guest_poweroff_is_awaited(vmid, process))) {
+        state.phase = HA_GUEST_PAUSED;
+    }
+    return state;
 }
 
 JsonObject *

@@ -1,5 +1,7 @@
 #pragma once
 #include "base/json.h"
+#include "guest/lifecycle.h"
+#include "ha/core/probe_state.h"
 
 /*
  * Watches every guest of this node from a daemon's main loop, without ever waiting: tells when one
@@ -22,6 +24,9 @@ typedef void (*GuestWatchFunc)(uint32_t vmid, GuestWatchEvent event, gpointer da
 
 GuestWatch *guest_watch_new(GuestWatchFunc notify, gpointer data);
 void guest_watch_free(GuestWatch *watch);
+
+/** guest_watch_state: of the guest in @process, also if the next scan has yet to find that */
+HaGuestState guest_watch_state(const GuestWatch *watch, uint32_t vmid, const GuestProcess *process);
 
 /** guest_watch_halted: guests that stand still until something is done about it, not those that do
  * for a moment of a start or a move. Returns: (transfer full): {VMID: QEMU's word for its state} */

@@ -1,8 +1,8 @@
 #include "ha/health.h"
 #include <gio/gio.h>
 #include <string.h>
-#include "guest/frozen.h"
-#include "guest/lifecycle.h"
+#include "guest/agent.h"
+#include "guest/operation/operation.h"
 #include "guest/qmp.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -19,6 +19,7 @@ enum {
 /* What a guest has done since it was started. */
 typedef struct {
     uint64_t disk_bytes; /* read and written */
+    uint64_t written_bytes;
     uint64_t sent_bytes; /* what it is sent says nothing of it */
 } Activity;
 
@@ -28,22 +29,25 @@ typedef struct {
     HaHealth *health; /* NULL: forgotten while a look was under way */
     char *sid;
     uint32_t vmid;
-    uint64_t start_ticks;
+    GuestProcess process;
     HaProbe *probe;
-    int64_t since_ms;
-    int64_t looked_ms; /* when the last look began; 0: never */
-    bool looking;
-    bool answered; /* once */
-    bool panicked;
-    int failures;         /* in a row */
-    char *why;            /* the last failure */
-    char *failed;         /* of the look under way */
+    HaProbeState state;
+    bool locked;
+    char *why;          /* the last failure */
+    bool failed_before; /* the previous check */
+    /* Of the current check, if it has failed. */
+    char *failed;
+    bool
+        port_closed; /* the guest's kernel has refused the connection, or closed the agent's port */
+    bool http_error; /* the service has responded, with an error */
+    bool fs_frozen;
     Activity before, now; /* at the last two failed looks; the thread of a look sets the second */
 } Patient;
 
 struct HaHealth {
     void (*news)(gpointer data);
     gpointer data;
+    const GuestWatch *watch;
     GHashTable *patients; /* sid -> Patient */
 };
 
@@ -87,9 +91,9 @@ sent_bytes(uint32_t vmid)
 }
 
 /* By QEMU's count: the kernel's also has what QEMU itself reads and writes, for our very questions.
- * @bytes is untouched if it does not answer. */
+ * @activity is untouched if it does not answer. */
 static void
-read_disk_bytes(uint32_t vmid, uint64_t *bytes)
+read_disk_bytes(uint32_t vmid, Activity *activity)
 {
     g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
     g_autoptr(JsonNode) answer =
@@ -99,85 +103,89 @@ read_disk_bytes(uint32_t vmid, uint64_t *bytes)
         return;
     }
     JsonArray *disks = json_node_get_array(answer);
-    *bytes = 0;
+    activity->disk_bytes = activity->written_bytes = 0;
     for (guint i = 0; i < json_array_get_length(disks); i++) {
         JsonObject *stats = q_json_object(json_array_get_object_element(disks, i), "stats");
-        *bytes += q_json_int(stats, "rd_bytes", 0) + q_json_int(stats, "wr_bytes", 0);
+        activity->disk_bytes += q_json_int(stats, "rd_bytes", 0) + q_json_int(stats, "wr_bytes", 0);
+        activity->written_bytes += q_json_int(stats, "wr_bytes", 0);
     }
 }
 
 static bool
 is_sick(const Patient *patient)
 {
-    return patient->panicked || patient->failures >= patient->probe->failures;
+    return ha_probe_state_is_unhealthy(&patient->state, patient->probe);
 }
 
-/* Stopped by a person, a snapshot or a migration, it cannot answer, and is not sick for it. */
-static bool
-is_held(const char *status)
+static HaGuestState
+guest_state(const Patient *patient)
 {
-    static const char *const held[] = { "paused",    "prelaunch",      "inmigrate",
-                                        "save-vm",   "finish-migrate", "postmigrate",
-                                        "suspended", "restore-vm",     NULL };
-
-    return status != NULL && g_strv_contains(held, status);
+    return ha_probe_guest_state(
+        guest_watch_state(patient->health->watch, patient->vmid, &patient->process),
+        patient->locked);
 }
 
-/* @why (transfer full): what was wrong; NULL: it has answered. @status (nullable): QEMU's. */
+/* @why (transfer full): what was wrong; NULL: it has answered. */
 static void
-looked(Patient *patient, char *why, const char *status)
+looked(Patient *patient, HaCheckResult result, char *why)
 {
-    bool held = is_held(status);
     HaHealth *health = patient->health;
-    bool answered = patient->answered, sick = is_sick(patient);
+    bool ready = patient->state.ready, sick = is_sick(patient);
 
-    patient->looking = false;
-    if (health == NULL) {
+    if (health == NULL || health->watch == NULL) {
         g_free(why);
         return;
     }
-    /* The event is gone if nobody listened just then; the state stays. */
-    patient->panicked = patient->panicked || g_strcmp0(status, "guest-panicked") == 0;
-    if (why == NULL) {
-        patient->answered = true;
-        patient->failures = 0;
-    } else {
-        bool grace =
-            !patient->answered
-            && q_clock_boot_ms() - patient->since_ms < (int64_t)patient->probe->grace_s * 1000;
-        bool moves = patient->now.disk_bytes != patient->before.disk_bytes
-                     || patient->now.sent_bytes > patient->before.sent_bytes + CHATTER_BYTES;
-
-        patient->before = patient->now;
-        patient->failures = held ? 0 : patient->failures + (!grace && !moves);
+    ha_probe_state_update(&patient->state, patient->probe, guest_state(patient), q_clock_boot_ms());
+    bool counts = ha_probe_state_end_check(&patient->state, patient->probe, result);
+    if (why != NULL) {
         g_free(patient->why);
         patient->why = why;
-        q_debug("%s: %s%s", patient->sid, why, grace || moves || held ? " (ignored)" : "");
+        q_debug("%s: %s%s", patient->sid, why, counts ? "" : " (ignored)");
     }
-    if (answered != patient->answered || sick != is_sick(patient)) {
+    if (ready != patient->state.ready || sick != is_sick(patient)) {
         health->news(health->data);
     }
 }
 
 static void
-ask_state(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
+read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
 {
     Patient *patient = data;
 
-    if (patient->probe->quiet) {
-        patient->now.sent_bytes = sent_bytes(patient->vmid);
-        read_disk_bytes(patient->vmid, &patient->now.disk_bytes);
+    patient->fs_frozen = operation_has_effect(patient->vmid, EFFECT_FROZEN);
+    patient->now.sent_bytes = patient->probe->quiet ? sent_bytes(patient->vmid) : 0;
+    read_disk_bytes(patient->vmid, &patient->now);
+    if (patient->probe->type == HA_PROBE_AGENT) {
+        patient->port_closed = !guest_agent_port_is_open(patient->vmid);
     }
-    g_task_return_pointer(task, guest_qmp_status(patient->vmid, NULL), g_free);
+    g_task_return_boolean(task, true);
+}
+
+static HaCheckResult
+classify_failure(const Patient *patient)
+{
+    const Activity *before = &patient->before, *now = &patient->now;
+    bool moves = now->disk_bytes != before->disk_bytes
+                 || now->sent_bytes > before->sent_bytes + CHATTER_BYTES;
+    /* Activity is read only after a failure, so the first of a series has nothing to compare. */
+    bool writes = patient->failed_before && now->written_bytes != before->written_bytes;
+
+    if (patient->fs_frozen || (patient->probe->quiet && moves)) {
+        return HA_CHECK_IGNORED;
+    }
+    return !patient->http_error && (patient->port_closed || writes) ? HA_CHECK_SERVICE_DOWN
+                                                                    : HA_CHECK_FAILED;
 }
 
 static void
-on_state(GObject *source, GAsyncResult *result, gpointer data)
+on_activity(GObject *source, GAsyncResult *result, gpointer data)
 {
     Patient *patient = data;
-    g_autofree char *status = g_task_propagate_pointer(G_TASK(result), NULL);
 
-    looked(patient, g_steal_pointer(&patient->failed), status);
+    looked(patient, classify_failure(patient), g_steal_pointer(&patient->failed));
+    patient->before = patient->now;
+    patient->failed_before = true;
     patient_unref(patient);
 }
 
@@ -185,15 +193,16 @@ on_state(GObject *source, GAsyncResult *result, gpointer data)
 static void
 look_is_over(Patient *patient, char *why)
 {
-    if (why == NULL && patient->probe->type != HA_PROBE_PANIC) {
-        looked(patient, NULL, NULL);
+    if (why == NULL) {
+        patient->failed_before = false;
+        looked(patient, HA_CHECK_PASSED, NULL);
         patient_unref(patient);
         return;
     }
-    g_autoptr(GTask) task = g_task_new(NULL, NULL, on_state, patient);
+    g_autoptr(GTask) task = g_task_new(NULL, NULL, on_activity, patient);
     patient->failed = why;
     g_task_set_task_data(task, patient, NULL);
-    g_task_run_in_thread(task, ask_state);
+    g_task_run_in_thread(task, read_activity);
 }
 
 /* ------------------------------------------------------------------ the looks */
@@ -268,6 +277,7 @@ on_answer(GObject *source, GAsyncResult *result, gpointer data)
         return;
     }
     const HaProbe *probe = question->patient->probe;
+    question->patient->http_error = status > 0;
     question_done(question, status > 0
                                 ? g_strdup_printf("http probe of %s port %d: status %d",
                                                   probe->address, probe->port, (int)status)
@@ -300,6 +310,8 @@ on_network_connected(GObject *source, GAsyncResult *result, gpointer data)
     question->connection =
         g_socket_client_connect_to_host_finish(G_SOCKET_CLIENT(source), result, &error);
     if (question->connection == NULL) {
+        question->patient->port_closed =
+            g_error_matches(error, G_IO_ERROR, G_IO_ERROR_CONNECTION_REFUSED);
         question_done(question, network_fault(question->patient, error));
         return;
     }
@@ -332,15 +344,14 @@ ask_network(Patient *patient)
 }
 
 static void
-look(Patient *patient, int64_t now_ms)
+look(Patient *patient)
 {
-    patient->looked_ms = now_ms;
-    patient->looking = true;
-    patient->references++;
     if (patient->probe->type == HA_PROBE_PANIC) {
-        look_is_over(patient, NULL); /* there is only QEMU to ask */
+        looked(patient, HA_CHECK_PASSED, NULL); /* a panic is part of the guest's state */
         return;
     }
+    patient->port_closed = patient->http_error = false;
+    patient->references++;
     if (patient->probe->type != HA_PROBE_AGENT) {
         ask_network(patient);
         return;
@@ -371,7 +382,7 @@ admit(HaHealth *health, const HaConfig *config)
     if (!guest_process(vmid, &process)) {
         return NULL;
     }
-    if (patient != NULL && patient->start_ticks == process.start_ticks
+    if (patient != NULL && patient->process.start_ticks == process.start_ticks
         && same_probe(patient->probe, config->probe)) {
         return patient;
     }
@@ -380,9 +391,9 @@ admit(HaHealth *health, const HaConfig *config)
     patient->health = health;
     patient->sid = g_strdup(config->sid);
     patient->vmid = vmid;
-    patient->start_ticks = process.start_ticks;
+    patient->process = process;
     patient->probe = ha_probe_copy(config->probe);
-    patient->since_ms = q_clock_boot_ms();
+    patient->state = ha_probe_state_new(patient->probe, guest_state(patient), q_clock_boot_ms());
     g_hash_table_replace(health->patients, patient->sid, patient);
     return patient;
 }
@@ -394,10 +405,11 @@ tell(const Patient *patient, HaLocal *local)
         if (local->sick == NULL) {
             local->sick = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
         }
-        g_hash_table_insert(
-            local->sick, g_strdup(patient->sid),
-            g_strdup(patient->panicked ? "the guest's kernel has panicked" : patient->why));
-    } else if (patient->answered) {
+        g_hash_table_insert(local->sick, g_strdup(patient->sid),
+                            g_strdup(patient->state.guest.phase == HA_GUEST_PANICKED
+                                         ? "the guest's kernel has panicked"
+                                         : patient->why));
+    } else if (patient->state.ready) {
         if (local->ready == NULL) {
             local->ready = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         }
@@ -408,19 +420,17 @@ tell(const Patient *patient, HaLocal *local)
 void
 ha_health_look(HaHealth *health, const HaWorld *world, HaLocal *local)
 {
-    int64_t now_ms = q_clock_boot_ms();
     GHashTableIter iter;
     gpointer sid, value;
 
-    if (health == NULL || world == NULL) {
+    if (health == NULL || health->watch == NULL || world == NULL) {
         return;
     }
-    g_autoptr(HaSuspensionNote) note = guest_frozen_note(); /* their probes restart on resume */
     g_hash_table_iter_init(&iter, health->patients);
     while (g_hash_table_iter_next(&iter, &sid, &value)) {
         const HaConfig *config = ha_world_config(world, sid);
 
-        if (!g_hash_table_contains(local->running, sid) || ha_suspended_find(note->vms, sid) != NULL
+        if (!g_hash_table_contains(local->running, sid)
             || (world->error == NULL && (config == NULL || config->probe == NULL))) {
             g_hash_table_iter_remove(&iter);
         }
@@ -429,31 +439,25 @@ ha_health_look(HaHealth *health, const HaWorld *world, HaLocal *local)
     while (g_hash_table_iter_next(&iter, &sid, NULL)) {
         const HaConfig *config = ha_world_config(world, sid);
         Patient *patient = config != NULL && config->probe != NULL && !config->unmanaged
-                                   && ha_suspended_find(note->vms, sid) == NULL
                                ? admit(health, config)
                                : NULL;
         if (patient == NULL) {
             continue;
         }
-        if (!patient->looking
-            && (patient->looked_ms == 0
-                || now_ms - patient->looked_ms >= (int64_t)patient->probe->interval_s * 1000)) {
-            look(patient, now_ms);
+        patient->locked = config->lock != NULL;
+        ha_probe_state_update(&patient->state, patient->probe, guest_state(patient),
+                              q_clock_boot_ms());
+        if (ha_probe_state_begin_check(&patient->state, patient->probe)) {
+            look(patient);
         }
         tell(patient, local);
     }
 }
 
 void
-ha_health_panicked(HaHealth *health, uint32_t vmid)
+ha_health_set_watch(HaHealth *health, const GuestWatch *watch)
 {
-    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
-    Patient *patient = g_hash_table_lookup(health->patients, sid);
-
-    if (patient != NULL && !patient->panicked) {
-        patient->panicked = true;
-        health->news(health->data);
-    }
+    health->watch = watch;
 }
 
 HaHealth *

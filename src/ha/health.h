@@ -1,4 +1,5 @@
 #pragma once
+#include "guest/watch.h"
 #include "ha/core/env.h"
 
 /*
@@ -16,5 +17,5 @@ void ha_health_free(HaHealth *health); /* NULL is fine */
  *  @local's sick and ready. */
 void ha_health_look(HaHealth *health, const HaWorld *world, HaLocal *local);
 
-/** ha_health_panicked: the kernel of that guest has said so; until its process is another one. */
-void ha_health_panicked(HaHealth *health, uint32_t vmid);
+/** ha_health_set_watch: the source of the guests' states; no probe runs without one */
+void ha_health_set_watch(HaHealth *health, const GuestWatch *watch);

@@ -8,6 +8,7 @@
 #include "cfs/conditions.h"
 #include "guest/cluster_shutdown.h"
 #include "guest/gate.h"
+#include "guest/poweroff.h"
 #include "ha/host_priv.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -264,6 +265,13 @@ env_emit(HaEnv *env, const HaEvent *event)
 }
 
 static void
+env_forget_poweroff(HaEnv *env, const char *sid)
+{
+    guest_poweroff_forget(ha_sid_vmid(sid));
+    ha_host_step_soon((HaHost *)env);
+}
+
+static void
 emit_from_job(HaEvent *event, gpointer data)
 {
     ha_journal_event(((HaHost *)data)->journal, event);
@@ -283,9 +291,9 @@ ha_host_lease_loop(HaHost *host)
 }
 
 void
-ha_host_panicked(HaHost *host, uint32_t vmid)
+ha_host_set_watch(HaHost *host, const GuestWatch *watch)
 {
-    ha_health_panicked(host->health, vmid);
+    ha_health_set_watch(host->health, watch);
 }
 
 const char *
@@ -359,6 +367,7 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
         .submit = env_submit,
         .power = local ? NULL : ha_host_power,
         .emit = env_emit,
+        .forget_poweroff = env_forget_poweroff,
     };
     g_autofree char *by = g_strdup_printf("%s/%s", host->node, local ? "lrm" : "crm");
     host->journal = ha_journal_new(by, local ? NULL : Q_STATE_DIR "/decisions");
@@ -409,6 +418,8 @@ ha_host_free(HaHost *host)
     g_clear_pointer(&host->local.gates, g_hash_table_unref);
     g_clear_pointer(&host->local.sick, g_hash_table_unref);
     g_clear_pointer(&host->local.ready, g_hash_table_unref);
+    g_clear_pointer(&host->local.powered_off, g_hash_table_unref);
+    g_clear_pointer(&host->local.asked_off, g_hash_table_unref);
     g_clear_pointer(&host->local.unkillable, g_hash_table_unref);
     g_clear_pointer(&host->world, ha_world_free);
     g_hash_table_unref(host->said);

@@ -1,4 +1,5 @@
 #pragma once
+#include "guest/watch.h"
 #include "ha/core/env.h"
 #include "ha/core/lease_loop.h"
 #include "ha/jobs.h"
@@ -41,9 +42,8 @@ void ha_host_step_soon(HaHost *host);
  * node shows now; at once if the cluster filesystem is away. Replaces a call that still waits. */
 void ha_host_catch_up(HaHost *host, void (*current)(gpointer data), gpointer data);
 
-/** ha_host_panicked: the kernel of a guest here said so; a failure of its service if it is probed.
- */
-void ha_host_panicked(HaHost *host, uint32_t vmid);
+/** ha_host_set_watch: @watch: (nullable): from which health probes get the guests' states */
+void ha_host_set_watch(HaHost *host, const GuestWatch *watch);
 
 /** ha_host_refusal: why this node stays out of HA, for people; NULL: it does not. */
 const char *ha_host_refusal(const HaHost *host);

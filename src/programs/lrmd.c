@@ -100,8 +100,8 @@ on_logind(QHostPlan plan, gpointer data)
 static void
 on_guest(uint32_t vmid, GuestWatchEvent event, gpointer data)
 {
-    if (event == GUEST_WATCH_PANICKED) {
-        ha_host_panicked(data, vmid);
+    if (event == GUEST_WATCH_PANICKED || event == GUEST_WATCH_SHUTDOWN) {
+        ha_host_step_soon(data);
     }
 }
 
@@ -148,12 +148,14 @@ main(int argc, char **argv)
     }
     /* Guests that nobody put under HA are looked after as well. */
     GuestSteward *steward = guest_steward_new("quorate-lrmd", on_guest, host);
+    ha_host_set_watch(host, guest_steward_watch(steward));
     storage_block_prepare();
     OutageRisks *risks = outage_risks_new();
     daemon.logind = q_logind_new("quorate-lrmd", "HA VMs are handled first", on_logind, &daemon);
     ha_host_run(host, &calls, &daemon);
     q_logind_free(daemon.logind);
     outage_risks_free(risks);
+    ha_host_set_watch(host, NULL);
     guest_steward_free(steward);
     lrm_socket_free(daemon.socket);
     ha_host_free(host);
