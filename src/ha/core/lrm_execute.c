@@ -97,7 +97,7 @@ lrm_queue_services(Lrm *lrm, HaEnv *env, const HaWorld *world)
             || service->state == HA_STATE_REQUEST_START
             || (lrm->shutdown_requested && lrm->mode == HA_MODE_RESTART
                 && service->state == HA_STATE_STARTED)
-            || is_answered(lrm, env, world, service))
+            || lrm_stays_off(env, world, service) || is_answered(lrm, env, world, service))
             continue;
         lrm_queue(lrm, service, service->uid, service->state);
     }

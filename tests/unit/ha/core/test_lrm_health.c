@@ -43,6 +43,22 @@ env_emit(HaEnv *env, const HaEvent *event)
     g_test_message("%s", ha_event_name(event));
 }
 
+static HaOutcome
+env_commit(HaEnv *env, const HaCommit *commit, GError **error)
+{
+    const HaChange *change = commit->changes->pdata[0];
+
+    g_assert_cmpint(change->kind, ==, HA_CHANGE_SET_REQUEST);
+    g_ptr_array_add(((Fixture *)env)->jobs, g_strdup_printf("%s %s", change->text, change->sid));
+    return HA_PENDING;
+}
+
+static void
+env_forget_poweroff(HaEnv *env, const char *sid)
+{
+    g_hash_table_remove(((Fixture *)env)->local.powered_off, sid);
+}
+
 static void
 set_up(Fixture *f)
 {
@@ -52,6 +68,8 @@ set_up(Fixture *f)
                       .timing = &f->timing,
                       .now = env_now,
                       .submit = env_submit,
+                      .commit = env_commit,
+                      .forget_poweroff = env_forget_poweroff,
                       .emit = env_emit };
     f->world = cluster_new(3, 3);
     f->world->local = &f->local;
@@ -59,6 +77,8 @@ set_up(Fixture *f)
     f->local.running = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     f->local.busy = g_hash_table_new(g_str_hash, g_str_equal);
     f->local.sick = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    f->local.powered_off = g_hash_table_new(g_str_hash, g_str_equal);
+    f->local.asked_off = g_hash_table_new(g_str_hash, g_str_equal);
     f->jobs = g_ptr_array_new_with_free_func(g_free);
     f->lrm = lrm_new(&f->env, NULL);
     f->lrm->has_lease = f->lrm->kept = true;
@@ -77,12 +97,15 @@ tear_down(Fixture *f)
     g_hash_table_unref(f->local.running);
     g_hash_table_unref(f->local.busy);
     g_hash_table_unref(f->local.sick);
+    g_hash_table_unref(f->local.powered_off);
+    g_hash_table_unref(f->local.asked_off);
     g_ptr_array_unref(f->jobs);
 }
 
 static void
 work(Fixture *f)
 {
+    lrm_follow_poweroffs(f->lrm, &f->env, f->world);
     lrm_queue_services(f->lrm, &f->env, f->world);
     lrm_check_health(f->lrm, &f->env, f->world);
     lrm_run_workers(f->lrm, &f->env, f->world);
@@ -352,6 +375,79 @@ test_waits(void)
     tear_down(&f);
 }
 
+static HaConfig *
+power_off(Fixture *f)
+{
+    HaConfig *config = cluster_config(f->world, "vm:100");
+
+    config->stays_off = f->lrm->counts = true;
+    g_hash_table_remove_all(f->local.running);
+    g_hash_table_insert(f->local.powered_off, (gpointer) "vm:100", (gpointer) "start-1");
+    return config;
+}
+
+static void
+test_stays_off(void)
+{
+    g_autoptr(GError) conflict = g_error_new_literal(Q_ERROR, Q_ERROR_CONFLICT, "changed");
+    Fixture f;
+
+    set_up(&f);
+    HaConfig *config = power_off(&f);
+    work(&f);
+    work(&f);
+    lrm_poweroffs_committed(f.lrm, conflict);
+    work(&f);
+    lrm_poweroffs_committed(f.lrm, NULL);
+    work(&f); /* the snapshot does not show it yet */
+    config->state = HA_REQUEST_STOPPED;
+    f.world->resources_version++;
+    work(&f);
+    work(&f); /* nor has the CRM followed */
+    g_assert_cmpuint(f.jobs->len, ==, 2);
+    g_assert_cmpstr(f.jobs->pdata[0], ==, "stopped vm:100");
+    g_assert_cmpstr(f.jobs->pdata[1], ==, "stopped vm:100");
+    config->state = HA_REQUEST_STARTED;
+    f.world->resources_version++;
+    work(&f);
+    g_assert_cmpuint(f.jobs->len, ==, 3);
+    g_assert_cmpstr(f.jobs->pdata[2], ==, "start vm:100");
+    tear_down(&f);
+}
+
+static void
+test_comes_back(void)
+{
+    enum { DEFAULT, REBOOT, CRASH, ADDED_LATER, STARTED_AT_ONCE, CASES };
+
+    for (int i = 0; i < CASES; i++) {
+        Fixture f;
+
+        g_test_message("case %d", i);
+        set_up(&f);
+        HaConfig *config = power_off(&f);
+        config->stays_off = i != DEFAULT;
+        if (i == REBOOT) {
+            g_hash_table_add(f.local.asked_off, (gpointer) "vm:100");
+        } else if (i == CRASH) {
+            g_hash_table_remove_all(f.local.powered_off);
+        } else if (i == ADDED_LATER) {
+            config->unmanaged = true;
+            lrm_follow_poweroffs(f.lrm, &f.env, f.world);
+            config->unmanaged = false;
+        } else if (i == STARTED_AT_ONCE) { /* no snapshot shows the state stopped */
+            work(&f);
+            lrm_poweroffs_committed(f.lrm, NULL);
+            f.world->resources_version += 2;
+            g_ptr_array_set_size(f.jobs, 0);
+        }
+        work(&f);
+        g_assert_cmpuint(f.jobs->len, ==, 1);
+        g_assert_cmpstr(f.jobs->pdata[0], ==, "start vm:100");
+        tear_down(&f);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -367,5 +463,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/health/waits", test_waits);
     g_test_add_func("/ha/core/health/reset-is-no-end", test_reset_is_no_end);
     g_test_add_func("/ha/core/health/removed-while-it-waits", test_removed_while_it_waits);
+    g_test_add_func("/ha/core/health/stays-off", test_stays_off);
+    g_test_add_func("/ha/core/health/comes-back", test_comes_back);
     return g_test_run();
 }
