@@ -171,7 +171,7 @@ poll_status(HaMirror *mirror, const char *key)
     }
 }
 
-/* Requests each node's capacity, and its usage only if the dynamic scheduler needs it. */
+/* Requests each node's usage only if the dynamic scheduler needs it. */
 static void
 want_figures(HaMirror *mirror)
 {
@@ -180,7 +180,6 @@ want_figures(HaMirror *mirror)
     bool dynamic = g_str_equal(options->mode, "dynamic");
 
     ha_datacenter_free(options);
-    poll_status(mirror, "node-capacity");
     if (dynamic) {
         poll_status(mirror, "node-usage");
     }
@@ -214,6 +213,7 @@ on_look(gpointer data)
             poll_status(mirror, HA_COPIES_KEY);
             poll_status(mirror, HA_REFUSAL_KEY);
             poll_status(mirror, NODE_CONDITIONS_KEY);
+            poll_status(mirror, "node-capacity"); /* with the free memory, for planned moves */
         }
         if (mirror->looks % LOOKS_PER_SAMPLE == 8) {
             want_figures(mirror);
