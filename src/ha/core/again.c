@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/planned_move_priv.h"
 
 /*
  * Moves that HA decides on by itself (home after maintenance, off a node that is to be left, to a
@@ -14,6 +14,13 @@ round_own_move(HaRound *round, HaService *service, const char *to)
         service->own_move = g_new0(HaOwnMove, 1);
     g_free(service->own_move->to);
     service->own_move->to = g_strdup(to);
+    if (!round_move_is_optional(round, service))
+        return;
+    /* service_set() takes the options of a migration from these fields, and clears them. */
+    g_free(service->command_node);
+    g_free(service->command_options);
+    service->command_node = g_strdup(to);
+    service->command_options = g_strdup(HA_MOVE_OPTIONAL);
 }
 
 /* Where a service cannot stay, somebody waits for the node to be empty; one that is down has
@@ -60,7 +67,7 @@ round_own_move_failed(HaRound *round, HaService *service, const HaResult *result
 /* A clock that was set back must not make it wait longer than it was to; nor must a pause from when
  * it still ran. */
 bool
-round_own_move_waits(HaRound *round, const HaService *service)
+round_own_move_backs_off(HaRound *round, const HaService *service)
 {
     const HaOwnMove *move = service->own_move;
 
@@ -69,6 +76,42 @@ round_own_move_waits(HaRound *round, const HaService *service)
     int64_t left_s = move->again_s - round->world->wall_s;
     /* The clock counts whole seconds: ending at 0 would cut the pause short by up to one. */
     return left_s >= 0 && left_s <= pause_s(round, service);
+}
+
+static bool
+has_lock(HaRound *round, const char *sid)
+{
+    const HaConfig *config = round_config(round, sid);
+
+    return config != NULL && config->lock != NULL;
+}
+
+/* @sids: (nullable) */
+static bool
+any_has_lock(HaRound *round, GPtrArray *sids)
+{
+    for (guint i = 0; sids != NULL && i < sids->len; i++) {
+        if (has_lock(round, sids->pdata[i]))
+            return true;
+    }
+    return false;
+}
+
+bool
+round_own_move_waits(HaRound *round, const HaService *service)
+{
+    const HaAffinity *affinity = round->crm->affinity;
+    const char *target = NULL;
+
+    if (round_own_move_backs_off(round, service))
+        return true;
+    /* Placement has applied rules and memory already, so only a lock can delay its choice. */
+    bool may_wait = has_lock(round, service->sid)
+                    || (affinity != NULL
+                        && (any_has_lock(round, ha_affinity_together(affinity, service->sid))
+                            || any_has_lock(round, ha_affinity_apart(affinity, service->sid))));
+    g_autofree char *why = may_wait ? round_move_wait(round, service, &target) : NULL;
+    return why != NULL;
 }
 
 /* Who has to leave tries another node next, if there is one. */

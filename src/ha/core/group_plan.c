@@ -1,4 +1,5 @@
 #include "ha/core/group_plan.h"
+#include "ha/core/planned_move_priv.h"
 #include "ha/core/search.h"
 
 /* For all searches of one round: a few milliseconds. */
@@ -59,7 +60,7 @@ is_pinned(HaRound *round, const HaService *service)
     if (service->state == HA_STATE_ERROR || service->state == HA_STATE_FREEZE)
         return true;
     if (service->state == HA_STATE_STARTED)
-        return round_own_move_waits(round, service);
+        return round_own_move_backs_off(round, service);
     const HaConfig *config = round_config(round, service->sid);
     return service->state == HA_STATE_REQUEST_STOP && config != NULL && config->run != NULL;
 }

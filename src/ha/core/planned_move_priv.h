@@ -7,6 +7,9 @@
 HaMoveVerdict round_check_move(HaRound *round, const HaService *service, const char *node,
                                char **why);
 
+/** round_own_move_backs_off: after a failure. round_own_move_waits() also covers locks. */
+bool round_own_move_backs_off(HaRound *round, const HaService *service);
+
 /** round_move_is_optional: @service works where it is, and can stay there for now */
 bool round_move_is_optional(HaRound *round, const HaService *service);
 
