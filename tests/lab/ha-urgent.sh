@@ -19,7 +19,7 @@ for vmid in 100 101 102; do
 done
 
 soon 60 "*what it needs on node1*vmbr7*" "a VM waits for its bridge, and explain names that" explain 100
-same "$(starts_of node1 100)" 0 "no start is attempted"
+is "$(starts_of node1 100)" "[01]" "only an LRM that has not heard of that yet attempts a start"
 add_bridge node1 vmbr7
 within 60 guest_runs_on 100 node1; ok "it starts when the bridge is there"
 add_bridge node3 vmbr8

@@ -102,7 +102,7 @@ test_spread(void)
         const char *failed_on, *starts;
         int reported_s;
     } cases[] = {
-        { 1, 1, NULL, "0 3 ", 3 }, /* another node follows soon */
+        { 1, 1, NULL, "0 4 ", 4 }, /* another node follows soon */
         { 0, 1, NULL, "0 ", 0 },          { 1, 1, "node2", "0 60 ", 60 },
         { 1, 1, "node1", "15 60 ", 60 }, /* no other node could take it */
         { 3, 0, NULL, "0 7 27 60 ", 60 }, { 0, 0, NULL, "0 ", 60 },
