@@ -31,6 +31,7 @@ class Case:
     witness_ms: int = 0  # the round trip to a witness on one more host
     restart: bool = False  # the last node is off, and the daemons of the others restart before each cut
     power: bool = False
+    migrations: int = 0  # that the node which takes the VM is running
 
 
 TABLE = {
@@ -40,6 +41,7 @@ TABLE = {
     "near-witness": Case("two nodes, with a witness 0.3 s away", 9, nodes=2, witness_ms=300),
     "far-witness": Case("two nodes, with a witness 1 s away", 15, nodes=2, witness_ms=1000),
     "restart": Case("five nodes, one of them off, just after a restart of the daemons", 9, nodes=5, restart=True),
+    "migrations": Case("the VM's new node is migrating four other VMs", 9, migrations=4),
     "nine-nodes": Case("nine nodes", 9, nodes=9),
 }
 CASES = {
@@ -140,6 +142,26 @@ class Cluster:
             is_slow_one = node == survivors[run // 2 % len(survivors)]
             self.lab("disk", "slow", node, str(self.case.fsync_ms + is_slow_one * self.case.survivor_fsync_ms))
 
+    def begin_migrations(self, victim: str) -> None:
+        """They leave the node that is to take the victim's VM. The bandwidth limit stands for VMs with much memory."""
+        lab, vmid = self.lab, self.vms[victim]
+        source, target = (node for node in self.vms if node != victim)
+        others = range(201, 201 + self.case.migrations)
+        lab.on(source, "ha-manager", "rules", "set", "node-affinity", f"home-{vmid}", "--nodes", f"{victim}:3,{source}:2,{target}:1")
+        lab.on(source, "pvesh", "set", "/cluster/options", "--bwlimit", "migration=2")
+        for other in others:
+            lab.on(source, "sh", "-ec", f"""
+                qm create {other} --memory 32 --virtio0 shared:1,cache=none --args '-boot reboot-timeout=-1'
+                ha-manager add vm:{other} --state started""")
+        lab.within(120, "the other VMs run", lambda: all(
+            f"vm:{other} ({source}, started)" in lab.on(source, "ha-manager", "status") for other in others))
+        for other in others:
+            lab.on(source, "ha-manager", "crm-command", "migrate", f"vm:{other}", target)
+        lab.within(120, "they migrate", lambda: self.count_migrations() == self.case.migrations)
+
+    def count_migrations(self) -> int:
+        return sum(count == 2 for count in Counter(p["vmid"] for p in self.processes()).values())
+
     def survivors(self, victim: str) -> dict[str, Any]:
         """What the failover must not change, by the complaint if it does."""
         state: dict[str, Any] = {f"the surviving host {n['node']} was reset": n["pid"] for n in self.hosts() if n["node"] != victim}
@@ -179,6 +201,8 @@ class Cluster:
         found = [complaint for complaint, before in self.untouched.items() if now.get(complaint) != before]
         found += [f"VM {p['vmid']} stays suspended" for p in self.processes()
                   if any(to_ms is None for _, to_ms in p.get("suspended") or ())]
+        if self.count_migrations() < self.case.migrations:
+            found.append("a migration ended during the failover")
         twice = self.lab("history", "--overlaps", check=False).strip()
         return found + ([f"a VM ran twice: {twice}"] if twice else [])
 
@@ -196,12 +220,15 @@ def measure(cluster: Cluster, runs: int, with_timeline: bool) -> tuple[list[floa
         victim, is_master = cluster.choose_victim(run)
         if has_slow_disks:
             cluster.set_fsync_delays(victim, run)
+        if case.migrations:
+            cluster.begin_migrations(victim)
         began_s = time.monotonic()
         seconds, timeline = cluster.fail_over(victim, with_timeline)
         for node in cluster.vms if has_slow_disks else ():
             cluster.lab("disk", "slow", node, "0")
         # The master may count a restart of cfsd as a return too, so that case gets a new lab for each run.
         usable = run + 1 < runs and seconds < math.inf and cluster.cuts[victim] < CUTS_MAX and not case.restart
+        usable = usable and not case.migrations  # they would take hours to end
         if usable:
             cluster.restore(victim)
         else:
