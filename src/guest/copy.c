@@ -45,7 +45,7 @@ guest_disks_answer(StorageSet *set, const GuestSection *section, GError **error)
         }
         g_autofree char *name = g_strndup(volume, strcspn(volume, ":"));
         Storage *storage = storage_get(set, name, NULL);
-        if (storage != NULL && storage_is_lost(storage) && !storage_activate(storage, error)) {
+        if (storage != NULL && !storage_is_readable(storage) && !storage_activate(storage, error)) {
             return q_prefix_error(error, "%s: ", key);
         }
     }

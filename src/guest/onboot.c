@@ -183,7 +183,8 @@ check_storages(const Boot *boot, const GuestNeeds *needs, bool media, GError **e
             continue; /* disabled or of another node: waiting does not help */
         }
         if (boot->waited_s < (media ? MEDIUM_WAIT_S : LOST_STORAGE_WAIT_S)
-            && !storage_state_check(boot->states, cfs_client_node(boot->cfs), id, error)) {
+            && !(media ? storage_state_check_readable : storage_state_check)(
+                boot->states, cfs_client_node(boot->cfs), id, error)) {
             return false;
         }
         if (boot->waited_s < MONITOR_WAIT_S

@@ -157,7 +157,7 @@ find_volume(const Lookup *lookup, const char *volume, char **path, GError **erro
 
     *path = NULL;
     /* The checks report the storage itself. */
-    if (storage == NULL || storage_is_lost(storage)) {
+    if (storage == NULL || !storage_is_readable(storage)) {
         return true;
     }
     g_autofree char *directory = storage_section_path(storage_set_section(lookup->set, id, NULL));
@@ -363,7 +363,8 @@ guest_node_read(CfsClient *cfs, StorageSet *set, const char *name, bool facts)
         g_autoptr(GError) lost = NULL;
 
         if (!storage_state_check(states, name, id->data, &lost)) {
-            guest_node_lose_storage(node, id->data, lost->message, false);
+            guest_node_lose_storage(node, id->data, lost->message, false,
+                                    storage_state_check_readable(states, name, id->data, NULL));
         }
     }
     read_firewall(cfs, node);

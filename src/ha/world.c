@@ -497,7 +497,8 @@ offers_of(const HaMirror *mirror, const StorageConfig *storages, const char *nam
         bool gone = g_str_has_suffix(ids[i], STORAGE_GONE_MARK);
 
         ids[i][strcspn(ids[i], STORAGE_GONE_MARK)] = '\0';
-        guest_node_lose_storage(node, ids[i], NULL, gone);
+        bool is_readable = g_str_has_prefix(ids[i], STORAGE_READABLE_MARK);
+        guest_node_lose_storage(node, ids[i] + is_readable, NULL, gone, is_readable);
         *any_gone = *any_gone || gone;
     }
     return node;

@@ -61,6 +61,7 @@ add_disk(GPtrArray *all, uint32_t vmid, const char *key, const char *volume)
     need->owned = guest_volume_is_owned(volume, vmid);
     need->tag = guest_replica_tag(volume);
     need->replicate = true;
+    need->is_written = true;
     return need;
 }
 
@@ -79,6 +80,7 @@ add_drive(GPtrArray *all, uint32_t vmid, const GuestDrive *drive)
     }
     if (strstr(file, "cloudinit") != NULL && guest_drive_is_cloudinit(drive)) {
         need = add_volume(all, NEED_CLOUDINIT, drive->id, NULL, file);
+        need->is_written = true;
     } else if (drive->cdrom) {
         need = add_volume(all, NEED_MEDIUM, drive->id, "iso", file);
     } else {
@@ -86,6 +88,7 @@ add_drive(GPtrArray *all, uint32_t vmid, const GuestDrive *drive)
         if (file[0] != '/' && q_property_bool(drive->options, "ro", false)) {
             g_free(need->resource);
             need->resource = g_strconcat("readonly-volume ", file, NULL);
+            need->is_written = false;
         }
         need->replicate = q_property_bool(drive->options, "replicate", true);
         need->unsafe_cache = q_is_word_of("none directsync", cache) ? NULL : g_strdup(cache);

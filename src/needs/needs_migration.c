@@ -97,7 +97,7 @@ check_copied(const Check *check, const Need *need, const GuestNodeStorage *here)
                "disk move), or detach it",
                need->volume, check->needs->vmid);
     }
-    if (obstacles_check_storage(check->obstacles, check->target, need->key, id) != NULL) {
+    if (obstacles_check_storage(check->obstacles, check->target, need->key, id, true) != NULL) {
         return;
     }
     if (is_other && storage_type_of(there->section)->layout == STORAGE_LAYOUT_LUNS) {
@@ -118,7 +118,8 @@ check_stays(const Check *check, const Need *need, bool in_use)
     const GuestNodeStorage *there = g_hash_table_lookup(check->target->storages, need->storage);
 
     if (in_use || there == NULL || there->lost == NULL) {
-        obstacles_check_storage(check->obstacles, check->target, need->key, need->storage);
+        obstacles_check_storage(check->obstacles, check->target, need->key, need->storage,
+                                need->is_written);
     }
 }
 
@@ -169,7 +170,8 @@ check_volume(const Check *check, const Need *need, bool is_current)
         }
     } else if (here == NULL || here->shared) {
         check_stays(check, need, in_use);
-    } else if (obstacles_check_storage(check->obstacles, options->source, need->key, need->storage)
+    } else if (obstacles_check_storage(check->obstacles, options->source, need->key, need->storage,
+                                       true)
                == NULL) {
         check_copied(check, need, here);
     }

@@ -25,6 +25,7 @@ typedef struct {
     bool owned;         /* its name says that it belongs to this VM */
     bool shared;        /* shared=1 */
     bool replicate;
+    bool is_written;      /* a disk without ro=1, or a cloud-init drive */
     bool hook_may_create; /* the resource, before the VM starts */
 } Need;
 
@@ -53,6 +54,7 @@ GPtrArray *obstacles_new(void);
 GuestObstacle *obstacles_add(GPtrArray *obstacles, GuestObstacleKind kind, const char *key,
                              const char *format, ...) G_GNUC_PRINTF(4, 5);
 
-/* Returns: NULL, and no obstacle is added, if storage @id is usable on @node. */
+/* Returns: NULL, and no obstacle is added, if storage @id is usable on @node.
+ * @writes: it has to accept writes */
 GuestObstacle *obstacles_check_storage(GPtrArray *obstacles, const GuestNode *node, const char *key,
-                                       const char *id);
+                                       const char *id, bool writes);

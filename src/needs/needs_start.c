@@ -61,7 +61,7 @@ guest_obstacles_text(const GPtrArray *obstacles, bool blocking)
 
 GuestObstacle *
 obstacles_check_storage(GPtrArray *obstacles, const GuestNode *node, const char *key,
-                        const char *id)
+                        const char *id, bool writes)
 {
     const GuestNodeStorage *storage = g_hash_table_lookup(node->storages, id);
 
@@ -73,7 +73,7 @@ obstacles_check_storage(GPtrArray *obstacles, const GuestNode *node, const char 
         return obstacles_add(obstacles, GUEST_OBSTACLE_OFFLINE, key,
                              "%s: storage '%s' is not available on node '%s'", key, id, node->name);
     }
-    if (storage->lost == NULL) {
+    if (storage->lost == NULL || (storage->is_readable && !writes)) {
         return NULL;
     }
     GuestObstacle *obstacle =
@@ -165,7 +165,9 @@ check_host(GPtrArray *obstacles, const NeedList *list, const GuestNode *node, bo
 
         if ((need->kind == NEED_HOST || (need->kind == NEED_SNIPPET && snippets))
             && (need->storage == NULL
-                || obstacles_check_storage(obstacles, node, need->key, need->storage) == NULL)) {
+                || obstacles_check_storage(obstacles, node, need->key, need->storage,
+                                           need->is_written)
+                       == NULL)) {
             check_resource(obstacles, need, node);
         }
     }
@@ -317,8 +319,8 @@ check_disk(Check *check, const Need *need)
         return check_resource(check->obstacles, need, check->node);
     }
     const GuestNodeStorage *storage = g_hash_table_lookup(check->node->storages, need->storage);
-    GuestObstacle *obstacle =
-        obstacles_check_storage(check->obstacles, check->node, need->key, need->storage);
+    GuestObstacle *obstacle = obstacles_check_storage(check->obstacles, check->node, need->key,
+                                                      need->storage, need->is_written);
     if (obstacle != NULL) {
         return obstacle;
     }
@@ -348,7 +350,8 @@ static void
 check_cloudinit(const Check *check, const Need *need)
 {
     if (need->storage == NULL
-        || obstacles_check_storage(check->obstacles, check->node, need->key, need->storage)
+        || obstacles_check_storage(check->obstacles, check->node, need->key, need->storage,
+                                   need->is_written)
                != NULL) {
         return;
     }
@@ -364,9 +367,9 @@ static void
 check_medium(const Check *check, const Need *need)
 {
     GuestObstacle *obstacle =
-        need->storage != NULL
-            ? obstacles_check_storage(check->obstacles, check->node, need->key, need->storage)
-            : NULL;
+        need->storage != NULL ? obstacles_check_storage(check->obstacles, check->node, need->key,
+                                                        need->storage, need->is_written)
+                              : NULL;
 
     obstacle = obstacle != NULL ? obstacle : check_resource(check->obstacles, need, check->node);
     if (obstacle != NULL) {

@@ -159,7 +159,8 @@ guest_node_free(GuestNode *node)
 }
 
 void
-guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long)
+guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long,
+                        bool is_readable)
 {
     GuestNodeStorage *storage = g_hash_table_lookup(node->storages, id);
 
@@ -167,8 +168,10 @@ guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool f
         g_free(storage->lost);
         storage->lost = why != NULL
                             ? g_strdup(why)
-                            : g_strdup_printf("storage '%s' on node '%s' is lost", id, node->name);
+                            : g_strdup_printf("storage '%s' on node '%s' is %s", id, node->name,
+                                              is_readable ? "on a read-only file system" : "lost");
         storage->lost_for_long = for_long;
+        storage->is_readable = is_readable;
     }
 }
 
@@ -231,7 +234,7 @@ signature_of(const GuestNode *node)
     for (guint i = 0; i < ids->len; i++) {
         const GuestNodeStorage *storage = g_hash_table_lookup(node->storages, ids->pdata[i]);
         g_string_append_c(text, storage->on_node && storage->lost == NULL ? '+' : '-');
-        g_string_append_c(text, storage->lost != NULL ? 'l' : ' ');
+        g_string_append_c(text, storage->lost == NULL ? ' ' : storage->is_readable ? 'r' : 'l');
     }
     for (guint i = 0; missing != NULL && i < missing->len; i++) {
         g_string_append_printf(text, "\n%s", (const char *)missing->pdata[i]);

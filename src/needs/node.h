@@ -43,6 +43,7 @@ typedef struct {
     bool takes_images; /* by its `content` */
     char *lost;        /* why it does not respond on this node; NULL: it does */
     bool lost_for_long;
+    bool is_readable; /* although it is lost: it only refuses writes */
 } GuestNodeStorage;
 
 typedef struct {
@@ -64,7 +65,8 @@ void guest_node_free(GuestNode *node);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestNode, guest_node_free)
 
 /** guest_node_lose_storage: @why: (nullable): a whole message. An unknown @id is ignored. */
-void guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long);
+void guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long,
+                             bool is_readable);
 
 void guest_node_lose_resource(GuestNode *node, const char *resource, const char *why);
 

@@ -167,7 +167,10 @@ storage_folder_activate(const QSection *section, GError **error)
          i++) {
         g_autofree char *folder = storage_section_folder(section, contents[i]);
 
-        if (folder != NULL && access(folder, F_OK) < 0 && !q_file_make_dir(folder, 0755, error)) {
+        /* A read-only storage is used with the directories that it has. */
+        if (folder != NULL && access(folder, F_OK) < 0
+            && (access(path, W_OK) == 0 || errno != EROFS)
+            && !q_file_make_dir(folder, 0755, error)) {
             return false;
         }
     }

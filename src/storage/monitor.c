@@ -46,6 +46,7 @@ typedef struct {
     int64_t total_bytes, used_bytes, avail_bytes;
     char *why;
     bool is_full;
+    bool is_read_only;   /* it can be read, also if it is lost for the disks of VMs */
     bool rejects_writes; /* with an error, since the last good probe; a slow write does not count */
 } Watched;
 
@@ -96,6 +97,9 @@ state_json(const Watched *watched)
     json_object_set_int_member(state, "total", watched->total_bytes);
     json_object_set_int_member(state, "used", watched->used_bytes);
     json_object_set_int_member(state, "avail", watched->avail_bytes);
+    if (watched->is_read_only) {
+        json_object_set_boolean_member(state, "read-only", true);
+    }
     if (watched->why != NULL) {
         json_object_set_string_member(state, "error", watched->why);
     }
@@ -244,11 +248,35 @@ dismiss_helper(Watched *watched)
 }
 
 static void
+note_sizes(Watched *watched, JsonObject *answer)
+{
+    watched->total_bytes = q_json_int(answer, "total", 0);
+    watched->used_bytes = q_json_int(answer, "used", 0);
+    watched->avail_bytes = q_json_int(answer, "avail", 0);
+}
+
+/* @answer: (nullable): NULL if the probe had no result in time */
+static void
+note_access(Watched *watched, JsonObject *answer)
+{
+    bool is_active = answer != NULL && q_json_bool(answer, "active", false);
+    bool is_read_only =
+        answer != NULL && q_json_bool(answer, "read-only", is_active && watched->is_read_only);
+
+    if (is_read_only == watched->is_read_only) {
+        return;
+    }
+    watched->is_read_only = is_read_only;
+    watched->monitor->next_tell_ms = 0;
+}
+
+static void
 note_answer(Watched *watched, JsonObject *answer)
 {
     int64_t took_ms = q_clock_mono_ms() - watched->started_ms;
 
     watched->is_probing = false;
+    note_access(watched, answer);
     if (watched->missed > 0) {
         watched->next_ms = 0;
     }
@@ -259,6 +287,9 @@ note_answer(Watched *watched, JsonObject *answer)
 
         watched->rejects_writes |=
             q_json_bool(answer, "unwritable", false) && q_json_bool(answer, "broken", false);
+        if (watched->is_read_only) {
+            note_sizes(watched, answer);
+        }
         /* A late error may be a command's timeout, which plugins do not tell from others. */
         if (watched->missed == 0 && q_json_bool(answer, "broken", false)) {
             note(watched, STORAGE_PROBE_BROKEN, why);
@@ -271,9 +302,7 @@ note_answer(Watched *watched, JsonObject *answer)
         watched->delayed_since_ms = 0; /* good news of a server is too old by now */
     } else {
         watched->rejects_writes = false;
-        watched->total_bytes = q_json_int(answer, "total", 0);
-        watched->used_bytes = q_json_int(answer, "used", 0);
-        watched->avail_bytes = q_json_int(answer, "avail", 0);
+        note_sizes(watched, answer);
         note(watched, took_ms >= STORAGE_PROBE_SLOW_MS ? STORAGE_PROBE_SLOW : STORAGE_PROBE_OK,
              NULL);
         note_room(watched);
@@ -394,6 +423,9 @@ look(Watched *watched, int64_t now_ms)
         g_autofree char *why = g_strdup_printf("no response for %.1f s",
                                                (double)(now_ms - watched->started_ms) / 1000);
         watched->missed++;
+        if (watched->missed > 1) {
+            note_access(watched, NULL);
+        }
         note_no_result(watched, why);
     }
 }

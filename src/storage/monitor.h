@@ -10,6 +10,8 @@
  *
  * and read from there by everybody else: commands, the web page, the HA manager. Nobody asks a
  * storage for its state.
+ *
+ * With "read-only":true a storage can be read. Such a one is "lost" only if it holds disks of VMs.
  */
 typedef struct StorageMonitor StorageMonitor;
 

@@ -1,3 +1,4 @@
+#include <errno.h>
 #include <string.h>
 #include <sys/statvfs.h>
 #include "storage/dir_priv.h"
@@ -47,8 +48,12 @@ make_folders(const QSection *section, GError **error)
             slash = strchr(slash + 1, '/');
             g_autofree char *level =
                 slash != NULL ? g_strndup(folder, slash - folder) : g_strdup(folder);
-            if (!dir_make_folder(files, level, error)) {
-                return false;
+            int failed = files_make_folder(files, level);
+            if (failed == EROFS) {
+                break; /* a read-only export is used with the directories that it has */
+            }
+            if (failed != 0) {
+                return q_set_error_errno(error, failed, "cannot create '%s'", level);
             }
         }
     }

@@ -74,7 +74,7 @@ is_writable_local_disk(const char *folder, const char *absent_file)
 /* A file system may still be read when it takes no more writes: images would notice, nobody else.
  */
 static bool
-try_writing(const QSection *section, bool spares_disk, GError **error)
+try_writing(const QSection *section, bool spares_disk, bool *is_read_only, GError **error)
 {
     g_autofree char *folder = storage_section_folder(section, "images");
     g_autofree char *node = q_node_name();
@@ -94,10 +94,53 @@ try_writing(const QSection *section, bool spares_disk, GError **error)
         failed = files_set_size(files, path, PROBE_FILE_BYTES, true);
         files_remove(files, path);
     }
+    *is_read_only = failed == EROFS || failed == EACCES || failed == EPERM;
     /* One that is full is not lost: nobody could list or free anything there. With
      * `create-subdirs 0`, the directory is missing until the first image is created. */
     return failed == 0 || failed == ENOENT || failed == ENOSPC || failed == EDQUOT
            || q_set_error_errno(error, failed, "cannot write to '%s'", folder);
+}
+
+/* A template's cloud-init drive keeps the name of a VM's disk, so volumes count by their owner. */
+static bool
+are_of_templates(const GPtrArray *volumes)
+{
+    g_autoptr(GHashTable) templates = g_hash_table_new(NULL, NULL);
+
+    for (guint i = 0; i < volumes->len; i++) {
+        const StorageVolume *volume = volumes->pdata[i];
+
+        if (q_matches(".*[:/]base-[^/]*", volume->volid)) {
+            g_hash_table_add(templates, GUINT_TO_POINTER(volume->vmid));
+        }
+    }
+    for (guint i = 0; i < volumes->len; i++) {
+        const StorageVolume *volume = volumes->pdata[i];
+
+        if (!g_hash_table_contains(templates, GUINT_TO_POINTER(volume->vmid))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns: whether the storage does its job. A read-only one does, unless it holds VMs' disks. */
+static bool
+check_access(Storage *storage, const char *mode, JsonObject *answer, GError **error)
+{
+    bool is_read_only = false;
+    g_autoptr(GError) cause = NULL;
+    bool writes = try_writing(storage_section(storage), strcmp(mode, STORAGE_PROBE_CHECK) == 0,
+                              &is_read_only, &cause);
+    g_autoptr(GPtrArray) volumes = is_read_only ? storage_list(storage, "images", 0, NULL) : NULL;
+
+    json_object_set_boolean_member(answer, "unwritable", !writes);
+    json_object_set_boolean_member(answer, "read-only", volumes != NULL);
+    if (writes || (volumes != NULL && are_of_templates(volumes))) {
+        return true;
+    }
+    g_propagate_error(error, g_steal_pointer(&cause));
+    return false;
 }
 
 /* `local` is always in a set. The text names one storage, and perhaps that of its base. */
@@ -143,9 +186,7 @@ probe(const char *text, const char *mode)
     if (storage != NULL && activate(storage, &error)) {
         storage_status(storage, &status);
         if (status.active && mode != NULL && storage_has_content(storage, "images")) {
-            status.active = try_writing(storage_section(storage),
-                                        strcmp(mode, STORAGE_PROBE_CHECK) == 0, &error);
-            json_object_set_boolean_member(answer, "unwritable", !status.active);
+            status.active = check_access(storage, mode, answer, &error);
         }
     }
     json_object_set_boolean_member(answer, "active", status.active);

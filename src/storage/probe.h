@@ -5,7 +5,8 @@
  * One look at a storage, in a process of its own, so that a server that hangs holds nobody else.
  * The helper reads the storage's section, and its base's, from standard input and prints one line
  * of JSON:
- * {"active","total","used","avail","error","broken","unwritable","repeats"}.
+ * {"active","total","used","avail","error","broken","unwritable","read-only","repeats"}.
+ * "read-only": it refuses writes, but can be listed. Only a probe with a mode has that member.
  *
  * Starting a process costs far more than probing a directory. With "repeats" the helper stays, and
  * probes again for each message on its standard output, which is a socket. The message is the mode,

@@ -44,6 +44,15 @@ storage_state_check(JsonObject *states, const char *node, const char *id, GError
                        node, time != NULL ? time : "?", q_json_string(state, "error", "unknown"));
 }
 
+bool
+storage_state_check_readable(JsonObject *states, const char *node, const char *id, GError **error)
+{
+    JsonObject *state = states != NULL ? q_json_object(states, id) : NULL;
+
+    return (state != NULL && q_json_bool(state, "read-only", false))
+           || storage_state_check(states, node, id, error);
+}
+
 char *
 storage_states_lost(const char *text, int64_t now_s)
 {
@@ -57,8 +66,10 @@ storage_states_lost(const char *text, int64_t now_s)
 
         if (strcmp(q_json_string(state, "state", ""), "lost") == 0) {
             int64_t lasts_s = q_json_int(state, "at", 0) - q_json_int(state, "since", 0);
-            g_string_append_printf(lost, "%s%s%s", lost->len > 0 ? " " : "", (char *)id->data,
-                                   lasts_s >= GONE_S ? STORAGE_GONE_MARK : "");
+            g_string_append_printf(lost, "%s%s%s%s", lost->len > 0 ? " " : "",
+                                   q_json_bool(state, "read-only", false) ? STORAGE_READABLE_MARK
+                                                                          : "",
+                                   (char *)id->data, lasts_s >= GONE_S ? STORAGE_GONE_MARK : "");
         }
     }
     return g_string_free(lost, FALSE);

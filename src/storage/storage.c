@@ -206,6 +206,13 @@ storage_is_lost(const Storage *storage)
 }
 
 bool
+storage_is_readable(const Storage *storage)
+{
+    return storage_state_check_readable(storage->set->states, storage->set->node, storage->id,
+                                        NULL);
+}
+
+bool
 storage_has_content(const Storage *storage, const char *content)
 {
     g_auto(GStrv) contents = storage_section_content(storage->section);
@@ -266,7 +273,8 @@ storage_activate(Storage *storage, GError **error)
     g_autoptr(GError) no_base = NULL;
 
     /* Known to be dead: whoever asks would only wait. */
-    if (!storage_state_check(storage->set->states, storage->set->node, storage->id, error)) {
+    if (!storage_state_check_readable(storage->set->states, storage->set->node, storage->id,
+                                      error)) {
         return false;
     }
     /* The administrator may have attached the base in another way. */
@@ -354,7 +362,8 @@ storage_status_known(Storage *storage, StorageStatus *status)
         look_now(storage, status);
         return;
     }
-    status->active = strcmp(q_json_string(known, "state", ""), "lost") != 0;
+    status->active = storage_is_readable(storage);
+    status->is_read_only = q_json_bool(known, "read-only", false);
     status->total_bytes = q_json_int(known, "total", 0);
     status->used_bytes = q_json_int(known, "used", 0);
     status->avail_bytes = q_json_int(known, "avail", 0);

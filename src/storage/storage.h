@@ -32,8 +32,10 @@ bool storage_available_on(StorageSet *set, const char *id, const char *node, GEr
 
 const char *storage_id(const Storage *storage);
 const char *storage_type(const Storage *storage);
-/** storage_is_lost: this node's monitor says that it does not answer. */
+/** storage_is_lost: this node's monitor says that it does not answer, or that the VMs' disks
+ *  on it cannot be written. In the second case it is still readable. */
 bool storage_is_lost(const Storage *storage);
+bool storage_is_readable(const Storage *storage);
 bool storage_is_shared(const Storage *storage);
 bool storage_has_content(const Storage *storage, const char *content); /* "images", "iso", … */
 
@@ -42,6 +44,7 @@ bool storage_activate(Storage *storage, GError **error);
 
 typedef struct {
     bool active;
+    bool is_read_only; /* only from storage_status_known() */
     uint64_t total_bytes, used_bytes, avail_bytes;
     char *why;            /* not active: the reason */
     int64_t lost_since_s; /* not active: wall clock; 0: not known */

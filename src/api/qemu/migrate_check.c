@@ -68,7 +68,7 @@ unavailable_storages(const Verdicts *verdicts, const char *node)
     g_autoptr(GPtrArray) sorted = q_sorted_keys(ids);
     for (guint i = 0; i < sorted->len; i++) {
         if (!storage_available_on(verdicts->set, sorted->pdata[i], node, NULL)
-            || !storage_state_check(states, node, sorted->pdata[i], NULL)) {
+            || !storage_state_check_readable(states, node, sorted->pdata[i], NULL)) {
             json_array_add_string_element(list, sorted->pdata[i]);
         }
     }

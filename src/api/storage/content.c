@@ -46,6 +46,7 @@ static const ApiColumn status_columns[] = {
     { "type", API_STRING, .doc = "Type." },
     { "content", API_STRING, .doc = "Allowed content types." },
     { "active", API_BOOLEAN, .optional = true, .doc = "The storage is active on this node." },
+    { "read-only", API_BOOLEAN, .optional = true, .doc = "It can be read, but refuses writes." },
     { "why", API_STRING, .optional = true, .doc = "Why it is not active." },
     { "since", API_INTEGER, .optional = true, .doc = "Since when it is not active.",
       .renderer = "timestamp" },
@@ -76,6 +77,9 @@ add_state(JsonObject *row, StorageSet *set, const char *id)
     json_object_set_int_member(row, "total", status.total_bytes);
     json_object_set_int_member(row, "used", status.used_bytes);
     json_object_set_int_member(row, "avail", status.avail_bytes);
+    if (status.is_read_only) {
+        json_object_set_int_member(row, "read-only", 1);
+    }
     q_json_set_optional(row, "why", status.why);
     if (status.lost_since_s > 0) {
         json_object_set_int_member(row, "since", status.lost_since_s);

@@ -12,6 +12,7 @@ static const char storage_cfg[] =
     "btrfs: tank\n\tpath /tank\n\tcontent images\n\n"
     "nfs: far\n\tserver s\n\texport /e\n\tcontent images\n\n"
     "nfs: dead\n\tserver s\n\texport /d\n\tcontent images\n\n"
+    "nfs: shelf\n\tserver s\n\texport /r\n\tcontent images,iso,snippets\n\n"
     "iscsi: san\n\tportal 10.0.0.1\n\ttarget t\n";
 
 #define FACTS                                                                                      \
@@ -41,7 +42,8 @@ set_up(Fixture *fixture, gconstpointer data)
     fixture->storages = storage_config_parse(storage_cfg);
     fixture->source = guest_node_new("node1", fixture->storages, NULL, NULL);
     fixture->target = guest_node_new("node2", fixture->storages, FACTS, replicas);
-    guest_node_lose_storage(fixture->target, "dead", NULL, false);
+    guest_node_lose_storage(fixture->target, "dead", NULL, false, false);
+    guest_node_lose_storage(fixture->target, "shelf", NULL, false, true);
 }
 
 static void
@@ -121,6 +123,10 @@ test_start(Fixture *fixture, gconstpointer data)
         { "scsi0: off:100/vm-100-disk-0.raw\n", "storage 'off' is disabled" },
         { "scsi0: none:100/vm-100-disk-0.raw\n", "storage 'none' does not exist" },
         { "scsi0: dead:100/vm-100-disk-0.raw\n", "storage 'dead' on node 'node2' is lost" },
+        { "scsi0: shelf:100/vm-100-disk-0.raw\n", "read-only file system" },
+        { "ide0: shelf:100/vm-100-cloudinit.raw,media=cdrom\n", "read-only file system" },
+        { "scsi0: shelf:100/vm-100-disk-0.raw,ro=1\nide2: shelf:iso/b.iso,media=cdrom\n", NULL },
+        { "hookscript: shelf:snippets/h\n", NULL },
         { "scsi0: near:100/gone.raw\n", "scsi0: no image" },
         { "scsi0: far:100/vm-100-disk-0.raw,cache=writeback\n", "not safe under HA" },
         { "scsi0: /srv/a.raw\n", "scsi0: no file" },
@@ -267,7 +273,8 @@ test_peers(Fixture *fixture, gconstpointer data)
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         GuestNode *node = guest_node_new(cases[i].name, fixture->storages, cases[i].facts, NULL);
 
-        guest_node_lose_storage(node, cases[i].lost != NULL ? cases[i].lost : "", NULL, false);
+        guest_node_lose_storage(node, cases[i].lost != NULL ? cases[i].lost : "", NULL, false,
+                                false);
         g_ptr_array_add(nodes, node);
     }
     guest_nodes_compare(nodes);

@@ -40,6 +40,10 @@ test_lost(void)
     g_autofree char *fresh =
         storage_states_lost("{\"nas\":{\"state\":\"lost\",\"since\":4971,\"at\":5000}}", 5030);
     g_assert_cmpstr(fresh, ==, "nas");
+    g_autofree char *readable = storage_states_lost(
+        "{\"nas\":{\"state\":\"lost\",\"read-only\":true,\"since\":4000,\"at\":5000}}", 5030);
+    g_assert_cmpstr(readable, ==, "+nas!");
+    g_assert_false(storage_states_name(readable, "nas"));
 }
 
 static void
