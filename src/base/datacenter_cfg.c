@@ -114,7 +114,7 @@ static const DatacenterOption options[] = {
     { "migration_unsecure", DATACENTER_BOOLEAN, .doc = "Deprecated form of migration type=insecure." },
     { "next-id", DATACENTER_PROPERTIES, next_id_rows, .doc = "lower=N,upper=N" },
     { "notify", DATACENTER_PROPERTIES, notify_rows, .doc = "Deprecated notification settings; only stored." },
-    { "pve-compat", DATACENTER_BOOLEAN, .def = "0", .doc = "Respond as Proxmox VE does where its clients depend on it, and keep the settings that they do not know." },
+    { "pve-compat", DATACENTER_LEVEL, .max = 2, .def = "0", .doc = "1: respond as Proxmox VE does where its clients depend on it, and keep the settings that they do not know. 2: keep more of a replaced object, and refuse lists without quorum." },
     { "registered-tags", DATACENTER_STRING, .keeps_invalid = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
     { "replication", DATACENTER_PROPERTIES, migration_rows, .doc = "[type=]secure|insecure,network=CIDR" },
     { "tag-style", DATACENTER_PROPERTIES, tag_style_rows, .max_length = TEXT_MAX, .doc = "Appearance of tags." },
@@ -183,6 +183,21 @@ check_properties(const QPropertyRow *rows, const char *value, GError **error)
            || q_set_error(error, Q_ERROR_INVALID, "network: '%s' is not a network", network);
 }
 
+int
+datacenter_level(const char *name, const char *value)
+{
+    guint64 level;
+    bool on = false;
+
+    if (value == NULL || q_parse_bool(value, &on)) {
+        return on;
+    }
+    return g_ascii_string_to_unsigned(value, 10, 0, (guint64)datacenter_option(name)->max, &level,
+                                      NULL)
+               ? (int)level
+               : -1;
+}
+
 static bool
 check_value(const DatacenterOption *option, const char *value, GError **error)
 {
@@ -205,6 +220,9 @@ check_value(const DatacenterOption *option, const char *value, GError **error)
                || q_set_error(error, Q_ERROR_INVALID, "expected a number from %g", option->min);
     case DATACENTER_BOOLEAN:
         return q_parse_bool(value, &yes) || q_set_error(error, Q_ERROR_INVALID, "expected 0 or 1");
+    case DATACENTER_LEVEL:
+        return datacenter_level(option->name, value) >= 0
+               || q_set_error(error, Q_ERROR_INVALID, "expected 0 to %g", option->max);
     default:
         return option->pattern == NULL || q_matches(option->pattern, value)
                || q_set_error(error, Q_ERROR_INVALID, "invalid value");
@@ -377,4 +395,18 @@ datacenter_problems(const char *text)
         }
     }
     return problems;
+}
+
+bool
+datacenter_text_is_insecure(const char *text, const char *name)
+{
+    g_autoptr(QPropertyString) option = datacenter_parts(text, name);
+    const char *type = q_property_get(option, "type", NULL);
+    g_autofree char *deprecated = type == NULL && strcmp(name, "migration") == 0
+                                      ? datacenter_value(text, "migration_unsecure")
+                                      : NULL;
+    bool unsecure = false;
+
+    return g_strcmp0(type, "insecure") == 0
+           || (deprecated != NULL && q_parse_bool(deprecated, &unsecure) && unsecure);
 }

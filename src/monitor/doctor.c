@@ -14,6 +14,7 @@
 #include "ha/mirror.h"
 #include "ha/watchdog_report.h"
 #include "monitor/checks.h"
+#include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
 #include "monitor/doctor_shutdown.h"
 #include "monitor/doctor_waits.h"
@@ -639,6 +640,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_vms(&doctor);
     check_replication(&doctor);
     check_targets(&doctor);
+    doctor_check_encryption(&doctor);
     check_versions(&doctor);
     return result_of(&doctor);
 }

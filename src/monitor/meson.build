@@ -5,6 +5,7 @@ monitor = static_library('monitor',
   'doctor_shutdown.c',
   'checks.c', 'checks_ha.c', 'checks_lock.c', 'checks_node.c', 'doctor.c', 'exposition.c', 'facts.c', 'full_size.c', 'host_conditions.c', 'metrics.c', 'observer.c', 'samples.c',
   'upgrade_checks.c',
+  'doctor_encryption.c',
   'doctor_files.c',
   'doctor_waits.c',
   dependencies: monitor_deps)

@@ -2,38 +2,134 @@
 #include <glob.h>
 #include <stdbool.h>
 #include <string.h>
+#include "base/datacenter_cfg.h"
+#include "base/section_config.h"
+#include "firewall/core/file.h"
+#include "guest/core/config.h"
+#include "guest/core/pending.h"
 #include "sys/file.h"
 
 enum { NAMED_MAX = 5 };
 
 #define VMS "pve/nodes/*/qemu-server/*.conf"
 
-/* @files: a pattern for glob(), below /etc. @regex: ^ and $ match at each line */
+/* A check of a setting asks the parser that reads it, which knows all its spellings. A regular
+ * expression is for the form of a line itself, and for files of other programs. */
 typedef struct {
-    const char *files, *regex;
+    const char *files; /* a pattern for glob(), below /etc */
+    const char
+        *what; /* the argument of @holds; without that, a regex whose ^ and $ match at each line */
+    bool (*holds)(const char *text, const char *what);
 } Match;
+
+static bool
+is_unencrypted(const char *text, const char *unused)
+{
+    return datacenter_text_is_insecure(text, "migration")
+           || datacenter_text_is_insecure(text, "replication");
+}
+
+static bool
+has_option(const char *text, const char *name)
+{
+    g_autofree char *value = datacenter_value(text, name);
+
+    return value != NULL
+           && (datacenter_option(name)->kind != DATACENTER_LEVEL
+               || datacenter_level(name, value) > 0);
+}
+
+/* @types: a regex */
+static bool
+has_section(const char *text, const char *types)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    const GPtrArray *sections = q_section_config_sections(config);
+
+    for (guint i = 0; i < sections->len; i++) {
+        if (q_matches(types, q_section_type(sections->pdata[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* @key: "enabled": a job is enabled. "repeat-missed": a job lacks that option. */
+static bool
+has_backup_job(const char *text, const char *key)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    const GPtrArray *sections = q_section_config_sections(config);
+    bool standard = strcmp(key, "enabled") == 0;
+
+    for (guint i = 0; i < sections->len; i++) {
+        if (strcmp(q_section_type(sections->pdata[i]), "vzdump") == 0
+            && q_section_get_bool(sections->pdata[i], key, standard) == standard) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* @regex: for "KEY: VALUE" of each option of the VM, pending ones included */
+static bool
+has_vm_option(const char *text, const char *regex)
+{
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    g_autoptr(GuestConfig) next = guest_config_effective(config);
+    const GuestSection *sections[] = { guest_config_main(config), guest_config_main(next) };
+
+    for (size_t s = 0; s < G_N_ELEMENTS(sections); s++) {
+        g_autoptr(GPtrArray) keys = guest_section_keys(sections[s]);
+
+        for (guint i = 0; i < keys->len; i++) {
+            g_autofree char *line =
+                g_strconcat(keys->pdata[i], ": ", guest_get(sections[s], keys->pdata[i]), NULL);
+
+            if (q_matches(regex, line)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool
+is_firewall_enabled(const char *text, const char *unused)
+{
+    g_autoptr(FwFile) file = fw_file_parse(FW_FILE_CLUSTER, text);
+    const FwItem *enable = g_hash_table_lookup(file->option_names, "enable");
+
+    return enable != NULL && !q_matches("(?i)0+|no|off|false", enable->value);
+}
 
 typedef struct {
     UpgradeFrom last; /* the newest release that it applies to */
     const char *id;
     Match match;
     const char *text, *remedy;
-    Match only_if; /* optional */
+    Match only_if;     /* optional */
+    UpgradeFrom first; /* the oldest release that it applies to */
 } Check;
 
 /* clang-format off */
 static const Check checks[] = {
-    { UPGRADE_FROM_0_3, "insecure", { "pve/datacenter.cfg", "^(migration|replication):[^#\\n]*insecure" },
-      "type=insecure takes effect, so memory and disks are sent without encryption",
+    { UPGRADE_FROM_0_4, "inherit", { "pve/datacenter.cfg", "pve-compat", has_option },
+      "With pve-compat, commands no longer keep settings that they do not name",
+      "Give --inherit 1 to ha-manager add and pvesr, and all keys to --ha, where a script relies on that.",
+      .first = UPGRADE_FROM_0_4 },
+
+    { UPGRADE_FROM_0_3, "insecure", { "pve/datacenter.cfg", NULL, is_unencrypted },
+      "type=insecure and migration_unsecure take effect, so memory and disks are sent without encryption",
       "Remove it to keep the encryption." },
-    { UPGRADE_FROM_0_3, "verify", { "pve/replication.cfg", "^local:" },
+    { UPGRADE_FROM_0_3, "verify", { "pve/replication.cfg", "local", has_section },
       "A lost replica on a directory or LVM may have been refilled with only the changed blocks",
       "After the upgrade, run for each such job: pvesr verify JOB" },
-    { UPGRADE_FROM_0_3, "pve-compat", { "pve/datacenter.cfg", "^pve-compat:[ \\t]*(1|yes|on|true)" },
-      "pve-compat changes more responses, and keeps settings that a request does not name",
+    { UPGRADE_FROM_0_3, "pve-compat", { "pve/datacenter.cfg", "pve-compat", has_option },
+      "pve-compat changes more responses, and keeps settings that an HTTP request does not name",
       "Check your scripts against the page on API clients." },
 
-    { UPGRADE_FROM_0_2, "cpu", { VMS, "^cpu:.*(custom-|nested-virt)" },
+    { UPGRADE_FROM_0_2, "cpu", { VMS, "cpu:.*(custom-|nested-virt).*", has_vm_option },
       "A running VM with a custom CPU model or nested-virt may not migrate to an older node",
       "Migrate these VMs only to upgraded nodes." },
     { UPGRADE_FROM_0_2, "pci-mapping", { "pve/mapping/pci.cfg", "iommugroup=|subsystem-id=" },
@@ -42,23 +138,23 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_2, "drop-in", { "systemd/system/quorate-*.service.d/*.conf", "^(Environment|Limit)" },
       "QEMU does not inherit environment variables or limits from the services",
       "Check whether a VM relies on them." },
-    { UPGRADE_FROM_0_2, "openid-proxy", { "pve/domains.cfg", "^openid:" },
+    { UPGRADE_FROM_0_2, "openid-proxy", { "pve/domains.cfg", "openid", has_section },
       "OpenID logins go through the cluster's http_proxy",
       "Check that the proxy can reach the provider.",
-      { "pve/datacenter.cfg", "^http_proxy:" } },
+      { "pve/datacenter.cfg", "http_proxy", has_option } },
     { UPGRADE_FROM_0_2, "backup-script", { "{pve/jobs.cfg,vzdump.conf}", "^([ \\t]+script[ \\t]|script:)" },
       "Backup hook scripts run; they were skipped",
       "Check that they exist on each node." },
-    { UPGRADE_FROM_0_2, "backup-missed", { "pve/jobs.cfg", "^vzdump:.*\\n(?!([ \\t].*\\n)*[ \\t]+repeat-missed[ \\t]+1)" },
+    { UPGRADE_FROM_0_2, "backup-missed", { "pve/jobs.cfg", "repeat-missed", has_backup_job },
       "A backup job without repeat-missed skips the VMs of a node that is offline",
       "Set repeat-missed if they should be backed up when the node returns." },
-    { UPGRADE_FROM_0_2, "iscsi", { "pve/storage.cfg", "^iscsi(direct)?:" },
+    { UPGRADE_FROM_0_2, "iscsi", { "pve/storage.cfg", "iscsi(direct)?", has_section },
       "iSCSI storages log in with the name in /etc/iscsi/initiatorname.iscsi",
       "Admit each node's name on the target. Add CHAP only after all nodes are upgraded." },
-    { UPGRADE_FROM_0_2, "mounts", { "pve/storage.cfg", "^(cifs|cephfs):" },
+    { UPGRADE_FROM_0_2, "mounts", { "pve/storage.cfg", "cifs|cephfs", has_section },
       "Storages of the types cifs and cephfs are mounted; they were unusable",
       "Disable those that should not be mounted, and install cifs-utils or ceph-common for the others." },
-    { UPGRADE_FROM_0_3, "efi", { VMS, "^efidisk0:(?!.*efitype=4m)" },
+    { UPGRADE_FROM_0_4, "efi", { VMS, "efidisk0:(?!.*efitype=4m).*", has_vm_option },
       "Debian 13 does not ship the 2 MB UEFI firmware",
       "Before you upgrade Debian, replace the EFI disk or save /usr/share/OVMF/OVMF_CODE.fd." },
 
@@ -77,22 +173,22 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_1, "tls-key", { "default/pveproxy", "^TLS_KEY_FILE=[\"']?/etc/pve/(?!local/)" },
       "The proxy cannot read the key of TLS_KEY_FILE",
       "Move it to /etc/pve/local." },
-    { UPGRADE_FROM_0_1, "notifications", { "pve/{replication,notifications}.cfg", "^[a-z]+:" },
+    { UPGRADE_FROM_0_1, "notifications", { "pve/{replication,notifications}.cfg", ".+", has_section },
       "One node sends all notifications, and notifications.cfg takes effect",
       "If you rely on mail, install sendmail on every node." },
-    { UPGRADE_FROM_0_1, "gpu", { VMS, "^hostpci[0-9]+:.*x-vga=(1|on)" },
+    { UPGRADE_FROM_0_1, "gpu", { VMS, "hostpci[0-9]+:.*x-vga=(?i:1|on|yes|true).*", has_vm_option },
       "From its next start, a VM with x-vga has its GPU as its only display",
       "Set 'vga: std' if it needs the console." },
-    { UPGRADE_FROM_0_1, "firewall", { "pve/firewall/cluster.fw", "^enable:[ \\t]*[1-9]" },
+    { UPGRADE_FROM_0_1, "firewall", { "pve/firewall/cluster.fw", NULL, is_firewall_enabled },
       "The firewall takes effect on each node as it is upgraded",
       "To review the rules first, set 'enable: 0'." },
-    { UPGRADE_FROM_0_1, "backup-jobs", { "pve/jobs.cfg", "^vzdump:.*\\n(?!([ \\t].*\\n)*[ \\t]+enabled[ \\t]+0)" },
+    { UPGRADE_FROM_0_1, "backup-jobs", { "pve/jobs.cfg", "enabled", has_backup_job },
       "Backup jobs begin to run, and to prune old backups",
       "Add 'enabled 0' to those that you do not want." },
-    { UPGRADE_FROM_0_1, "nfs", { "pve/storage.cfg", "^nfs:" },
+    { UPGRADE_FROM_0_1, "nfs", { "pve/storage.cfg", "nfs", has_section },
       "With VM disks on NFS, a failover between the two versions is not safe",
       "Keep HA disarmed until every node is upgraded." },
-    { UPGRADE_FROM_0_1, "replication", { "pve/replication.cfg", "^local:" },
+    { UPGRADE_FROM_0_1, "replication", { "pve/replication.cfg", "local", has_section },
       "An older node does not tie a replica to its VM",
       "Do not reuse the ID of a replicated VM until all nodes are upgraded." },
     { UPGRADE_FROM_0_1, "sdn", { "pve/sdn/.running-config", "\"type\"" },
@@ -115,7 +211,6 @@ static GPtrArray *
 find_matches(const char *root, const Match *match)
 {
     g_autofree char *pattern = g_strconcat(root, "/etc/", match->files, NULL);
-    g_autoptr(GRegex) regex = g_regex_new(match->regex, G_REGEX_MULTILINE | G_REGEX_RAW, 0, NULL);
     GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
     glob_t files = { 0 };
 
@@ -123,7 +218,9 @@ find_matches(const char *root, const Match *match)
     for (size_t i = 0; i < files.gl_pathc; i++) {
         g_autofree char *text = q_file_read_or_empty(files.gl_pathv[i]);
 
-        if (g_regex_match(regex, text, 0, NULL)) {
+        if (match->holds != NULL
+                ? match->holds(text, match->what)
+                : g_regex_match_simple(match->what, text, G_REGEX_MULTILINE | G_REGEX_RAW, 0)) {
             g_ptr_array_add(paths, g_utf8_make_valid(files.gl_pathv[i] + strlen(root), -1));
         }
     }
@@ -145,7 +242,7 @@ upgrade_checks_run(const char *root, UpgradeFrom from, UpgradeFindingFunc found,
     for (size_t i = 0; i < G_N_ELEMENTS(checks); i++) {
         const Check *check = &checks[i];
 
-        if (from > check->last
+        if (from > check->last || from < check->first
             || (check->only_if.files != NULL && !has_match(root, &check->only_if))) {
             continue;
         }

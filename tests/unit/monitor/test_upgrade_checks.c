@@ -72,6 +72,17 @@ test_files(void)
     assert_finds("pve/datacenter.cfg", "migration: secure\npve-compat: 0\n", UPGRADE_FROM_0_3, "");
     assert_finds("pve/datacenter.cfg", "migration: type=insecure\npve-compat: 1\n",
                  UPGRADE_FROM_0_3, "insecure pve-compat");
+    assert_finds("pve/datacenter.cfg", "migration_unsecure: 1\n", UPGRADE_FROM_0_3, "insecure");
+    assert_finds("pve/datacenter.cfg", "migration-unsecure: Yes # fast\n", UPGRADE_FROM_0_3,
+                 "insecure");
+    assert_finds("pve/datacenter.cfg", "migration_unsecure: 1\nmigration: secure\n",
+                 UPGRADE_FROM_0_3, "");
+    assert_finds("pve/datacenter.cfg", "replication: insecure\npve_compat: ON\n", UPGRADE_FROM_0_3,
+                 "insecure pve-compat");
+    assert_finds("pve/datacenter.cfg", "migration: insecure\npve-compat: 1\n", UPGRADE_FROM_0_4,
+                 "inherit");
+    assert_finds("pve/jobs.cfg", "vzdump: a\n\tenabled no\n\trepeat-missed yes\n", UPGRADE_FROM_0_1,
+                 "");
 }
 
 int
