@@ -157,6 +157,16 @@ api_is_root(const ApiCall *call)
 }
 
 bool
+api_has_root_rights(ApiCall *call)
+{
+    const AccessToken *token = call->user != NULL && g_str_has_prefix(call->user, ACCESS_ROOT "!")
+                                   ? g_hash_table_lookup(call_users(call)->tokens, call->user)
+                                   : NULL;
+
+    return api_is_root(call) || (token != NULL && !token->separated);
+}
+
+bool
 api_may(ApiCall *call, const char *path, const char *privileges)
 {
     g_auto(GStrv) names = g_strsplit(privileges, ",", -1);
@@ -676,11 +686,13 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
                      .node = session->node,
                      .client = session->client,
                      .is_cli = session->is_cli,
+                     .caller = session->caller,
                      .priv = &priv };
     JsonNode *answer = NULL;
 
     init_ops(&call);
-    if (bind_and_allow(&call, raw, error)) {
+    if (bind_and_allow(&call, raw, error)
+        && (session->no_forward || api_compat_check_list(&call, error))) {
         const char *node = elsewhere(&call);
         answer =
             node != NULL ? forward(&call, node, raw, error) : run_here(&call, raw, extra, error);
@@ -727,6 +739,7 @@ api_task_run(const TaskWork *work, int *warnings, GError **error)
                      .node = node,
                      .client = work->client,
                      .is_task = true,
+                     .caller = work->client != NULL ? API_CALLER_CLIENT : API_CALLER_COMMAND,
                      .priv = &priv };
     g_autoptr(CfsAuthor) author = cfs_author_begin(session.user, work->upid->type, work->text);
     g_autoptr(JsonNode) answer = NULL;

@@ -44,6 +44,7 @@ struct ApiSession {
     const char *node;   /* this node */
     ApiOrigin origin;
     bool is_cli;
+    ApiCaller caller;
     ClusterView *view; /* (nullable): that the program keeps current; else a call makes its own */
     bool no_forward;   /* it came from another node already, or --noproxy */
     const char *cookie, *authorization,

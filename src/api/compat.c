@@ -27,13 +27,60 @@ static const Difference differences[] = {
 };
 /* clang-format on */
 
+int
+api_compat_level(ApiCall *call)
+{
+    g_autofree char *value = datacenter_get(api_cfs(call, NULL), "pve-compat");
+
+    return datacenter_level("pve-compat", value);
+}
+
 bool
 api_compat_is_on(ApiCall *call)
 {
-    g_autofree char *value = datacenter_get(api_cfs(call, NULL), "pve-compat");
-    bool on = false;
+    return api_compat_level(call) >= 1;
+}
 
-    return value != NULL && q_parse_bool(value, &on) && on;
+bool
+api_is_http(const ApiCall *call)
+{
+    return call->caller == API_CALLER_CLIENT || call->caller == API_CALLER_CONSOLE;
+}
+
+bool
+api_compat_keeps_replaced(ApiCall *call)
+{
+    return (call->caller == API_CALLER_CLIENT || call->caller == API_CALLER_PVESH)
+           && api_compat_level(call) >= 2;
+}
+
+/* Every list outside /nodes counts, except those that a login and the diagnosis of an outage need.
+ * Of a node's lists, only those that come from /etc/pve count. */
+static bool
+lists_objects(const ApiMethod *method)
+{
+    if (method->verb != API_GET || method->path == NULL
+        || (method->returns != API_ROWS && method->returns != API_LIST)) {
+        return false;
+    }
+    if (g_str_has_prefix(method->path, "/nodes")) {
+        return q_matches("/nodes/[^/]+/(qemu|storage|replication|sdn/.+|qemu/[^/]+/snapshot"
+                         "|(qemu/[^/]+/)?firewall/(rules|aliases|refs|ipset.*))",
+                         method->path);
+    }
+    return !q_matches("/(access(/domains)?|cluster(/(status|links|log|tasks|history|firewall/status"
+                      "|ha/(status.*|history|timeline)))?)?",
+                      method->path);
+}
+
+bool
+api_compat_check_list(ApiCall *call, GError **error)
+{
+    return call->caller != API_CALLER_CLIENT || !lists_objects(call->method)
+           || api_compat_level(call) < 2 || cfs_quorate(api_cfs(call, NULL), NULL)
+           || q_set_error(error, Q_ERROR_NO_QUORUM,
+                          "node '%s' has no quorum, so its list may lack objects; ask another node",
+                          call->node);
 }
 
 static bool

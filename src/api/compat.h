@@ -3,8 +3,22 @@
 
 /* The cluster option pve-compat: docs/reference/clients.md lists what it changes. */
 
-/** api_compat_is_on: false also if the option cannot be read */
-bool api_compat_is_on(ApiCall *call);
+/* A released level keeps its meaning. A new difference needs a new level. */
+
+/** api_compat_level: 0 also if the option cannot be read */
+int api_compat_level(ApiCall *call);
+bool api_compat_is_on(ApiCall *call); /* level 1 or higher */
+
+/** api_is_http: only such a request inherits settings at level 1 */
+bool api_is_http(const ApiCall *call);
+
+/** api_compat_keeps_replaced: whether a deletion may be the first half of a replacement: at level
+ * 2, for a request of an HTTP client or of pvesh */
+bool api_compat_keeps_replaced(ApiCall *call);
+
+/** api_compat_check_list: at level 2, refuses a client's list of objects while this node has no
+ *  quorum: it would lack those that the other nodes have created since. */
+bool api_compat_check_list(ApiCall *call, GError **error);
 
 /** api_compat_affects: whether the option changes the fields of @method's response */
 bool api_compat_affects(const ApiMethod *method);

@@ -1,4 +1,5 @@
 #include "api/inherit.h"
+#include <string.h>
 #include "api/compat.h"
 #include "ops/vm/retained.h"
 
@@ -19,6 +20,19 @@ api_inherited_clear(ApiInherited *inherited)
     g_clear_pointer(&inherited->keys, g_ptr_array_unref);
 }
 
+/* A command inherits only on request. */
+static bool
+wants_settings(ApiCall *call, uint32_t vmid)
+{
+    int level = vmid == RETAINED_BACKUP_JOBS ? 2 : 1;
+
+    if (api_given(call, "inherit")) {
+        return strcmp(api_given_text(call, "inherit"), "0") != 0 && api_compat_level(call) >= level;
+    }
+    return level == 2 ? api_compat_keeps_replaced(call)
+                      : api_is_http(call) && api_compat_is_on(call);
+}
+
 bool
 api_inherit(ApiCall *call, uint32_t vmid, const QSectionConfig *present, QSection *created,
             ApiInherited *inherited, GError **error)
@@ -31,7 +45,7 @@ api_inherit(ApiCall *call, uint32_t vmid, const QSectionConfig *present, QSectio
         return retained != NULL;
     }
     inherited->predecessor = g_strdup(q_section_id(old));
-    if (g_strcmp0(api_given_text(call, "inherit"), "0") == 0 || !api_compat_is_on(call)) {
+    if (!wants_settings(call, vmid)) {
         return true;
     }
     g_autoptr(GPtrArray) keys = retained_keys(old);
@@ -53,6 +67,9 @@ api_inherit_end(ApiCall *call, uint32_t vmid, const QSection *created,
 {
     g_autoptr(GString) settings = g_string_new(NULL);
     g_autoptr(GError) error = NULL;
+    g_autofree char *owner = vmid == RETAINED_BACKUP_JOBS
+                                 ? g_strdup_printf("job '%s'", q_section_id(created))
+                                 : g_strdup_printf("VM %u", vmid);
 
     for (guint i = 0; inherited->keys != NULL && i < inherited->keys->len; i++) {
         const char *key = inherited->keys->pdata[i];
@@ -64,14 +81,14 @@ api_inherit_end(ApiCall *call, uint32_t vmid, const QSection *created,
     }
     if (settings->len > 0) {
         g_autofree char *text =
-            g_strdup_printf("VM %u: pve-compat has kept these settings of the deleted "
+            g_strdup_printf("%s: pve-compat has kept these settings of the deleted "
                             "predecessor: %s",
-                            vmid, settings->str);
+                            owner, settings->str);
         api_caution(call, text);
     }
     if (inherited->predecessor != NULL
         && !retained_forget(api_cfs(call, NULL), vmid, inherited->predecessor, &error)) {
-        api_warn(call, "VM %u: the settings of the deleted predecessor stay on record: %s", vmid,
+        api_warn(call, "%s: the settings of the deleted predecessor stay on record: %s", owner,
                  error->message);
     }
 }

@@ -6,9 +6,10 @@
  * one that it replaces (ops/vm/retained.h). */
 
 #define API_PARAM_INHERIT(Type)                                                                    \
-    API_PARAM(Type, inherit, API_BOOLEAN, .optional = true, .def = "1",                            \
+    API_PARAM(Type, inherit, API_BOOLEAN, .optional = true,                                        \
               .doc = "With the cluster option pve-compat: take the settings that Proxmox VE does " \
-                     "not have from a deleted predecessor, unless the request names them.")
+                     "not have from a deleted predecessor, unless the request names them. "        \
+                     "By default, only HTTP clients do.")
 
 /** api_inherit_retain: call it before @section, an object of the VM, is deleted. */
 bool api_inherit_retain(ApiCall *call, uint32_t vmid, const QSection *section, GError **error);

@@ -79,6 +79,7 @@ struct ApiParam {
     const ApiSplice *splice;
     size_t offset, args_size; /* by API_PARAM */
     char c_type;
+    bool was_boolean; /* an integer that was released as a boolean, and still takes its spellings */
 };
 
 /* A set of keys that another module describes (a guest's configuration, say), spliced in. */
@@ -185,6 +186,13 @@ typedef struct {
 
 /* ------------------------------------------------------------------ inside run */
 
+typedef enum {
+    API_CALLER_COMMAND, /* a command such as qm, or a daemon */
+    API_CALLER_PVESH,
+    API_CALLER_CONSOLE, /* the web console, unless its request was forwarded or runs as a task */
+    API_CALLER_CLIENT,  /* any other HTTP client */
+} ApiCaller;
+
 struct ApiCall {
     const ApiMethod *method;
     const char *user;   /* "root@pam", or a token: "ci@pve!build" */
@@ -192,6 +200,7 @@ struct ApiCall {
     const char *client; /* address of the caller, NULL: this machine */
     bool is_cli;        /* a command of root on this node, standard streams are the user's */
     bool is_task;       /* in a task's worker */
+    ApiCaller caller;
     struct ApiCallPriv *priv;
 };
 
@@ -234,6 +243,9 @@ void api_caution(ApiCall *call, const char *text);
  *  out and for checks beyond .access. */
 bool api_may(ApiCall *call, const char *path, const char *privileges);
 bool api_is_root(const ApiCall *call); /* root@pam itself, no token of it */
+
+/** api_has_root_rights: root@pam, or a token of it without privilege separation */
+bool api_has_root_rights(ApiCall *call);
 
 /** api_require: as api_may(). Errors: Q_ERROR_DENIED "Permission check failed (PATH, PRIVILEGE)" */
 bool api_require(ApiCall *call, const char *privilege, GError **error, const char *path_format, ...)

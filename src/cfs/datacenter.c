@@ -81,7 +81,10 @@ option_value(const char *key, const char *text)
     if (strcmp(key, "migration_max_downtime") == 0) {
         return json_node_init_double(json_node_alloc(), g_ascii_strtod(text, NULL));
     }
-    if (q_is_word_of("migration_unsecure pve-compat", key) && q_parse_bool(text, &yes)) {
+    if (strcmp(key, "pve-compat") == 0) {
+        return q_json_node_int(datacenter_level(key, text));
+    }
+    if (strcmp(key, "migration_unsecure") == 0 && q_parse_bool(text, &yes)) {
         return q_json_node_int(yes);
     }
     return q_json_node_string(text);
@@ -157,6 +160,7 @@ append_description(GString *text, const char *description)
 typedef struct {
     GHashTable *options;
     char **delete;
+    bool may_keep;
 } Update;
 
 static bool
@@ -196,7 +200,8 @@ static char *
 change(const char *text, gpointer data, GError **error)
 {
     const Update *args = data;
-    g_autoptr(GHashTable) changes = datacenter_merge(text, args->options, args->delete, NULL);
+    g_autoptr(GHashTable) changes =
+        datacenter_merge(text, args->options, args->delete, args->may_keep, NULL);
     g_auto(GStrv) lines = lines_of(text);
     GString *fresh = g_string_new(NULL);
     const char *description = g_hash_table_lookup(changes, "description");
@@ -227,9 +232,9 @@ change(const char *text, gpointer data, GError **error)
 }
 
 bool
-datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GError **error)
+datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, bool may_keep, GError **error)
 {
-    Update update = { options, delete };
+    Update update = { options, delete, may_keep };
 
     return cfs_modify(cfs, DATACENTER_FILE, change, &update, error);
 }
@@ -366,15 +371,9 @@ datacenter_network(CfsClient *cfs, const char *key)
 bool
 datacenter_is_insecure(CfsClient *cfs, const char *key)
 {
-    g_autoptr(QPropertyString) option = get_properties(cfs, key);
-    const char *type = q_property_get(option, "type", NULL);
-    g_autofree char *deprecated = type == NULL && strcmp(key, "migration") == 0
-                                      ? datacenter_get(cfs, "migration_unsecure")
-                                      : NULL;
-    bool unsecure = false;
+    g_autofree char *text = datacenter_text(cfs);
 
-    return g_strcmp0(type, "insecure") == 0
-           || (deprecated != NULL && q_parse_bool(deprecated, &unsecure) && unsecure);
+    return datacenter_text_is_insecure(text, key);
 }
 
 double

@@ -24,8 +24,10 @@ HaDatacenter *datacenter_parse_ha(const char *text, GPtrArray *warnings);
 bool datacenter_ha_timing(const HaDatacenter *options, const CorosyncConf *conf, HaTiming *timing,
                           GError **error);
 
-/** datacenter_update: sets @options (name to text) and removes those in @delete (nullable). */
-bool datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GError **error);
+/** datacenter_update: sets @options (name to text) and removes those in @delete (nullable).
+ *  @may_keep: as for datacenter_merge() */
+bool datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, bool may_keep,
+                       GError **error);
 
 /* The functions below treat an unreadable file, or a NULL @cfs, as an empty file. */
 

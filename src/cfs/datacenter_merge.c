@@ -128,13 +128,13 @@ is_compatible(GHashTable *changes, const char *text)
     g_autofree char *value = g_hash_table_contains(changes, "pve-compat")
                                  ? g_strdup(g_hash_table_lookup(changes, "pve-compat"))
                                  : datacenter_value(text, "pve-compat");
-    bool on = false;
 
-    return value != NULL && q_parse_bool(value, &on) && on;
+    return datacenter_level("pve-compat", value) > 0;
 }
 
 GHashTable *
-datacenter_merge(const char *text, GHashTable *options, char **delete, GPtrArray *kept)
+datacenter_merge(const char *text, GHashTable *options, char **delete, bool may_keep,
+                 GPtrArray *kept)
 {
     GHashTable *changes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     GHashTableIter iter;
@@ -149,7 +149,8 @@ datacenter_merge(const char *text, GHashTable *options, char **delete, GPtrArray
     while (g_hash_table_iter_next(&iter, &name, &value)) {
         g_hash_table_insert(changes, g_strdup(name), g_strdup(value));
     }
-    for (size_t i = 0; is_compatible(changes, text) && i < G_N_ELEMENTS(proxmox_keys); i++) {
+    for (size_t i = 0; may_keep && is_compatible(changes, text) && i < G_N_ELEMENTS(proxmox_keys);
+         i++) {
         const char *option = proxmox_keys[i].option;
 
         if (g_hash_table_contains(changes, option)) {

@@ -12,6 +12,7 @@ bool datacenter_is_key(const char *name);
  * @text: (nullable): the file before the change
  * @options: name to text, the options that a request sets
  * @delete: (nullable): the options, or single keys as "OPTION.KEY", that it deletes
+ * @may_keep: the request is an HTTP client's; a command always replaces whole values
  * @kept: (nullable): gets "OPTION.KEY" for each key that stays only because of pve-compat
  *
  * With pve-compat, a request that replaces or deletes an option keeps the keys that Proxmox VE does
@@ -19,4 +20,5 @@ bool datacenter_is_key(const char *name);
  *
  * Returns: (transfer full): name to text, the options to write; NULL as a text removes the option
  */
-GHashTable *datacenter_merge(const char *text, GHashTable *options, char **delete, GPtrArray *kept);
+GHashTable *datacenter_merge(const char *text, GHashTable *options, char **delete, bool may_keep,
+                             GPtrArray *kept);

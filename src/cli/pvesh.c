@@ -145,6 +145,7 @@ run_verb(size_t which, char **argv)
     }
     ApiSession session = *cli_session();
     session.no_forward = options.noproxy;
+    session.caller = API_CALLER_PVESH;
     int status;
     if (api_find(verbs[which].verb, argv[0], false, options.raw, &error) == NULL) {
         status = failed(error);

@@ -207,6 +207,7 @@ session_of(Call *call, const ApiHost *with)
                          .node = call->apid->node,
                          .view = call->apid->view,
                          .origin = API_FROM_HTTP,
+                         .caller = call->is_page ? API_CALLER_CONSOLE : API_CALLER_CLIENT,
                          .no_forward = call->forwarded,
                          .cookie = call->cookie,
                          .authorization = call->authorization,

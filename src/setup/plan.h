@@ -7,6 +7,7 @@ enum { SETUP_DISKS_MAX = 64 };
 typedef struct {
     char *create, *join, *address, *link1, *storage, *raidlevel;
     char **zfs;
+    int64_t pve_compat;
     bool bridge, wipe, accept_virtual, yes, dry_run;
 } SetupOptions;
 

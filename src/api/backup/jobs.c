@@ -3,6 +3,7 @@
 #include "api/backup/backup_priv.h"
 #include "api/backup/config.h"
 #include "api/compat.h"
+#include "api/inherit.h"
 #include "api/qemu/qemu_priv.h"
 #include "backup/config_job.h"
 #include "backup/options.h"
@@ -11,6 +12,7 @@
 #include "base/sorted.h"
 #include "cfs/queries.h"
 #include "ops/ha/files.h"
+#include "ops/vm/retained.h"
 #include "replication/core/calendar.h"
 #include "sys/clock.h"
 
@@ -212,7 +214,7 @@ typedef struct {
     GHashTable *options;
     char **exclude_path;
     char *schedule, *starttime, *dow, *comment, *node, *config_dir;
-    bool enabled, repeat_missed;
+    bool enabled, repeat_missed, inherit;
     char **delete;
 } JobArgs;
 
@@ -244,6 +246,9 @@ static const ApiParam create_params[] = {
               .doc = "Name of the job, at most 50 characters; default: a UUID."),
     JOB_PARAMS,
     PARAM_DOW(.def = "mon,tue,wed,thu,fri,sat,sun"),
+    API_PARAM(JobArgs, inherit, API_BOOLEAN, .optional = true, .def = "1",
+              .doc = "With the cluster option pve-compat 2: take config-dir from the deleted job "
+                     "with this ID."),
     { 0 },
 };
 
@@ -460,24 +465,56 @@ fill_job(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
     return true;
 }
 
+typedef struct {
+    const JobArgs *args;
+    QSectionConfig *successor; /* gets the header of the new job, and what it inherits */
+    ApiInherited *inherited;
+} NewJob;
+
+/* Another user would decide when the archives are written and pruned, so only root inherits. */
+static bool
+inherit_config_dir(ApiCall *call, QSection *job, const NewJob *new, GError **error)
+{
+    QSection *successor =
+        q_section_config_add(new->successor, BACKUP_JOB_TYPE, q_section_id(job), error);
+
+    if (successor == NULL
+        || (api_is_root(call)
+            && !api_inherit(call, RETAINED_BACKUP_JOBS, new->successor, successor, new->inherited,
+                            error))) {
+        return false;
+    }
+    return set_config_dir(call, job, q_section_get(successor, BACKUP_CONFIG_DIR, NULL), error);
+}
+
 static bool
 add_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
 {
-    const JobArgs *args = data;
+    const NewJob *new = data;
+    const JobArgs *args = new->args;
     g_autofree char *id = args->id != NULL ? g_strdup(args->id) : g_uuid_string_random();
 
     if (strlen(id) > 50) {
         return api_blame(error, "id", "value may only be 50 characters long");
     }
     QSection *job = q_section_config_add(config, BACKUP_JOB_TYPE, id, NULL);
-    return job != NULL ? fill_job(call, job, args, error)
-                       : api_blame(error, "id", "Job '%s' already exists", id);
+    return job != NULL
+               ? inherit_config_dir(call, job, new, error) && fill_job(call, job, args, error)
+               : api_blame(error, "id", "Job '%s' already exists", id);
 }
 
 static JsonNode *
 create_run(ApiCall *call, const void *args, GError **error)
 {
-    return change_jobs(call, add_job, args, error);
+    g_autoptr(QSectionConfig) successor = q_section_config_parse(NULL);
+    g_auto(ApiInherited) inherited = { 0 };
+    JsonNode *done = change_jobs(call, add_job, &(NewJob){ args, successor, &inherited }, error);
+
+    if (done != NULL) {
+        api_inherit_end(call, RETAINED_BACKUP_JOBS, q_section_config_sections(successor)->pdata[0],
+                        &inherited);
+    }
+    return done;
 }
 
 static const ApiMethod job_create = {
@@ -567,8 +604,18 @@ remove_job(ApiCall *call, QSectionConfig *config, const void *data, GError **err
     if (job == NULL || !check_config_job(call, job, "delete", error)) {
         return false;
     }
-    if (q_section_get(job, BACKUP_CONFIG_DIR, NULL) != NULL) {
-        api_caution(call, "this job backed up the cluster's configuration; a job that replaces it "
+    bool has_archives = q_section_get(job, BACKUP_CONFIG_DIR, NULL) != NULL;
+    bool keeps = has_archives && api_compat_keeps_replaced(call);
+    CfsClient *cfs = api_cfs(call, NULL);
+    if (keeps ? !retained_store(cfs, RETAINED_BACKUP_JOBS, job, error)
+              : !retained_forget(cfs, RETAINED_BACKUP_JOBS, args->id, error)) {
+        return false;
+    }
+    if (has_archives) {
+        api_caution(
+            call, keeps ? "this job backed up the cluster's configuration; only a new job with its "
+                          "ID keeps the option '" BACKUP_CONFIG_DIR "'"
+                        : "this job backed up the cluster's configuration; a job that replaces it "
                           "needs the option '" BACKUP_CONFIG_DIR "' again");
     }
     return q_section_config_remove(config, args->id);

@@ -1,5 +1,6 @@
 #include "api/cluster/options.h"
 #include <string.h>
+#include "api/compat.h"
 #include "base/property_string.h"
 #include "cfs/datacenter.h"
 #include "cfs/datacenter_merge.h"
@@ -11,6 +12,7 @@ describe(size_t n, ApiParam *param)
         [DATACENTER_STRING] = API_STRING, [DATACENTER_PROPERTIES] = API_TEXT,
         [DATACENTER_ENUM] = API_ENUM,     [DATACENTER_INTEGER] = API_INTEGER,
         [DATACENTER_NUMBER] = API_NUMBER, [DATACENTER_BOOLEAN] = API_BOOLEAN,
+        [DATACENTER_LEVEL] = API_INTEGER,
     };
     const DatacenterOption *option = datacenter_option_at(n);
 
@@ -22,7 +24,8 @@ describe(size_t n, ApiParam *param)
                          .optional = true,
                          .doc = option->doc,
                          .def = option->def,
-                         .has_min = option->min > 0,
+                         .was_boolean = option->kind == DATACENTER_LEVEL,
+                         .has_min = option->min > 0 || option->kind == DATACENTER_LEVEL,
                          .min = option->min,
                          .has_max = option->max > 0,
                          .max = option->max,
@@ -146,7 +149,8 @@ report_kept(ApiCall *call, const OptionArgs *args, const char *before)
 {
     g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(g_free);
 
-    g_hash_table_unref(datacenter_merge(before, args->options, args->delete, kept));
+    g_hash_table_unref(
+        datacenter_merge(before, args->options, args->delete, api_is_http(call), kept));
     if (kept->len > 0) {
         g_ptr_array_add(kept, NULL);
         g_autofree char *names = g_strjoinv(",", (char **)kept->pdata);
@@ -176,7 +180,8 @@ set_run(ApiCall *call, const void *data, GError **error)
         }
     }
     g_autofree char *before = datacenter_text(cfs);
-    if (cfs == NULL || !datacenter_update(cfs, args->options, args->delete, error)) {
+    if (cfs == NULL
+        || !datacenter_update(cfs, args->options, args->delete, api_is_http(call), error)) {
         return NULL;
     }
     report_no_effect(call, args->options);

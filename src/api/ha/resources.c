@@ -1,4 +1,5 @@
 #include <string.h>
+#include "api/compat.h"
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
@@ -529,7 +530,8 @@ const ApiMethod api_ha_resource_update = {
 static const ApiParam delete_params[] = {
     PARAM_SID,
     API_PARAM(ResourceArgs, purge, API_BOOLEAN, .optional = true, .def = "1",
-              .doc = "Also remove it from rules, and delete rules that become empty."),
+              .doc = "Also remove it from rules, and delete rules that become empty. With the "
+                     "cluster option pve-compat 2, the default of API requests is 0."),
     { 0 },
 };
 
@@ -552,8 +554,8 @@ delete_run(ApiCall *call, const void *data, GError **error)
     if (cfs == NULL) {
         return NULL;
     }
-    if (!retain_settings(call, cfs, sid, error)
-        || !ha_forget_resource(cfs, sid, args->purge, error)) {
+    bool purge = api_given(call, "purge") ? args->purge : !api_compat_keeps_replaced(call);
+    if (!retain_settings(call, cfs, sid, error) || !ha_forget_resource(cfs, sid, purge, error)) {
         q_prefix_error(error, "cannot delete service '%s': ", sid); /* clients match on it */
         return NULL;
     }

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "api/compat.h"
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
@@ -148,7 +149,9 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
     if (rule == NULL) {
         return api_blame(error, "rule", "%s", cause->message);
     }
-    bool ok = check_nodes(call, cfs, rule, error) && check_resources(cfs, rule, error);
+    bool ok = check_nodes(call, cfs, rule, error)
+              && ((!api_given(call, "resources") && api_compat_level(call) >= 2)
+                  || check_resources(cfs, rule, error));
     ha_rule_free(rule);
     g_autoptr(GPtrArray) nodes = ok ? ha_cluster_nodes(cfs, NULL, error) : NULL;
     if (nodes == NULL) {

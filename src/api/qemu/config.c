@@ -306,6 +306,43 @@ check_tpm(const Setting *setting, const char *present, const char *wanted, GErro
                          "the version of a TPM cannot change: a new one is STORAGE:1,version=…");
 }
 
+/* An unset shell variable looks like a deletion, and a deleted password cannot be read back. */
+static bool
+unset_key(Setting *setting, const char *name, GError **error)
+{
+    g_autofree char *text =
+        g_strdup_printf("%s: the value is empty, so the option is deleted", name);
+
+    if (!delete_key(setting, name, error)) {
+        return false;
+    }
+    if (!q_is_word_of("cipassword sshkeys", name)) {
+        return true;
+    }
+    /* Some clients take a task that ends with warnings for failed. */
+    if (setting->call->is_task && api_is_http(setting->call)) {
+        api_log(setting->call, "%s", text);
+    } else {
+        api_caution(setting->call, text);
+    }
+    return true;
+}
+
+/* Terraform resends the type that a Windows VM was created with, without the pinned version. */
+static void
+keep_machine_version(const Setting *setting, char **machine)
+{
+    if (setting->call->caller == API_CALLER_COMMAND || api_compat_level(setting->call) < 2) {
+        return;
+    }
+    g_autoptr(GuestConfig) effective = guest_config_effective(setting->file->config);
+    char *kept = guest_machine_keep_version(guest_config_main(effective), *machine);
+    if (kept != NULL) {
+        g_free(*machine);
+        *machine = kept;
+    }
+}
+
 static bool
 set_keys(Setting *setting, GError **error)
 {
@@ -319,7 +356,7 @@ set_keys(Setting *setting, GError **error)
         if (guest_value_unsets(name, value)) {
             if (is_there(setting, name)
                 && !guest_empty_value_keeps(guest_config_main(setting->file->config), name)
-                && !delete_key(setting, name, error)) {
+                && !unset_key(setting, name, error)) {
                 return false;
             }
             continue;
@@ -344,6 +381,9 @@ set_keys(Setting *setting, GError **error)
         if (strcmp(name, "tpmstate0") == 0 && present != NULL
             && !check_tpm(setting, present, prepared, error)) {
             return false;
+        }
+        if (strcmp(name, "machine") == 0) {
+            keep_machine_version(setting, &prepared);
         }
         if (strcmp(name, "cipassword") == 0) {
             g_autofree char *plain = prepared;

@@ -99,6 +99,11 @@ complete_options(Setup *setup, GError **error)
     if (options->create != NULL && !corosync_cluster_name_ok(options->create)) {
         return api_blame(error, "create", "expected at most 15 letters, digits and inner hyphens");
     }
+    if (options->create == NULL && api_given(setup->call, "pve-compat")) {
+        return api_blame(
+            error, "pve-compat",
+            "is only for a new cluster; otherwise run: pvesh set /cluster/options --pve-compat N");
+    }
     if (options->zfs != NULL
         && (*options->zfs == NULL || g_strv_length(options->zfs) > SETUP_DISKS_MAX)) {
         return api_blame(error, "zfs", "expected 1 to %d disks", SETUP_DISKS_MAX);
@@ -120,6 +125,10 @@ update_plan(Setup *setup, GError **error)
         if (plan->steps[step] != NULL) {
             api_log(setup->call, "plan: %s", plan->steps[step]);
         }
+    }
+    if (previous == NULL && plan->steps[SETUP_STEP_CLUSTER] != NULL && setup->options.create != NULL
+        && !api_given(setup->call, "pve-compat")) {
+        api_log(setup->call, "hint: if Terraform will manage this cluster, add --pve-compat 2");
     }
     for (guint i = 0; previous == NULL && i < plan->skipped->len; i++) {
         api_log(setup->call, "skipped in a lab or container: %s", (char *)plan->skipped->pdata[i]);
@@ -332,6 +341,8 @@ static const ApiParam setup_params[] = {
     OPTION(bridge, API_BOOLEAN, .def = "1", .doc = "Create the bridge vmbr0."),
     OPTION(accept_virtual, API_BOOLEAN, API_NAME("accept-virtual"), .def = "0",
            .doc = "Allow HA on a host that is a virtual machine. It must never be paused, saved or migrated."),
+    OPTION(pve_compat, API_INTEGER, API_NAME("pve-compat"), .def = "1", API_MIN(0), API_MAX(2),
+           .doc = "The option pve-compat of a new cluster. Use 2 for Terraform."),
     OPTION(yes, API_BOOLEAN, .def = "0", .doc = "Ask no questions."),
     OPTION(dry_run, API_BOOLEAN, API_NAME("dry-run"), .def = "0", .doc = "Print the plan, and change nothing."),
     { 0 },

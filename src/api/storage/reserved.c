@@ -129,7 +129,7 @@ check_storage(const QSection *section, const QSection *stored, const GPtrArray *
 bool
 api_storage_check_reserved(ApiCall *call, const char *before, const char *after, GError **error)
 {
-    if (api_is_root(call)) {
+    if (api_has_root_rights(call)) {
         return true;
     }
     CfsClient *cfs = api_cfs(call, error);
@@ -172,7 +172,7 @@ mapped_directories(const char *text)
 bool
 api_mapping_check_reserved(ApiCall *call, const char *before, const char *after, GError **error)
 {
-    if (api_is_root(call)) {
+    if (api_has_root_rights(call)) {
         return true;
     }
     g_autoptr(GHashTable) old = mapped_directories(before), new = mapped_directories(after);

@@ -71,6 +71,26 @@ guest_machine_pinned(const GuestSection *section, int major, int minor)
     return q_property_string_text(machine);
 }
 
+char *
+guest_machine_keep_version(const GuestSection *section, const char *wanted)
+{
+    g_autoptr(QPropertyString) old = guest_get_properties(section, "machine", NULL);
+    g_autoptr(QPropertyString) new =
+        q_property_string_parse(guest_machine_rows, wanted, Q_PROPERTY_LENIENT, NULL);
+
+    if (old == NULL || new == NULL || guest_windows_version(guest_get(section, "ostype")) == 0) {
+        return NULL;
+    }
+    const char *pinned = q_property_get(old, "type", "pc"),
+               *type = q_property_get(new, "type", "pc");
+    if (!(strcmp(type, "q35") == 0 && g_str_has_prefix(pinned, "pc-q35-"))
+        && !(strcmp(type, "pc") == 0 && q_matches("pc-(i440fx-)?[0-9].*", pinned))) {
+        return NULL;
+    }
+    q_property_set(new, "type", pinned);
+    return q_property_string_text(new);
+}
+
 /* "creation-qemu=9.2.0,ctime=1700000000" */
 static void
 read_creation(const GuestSection *section, int *major, int *minor)

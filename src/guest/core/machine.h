@@ -38,6 +38,10 @@ bool guest_machine_since(const GuestMachine *machine, int major, int minor, int 
  * version */
 char *guest_machine_pinned(const GuestSection *section, int major, int minor);
 
+/** guest_machine_keep_version: (transfer full): @wanted, a value of `machine` without a version,
+ *  with the version of @section. NULL unless that is a Windows VM pinned to the same type. */
+char *guest_machine_keep_version(const GuestSection *section, const char *wanted);
+
 int guest_windows_version(const char *ostype); /* 5 for XP … 11; 0: no Windows */
 
 /** guest_pci_address: (transfer full): "bus=pci.0,addr=0x12" for "net0" and so on; never NULL for a

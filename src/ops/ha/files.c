@@ -221,6 +221,15 @@ ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error)
            && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }
 
+bool
+ha_purge_rules(CfsClient *cfs, const char *sid, GError **error)
+{
+    g_autoptr(HaSections) rules = ha_sections_read(cfs, HA_RULES_FILE, error);
+
+    return rules != NULL
+           && (!purge_rules(rules->config, sid) || ha_sections_write(rules, cfs, error));
+}
+
 HaStatus *
 ha_status_read(CfsClient *cfs)
 {

@@ -52,6 +52,9 @@ bool ha_check_node(CfsClient *cfs, const char *parameter, const char *node, bool
  *  Errors: Q_ERROR_NOT_FOUND */
 bool ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error);
 
+/** ha_purge_rules: takes @sid, which is not an HA resource, out of every rule. */
+bool ha_purge_rules(CfsClient *cfs, const char *sid, GError **error);
+
 /** ha_queue_command: appends a line to the master's queue. */
 bool ha_queue_command(CfsClient *cfs, const char *line, GError **error);
 

@@ -1,4 +1,5 @@
 #include "ops/vm/destroy.h"
+#include "cfs/datacenter.h"
 #include "firewall/store.h"
 #include "backup/jobs.h"
 #include "guest/disks.h"
@@ -155,6 +156,12 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     g_auto(GuestHa) ha = { 0 };
     if (!guest_ha_read(cfs, vmid, &ha, error)
         || (args->purge && ha.state != NULL && !ha_forget_resource(cfs, sid, true, error))) {
+        return false;
+    }
+    /* With pve-compat 2, a deleted resource stays in its rules. A new VM must not join them. */
+    g_autofree char *compat = datacenter_get(cfs, "pve-compat");
+    if (ha.state == NULL && datacenter_level("pve-compat", compat) >= 2
+        && !ha_purge_rules(cfs, sid, error)) {
         return false;
     }
     if (!replica_invalidate_all(cfs, vmid, error)

@@ -1,5 +1,6 @@
 #include "ops/vm/retained.h"
 #include <string.h>
+#include "backup/core/selection.h"
 #include "base/property_string.h"
 #include "base/round_trip.h"
 #include "cfs/queries.h"
@@ -21,10 +22,12 @@ GPtrArray *
 retained_keys(const QSection *section)
 {
     const char *known = is_job(section) ? PROXMOX_JOB_KEYS : PROXMOX_RESOURCE_KEYS;
+    bool is_backup = strcmp(q_section_type(section), BACKUP_JOB_TYPE) == 0;
     GPtrArray *keys = q_section_keys(section);
 
     for (guint i = keys->len; i-- > 0;) {
-        if (q_is_word_of(known, keys->pdata[i])) {
+        if (is_backup ? strcmp(keys->pdata[i], BACKUP_CONFIG_DIR) != 0
+                      : q_is_word_of(known, keys->pdata[i])) {
             g_ptr_array_remove_index(keys, i);
         }
     }
@@ -78,7 +81,8 @@ retained_find(const QSectionConfig *retained, const QSectionConfig *present,
 static char *
 path_of(uint32_t vmid)
 {
-    return g_strdup_printf(RETAINED_DIR "/%u", vmid);
+    return vmid == RETAINED_BACKUP_JOBS ? g_strdup(RETAINED_DIR "/backup-jobs")
+                                        : g_strdup_printf(RETAINED_DIR "/%u", vmid);
 }
 
 QSectionConfig *

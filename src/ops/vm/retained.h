@@ -10,6 +10,10 @@
  * the header that it had: "vm: 100", "local: 100-0".
  */
 
+/* In place of a VM ID: the file retained-settings/backup-jobs, with the config-dir of backup jobs.
+ */
+#define RETAINED_BACKUP_JOBS 0
+
 /** retained_add: records @deleted in @retained, in place of an earlier object of its ID. */
 void retained_add(QSectionConfig *retained, const QSection *deleted);
 

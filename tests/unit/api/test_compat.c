@@ -94,6 +94,7 @@ test_datacenter_keys(void)
         { COMPAT "migration: insecure,network=10.0.0.0/8,postcopy=1\n", "migration", "secure", "",
           "secure,postcopy=1" },
         { COMPAT "crs: ha=static,ha-rebalance-on-start=1\n", "crs", "ha=basic", "", "ha=basic" },
+        { "pve-compat: 2\n" HA, "ha", NULL, "ha", "tolerance=37,grace=5" },
         { COMPAT, "ha", NULL, "ha.grace", NULL },
     };
 
@@ -104,7 +105,8 @@ test_datacenter_keys(void)
         if (cases[i].value != NULL) {
             g_hash_table_insert(options, (char *)cases[i].option, (char *)cases[i].value);
         }
-        g_autoptr(GHashTable) changes = datacenter_merge(cases[i].text, options, delete, NULL);
+        g_autoptr(GHashTable) changes =
+            datacenter_merge(cases[i].text, options, delete, true, NULL);
         g_test_message("case %zu", i);
         g_assert_true(g_hash_table_contains(changes, cases[i].option));
         g_assert_cmpstr(g_hash_table_lookup(changes, cases[i].option), ==, cases[i].expected);

@@ -1,0 +1,103 @@
+#!/bin/bash
+# The levels of pve-compat: what each keeps for HTTP clients, and that commands stay as they are. And requests that
+# earlier releases accepted.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+lab_up 2
+
+url=https://127.0.0.1:8006/api2/json
+request() { on node1 curl -gks --noproxy '*' -m 60 -w ' HTTP %{http_code}' -X "$1" "$url$2" "${@:3}"; } # VERB PATH [options of curl]
+within 60 lab_says '*HTTP 200' request POST /access/ticket -d username=root@pam --data-urlencode "password=$(lab password)"
+mapfile -t root < <(jq -r '.data | "-b", "PVEAuthCookie=\(.ticket)", "-H", "CSRFPreventionToken: \(.CSRFPreventionToken)"' <<< "${lab_said% HTTP *}")
+call() { request "$@" "${root[@]}"; }
+get() { on node1 pvesh get "$1" --output-format json | jq -cr "$2"; }
+level() { on node1 pvesh set /cluster/options --pve-compat "$1"; }
+
+# --- the option was released as a boolean
+level yes; same "$(get /cluster/options '."pve-compat"')" 1 "a command takes the spellings of a boolean"
+call PUT /cluster/options --json '{"pve-compat":false}' > /dev/null
+same "$(get /cluster/options '."pve-compat"')" 0 "and so does JSON"
+is "$(call PUT /cluster/options -d pve-compat=3)" "*HTTP 400" "an unknown level is refused"
+
+on node1 sh -ec 'qm create 100 --ostype win10 --machine q35; qm create 101
+    ha-manager add vm:100 --state ignored; ha-manager add vm:101 --state ignored' > /dev/null
+resource=/cluster/ha/resources/vm:100
+pinned=$(get /nodes/node1/qemu/100/config .machine)
+is "$pinned" "pc-q35-*" "a Windows VM has a pinned machine"
+
+prepare() {
+    on node1 sh -ec "pvesh set /cluster/options --ha tolerance=20,grace=7; qm set 100 --machine $pinned
+        ha-manager set vm:100 --max-loss unlimited; rm -f /etc/pve/ha/rules.cfg /etc/pve/jobs.cfg
+        ha-manager rules add resource-affinity apart --resources vm:100,vm:101 --affinity negative
+        pvesh create /cluster/backup --id config --schedule yearly --config-dir /var/lib/vz/config" > /dev/null
+}
+kept() {
+    echo "$(get /cluster/options .ha.grace) $(get $resource '."max-loss"') $(get /cluster/ha/rules/apart .resources)" \
+        "$(get /cluster/backup/config '."config-dir"') $(get /nodes/node1/qemu/100/config .machine)"
+}
+client_replaces() {
+    prepare
+    {
+        call PUT /cluster/options -d ha=tolerance=20
+        call DELETE $resource; call POST /cluster/ha/resources -d sid=vm:100 -d state=ignored
+        call DELETE /cluster/backup/config; call POST /cluster/backup -d id=config -d schedule=yearly -d vmid=100
+        call PUT /nodes/node1/qemu/100/config -d machine=q35
+    } > /dev/null
+    kept
+}
+commands_replace() {
+    prepare
+    on node1 sh -ec 'pvesh set /cluster/options --ha tolerance=20; qm set 100 --machine q35
+        ha-manager remove vm:100; ha-manager add vm:100 --state ignored' > /dev/null
+    kept
+}
+
+level 1
+same "$(client_replaces)" "7 unlimited vm:101 null q35" "level 1 keeps for a client what it was released with"
+same "$(commands_replace)" "null null vm:101 /var/lib/vz/config q35" "and nothing for commands"
+level 2
+same "$(client_replaces)" "7 unlimited vm:100,vm:101 /var/lib/vz/config $pinned" "level 2 also keeps rules, config-dir and the machine"
+same "$(commands_replace)" "null null vm:101 /var/lib/vz/config q35" "and nothing for commands"
+
+prepare
+on node1 sh -ec 'ha-manager remove vm:100 --purge 0; ha-manager add vm:100 --state ignored --inherit 1' 2> /dev/null
+same "$(get $resource '."max-loss"')" unlimited "a command inherits on request"
+call PUT /nodes/node1/qemu/100/config -d machine=pc > /dev/null
+same "$(get /nodes/node1/qemu/100/config .machine)" pc "another machine type takes no version"
+{ call DELETE /cluster/backup/config; call POST /cluster/backup -d id=other -d schedule=yearly -d vmid=100; } > /dev/null
+same "$(get /cluster/backup/other '[.id, ."config-dir"]')" '["other",null]' "another backup job inherits nothing"
+on node1 pvesh delete $resource
+same "$(get /cluster/ha/rules/apart .resources)" vm:100,vm:101 "pvesh leaves a resource in its rules too"
+is "$(call PUT /cluster/ha/rules/apart -d type=resource-affinity -d comment=text)" "*HTTP 200" "such a rule can be edited"
+on node1 qm destroy 100 > /dev/null
+same "$(get /cluster/ha/rules/apart .resources)" vm:101 "a destroyed VM leaves it"
+
+# --- an empty password, root's tokens, and unencrypted traffic
+on node1 qm set 101 --cipassword hush > /dev/null 2>&1
+is "$(on node1 qm set 101 --cipassword "" 2>&1)" "*WARN*cipassword*deleted*" "an empty value that deletes the password warns"
+isnt "$(on node1 qm set 101 --cipassword "" 2>&1)" "*deleted*" "unless there is none"
+
+add_storage() { # PRIVSEP: in a system directory, with a new token of root
+    local secret
+    secret=$(on node1 pveum user token add root@pam "sep$1" --privsep "$1" --output-format json | jq -r .value)
+    on node1 pveum acl modify / --tokens "root@pam!sep$1" --roles Administrator
+    request POST /storage -d type=dir -d "storage=sep$1" -d "path=/run/sep$1" -d content=iso -H "Authorization: PVEAPIToken=root@pam!sep$1=$secret"
+}
+is "$(add_storage 0)" "*HTTP 200" "root's token without privilege separation adds a storage where root can"
+is "$(add_storage 1)" "*only root*HTTP 403" "one with privilege separation does not"
+
+unencrypted() { get /cluster/doctor '[.findings[] | select(.check == "unencrypted") | .text | split(" ")[0]]'; }
+same "$(unencrypted)" '[]' "the doctor reports no unencrypted traffic by default"
+on node1 pvesh set /cluster/options --migration_unsecure 1 --replication insecure
+same "$(unencrypted)" '["Migration","Replication"]' "it reports migration_unsecure and type=insecure"
+
+# --- lists without quorum
+lab power off node2
+soon 90 "*no quorum*HTTP 500" "at level 2, a node without quorum refuses the list of VMs" call GET '/cluster/resources?type=vm'
+for list in /cluster/ha/resources /cluster/backup /pools /storage /access/users /nodes/node1/qemu /nodes/node1/firewall/rules; do
+    is "$(call GET $list)" "*no quorum*HTTP 500" "and $list"
+done
+for path in /cluster/status /access/domains /nodes /nodes/node1/tasks /nodes/node1/qemu/101/config; do
+    is "$(call GET $path)" "*HTTP 200" "but not $path"
+done
+same "$(get /cluster/resources '[.[].vmid // empty]')" '[101]' "commands still list what the node knows"
