@@ -25,8 +25,9 @@ for id in library mixed; do
     soon 90 '?1,1]' "$id: it is active and read-only" status $id
     on node1 qm clone $((template++)) $((vmid++)) --full 1 --storage local > /dev/null; ok "$id: a template on it is cloned"
     on node1 qm create $vmid --memory 32 --ide2 $id:iso/tools.iso,media=cdrom "${guest_idle[@]}" > /dev/null && on node1 qm start $vmid > /dev/null
-    is "$(on node1 qm monitor $((vmid++)) 'info block')" "*tools.iso*" "$id: a VM starts with its CD-ROM image"
+    is "$(on node1 qm monitor $vmid 'info block')" "*tools.iso*" "$id: a VM starts with its CD-ROM image"
     is "$(on node1 pvesm alloc $id 200 vm-200-disk-0.raw 1M 2>&1)" "*Read-only file system*" "$id: a new disk is refused"
+    vmid=$((vmid + 1))
 done
 is "$(on node1 qm start 102 2>&1)" "*[Rr]ead-only file system*" "a VM with a disk there does not start"
 is "$(faults)" "*'mixed'*" "the doctor reports the storage with that disk"
