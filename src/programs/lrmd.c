@@ -76,8 +76,13 @@ terminate(HaEnv *env, gpointer data)
         return true; /* it is at it already */
     }
     QHostPlan plan = q_service_host_plan();
+    if (plan == Q_HOST_STAYS && !q_service_has_stop_job("quorate-lrmd.service")) {
+        lrm_restart(daemon->lrm, env);
+        return false;
+    }
+    /* No LRM follows, so an exit with the lease held would reset the host. */
     lrm_shutdown(daemon->lrm, env, kinds[plan]);
-    return plan != Q_HOST_STAYS;
+    return true;
 }
 
 /* The same, while all else on the host still runs. */

@@ -134,19 +134,27 @@ q_service_parse_kind(const char *kind)
     return Q_HOST_STAYS;
 }
 
-QHostPlan
-q_service_parse_jobs(const char *jobs)
+static bool
+has_job(const char *jobs, const char *unit, const char *type)
 {
     g_auto(GStrv) lines = g_strsplit(jobs, "\n", -1);
 
     for (char **line = lines; *line != NULL; line++) {
         g_auto(GStrv) words = g_strsplit_set(*line, " \t", -1);
-        for (size_t i = 0; i < G_N_ELEMENTS(ends); i++) {
-            g_autofree char *unit = g_strconcat(ends[i].kind, ".target", NULL);
-            if (g_strv_contains((const char *const *)words, unit)
-                && g_strv_contains((const char *const *)words, "start"))
-                return ends[i].plan;
-        }
+        if (g_strv_contains((const char *const *)words, unit)
+            && g_strv_contains((const char *const *)words, type))
+            return true;
+    }
+    return false;
+}
+
+QHostPlan
+q_service_parse_jobs(const char *jobs)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(ends); i++) {
+        g_autofree char *unit = g_strconcat(ends[i].kind, ".target", NULL);
+        if (has_job(jobs, unit, "start"))
+            return ends[i].plan;
     }
     return Q_HOST_STAYS;
 }
@@ -175,6 +183,17 @@ QHostPlan
 q_service_host_plan(void)
 {
     return q_service_has_systemd() ? q_service_ask_plan("systemctl", "/run/nologin") : Q_HOST_STAYS;
+}
+
+bool
+q_service_has_stop_job(const char *unit)
+{
+    const char *argv[] = { "systemctl", "list-jobs", "--no-legend", "--no-pager", NULL };
+    g_autofree char *jobs = NULL;
+
+    return q_service_has_systemd()
+           && q_run_ok(argv, &(QRunOptions){ .timeout_ms = 2000 }, &jobs, NULL)
+           && has_job(jobs, unit, "stop");
 }
 
 bool

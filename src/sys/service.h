@@ -39,6 +39,10 @@ QHostPlan q_service_ask_plan(const char *systemctl, const char *nologin); /* the
 QHostPlan q_service_parse_jobs(const char *jobs); /* "71 reboot.target start waiting", lines */
 QHostPlan q_service_parse_kind(const char *kind); /* "reboot", "poweroff", …; unknown: it stays */
 
+/** q_service_has_stop_job: systemd is stopping @unit, rather than restarting it; at most 2 s.
+ *  false if that is not known, as on a lab host. */
+bool q_service_has_stop_job(const char *unit);
+
 /** q_machine_end: shuts this machine down in order, or starts it anew; answers before that happens.
  */
 bool q_machine_end(bool reboot, GError **error);

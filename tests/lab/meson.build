@@ -2,7 +2,7 @@
 # These have a lab of their own each, and run side by side. tools/check runs those of the file timing-tests last.
 own_lab_tests = [
   'partition', 'cfs-stored', 'ha-behaviour', 'ha-daemons', 'ha-times', 'ha-suspend', 'fence-device', 'pvecm-join',
-  'ha-waits', 'ha-urgent',
+  'ha-waits', 'ha-urgent', 'daemon-restarts',
   'storage', 'firewall-packets', 'backup', 'newest-copy', 'witness-short', 'import-short', 'tutorial', 'clocks-short',
 ]
 # These measure times while a guest boots, so each runs alone.
@@ -28,6 +28,8 @@ foreach name, words : shared_labs
 endforeach
 test('replication-short', find_program('replication.sh'), args: [meson.project_build_root(), 'short'], suite: 'lab',
   priority: 2, timeout: 900)
+test('daemon-restarts-alone', find_program('daemon-restarts.sh'), args: [meson.project_build_root(), '1'], suite: 'lab-more',
+  timeout: 900)
 test('guest-life', find_program('guest-life.sh'), args: [meson.project_build_root()], suite: ['lab-more', 'lab-smoke'],
   timeout: 900)
 test('notify', find_program('notify.sh'), args: [meson.project_build_root()], suite: 'lab-more',

@@ -571,6 +571,8 @@ crm_step(Crm *crm, HaEnv *env)
         /* Renews and watches its lease, decides nothing before the outcome is known. */
         if (crm->state == CRM_MASTER && !hold(crm, env))
             set_state(crm, env, CRM_LOST_MANAGER_LOCK);
+        /* A4: the outcome needs Corosync, whose restart may be waiting for this exit. */
+        crm->left = crm->shutdown_requested && !world->quorate;
         return;
     }
     transition(crm, env, world);

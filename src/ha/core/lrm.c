@@ -273,6 +273,12 @@ count_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
     return count;
 }
 
+bool
+lrm_has_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
+{
+    return count_active(lrm, env, world) > 0;
+}
+
 static bool
 has_any_service(Lrm *lrm, HaEnv *env)
 {
@@ -423,7 +429,8 @@ waits_for_freeze(Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (lrm_host_goes_down(lrm)
         && ha_elapsed_ms(lrm->told_to_leave, env->now(env)) >= HOST_PATIENCE_MS)
         return false;
-    return !is_suspended(lrm) && count_active(lrm, env, world) > 0;
+    return !is_suspended(lrm) && count_active(lrm, env, world) > 0
+           && !lrm_stops_waiting_for_master(lrm, env, world);
 }
 
 static void
@@ -626,7 +633,7 @@ lrm_step(Lrm *lrm, HaEnv *env)
         write_status(lrm, env, world);
         return;
     }
-    if (lrm_leaves_suspended(lrm)) {
+    if (lrm_leaves_suspended(lrm) || lrm_exits_at_once(lrm, env, world)) {
         lrm->left = true;
         return;
     }
@@ -717,9 +724,8 @@ lrm_shutdown(Lrm *lrm, HaEnv *env, HaShutdown kind)
     lrm->told_to_leave = lrm->evacuation_seen = lrm->migration_expected = env->now(env);
     if (kind != HA_SHUTDOWN_DAEMON) {
         plan_shutdown(lrm, env, world);
-    } else if (lrm->mode == HA_MODE_MAINTENANCE) {
-        report(env, "reboot in maintenance: waiting until all services have migrated");
-    } else {
+    } else if (lrm->mode != HA_MODE_MAINTENANCE
+               || (!lrm->expects_successor && lrm_has_active(lrm, env, world))) {
         lrm_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_PLAN, HA_F_KIND, "restart", HA_F_PLAN,
                                    "freeze", HA_F_END));
         set_mode(lrm, HA_MODE_RESTART);

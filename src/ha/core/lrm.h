@@ -30,6 +30,8 @@ void lrm_job_done(Lrm *lrm, HaEnv *env, uint64_t id, int rc, const char *why);
 typedef enum { HA_SHUTDOWN_DAEMON, HA_SHUTDOWN_REBOOT, HA_SHUTDOWN_POWEROFF } HaShutdown;
 /** lrm_shutdown: once; step on until lrm_left(). DAEMON: the guests run on (frozen). */
 void lrm_shutdown(Lrm *lrm, HaEnv *env, HaShutdown kind);
+/** lrm_restart: as HA_SHUTDOWN_DAEMON, but another LRM follows, which may inherit the lease. */
+void lrm_restart(Lrm *lrm, HaEnv *env);
 bool lrm_left(const Lrm *lrm);
 
 const char *

@@ -37,6 +37,7 @@ struct Lrm {
     HaMode mode;
     bool shutdown_requested;
     HaShutdown shutdown;
+    bool expects_successor; /* the daemon restarts */
     HaTime told_to_leave;
     HaTime evacuation_seen;    /* while the host goes down: when a migration last ran */
     HaTime migration_expected; /* and when one was last running or still to come */
@@ -100,6 +101,7 @@ struct Lrm {
 
 void lrm_emit(HaEnv *env, HaEvent *event); /* (transfer full) */
 void lrm_set_state(Lrm *lrm, HaEnv *env, LrmState state);
+bool lrm_has_active(Lrm *lrm, HaEnv *env, const HaWorld *world); /* services that need the lease */
 bool lrm_same_set(GHashTable *a, GHashTable *b); /* of strings, or both NULL */
 
 /* lrm_execute.c */
@@ -161,6 +163,12 @@ void lrm_poweroffs_committed(Lrm *lrm, const GError *error);
 bool lrm_has_powered_off(const HaEnv *env, const HaWorld *world, const char *sid);
 /** lrm_stays_off: the CRM still has it as started, but `on-poweroff` forbids a start */
 bool lrm_stays_off(const HaEnv *env, const HaWorld *world, const HaService *service);
+
+/* lrm_restart.c */
+/** lrm_exits_at_once: only the daemon exits, and keeps any lease for its successor */
+bool lrm_exits_at_once(Lrm *lrm, HaEnv *env, const HaWorld *world);
+/** lrm_stops_waiting_for_master: only the daemon exits, and no master freezes its services */
+bool lrm_stops_waiting_for_master(const Lrm *lrm, HaEnv *env, const HaWorld *world);
 
 /* lrm_resume.c */
 /** lrm_resume: in each step. Returns: true: VMs wait to be resumed, which comes before all else */

@@ -274,6 +274,57 @@ test_disarmed_in_maintenance(void)
     }
 }
 
+/* A4: without quorum, it leaves its lease to a successor, but only to one that can continue it. */
+static void
+test_exit_without_quorum(void)
+{
+    static const struct {
+        bool restarts;
+        int age_ms; /* of the last renewal */
+        bool exits;
+    } cases[] = { { true, 500, true }, { true, 3000, false }, { false, 500, false } };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Fixture f;
+
+        g_test_message("case %zu", i);
+        set_up(&f);
+        f.lrm->state = LRM_ACTIVE;
+        f.local.owner = (HaGeneration){ 1, 5 };
+        f.local.deadline = lrm_deadline(f.lrm);
+        f.world->quorate = false;
+        f.now_ms += cases[i].age_ms;
+        if (cases[i].restarts)
+            lrm_restart(f.lrm, &f.env);
+        else
+            lrm_shutdown(f.lrm, &f.env, HA_SHUTDOWN_DAEMON);
+        lrm_step(f.lrm, &f.env);
+        g_assert_cmpint(lrm_left(f.lrm), ==, cases[i].exits);
+        assert_done(&f, ""); /* the VM stays guarded, and the watchdog armed */
+        tear_down(&f);
+    }
+}
+
+/* A4: stopped in maintenance, it waits neither for a VM that cannot leave nor for a master. */
+static void
+test_stopped_in_maintenance(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    put_into_maintenance(&f);
+    f.lrm->kept = true;
+    lrm_step(f.lrm, &f.env);
+    lrm_shutdown(f.lrm, &f.env, HA_SHUTDOWN_DAEMON);
+    ((HaLrmStatus *)g_hash_table_lookup(f.world->lrm, "node1"))->mode = lrm_mode(f.lrm);
+    lrm_step(f.lrm, &f.env);
+    assert_done(&f, "");
+    f.now_ms += 3000;
+    assert_lets_go(&f);
+    g_assert_true(lrm_left(f.lrm));
+    tear_down(&f);
+}
+
 /* Given up, it runs on here: the node in maintenance lets go of it, once. */
 static void
 test_maintenance_with_an_error(void)
@@ -705,6 +756,8 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/lease/disarmed-while-one-waits", test_disarmed_while_one_waits);
     g_test_add_func("/ha/core/lease/disarmed-in-maintenance", test_disarmed_in_maintenance);
     g_test_add_func("/ha/core/lease/maintenance-with-an-error", test_maintenance_with_an_error);
+    g_test_add_func("/ha/core/lease/exit-without-quorum", test_exit_without_quorum);
+    g_test_add_func("/ha/core/lease/stopped-in-maintenance", test_stopped_in_maintenance);
     g_test_add_func("/ha/core/lease/no-move-to-one-that-is-off", test_no_move_to_one_that_is_off);
     g_test_add_func("/ha/core/lease/no-start-without-storage", test_no_start_without_storage);
     g_test_add_func("/ha/core/lease/gate-before-guard", test_gate_before_guard);
