@@ -29,6 +29,7 @@ host_reset_nodes(Host *host)
             g_hash_table_insert(host->nodes, g_strdup(other->name), node);
         }
         node->online = host->ring != NULL && host->ring->member[i];
+        node->restarting = !node->online && restarts_are_recent(other);
         node->max_cpu = other->node->max_cpu;
         node->max_mem = other->node->max_mem;
         node->has_capacity = other->node->has_capacity;

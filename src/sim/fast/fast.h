@@ -61,6 +61,7 @@ typedef enum {
     FAULT_LATE,       /* a VM crashes while its bridge, storage or hook is late (A3) */
     FAULT_SLOW_MOVES, /* a host crashes while the others migrate for long (A5) */
     FAULT_UNKILLABLE, /* a killed QEMU does not exit (A6) */
+    FAULT_RESTARTS, /* several daemons of a host are restarted together, in any order */
     FAULT_END
 } FastFault;
 /* clang-format on */

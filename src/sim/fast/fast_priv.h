@@ -172,6 +172,8 @@ struct Host {
     bool leaving[PROCS];
     bool kept_down[PROCS]; /* by an administrator: nobody starts it again */
     int masked[PROCS];     /* the same, after a boot too: how many faults keep it so */
+    int restarts;          /* of several daemons, under way */
+    int64_t restarted_ms;  /* when the last one ended */
 
     /* cfsd */
     State *visible;
@@ -573,6 +575,10 @@ void suspend_check_release(const Host *host, HaGeneration generation);
 void suspend_tick(Fast *fast);
 void begin_outage(Fast *fast, Host *host, const FaultPlan *plan);
 void end_outage(Fast *fast, Host *host, const FaultPlan *plan);
+
+/* restarts.c */
+void begin_restarts(Fast *fast, Host *host, const FaultPlan *plan);
+bool restarts_are_recent(const Host *host);
 
 /* power.c */
 HaOutcome power_run(HaEnv *env, const HaPowerRun *wanted, GError **error);

@@ -632,6 +632,7 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_LATE]        = { begin_late, end_late, true },
     [FAULT_SLOW_MOVES]  = { begin_slow_moves, end_slow_moves, true },
     [FAULT_UNKILLABLE]  = { begin_unkillable, end_unkillable, true },
+    [FAULT_RESTARTS]    = { begin_restarts, NULL, false },
 };
 /* clang-format on */
 

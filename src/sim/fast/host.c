@@ -269,8 +269,10 @@ proc_leave(Host *host, ProcKind proc)
     check_disturbed(fast, host->index);
     if (proc == PROC_CRMD)
         crm_shutdown(host->crm, &host->crm_seat.env);
-    else
+    else if (host->masked[proc] > 0)
         lrm_shutdown(host->lrm, &host->lrm_seat.env, HA_SHUTDOWN_DAEMON);
+    else
+        lrm_restart(host->lrm, &host->lrm_seat.env);
     host_step_soon(host, proc);
     fast_at(fast, fast->now_ms + 95000, host, -1, kill_leaving,
             host->procs[proc].life * PROCS + proc, NULL, NULL);

@@ -13,7 +13,7 @@ static const char *const names[FAULT_END] = {
     "figures",     "lock",      "gone",           "settings",   "sick",       "copies",
     "status",      "groups",    "commands",       "stated",     "stall",      "times",
     "outage",      "uplink",    "planned-reboot", "no-return",  "late",       "slow-moves",
-    "unkillable",
+    "unkillable",  "restarts",
 };
 
 const char *
