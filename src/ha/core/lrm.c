@@ -58,6 +58,7 @@ lrm_free(Lrm *lrm)
     g_hash_table_unref(lrm->gate_jobs);
     ha_lrm_status_free(lrm->status);
     g_clear_pointer(&lrm->suspended, g_ptr_array_unref);
+    g_clear_pointer(&lrm->poweroffs.sids, g_ptr_array_unref);
     g_free(lrm->outdated);
     g_free(lrm->lease_name);
     g_free(lrm);
@@ -628,6 +629,7 @@ lrm_step(Lrm *lrm, HaEnv *env)
     lrm->lost = false;
     lrm_note_ready(lrm, world);
     lrm_mark_shutdown(lrm, env, world);
+    lrm_follow_poweroffs(lrm, env, world);
     if (lrm_resume(lrm, env, world)) {
         refresh_view(lrm, env, world);
         write_status(lrm, env, world);
@@ -657,6 +659,8 @@ lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
 {
     if (id == lrm->resume_commit) {
         lrm->resume_commit = 0;
+    } else if (id == lrm->poweroffs.commit) {
+        lrm_poweroffs_committed(lrm, error);
     } else if (id == lrm->marks_commit) {
         lrm->marks_commit = 0;
         lrm->marks_refused = error != NULL;
