@@ -12,10 +12,11 @@
 
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
 static const char *const boolean_keys[] = { "failback", NULL };
-static const char *const optional_keys[] = { "state",        "group",        "comment",
-                                             "failback",     "max_restart",  "max_relocate",
-                                             "probe",        "depends",      "max-loss",
-                                             "storage-loss", "network-loss", NULL };
+static const char *const optional_keys[] = {
+    "state",        "group",       "comment", "failback", "max_restart",
+    "max_relocate", "probe",       "depends", "max-loss", "storage-loss",
+    "network-loss", "on-poweroff", NULL
+};
 
 static bool
 check_probe(const char *name, const char *value, GError **error)
@@ -49,6 +50,7 @@ typedef struct {
     char *max_loss;
     char *storage_loss;
     char *network_loss;
+    char *on_poweroff;
     char **delete;
     char *digest;
     bool purge;
@@ -92,6 +94,10 @@ typedef struct {
             .doc =                                                                                 \
                 "Action when a bridge of its NICs has lost its uplink for 10 s: the VM stays, "    \
                 "or is live-migrated to a node that has one. relocate is the same as migrate."),   \
+        API_PARAM(ResourceArgs, on_poweroff, API_ENUM, API_NAME("on-poweroff"), .optional = true,  \
+                  .def = "restart", API_VALUES("restart", "stop"),                                 \
+                  .doc = "Action when the guest powers itself off: the VM is started again, or "   \
+                         "its requested state becomes stopped. A crashed VM is restarted."),       \
         API_PARAM(ResourceArgs, depends, API_LIST, .optional = true,                               \
                   .format = "pve-ha-resource-id-list",                                             \
                   .doc = "Resources that must be up before it is started, on any node.")
@@ -121,7 +127,7 @@ apply_settings(ApiCall *call, const ResourceArgs *args, QSection *section)
     }
     ha_set_given(call, section,
                  "group comment failback max_restart max_relocate probe max-loss storage-loss "
-                 "network-loss");
+                 "network-loss on-poweroff");
     if (api_given(call, "depends")) {
         g_autofree char *text = g_strjoinv(",", args->depends);
         q_section_set(section, "depends", text);
@@ -219,6 +225,40 @@ check_inherited_depends(const HaSections *resources, const QSection *section, GE
            || api_blame(error, "inherit", "depends of the deleted resource: %s", cause->message);
 }
 
+/* An older LRM would ignore the option. Its status, which an offline node has too, lacks a field
+ * that came with the same release. */
+static bool
+check_on_poweroff(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, QSection *section,
+                  GError **error)
+{
+    if (!api_given(call, "on-poweroff")) {
+        return true;
+    }
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, NULL, error);
+    g_autoptr(GString) older = g_string_new(NULL);
+
+    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+        const char *node = nodes->pdata[i];
+        g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", node);
+        g_autofree char *text = cfs_read(cfs, path, NULL, NULL, NULL);
+        g_autoptr(HaLrmStatus) status = text != NULL ? ha_lrm_status_parse(text, NULL) : NULL;
+
+        if (status == NULL || !status->reports_shutdown) {
+            g_string_append_printf(older, "%s%s", older->len > 0 ? ", " : "", node);
+        }
+    }
+    if (older->len > 0 && strcmp(args->on_poweroff, "stop") == 0) {
+        return api_blame(error, "on-poweroff",
+                         "'stop' needs this version of quorate-lrmd on every node; first upgrade "
+                         "or start it on: %s",
+                         older->str);
+    }
+    if (older->len > 0) {
+        q_section_set(section, "on-poweroff", NULL); /* the default, without an unknown key */
+    }
+    return nodes != NULL;
+}
+
 /* One line, as a value in a section file has to be. */
 static bool
 check_comment(const ResourceArgs *args, GError **error)
@@ -245,6 +285,7 @@ static const ApiColumn resource_columns[] = {
       .doc = "Maximum age of a replica that it may be recovered from." },
     { "storage-loss", API_STRING, .optional = true, .doc = "Action when its storage is lost." },
     { "network-loss", API_STRING, .optional = true, .doc = "Action when its uplink is lost." },
+    { "on-poweroff", API_STRING, .optional = true, .doc = "Action when the guest powers off." },
     { "depends", API_STRING, .optional = true, .doc = "Resources that must be up first." },
     { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
     { 0 },
@@ -431,6 +472,9 @@ create_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(call, args, section);
+    if (!check_on_poweroff(call, cfs, args, section, error)) {
+        return NULL;
+    }
     warn_of_deaf_probe(call, cfs, args, sid);
     if (is_to_run(section)) {
         ha_warn_admission(call, sid);
@@ -505,6 +549,9 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(call, args, section);
+    if (!check_on_poweroff(call, cfs, args, section, error)) {
+        return NULL;
+    }
     warn_of_deaf_probe(call, cfs, args, sid);
     if (!was_to_run && is_to_run(section)) {
         ha_warn_admission(call, sid);

@@ -211,6 +211,7 @@ static const struct {
     { "DELETE /storage/{storage}", "force", "likewise" },
     { "DELETE /nodes/{node}/storage/{storage}/content/{volume}", "force", "likewise" },
     { NULL, "storage-loss", "whether a service leaves a node that has lost its storage" },
+    { NULL, "on-poweroff", "whether a guest that powers itself off stays off" },
     { NULL, "network-loss", "whether a service leaves a node whose bridge has lost its uplink" },
     { "POST /cluster/ha/resources/{sid}/accept-loss", NULL, "lets it, whatever is lost" },
     { "POST /cluster/ha/resources/{sid}/recover", NULL, "the exit from error and freeze" },

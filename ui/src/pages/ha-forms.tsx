@@ -138,6 +138,7 @@ export async function editResource(sid: string): Promise<void> {
                 },
                 'storage-loss': t('When a storage is lost'),
                 'network-loss': t('When a network is lost'),
+                'on-poweroff': t('When the guest powers off'),
             }),
         ];
         openForm({

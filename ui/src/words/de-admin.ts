@@ -87,6 +87,7 @@ export const deAdmin: Record<string, string> = {
     'Maximum data loss (s)': 'Größter Datenverlust (s)',
     'When a storage is lost': 'Bei Verlust eines Speichers',
     'When a network is lost': 'Bei Verlust eines Netzes',
+    'When the guest powers off': 'Wenn sich der Gast ausschaltet',
     'Cloud-Init drive ({key})': 'Cloud-Init-Laufwerk ({key})',
     'PCI device ({key})': 'PCI-Gerät ({key})',
     'USB device ({key})': 'USB-Gerät ({key})',
