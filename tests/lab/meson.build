@@ -18,7 +18,7 @@ shared_labs = {
   'one-node-life': ['1', 'guest-life-short', 'node-disks-short', 'config-backup-short'],
   'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'firewall-api'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
-  'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
+  'three-nodes-ha': ['3', 'rolling-update-short', 'ha-guest-state', 'ha-rules', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
   'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'replace-short'],
