@@ -62,7 +62,7 @@ availability_check_stop(const Qemu *qemu)
                                         FAULT_STORAGE, FAULT_LATE,      FAULT_UNKILLABLE };
     Fast *fast = qemu->host->fast;
 
-    if (fast->options->checks_availability && !qemu->host->going_down
+    if (fast->options->checks_availability && !qemu->host->going_down && !guest_asks_for_stop(qemu)
         && !any_fault(fast, causes, G_N_ELEMENTS(causes)))
         fast_violate(fast, STOP_HAS_CAUSE, "HA stops %s on %s without a cause", qemu->sid,
                      qemu->host->name);

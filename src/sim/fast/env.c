@@ -138,6 +138,8 @@ env_read(HaEnv *env)
     seen->local = &host->local;
     if (seat->proc == PROC_LRMD) {
         guest_refresh_local(host);
+        if (host->visible != NULL)
+            guest_watch_poweroffs(host);
         if (host->fast->probes && host->visible != NULL)
             guest_probe(host);
         host->local.watchdog_open = host->client.armed;
@@ -459,6 +461,8 @@ env_commit(HaEnv *env, const HaCommit *commit, GError **error)
         const HaChange *change = commit->changes->pdata[i];
         if (change->kind == HA_CHANGE_RUN_CLEAR)
             suspend_end_orphans(seat->host, change->sid);
+        if (change->kind == HA_CHANGE_SET_REQUEST && seat->proc == PROC_LRMD)
+            check_stop_request(seat->host, change->sid);
     }
     Op *op = op_new(seat->host, seat->proc, OP_COMMIT);
     op->commit = copy_commit(commit);
@@ -472,6 +476,7 @@ env_emit(HaEnv *env, const HaEvent *event)
     Seat *seat = (Seat *)env;
 
     fast_trace_manager(seat->host, seat->proc, event);
+    check_probe_event(seat->host, event);
     if (ha_event_kind(event) == HA_EVENT_ROUND_ENDLESS)
         fast_violate(seat->host->fast, 31, "a round of the master on %s does not end",
                      seat->host->name);
@@ -501,6 +506,7 @@ seat_init(Seat *seat, Host *host, ProcKind proc)
         .submit = guest_submit,
         .power = host->fast->has_power ? power_run : NULL,
         .emit = env_emit,
+        .forget_poweroff = guest_forget_poweroff,
         .lease_drop = env_lease_drop,
     };
     seat->fast = host->fast;

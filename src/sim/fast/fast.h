@@ -62,6 +62,9 @@ typedef enum {
     FAULT_SLOW_MOVES, /* a host crashes while the others migrate for long (A5) */
     FAULT_UNKILLABLE, /* a killed QEMU does not exit (A6) */
     FAULT_RESTARTS, /* several daemons of a host are restarted together, in any order */
+    FAULT_GUEST_REBOOT,   /* a guest reboots itself, or enters a boot loop */
+    FAULT_GUEST_POWEROFF, /* it powers itself off, with either value of on-poweroff */
+    FAULT_GUEST_PAUSE,    /* it is paused by a full storage */
     FAULT_END
 } FastFault;
 /* clang-format on */

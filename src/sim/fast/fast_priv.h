@@ -3,6 +3,7 @@
 #include "base/sorted.h"
 #include "ha/core/crm.h"
 #include "ha/core/lrm.h"
+#include "ha/core/probe_state.h"
 #include "ha/core/proof.h"
 #include "ha/core/retime.h"
 #include "ha/core/suspension.h"
@@ -198,8 +199,9 @@ struct Host {
     bool step_due[PROCS];
     int64_t wake_ms[PROCS]; /* true time at which a wake is planned */
     HaLocal local;
-    bool local_stale; /* processes or tasks have changed since it was filled */
-    uint64_t news;    /* counts changes of what its managers see */
+    guint poweroffs_boot; /* of local.powered_off */
+    bool local_stale;     /* processes or tasks have changed since it was filled */
+    uint64_t news;        /* counts changes of what its managers see */
     WatchdogClient client;
     int64_t reconciled_ms;
     int64_t lrmd_runs_ms; /* lrmd has been able to run since */
@@ -259,7 +261,25 @@ typedef struct {
     int refs;
 } Task;
 
+/* The operating system in a QEMU (guest_state.c). */
+typedef struct {
+    bool shuts_down, loops, is_off;
+    int storage_full;
+    int64_t booted_ms; /* it does not respond before */
+    int64_t loop_end_ms;
+    unsigned reboots, resumes;
+    HaProbeState probe;
+    uint64_t probed_by; /* the life of the LRM that has this state; 0: none */
+    /* checkers */
+    bool has_failed; /* it hung or looped, and has not responded since */
+    int loop_checks;
+    int64_t recorded_ms; /* of its power-off, as are the following */
+    uint64_t fault_events;
+    bool must_stay_off, was_calm, is_committed;
+} GuestSystem;
+
 struct Qemu {
+    GuestSystem guest;
     char *sid;
     Host *host;
     char *boot;
@@ -626,13 +646,26 @@ void guest_kill_gate(Host *host, const char *gate); /* but what the note lists *
 void guest_kill_tasks(Host *host, const char *gate);
 void guest_changed(Host *host); /* its processes or tasks */
 void guest_refresh_local(Host *host);
-void guest_probe(Host *host); /* who answers, and who does not (what ha/health.c does) */
 void task_unref(Task *task);
 void task_end(Task *task, int rc);
 void task_later(Task *task, int64_t low_ms, int64_t high_ms, void (*step)(Task *task));
 Task *guest_task(Host *host, HaJobKind kind, const char *sid); /* borrowed: among the host's */
 Qemu *guest_new_qemu(Task *task);
 Qemu *guest_find(Host *host, const char *sid); /* alive there, or NULL */
+
+/* guest_state.c */
+void guest_add_probe(Fast *fast, HaConfig *config);
+void guest_probe(Host *host);           /* fills local.ready and local.sick */
+void guest_watch_poweroffs(Host *host); /* fills local.powered_off */
+void guest_forget_poweroff(HaEnv *env, const char *sid);
+void begin_guest_reboot(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_guest_pause(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_guest_poweroff(Fast *fast, Host *host, const FaultPlan *plan);
+void end_guest_poweroff(Fast *fast, Host *host, const FaultPlan *plan);
+bool guest_asks_for_stop(const Qemu *qemu); /* by a boot loop, or by its power-off */
+void check_probe_event(Host *host, const HaEvent *event);
+void check_stays_off(Host *host, const char *sid);    /* before its QEMU starts */
+void check_stop_request(Host *host, const char *sid); /* the LRM commits one */
 
 /* migrate.c */
 void migrate_begin(Task *task);

@@ -633,6 +633,9 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_SLOW_MOVES]  = { begin_slow_moves, end_slow_moves, true },
     [FAULT_UNKILLABLE]  = { begin_unkillable, end_unkillable, true },
     [FAULT_RESTARTS]    = { begin_restarts, NULL, false },
+    [FAULT_GUEST_REBOOT]   = { begin_guest_reboot, NULL, false },
+    [FAULT_GUEST_POWEROFF] = { begin_guest_poweroff, end_guest_poweroff, false },
+    [FAULT_GUEST_PAUSE]    = { begin_guest_pause, NULL, false },
 };
 /* clang-format on */
 

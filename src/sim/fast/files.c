@@ -125,14 +125,6 @@ state_dead(Fast *fast, State *state, gpointer data)
 
 /* ------------------------------------------------------------------ services */
 
-static void
-probe_by_tcp(Fast *fast, HaConfig *config)
-{
-    if (config->probe == NULL)
-        config->probe = ha_probe_parse("tcp,address=10.0.0.1,port=80", NULL);
-    fast->probes = true;
-}
-
 /* It waits for one with a lower number only: `ha-manager set` refuses loops. */
 static bool
 change_settings(Fast *fast, State *state, gpointer data)
@@ -148,7 +140,7 @@ change_settings(Fast *fast, State *state, gpointer data)
     config->order = (int)(plan->what >> 9 & 3);
     config->up_s = (int)(plan->what >> 11 & 3);
     if (fault_bit(plan->what, 13))
-        probe_by_tcp(fast, config);
+        guest_add_probe(fast, config);
     g_clear_pointer(&config->depends, g_strfreev);
     if (fault_bit(plan->what, 14) && number > 0) {
         config->depends = g_new0(char *, 2);
@@ -177,7 +169,7 @@ fall_sick(Fast *fast, State *state, gpointer data)
 {
     HaConfig *config = guest_of(fast, state, data);
 
-    probe_by_tcp(fast, config);
+    guest_add_probe(fast, config);
     g_hash_table_add(fast->sick, g_strdup(config->sid));
     state->world.resources_version++;
     return true;

@@ -117,32 +117,6 @@ guest_refresh_local(Host *host)
     }
 }
 
-void
-guest_probe(Host *host)
-{
-    enum { ANSWERS_MS = 2000, SICK_MS = 10000 };
-    Fast *fast = host->fast;
-    HaLocal *local = &host->local;
-    guint before = g_hash_table_size(local->ready) + (g_hash_table_size(local->sick) << 16);
-
-    g_hash_table_remove_all(local->ready);
-    g_hash_table_remove_all(local->sick);
-    for (guint i = 0; i < fast->alive->len; i++) {
-        const Qemu *qemu = fast->alive->pdata[i];
-        const HaConfig *config = g_hash_table_lookup(host->visible->world.configs, qemu->sid);
-        int64_t since_ms = fast->now_ms - qemu->continued_ms;
-        if (qemu->host != host || !qemu->continued || qemu->frozen || config == NULL
-            || config->probe == NULL)
-            continue;
-        if (!g_hash_table_contains(fast->sick, qemu->sid) && since_ms >= ANSWERS_MS)
-            g_hash_table_add(local->ready, g_strdup(qemu->sid));
-        else if (g_hash_table_contains(fast->sick, qemu->sid) && since_ms >= SICK_MS)
-            g_hash_table_insert(local->sick, g_strdup(qemu->sid), g_strdup("no answer"));
-    }
-    if (before != g_hash_table_size(local->ready) + (g_hash_table_size(local->sick) << 16))
-        host->news++;
-}
-
 /* ------------------------------------------------------------------ tasks */
 
 static void
@@ -291,6 +265,7 @@ start_exec(Task *task)
     if (rest != NULL && rest->task != NULL && !rest->continued)
         guest_die(rest, true); /* what a migration left that is none any more (S43) */
     copies_claim(host, task->sid);
+    check_stays_off(host, task->sid);
     check_created(guest_new_qemu(task));
     task_later(task, 10, 60, start_continue);
 }

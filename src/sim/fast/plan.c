@@ -4,16 +4,16 @@
 /* Which faults a seed draws, and the fewest of them that still break something. */
 
 static const char *const names[FAULT_END] = {
-    "crash",       "blackout",  "freeze",         "partition",  "one-way",    "partial",
-    "links",       "flap",      "loss",           "stop",       "kill",       "restart",
-    "reboot",      "slow-disk", "full-disk",      "clock-rate", "clock-jump", "bad-starts",
-    "bad-stops",   "bad-moves", "slow-tasks",     "slow-fence", "bad-fence",  "guest",
-    "request",     "by-hand",   "rules",          "resources",  "options",    "nodes",
-    "maintenance", "disarm",    "storage",        "watchdog",   "masked",     "dying",
-    "figures",     "lock",      "gone",           "settings",   "sick",       "copies",
-    "status",      "groups",    "commands",       "stated",     "stall",      "times",
-    "outage",      "uplink",    "planned-reboot", "no-return",  "late",       "slow-moves",
-    "unkillable",  "restarts",
+    "crash",       "blackout",  "freeze",         "partition",      "one-way",     "partial",
+    "links",       "flap",      "loss",           "stop",           "kill",        "restart",
+    "reboot",      "slow-disk", "full-disk",      "clock-rate",     "clock-jump",  "bad-starts",
+    "bad-stops",   "bad-moves", "slow-tasks",     "slow-fence",     "bad-fence",   "guest",
+    "request",     "by-hand",   "rules",          "resources",      "options",     "nodes",
+    "maintenance", "disarm",    "storage",        "watchdog",       "masked",      "dying",
+    "figures",     "lock",      "gone",           "settings",       "sick",        "copies",
+    "status",      "groups",    "commands",       "stated",         "stall",       "times",
+    "outage",      "uplink",    "planned-reboot", "no-return",      "late",        "slow-moves",
+    "unkillable",  "restarts",  "guest-reboot",   "guest-poweroff", "guest-pause",
 };
 
 const char *
