@@ -493,6 +493,8 @@ explain_service(Explain *explain, GPtrArray *verdicts)
         break;
     case HA_STATE_STOPPED:
         explain_say(explain, "it is stopped, on %s", service->node);
+        if (explain->config != NULL && explain->config->stays_off)
+            explain_say(explain, "on-poweroff is stop, so its guest may have powered itself off");
         break;
     case HA_STATE_REQUEST_START:
         explain_say(explain, "it is to be started on %s", service->node);

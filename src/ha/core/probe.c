@@ -16,7 +16,7 @@ const QPropertyRow ha_probe_rows[] = {
     { "failures", Q_PROPERTY_INT, .min = 1, .max = 100, .standard = "3",
       .doc = "Number of consecutive failed checks after which the resource has failed." },
     { "grace", Q_PROPERTY_INT, .min = 0, .max = 86400, .standard = "120",
-      .doc = "Seconds after a start during which failed checks are ignored; ends with the first response." },
+      .doc = "Seconds after a start, reboot or pause during which failed checks are ignored; ends with the first response." },
     { "quiet", Q_PROPERTY_BOOL, .standard = "0",
       .doc = "Ignore a failed check while the VM's disks or NICs are still active." },
     { 0 },
