@@ -116,6 +116,8 @@ def check_without(world, node, images, extra_s=0, then=None):
 def is_true(world, finding):
     if finding["check"] in RISKS and re.search(RISKS[finding["check"]], finding["text"]):
         return True
+    if finding["check"] == "unencrypted":
+        return world.setup["options"].get("migration") == "insecure"
     if not world.lost:
         return False
     stranded = {vmid for vmid, reports in list(world.observers.reports.items()) if reports[-1].node in world.lost}
