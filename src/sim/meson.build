@@ -8,9 +8,9 @@ sim = static_library('sim',
   'copies/check.c', 'copies/events.c', 'copies/jobs.c', 'copies/main.c', 'copies/recovery.c', 'copies/vm.c',
   'fast/apply.c', 'fast/cfs.c', 'fast/check.c', 'fast/combined.c', 'fast/config.c', 'fast/copies.c', 'fast/env.c', 'fast/exhaustive.c',
   'fast/fast.c', 'fast/faults.c', 'fast/files.c', 'fast/grace.c', 'fast/guest.c', 'fast/guest_state.c', 'fast/host.c', 'fast/lease.c', 'fast/liveness.c', 'fast/main.c',
-  'fast/migrate.c', 'fast/net.c', 'fast/plan.c', 'fast/power.c', 'fast/restarts.c', 'fast/rules.c', 'fast/storage.c', 'fast/story.c',
+  'fast/migrate.c', 'fast/net.c', 'fast/plan.c', 'fast/planned.c', 'fast/power.c', 'fast/restarts.c', 'fast/rules.c', 'fast/storage.c', 'fast/story.c',
   'fast/suspend.c', 'fast/times.c', 'fast/uplink.c', 'fast/watchdog.c',
-  'fast/availability.c', 'fast/reboots.c', 'fast/remedy.c',
+  'fast/availability.c', 'fast/reboots.c', 'fast/refusal.c', 'fast/remedy.c',
   'fast/late.c', 'fast/slow_moves.c', 'fast/unkillable.c',
   dependencies: sim_deps)
 sim_dep = declare_dependency(link_with: sim, link_args: '-Wl,--wrap=q_hash128', dependencies: sim_deps)

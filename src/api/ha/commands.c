@@ -6,6 +6,7 @@
 #include "ops/ha/detach.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/recover.h"
+#include "ops/ha/release.h"
 #include "ops/update/evacuate.h"
 #include "ops/update/state.h"
 
@@ -194,6 +195,10 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
     bool is_offline = !node_down_is_online(cfs, args->node) || state == HA_NODE_FENCE;
     g_autofree char *line = g_strdup_printf("%s-%s-maintenance %s", args->action,
                                             enable && is_offline ? "offline" : "node", args->node);
+    if (enable && is_offline
+        && !ha_check_master_release(cfs, status, "put an offline node into maintenance", error)) {
+        return NULL;
+    }
     return !enable || ha_check_armed(status, error) ? queue(call, line, error) : NULL;
 }
 

@@ -9,6 +9,7 @@
 #include "ha/core/order.h"
 #include "ha/core/probe.h"
 #include "ha/core/status_groups.h"
+#include "ops/ha/release.h"
 
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
 static const char *const boolean_keys[] = { "failback", NULL };
@@ -225,8 +226,7 @@ check_inherited_depends(const HaSections *resources, const QSection *section, GE
            || api_blame(error, "inherit", "depends of the deleted resource: %s", cause->message);
 }
 
-/* An older LRM would ignore the option. Its status, which an offline node has too, lacks a field
- * that came with the same release. */
+/* An older LRM would ignore the option. */
 static bool
 check_on_poweroff(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, QSection *section,
                   GError **error)
@@ -239,11 +239,8 @@ check_on_poweroff(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, QSect
 
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
         const char *node = nodes->pdata[i];
-        g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", node);
-        g_autofree char *text = cfs_read(cfs, path, NULL, NULL, NULL);
-        g_autoptr(HaLrmStatus) status = text != NULL ? ha_lrm_status_parse(text, NULL) : NULL;
 
-        if (status == NULL || !status->reports_shutdown) {
+        if (ha_node_is_outdated(cfs, node)) {
             g_string_append_printf(older, "%s%s", older->len > 0 ? ", " : "", node);
         }
     }

@@ -254,21 +254,35 @@ compare_started_first(gconstpointer a, gconstpointer b, gpointer round)
            - (round_request(round, (*(HaService *const *)a)->sid) == HA_REQUEST_STARTED);
 }
 
-/* Those that wait for a node change places, the largest first: small ones fit into what is left. */
+static bool
+is_recovered(HaRound *round, const HaService *service)
+{
+    return service->state == HA_STATE_RECOVERY;
+}
+
+static bool
+is_evacuated(HaRound *round, const HaService *service)
+{
+    return service->state == HA_STATE_STARTED
+           && round_node(round, service->node) == HA_NODE_MAINTENANCE;
+}
+
+/* Those that need a node change places, the largest first: small ones fit into what is left. */
 static void
-order_recoveries(HaRound *round, HaService **services)
+order_by_size(HaRound *round, HaService **services,
+              bool (*needs_node)(HaRound *, const HaService *))
 {
     g_autoptr(GPtrArray) waiting = g_ptr_array_new();
 
     for (guint i = 0; services[i] != NULL; i++) {
-        if (services[i]->state == HA_STATE_RECOVERY)
+        if (needs_node(round, services[i]))
             g_ptr_array_add(waiting, services[i]);
     }
     g_ptr_array_sort_with_data(waiting, compare_largest_first, round); /* equals keep their order */
     if (waiting->len > HA_HISTORIES_MAX) /* A5: they may need several commits */
         g_ptr_array_sort_with_data(waiting, compare_started_first, round);
     for (guint i = 0, next = 0; next < waiting->len; i++) {
-        if (services[i]->state == HA_STATE_RECOVERY)
+        if (needs_node(round, services[i]))
             services[i] = waiting->pdata[next++];
     }
 }
@@ -288,7 +302,8 @@ run_machine(HaRound *round, GPtrArray *held_up)
     /* Two rules that undo each other for one service must not stop HA for all others. */
     int passes = 0, limit = 32 + 2 * (int)g_hash_table_size(round->status->services);
     do {
-        order_recoveries(round, services);
+        order_by_size(round, services, is_recovered);
+        order_by_size(round, services, is_evacuated);
         round->replanned = false;
         moved = step_services(round, services) || round->replanned;
         moved = fence_nodes(round, services) || moved;

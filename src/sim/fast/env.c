@@ -34,6 +34,8 @@ host_reset_nodes(Host *host)
         node->max_mem = other->node->max_mem;
         node->has_capacity = other->node->has_capacity;
         node->has_usage = true;
+        ha_free_memory_clear(&node->free_memory);
+        node->free_memory = ha_free_memory_copy(&other->node->free_memory);
         if (!fast->measures) {
             node->cpu = other->node->cpu;
             node->mem = other->node->mem;
@@ -457,6 +459,9 @@ env_commit(HaEnv *env, const HaCommit *commit, GError **error)
     }
     if (commit->lease != NULL)
         check_acts(seat->host, commit->generation, commit->lease);
+    if (!refusal_accepts(seat->host->fast, commit, error))
+        return HA_REFUSED;
+    planned_check_commit(seat->host, commit);
     for (guint i = 0; i < commit->changes->len; i++) {
         const HaChange *change = commit->changes->pdata[i];
         if (change->kind == HA_CHANGE_RUN_CLEAR)

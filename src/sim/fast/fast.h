@@ -65,6 +65,7 @@ typedef enum {
     FAULT_GUEST_REBOOT,   /* a guest reboots itself, or enters a boot loop */
     FAULT_GUEST_POWEROFF, /* it powers itself off, with either value of on-poweroff */
     FAULT_GUEST_PAUSE,    /* it is paused by a full storage */
+    FAULT_REFUSAL, /* commits that recover certain VMs are refused (A9) */
     FAULT_END
 } FastFault;
 /* clang-format on */

@@ -422,7 +422,10 @@ struct Fast {
     double drain_hangs;
     int rollbacks; /* how many faults change the disks of VMs that are proven dead */
     /* checkers */
-    uint64_t fault_events;  /* begins and ends */
+    uint64_t fault_events; /* begins and ends */
+    int refusals[3];       /* FAULT_REFUSAL, by VM ID modulo 3 */
+    int blocked_commits;   /* in a row, of that master */
+    HaGeneration blocked_master;
     uint64_t uplink_events; /* those of FAULT_UPLINK */
     int64_t uplink_ms;      /* the last of them */
     uint64_t calm_outage;   /* fault_events when an outage hit a calm cluster; or 0 */
@@ -681,6 +684,11 @@ void guest_measure(Host *host); /* into its nodes */
 void storage_lose(Fast *fast, Host *host, guint storage);
 void storage_return(Fast *fast, Host *host, guint storage);
 
+/* refusal.c */
+void begin_refusal(Fast *fast, Host *host, const FaultPlan *plan);
+void end_refusal(Fast *fast, Host *host, const FaultPlan *plan);
+bool refusal_accepts(Fast *fast, const HaCommit *commit, GError **error);
+
 /* uplink.c */
 void begin_uplink(Fast *fast, Host *host, const FaultPlan *plan);
 void end_uplink(Fast *fast, Host *host, const FaultPlan *plan);
@@ -708,6 +716,10 @@ void copies_claim(Host *host, const char *sid); /* what replica_claim() does */
 /* combined.c */
 const char *combined_draw(Fast *fast, uint64_t dice); /* rules.cfg; lives as long as the history */
 void combined_tick(Fast *fast);
+
+/* planned.c */
+void planned_set_free_memory(Host *host, double bytes); /* negative: it is not measured */
+void planned_check_commit(Host *master, const HaCommit *commit);
 
 /* rules.c */
 bool rules_surely_allow(const HaWorld *world, const char *sid, const char *node);

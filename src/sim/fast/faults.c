@@ -493,12 +493,14 @@ static void
 begin_figures(Fast *fast, Host *host, const FaultPlan *plan)
 {
     guint cores = plan->what % 16;
+    planned_set_free_memory(host, fault_bit(plan->what, 9) ? cores % 4 * 1073741824.0 : -1);
     set_figures(fast, host, cores, cores * 4294967296.0, fault_bit(plan->what, 8));
 }
 
 static void
 end_figures(Fast *fast, Host *host, const FaultPlan *plan)
 {
+    planned_set_free_memory(host, -1);
     set_figures(fast, host, 0, 0, true);
 }
 
@@ -636,6 +638,7 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_GUEST_REBOOT]   = { begin_guest_reboot, NULL, false },
     [FAULT_GUEST_POWEROFF] = { begin_guest_poweroff, end_guest_poweroff, false },
     [FAULT_GUEST_PAUSE]    = { begin_guest_pause, NULL, false },
+    [FAULT_REFUSAL]     = { begin_refusal, end_refusal, true },
 };
 /* clang-format on */
 

@@ -13,7 +13,7 @@ static const char *const names[FAULT_END] = {
     "figures",     "lock",      "gone",           "settings",       "sick",        "copies",
     "status",      "groups",    "commands",       "stated",         "stall",       "times",
     "outage",      "uplink",    "planned-reboot", "no-return",      "late",        "slow-moves",
-    "unkillable",  "restarts",  "guest-reboot",   "guest-poweroff", "guest-pause",
+    "unkillable",  "restarts",  "guest-reboot",   "guest-poweroff", "guest-pause", "refusal",
 };
 
 const char *
@@ -77,6 +77,7 @@ draw(QRandom *random, const FastOptions *options, int64_t from_ms, int64_t to_ms
     case FAULT_SICK:
     case FAULT_COPIES:
     case FAULT_GROUPS:
+    case FAULT_REFUSAL:
         plan.lasts_ms = q_random_between(random, 5000, 60000);
         break;
     case FAULT_STALL: /* every other one for about as long as the lease is kept, or for good */

@@ -75,7 +75,7 @@ check_unnoticed(Fast *fast, Host *host, uint64_t number, gpointer data)
 
         fast->result->checks++;
         if (what != NULL) {
-            fast_violate(fast, 45, "%s on %s %s, though only daemons of %s were restarted",
+            fast_violate(fast, 46, "%s on %s %s, though only daemons of %s were restarted",
                          qemu->sid, qemu->host->name, what, host->name);
         }
     }

@@ -134,6 +134,16 @@ test_arrivals_count(void)
     assert_nodes(trial, "21");
 }
 
+static void
+test_largest_first(void)
+{
+    g_autoptr(HaWorld) world = world_new(8, 2);
+
+    cluster_config(world, "vm:103")->max_mem = 8 * GIB;
+    g_autoptr(HaTrial) trial = trial_new(world, NULL, EMPTY);
+    assert_nodes(trial, "32");
+}
+
 /* The VMs of node2 and node3 have more memory than these nodes, and use little of it. */
 static void
 test_overcommitted_hosts(void)
@@ -269,6 +279,7 @@ main(int argc, char **argv)
     g_assert_true(ha_timing("fast", NULL, &timing, NULL));
     g_test_add_func("/ha/core/planned-move/memory", test_memory);
     g_test_add_func("/ha/core/planned-move/arrivals-count", test_arrivals_count);
+    g_test_add_func("/ha/core/planned-move/largest-first", test_largest_first);
     g_test_add_func("/ha/core/planned-move/overcommitted-hosts", test_overcommitted_hosts);
     g_test_add_func("/ha/core/planned-move/recovery", test_recovery_is_not_planned);
     g_test_add_func("/ha/core/planned-move/locks", test_locks);
