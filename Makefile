@@ -10,7 +10,7 @@ CHECK_OPTIONS = $(if $(filter 1,$(STRICT)),--strict) $(if $(filter 1,$(RECORD)),
 # Debian leaves it out for normal users, and after `su` without `-`.
 export PATH := $(PATH):/usr/sbin
 
-.PHONY: all demo demo-lab demo-sim check check-more options-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages install clean
+.PHONY: all demo demo-lab demo-sim check check-compat check-more options-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages install clean
 # Packages are installed before the build; Ninja runs its own jobs in parallel.
 .NOTPARALLEL:
 
@@ -44,6 +44,11 @@ demo-sim: $(BUILD)/build.ninja
 # Unit, golden, simulator and lab tests; ends with "N passed, N failed". STRICT=1 fails what this machine cannot run.
 check: deps all
 	@tools/check $(CHECK_OPTIONS) $(BUILD)
+
+# The latest release against this build: the same responses, a rolling upgrade, and stored data of every release.
+check-compat: deps $(BUILD)/build.ninja
+	@ninja -C $(BUILD) $(NINJA_FLAGS) lab-programs
+	@STRICT=$(STRICT) tests/compat/run $(BUILD)
 
 # The lab tests and simulated histories that do not fit into `make check`. SHARD=K/8 runs an eighth of them.
 # RECORD=1 writes their durations to tests/durations, by which the shards are balanced.

@@ -1,0 +1,83 @@
+#!/bin/bash
+# Records the responses of the latest release. Then upgrades that cluster node by node while VMs run, and cuts a node's
+# power under a master of either release.
+# shellcheck source=tests/compat/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+tolerance_s=$lab_tolerance_s
+OLD_BUILD=$RELEASE/build lab_use_two_releases
+lab_tolerance_s=$tolerance_s
+lab_up 3
+
+populate; ok "the release takes the commands and requests" || exit
+responses read && on node1 cat /mnt/shared/responses.json > "$RECORDS/expected.new" && mv "$RECORDS"/expected.{new,json}
+ok "its responses are recorded" || exit
+
+# As the package does it: the LRM stops first and alone.
+upgrade() {
+    local daemon
+    on "$1" touch /var/lib/quorate/upgraded && unit "$1" stop quorate-lrmd && unit "$1" stop quorate-crmd || return
+    for daemon in cfsd watchdogd netd apid proxyd schedd; do unit "$1" stop "quorate-$daemon" && unit "$1" start "quorate-$daemon" || return; done
+    caught_up "$1" && unit "$1" start quorate-crmd && unit "$1" start quorate-lrmd && within 120 on node1 pvesh get "/nodes/$1/status" &&
+        [ "$(on "$1" readlink "/proc/$(daemon_pid "$1" quorate-cfsd)/exe")" -ef "$QUORATE_BUILD/quorate-cfsd" ]
+}
+processes() { local vmid; for vmid; do guest_processes "$vmid"; done; }
+runs_on() { within 180 ha_has_started "$1" "$2" && within 60 guest_runs_on "$2" "$1"; } # NODE VMID
+configuration() { on "$1" sh -c 'cd /etc/pve && cat user.cfg storage.cfg datacenter.cfg ha/resources.cfg ha/rules.cfg firewall/*.fw nodes/*/qemu-server/50?.conf'; }
+# A file of this size may be sent as a difference, and those of the HA manager are.
+agree_on_writes() {
+    local node
+    for node in $(lab_nodes); do
+        caught_up "$node" && on "$node" sh -c 'test -e /etc/pve/notes || seq 9000 > /etc/pve/notes; hostname >> /etc/pve/notes' || return
+    done
+    caught_up node1 node2 node3 && [ "$(for node in $(lab_nodes); do on "$node" sha256sum /etc/pve/notes; done | sort -u | wc -l)" = 1 ]
+}
+make_master() {
+    local node others
+    mapfile -t others < <(lab_nodes | grep -vx "$1")
+    for node in "${others[@]}"; do unit "$node" stop quorate-crmd || return; done
+    within 120 ha_says "$1" "^master $1 " || return
+    for node in "${others[@]}"; do unit "$node" start quorate-crmd || return; done
+}
+disk_mark() { on "$1" od -An -tu1 -j 1048576 -N 1 /mnt/shared/images/100/vm-100-disk-0.raw | tr -d ' '; }
+
+# fails_over MASTER FROM TO TEXT: VM 100 runs on FROM, and may run only there and on TO.
+fails_over() {
+    local before cut_s mark=$((++marks))
+    on "$1" ha-manager rules set node-affinity pair --nodes "$2,$3" && make_master "$1" && runs_on "$2" 100 &&
+        on "$2" qm monitor 100 "qemu-io -d virtio0/virtio-backend \"write -q -f -P $mark 1M 64k\"" > /dev/null
+    ok "$4: the cluster is ready" || exit
+    before=$(processes 500) cut_s=$SECONDS
+    lab power off "$2" > /dev/null && runs_on "$3" 100; ok "its VM is recovered on $3 after $((SECONDS - cut_s)) s" || exit
+    same "$(disk_mark "$3") $(processes 500)" "$mark $before" "with its last write, and the other HA VM has kept running"
+    lab power on "$2" > /dev/null && within 180 node_has_booted "$2" && agree_on_writes; ok "$2 returns, and all nodes agree on writes" || exit
+}
+
+# VM 500 stays on node1, and VM 101 is not an HA resource.
+on node2 qm create 100 --memory 32 --virtio0 shared:0.01,format=raw,cache=none "${guest_idle[@]}" > /dev/null &&
+    on node2 sh -ec 'ha-manager add vm:100; ha-manager rules add node-affinity pair --resources vm:100 --nodes node2,node3 --strict 1' &&
+    guest_create_idle node2 101 > /dev/null && on node2 qm start 101 && runs_on node2 100 && runs_on node1 500
+ok "three VMs run on the release" || exit
+before=$(processes 100 101 500) stored=$(configuration node2)
+
+# The procedure of docs/guide/upgrade.md for the first node. The others are upgraded with HA armed.
+on node1 ha-manager crm-command disarm-ha freeze && within 120 ha_says node1 'fencing disarmed' && upgrade node2 &&
+    on node1 ha-manager crm-command arm-ha && within 120 ha_says node1 'fencing armed' && runs_on node2 100 && agree_on_writes
+ok "node2 is upgraded" || exit
+same "$(processes 100 101 500)" "$before" "no VM was restarted"
+same "$(configuration node2)" "$stored" "the configuration is unchanged"
+on node2 qm migrate 101 node1 --online > /dev/null && guest_runs_on 101 node1; ok "a VM migrates live to an old node"
+within 120 on node1 pvesr run 503-0; ok "an old node replicates to a new one"
+
+marks=0
+fails_over node1 node2 node3 "an old master, and a new node fails"
+fails_over node2 node3 node2 "a new master, and an old node fails"
+
+before=$(processes 100 101 500)
+upgrade node1 && runs_on node1 500 && upgrade node3 && agree_on_writes; ok "node1 and node3 are upgraded" || exit
+same "$(processes 100 101 500)" "$before" "no VM was restarted"
+on node1 qm migrate 101 node3 --online > /dev/null && guest_runs_on 101 node3; ok "a VM that the release has started migrates live"
+within 120 on node1 pvesr run 503-0; ok "the job replicates between new nodes"
+isnt "$(on node1 pvesr log 503-0)" "*full sync*" "without a full transfer"
+fails_over node2 node2 node3 "all are upgraded, and the master fails"
+same "$(lab history --overlaps)" "" "no VM ran twice"
