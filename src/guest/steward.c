@@ -286,9 +286,7 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
 {
     GuestSteward *steward = data;
 
-    if (event == GUEST_WATCH_SHUTDOWN) {
-        q_info("VM %u has powered off", vmid);
-    } else if (event == GUEST_WATCH_IO_ERROR) {
+    if (event == GUEST_WATCH_IO_ERROR) {
         q_warn("VM %u is paused by an I/O error of its storage: retrying every minute", vmid);
     } else if (event == GUEST_WATCH_ENDED && steward->soon_source == 0) {
         steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);

@@ -198,6 +198,7 @@ take_shutdown(Watched *guest, JsonObject *data)
     const char *reason = data != NULL ? q_json_string(data, "reason", "-") : "guest-shutdown";
 
     if (guest->kill_source == 0 && strcmp(reason, "guest-shutdown") == 0) {
+        q_info("VM %u has powered off", guest->vmid);
         guest_poweroff_record(guest->vmid, &guest->process);
     }
     guest->state.phase = HA_GUEST_PAUSED;

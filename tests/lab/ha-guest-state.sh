@@ -44,6 +44,7 @@ is "$(on node1 ha-manager explain vm:100)" "*stays off if its guest powers off*"
 is_up 101 1 && powers_off 101 && is_up 101 2; ok "by default, a guest that powers off is started again"
 logged 'vm:101: the guest has powered off' && ! logged 'vm:101: stopped unexpectedly'; ok "which the log does not call unexpected"
 is_up 100 1 && powers_off 100 && stays_off; ok "with on-poweroff stop it stays off"
+within 60 on node1 sh -c '! find /sys/fs/cgroup/quorate.slice -name 100 | grep .'; ok "and its cgroup is removed"
 on node1 qm start 100 > /dev/null && is_up 100 2; ok "until qm start"
 on node1 sh -c 'kill -KILL "$(cat /run/qemu-server/100.pid)"' && is_up 100 3; ok "a killed QEMU is still restarted"
 on node1 qm reboot 100 --timeout 120 > /dev/null &

@@ -115,6 +115,8 @@ update_away(HaRound *round, const char *node)
     bool is_member = ha_world_node(round->world, node) != NULL;
     bool maintenance = is_member && is_in_maintenance(round, node);
 
+    if (!g_hash_table_contains(round->crm->last_seen, node))
+        mark_seen(round, node); /* a new master counts from its first round */
     if (!is_member)
         g_hash_table_remove(round->status->requests, node);
     switch (ha_status_node(round->status, node)) {

@@ -242,8 +242,11 @@ static void
 test_frozen(void)
 {
     g_autoptr(HaWorld) world = one_vm(3);
+    HaLrmStatus *lrm = g_hash_table_lookup(world->lrm, "node1");
 
-    ((HaLrmStatus *)g_hash_table_lookup(world->lrm, "node1"))->mode = HA_MODE_RESTART;
+    lrm->mode = HA_MODE_RESTART; /* the lease still guards the VM, so a fence proves its stop */
+    expect_restart(world, "node2");
+    lrm->host_goes_down = lrm->reports_shutdown = true;
     expect_down(world, "it is frozen");
 }
 
@@ -504,7 +507,7 @@ test_hold(void)
     g_assert_cmpstr(cluster_service(after, "vm:103")->node, ==, "node2");
     g_assert_cmpint(cluster_service(after, "vm:100")->state, ==, HA_STATE_RECOVERY);
     g_autofree char *explained = explanation(after, "vm:100");
-    assert_has(explained, "memory: stop or migrate other VMs");
+    assert_has(explained, "Stop or migrate other VMs, or set 'ha: overcommit=1'");
 
     cluster_config(after, "vm:102")->state = HA_REQUEST_STOPPED;
     g_assert_true(ha_trial_run(trial));
