@@ -54,7 +54,7 @@ is "$(start_log node2 102)" "*WARN: ide2: *'local:iso/setup.iso' is ejected*" "o
 is "$(on node2 qm config 102)" "*ide2: none,media=cdrom*" "its drive is empty"
 is "$(start_log node2 101)" "*WARN: the replica is older than the resize of 'btrfs:101/*" "one from before its resize, with a warning"
 soon 30 "*older than the resize*" "which explain keeps" on node2 ha-manager explain 101
-is "$(on node2 ha-manager explain 100)" "*start it on node2 without virtio2 (btrfs:100/*): ha-manager accept-loss vm:100*" \
+is "$(on node2 ha-manager explain 100)" "*without a replica: virtio2 (btrfs:100/*)*start it on node2 without those disks: ha-manager accept-loss vm:100*" \
     "explain names the disk that has no replica, and the command"
 is "$(on node2 ha-manager accept-loss 105 2>&1)" "*is not held*" "a VM's only disk is not given up"
 is "$(on node2 ha-manager accept-loss 100 2>&1)" "*WARN: *virtio2*detached*" "that command detaches the disk"
