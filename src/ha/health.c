@@ -1,6 +1,8 @@
 #include "ha/health.h"
 #include <gio/gio.h>
+#include <netdb.h>
 #include <string.h>
+#include <unistd.h>
 #include "guest/agent.h"
 #include "guest/operation/operation.h"
 #include "guest/qmp.h"
@@ -39,6 +41,7 @@ typedef struct {
     char *failed;
     bool
         port_closed; /* the guest's kernel has refused the connection, or closed the agent's port */
+    bool no_route;   /* this host could not send the request */
     bool http_error; /* the service has responded, with an error */
     bool fs_frozen;
     Activity before, now; /* at the last two failed looks; the thread of a look sets the second */
@@ -148,6 +151,29 @@ looked(Patient *patient, HaCheckResult result, char *why)
     }
 }
 
+/* Connecting a UDP socket looks up the route, and sends nothing. */
+static bool
+host_has_route(const HaProbe *probe)
+{
+    const struct addrinfo hints = { .ai_socktype = SOCK_DGRAM };
+    struct addrinfo *found = NULL;
+    bool has_route = false;
+
+    if (getaddrinfo(probe->address, "9", &hints, &found) != 0) {
+        return false;
+    }
+    for (const struct addrinfo *at = found; at != NULL && !has_route; at = at->ai_next) {
+        int fd = socket(at->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+        has_route = fd >= 0 && connect(fd, at->ai_addr, at->ai_addrlen) == 0;
+        if (fd >= 0) {
+            close(fd);
+        }
+    }
+    freeaddrinfo(found);
+    return has_route;
+}
+
 static void
 read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
 {
@@ -158,6 +184,14 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
     read_disk_bytes(patient->vmid, &patient->now);
     if (patient->probe->type == HA_PROBE_AGENT) {
         patient->port_closed = !guest_agent_port_is_open(patient->vmid);
+    } else if (patient->probe->address != NULL) {
+        bool had_route = !patient->no_route;
+
+        patient->no_route = !host_has_route(patient->probe);
+        if (patient->no_route && had_route) {
+            q_warn("VM %u: this node has no route to %s, so the health probe does not count",
+                   patient->vmid, patient->probe->address);
+        }
     }
     g_task_return_boolean(task, true);
 }
@@ -171,7 +205,7 @@ classify_failure(const Patient *patient)
     /* Activity is read only after a failure, so the first of a series has nothing to compare. */
     bool writes = patient->failed_before && now->written_bytes != before->written_bytes;
 
-    if (patient->fs_frozen || (patient->probe->quiet && moves)) {
+    if (patient->fs_frozen || patient->no_route || (patient->probe->quiet && moves)) {
         return HA_CHECK_IGNORED;
     }
     return !patient->http_error && (patient->port_closed || writes) ? HA_CHECK_SERVICE_DOWN

@@ -2,7 +2,7 @@
 # These have a lab of their own each, and run side by side. tools/check runs those of the file timing-tests last.
 own_lab_tests = [
   'partition', 'cfs-stored', 'ha-behaviour', 'ha-daemons', 'ha-times', 'ha-suspend', 'fence-device', 'pvecm-join',
-  'ha-waits', 'ha-urgent', 'daemon-restarts',
+  'ha-waits', 'ha-guest-state', 'ha-urgent', 'daemon-restarts',
   'storage', 'firewall-packets', 'backup', 'newest-copy', 'witness-short', 'import-short', 'tutorial', 'clocks-short',
 ]
 # These measure times while a guest boots, so each runs alone.
@@ -18,7 +18,7 @@ shared_labs = {
   'one-node-life': ['1', 'storage-read-only', 'guest-life-short', 'node-disks-short', 'config-backup-short'],
   'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'pve-compat', 'firewall-api'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
-  'three-nodes-ha': ['3', 'rolling-update-short', 'ha-guest-state', 'ha-rules', 'replication-sync-short', 'sdn'],
+  'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
   'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'replace-short'],

@@ -357,7 +357,9 @@ ha_explain_wait(HaView *view, const char *sid, const HaExplainFacts *facts)
                         .why = why,
                         .waits = waits };
 
-    if (!is_down(&explain))
+    bool is_to_leave = explain.service != NULL && explain.service->state == HA_STATE_STARTED
+                       && round_node(round, explain.service->node) == HA_NODE_MAINTENANCE;
+    if (!is_down(&explain) && !is_to_leave)
         return NULL;
     g_autoptr(GPtrArray) verdicts =
         explain.service != NULL ? ha_view_verdicts(view, explain.service) : NULL;

@@ -24,5 +24,6 @@ typedef struct {
 JsonObject *ha_explain(const HaWorld *world, const HaTiming *timing, const char *sid,
                        const HaExplainFacts *facts, GError **error);
 
-/** ha_explain_wait: (transfer full) (nullable): only `wait` of ha_explain(), without its trials */
+/** ha_explain_wait: (transfer full) (nullable): `wait` of ha_explain(), without its trials;
+ *  also for a VM that still runs on a node in maintenance */
 JsonObject *ha_explain_wait(HaView *view, const char *sid, const HaExplainFacts *facts);

@@ -35,7 +35,7 @@ explain_attempts(Explain *explain)
                      config->left_to_hook);
     }
     explain_retry(explain, HA_LRM_WAIT_RETRY, "the next attempt to start it");
-    explain_retry(explain, HA_LRM_WAIT_VERDICT, "the state error, because no attempt is left");
+    explain_retry(explain, HA_LRM_WAIT_VERDICT, "HA to give up, as no attempt is left");
 }
 
 static void

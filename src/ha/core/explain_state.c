@@ -152,6 +152,15 @@ explain_planned_move(Explain *explain)
                      lock);
 }
 
+static bool
+cannot_leave(Explain *explain)
+{
+    HaRound *round = ha_view_round(explain->view);
+
+    return round_node(round, explain->service->node) == HA_NODE_MAINTENANCE
+           && round_choose(round, explain->service, HA_PREFER_STAY) == NULL;
+}
+
 /* On its way from or to a node in maintenance, and what is in that way. */
 static void
 explain_home(Explain *explain)
@@ -161,7 +170,13 @@ explain_home(Explain *explain)
     const char *home = service->maintenance_node;
     bool failback = explain->config == NULL || explain->config->failback;
 
-    if (home != NULL && g_str_equal(home, service->node))
+    if (ha_world_goes_down(explain->world, service->node))
+        explain_say(explain, "%s is shutting down or restarting its LRM", service->node);
+    if (home != NULL && g_str_equal(home, service->node) && cannot_leave(explain))
+        explain_wait(explain, HA_WAIT_CANNOT_LEAVE, home, -1,
+                     "a node that can take it; until then it stays on %s, which is in maintenance",
+                     home);
+    else if (home != NULL && g_str_equal(home, service->node))
         explain_say(explain, "%s is in maintenance: it has to leave%s", home,
                     failback ? ", and returns afterwards" : "");
     else if (home != NULL && failback)
@@ -376,8 +391,7 @@ wait_for_node(Explain *explain, GPtrArray *verdicts)
         if (wait_for_setting(explain, verdicts->pdata[i]))
             return;
     }
-    explain_wait(explain, HA_WAIT_NO_NODE, NULL, -1,
-                 "a node that can take it; the reasons for each node follow");
+    explain_wait(explain, HA_WAIT_NO_NODE, NULL, -1, "a node that can take it");
 }
 
 static void
@@ -422,8 +436,10 @@ explain_frozen(Explain *explain)
     }
     int64_t wait_ms = ha_frozen_wait_ms(ha_view_round(explain->view), explain->service);
     explain_say(explain, "it is frozen on %s, which is offline", node);
-    if (explain->config == NULL || explain->config->state != HA_REQUEST_STARTED)
+    if (explain->config == NULL || explain->config->state != HA_REQUEST_STARTED) {
+        explain_say(explain, "it stays there until its requested state is started");
         return;
+    }
     if (wait_ms == HA_FROZEN_UNLIMITED)
         explain_wait(explain, HA_WAIT_FROZEN, node, -1,
                      "%s to return, without a limit: the shutdown policy is 'freeze'", node);

@@ -255,6 +255,7 @@ submit(Lrm *lrm, HaEnv *env, Worker *worker, HaJobKind kind)
         return job_result(env, worker, rc);
     case HA_PENDING:
         worker->job_id = job.id;
+        worker->begun = env->now(env);
         lrm->under_way[worker->queue]++;
         return BEGUN;
     default:
@@ -277,6 +278,9 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
 {
     if (runs_here(world, worker->sid))
         return HA_RC_OK;
+    /* on-poweroff may have been set since this start was queued. */
+    if (lrm_stays_off(env, world, ha_status_service(lrm->view, worker->sid)))
+        return NOT_YET;
     /* S40: no record of an earlier start may be left; lrm_keep_records() is at it. */
     if (config->run != NULL && g_strcmp0(config->run->node, env->node) == 0
         && g_strcmp0(config->run->boot, world->boot) == 0)
@@ -423,6 +427,16 @@ is_void(const Lrm *lrm, const Worker *worker)
            || ((is_start || worker->reset) && g_strcmp0(service->uid, worker->uid) != 0);
 }
 
+/* A1: a start or kill that hangs, in a hook script for example, must not hold up other VMs. */
+static bool
+holds_slot(HaEnv *env, const Worker *worker)
+{
+    enum { QUICK_JOB_MS = 20 * 1000 };
+
+    return worker->queue == LRM_QUEUE_SLOW
+           || ha_elapsed_ms(worker->begun, env->now(env)) < QUICK_JOB_MS;
+}
+
 bool
 lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
@@ -433,7 +447,7 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
     for (guint i = lrm->workers->len; i-- > 0;) {
         Worker *worker = lrm->workers->pdata[i];
         if (worker->job_id != 0)
-            lrm->under_way[worker->queue]++;
+            lrm->under_way[worker->queue] += holds_slot(env, worker);
         else if (is_void(lrm, worker))
             g_ptr_array_remove_index(lrm->workers, i);
         else

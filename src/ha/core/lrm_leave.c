@@ -205,6 +205,7 @@ lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world)
 enum {
     DECISION_MS = 10000, /* for a master to begin the next migration */
     MEASURE_MS = 15000,  /* for a target to measure how little memory its new VMs use */
+    LOCK_MS = 30000,     /* for a task to unlock its VM; the lock may have no task */
     MIGRATION_TRIES = 3,
     MIGRATION_TRIES_BY_POLICY = 15, /* 'migrate' asks to avoid a stop: about 12 minutes */
 };
@@ -221,7 +222,7 @@ lrm_has_jobs(const Lrm *lrm)
 
 /* Its migration is queued or will be retried, or waits for the task that has locked the VM. */
 static bool
-may_still_migrate(const HaWorld *world, const HaService *service)
+may_still_migrate(const HaWorld *world, const HaService *service, bool awaits_locks)
 {
     const HaConfig *config = ha_world_config(world, service->sid);
     int failed = service->own_move != NULL ? service->own_move->failed : 0;
@@ -231,19 +232,22 @@ may_still_migrate(const HaWorld *world, const HaService *service)
         || failed >= (by_policy ? MIGRATION_TRIES_BY_POLICY : MIGRATION_TRIES))
         return false;
     return service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE
-           || (service->state == HA_STATE_STARTED && (failed > 0 || ha_config_is_locked(config)));
+           || (service->state == HA_STATE_STARTED
+               && (failed > 0 || (awaits_locks && ha_config_is_locked(config))));
 }
 
 static bool
 any_may_still_migrate(const Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
+    bool awaits_locks = ha_elapsed_ms(lrm->told_to_leave, env->now(env)) < LOCK_MS;
     GHashTableIter iter;
     gpointer value;
 
     g_hash_table_iter_init(&iter, lrm->view->services); /* any: the order does not matter */
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         const HaService *service = value;
-        if (g_strcmp0(service->node, env->node) == 0 && may_still_migrate(world, service))
+        if (g_strcmp0(service->node, env->node) == 0
+            && may_still_migrate(world, service, awaits_locks))
             return true;
     }
     return false;

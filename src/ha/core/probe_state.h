@@ -30,7 +30,7 @@ typedef enum {
     HA_CHECK_FAILED,
     /* The service is gone, but the guest's kernel works, as it does while the guest shuts down. */
     HA_CHECK_SERVICE_DOWN,
-    HA_CHECK_IGNORED, /* it failed under `quiet`, or while the guest's file systems were frozen */
+    HA_CHECK_IGNORED, /* it failed under `quiet`, without a route, or with frozen file systems */
 } HaCheckResult;
 
 /* Belongs to one QEMU process, and is kept only in the LRM's memory. */

@@ -362,6 +362,8 @@ carry_out(HaTrial *trial)
         if (config != NULL && service->target != NULL) {
             replace(&config->node, service->target);
             g_clear_pointer(&config->run, ha_run_free); /* it named the old node */
+            if (g_strcmp0(config->lock, "migrate") == 0)
+                g_clear_pointer(&config->lock, g_free);
         }
         if (service->state == HA_STATE_REQUEST_STOP && config != NULL
             && config->disks.fault != NULL)

@@ -26,6 +26,7 @@ typedef enum {
     HA_WAIT_MISSING_DISKS,
     HA_WAIT_NO_NODE,
     HA_WAIT_MAINTENANCE,
+    HA_WAIT_CANNOT_LEAVE,
     HA_WAIT_RULE,
     HA_WAIT_MEMORY,
     HA_WAIT_MOVE_MEMORY, /* it runs, and its planned migration waits */

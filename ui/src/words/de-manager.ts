@@ -106,8 +106,11 @@ export const deManager: Sayings = {
     '%s, or your confirmation that the writes after the newest replica are lost':
         '%1 oder Ihre Bestätigung, dass verloren ist, was nach dem neuesten Replikat geschrieben wurde',
     "the CRM's next round, which assigns it to %s": 'die nächste Runde des CRM, die ihn %1 gibt',
-    'a node that can take it; the reasons for each node follow':
-        'einen Knoten, der ihn nehmen darf; warum es jetzt keiner darf, steht unten',
+    'a node that can take it': 'einen Knoten, der ihn nehmen darf',
+    'a node that can take it; until then it stays on %s, which is in maintenance':
+        'einen Knoten, der ihn nehmen darf; bis dahin bleibt er auf %1, der in Wartung ist',
+    '%s is shutting down or restarting its LRM': '%1 fährt herunter oder startet seinen LRM neu',
+    'it stays there until its requested state is started': 'er bleibt dort, bis er gestartet werden soll',
     'it is moving from %s to %s (%s)': 'er ist auf dem Weg von %1 nach %2 (%3)',
     'the LRM of %s to report the result of the migration': 'den LRM von %1: das Ergebnis der Migration',
     '%s is offline: the migration will fail, and it stays':
@@ -153,8 +156,8 @@ export const deManager: Sayings = {
         'Um ihn vom neuesten Replikat zu starten und spätere Schreibvorgänge zu verlieren',
     'To use that replica as it is, run on %s': 'Um dieses Replikat unverändert zu verwenden, auf %1',
     'To start it on %s without those disks': 'Um ihn auf %1 ohne diese Platten zu starten',
-    'Bring a node back, or provide what the VM lacks on one of them':
-        'Starten Sie einen Knoten wieder, oder stellen Sie auf einem bereit, was der VM fehlt',
+    "Bring a node back, or provide what 'ha-manager explain %s' shows to be missing on one":
+        "Starten Sie einen Knoten wieder, oder stellen Sie auf einem bereit, was laut 'ha-manager explain %1' fehlt",
     'To start it on %s': 'Um ihn auf %1 zu starten',
     'To start it against that rule': 'Um ihn entgegen dieser Regel zu starten',
     "Stop or migrate other VMs, or set 'ha: overcommit=1' in datacenter.cfg":

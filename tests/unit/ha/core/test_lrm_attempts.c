@@ -8,7 +8,7 @@ typedef struct {
     HaWorld *world;
     HaLocal local;
     int64_t now_ms;
-    bool starts_fail;
+    bool starts_fail, starts_hang;
     GString *starts; /* the second of each start */
     int moves;       /* they never end */
     Lrm *lrm;
@@ -34,6 +34,9 @@ env_submit(HaEnv *env, const HaJob *job, int *rc)
         return HA_PENDING;
     }
     g_string_append_printf(f->starts, "%d ", (int)((f->now_ms - BEGIN_MS) / 1000));
+    if (f->starts_hang) {
+        return HA_PENDING;
+    }
     if (!f->starts_fail) {
         g_hash_table_add(f->local.running, g_strdup(job->sid));
     }
@@ -197,6 +200,20 @@ test_recovery_passes_migrations(Fixture *f, gconstpointer data)
     g_assert_cmpint(f->moves, ==, 4); /* of five: max_workers still limits them */
 }
 
+static void
+test_hanging_starts(Fixture *f, gconstpointer data)
+{
+    f->starts_hang = true;
+    g_hash_table_remove_all(f->local.running);
+    for (int vmid = 103; vmid < 118; vmid += 3) {
+        g_autofree char *sid = g_strdup_printf("vm:%d", vmid);
+
+        g_clear_pointer(&cluster_config(f->world, sid)->run, ha_run_free);
+    }
+    work_until(f, 30);
+    g_assert_cmpstr(f->starts->str, ==, "0 0 0 0 20 20 ");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -207,5 +224,7 @@ main(int argc, char **argv)
     g_test_add("/lrm-attempts/withdrawn", Fixture, NULL, set_up, test_withdrawn, tear_down);
     g_test_add("/lrm-attempts/recovery-passes-migrations", Fixture, NULL, set_up,
                test_recovery_passes_migrations, tear_down);
+    g_test_add("/lrm-attempts/hanging-starts", Fixture, NULL, set_up, test_hanging_starts,
+               tear_down);
     return g_test_run();
 }
