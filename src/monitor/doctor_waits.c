@@ -24,6 +24,11 @@ add_finding(Doctor *doctor, const HaService *service, JsonObject *wait)
     } else if (service->state == HA_STATE_RECOVERY || !q_json_bool(wait, "automatic", true)) {
         row = finding_add(doctor, FAULT, "ha-held", advice, "The recovery of VM %u is blocked%s",
                           vmid, detail);
+    } else if (service->state == HA_STATE_FREEZE
+               && g_str_equal(q_json_string(wait, "reason", ""),
+                              ha_wait_row(HA_WAIT_LRM_STOPPED)->id)) {
+        row = finding_add(doctor, WARNING, "ha-waiting", advice, "HA would not restart VM %u%s",
+                          vmid, detail);
     } else if (service->running && service->maintenance_node != NULL) {
         row = finding_add(doctor, WARNING, "ha-waiting", advice, "VM %u has not left node '%s'%s",
                           vmid, service->node, detail);

@@ -27,8 +27,14 @@ on node1 ha-manager crm-command node-maintenance disable node3
 on node1 ha-manager add vm:102
 within 120 ha_has_started node3 100 101 102; ok "the maintenance ends"
 
+guest_create_idle node2 103 > /dev/null
+on node2 ha-manager add vm:103 && within 90 ha_has_started node2 103
+pid=$(guest_pid 103)
+on node2 qm migrate 103 node3 --online --bwlimit 2 > /dev/null 2>&1 &
+within 60 lab_says '*node3*' lab history 103; ok "a slow migration to node3 is under way"
 reboot node3
 within 120 node_is_off node3; ok "node3 reboots, and does not return"
+within 60 ha_has_started node2 103 && [ "$(guest_pid 103)" = "$pid" ]; ok "that migration is aborted, and its VM runs on"
 soon 60 reboot "its VMs wait for it" wait_field 101 reason
 is "$(on node1 ha-manager explain vm:101)" "*after 300 s offline*To start it on another node now: ha-manager recover vm:101*" \
     "explain names the limit and the way out"

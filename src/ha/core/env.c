@@ -336,6 +336,14 @@ ha_world_goes_down(const HaWorld *world, const char *node)
 }
 
 bool
+ha_world_host_goes_down(const HaWorld *world, const char *node)
+{
+    const HaLrmStatus *lrm = g_hash_table_lookup(world->lrm, node);
+
+    return lrm != NULL && lrm->host_goes_down;
+}
+
+bool
 ha_world_cannot_write(const HaWorld *world, const char *name)
 {
     const HaNode *node = ha_world_node(world, name);

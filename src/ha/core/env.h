@@ -288,6 +288,7 @@ bool ha_world_has_lease(const HaWorld *world, const HaNode *node);
 const char *ha_world_refusal(const HaWorld *world, const char *name);
 /** ha_world_goes_down: the LRM of @node has announced its restart, or the shutdown of its host */
 bool ha_world_goes_down(const HaWorld *world, const char *node);
+bool ha_world_host_goes_down(const HaWorld *world, const char *node); /* only the latter */
 bool ha_world_cannot_write(const HaWorld *world, const char *name);
 /** ha_world_has_other_writable: an online node other than @name can write */
 bool ha_world_has_other_writable(const HaWorld *world, const char *name);

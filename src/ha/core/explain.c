@@ -359,7 +359,10 @@ ha_explain_wait(HaView *view, const char *sid, const HaExplainFacts *facts)
 
     bool is_to_leave = explain.service != NULL && explain.service->state == HA_STATE_STARTED
                        && round_node(round, explain.service->node) == HA_NODE_MAINTENANCE;
-    if (!is_down(&explain) && !is_to_leave)
+    bool is_frozen = explain.service != NULL && explain.service->state == HA_STATE_FREEZE
+                     && explain.config != NULL && explain.config->state == HA_REQUEST_STARTED
+                     && round->status->disarm_mode == NULL;
+    if (!is_down(&explain) && !is_to_leave && !is_frozen)
         return NULL;
     g_autoptr(GPtrArray) verdicts =
         explain.service != NULL ? ha_view_verdicts(view, explain.service) : NULL;

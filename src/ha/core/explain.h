@@ -25,5 +25,5 @@ JsonObject *ha_explain(const HaWorld *world, const HaTiming *timing, const char 
                        const HaExplainFacts *facts, GError **error);
 
 /** ha_explain_wait: (transfer full) (nullable): `wait` of ha_explain(), without its trials;
- *  also for a VM that still runs on a node in maintenance */
+ *  also for a VM that still runs on a node in maintenance, or is frozen */
 JsonObject *ha_explain_wait(HaView *view, const char *sid, const HaExplainFacts *facts);

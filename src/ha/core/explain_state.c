@@ -323,6 +323,13 @@ explain_started(Explain *explain)
 }
 
 static void
+wait_for_proof(Explain *explain, const HaRun *run)
+{
+    explain_wait(explain, HA_WAIT_PROOF, run->node, -1,
+                 "proof that it no longer runs on %s, where HA did not protect it", run->node);
+}
+
+static void
 wait_for_consent(Explain *explain)
 {
     const HaConfig *config = explain->config;
@@ -409,8 +416,7 @@ explain_recovery(Explain *explain, GPtrArray *verdicts)
         explain_say(explain, "its node %s is fenced", explain->service->node);
     if (run != NULL
         && ha_proof_of_death(run, lease, node != NULL ? node->boot : NULL) == HA_ALIVE) {
-        explain_wait(explain, HA_WAIT_PROOF, run->node, -1,
-                     "proof that it no longer runs on %s, where HA did not protect it", run->node);
+        wait_for_proof(explain, run);
     } else if (explain->service->loss == HA_LOSS_HELD) {
         wait_for_consent(explain);
     } else {
@@ -431,7 +437,10 @@ explain_frozen(Explain *explain)
     if (ha_world_online(explain->world, node)) {
         explain_say(explain, "it is frozen on %s while that node reboots, or its LRM restarts",
                     node);
-        explain_wait(explain, HA_WAIT_LRM, NULL, -1, "the LRM of %s to be active again", node);
+        bool is_stopped = ha_world_node(explain->world, node)->readiness.lrm_fault != NULL
+                          && !ha_world_host_goes_down(explain->world, node);
+        explain_wait(explain, is_stopped ? HA_WAIT_LRM_STOPPED : HA_WAIT_LRM, node, -1,
+                     "the LRM of %s to be active again", node);
         return;
     }
     int64_t wait_ms = ha_frozen_wait_ms(ha_view_round(explain->view), explain->service);
@@ -440,7 +449,10 @@ explain_frozen(Explain *explain)
         explain_say(explain, "it stays there until its requested state is started");
         return;
     }
-    if (wait_ms == HA_FROZEN_UNLIMITED)
+    const HaRun *run = explain->config->run;
+    if (run != NULL && ha_generation_none(run->guard) && !run->stated_dead)
+        wait_for_proof(explain, run);
+    else if (wait_ms == HA_FROZEN_UNLIMITED)
         explain_wait(explain, HA_WAIT_FROZEN, node, -1,
                      "%s to return, without a limit: the shutdown policy is 'freeze'", node);
     else

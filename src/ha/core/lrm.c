@@ -629,6 +629,7 @@ lrm_step(Lrm *lrm, HaEnv *env)
     lrm->lost = false;
     lrm_note_ready(lrm, world);
     lrm_mark_shutdown(lrm, env, world);
+    lrm_abort_arrivals(lrm, env, world);
     lrm_follow_poweroffs(lrm, env, world);
     if (lrm_resume(lrm, env, world)) {
         refresh_view(lrm, env, world);

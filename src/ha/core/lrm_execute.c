@@ -357,6 +357,8 @@ execute_move(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
         return job_result(env, worker, HA_RC_ERROR);
     if (worker->target == NULL) /* forgotten while HA was disarmed */
         return HA_RC_INVALID;
+    if (runs_here(world, worker->sid) && ha_world_host_goes_down(world, worker->target))
+        return job_result(env, worker, HA_RC_ERROR); /* it would be stopped there at once */
     if (worker->command == HA_STATE_REQUEST_START_BALANCE && runs_here(world, worker->sid)) {
         lrm_emit(env,
                  ha_event_new(HA_EVENT_START_BALANCE_IGNORED, HA_F_SID, worker->sid, HA_F_END));

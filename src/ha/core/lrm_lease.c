@@ -293,9 +293,10 @@ lrm_keep_records(Lrm *lrm, HaEnv *env, const HaWorld *world)
             || lrm_is_suspended(lrm, service->sid))
             continue;
         if (!g_hash_table_contains(local->gates, service->sid)) {
-            /* No start may follow that would clean up, so the node's reconciliation clears this
+            /* No start follows that would clean up, so the node's reconciliation clears this
              * record: it also removes the VM's taps, and runs its hook. */
-            if (config->stays_off)
+            if (config->stays_off
+                && (config->state != HA_REQUEST_STARTED || lrm_stays_off(env, world, service)))
                 continue;
             HaChange *change = ha_commit_add(commit, HA_CHANGE_RUN_CLEAR, service->sid);
             change->start_id = g_strdup(config->run->start_id);

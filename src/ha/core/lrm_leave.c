@@ -200,6 +200,39 @@ lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     return true;
 }
 
+/* A4: the VM would be stopped as soon as it has arrived. An abort fails if the migration was
+ * committed first (S47). */
+void
+lrm_abort_arrivals(Lrm *lrm, HaEnv *env, const HaWorld *world)
+{
+    if (!lrm_host_goes_down(lrm) || !lrm->counts || !world->quorate || world->error != NULL
+        || lrm->records_commit != 0)
+        return;
+    g_autofree const HaService **services = q_sorted_values(world->status->services);
+    for (guint i = 0; services[i] != NULL; i++) {
+        const HaService *service = services[i];
+        const HaConfig *config = ha_world_config(world, service->sid);
+
+        if (service->state != HA_STATE_MIGRATE || g_strcmp0(service->target, env->node) != 0
+            || config == NULL || config->run == NULL || !config->run->migrating
+            || g_str_equal(config->run->node, env->node))
+            continue;
+        g_autoptr(HaCommit) commit = ha_commit_new(NULL, (HaGeneration){ 0, 0 });
+        g_autoptr(GError) error = NULL;
+        HaChange *change = ha_commit_add(commit, HA_CHANGE_ABORT, service->sid);
+
+        change->start_id = g_strdup(config->run->start_id);
+        change->from = g_strdup(config->node);
+        change->version = config->version;
+        commit->id = ++lrm->commits;
+        lrm_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, service->sid, HA_F_TEXT,
+                                   "aborting its migration: this node is shutting down", HA_F_END));
+        if (env->commit(env, commit, &error) == HA_PENDING)
+            lrm->records_commit = commit->id;
+        return;
+    }
+}
+
 /* ------------------------------------------------------------------ VMs that cannot migrate */
 
 enum {

@@ -146,6 +146,8 @@ bool lrm_must_wait(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker,
 
 /* lrm_leave.c */
 bool lrm_host_goes_down(const Lrm *lrm);
+/** lrm_abort_arrivals: a host that goes down aborts the migrations of HA VMs to it */
+void lrm_abort_arrivals(Lrm *lrm, HaEnv *env, const HaWorld *world);
 bool lrm_has_jobs(const Lrm *lrm); /* a worker's task is running */
 /** lrm_evacuation_has_stalled: the host goes down in maintenance, and no more VMs will migrate */
 bool lrm_evacuation_has_stalled(Lrm *lrm, HaEnv *env, const HaWorld *world);

@@ -106,7 +106,9 @@ memory_facts(HaRound *round, const HaService *service, const char *node)
     facts.unassigned_bytes = ha_usage_free_memory(round->usage, (guint)index);
     facts.may_overcommit = !holds || !ha_world_node(round->world, node)->has_capacity
                            || !(recovers || is_planned || round_online(round, service->node));
-    if (is_planned) {
+    /* A VM that stayed on a host that goes down would be stopped, and recovered on the same target.
+     */
+    if (is_planned && !ha_world_host_goes_down(round->world, service->node)) {
         facts.free_bytes = ha_usage_measured_room(round->usage, (guint)index);
     }
     return facts;

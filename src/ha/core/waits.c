@@ -13,6 +13,7 @@ static const HaWaitRow rows[HA_WAIT_REASONS] = {
     [HA_WAIT_NO_MASTER]     = { "no-master",     true,  "If this lasts, start the CRM", "systemctl start quorate-crmd" },
     [HA_WAIT_CRM]           = { "crm",           true },
     [HA_WAIT_LRM]           = { "lrm",           true },
+    [HA_WAIT_LRM_STOPPED]   = { "lrm-stopped",   true,  "If that LRM stays stopped, run on {object}", "systemctl start quorate-lrmd", true },
     [HA_WAIT_OUT_OF_HA]     = { "out-of-ha",     true,  "Check quorate-lrmd and the watchdog on {object}" },
     [HA_WAIT_FENCE]         = { "fence",         true },
     [HA_WAIT_GRACE]         = { "grace",         true,  "To recover it now", "ha-manager end-grace" },

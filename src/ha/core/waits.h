@@ -11,6 +11,7 @@ typedef enum {
     HA_WAIT_NO_MASTER,
     HA_WAIT_CRM, /* its next round */
     HA_WAIT_LRM, /* its report of a start, stop or migration */
+    HA_WAIT_LRM_STOPPED,
     HA_WAIT_OUT_OF_HA,
     HA_WAIT_FENCE,
     HA_WAIT_GRACE,

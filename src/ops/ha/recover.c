@@ -21,7 +21,8 @@ check_frozen(CfsClient *cfs, const HaService *service, GError **error)
 
     if (node_down_is_online(cfs, service->node)) {
         return q_set_error(error, Q_ERROR_CONFLICT,
-                           "cannot recover %s: its node '%s' is online, and continues with it",
+                           "cannot recover %s: its node '%s' is online. If quorate-lrmd is stopped "
+                           "there, start it",
                            service->sid, service->node);
     }
     return g_strcmp0(requested, "started") == 0

@@ -46,9 +46,9 @@ host_reset_nodes(Host *host)
         node->cannot_write = other->cannot_write > 0 ? g_strdup("its disk is full") : NULL;
         g_free(node->version);
         node->version = g_strdup(other->node->version);
-        if (node->online) {
+        if (node->online || (host->quorate && other->seen_boot != NULL)) { /* boots are committed */
             g_free(node->boot);
-            node->boot = g_strdup(other->boot);
+            node->boot = g_strdup(node->online ? other->boot : other->seen_boot);
         }
     }
 }

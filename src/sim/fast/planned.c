@@ -66,7 +66,8 @@ check_memory(Host *master, const HaService *const *services, const HaService *mo
     const HaNode *target = g_hash_table_lookup(master->nodes, moved->target);
     double bytes = 0;
 
-    if (!ha_free_memory_is_known(&target->free_memory)) {
+    if (!ha_free_memory_is_known(&target->free_memory)
+        || ha_world_host_goes_down(&master->visible->world, moved->node)) {
         return;
     }
     for (guint i = 0; services[i] != NULL; i++) {
@@ -87,12 +88,13 @@ check_memory(Host *master, const HaService *const *services, const HaService *mo
 }
 
 static void
-check_lock(Host *master, const HaService *moved)
+check_lock(Host *master, const HaStatus *status, const HaService *moved)
 {
     const HaWorld *world = &master->visible->world;
     const HaConfig *config = ha_world_config(world, moved->sid);
-    bool is_urgent =
-        ha_world_goes_down(world, moved->node) || ha_config_lacks_uplink(config, moved->node);
+    bool is_urgent = ha_world_goes_down(world, moved->node)
+                     || ha_config_lacks_uplink(config, moved->node)
+                     || ha_status_reset(status, moved->node) != HA_RESET_NONE;
 
     if (config->lock != NULL && !(is_urgent && g_str_equal(config->lock, "backup"))) {
         fast_violate(master->fast, PLANNED_MOVES, "%s is migrated despite its lock '%s'",
@@ -116,7 +118,7 @@ planned_check_commit(Host *master, const HaCommit *commit)
             && g_strcmp0(old->uid, services[i]->uid) != 0) {
             master->fast->result->checks++;
             check_memory(master, services, services[i]);
-            check_lock(master, services[i]);
+            check_lock(master, commit->status, services[i]);
         }
     }
 }

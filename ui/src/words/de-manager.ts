@@ -143,6 +143,7 @@ export const deManager: Sayings = {
         'Starten Sie die fehlenden Knoten, oder reparieren Sie das Clusternetz',
     'If this lasts, start the CRM': 'Wenn das anhält, starten Sie den CRM',
     'Check quorate-lrmd and the watchdog on %s': 'Prüfen Sie quorate-lrmd und den Watchdog auf %1',
+    'If that LRM stays stopped, run on %s': 'Wenn dieser LRM gestoppt bleibt, auf %1',
     'To recover it now': 'Um ihn sofort anderswo zu starten',
     'If %s is certainly off': 'Wenn %1 sicher aus ist',
     'Start %s again, or power it off and confirm that':

@@ -139,6 +139,7 @@ test_running_vm_needs_proof(Fixture *f, gconstpointer mode)
     f->lrm->mode = ha_mode_parse(mode);
     f->lrm->host_goes_down = false;
     keep_unguarded_run(f);
+    expect_wait(f, "proof", "qm recover 100 --node-is-off node1");
     queue(f, "recover vm:100");
     expect_after(f, 0, "recovery node1");
     expect_after(f, 86400, "recovery node1");
