@@ -34,7 +34,7 @@ typedef struct {
     GuestProcess process;
     HaProbe *probe;
     HaProbeState state;
-    bool locked;
+    bool locked;        /* or unplugged from the network that its probe uses */
     char *why;          /* the last failure */
     bool failed_before; /* the previous check */
     /* Of the current check, if it has failed. */
@@ -478,7 +478,8 @@ ha_health_look(HaHealth *health, const HaWorld *world, HaLocal *local)
         if (patient == NULL) {
             continue;
         }
-        patient->locked = config->lock != NULL;
+        patient->locked =
+            config->lock != NULL || (config->is_unplugged && patient->probe->address != NULL);
         ha_probe_state_update(&patient->state, patient->probe, guest_state(patient),
                               q_clock_boot_ms());
         if (ha_probe_state_begin_check(&patient->state, patient->probe)) {

@@ -25,6 +25,7 @@ typedef struct {
     double memory_bytes, pending_bytes; /* 0: no change is pending */
     int order; /* of `startup`, and one more: order=0 is the first; 0: none */
     int up_s;
+    bool is_unplugged;
     GuestNeeds *needs;
 } GuestSummary;
 
@@ -52,6 +53,28 @@ note_startup(GuestSummary *facts, const GuestSection *section)
     if (q_property_get(startup, "order", NULL) != NULL) {
         facts->order = 1 + (int)CLAMP(q_property_int(startup, "order", 0), 0, G_MAXINT32 - 1);
     }
+}
+
+/* It has NICs, and each has link_down. */
+static bool
+is_unplugged(const GuestSection *section)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+    bool has_nic = false;
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+
+        if (!g_str_has_prefix(key, "net")) {
+            continue;
+        }
+        g_autoptr(QPropertyString) nic = guest_get_properties(section, key, NULL);
+        if (nic == NULL || !q_property_bool(nic, "link_down", false)) {
+            return false;
+        }
+        has_nic = true;
+    }
+    return has_nic;
 }
 
 /* nodes/NODE/qemu-server/VMID.conf, or lxc/ */
@@ -92,6 +115,7 @@ guest_facts(const HaFile *file, const char *path)
         facts->memory_bytes = (double)guest_config_memory_mib(section) * 1024 * 1024;
         facts->pending_bytes = pending_memory_bytes(config);
         note_startup(facts, section);
+        facts->is_unplugged = is_unplugged(section);
         facts->needs = guest_needs_new(config, ha_sid_vmid(facts->sid));
         ha_file_derive(file, facts, facts_free);
     }
@@ -310,6 +334,7 @@ add_guests(HaWorld *world, const HaMirror *mirror, GHashTable *paths)
         config->has_static = true;
         config->order = facts->order;
         config->up_s = facts->up_s;
+        config->is_unplugged = facts->is_unplugged;
     }
 }
 

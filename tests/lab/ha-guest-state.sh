@@ -27,6 +27,8 @@ for vmid in 100 101 102 103 104; do
 done
 create 105 '-device virtio-blk-pci,drive=full,bootindex=1,rerror=stop,addr=0x1b -drive id=full,if=none,driver=raw,file.driver=blkdebug,file.image.driver=null-co,file.inject-error.0.event=read_aio,file.inject-error.0.errno=28'
 on node1 ha-manager add 105
+create 107 && on node1 qm set 107 --net0 virtio,bridge=vmbr0,link_down=1 &&
+    on node1 ha-manager add 107 --probe tcp,address=127.0.0.1,port=9,interval=1,failures=1,grace=0
 on node1 ip route add unreachable 10.77.0.250/32 && create 106 &&
     on node1 ha-manager add 106 --probe tcp,address=10.77.0.250,port=9,interval=1,failures=1,grace=0
 within 120 are_ready 5 && within 60 has_booted 103 && within 60 qemu_is 105 io-error; ok "five VMs respond, and an I/O error pauses the sixth" || exit
@@ -41,6 +43,7 @@ runs_is 102 1; ok "nor one that has just resumed"
 runs_is 103 1; ok "nor one that sleeps"
 runs_is 105 1; ok "nor one that an I/O error has paused"
 within 60 logged 'VM 106: this node has no route' && during 2 runs_is 106 1; ok "nor one to which its node has no route"
+runs_is 107 1; ok "nor one whose NIC is disconnected"
 
 on node1 ha-manager set 100 --delete probe --on-poweroff stop
 is "$(on node1 ha-manager explain vm:100)" "*stays off if its guest powers off*" "explain shows on-poweroff"
