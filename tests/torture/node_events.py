@@ -42,7 +42,7 @@ def reboot_node(run, returns=True):
 
 
 def stop_vms_that_cannot_leave(run):
-    """The policy `migrate` waits for them without a limit, and the manual tells the administrator to stop them."""
+    """The policy `migrate` retries a migration that fails for about 12 minutes, which is too long for a round."""
     world = run.world
     can_leave = availability.can_run_without(world, run.node, census(run.cluster, run.nodes))
     for vmid, vm in world.vms.items():
