@@ -373,6 +373,17 @@ step_request_stop(HaRound *round, HaService *service)
     }
 }
 
+/* Something else has moved the VM meanwhile. HA continues where its configuration is (A1). */
+static void
+follow_stray_move(HaRound *round, HaService *service, HaState next)
+{
+    const HaConfig *config = round_config(round, service->sid);
+    bool is_found = config != NULL && config->node != NULL;
+
+    service_set(round, service, is_found ? next : HA_STATE_ERROR, is_found ? config->node : NULL,
+                NULL, -1);
+}
+
 static void
 step_moving(HaRound *round, HaService *service)
 {
@@ -398,7 +409,7 @@ step_moving(HaRound *round, HaService *service)
     }
     case HA_RC_WRONG_NODE:
         round_emit(round, ha_event_new(HA_EVENT_MOVE_WRONG_NODE, HA_F_SID, service->sid, HA_F_END));
-        service_set(round, service, HA_STATE_ERROR, NULL, NULL, -1);
+        follow_stray_move(round, service, next);
         break;
     case HA_RC_IGNORED:
         round_emit(round,

@@ -61,9 +61,13 @@ availability_check_stop(const Qemu *qemu)
     static const FastFault causes[] = { FAULT_REQUEST, FAULT_RESOURCES, FAULT_COMMANDS,  FAULT_SICK,
                                         FAULT_STORAGE, FAULT_LATE,      FAULT_UNKILLABLE };
     Fast *fast = qemu->host->fast;
+    /* on-poweroff may request the stop late, after a restart or recovery; invariant 45 checks it.
+     */
+    bool has_powered_off = fast->result->counts[FAULT_GUEST_POWEROFF] > 0
+                           && check_config(fast, qemu->sid)->state == HA_REQUEST_STOPPED;
 
-    if (fast->options->checks_availability && !qemu->host->going_down && !guest_asks_for_stop(qemu)
-        && !any_fault(fast, causes, G_N_ELEMENTS(causes)))
+    if (fast->options->checks_availability && !has_powered_off && !qemu->host->going_down
+        && !guest_asks_for_stop(qemu) && !any_fault(fast, causes, G_N_ELEMENTS(causes)))
         fast_violate(fast, STOP_HAS_CAUSE, "HA stops %s on %s without a cause", qemu->sid,
                      qemu->host->name);
 }

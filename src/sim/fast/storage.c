@@ -78,10 +78,12 @@ is_known(Fast *fast)
 static void
 publish(Fast *fast, Host *host, uint64_t number, gpointer data)
 {
-    if (number > 0 && is_known(fast))
-        return;
-    check_disturbed(fast, FAST_HOSTS);
-    cfs_edit(fast, edit_unfit, NULL);
+    if (number == 0 || !is_known(fast)) {
+        check_disturbed(fast, FAST_HOSTS);
+        cfs_edit(fast, edit_unfit, NULL);
+    } else if (fast->tail->len == 0) {
+        return; /* no earlier report can still be committed */
+    }
     fast_at(fast, fast->now_ms + 1000, host, -1, publish, 1, NULL, NULL);
 }
 
