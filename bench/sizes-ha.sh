@@ -61,7 +61,7 @@ row_ha-costs() {
     lrm_share "writes of a VM's configuration" 'echo "memory: $((32 + i))" > /etc/pve/nodes/node1/qemu-server/10002.conf'
     lrm_share "changes of a resource" 'ha-manager set vm:$((10000 + i * 100)) --max_restart 3'
     before=$(node_sent node1 bytes)
-    must on node1 qm stop 999
+    must on node3 qm stop 999
     must within 60 resources_are_stopped 10000 node1 node2 node3
     kib=$((($(node_sent node1 bytes) - before) / 1024))
     [ "$kib" -le 256 ]; ok "the master's node sends $kib KiB while one of them stops (limit 256)"
