@@ -100,18 +100,37 @@ loses_nothing(const HaDisksQuery *query, const char *node)
     return g_strcmp0(node, query->home) == 0 || ha_copies_lossless(query->config->copies, node);
 }
 
-const char *
-ha_disks_choose(const HaDisksQuery *query)
+bool
+ha_disks_is_damaged(const HaConfig *config, const char *node)
+{
+    const HaCopy *copy = node != NULL ? g_hash_table_lookup(config->copies, node) : NULL;
+
+    return copy != NULL && copy->damaged;
+}
+
+/* An accept-loss does not count: it was given for the loss of the newest copy. */
+static bool
+can_replace_damaged(const HaDisksQuery *query, const char *node)
+{
+    HaDisksQuery unaccepted = *query;
+
+    unaccepted.accepted = false;
+    return !ha_disks_is_damaged(query->config, node)
+           && ha_disks_hold(&unaccepted, node, NULL) == HA_HOLD_NONE;
+}
+
+static const char *
+choose_replica(const HaDisksQuery *query, bool intact_only)
 {
     GHashTable *copies = query->config->copies;
     g_autoptr(GPtrArray) nodes = q_sorted_keys(copies);
     HaAccess best_access = HA_ACCESS_OFFLINE;
     const char *best = NULL;
 
-    if (access_of(query, query->home) >= HA_ACCESS_AVOIDED) {
-        return query->home;
-    }
     for (guint i = 0; i < nodes->len; i++) {
+        if (intact_only && !can_replace_damaged(query, nodes->pdata[i])) {
+            continue;
+        }
         HaAccess access = access_of(query, nodes->pdata[i]);
         int order = best != NULL ? ha_copies_compare(copies, NULL, nodes->pdata[i], best) : 1;
 
@@ -124,11 +143,29 @@ ha_disks_choose(const HaDisksQuery *query)
 }
 
 const char *
+ha_disks_choose(const HaDisksQuery *query)
+{
+    if (access_of(query, query->home) >= HA_ACCESS_AVOIDED) {
+        return query->home;
+    }
+    const char *newest = choose_replica(query, false);
+    const char *intact =
+        ha_disks_is_damaged(query->config, newest) ? choose_replica(query, true) : NULL;
+    return intact != NULL ? intact : newest;
+}
+
+const char *
 ha_disks_awaited(const HaDisksQuery *query, const char *node)
 {
     const HaConfig *config = query->config;
     g_autoptr(GPtrArray) nodes = q_sorted_keys(config->copies);
 
+    for (guint i = 0; ha_disks_is_damaged(config, node) && i < nodes->len; i++) {
+        if (access_of(query, nodes->pdata[i]) == HA_ACCESS_SOON
+            && can_replace_damaged(query, nodes->pdata[i])) {
+            return nodes->pdata[i];
+        }
+    }
     if (loses_nothing(query, node)) {
         return NULL;
     }
@@ -164,6 +201,7 @@ has_online_sync_replica(const HaDisksQuery *query)
 
     for (guint i = 0; i < nodes->len; i++) {
         if (ha_copies_sync_version(query->config->copies, nodes->pdata[i]) != 0
+            && !ha_disks_is_damaged(query->config, nodes->pdata[i])
             && access_of(query, nodes->pdata[i]) != HA_ACCESS_OFFLINE) {
             return true;
         }

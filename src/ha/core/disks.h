@@ -40,8 +40,11 @@ typedef struct {
     gconstpointer data;
 } HaDisksQuery;
 
-/** ha_disks_choose: (nullable): the node with the newest copy of those that can start the VM. */
+/** ha_disks_choose: (nullable): the node with the newest copy of those that can start the VM. If
+ *  that copy is damaged, the newest intact one that needs no consent is preferred. */
 const char *ha_disks_choose(const HaDisksQuery *query);
+
+bool ha_disks_is_damaged(const HaConfig *config, const char *node); /* @node: (nullable) */
 
 /** ha_disks_awaited: (nullable): a node that may soon offer a newer copy than @node has. */
 const char *ha_disks_awaited(const HaDisksQuery *query, const char *node);

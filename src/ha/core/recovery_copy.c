@@ -118,8 +118,11 @@ round_newer_copy(HaRound *round, const HaService *service, const char *placed)
         return NULL;
     }
     if (placed != NULL) {
-        return ha_copies_compare(query->config->copies, query->home, newest, placed) > 0 ? newest
-                                                                                         : NULL;
+        bool is_better = ha_copies_compare(query->config->copies, query->home, newest, placed) > 0
+                         || (ha_disks_is_damaged(query->config, placed)
+                             && !ha_disks_is_damaged(query->config, newest));
+
+        return is_better ? newest : NULL;
     }
     /* Placement knows no node in maintenance, and a plan no copy that needs consent. */
     bool unseen =

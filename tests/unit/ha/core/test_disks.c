@@ -246,9 +246,21 @@ test_intact_among_equals(Fixture *f, gconstpointer position)
     expect(f, "started", "node2");
 }
 
+/* @in_sync: (nullable) */
+static void
+test_intact_within_max_loss(Fixture *f, gconstpointer in_sync)
+{
+    ha_copies_sync(f->config->copies, "node3", in_sync != NULL ? 5 : 0, NULL);
+    damage_node3(f);
+    expect_prediction(f, "node2", 40, false);
+    lose_node1(f);
+    expect(f, "started", "node2");
+}
+
 static void
 test_damaged_but_newer(Fixture *f, gconstpointer data)
 {
+    publish(f, "node2", (DataPosition){ 7, 1, 0, DATA_POINT }, 900); /* beyond max-loss */
     damage_node3(f);
     g_autoptr(JsonObject) admission = ha_admission(f->world, &f->timing);
     g_assert_cmpstr(q_json_string(admission, "text", ""), ==,
@@ -566,6 +578,8 @@ main(int argc, char **argv)
         "resource-affinity: a\n\tresources vm:100,vm:101\n\taffinity positive\n");
     ADD("intact-among-current", test_intact_among_equals, "7.0.0.f");
     ADD("intact-among-older", test_intact_among_equals, "7.2.0.p");
+    ADD("intact-within-max-loss", test_intact_within_max_loss, NULL);
+    ADD("intact-before-in-sync", test_intact_within_max_loss, "in sync");
     ADD("damaged-but-newer", test_damaged_but_newer, NULL);
     ADD("without-position", test_without_position, NULL);
     ADD("max-loss", test_max_loss_takes_no_older_copy, NULL);
