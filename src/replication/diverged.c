@@ -360,30 +360,115 @@ kept_of(JsonObject *record, const char *volid)
     return NULL;
 }
 
+/* Creates the volume @to with the content of @from. */
+static bool
+copy_volume(StorageSet *set, CfsClient *cfs, const char *from, const char *to, GError **error)
+{
+    g_autofree char *storage = storage_id_of(to);
+    g_autofree char *format = NULL;
+    uint32_t vmid = 0;
+    g_autofree char *to_path = storage_path(set, to, &format, &vmid, NULL, error);
+    g_autoptr(StorageVolume) old = to_path != NULL ? storage_volume_stat(set, from, error) : NULL;
+    g_autofree char *from_path =
+        old != NULL ? storage_path(set, from, NULL, NULL, NULL, error) : NULL;
+    g_autofree char *made = from_path != NULL
+                                ? storage_alloc(set, cfs, storage, vmid, volume_own_name(to),
+                                                format, old->size_bytes, error)
+                                : NULL;
+
+    if (made == NULL) {
+        return false;
+    }
+    return g_str_has_prefix(from_path, "/dev/")
+               ? storage_copy(set, from, NULL, to, 0, NULL, NULL, error)
+               : copy_file(from_path, to_path, error) && q_sync_path(to_path, 0, error);
+}
+
 bool
 diverged_go_on(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, GError **error)
 {
     g_autoptr(JsonObject) record = read_record(name);
     const char *kept = kept_of(record, volid);
-    g_autofree char *storage = storage_id_of(volid);
-    g_autofree char *format = NULL;
-    uint32_t vmid = 0;
-    g_autofree char *to = storage_path(set, volid, &format, &vmid, NULL, error);
-    g_autoptr(StorageVolume) old =
-        to != NULL && kept != NULL ? storage_volume_stat(set, kept, error) : NULL;
-    g_autofree char *from = old != NULL ? storage_path(set, kept, NULL, NULL, NULL, error) : NULL;
-    g_autofree char *made = from != NULL
-                                ? storage_alloc(set, cfs, storage, vmid, volume_own_name(volid),
-                                                format, old->size_bytes, error)
-                                : NULL;
 
-    if (made == NULL) {
-        return q_prefix_error(error,
-                              "beside '%s', which holds data that only this node had: ", name);
+    if (kept == NULL) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' is not kept in '%s'", volid, name);
     }
-    return g_str_has_prefix(from, "/dev/")
-               ? storage_copy(set, kept, NULL, volid, 0, NULL, NULL, error)
-               : copy_file(from, to, error);
+    return copy_volume(set, cfs, kept, volid, error)
+           || q_prefix_error(error,
+                             "beside '%s', which holds data that only this node had: ", name);
+}
+
+static bool
+check_room_for_copies(StorageSet *set, GPtrArray *volids, GError **error)
+{
+    for (guint i = 0; i < volids->len; i++) {
+        g_autofree char *id = storage_id_of(volids->pdata[i]);
+        StorageStatus room = room_of(set, volids->pdata[i]);
+        uint64_t needed = 0;
+
+        for (guint k = 0; k < volids->len; k++) {
+            g_autofree char *other = storage_id_of(volids->pdata[k]);
+            g_autofree char *path = storage_path(set, volids->pdata[k], NULL, NULL, NULL, NULL);
+            g_autoptr(StorageVolume) volume =
+                strcmp(id, other) == 0 && path != NULL && !shares_blocks(path)
+                    ? storage_volume_stat(set, volids->pdata[k], NULL)
+                    : NULL;
+
+            needed += volume != NULL ? volume->used_bytes : 0;
+        }
+        uint64_t wanted = needed + room.total_bytes / 100 * SPARE_PERCENT;
+        if (needed > 0 && room.total_bytes > 0 && wanted > room.avail_bytes) {
+            g_autofree char *more =
+                g_format_size_full(wanted - room.avail_bytes, G_FORMAT_SIZE_IEC_UNITS);
+            return q_set_error(error, Q_ERROR_FULL, "storage '%s' needs %s more", id, more);
+        }
+    }
+    return true;
+}
+
+static bool
+record_copies(StorageSet *set, const char *name, GPtrArray *volids, JsonObject *record,
+              GError **error)
+{
+    for (guint i = 0; i < volids->len; i++) {
+        const char *volid = volids->pdata[i];
+        g_autoptr(StorageVolume) found = storage_volume_stat(set, volid, error);
+        g_autofree char *aside = name_aside(name, volid, diverged_vmid(name), i);
+        g_autofree char *kept =
+            g_strdup_printf("%.*s%s", (int)(volume_own_name(volid) - volid), volid, aside);
+
+        if (found == NULL) {
+            return false;
+        }
+        add_row(q_json_array(record, "volumes"), volid, kept, found->size_bytes);
+    }
+    g_autoptr(QFileLock) lock = lock_records(error);
+    return lock != NULL && write_record(name, record, error);
+}
+
+bool
+diverged_keep_copies(StorageSet *set, CfsClient *cfs, const char *name, GPtrArray *volids,
+                     JsonObject *members, GError **error)
+{
+    g_autoptr(JsonObject) record = new_record(name, diverged_vmid(name));
+
+    json_object_foreach_member(members, copy_member, record);
+    if (!check_room_for_copies(set, volids, error)
+        || !record_copies(set, name, volids, record, error)) {
+        return false;
+    }
+    for (guint i = 0; i < volids->len; i++) {
+        const char *kept = kept_of(record, volids->pdata[i]);
+        g_autoptr(StorageVolume) copy = copy_volume(set, cfs, volids->pdata[i], kept, error)
+                                            ? storage_volume_stat(set, kept, error)
+                                            : NULL;
+
+        if (copy == NULL || (copy->reserved_bytes > 0 && !storage_unreserve(set, kept, error))) {
+            diverged_discard(set, cfs, name, NULL); /* or else it expires */
+            return false;
+        }
+    }
+    return true;
 }
 
 bool

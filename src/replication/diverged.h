@@ -34,6 +34,11 @@ bool diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char
 bool diverged_keep_own(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
                        GError **error);
 
+/** diverged_keep_copies: makes the set @name of copies of @volids (element-type utf8), which stay
+ * as they are. Its record has @members before the first copy begins. Errors: Q_ERROR_FULL */
+bool diverged_keep_copies(StorageSet *set, CfsClient *cfs, const char *name, GPtrArray *volids,
+                          JsonObject *members, GError **error);
+
 /** diverged_set_position: after diverged_keep(). @time_s: of the data; 0: unknown */
 bool diverged_set_position(const char *name, DataPosition position, int64_t time_s, GError **error);
 
