@@ -10,6 +10,7 @@
 #include "cfs/vitals.h"
 #include "cfs/mount.h"
 #include "cfs/propagate.h"
+#include "cfs/version_keeper.h"
 #include "sys/file.h"
 #include "sys/clock.h"
 #include "sys/version.h"
@@ -62,6 +63,7 @@ on_visible(const ReplicaEffect *effect, gpointer data)
         cfs_relay_visible(daemon->relay);
     }
     cfs_status_names_changed(daemon->status);
+    cfs_version_keeper_check(daemon->version_keeper);
     follow_relay(daemon);
 }
 
@@ -79,6 +81,7 @@ on_quorum(gpointer data)
     cfs_virtual_members(daemon->virtual);
     cfs_history_follow(daemon->history, NULL);
     cfs_mount_quorum(daemon->mount);
+    cfs_version_keeper_check(daemon->version_keeper);
     if (daemon->propagate != NULL) {
         cfs_propagate_look(daemon->propagate);
     }
@@ -116,6 +119,7 @@ on_members(gpointer data)
 
     cfs_change_counter_state(daemon->counter);
     cfs_virtual_members(daemon->virtual);
+    cfs_version_keeper_members(daemon->version_keeper);
 }
 
 static const char *
@@ -198,13 +202,15 @@ open_socket(CfsDaemon *daemon, const char *path, GError **error)
 
 /* ------------------------------------------------------------------ life */
 
-/* A node alone is writable when somebody is told that it serves. */
+/* A node alone is writable, and has this release's version, when somebody is told that it serves.
+ */
 static void
 wait_until_writable(CfsDaemon *daemon)
 {
     int64_t end_ms = q_clock_mono_ms() + WRITABLE_MS;
 
-    while (replica_quorum(cfs_host_replica(daemon->host)).state != QUORUM_YES
+    while ((replica_quorum(cfs_host_replica(daemon->host)).state != QUORUM_YES
+            || cfs_version_keeper_can_raise(daemon->version_keeper))
            && replica_alone(cfs_host_replica(daemon->host)) && q_clock_mono_ms() < end_ms) {
         g_main_context_iteration(NULL, TRUE);
     }
@@ -236,6 +242,7 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     cfs_status_set_own(daemon->status, Q_VERSION_STATUS_KEY, version, NULL); /* within the limits */
     daemon->relay = cfs_relay_new(daemon->host, daemon->status);
     daemon->history = cfs_history_new(daemon, setup->host.folder);
+    daemon->version_keeper = cfs_version_keeper_new(daemon);
     CfsHostEvents events = { .visible = on_visible,
                              .quorum = on_quorum,
                              .link_conditions = on_link_conditions,
@@ -280,6 +287,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     g_clear_pointer(&daemon->disk_watch, cfs_disk_watch_free);
     g_clear_pointer(&daemon->relay, cfs_relay_free);
     cfs_status_forget_finals(daemon->status);
+    cfs_version_keeper_stop(daemon->version_keeper);
     /* Whoever still waits is answered while there is somebody to carry the answer. */
     cfs_host_free(daemon->host);
     cfs_mount_free(daemon->mount);
@@ -287,6 +295,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     cfs_server_free(daemon->server);
     cfs_virtual_free(daemon->virtual);
     cfs_status_free(daemon->status);
+    cfs_version_keeper_free(daemon->version_keeper);
     cfs_watches_free(daemon->watches);
     g_free(daemon);
 }

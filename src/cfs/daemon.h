@@ -20,6 +20,7 @@ typedef struct {
     CfsServer *server;
     CfsRelay *relay;
     struct CfsHistory *history;
+    struct CfsVersionKeeper *version_keeper;
     CfsChangeCounter *counter; /* (nullable) */
     CfsMount *mount;           /* NULL without one (tests) */
     CfsPropagate *propagate;   /* NULL without one (tests, -l) */

@@ -3,6 +3,7 @@
 #include "base/text_lines.h"
 #include "cfs/history.h"
 #include "cfs/ops_priv.h"
+#include "cfs/version_keeper.h"
 #include "cfs/secret.h"
 #include "cfs/update_json.h"
 #include "cfs/vitals.h"
@@ -474,7 +475,8 @@ op_records(CfsRequest *request, gpointer data)
         json_object_set_array_member(ok, "offs", offs_json(replica));
         json_object_set_object_member(ok, "boots", boots_json(replica));
         json_object_set_int_member(ok, "lineage", (int64_t)replica_lineage(replica));
-        json_object_set_int_member(ok, "level", UPDATE_LEVEL);
+        json_object_set_int_member(ok, "cluster_version", replica_cluster_version(replica));
+        json_object_set_int_member(ok, "level", 1); /* the LRM of 0.4.0 suspends no VM without it */
     }
     cfs_request_ok(request, ok);
 }
@@ -643,6 +645,7 @@ const CfsOp cfs_ops[] = {
     { "update",        CFS_OP_ROOT, op_update },
     { "quorum",        CFS_OP_ALL,  op_quorum },
     { "members",       CFS_OP_ALL,  op_members },
+    { "version",       CFS_OP_ALL,  cfs_op_cluster_version },
     { "recover",       CFS_OP_ROOT, cfs_op_recover },
     { "lease.take",    CFS_OP_ROOT, cfs_op_lease_take },
     { "lease.release", CFS_OP_ROOT, cfs_op_lease_release },

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/format_version.h"
 
 /* The identity of this build. tools/version-source generates the implementation. */
 

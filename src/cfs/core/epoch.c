@@ -103,6 +103,7 @@ drop_plan(Replica *r)
 static void
 send_state(Replica *r)
 {
+    grace_send_report(r); /* with the format version, without which the STATE may be refused */
     GByteArray *message = replica_message(r, MESSAGE_STATE, false);
 
     q_put_u64(message, r->nonce);
@@ -155,10 +156,8 @@ begin_round(Replica *r)
     r->config_asked = r->hello_said = false;
     r->joined_said = 0;
     witness_round(r);
-    if (r->in_view) {
-        grace_send_report(r);
+    if (r->in_view)
         send_state(r);
-    }
     lease_view(r);
     epoch_quorum(r);
 }
@@ -204,6 +203,7 @@ epoch_view(Replica *r, const uint32_t *members, size_t n)
     g_array_set_size(r->members, 0);
     g_array_set_clear_func(r->members, member_clear);
     r->in_view = false;
+    r->reported_version = 0;
     for (size_t i = 0; i < n; i++) {
         Member member = { .node_id = members[i] };
         if (replica_member(r, members[i]) != NULL)
@@ -352,7 +352,8 @@ send_plan(Replica *r)
 
     for (guint i = 0; i < r->members->len; i++) {
         Member *member = &g_array_index(r->members, Member, i);
-        member->considered = member->has_state;
+        member->considered =
+            member->has_state && cluster_version_admits(r, member, member->incarnation);
     }
     Member *winner = find_winner(r);
     if (winner == NULL)
@@ -379,8 +380,10 @@ epoch_consider(Replica *r)
         return;
     if (r->plan_sent_ms != 0 && r->now.mono_ms - r->plan_sent_ms < PLAN_WAIT_MS)
         return;
-    for (guint i = 0; i < r->members->len; i++)
-        all = all && g_array_index(r->members, Member, i).has_state;
+    for (guint i = 0; i < r->members->len; i++) {
+        const Member *member = &g_array_index(r->members, Member, i);
+        all = all && (member->has_state || member->is_refused);
+    }
     if ((rank == 0 && all) || r->now.mono_ms - r->round_ms >= PLAN_WAIT_MS * (int64_t)(rank + 1))
         send_plan(r);
 }
@@ -414,7 +417,8 @@ read_state(Replica *r, const MessageHeader *header, QReader *reader)
     if (r->plan != NULL && !is_foreign(r, r->plan->config, &said) && r->late_ms == 0)
         r->late_ms = r->now.mono_ms;
     config_unref(member->config);
-    said.diffs_known_by = member->diffs_known_by; /* reported before its STATE */
+    said.format = member->format; /* reported before its STATE */
+    said.format_incarnation = member->format_incarnation;
     *member = said;
     if (said.node_id == r->node_id && said.nonce == r->nonce) /* a plan takes two more such trips */
         r->state_due_ms = MAX(r->state_due_ms, r->state_ms + 4 * (r->now.mono_ms - r->state_ms));

@@ -170,7 +170,7 @@ grace_witness_failed(Replica *r)
 
 /* ------------------------------------------------------------------ reports */
 
-/* The report follows a HEARD without entries, where earlier releases stop reading. */
+/* The report follows a HEARD without entries. */
 void
 grace_send_report(Replica *r)
 {
@@ -189,7 +189,7 @@ grace_send_report(Replica *r)
     q_put_var(message, own->wait.n_nodes);
     for (size_t i = 0; i < own->wait.n_nodes; i++)
         q_put_var(message, own->wait.nodes[i]);
-    q_put_var(message, UPDATE_LEVEL); /* for sender_read_level() */
+    cluster_version_put_report(r, message);
     replica_multicast(r, message);
 }
 

@@ -323,7 +323,7 @@ read_heard(Replica *r, const MessageHeader *header, QReader *reader)
 
     if (n == 0) {
         grace_read_report(r, header->node_id, reader);
-        sender_read_level(r, header, reader);
+        cluster_version_read_report(r, header, reader);
     }
     /* S4: who knows newer voters than we do may have let them decide without us. */
     if (replica_config(r) == NULL || number > replica_config(r)->number)

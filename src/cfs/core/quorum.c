@@ -86,6 +86,9 @@ judge_quorum(Replica *r, char **why)
         if (weight == CONFIG_LESS)
             return QUORUM_NO;
     }
+    *why = r->plan == NULL ? cluster_version_obstacle(r) : NULL;
+    if (*why != NULL)
+        return patient ? QUORUM_FORMING : QUORUM_NO;
     if (r->disk_bad)
         *why = g_strdup("this node cannot write its database");
     else if (r->plan != NULL && r->plan->open)

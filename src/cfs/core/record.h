@@ -5,6 +5,7 @@
 /*
  * Records: what is replicated beside the tree. Keys are text, values encoded structs:
  *   config            voters, weights, database ids (config.h)
+ *   version           the cluster version (cluster_version.c)
  *   epochs            the last epochs: number, plan, sequence they began at
  *   sender/NODEID     last update accepted of a node, results not yet known to be answered (S14)
  *   boot/NODE         the boot under which a node sends updates: plain text
@@ -84,6 +85,7 @@ bool record_off(const Records *records, const char *node, OffRecord *out);
 bool record_dead(const Records *records, uint32_t vmid, DeadRecord *out);
 bool record_sender(const Records *records, uint32_t node_id, SenderRecord *out);
 bool record_epochs(const Records *records, EpochsRecord *out);
+int record_cluster_version(const Records *records); /* FORMAT_VERSION_IMPLICIT without a record */
 /** record_last_of: number of the last accepted update of this process of the node; 0: none */
 uint64_t record_last_of(const Records *records, uint32_t node_id, uint64_t incarnation);
 

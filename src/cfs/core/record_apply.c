@@ -367,6 +367,8 @@ record_change_apply(Edit *edit, const UpdateChange *change, const UpdateEnvelope
         return apply_lease_release(edit, change, envelope);
     case CHANGE_LEASE_TIMES:
         return lease_times_apply(edit, change, envelope);
+    case CHANGE_CLUSTER_VERSION:
+        return cluster_version_apply(edit, change);
     case CHANGE_CONFIG:
     case CHANGE_CONFIG_DONE:
     case CHANGE_EPOCH:

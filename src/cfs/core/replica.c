@@ -110,12 +110,21 @@ replica_new(const ReplicaSetup *setup, GError **error)
     r->incarnation = setup->incarnation;
     r->serial = r->incarnation >> 24; /* so that no answer to an earlier process here is for us */
     r->local_edit = setup->local_edit;
+    r->format = FORMAT_VERSION;
     r->quorum = QUORUM_NO;
     r->why = g_strdup("just started");
     q_random_seed(&r->random, setup->seed);
     make_lists(r);
     if (!disk_load(r, setup, error))
         return NULL;
+    int version = record_cluster_version(r->accepted->records);
+    if (version > FORMAT_VERSION) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "the database belongs to a cluster of version %d, and this release knows only "
+                    "version %d. Nothing was changed: install the newer release again",
+                    version, FORMAT_VERSION);
+        return NULL;
+    }
     /* Without a configuration it was to join a cluster, and has not got its state yet. */
     r->alone = setup->local_edit
                || (!setup->join && r->config != NULL
@@ -304,9 +313,12 @@ dispatch(Replica *r, const MessageHeader *header, QReader *reader)
     switch (header->type) {
     case MESSAGE_STATE:
     case MESSAGE_PLAN:
+    case MESSAGE_REFORM:
+        if (cluster_version_admits(r, replica_member(r, header->node_id), header->incarnation))
+            epoch_message(r, header, reader);
+        break;
     case MESSAGE_JOINED:
     case MESSAGE_INSTALLED:
-    case MESSAGE_REFORM:
         epoch_message(r, header, reader);
         break;
     case MESSAGE_DATA:

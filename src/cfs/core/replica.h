@@ -1,4 +1,5 @@
 #pragma once
+#include "base/format_version.h"
 #include "cfs/core/lease.h"
 #include "cfs/core/tree.h"
 
@@ -245,6 +246,11 @@ bool replica_follows(const Replica *replica);
 bool replica_disk_hangs(const Replica *replica);
 #define REPLICA_DISK_HUNG_MS 5000
 uint64_t replica_lineage(const Replica *replica); /* of the committed state (S5); 0: none */
+
+int replica_cluster_version(const Replica *replica); /* committed */
+/** replica_member_format: the format version of a node in the view, or FORMAT_VERSION_IMPLICIT for
+ *  every release that reports none. Returns: 0 if the node is not in the view, or has not spoken */
+int replica_member_format(const Replica *replica, uint32_t node_id);
 
 /** What the witness is for this cluster (S3). */
 typedef struct {

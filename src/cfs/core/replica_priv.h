@@ -70,7 +70,9 @@ typedef struct {
     uint64_t register_epoch; /* highest that it knows of the witness's register (S3) */
     Config *config;          /* theirs; NULL: none */
     bool other_version;      /* it speaks another version of the protocol, and we have said so */
-    uint64_t diffs_known_by; /* its incarnation that has reported UPDATE_LEVEL_DIFF; 0: none */
+    int format;              /* its format version; 0: it has reported none */
+    uint64_t format_incarnation; /* of the process that has reported it */
+    bool is_refused;             /* its format version is below the cluster version */
     /* In the plan: */
     bool in_plan, joined, is_installed;
     uint64_t confirm; /* position up to which its order is ours (S11) */
@@ -177,9 +179,10 @@ typedef struct {
     RequestStage stage;
     uint64_t number;
     int64_t sent_ms;
-    GBytes *update;  /* encoded */
-    GBytes *diffs;   /* the same with differences of files; NULL: it has none */
-    bool uses_diffs; /* @body has those */
+    GBytes *update; /* encoded */
+    GBytes *newer;  /* (nullable): sent instead if all members of the plan have @format */
+    int format;
+    bool uses_newer; /* @body has that form */
     GBytes *body;    /* the envelope as sent */
     size_t from;     /* where in it to begin when it is sent: the order has what is before */
     /* A take: */
@@ -396,7 +399,10 @@ struct Replica {
     GPtrArray *visible_leases;
     GArray *visible_vmids;
     bool visible_all, visible_moved;
-    GQueue loop;         /* alone: GBytes, messages to ourselves */
+    GQueue loop;          /* alone: GBytes, messages to ourselves */
+    int format;           /* FORMAT_VERSION, except in tests */
+    int reported_version; /* the highest cluster version that a member of this view has reported */
+
     GStringChunk *texts; /* what readers borrow until the next step */
 };
 
@@ -431,6 +437,15 @@ ConfigWeight epoch_weigh(const Replica *r, const Config *config,
                          bool (*counts)(const Member *, uint64_t), uint64_t at);
 void epoch_consider(Replica *r);
 void epoch_again(Replica *r); /* another round in the same view */
+
+/* cluster_version.c */
+void cluster_version_put_report(const Replica *r, GByteArray *message);
+void cluster_version_read_report(Replica *r, const MessageHeader *header, QReader *reader);
+/** cluster_version_admits: whether that process of @member may be in a plan; sets is_refused. */
+bool cluster_version_admits(Replica *r, Member *member, uint64_t incarnation);
+bool cluster_version_plan_has(const Replica *r, int format); /* all members of the plan have it */
+/** cluster_version_obstacle: (transfer full) (nullable): how versions keep a plan from forming */
+char *cluster_version_obstacle(const Replica *r);
 
 /* epoch_install.c */
 void epoch_joined(Replica *r, const MessageHeader *header);
@@ -488,7 +503,6 @@ Request *sender_add(Replica *r, uint64_t client, uint64_t id, Update *update);
 void sender_cancel(Replica *r, uint64_t client, uint64_t id);
 void sender_settle(Replica *r);
 void sender_idle(Replica *r);
-void sender_read_level(Replica *r, const MessageHeader *header, QReader *reader);
 void sender_refuse(Replica *r);
 void sender_give_up(Replica *r);
 bool sender_asked(const Replica *r);

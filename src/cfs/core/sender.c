@@ -9,7 +9,7 @@ request_free(gpointer data)
     Request *request = data;
 
     g_clear_pointer(&request->update, g_bytes_unref);
-    g_clear_pointer(&request->diffs, g_bytes_unref);
+    g_clear_pointer(&request->newer, g_bytes_unref);
     g_clear_pointer(&request->body, g_bytes_unref);
     g_free(request->take);
     g_free(request);
@@ -33,31 +33,35 @@ answer_code(Replica *r, Request *request, UpdateCode code)
         answer(r, request, &result);
 }
 
-/* ------------------------------------------------------------------ differences of files */
-
-/* The level follows a member's grace report, where earlier releases stop. */
-void
-sender_read_level(Replica *r, const MessageHeader *header, QReader *reader)
-{
-    Member *member = replica_member(r, header->node_id);
-
-    if (member != NULL && !reader->failed && reader->offset < reader->length
-        && q_get_var(reader) >= UPDATE_LEVEL_DIFF)
-        member->diffs_known_by = header->incarnation;
-}
+/* ------------------------------------------------------------------ forms of an update */
 
 /* Only the members of the plan evaluate what is sent in it. An earlier release that joins later
  * cannot replay the log, and fetches the state instead. */
 static bool
-all_know_diffs(const Replica *r)
+may_use_newer(const Replica *r, const Request *request)
 {
-    for (guint i = 0; i < r->members->len; i++) {
-        const Member *member = &g_array_index(r->members, Member, i);
-        if (member->in_plan && member->node_id != r->node_id
-            && member->diffs_known_by != member->incarnation)
-            return false;
+    return cluster_version_plan_has(r, request->format);
+}
+
+static void
+encode_forms(const Replica *r, Request *request, Update *update)
+{
+    const UpdateChange *first =
+        update->changes->len > 0 ? &g_array_index(update->changes, UpdateChange, 0) : NULL;
+
+    if (first != NULL && first->kind == CHANGE_CLUSTER_VERSION) {
+        g_autoptr(Update) nothing = update_new();
+
+        request->update = update_encode(nothing);
+        request->newer = update_encode(update);
+        request->format = (int)first->number;
+        return;
     }
-    return true;
+    request->update = update_encode(update);
+    if (update_use_diffs(update, r->visible->tree)) {
+        request->newer = update_encode(update);
+        request->format = FORMAT_OF_DIFFS;
+    }
 }
 
 static bool
@@ -70,8 +74,8 @@ fits(GBytes *update)
 static GBytes *
 usable_form(const Replica *r, const Request *request)
 {
-    if (fits(request->diffs) && all_know_diffs(r))
-        return request->diffs;
+    if (fits(request->newer) && may_use_newer(r, request))
+        return request->newer;
     return fits(request->update) ? request->update : NULL;
 }
 
@@ -84,9 +88,7 @@ sender_add(Replica *r, uint64_t client, uint64_t id, Update *update)
 
     request->client = client;
     request->id = id;
-    request->update = update_encode(update);
-    if (update_use_diffs(update, r->visible->tree))
-        request->diffs = update_encode(update);
+    encode_forms(r, request, update);
     update_free(update);
     g_queue_push_tail(&r->waiting, request);
     r->returned++;
@@ -111,7 +113,7 @@ sender_request(Replica *r, uint64_t client, uint64_t id, Update *update)
     } else {
         update_void_proofs(update);
         Request *request = sender_add(r, client, id, update);
-        if (!fits(request->update) && !fits(request->diffs)) {
+        if (!fits(request->update) && !fits(request->newer)) {
             g_queue_remove(&r->waiting, request);
             answer_code(r, request, UPDATE_TOO_BIG);
             request_free(request);
@@ -248,11 +250,11 @@ make_body(Replica *r, Request *request)
         g_autoptr(GBytes) encoded = update_encode(nothing);
         update_free(nothing);
         envelope_encode(bytes, &envelope, encoded);
-        request->uses_diffs = false;
+        request->uses_newer = false;
     } else {
         GBytes *form = usable_form(r, request);
         envelope_encode(bytes, &envelope, form);
-        request->uses_diffs = form == request->diffs;
+        request->uses_newer = form == request->newer;
     }
     g_clear_pointer(&request->body, g_bytes_unref);
     request->body = g_byte_array_free_to_bytes(bytes);
@@ -276,7 +278,8 @@ collect_again(Replica *r, GPtrArray *requests)
         if (request->number < reach.number)
             continue;
         request->from = request->number == reach.number ? reach.offset : 0;
-        bool is_unreadable = request->uses_diffs && !all_know_diffs(r); /* since a new epoch */
+        bool is_unreadable =
+            request->uses_newer && !may_use_newer(r, request); /* since a new epoch */
         if (is_unreadable && !request->abandoned && usable_form(r, request) == NULL) {
             answer_code(r, request, UPDATE_UNKNOWN);
             request->abandoned = true;

@@ -75,6 +75,7 @@ UpdateCode tree_change_apply(Edit *edit, const UpdateChange *change, const Updat
                              const UpdatePlace *place);
 UpdateCode record_change_apply(Edit *edit, const UpdateChange *change,
                                const UpdateEnvelope *envelope, const UpdatePlace *place);
+UpdateCode cluster_version_apply(Edit *edit, const UpdateChange *change);
 /** record_boot_refused: S35: @boot of @node was switched off on record; nothing of it may act. */
 bool record_boot_refused(const Records *records, const char *node, const char *boot,
                          const UpdateChange *change);

@@ -8,10 +8,6 @@
  */
 typedef struct Update Update;
 
-/* Which updates this build knows. 0: those of the first release; 1: S56, S57 and S61 as well;
- * 2: differences of files as well. */
-#define UPDATE_LEVEL 2
-
 Update *update_new(void);
 void update_free(Update *update);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Update, update_free)
@@ -24,7 +20,7 @@ void update_if_run(Update *update, uint32_t vmid, const char *start_id); /* NULL
 /** S34 holds for its run record, or there is none. The update removes that record (S57). */
 void update_if_dead(Update *update, uint32_t vmid);
 /** S56: the record is of @start_id and not void, there is no migration, and the lineage is
- *  @lineage. Nodes of the first release reject this condition: send it only if there is none. */
+ *  @lineage. */
 void update_if_resumable(Update *update, uint32_t vmid, const char *start_id, uint64_t lineage);
 void update_if_mig(Update *update, uint32_t vmid, const char *mig_id); /* NULL: none */
 
@@ -73,6 +69,10 @@ void update_off(Update *update, const char *node, const char *boot, Generation m
                 int64_t deadline_s, OffState state);
 void update_dead(Update *update, uint32_t vmid, const char *statement); /* an operator's word */
 void update_lease_give(Update *update, const char *node); /* fenced → free; not while a run lives */
+
+/** Raises the cluster version; a lower one changes nothing. It must be the update's only change.
+ * The update is sent empty in an epoch with a member below @version. */
+void update_cluster_version(Update *update, int version);
 
 bool update_is_empty(const Update *update);
 

@@ -52,13 +52,13 @@ typedef enum {
     CHANGE_CONFIG_DONE, /* number: of the configuration that is committed */
     CHANGE_EPOCH,       /* data: database ids that joined the epoch `number` (S6) */
     CHANGE_HELLO,       /* nothing: the envelope says the boot */
-    /* unknown to the first release: sent only when every voter knows them */
     CHANGE_LEASE_TIMES, /* name, generation, number: K, number2: L, data: lease_times.c */
-    /* of the tree; sent only in an epoch whose members all have UPDATE_LEVEL_DIFF */
-    CHANGE_DIFF, /* path[0], data: diff.h */
+    /* sent only in an epoch whose members all have format version 5 */
+    CHANGE_DIFF,            /* of the tree: path[0], data: diff.h */
+    CHANGE_CLUSTER_VERSION, /* number */
 } UpdateChangeKind;
-#define CHANGE_KINDS (CHANGE_DIFF + 1)
-#define UPDATE_LEVEL_DIFF 2
+#define CHANGE_KINDS (CHANGE_CLUSTER_VERSION + 1)
+#define FORMAT_OF_DIFFS 5
 #define CHANGE_TREE_LAST CHANGE_UNLOCK
 #define UPDATE_TEXTS 5
 #define UPDATE_PARTS_MAX 1024 /* conditions, changes, ranges of a change */

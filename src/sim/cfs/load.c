@@ -25,6 +25,7 @@ typedef enum {
     CALL_RELEASE,
     CALL_FENCE,
     CALL_GIVE,
+    CALL_RAISE,
     CALL_ACT
 } CallKind;
 
@@ -394,6 +395,18 @@ fence_other(SimNode *node, uint32_t other)
     }
 }
 
+/* In half of the histories the version rises, after which a STATE counts only with its report. */
+static void
+raise_version(SimNode *node)
+{
+    if (node->world->seed % 2 == 1 && replica_cluster_version(node->replica) < FORMAT_VERSION) {
+        Update *update = update_new();
+
+        update_cluster_version(update, FORMAT_VERSION);
+        sim_request(node, call_new(node, CALL_RAISE, "version", NULL)->id, update);
+    }
+}
+
 static void
 on_lease_round(SimWorld *world, gpointer data, uint64_t number)
 {
@@ -422,6 +435,9 @@ on_lease_round(SimWorld *world, gpointer data, uint64_t number)
     }
     for (uint32_t n = 0; load->steady && n < world->n_nodes && sim_serves(node); n++) {
         fence_other(node, n);
+    }
+    if (sim_serves(node)) {
+        raise_version(node);
     }
 }
 

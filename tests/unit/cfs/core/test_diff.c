@@ -110,14 +110,14 @@ on_said(SimNode *node, GBytes *message)
     said_bytes += g_bytes_get_size(message);
 }
 
-/* An earlier release reports no level. */
+/* An earlier release reports no format version. */
 static void
 on_stepped(SimWorld *world, SimNode *node)
 {
     Member *third = node->replica != NULL ? replica_member(node->replica, 3) : NULL;
 
     if (third_is_old && third != NULL) {
-        third->diffs_known_by = 0;
+        third->format_incarnation = 0;
     }
 }
 
