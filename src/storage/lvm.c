@@ -431,6 +431,20 @@ lvm_clone(const QSection *section, const char *name, const char *snapshot, uint3
                : NULL;
 }
 
+static bool
+lvm_fork(const QSection *section, const char *from, const char *snapshot, const char *to,
+         GError **error)
+{
+    g_autofree char *source = lv(section, from);
+    g_autoptr(GPtrArray) names = used_names(section, error);
+
+    return names != NULL
+           && (g_ptr_array_find_with_equal_func(names, to, g_str_equal, NULL)
+               || storage_command(NULL, error, "lvcreate", "-n", to, "-prw", "-kn", "-s", source,
+                                  NULL))
+           && lvm_open(section, to, error);
+}
+
 static char *
 lvm_make_template(const QSection *section, const char *name, GError **error)
 {
@@ -515,6 +529,7 @@ const StoragePlugin storage_lvmthin = {
     .rollback = lvm_rollback,
     .make_template = lvm_make_template,
     .clone = lvm_clone,
+    .fork = lvm_fork,
     .open_snapshot = lvm_open_snapshot,
     .close_snapshot = lvm_close_snapshot,
 };

@@ -95,6 +95,11 @@ typedef struct {
     char *(*rename)(const QSection *section, const char *name, uint32_t vmid, const char *wanted,
                     GError **error);
 
+    /* (nullable): as storage_fork(), under the storage's lock, and storage_fork_reclaim() */
+    bool (*fork)(const QSection *section, const char *from, const char *snapshot, const char *to,
+                 GError **error);
+    bool (*reclaim)(const QSection *section, const char *name, GError **error);
+
     /** open_snapshot: makes a snapshot readable. @inside (out) (transfer full): its name in the
      *  image, if it is one of the image's own. Returns: (transfer full): as path() */
     char *(*open_snapshot)(const QSection *section, const char *name, const char *snapshot,

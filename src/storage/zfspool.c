@@ -10,6 +10,7 @@
 #include "storage/command.h"
 #include "storage/core/block_name.h"
 #include "storage/folder.h"
+#include "storage/zfspool_fork.h"
 #include "storage/zfspool_priv.h"
 #include "storage/zvol.h"
 #include "sys/process.h"
@@ -368,9 +369,16 @@ zfs_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
 bool
 zfs_destroy(const char *what, GError **error)
 {
-    if (zfs_insist("destroy", "-r", what, error)) {
+    g_autoptr(GError) cause = NULL;
+
+    if (zfs_insist("destroy", "-r", what, &cause)) {
         return true;
     }
+    if (zfs_fork_depends_on(what)) {
+        return zfs_fork_detach(what, error)
+               && (strchr(what, '@') != NULL || zfs_destroy(what, error));
+    }
+    q_propagate_error(error, &cause);
     g_autofree char *holders = zvol_holders(what);
     return holders != NULL
            && q_prefix_error(error,
@@ -439,7 +447,7 @@ zfs_snapshots(const QSection *section, const char *name, GPtrArray *found, GErro
     }
     g_hash_table_iter_init(&iter, all);
     while (g_hash_table_iter_next(&iter, &key, &values)) {
-        if (!g_str_has_prefix(key, prefix)) {
+        if (!g_str_has_prefix(key, prefix) || zfs_fork_hides((char *)key + strlen(prefix))) {
             continue;
         }
         StorageSnapshot *snapshot = g_new0(StorageSnapshot, 1);
@@ -535,8 +543,15 @@ static bool
 zfs_rollback(const QSection *section, const char *name, const char *snapshot, GError **error)
 {
     g_autofree char *what = snapshot_of(section, name, snapshot);
+    g_autofree char *dataset = zfs_dataset(section, name);
+    g_autoptr(GError) cause = NULL;
 
-    return unmounted(section, name, do_rollback, what, error);
+    if (unmounted(section, name, do_rollback, what, &cause)) {
+        return true;
+    }
+    return zfs_fork_blocks_rollback(dataset, snapshot)
+               ? zfs_fork_roll_back(section, name, snapshot, error)
+               : q_propagate_error(error, &cause);
 }
 
 /* ------------------------------------------------------------------ templates, clones, names */
@@ -699,6 +714,8 @@ const StoragePlugin storage_zfspool = {
     .make_template = zfs_make_template,
     .clone = zfs_clone,
     .rename = zfs_rename,
+    .fork = zfs_fork,
+    .reclaim = zfs_fork_reclaim,
     .open_snapshot = zfs_open_snapshot,
     .close_snapshot = zfs_close_snapshot,
     .send = zfs_send,

@@ -7,6 +7,7 @@
 /* For every zvol that is created: the host's kernel does not read the guest's partition table. */
 #define ZFS_NO_PARTITIONS "volmode=dev"
 #define ZFS_LABEL_PROPERTY "quorate:position" /* label.h */
+#define ZFS_STAGE_ROOM "quorate-stage"
 
 const char *zfs_pool(const QSection *section);
 char *zfs_dataset(const QSection *section, const char *name);
@@ -32,6 +33,7 @@ bool zfs_insist(const char *verb, const char *first, const char *second, GError 
 bool zfs_destroy(const char *what, GError **error); /* with its snapshots */
 
 bool zfs_clone_dataset(const char *snapshot, const char *to, bool is_file, GError **error);
+void zfs_reserve_space(const QSection *section, const char *volume); /* unless it is sparse */
 bool zfs_is_file(const QSection *section, const char *name);
 bool zfs_open(const QSection *section, const char *name, GError **error);
 bool zfs_send(const QSection *section, const char *name, const char *base, const char *snapshot,

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "storage/command.h"
 #include "storage/pump.h"
+#include "storage/zfspool_fork.h"
 #include "storage/zfspool_priv.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -39,7 +40,7 @@ stage_look(const QSection *section, const char *name, const char *snapshot, Stag
 {
     stage->volume = zfs_dataset(section, name);
     const char *own = strrchr(stage->volume, '/') + 1;
-    stage->room = zfs_dataset(section, "quorate-stage");
+    stage->room = zfs_dataset(section, ZFS_STAGE_ROOM);
     stage->next = g_strdup_printf("%s/next-%s", stage->room, own);
     stage->spent = g_strdup_printf("%s/spent-%s", stage->room, own);
     g_autofree char *more = snapshot != NULL ? g_strconcat(stage->next, "@", snapshot, NULL) : NULL;
@@ -179,8 +180,8 @@ stage_receive(const QSection *section, const char *name, const char *snapshot, i
 }
 
 /* A stream carries no reservation. A pool without space to reserve still has a good replica. */
-static void
-reserve_space(const QSection *section, const char *volume)
+void
+zfs_reserve_space(const QSection *section, const char *volume)
 {
     g_autoptr(GError) error = NULL;
 
@@ -223,7 +224,7 @@ commit_beside(const QSection *section, const char *name, GError **error)
         zfs_destroy(stage.spent, NULL); /* no reason not to start a guest: the next stage says it */
     }
     if (strcmp(property(&stage, waits ? stage.next : stage.volume, "type"), "volume") == 0) {
-        reserve_space(section, stage.volume);
+        zfs_reserve_space(section, stage.volume);
     }
     return zfs_open(section, name, error);
 }
@@ -235,7 +236,7 @@ stage_commit(const QSection *section, const char *name, GError **error)
     bool direct = zfs_direct_is_open(volume);
 
     if (direct) {
-        reserve_space(section, volume);
+        zfs_reserve_space(section, volume);
     }
     return zfs_direct_commit(volume, error) && (direct || commit_beside(section, name, error));
 }
@@ -283,7 +284,7 @@ is_unwritten(const QSection *section, const char *name)
     g_autofree char *what = zfs_dataset(section, name);
     g_autofree char *written = zfs_get_one(what, "written", NULL);
 
-    return g_strcmp0(written, "0") == 0;
+    return g_strcmp0(written, "0") == 0 && !zfs_fork_hides_newest(what);
 }
 
 const StorageStage zfs_stage = { stage_begin, stage_receive, stage_commit,

@@ -6,8 +6,10 @@ foreach name : ['btrfs', 'dir', 'identity', 'image', 'state', 'transfer', 'uploa
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
-test('storage-changes', executable('test-storage-changes', 'test_changes.c', kwargs: test_build, dependencies: storage_dep),
-  suite: 'unit', env: test_env, protocol: 'tap', timeout: 180)
+foreach name : ['changes', 'fork']
+  test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_dep),
+    suite: 'unit', env: test_env, protocol: 'tap', timeout: 180)
+endforeach
 if is_variable('socket_world')
   test('storage-lock', if_allowed,
     args: ['root', executable('test-storage-lock', 'test_lock.c', kwargs: test_build, dependencies: [storage_dep, cfs_host_dep], link_with: socket_world)],

@@ -1,18 +1,15 @@
 #include <fcntl.h>
 #include <gio/gio.h>
 #include <linux/fs.h>
-#include <sched.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/mount.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include "storage/changes.h"
 #include "storage/changes_priv.h"
 #include "storage/volume.h"
 #include "sys/process.h"
+#include "zfs_fuse.h"
 
 /* Random histories of a disk on a real btrfs and on zfs-fuse. They are fixed unless the test is run
  * with `-m thorough`, which takes them from --seed. */
@@ -29,15 +26,7 @@ static const Kind btrfs = { "tree",
                             "truncate -s 512M /var/lib/tree.img && mkfs.btrfs -q /var/lib/tree.img "
                             "&& mount -o loop /var/lib/tree.img /var/lib/tree" };
 static const Kind btrfs_nocow = { "nocow", "mountpoint -q /var/lib/tree" };
-static const Kind zfs = {
-    "tank",
-    "command -v zfs-fuse && test -c /dev/fuse && mkdir -p /run/zfs /run/lock/zfs /var/lib/zfs && "
-    "{ zfs-fuse --no-daemon --no-kstat-mount --max-arc-size 32 > /dev/null 2>&1 & } && "
-    "timeout 20 sh -c 'until zpool list; do sleep 0.05; done' && "
-    "truncate -s 512M /var/lib/tank.img && zpool create -m /var/lib/tank -O recordsize=16k "
-    "-O compression=on -O quorate:volumes=file tank /var/lib/tank.img",
-    true
-};
+static const Kind zfs = { "tank", ZFS_FUSE_SETUP, true };
 
 static StorageSet *set;
 
@@ -57,12 +46,6 @@ disk_clear(Disk *disk)
     g_clear_pointer(&disk->contents, g_hash_table_unref);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Disk, disk_clear)
-
-static bool
-shell(const char *line)
-{
-    return q_run_ok((const char *[]){ "sh", "-c", line, NULL }, NULL, NULL, NULL);
-}
 
 static bool
 disk_create(Disk *disk, const Kind *kind)
@@ -420,11 +403,7 @@ add_tests(const char *name, const Kind *kind)
 static int
 run_tests(void)
 {
-    g_assert_true(mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0
-                  && mount("proc", "/proc", "proc", 0, NULL) == 0
-                  && mount("tmpfs", "/run", "tmpfs", 0, NULL) == 0
-                  && mount("tmpfs", "/var/lib", "tmpfs", 0, NULL) == 0
-                  && shell("mkdir /run/lock /var/lib/tree"));
+    g_assert_true(shell("mkdir /var/lib/tree"));
     set = storage_set_parse("dir: files\n\tpath /var/lib/files\n\tcontent images\n\n"
                             "btrfs: tree\n\tpath /var/lib/tree/cow\n\tcontent images\n\n"
                             "btrfs: nocow\n\tpath /var/lib/tree/nocow\n\tcontent images\n"
@@ -443,18 +422,6 @@ run_tests(void)
 int
 main(int argc, char **argv)
 {
-    int status = 0;
-
     g_test_init(&argc, &argv, NULL);
-    if (geteuid() != 0 || unshare(CLONE_NEWNS | CLONE_NEWPID) != 0) {
-        g_print("1..0 # SKIP a mount namespace needs root\n");
-        return 77;
-    }
-    pid_t child = fork();
-    if (child == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        return run_tests();
-    }
-    g_assert_cmpint(waitpid(child, &status, 0), ==, child);
-    _exit(WIFEXITED(status) ? WEXITSTATUS(status) : 1); /* a leak checker could not fork any more */
+    return run_in_namespaces(run_tests);
 }

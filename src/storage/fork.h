@@ -1,0 +1,26 @@
+#pragma once
+#include "storage/storage.h"
+
+/*
+ * A fork is a second volume that shares its blocks with the first: a clone on ZFS, a thin snapshot
+ * on LVM-thin. It takes no time, and space only for later writes. Unlike a template and its linked
+ * clone, either volume can be written, renamed or freed without regard for the other.
+ */
+
+bool storage_can_fork(StorageSet *set, const char *volid);
+
+/**
+ * storage_fork:
+ * @from: a volume that nothing writes to
+ * @snapshot: (nullable): of @from, only on ZFS. NULL forks its present content.
+ * @to: the ID of the new volume, on the same storage
+ *
+ * With @snapshot, that snapshot and all earlier ones move to @to and keep their IDs, so that @to
+ * can receive increments. If @to exists, the call only completes an interrupted one.
+ */
+bool storage_fork(StorageSet *set, CfsClient *cfs, const char *from, const char *snapshot,
+                  const char *to, GError **error);
+
+/** storage_fork_reclaim: @volid was set aside and is a VM's disk again. It gets back its
+ *  reservation, and the snapshots that it has lost to forks which are now set aside themselves. */
+bool storage_fork_reclaim(StorageSet *set, const char *volid, GError **error);
