@@ -145,6 +145,7 @@ ha_put_service(GString *out, const HaService *service)
     put_own_move(out, service->own_move);
     ha_put_int(out, "running", service->running, 0);
     ha_put_string(out, "state", ha_state_name(service->state));
+    ha_put_int(out, "stop_failed", service->stop_failed, 0);
     ha_put_string(out, "target", service->target);
     if (service->timeout_s >= 0)
         ha_put_int(out, "timeout", service->timeout_s, -1);

@@ -210,7 +210,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     bool as_commanded = state == HA_STATE_MIGRATE && g_strcmp0(target, service->command_node) == 0;
     replace(&service->options, as_commanded ? service->command_options : NULL);
     service->timeout_s = timeout_s;
-    service->running = service->unanswered = false;
+    service->running = service->unanswered = service->stop_failed = false;
     service->awaited = was_taken && state == HA_STATE_STARTED;
     /* Who asked while it was on its way is heard when it has arrived. The existing system forgets.
      */
@@ -370,6 +370,7 @@ step_request_stop(HaRound *round, HaService *service)
         bool is_to_run = round_request(round, service->sid) == HA_REQUEST_STARTED;
         g_clear_pointer(&service->failed_nodes, g_ptr_array_unref);
         service_set(round, service, is_to_run ? HA_STATE_STARTED : HA_STATE_ERROR, NULL, NULL, -1);
+        service->stop_failed = !is_to_run;
     }
 }
 
@@ -750,11 +751,14 @@ end_failed_stop(HaRound *round, HaService *service)
 
     if (config == NULL || service->failed_nodes != NULL)
         return;
-    if (config->run == NULL && config->state == HA_REQUEST_STOPPED)
+    if (config->run == NULL && (config->state == HA_REQUEST_STOPPED || service->stop_failed)) {
+        if (g_strcmp0(service->command, "stop") == 0)
+            service_request_stopped(round, service);
         service_set(round, service, HA_STATE_STOPPED, NULL, NULL, -1);
-    else if (config->run != NULL && g_strcmp0(config->run->node, service->node) == 0
-             && round_node_lost(round, service->node))
+    } else if (config->run != NULL && g_strcmp0(config->run->node, service->node) == 0
+               && round_node_lost(round, service->node)) {
         service_set(round, service, HA_STATE_FENCE, NULL, NULL, -1);
+    }
 }
 
 static void

@@ -295,6 +295,7 @@ ha_service_from_json(const char *sid, JsonObject *object, GError **error)
     service->running = q_json_bool(object, "running", false);
     service->awaited = q_json_bool(object, "awaited", false);
     service->unanswered = q_json_bool(object, "unanswered", false);
+    service->stop_failed = q_json_bool(object, "stop_failed", false);
     service->guarded = q_json_bool(object, "guarded", false);
     service->loss = (HaLoss)CLAMP(q_json_int(object, "loss", 0), HA_LOSS_NONE, HA_LOSS_ACCEPTED);
     service->maintenance_node = g_strdup(q_json_string(object, "maintenance_node", NULL));

@@ -76,6 +76,7 @@ typedef struct {
     bool running;
     bool awaited;            /* HA has moved or recovered it: a disarm waits until it runs */
     bool unanswered;         /* it runs there now, and its probe has had no answer yet */
+    bool stop_failed;        /* the cause of its state error */
     bool guarded;            /* while HA is disarmed: its node has not let go of it yet (S33) */
     GPtrArray *failed_nodes; /* char *, may repeat; NULL: none */
     HaLoss loss;             /* of what its copies lack */
