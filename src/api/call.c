@@ -7,7 +7,9 @@
 #include "api/compat.h"
 #include "api/permission.h"
 #include "api/protection.h"
+#include "api/version_gate.h"
 #include "cfs/author.h"
+#include "cfs/cluster_version.h"
 #include "cfs/conditions.h"
 #include "ops/ha/tasks.h"
 #include "sys/log.h"
@@ -332,6 +334,10 @@ api_tunnel(ApiCall *call, const char *node, const char *address, const char *pat
                     "this program cannot forward requests to other nodes");
         return NULL;
     }
+    CfsClient *cfs = api_cfs(call, NULL);
+    if (cfs != NULL && !cluster_version_check_peer(cfs, node, error)) {
+        return NULL;
+    }
     return session->host->tunnel(session, node, address, path, error);
 }
 
@@ -598,6 +604,9 @@ run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     JsonNode *answer;
 
     if (call->method->needs_quorum && !ops_check_quorum(api_ops(call), error)) {
+        return NULL;
+    }
+    if (!api_version_check(call, call->priv->args, error)) {
         return NULL;
     }
     if (call->method->returns == API_UPID && !call->is_task) {

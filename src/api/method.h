@@ -75,6 +75,10 @@ struct ApiParam {
     bool secret;          /* never logged, never in argv of anything */
     bool refused;         /* by API_REFUSED */
     const QPropertyRow *properties; /* of a property string, for the schema; .check checks it */
+    /* The cluster version that a value other than the default needs (version_gate.h); 0: none. With
+     * .new_values, which are blank separated, only those need it. */
+    int since;
+    const char *new_values;
     ApiCheck check;
     const ApiSplice *splice;
     size_t offset, args_size; /* by API_PARAM */
@@ -163,6 +167,7 @@ typedef struct {
     bool as_root;        /* needs root on that node */
     bool evacuates;      /* takes VMs off its node, so it works while that node cannot write */
     bool needs_quorum;   /* refused at once without (Q_ERROR_NO_QUORUM); tasks included */
+    int since;           /* the cluster version that it needs (version_gate.h); 0: none */
     /* Writes only if what it has read is still so (cfs_txn_if_version()), and is run anew when
      * somebody was faster: tools make ten things at once. */
     bool again;

@@ -76,6 +76,7 @@ schema_of_properties(const QPropertyRow *rows)
                                                           .words = row->words,
                                                           .pattern = row->pattern,
                                                           .max_length = (uint32_t)row->max_length,
+                                                          .since = row->since,
                                                           .has_min = bounded,
                                                           .has_max = bounded,
                                                           .min = row->min,
@@ -103,6 +104,10 @@ schema_of_param(const ApiParam *param)
     }
     if (param->refused) {
         json_object_set_boolean_member(schema, "x-refused", true);
+    }
+    if (param->since != 0) {
+        json_object_set_int_member(schema, "x-cluster-version", param->since);
+        q_json_set_optional(schema, "x-new-values", param->new_values);
     }
     if (param->has_min) {
         json_object_set_double_member(schema, "minimum", param->min);
@@ -237,6 +242,9 @@ operation(const ApiMethod *method)
     add_params(&parts);
     json_object_set_string_member(object, "summary", method->doc);
     json_object_set_string_member(object, "x-access", method->access);
+    if (method->since != 0) {
+        json_object_set_int_member(object, "x-cluster-version", method->since);
+    }
     if (api_access_is_world(method->access)) {
         json_object_set_array_member(object, "security", json_array_new());
     }

@@ -28,7 +28,7 @@ static const QPropertyRow bwlimit_rows[] = {
 static const QPropertyRow ha_rows[] = {
     { "shutdown_policy", Q_PROPERTY_STRING, .words = "freeze failover conditional migrate",
       .standard = "conditional", .doc = "How HA resources are treated when their node shuts down." },
-    { "reboot_wait", Q_PROPERTY_INT, .min = 0, .max = 86400, .standard = "300", .doc = "Seconds that HA VMs wait for their node to return from a reboot, before they start on another node. Not with the shutdown policy freeze." },
+    { "reboot_wait", Q_PROPERTY_INT, .min = 0, .max = 86400, .standard = "300", .since = 5, .doc = "Seconds that HA VMs wait for their node to return from a reboot, before they start on another node. Not with the shutdown policy freeze." },
     { "profile", Q_PROPERTY_STRING, .words = "fast steady classic", .standard = "fast", .doc = "A preset for the tolerance: 4, 5 or 58 s with up to 8 nodes." },
     { "overcommit", Q_PROPERTY_BOOL, .standard = "1", .doc = "Recover a VM even if no node has its memory left. With 0, the VMs that are last in the start order wait for memory instead." },
     { "grace", Q_PROPERTY_INT, .min = 0, .max = 3600, .standard = "60", .doc = "Seconds that the cluster waits for missing nodes after it had lost quorum, before it recovers their VMs." },
@@ -114,7 +114,7 @@ static const DatacenterOption options[] = {
     { "migration_unsecure", DATACENTER_BOOLEAN, .doc = "Deprecated form of migration type=insecure." },
     { "next-id", DATACENTER_PROPERTIES, next_id_rows, .doc = "lower=N,upper=N" },
     { "notify", DATACENTER_PROPERTIES, notify_rows, .doc = "Deprecated notification settings; only stored." },
-    { "pve-compat", DATACENTER_LEVEL, .max = 2, .def = "0", .doc = "1: respond as Proxmox VE does where its clients depend on it, and keep the settings that they do not know. 2: keep more of a replaced object, and refuse lists without quorum." },
+    { "pve-compat", DATACENTER_LEVEL, .max = 2, .def = "0", .since = 5, .new_values = "2", .doc = "1: respond as Proxmox VE does where its clients depend on it, and keep the settings that they do not know. 2: keep more of a replaced object, and refuse lists without quorum." },
     { "registered-tags", DATACENTER_STRING, .keeps_invalid = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
     { "replication", DATACENTER_PROPERTIES, migration_rows, .doc = "[type=]secure|insecure,network=CIDR" },
     { "tag-style", DATACENTER_PROPERTIES, tag_style_rows, .max_length = TEXT_MAX, .doc = "Appearance of tags." },

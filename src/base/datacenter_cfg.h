@@ -28,6 +28,8 @@ typedef struct {
     uint32_t max_length;
     bool secret;
     bool keeps_invalid; /* an invalid value is reported, but not replaced by the default */
+    int since;          /* as in ApiParam */
+    const char *new_values;
 } DatacenterOption;
 
 const DatacenterOption *datacenter_option_at(size_t n);      /* NULL after the last */

@@ -176,6 +176,19 @@ cluster_version_check(const ClusterVersion *cluster, int version, const char *wh
                            : "");
 }
 
+bool
+cluster_version_check_member(const ClusterVersion *cluster, const char *node, GError **error)
+{
+    for (guint i = 0; i < cluster->members->len; i++) {
+        const MemberFormat *member = &g_array_index(cluster->members, MemberFormat, i);
+
+        if (member->format != 0 && strcmp(member->node, node) == 0) {
+            return format_version_check_node(cluster->version, node, member->format, error);
+        }
+    }
+    return true;
+}
+
 GPtrArray *
 cluster_version_refusals(const ClusterVersion *cluster)
 {
@@ -185,8 +198,7 @@ cluster_version_refusals(const ClusterVersion *cluster)
         const MemberFormat *member = &g_array_index(cluster->members, MemberFormat, i);
         g_autoptr(GError) error = NULL;
 
-        if (member->format != 0
-            && !format_version_check_node(cluster->version, member->node, member->format, &error)) {
+        if (!cluster_version_check_member(cluster, member->node, &error)) {
             g_ptr_array_add(refusals, g_strdup(error->message));
         }
     }

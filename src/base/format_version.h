@@ -52,6 +52,9 @@ char *cluster_version_holders(const ClusterVersion *cluster, int version);
 bool cluster_version_check(const ClusterVersion *cluster, int version, const char *what,
                            GError **error);
 
+/** cluster_version_check_member: format_version_check_node(), unless @node is offline or unknown */
+bool cluster_version_check_member(const ClusterVersion *cluster, const char *node, GError **error);
+
 /** cluster_version_refusals: (transfer full) (element-type utf8): the message of
- *  format_version_check_node() for each online member that fails it */
+ *  cluster_version_check_member() for each member that fails it */
 GPtrArray *cluster_version_refusals(const ClusterVersion *cluster);

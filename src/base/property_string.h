@@ -29,6 +29,7 @@ typedef struct {
     int max_length;       /* 0: none */
     const char *standard; /* default, for the documentation */
     const char *doc;
+    int since; /* the cluster version that this key needs; 0: none */
 } QPropertyRow;
 
 /* Files are read leniently: names and basic types only. What a user sets is checked in full. */

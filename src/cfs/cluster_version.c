@@ -1,5 +1,4 @@
 #include "cfs/cluster_version.h"
-#include <string.h>
 #include "base/error.h"
 
 enum { RISE_POLLS_MAX = 100, RISE_POLL_US = 20 * 1000 };
@@ -57,12 +56,5 @@ cluster_version_check_peer(CfsClient *cfs, const char *node, GError **error)
 {
     g_autoptr(ClusterVersion) cluster = cluster_version_read(cfs, NULL);
 
-    for (guint i = 0; cluster != NULL && i < cluster->members->len; i++) {
-        const MemberFormat *member = &g_array_index(cluster->members, MemberFormat, i);
-
-        if (member->format != 0 && strcmp(member->node, node) == 0) {
-            return format_version_check_node(cluster->version, node, member->format, error);
-        }
-    }
-    return true;
+    return cluster == NULL || cluster_version_check_member(cluster, node, error);
 }

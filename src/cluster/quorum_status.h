@@ -45,6 +45,7 @@ typedef struct {
     GArray *members;         /* QuorumMember, present ones only, by address */
     GPtrArray *remarks;      /* char *: "link 1: n3 not reached" */
     uint64_t config_version; /* of the corosync.conf that Corosync runs with; 0: unknown */
+    int cluster_version;     /* set by the caller; 0: unknown */
 } QuorumStatus;
 
 /** quorum_status_read: asks the running Corosync. Errors: Q_ERROR_UNREACHABLE: it does not run. */

@@ -127,7 +127,10 @@ quorum_status_text(const QuorumStatus *status, const CorosyncConf *conf)
     g_string_append_printf(text, "Name:             %s\n", corosync_conf_cluster_name(conf));
     g_string_append_printf(text, "Config Version:   %s\n", conf_word(conf, "config_version", "0"));
     g_string_append_printf(text, "Transport:        %s\n", conf_word(conf, "transport", "knet"));
-    g_string_append_printf(text, "Secure auth:      %s\n\n", conf_word(conf, "secauth", "off"));
+    g_string_append_printf(text, "Secure auth:      %s\n", conf_word(conf, "secauth", "off"));
+    if (status->cluster_version != 0)
+        g_string_append_printf(text, "Cluster version:  %d\n", status->cluster_version);
+    g_string_append_c(text, '\n');
     add_head(text, "Quorum information");
     g_string_append_printf(text, "Date:             %s\n", status->date);
     g_string_append_printf(text, "Quorum provider:  %s\n", status->provider);

@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
-"""parameters.py OLD NEW: prints the methods, parameters and values of the OpenAPI document OLD that NEW would refuse."""
+"""parameters.py OLD NEW: compares two OpenAPI documents.
+
+Prints the methods, parameters and values of OLD that NEW would refuse, and those that NEW accepts in a mixed cluster although OLD lacks them.
+"""
 import json
+import math
 import sys
 from pathlib import Path
 
 
 def methods(path):
-    """Maps "VERB PATH" to its parameters' schemas, and the names of the required ones."""
+    """Maps "VERB PATH" to its parameters' schemas, the names of the required ones, and the cluster version that it needs."""
     found = {}
     for template, verbs in json.loads(Path(path).read_text())["paths"].items():
         for verb, method in verbs.items():
@@ -15,16 +19,16 @@ def methods(path):
             for body in method.get("requestBody", {}).get("content", {}).values():
                 schemas |= body["schema"].get("properties", {})
                 required |= set(body["schema"].get("required", []))
-            found[f"{verb.upper()} {template}"] = schemas, required
+            found[f"{verb.upper()} {template}"] = schemas, required, method.get("x-cluster-version")
     return found
 
 
 def differences(old, new):
-    for name, (schemas, required) in old.items():
+    for name, (schemas, required, _) in old.items():
         if name not in new:
             yield f"{name} is gone"
             continue
-        new_schemas, new_required = new[name]
+        new_schemas, new_required, _ = new[name]
         yield from (f"{name} now requires {key}" for key in sorted(new_required - required))
         for key, schema in schemas.items():
             if key not in new_schemas:
@@ -34,6 +38,37 @@ def differences(old, new):
                 yield from (f"{name} refuses {key}={value}" for value in refused)
 
 
-problems = list(differences(methods(sys.argv[1]), methods(sys.argv[2])))
+def additions(name, old, new):
+    """Yields what the schema `new` of a parameter or key accepts beyond `old` without a cluster version."""
+    if "x-cluster-version" in new and "x-new-values" not in new:
+        return
+    if old is None:
+        yield name
+        return
+    gated = new.get("x-new-values", "").split()
+    if "enum" in old:
+        yield from (f"{name}={value}" for value in new.get("enum", ["any"]) if value not in old["enum"] and value not in gated)
+    if new.get("maximum", math.inf) > old.get("maximum", math.inf) and f"{new.get('maximum', math.inf):g}" not in gated:
+        yield f"{name} above {old['maximum']:g}"
+    old_keys = {key["name"]: key for key in old.get("x-properties", [])}
+    for key in new.get("x-properties", []):
+        yield from additions(f"{name}.{key['name']}", old_keys.get(key["name"]), key)
+
+
+def ungated(old, new):
+    for name, (schemas, _, version) in new.items():
+        if name.startswith("GET ") or version:
+            continue
+        if name not in old:
+            yield name
+            continue
+        for key, schema in schemas.items():
+            yield from additions(f"{name} {key}", old[name][0].get(key), schema)
+
+
+released, current = methods(sys.argv[1]), methods(sys.argv[2])
+exempt = (Path(__file__).parent / "ungated.txt").read_text().splitlines()
+problems = list(differences(released, current))
+problems += [f"{item} is new: give it .since, or list it in ungated.txt" for item in ungated(released, current) if item not in exempt]
 print(*problems, sep="\n", end="")
 sys.exit(bool(problems))

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Records the responses of the latest release. Then upgrades that cluster node by node while VMs run, and cuts a node's
-# power under a master of either release.
+# power under a master of either release. New options are refused until the last node has raised the cluster version.
 # shellcheck source=tests/compat/lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -39,6 +39,25 @@ make_master() {
     within 120 ha_says "$1" "^master $1 " || return
     for node in "${others[@]}"; do unit "$node" start quorate-crmd || return; done
 }
+# Prints the output of each command that needs cluster version 5, in one line each.
+new_options() {
+    local command
+    for command in 'pvesh set /cluster/options --pve-compat 2' 'pvesh set /cluster/options --ha tolerance=15,reboot_wait=200' \
+        'ha-manager set vm:100 --on-poweroff stop' 'ha-manager recover vm:100'; do
+        on "$1" sh -c "$command" 2>&1 | paste -sd ' '
+    done
+}
+cluster_version() { on "$1" pvesh get /cluster/status --output-format json | jq '.[0]."cluster-version"'; }
+# claim_release NODE TEXT: its cfsd publishes TEXT as its release.
+claim_release() {
+    on "$1" python3 -c 'import json, socket, sys
+cfsd = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+cfsd.connect("/run/quorate/cfs.sock")
+for request in {"op": "hello", "program": "test", "version": 1}, {"id": 1, "op": "status.set", "key": "quorate-version", "text": sys.argv[1]}:
+    cfsd.send(json.dumps(request).encode())
+    assert "ok" in json.loads(cfsd.recv(65536))' "$2"
+}
+restart_cfsd() { unit "$1" stop quorate-cfsd && unit "$1" start quorate-cfsd; }
 disk_mark() { on "$1" od -An -tu1 -j 1048576 -N 1 /mnt/shared/images/100/vm-100-disk-0.raw | tr -d ' '; }
 
 # fails_over MASTER FROM TO TEXT: VM 100 runs on FROM, and may run only there and on TO.
@@ -65,7 +84,13 @@ on node1 ha-manager crm-command disarm-ha freeze && within 120 ha_says node1 'fe
     on node1 ha-manager crm-command arm-ha && within 120 ha_says node1 'fencing armed' && runs_on node2 100 && agree_on_writes
 ok "node2 is upgraded" || exit
 same "$(processes 100 101 500)" "$before" "no VM was restarted"
+is "$(on node2 pvecm status)" "*Cluster version:  4*5 waits for: node1 (release 0.4.0), node3 (release 0.4.0)*" "pvecm status names the older nodes"
+same "$(new_options node2 | grep -c 'needs cluster version 5.*node1 (release 0.4.0), node3 (release 0.4.0)')" 4 "new options are refused with their names"
 same "$(configuration node2)" "$stored" "the configuration is unchanged"
+claim_release node1 "0.3.0 unknown"
+soon 30 "*node 'node1' runs release 0.3.0*Upgrade it to 0.4.0*" "a node that reports 0.3.0 is named, with the steps" on node2 pvecm status
+is "$(on node2 qm migrate 101 node1 --online 2>&1)" "*node 'node1' runs release 0.3.0*" "no VM migrates to it"
+claim_release node1 "0.4.0 unknown" && within 30 lab_says "*node1 (release 0.4.0)*" on node2 pvecm status
 on node2 qm migrate 101 node1 --online > /dev/null && guest_runs_on 101 node1; ok "a VM migrates live to an old node"
 within 120 on node1 pvesr run 503-0; ok "an old node replicates to a new one"
 
@@ -74,10 +99,22 @@ fails_over node1 node2 node3 "an old master, and a new node fails"
 fails_over node2 node3 node2 "a new master, and an old node fails"
 
 before=$(processes 100 101 500)
-upgrade node1 && runs_on node1 500 && upgrade node3 && agree_on_writes; ok "node1 and node3 are upgraded" || exit
+upgrade node1 && runs_on node1 500; ok "node1 is upgraded" || exit
+same "$(cluster_version node1) $(new_options node1 | grep -c 'First upgrade node3 (release 0.4.0)')" "4 4" "the last node holds the version back"
+upgrade node3 && agree_on_writes; ok "node3 is upgraded" || exit
+same "$(for node in $(lab_nodes); do cluster_version "$node"; done | xargs)" "5 5 5" "the cluster version has risen"
+isnt "$(new_options node1)" "*cluster version*" "new options are no longer refused"
+is "$(configuration node1)" "*reboot_wait=200*on-poweroff stop*" "and are stored"
 same "$(processes 100 101 500)" "$before" "no VM was restarted"
 on node1 qm migrate 101 node3 --online > /dev/null && guest_runs_on 101 node3; ok "a VM that the release has started migrates live"
 within 120 on node1 pvesr run 503-0; ok "the job replicates between new nodes"
 isnt "$(on node1 pvesr log 503-0)" "*full sync*" "without a full transfer"
 fails_over node2 node2 node3 "all are upgraded, and the master fails"
+
+before=$(processes 100 500)
+on node2 rm /var/lib/quorate/upgraded && restart_cfsd node2
+soon 60 "*node 'node2' runs release 0.4.0, which cannot take part*Upgrade it*" "a downgraded node is refused, with the remedy" on node1 pvecm status
+within 60 on node1 touch /etc/pve/by-node1 && ! on node2 touch /etc/pve/by-node2 2> /dev/null; ok "only the other nodes can write"
+on node2 touch /var/lib/quorate/upgraded && restart_cfsd node2 && agree_on_writes; ok "it returns when it is upgraded again"
+same "$(cluster_version node2) $(processes 100 500)" "5 $before" "the version has stayed, and no VM was restarted"
 same "$(lab history --overlaps)" "" "no VM ran twice"

@@ -33,6 +33,8 @@ describe(size_t n, ApiParam *param)
                          .pattern = option->pattern,
                          .values = option->values,
                          .secret = option->secret,
+                         .since = option->since,
+                         .new_values = option->new_values,
                          .properties = option->rows };
     return true;
 }

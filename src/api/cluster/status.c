@@ -1,6 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
 #include "cfs/clocks.h"
+#include "cfs/cluster_version.h"
 #include "cfs/conditions.h"
 #include "guest/import_hold.h"
 #include "import/files.h"
@@ -51,6 +52,19 @@ status_node(const char *name, JsonObject *member, const ApiCall *call, CfsClient
     return row;
 }
 
+static void
+add_cluster_version(JsonObject *row, CfsClient *cfs)
+{
+    g_autoptr(ClusterVersion) cluster = cluster_version_read(cfs, NULL);
+
+    if (cluster != NULL) {
+        g_autofree char *holders = cluster_version_holders(cluster, FORMAT_VERSION);
+
+        json_object_set_int_member(row, "cluster-version", cluster->version);
+        q_json_set_optional(row, "cluster-version-waits-for", holders);
+    }
+}
+
 static JsonNode *
 status_run(ApiCall *call, const void *args, GError **error)
 {
@@ -63,7 +77,9 @@ status_run(ApiCall *call, const void *args, GError **error)
     JsonObject *list = q_json_object(members, "nodelist");
     JsonArray *rows = json_array_new();
     if (cluster == NULL || list == NULL) {
-        json_array_add_object_element(rows, status_node(call->node, NULL, call, cfs));
+        JsonObject *row = status_node(call->node, NULL, call, cfs);
+        add_cluster_version(row, cfs);
+        json_array_add_object_element(rows, row);
         return q_json_node_array(rows);
     }
     JsonObject *first = json_object_new();
@@ -73,6 +89,7 @@ status_run(ApiCall *call, const void *args, GError **error)
     json_object_set_int_member(first, "nodes", json_object_get_size(list));
     json_object_set_int_member(first, "version", q_json_int(cluster, "version", 0));
     json_object_set_int_member(first, "quorate", q_json_int(cluster, "quorate", 0));
+    add_cluster_version(first, cfs);
     json_array_add_object_element(rows, first);
     g_autoptr(GList) names = g_list_sort(json_object_get_members(list), (GCompareFunc)strcmp);
     for (GList *name = names; name != NULL; name = name->next)
@@ -90,14 +107,17 @@ static const ApiColumn status_columns[] = {
     { "online", API_BOOLEAN, .optional = true, .doc = "The node is online." },
     { "local", API_BOOLEAN, .optional = true, .doc = "This is the node that responded." },
     { "level", API_STRING, .optional = true, .doc = "Always empty." },
-    { "quorate-version", API_STRING, .optional = true,
-      .doc = "Version of Quorate on the node. Absent before 0.3.0." },
+    { "quorate-version", API_STRING, .optional = true, .doc = "Version of Quorate on the node." },
     { "quorate-commit", API_STRING, .optional = true, .doc = "Git commit of that version." },
     { "clock-offset-ms", API_INTEGER, .optional = true,
       .doc = "How far the node's clock is ahead of cluster time; negative if it is behind." },
     { "nodes", API_INTEGER, .optional = true, .doc = "How many nodes the cluster has." },
     { "version", API_INTEGER, .optional = true, .doc = "Version of corosync.conf." },
     { "quorate", API_BOOLEAN, .optional = true, .doc = "The cluster has quorum." },
+    { "cluster-version", API_INTEGER, .optional = true,
+      .doc = "The committed version of options and formats. A single node has it in its own row." },
+    { "cluster-version-waits-for", API_STRING, .optional = true,
+      .doc = "The older or offline nodes that keep the cluster version from rising." },
     { 0 },
 };
 
@@ -133,6 +153,21 @@ remark_conditions(CfsClient *cfs, const CorosyncConf *conf, GPtrArray *remarks)
     }
 }
 
+static void
+remark_versions(CfsClient *cfs, QuorumStatus *status)
+{
+    g_autoptr(ClusterVersion) cluster = cluster_version_read(cfs, NULL);
+
+    if (cluster == NULL)
+        return;
+    g_autofree char *holders = cluster_version_holders(cluster, FORMAT_VERSION);
+    status->cluster_version = cluster->version;
+    if (holders != NULL)
+        g_ptr_array_add(status->remarks, g_strdup_printf("Cluster version %d waits for: %s",
+                                                         FORMAT_VERSION, holders));
+    g_ptr_array_extend_and_steal(status->remarks, cluster_version_refusals(cluster));
+}
+
 static JsonNode *
 pvecm_status_run(ApiCall *call, const void *args, GError **error)
 {
@@ -160,6 +195,7 @@ pvecm_status_run(ApiCall *call, const void *args, GError **error)
     g_autofree char *import = guest_import_state(cfs, NULL);
     if (import != NULL && guest_import_state_holds(import))
         g_ptr_array_add(status->remarks, g_strdup("HA, onboot and jobs wait: " IMPORT_HOLD_TEXT));
+    remark_versions(cfs, status);
     remark_conditions(cfs, conf, status->remarks);
     import_files_without_effect(cfs, status->remarks);
     g_autofree char *text = quorum_status_text(status, conf);
@@ -199,10 +235,8 @@ pvecm_nodes_run(ApiCall *call, const void *args, GError **error)
         g_autofree char *version = NULL, *commit = NULL;
         if (*member->name != '\0' && node_version(cfs, member->name, &version, &commit))
             member->version = g_strdup_printf("%s (%.8s)", version, commit);
-        else if (*member->name == '\0' || cfs_node_is_away(cfs, member->name, CFS_TIMEOUT_MS))
-            member->version = g_strdup("unknown");
         else
-            member->version = g_strdup("before 0.3.0");
+            member->version = g_strdup("unknown");
     }
     g_autofree char *text = quorum_nodes_text(status);
     return q_json_node_string(text);

@@ -6,7 +6,7 @@
 #include "ops/ha/detach.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/recover.h"
-#include "ops/ha/release.h"
+#include "cfs/cluster_version.h"
 #include "ops/update/evacuate.h"
 #include "ops/update/state.h"
 
@@ -196,7 +196,7 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *line = g_strdup_printf("%s-%s-maintenance %s", args->action,
                                             enable && is_offline ? "offline" : "node", args->node);
     if (enable && is_offline
-        && !ha_check_master_release(cfs, status, "put an offline node into maintenance", error)) {
+        && !cluster_version_require(cfs, 5, "maintenance of an offline node", error)) {
         return NULL;
     }
     return !enable || ha_check_armed(status, error) ? queue(call, line, error) : NULL;
@@ -311,6 +311,7 @@ const ApiMethod api_ha_recover = {
     .access = MAY_ACT,
     .as_root = true,
     .needs_quorum = true,
+    .since = 5,
     .run = recover_run,
 };
 

@@ -9,7 +9,7 @@
 #include "ha/core/order.h"
 #include "ha/core/probe.h"
 #include "ha/core/status_groups.h"
-#include "ops/ha/release.h"
+#include "cfs/cluster_version.h"
 
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
 static const char *const boolean_keys[] = { "failback", NULL };
@@ -96,7 +96,7 @@ typedef struct {
                 "Action when a bridge of its NICs has lost its uplink for 10 s: the VM stays, "    \
                 "or is live-migrated to a node that has one. relocate is the same as migrate."),   \
         API_PARAM(ResourceArgs, on_poweroff, API_ENUM, API_NAME("on-poweroff"), .optional = true,  \
-                  .def = "restart", API_VALUES("restart", "stop"),                                 \
+                  .def = "restart", API_VALUES("restart", "stop"), .since = 5,                     \
                   .doc = "Action when the guest powers itself off: the VM is started again, or "   \
                          "its requested state becomes stopped. A crashed VM is restarted."),       \
         API_PARAM(ResourceArgs, depends, API_LIST, .optional = true,                               \
@@ -226,34 +226,14 @@ check_inherited_depends(const HaSections *resources, const QSection *section, GE
            || api_blame(error, "inherit", "depends of the deleted resource: %s", cause->message);
 }
 
-/* An older LRM would ignore the option. */
-static bool
-check_on_poweroff(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, QSection *section,
-                  GError **error)
+/* The default is stored only if every node knows the key. */
+static void
+omit_default_poweroff(ApiCall *call, CfsClient *cfs, QSection *section)
 {
-    if (!api_given(call, "on-poweroff")) {
-        return true;
+    if (g_strcmp0(api_given_text(call, "on-poweroff"), "restart") == 0
+        && !cluster_version_at_least(cfs, 5)) {
+        q_section_set(section, "on-poweroff", NULL);
     }
-    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, NULL, error);
-    g_autoptr(GString) older = g_string_new(NULL);
-
-    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
-        const char *node = nodes->pdata[i];
-
-        if (ha_node_is_outdated(cfs, node)) {
-            g_string_append_printf(older, "%s%s", older->len > 0 ? ", " : "", node);
-        }
-    }
-    if (older->len > 0 && strcmp(args->on_poweroff, "stop") == 0) {
-        return api_blame(error, "on-poweroff",
-                         "'stop' needs this version of quorate-lrmd on every node; first upgrade "
-                         "or start it on: %s",
-                         older->str);
-    }
-    if (older->len > 0) {
-        q_section_set(section, "on-poweroff", NULL); /* the default, without an unknown key */
-    }
-    return nodes != NULL;
 }
 
 /* One line, as a value in a section file has to be. */
@@ -469,9 +449,7 @@ create_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(call, args, section);
-    if (!check_on_poweroff(call, cfs, args, section, error)) {
-        return NULL;
-    }
+    omit_default_poweroff(call, cfs, section);
     warn_of_deaf_probe(call, cfs, args, sid);
     if (is_to_run(section)) {
         ha_warn_admission(call, sid);
@@ -546,9 +524,7 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(call, args, section);
-    if (!check_on_poweroff(call, cfs, args, section, error)) {
-        return NULL;
-    }
+    omit_default_poweroff(call, cfs, section);
     warn_of_deaf_probe(call, cfs, args, sid);
     if (!was_to_run && is_to_run(section)) {
         ha_warn_admission(call, sid);

@@ -1,7 +1,6 @@
 #include "ops/ha/recover.h"
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
-#include "ops/ha/release.h"
 #include "ops/ha/request.h"
 
 char *
@@ -53,5 +52,5 @@ ha_request_recovery(CfsClient *cfs, const char *sid, GError **error)
         return false;
     }
     g_autofree char *line = g_strdup_printf("recover %s", sid);
-    return ha_check_master_release(cfs, status, line, error) && ha_queue_command(cfs, line, error);
+    return ha_queue_command(cfs, line, error);
 }
