@@ -1,7 +1,6 @@
 #include "access/node_ticket.h"
 #include <string.h>
 #include "access/keys.h"
-#include "cfs/clocks.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 
@@ -25,8 +24,7 @@ node_ticket_new(const char *own_node, const char *request, JsonObject *clock, GE
 
         return keys_ticket_at(KIND, own_node, bound, q_json_int(clock, "boot_ms", 0) / 1000, error);
     }
-    int64_t offset_ms = clock != NULL ? q_json_int(clock, "offset_ms", 0) : 0;
-    return keys_ticket_at(KIND, own_node, request, (q_clock_wall_ms() + offset_ms) / 1000, error);
+    return keys_ticket_at(KIND, own_node, request, q_clock_wall_s(), error);
 }
 
 /* @now_s: on the clock that the ticket is dated by */
@@ -49,21 +47,6 @@ is_valid_in_this_boot(const Ticket *ticket, const char *request)
     return is_valid(ticket, bound, q_clock_boot_ms() / 1000);
 }
 
-/* Returns: 0 unless @node runs an earlier release */
-static int64_t
-legacy_offset_s(const char *node)
-{
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-apid", NULL);
-    g_autoptr(JsonObject) members = cfs != NULL ? cfs_members_with_clocks(cfs, NULL) : NULL;
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
-    JsonObject *clock = member != NULL ? q_json_object(member, "clock") : NULL;
-
-    return clock != NULL && !json_object_has_member(clock, "boot")
-               ? q_json_int(clock, "offset_ms", 0) / 1000
-               : 0;
-}
-
 char *
 node_ticket_check(const char *text, const char *request, GError **error)
 {
@@ -82,9 +65,6 @@ node_ticket_check(const char *text, const char *request, GError **error)
             q_set_error(error, Q_ERROR_UNAUTHENTICATED, INVALID);
         }
         return NULL;
-    }
-    if (is_valid(ticket, request, now_s + legacy_offset_s(ticket->data))) {
-        return g_strdup(ticket->data);
     }
     q_set_error(error, Q_ERROR_UNAUTHENTICATED,
                 INVALID ": its time differs from cluster time by %" G_GINT64_FORMAT

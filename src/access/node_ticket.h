@@ -6,8 +6,7 @@
  * to the receiver's boot, and dated by the receiver's CLOCK_BOOTTIME. It therefore expires after
  * 60 s whatever any system clock shows or does.
  *
- * Earlier releases date and check it by their system clock; the other side adds the measured
- * offset.
+ * Until the receiver's clock is known, the ticket is dated by cluster time instead.
  */
 
 /**
@@ -19,6 +18,6 @@
  */
 char *node_ticket_new(const char *own_node, const char *request, JsonObject *clock, GError **error);
 
-/** node_ticket_check: may wait for cfsd. Errors: Q_ERROR_UNAUTHENTICATED
+/** node_ticket_check: Errors: Q_ERROR_UNAUTHENTICATED
  *  Returns: (transfer full): the sending node */
 char *node_ticket_check(const char *text, const char *request, GError **error);

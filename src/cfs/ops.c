@@ -324,6 +324,7 @@ cfs_quorum_json(CfsDaemon *daemon, bool relayed)
     json_object_set_int_member(ok, "epoch", quorum.epoch.number);
     json_object_set_int_member(ok, "sequence", quorum.sequence);
     json_object_set_string_member(ok, "why", quorum.why);
+    json_object_set_int_member(ok, "cluster_version", replica_cluster_version(replica));
     json_object_set_array_member(ok, "voters", voters_json(replica));
     json_object_set_object_member(ok, "witness", cfs_witness_json(replica));
     q_json_set_optional(ok, "disk", disk);
@@ -475,7 +476,6 @@ op_records(CfsRequest *request, gpointer data)
         json_object_set_array_member(ok, "offs", offs_json(replica));
         json_object_set_object_member(ok, "boots", boots_json(replica));
         json_object_set_int_member(ok, "lineage", (int64_t)replica_lineage(replica));
-        json_object_set_int_member(ok, "cluster_version", replica_cluster_version(replica));
         json_object_set_int_member(ok, "level", 1); /* the LRM of 0.4.0 suspends no VM without it */
     }
     cfs_request_ok(request, ok);

@@ -14,15 +14,13 @@
 #define GROUP "quorate-status-1"
 
 #define RRD_PREFIX "rrd/"
-#define USAGE_KEY "node-usage"
 
 enum { MESSAGE_MAX = 64 * 1024, RRD_AGE_MS = 300 * 1000, RESTART_MS = 10 * 1000 };
 enum {
-    PLAIN_MAX_BYTES = 32 * 1024, /* a longer value is sent packed */
-    PLAIN_DELAY_MS = 2000,       /* and later also plain, for an earlier release */
+    PLAIN_MAX_BYTES = 32 * 1024,                   /* a longer value is sent packed */
     UNPACKED_MAX_BYTES = 8 * CFS_STATUS_VALUE_MAX, /* with JSON's escapes */
 };
-enum { REQUEST_MS = 3000, REQUESTS_MAX = 5 }; /* earlier releases never answer */
+enum { REQUEST_MS = 3000, REQUESTS_MAX = 5 };
 
 typedef struct {
     char *value;
@@ -39,12 +37,9 @@ struct CfsStatus {
     GArray *members;           /* uint32_t */
     GHashTable *left;          /* node id → Departure */
     CfsTimekeeper *timekeeper; /* NULL: none */
-    GHashTable *usage_seen;    /* ids of the nodes that have sent USAGE_KEY in this view */
     GHashTable *backlogs;      /* node id → StatusBacklog */
 
-    GHashTable *unpackers; /* ids of the members that read packed messages */
-    GHashTable *packed;    /* keys that were only sent packed */
-    guint plain_source;
+    GHashTable *heard;   /* ids of the members whose send_all() has arrived */
     GHashTable *refused; /* keys whose last value was too long */
     GHashTable *removed; /* own keys that a node which was away may still have */
 
@@ -201,28 +196,6 @@ key_message(const char *key, const char *value)
     return object;
 }
 
-static gboolean
-on_plain_due(gpointer data)
-{
-    CfsStatus *status = data;
-    g_autoptr(GPtrArray) keys = q_sorted_keys(status->packed);
-    bool all_unpack = true;
-
-    for (guint i = 0; i < status->members->len; i++) {
-        gpointer id = GUINT_TO_POINTER(g_array_index(status->members, uint32_t, i));
-
-        all_unpack = all_unpack && g_hash_table_contains(status->unpackers, id);
-    }
-    for (guint i = 0; !all_unpack && i < keys->len; i++) {
-        const char *value = cfs_status_value(status, status->node, keys->pdata[i]);
-
-        send_object(status, key_message(keys->pdata[i], value != NULL ? value : ""));
-    }
-    g_hash_table_remove_all(status->packed);
-    status->plain_source = 0;
-    return G_SOURCE_REMOVE;
-}
-
 static void
 send_key(CfsStatus *status, const char *key, const char *value)
 {
@@ -235,10 +208,6 @@ send_key(CfsStatus *status, const char *key, const char *value)
         return;
     }
     send_object(status, status_pack(message));
-    g_hash_table_add(status->packed, g_strdup(key));
-    if (status->plain_source == 0) {
-        status->plain_source = g_timeout_add(PLAIN_DELAY_MS, on_plain_due, status);
-    }
 }
 
 /* Readers get one list for each node, whichever daemons found its conditions. */
@@ -407,7 +376,7 @@ request_missing_keys(gpointer data)
     for (guint i = 0; i < status->members->len; i++) {
         uint32_t id = g_array_index(status->members, uint32_t, i);
 
-        if (!g_hash_table_contains(status->unpackers, GUINT_TO_POINTER(id))) {
+        if (!g_hash_table_contains(status->heard, GUINT_TO_POINTER(id))) {
             send_object(status, q_json_with_int("resend", id));
         }
     }
@@ -439,27 +408,6 @@ count_nodes(gpointer data)
     const CfsStatus *status = data;
 
     return status->events.count_nodes(status->events.data);
-}
-
-/* Earlier releases send no clock reports, but date their usage every 10 s. The first value in a
- * view may be an old one that is sent again for a new member. */
-static void
-note_clock(CfsStatus *status, uint32_t id, JsonObject *message)
-{
-    JsonObject *report = q_json_object(message, "clock");
-
-    if (report != NULL) {
-        cfs_timekeeper_report(status->timekeeper, id, report);
-    } else if (strcmp(q_json_string(message, "key", ""), USAGE_KEY) == 0
-               && !g_hash_table_add(status->usage_seen, GUINT_TO_POINTER(id))
-               && !cfs_timekeeper_has_reports(status->timekeeper, id)) {
-        g_autoptr(JsonObject) usage =
-            q_json_parse_object(q_json_string(message, "value", ""), -1, NULL);
-
-        if (usage != NULL) {
-            cfs_timekeeper_timestamp(status->timekeeper, id, q_json_int(usage, "time", 0));
-        }
-    }
 }
 
 static void
@@ -530,7 +478,7 @@ cfs_status_receive(CfsStatus *status, uint32_t sender, const void *bytes, size_t
         return;
     }
     if (json_object_has_member(object, "unpacks")) {
-        g_hash_table_add(status->unpackers, GUINT_TO_POINTER(sender));
+        g_hash_table_add(status->heard, GUINT_TO_POINTER(sender));
     }
     if (status->group != NULL
         && q_json_int(object, "resend", -1) == cluster_cpg_self(status->group).node) {
@@ -542,8 +490,9 @@ cfs_status_receive(CfsStatus *status, uint32_t sender, const void *bytes, size_t
         status_backlog_add(backlog_of(status, sender), object);
         return;
     }
-    if (status->timekeeper != NULL && strcmp(node, status->node) != 0) {
-        note_clock(status, sender, object);
+    JsonObject *clock = q_json_object(object, "clock");
+    if (clock != NULL && status->timekeeper != NULL && strcmp(node, status->node) != 0) {
+        cfs_timekeeper_report(status->timekeeper, sender, clock);
     }
     apply_message(status, node, object);
 }
@@ -609,7 +558,7 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
         g_hash_table_remove(status->backlogs, GUINT_TO_POINTER(left[i].node));
     }
     for (size_t i = 0; i < joined_count; i++) {
-        g_hash_table_remove(status->unpackers, GUINT_TO_POINTER(joined[i].node));
+        g_hash_table_remove(status->heard, GUINT_TO_POINTER(joined[i].node));
     }
     for (size_t i = 0; i < left_count && status->timekeeper != NULL; i++) {
         cfs_timekeeper_left(status->timekeeper, left[i].node);
@@ -617,7 +566,6 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
     if (joined_count > 0 && status->timekeeper != NULL) {
         cfs_timekeeper_joined(status->timekeeper);
     }
-    g_hash_table_remove_all(status->usage_seen);
     g_array_set_size(status->members, 0);
     for (size_t i = 0; i < count; i++) {
         g_array_append_val(status->members, members[i].node);
@@ -644,7 +592,7 @@ forget_members(CfsStatus *status)
     }
     g_array_set_size(status->members, 0);
     g_hash_table_remove_all(status->backlogs);
-    g_hash_table_remove_all(status->unpackers);
+    g_hash_table_remove_all(status->heard);
 }
 
 static void
@@ -754,10 +702,8 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
     status->log = cluster_log_new();
     status->members = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     status->left = g_hash_table_new_full(NULL, NULL, NULL, departure_free);
-    status->usage_seen = g_hash_table_new(NULL, NULL);
     status->backlogs = g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify)status_backlog_free);
-    status->unpackers = g_hash_table_new(NULL, NULL);
-    status->packed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    status->heard = g_hash_table_new(NULL, NULL);
     status->refused = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->removed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->finals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -771,7 +717,6 @@ cfs_status_free(CfsStatus *status)
         return;
     }
     cfs_timekeeper_free(status->timekeeper);
-    g_hash_table_unref(status->usage_seen);
     cluster_cpg_free(status->group);
     g_hash_table_unref(status->backlogs);
     g_hash_table_unref(status->nodes);
@@ -780,10 +725,8 @@ cfs_status_free(CfsStatus *status)
     g_hash_table_unref(status->left);
     g_clear_handle_id(&status->finals_source, g_source_remove);
     g_hash_table_unref(status->finals);
-    g_clear_handle_id(&status->plain_source, g_source_remove);
     g_clear_handle_id(&status->request_source, g_source_remove);
-    g_hash_table_unref(status->unpackers);
-    g_hash_table_unref(status->packed);
+    g_hash_table_unref(status->heard);
     g_hash_table_unref(status->refused);
     g_hash_table_unref(status->removed);
     g_free(status->node);

@@ -3,7 +3,7 @@
 
 /*
  * Long status messages are compressed, because Corosync carries them in one queue with the renewals
- * of leases. An earlier release ignores such a message.
+ * of leases.
  */
 
 /** status_pack: (transfer full): {"packed": base64 of the zlib stream of @message's text} */

@@ -107,14 +107,6 @@ cfs_timekeeper_report(CfsTimekeeper *keeper, uint32_t node, JsonObject *report)
 }
 
 void
-cfs_timekeeper_timestamp(CfsTimekeeper *keeper, uint32_t node, int64_t time_s)
-{
-    if (time_s > 0 && time_s <= G_MAXUINT32) {
-        clocks_note_timestamp(keeper->clocks, node, time_s, q_clock_boot_ms());
-    }
-}
-
-void
 cfs_timekeeper_left(CfsTimekeeper *keeper, uint32_t node)
 {
     clocks_forget(keeper->clocks, node);
@@ -126,12 +118,6 @@ cfs_timekeeper_joined(CfsTimekeeper *keeper)
 {
     send_report(keeper);
     keeper->repeats = REPEATS;
-}
-
-bool
-cfs_timekeeper_has_reports(const CfsTimekeeper *keeper, uint32_t node)
-{
-    return g_hash_table_contains(keeper->boots, GUINT_TO_POINTER(node));
 }
 
 JsonObject *

@@ -20,17 +20,14 @@ void cfs_timekeeper_free(CfsTimekeeper *keeper); /* NULL is fine */
 
 /* News of other nodes. */
 void cfs_timekeeper_report(CfsTimekeeper *keeper, uint32_t node, JsonObject *report);
-void cfs_timekeeper_timestamp(CfsTimekeeper *keeper, uint32_t node, int64_t time_s);
 void cfs_timekeeper_left(CfsTimekeeper *keeper, uint32_t node);
 void cfs_timekeeper_joined(CfsTimekeeper *keeper);
-
-bool cfs_timekeeper_has_reports(const CfsTimekeeper *keeper, uint32_t node);
 
 /**
  * cfs_timekeeper_describe:
  * @node: 0 for this node
  *
- * Returns: (transfer full) (nullable): "offset_ms" and, unless the node runs an earlier release,
- *   "boot" and "boot_ms"; NULL if its clock is unknown
+ * Returns: (transfer full) (nullable): "offset_ms", "boot" and "boot_ms"; NULL if its clock is
+ * unknown
  */
 JsonObject *cfs_timekeeper_describe(const CfsTimekeeper *keeper, uint32_t node);

@@ -206,27 +206,11 @@ guest_cpu_check_option(CfsClient *cfs, const char *option, GError **error)
 }
 
 bool
-guest_cpu_check_target(CfsClient *cfs, const GuestSection *section, const char *cpu, bool kvm,
-                       const char *target, JsonObject *offer, GError **error)
+guest_cpu_check_target(const GuestSection *section, const char *cpu, const char *target,
+                       JsonObject *offer, GError **error)
 {
-    const char *option = guest_get(section, "cpu");
-
-    if (guest_is_arm(section)) {
-        return true;
-    }
-    if (offer != NULL) {
-        return guest_cpu_check(offer, target, cpu, true, error) || q_prefix_error(error, "cpu: ");
-    }
-    if (option == NULL || !q_matches(".*(custom-|nested-virt).*", option)) {
-        return true;
-    }
-    g_autofree char *there = configured_cpu(cfs, section, kvm, NULL);
-    g_autofree char *started_with = guest_cpu_unpinned(cpu);
-    return g_strcmp0(there, started_with) == 0
-           || q_set_error(error, Q_ERROR_UNSUPPORTED,
-                          "cpu: node '%s' runs an older version of Quorate, which would change the "
-                          "VM's CPU: upgrade that node, or migrate the VM while it is stopped",
-                          target);
+    return guest_is_arm(section) || offer == NULL
+           || guest_cpu_check(offer, target, cpu, true, error) || q_prefix_error(error, "cpu: ");
 }
 
 /* ------------------------------------------------------------------ VMs with the host's CPU */

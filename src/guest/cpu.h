@@ -21,13 +21,12 @@ bool guest_cpu_check_option(CfsClient *cfs, const char *option, GError **error);
 
 /**
  * guest_cpu_check_target:
- * @offer: (nullable): of the target. NULL: it runs an older version, which derives the CPU from the
- *   configuration.
+ * @offer: (nullable): of the target. NULL: unknown, so that only the start there checks it
  *
  * Returns: whether node @target would continue the VM of @section with its present CPU @cpu
  */
-bool guest_cpu_check_target(CfsClient *cfs, const GuestSection *section, const char *cpu, bool kvm,
-                            const char *target, JsonObject *offer, GError **error);
+bool guest_cpu_check_target(const GuestSection *section, const char *cpu, const char *target,
+                            JsonObject *offer, GError **error);
 
 /** guest_cpu_note: records for guest_cpu_passthrough_vms() that the VM is started with @command. */
 void guest_cpu_note(uint32_t vmid, const GuestSection *section, const GuestCommand *command);

@@ -51,7 +51,6 @@ typedef struct {
     const char *machine;  /* (nullable): set before: type to run with, whatever is configured */
     const char *nets_mtu; /* (nullable): likewise, as in GuestHardware */
     const char *cpu;      /* (nullable): likewise */
-    bool old_nested_virt; /* set before: `nested-virt` follows the model, as in older versions */
     bool defers_locks;    /* set before: guest_disks_open_unlocked() is used */
     char *cpu_here;       /* guest_cpu_continue() of it */
     GuestHost host;

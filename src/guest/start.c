@@ -201,9 +201,6 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     if (set == NULL || !guest_host_look(cfs_client_node(call->cfs), &build->host, error)) {
         return false;
     }
-    if (build->old_nested_virt) {
-        build->host.cpu_vendor = NULL;
-    }
     if (build->cpu != NULL) {
         bool kvm = build->host.kvm && guest_get_bool(section, "kvm", true);
 

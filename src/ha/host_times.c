@@ -60,8 +60,7 @@ retime_locked(HaHost *host, const char *name)
         || (input.guards && !watchdog_client_open(host->watchdog))) {
         return false;
     }
-    if (ha_retime_step(&host->retime, &host->timing, &input, &request)
-        && ha_world_outdated_node(host->world) == NULL) {
+    if (ha_retime_step(&host->retime, &host->timing, &input, &request)) {
         ha_keeper_change_times(host->own, &request);
     }
     if (input.guards) {

@@ -99,16 +99,3 @@ ops_clear(Ops *ops)
     cfs_client_free(ops->cfs);
     ops->cfs = NULL;
 }
-
-const char *
-ops_unknown_parameter(const GError *error)
-{
-    const GPtrArray *blames = q_error_blames(error);
-
-    for (guint i = 0; blames != NULL && i + 1 < blames->len; i += 2) {
-        if (g_str_has_prefix(blames->pdata[i + 1], OPS_UNKNOWN_PARAMETER)) {
-            return blames->pdata[i];
-        }
-    }
-    return NULL;
-}

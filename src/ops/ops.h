@@ -61,7 +61,3 @@ bool ops_blame(const Ops *ops, GError **error, const char *key, const char *why)
 
 #define OPS_UNKNOWN_PARAMETER                                                                      \
     "property is not defined in schema and the schema does not allow additional properties"
-
-/** ops_unknown_parameter: (nullable): the parameter that @error refuses because the method has none
- *  of that name, as happens on a node of an older version; borrowed from @error */
-const char *ops_unknown_parameter(const GError *error);

@@ -55,15 +55,6 @@ char *
 stream_address_there(Ops *ops, const char *node, const char *network, GError **error)
 {
     g_autofree char *path = g_strdup_printf("/nodes/%s/stream-address", node);
-    char plain[Q_IP_TEXT_MAX];
-    QCidr prefix;
-
-    /* Releases up to 0.3.0 refuse a network with host bits. */
-    if (q_cidr_parse(network, &prefix)) {
-        prefix = q_cidr_network(&prefix);
-        g_snprintf(plain, sizeof plain, "%s/%d", Q_IP_TEXT(&prefix.address), prefix.length);
-        network = plain;
-    }
     g_autoptr(JsonObject) parameters = q_json_with_string("network", network);
 
     g_autoptr(JsonNode) answer =

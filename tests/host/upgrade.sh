@@ -2,7 +2,7 @@
 # A rolling upgrade by `apt install`, from the package OLD_PACKAGE to that of this build, with an HA VM running throughout.
 # HA stays armed, which is harder than the procedure of the upgrade guide.
 . "$(dirname "$0")/lib.sh"
-[ -f "${OLD_PACKAGE:-}" ] || lab_skip "set OLD_PACKAGE to the package of an earlier version"
+[ -f "${OLD_PACKAGE:-}" ] || lab_skip "set OLD_PACKAGE to the package of the latest release"
 . "$(dirname "$0")/../lab/network-lib.sh"
 network_unpack
 package=$(lab package) || exit 2
@@ -17,10 +17,8 @@ expected=$(dpkg-deb --fsys-tarfile "$package" | tar -xO ./usr/libexec/quorate/qu
 
 for node in $(lab_nodes); do
     lab exec "$node" -- sh -c 'cat > /srv/new.deb' < "$package"
-    # The hosts have no Internet, so apt gets a dependency that 0.3.0 lacks as a file.
-    cat "$network_packages"/ifenslave_*.deb | lab exec "$node" -- sh -c 'cat > /srv/ifenslave.deb'
     output=$(on "$node" env DEBIAN_FRONTEND=noninteractive \
-        apt-get install -q -y --reinstall -o Dpkg::Options::=--force-confold /srv/new.deb /srv/ifenslave.deb 2>&1)
+        apt-get install -q -y --reinstall -o Dpkg::Options::=--force-confold /srv/new.deb 2>&1)
     ok "$node: apt install" || echo "# ${output//$'\n'/$'\n# '}"
     # shellcheck disable=SC2016 # for the host
     same "$(on "$node" sh -c 'sha256sum < /proc/$(systemctl show --value -p MainPID quorate-lrmd)/exe')" "$expected" \

@@ -13,7 +13,7 @@ offset_is() { # ASKED NODE SECONDS
 
 same "$(on node1 sh -c 'ps -L -o rtprio=,comm= -C quorate-cfsd | grep -c "^ *99 pool"')" 0 "no pool thread of cfsd has priority 99"
 
-# A ticket of an earlier release, dated by its sender's clock: ticket_status FROM TO AGE
+# A ticket that is dated by the time of day: ticket_status FROM TO AGE
 ticket_status() {
     on "$1" bash -c 'plain=$(printf "PVENODE:%s:%08X" "$1" $((EPOCHSECONDS - $3)))
         signature=$(printf %s "$plain:GET /version $2" | openssl dgst -sha256 -sign /etc/pve/priv/authkey.key | base64 -w 0)

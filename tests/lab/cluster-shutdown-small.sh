@@ -1,14 +1,10 @@
 #!/bin/bash
-# pvecm shutdown on a single node, and on two nodes with a witness on node3. With OLD_BUILD, node2 runs that release.
+# pvecm shutdown on a single node, and on two nodes with a witness on node3.
 # shellcheck source=tests/lab/newest-copy-lib.sh
 . "$(dirname "$0")/newest-copy-lib.sh"
 # shellcheck source=tests/lab/cluster-shutdown-lib.sh
 . "$(dirname "$0")/cluster-shutdown-lib.sh"
-[ -z "${OLD_BUILD:-}" ] || lab_use_two_releases
 lab_up 3 --no-cluster
-if [ -n "${OLD_BUILD:-}" ]; then
-    on node1 touch /var/lib/quorate/upgraded && lab reboot node1 && within 90 node_has_booted node1 && caught_up node1
-fi
 
 vm_create node1 100 && vm_create node1 101 && on node1 qm start 100 && on node1 qm start 101 &&
     on node1 qm set 101 --args -no-such-option > /dev/null
@@ -30,7 +26,7 @@ cycle() {
 cycle && within 60 is_armed node1; ok "they go down and come back"
 
 on node1 ha-manager crm-command disarm-ha freeze && within 60 ha_says node1 disarmed
-[ -n "${OLD_BUILD:-}" ] || unit node2 stop quorate-schedd
+unit node2 stop quorate-schedd
 cycle; ok "also with HA disarmed, and a node that takes no part"
 ha_says node1 'disarmed.*freeze'; ok "HA stays disarmed"
 

@@ -1,9 +1,7 @@
 #!/bin/bash
 # The configuration history after an absence, a damaged file, a power cut, and without quorum.
-# With OLD_BUILD=FOLDER, the cluster begins with that release and is upgraded node by node.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/config-history-lib.sh"
-[ -z "${OLD_BUILD:-}" ] || lab_use_two_releases
 lab_up 3 --profile steady
 log=/var/lib/pve-cluster/history.log
 keyboard() { on "$1" pvesh set /cluster/options --keyboard "$2"; }
@@ -12,20 +10,8 @@ boot() {
     for node; do lab power on "$node"; done
     for node; do within 90 node_has_booted "$node" && caught_up "$node"; done
 }
-upgrade() { on "$1" touch /var/lib/quorate/upgraded && lab power off "$1" && boot "$1"; }
 
 keyboard node1 de
-if [ -n "${OLD_BUILD:-}" ]; then
-    upgrade node1 && upgrade node2
-    history_nodes=(node2)
-    same "$(revisions node1 datacenter.cfg)" "[]" "the state before the upgrade is not a change"
-    on node3 bash -c 'sed "s/: de/: fr/" /etc/pve/datacenter.cfg > /tmp/new; cat /tmp/new > /etc/pve/datacenter.cfg'
-    is "$(on node1 pvecm diff "$(newest)") $(author)" "*-keyboard: de*+keyboard: fr*  node3 " "a change on an old node is recorded, without its user"
-    revert --since 1h datacenter.cfg > /dev/null
-    soon 20 "*keyboard: de*" "and reverted to the state before the history began" on node3 cat /etc/pve/datacenter.cfg
-    upgrade node3
-    history_nodes=(node2 node3)
-fi
 within 30 histories_agree
 ok "nodes that came later list the same"
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # ha-suspend.sh BUILD [CASE…]: a node that loses its HA lease suspends its VMs, and later resumes or kills them
-# (S53 to S59). Cases: outage and alone (the default); drained, lengths, storage, unblocked, daemons, heals, many, busy,
-# tpm, and mixed, which needs the package of release 0.1.0 in $QUORATE_RELEASED_DEB.
+# (S53 to S59). Cases: outage and alone (the default); drained, lengths, storage, unblocked, daemons, heals, many, busy
+# and tpm.
 #
 # The lab's storage `shared` cannot be blocked, so a VM on it is killed unless QEMU drains it in 500 ms. The default
 # cases run beside other tests, and therefore use NFS, where a late drain leads to a block. The others need a quiet machine.
@@ -9,9 +9,7 @@
 . "$(dirname "$0")/lib.sh"
 cases=("${@:2}"); [ $# -gt 1 ] || cases=(outage alone)
 store=shared; [ $# -gt 1 ] || store=nfs
-released=${QUORATE_RELEASED_DEB:-/var/cache/quorate-hosts/released/quorate_0.1.0_amd64.deb}
 expected_resets=0
-[[ " ${cases[*]} " != *" mixed "* ]] || [ -r "$released" ] || lab_skip "there is no $released"
 lab_up 3 --storage nfs
 
 alive() { lab history --json | jq -c '[.[] | select(.end_ms == null) | [.vmid, .node, .pid]] | sort'; }
@@ -44,18 +42,6 @@ all_resume() { # PROCESSES-BEFORE WHAT
 self_fence_events() { # NODE. reset-due only warns that a suspension is slow.
     on node1 pvesh get "/nodes/$1/ha/self-fencing" --output-format json | jq -r '[.events[].event] - ["reset-due"] | join(" ")'
 }
-
-# Replaces the programs in the mount namespace of that node alone.
-run_release_on() {
-    local node=$1 program daemon
-    dpkg-deb --fsys-tarfile "$released" | lab exec "$node" -- tar -x -C /run ./usr/bin/quorate ./usr/libexec/quorate
-    for program in bin/quorate libexec/quorate/quorate-{watchdogd,cfsd,lrmd,crmd,schedd,apid,proxyd}; do
-        on "$node" mount --bind "/run/usr/$program" "$(realpath "$QUORATE_BUILD")/${program##*/}" || return
-    done
-    for daemon in watchdogd cfsd lrmd crmd schedd apid proxyd; do lab daemon restart "$node" "$daemon" || return; done
-    within 60 lab_is_whole && caught_up "$node"
-}
-if [[ " ${cases[*]} " == *" mixed "* ]]; then run_release_on node3; ok "node3 runs release 0.1.0" || exit; fi
 
 create_vms() {
     guest_create node1 101 --virtio0 "$store:0.1,cache=none" \
@@ -154,23 +140,6 @@ case_unblocked() {
     within 90 lab_is_whole
     soon 30 "*self-fence node1*was reset*block*missing*" "and reports why after the boot" on node1 ha-manager status
     within 120 guest_runs_on 105 node1 node2 node3
-}
-
-case_mixed() {
-    local vmid
-    cut_all
-    within 20 eval '[ "$(alive)" = "[]" ]'; ok "all nodes cut: every VM is killed ($took_ms ms)"
-    soon 10 "*cannot be suspended until node 'node3'*" "the upgraded nodes say why" on node1 ha-manager status
-    heal; within 60 lab_is_whole
-    for vmid in 101 102 103 104; do within 90 guest_runs_on "$vmid" node1 node2 node3; ok "healed: VM $vmid is started again"; done
-    within 60 ha_has_started node3 104
-    lab partition node3 node1,node2 > /dev/null
-    within 30 guest_runs_on 104 node1 node2; ok "the old node is cut off: its VM is recovered"
-    heal; within 60 lab_is_whole
-    lab partition node2 node1,node3 > /dev/null
-    within 30 guest_runs_on 102 node1 node3; ok "an upgraded node is cut off: its VM is recovered"
-    is_gone 102 node2; ok "and was killed there, not suspended"
-    heal; within 60 lab_is_whole
 }
 
 case_daemons() {

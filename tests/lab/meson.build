@@ -86,15 +86,14 @@ test('guest-day', find_program('guest-day.sh'), args: [meson.project_build_root(
   is_parallel: false, priority: -1, timeout: 900)
 # Longer ones, for `make soak`: not part of `make check`.
 soak_tests = [
-  'round-trip.sh', 'streams-upgrade.sh', 'rolling-update-upgrade.sh',
+  'round-trip.sh',
   'api-ansible.sh', 'api-noise.sh', 'network.sh', 'api-provisioning.sh', 'openid.sh', 'ldap.sh', 'api-statistics.sh',
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
   'ha-protection.sh', 'partial-return.sh', 'firewall-host.sh', 'backup-faults.sh', 'backup-storages.sh', 'sdn-guests.sh',
   'network-rollback.sh', 'procedure-addresses.sh',
   'sdn-services.sh', 'sdn-options.sh', 'network-rights.sh', 'network-faults.sh', 'sdn-packets.sh', 'sdn-exit-nodes.sh',
-  'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'newest-copy-upgrade.sh', 'replication-sync-upgrade.sh', 'ha-times-upgrade.sh', 'ha-failover-upgrade.sh', 'pvecm-rejoin.sh', 'packages.sh',
-  'newest-copy-downgrade.sh',
+  'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'pvecm-rejoin.sh', 'packages.sh',
 ]
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],
@@ -104,7 +103,7 @@ test('soak-notify-conditions', find_program('notify-conditions.sh'), args: [meso
   suite: 'soak', is_parallel: false, timeout: 1800)
 test('soak-ha-times', find_program('ha-times.sh'), args: [meson.project_build_root(), 'long'],
   suite: 'soak', is_parallel: false, timeout: 900)
-foreach part : ['drained', 'lengths', 'storage', 'unblocked', 'daemons', 'heals', 'many', 'busy', 'tpm', 'mixed']
+foreach part : ['drained', 'lengths', 'storage', 'unblocked', 'daemons', 'heals', 'many', 'busy', 'tpm']
   test('soak-ha-suspend-' + part, find_program('ha-suspend.sh'), args: [meson.project_build_root(), part],
     suite: 'soak', is_parallel: false, timeout: 1800)
 endforeach

@@ -221,16 +221,6 @@ bridge_on node2 1400
 is "$(look)" "*node2: no: net0: an MTU of 9000 is more than the 1400 of bridge 'wide'*node3: can go*" "and a bridge too narrow for what the guest was told"
 on node2 ip link set wide mtu 9000
 is "$(look --migration_network 10.77.1.2/32)" "*node2: can go*node3: no: *no address in network 10.77.1.2/32*" "and who is not in the network"
-# A version before one of the parameters: its daemon has another word in the place of that.
-on node2 sh -ec 'sed s/nets-host-mtu/nets-host-old/g "$0" > /var/lib/older; chmod +x /var/lib/older; mount --bind /var/lib/older "$0"' \
-    "$QUORATE_BUILD/quorate-apid"
-lab daemon restart node2 apid
-soon 60 "*node2: can go*" "a node of an older version is asked what it knows of" look
-is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*node 'node2' runs an older version, which does not know 'nets-host-mtu': upgrade*" \
-    "but gets no guest that it would change"
-on node2 umount -l "$QUORATE_BUILD/quorate-apid"
-lab daemon restart node2 apid
-within 60 lab_says "*node2: can go*" look
 on node1 pvesr create-local-job 103-0 node3 --disable 1
 is "$(look --targetstorage shared)" "*node2: no: *not a replication target*node3: no: job 103-0 already replicates*" "and what a replication job forbids"
 is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*Cannot live-migrate replicated VM to node 'node2'*" "as the move does"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # The procedure of docs/guide/upgrade.md, with the commands of its text, while VMs run. The nodes already have this release, so
-# restarting the services stands in for installing the package. The tests *-upgrade.sh begin with an older release.
+# restarting the services stands in for installing the package. tests/compat/upgrade.sh begins with the latest release.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 lab_up 3

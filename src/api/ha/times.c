@@ -47,9 +47,7 @@ append_change(GString *text, const HaTimes *times, const HaNodeTimes *node)
     g_string_append_printf(text, "; tolerance %g s and failover %g s will be in force ",
                            seconds(node->wanted.local_end_ms),
                            ha_failover_s(node->wanted.lapse_ms));
-    if (times->outdated_node != NULL) {
-        g_string_append_printf(text, "when %s has been upgraded", times->outdated_node);
-    } else if (node->in_force.lapse_ms > node->wanted.lapse_ms) {
+    if (node->in_force.lapse_ms > node->wanted.lapse_ms) {
         g_string_append_printf(text, "within %d s", (node->in_force.lapse_ms / 1000) + 2);
     } else {
         g_string_append(text, "in a moment");
@@ -205,7 +203,6 @@ times_object(const HaTimes *times)
     json_object_set_array_member(answer, "nodes", nodes);
     json_object_set_array_member(answer, "advice", all_advice(times));
     json_object_set_int_member(answer, "single-link", times->single_link);
-    q_json_set_optional(answer, "outdated-node", times->outdated_node);
     return answer;
 }
 
@@ -224,8 +221,6 @@ static const ApiColumn times_columns[] = {
              "next-tolerance and next-failover while they change; and its watchdog." },
     { "advice", API_ROWS, .doc = "What would shorten the failover: kind and text." },
     { "single-link", API_BOOLEAN, .doc = "Corosync has only one link." },
-    { "outdated-node", API_STRING, .optional = true,
-      .doc = "A node that must be upgraded before held leases can change their times." },
     { 0 },
 };
 

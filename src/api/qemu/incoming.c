@@ -4,6 +4,7 @@
 #include "ops/stream_network.h"
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
+#include "cfs/cluster_version.h"
 #include "guest/host.h"
 #include "guest/migrate/channels.h"
 #include "guest/migrate/migrate.h"
@@ -106,7 +107,8 @@ state_run(ApiCall *call, const void *data, GError **error)
     const IncomingArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
 
-    if (cfs == NULL) {
+    if (cfs == NULL
+        || (args->source != NULL && !cluster_version_check_peer(cfs, args->source, error))) {
         return NULL;
     }
     JsonObject *answer = json_object_new();

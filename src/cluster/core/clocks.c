@@ -14,7 +14,6 @@ typedef struct {
     int64_t base_ms;
     int64_t steady_since_ms;
     bool synchronized;
-    bool legacy;           /* of an earlier release */
     int64_t boot_ahead_ms; /* its boot time minus ours */
     int64_t noted_ms;
     int64_t fastest_sent_ms; /* its boot time, of the first report that was about that fast */
@@ -102,7 +101,7 @@ clocks_note_report(Clocks *clocks, uint32_t node, const ClockReport *report, int
                     .ignored = clocks->state.agreed };
 
     /* A delay can only make the sender appear to be behind, so the fastest report is the best. */
-    if (before != NULL && !before->legacy) {
+    if (before != NULL) {
         int64_t faster_ms = clock.boot_ahead_ms - before->boot_ahead_ms;
 
         if (faster_ms <= SAME_DELAY_MS) {
@@ -139,17 +138,6 @@ clocks_are_confirmed(const Clocks *clocks)
 }
 
 void
-clocks_note_timestamp(Clocks *clocks, uint32_t node, int64_t time_s, int64_t now_ms)
-{
-    const Clock *before = find_peer(clocks, node);
-
-    if (before == NULL || before->legacy) {
-        store_peer(clocks, node,
-                   &(Clock){ .base_ms = (time_s * 1000) + 500 - now_ms, .legacy = true });
-    }
-}
-
-void
 clocks_forget(Clocks *clocks, uint32_t node)
 {
     g_hash_table_remove(clocks->peers, GUINT_TO_POINTER(node));
@@ -166,13 +154,10 @@ by_base(gconstpointer a, gconstpointer b)
     return (first > second) - (first < second);
 }
 
-/* Between the two middle clocks of an even number. A legacy node wins, as it cannot follow. */
+/* Between the two middle clocks of an even number. */
 static const Clock *
 more_credible(const Clock *a, const Clock *b)
 {
-    if (a->legacy != b->legacy) {
-        return a->legacy ? a : b;
-    }
     if (a->synchronized != b->synchronized) {
         return a->synchronized ? a : b;
     }
@@ -206,9 +191,8 @@ median_base_ms(const GArray *all, int64_t own_base_ms)
 {
     const Clock *median = more_credible(&g_array_index(all, Clock, (all->len - 1) / 2),
                                         &g_array_index(all, Clock, all->len / 2));
-    int64_t close_ms = median->legacy ? CLOCK_OFFSET_MAX_MS : OWN_CLOCK_MS; /* whole seconds */
 
-    return ABS(median->base_ms - own_base_ms) <= close_ms ? own_base_ms : median->base_ms;
+    return ABS(median->base_ms - own_base_ms) <= OWN_CLOCK_MS ? own_base_ms : median->base_ms;
 }
 
 const ClocksState *
@@ -246,7 +230,7 @@ clocks_boot_time(const Clocks *clocks, uint32_t node, int64_t now_ms, int64_t *b
 {
     const Clock *peer = find_peer(clocks, node);
 
-    if (peer == NULL || peer->legacy) {
+    if (peer == NULL) {
         return false;
     }
     *boot_ms = now_ms + peer->boot_ahead_ms;

@@ -43,9 +43,6 @@ ClockReport clocks_own_report(const Clocks *clocks, int64_t now_ms);
 void clocks_note_report(Clocks *clocks, uint32_t node, const ClockReport *report, int64_t now_ms);
 /** clocks_are_confirmed: no offset can be due to a delayed report */
 bool clocks_are_confirmed(const Clocks *clocks);
-/** clocks_note_timestamp: for a node of an earlier release, which sends no reports. @time_s is
- *  from a message that it has just sent. Ignored for other nodes. */
-void clocks_note_timestamp(Clocks *clocks, uint32_t node, int64_t time_s, int64_t now_ms);
 void clocks_forget(Clocks *clocks, uint32_t node); /* it is offline */
 
 /**

@@ -39,7 +39,7 @@ typedef struct {
     uint32_t bytes;  /* of the UDP payload */
     bool link_works; /* not sent: the last probe on this link was echoed */
     uint8_t fits;    /* not in an echo: a bit for each link that passes what the sender's Corosync
-                        sends; always 0 from 0.3.0 and earlier */
+                        sends */
     /* In an echo, the view of its sender: */
     uint8_t hears;      /* a bit for each link on which probes of @to arrive */
     uint8_t own_faults; /* a bit for each link whose fault it has found to be its own */

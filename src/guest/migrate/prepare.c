@@ -81,8 +81,7 @@ ask(Source *source, bool begin, GError **error)
     if (begin) {
         json_object_set_string_member(parameters, "id", source->id);
         json_object_set_string_member(parameters, "generation", generation);
-        q_json_set_optional(parameters, "cpu",
-                            source->target_takes_cpu ? source->hardware.cpu : NULL);
+        q_json_set_optional(parameters, "cpu", source->hardware.cpu);
         q_json_set_optional(parameters, "volumes", job->volumes);
         if (source->paused) {
             json_object_set_boolean_member(parameters, "paused", TRUE);
@@ -136,13 +135,11 @@ look_once(Source *source, bool *ready, GError **error)
                            call->vmid, source->job->target, reasons);
     }
     JsonObject *offer = q_json_object(answer, "cpu-offer");
-    if (!guest_cpu_check_target(call->cfs, guest_config_main(source->file->config),
-                                source->hardware.cpu, source->hardware.kvm, source->job->target,
-                                offer, error)) {
+    if (!guest_cpu_check_target(guest_config_main(source->file->config), source->hardware.cpu,
+                                source->job->target, offer, error)) {
         return q_prefix_error(error, "can't migrate VM %u to node '%s': ", call->vmid,
                               source->job->target);
     }
-    source->target_takes_cpu = offer != NULL;
     source->target_channels = (int)q_json_int(answer, "channels", 0);
     take_boot(source, answer);
     *ready = !migrate_is_guarded(source->own_generation)

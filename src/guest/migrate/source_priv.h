@@ -20,9 +20,8 @@ typedef struct {
     char *id, *start_id, *target_boot, *why;
     CfsGeneration own_generation;
     GuestHardware hardware;
-    bool target_takes_cpu; /* an older version refuses that parameter */
-    int target_channels;   /* the most that it takes; 0: an older version, which also needs TLS */
-    int channels;          /* as in channels.h; 0: QEMU has one connection of its own */
+    int target_channels; /* the most that it takes */
+    int channels;        /* as in channels.h; 0: QEMU has one connection of its own */
     bool insecure;
     char *address, *key; /* where the target listens; @key: for @channels */
     int port;

@@ -207,7 +207,6 @@ run_qemu(Target *target, GError **error)
     target->build.machine = job->machine; /* of the QEMU there, whatever is newest here */
     target->build.nets_mtu = job->nets_mtu;
     target->build.cpu = job->cpu;
-    target->build.old_nested_virt = job->cpu == NULL;
     if (!guest_hook_arriving(&job->call, job->source, "pre-start", &target->given_up, error)
         || !guest_cloudinit_arrive(&job->call, target->config, error)
         || !guest_build(&job->call, section, &target->build, error)) {

@@ -31,14 +31,10 @@ migrate_choose_transport(Source *source)
 {
     const GuestMigrate *job = source->job;
     /* QEMU cannot switch to post-copy from multifd. */
-    bool parallel = source->target_channels > 0 && !job->postcopy && !is_slow(source);
+    bool parallel = !job->postcopy && !is_slow(source);
 
     source->channels = parallel ? MIN(source->target_channels, channels_of_this_node()) : 0;
-    source->insecure = job->insecure && source->target_channels > 0;
-    if (job->insecure && !source->insecure) {
-        migrate_stamp(&job->call, "node '%s' runs an older version: the migration is encrypted",
-                      job->target);
-    }
+    source->insecure = job->insecure;
 }
 
 static bool

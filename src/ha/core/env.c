@@ -308,22 +308,6 @@ ha_world_has_lease(const HaWorld *world, const HaNode *node)
            && g_strcmp0(lrm->state, "lost_agent_lock") != 0;
 }
 
-const char *
-ha_world_outdated_node(const HaWorld *world)
-{
-    const char *first = NULL;
-    GHashTableIter iter;
-    gpointer name;
-
-    g_hash_table_iter_init(&iter, world->nodes); /* the smallest name: in any order */
-    while (g_hash_table_iter_next(&iter, &name, NULL)) {
-        const HaLrmStatus *lrm = g_hash_table_lookup(world->lrm, name);
-        if ((lrm == NULL || lrm->cfsd_level < 1) && (first == NULL || g_strcmp0(name, first) < 0))
-            first = name;
-    }
-    return first;
-}
-
 bool
 ha_world_goes_down(const HaWorld *world, const char *node)
 {

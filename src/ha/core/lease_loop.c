@@ -15,7 +15,6 @@ struct LeaseLoop {
 
     Suspension *suspension;
     bool has_policy;
-    char *outdated;
     uint64_t lineage;
     bool suspends;         /* while ending: else it kills */
     uint64_t held_lineage; /* while ending: of the lease */
@@ -141,12 +140,6 @@ expire(LeaseLoop *loop)
 {
     if (loop->state.phase == LEASE_CLOSING || !loop->has_policy || loop->env->start_step == NULL) {
         begin_end(loop, "no majority of the cluster confirmed it in time");
-    } else if (loop->outdated != NULL) {
-        g_autofree char *why = g_strdup_printf(
-            "no majority of the cluster confirmed it in time, and VMs cannot be suspended until "
-            "node '%s' runs this version of Quorate",
-            loop->outdated);
-        begin_end(loop, why);
     } else {
         emit_generation(loop, HA_EVENT_SUSPENDING, NULL);
         enter_ending(loop, true);
@@ -425,11 +418,9 @@ lease_loop_give_back(LeaseLoop *loop, HaGeneration generation)
 }
 
 void
-lease_loop_set_policy(LeaseLoop *loop, const char *outdated, uint64_t lineage)
+lease_loop_set_policy(LeaseLoop *loop, uint64_t lineage)
 {
     enter(loop);
-    g_free(loop->outdated);
-    loop->outdated = g_strdup(outdated);
     loop->lineage = lineage;
     loop->has_policy = true;
     set_locked(loop, false);
@@ -479,7 +470,6 @@ lease_loop_free(LeaseLoop *loop)
 {
     if (loop != NULL) {
         suspension_free(loop->suspension);
-        g_free(loop->outdated);
         g_free(loop->name);
         g_free(loop);
     }

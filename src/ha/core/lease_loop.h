@@ -72,9 +72,8 @@ LeaseState lease_loop_reset_host(LeaseLoop *loop, const char *why);
 /** lease_loop_give_back: in LEASE_NONE: for a lease that expired before the loop got it. */
 void lease_loop_give_back(LeaseLoop *loop, HaGeneration generation);
 
-/** lease_loop_set_policy: until its first call, an expired lease kills the VMs.
- *  @outdated: (nullable): a node that does not know S57, so that VMs are killed as well */
-void lease_loop_set_policy(LeaseLoop *loop, const char *outdated, uint64_t lineage);
+/** lease_loop_set_policy: until its first call, an expired lease kills the VMs. */
+void lease_loop_set_policy(LeaseLoop *loop, uint64_t lineage);
 GPtrArray *lease_loop_suspended(LeaseLoop *loop); /* (transfer full) (element-type HaSuspended) */
 /* These two take effect with the next check-in. */
 /** lease_loop_resume: the RESUME of a suspended VM is committed under @generation. */

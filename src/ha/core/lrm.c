@@ -59,7 +59,6 @@ lrm_free(Lrm *lrm)
     ha_lrm_status_free(lrm->status);
     g_clear_pointer(&lrm->suspended, g_ptr_array_unref);
     g_clear_pointer(&lrm->poweroffs.sids, g_ptr_array_unref);
-    g_free(lrm->outdated);
     g_free(lrm->lease_name);
     g_free(lrm);
 }
@@ -150,8 +149,7 @@ is_on_file(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     gpointer uid, value;
 
     if (filed == NULL || filed->mode != lrm->mode || !lrm_same_set(filed->ready, lrm->status->ready)
-        || filed->cfsd_level != world->cfsd_level || !filed->reports_shutdown
-        || filed->host_goes_down != lrm_host_goes_down(lrm)
+        || !filed->reports_shutdown || filed->host_goes_down != lrm_host_goes_down(lrm)
         || !ha_lrm_waits_equal(filed->waits, lrm->status->waits)
         || g_strcmp0(filed->state, state_names[lrm->state]) != 0
         || g_hash_table_size(filed->results) != g_hash_table_size(lrm->status->results))
@@ -185,7 +183,7 @@ write_status(Lrm *lrm, HaEnv *env, const HaWorld *world)
     lrm->status->mode = lrm->mode;
     lrm->status->host_goes_down = lrm_host_goes_down(lrm);
     lrm->status->reports_shutdown = true;
-    lrm->status->cfsd_level = world->cfsd_level;
+    lrm->status->cfsd_level = 1;
     lrm->status->timestamp_s = world->wall_s;
 
     g_autoptr(HaCommit) commit = ha_commit_new(NULL, (HaGeneration){ 0, 0 });

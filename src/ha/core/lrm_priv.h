@@ -96,7 +96,6 @@ struct Lrm {
     GPtrArray *suspended;   /* HaSuspended, as of this step; NULL: none */
     uint64_t resume_commit; /* pending; 0: none */
     bool has_policy;        /* the lease loop knows the next two */
-    char *outdated;
     uint64_t lineage;
 };
 

@@ -13,14 +13,10 @@ update_policy(Lrm *lrm, const HaWorld *world)
     if (world->error != NULL) {
         return; /* the last one stands */
     }
-    const char *outdated = ha_world_outdated_node(world);
-    if (!lrm->has_policy || g_strcmp0(outdated, lrm->outdated) != 0
-        || world->lineage != lrm->lineage) {
-        g_free(lrm->outdated);
-        lrm->outdated = g_strdup(outdated);
+    if (!lrm->has_policy || world->lineage != lrm->lineage) {
         lrm->lineage = world->lineage;
         lrm->has_policy = true;
-        lease_loop_set_policy(lrm->loop, outdated, world->lineage);
+        lease_loop_set_policy(lrm->loop, world->lineage);
     }
 }
 
@@ -48,9 +44,7 @@ record_obstacle(const HaEnv *env, const HaWorld *world, const HaSuspended *vm)
     if (run == NULL || !g_str_equal(run->start_id, vm->start_id) || run->is_void) {
         return "it was declared dead while this node was unreachable";
     }
-    return ha_world_outdated_node(world) != NULL
-               ? "a node of the cluster runs a version of Quorate without suspension"
-               : NULL;
+    return NULL;
 }
 
 /* Returns: why @vm cannot be resumed; NULL: nothing is known against it */

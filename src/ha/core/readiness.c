@@ -47,8 +47,8 @@ HaReadiness
 ha_readiness_judge(const HaReports *reports)
 {
     if (reports->cfsd.text == NULL || reports->cfsd.age_ms < 0)
-        return (HaReadiness){ .unknown = g_strdup("its daemons do not report their state: they are "
-                                                  "starting, or of an older release") };
+        return (HaReadiness){ .unknown = g_strdup(
+                                  "its daemons do not report their state: they are starting") };
     g_autoptr(JsonObject) cfsd = parse(&reports->cfsd);
     g_autoptr(JsonObject) lrm = parse(&reports->lrm);
 

@@ -27,8 +27,7 @@ may_be_suspended(const HaWorld *world, const HaRun *run)
     const HaNode *node = ha_world_node(world, run->node);
 
     return node != NULL && g_strcmp0(node->boot, run->boot) == 0 && !run->is_void
-           && !ha_run_is_kept(run, ha_world_agent_lease(world, run->node))
-           && ha_world_outdated_node(world) == NULL;
+           && !ha_run_is_kept(run, ha_world_agent_lease(world, run->node));
 }
 
 void

@@ -45,8 +45,7 @@ addresses_of(Ops *ops, const char *node, GError **error)
     g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
 
     if (answer == NULL) {
-        q_prefix_error(
-            error, "every node must be online and upgraded; asking '%s' for its addresses: ", node);
+        q_prefix_error(error, "every node must be online; asking '%s' for its addresses: ", node);
         return NULL;
     }
     JsonArray *list = JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;

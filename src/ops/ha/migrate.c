@@ -161,13 +161,6 @@ poll_once(Request *request, char **node)
     }
     g_autoptr(Upid) task = !request->followed ? find_task(request) : NULL;
     if (task != NULL) {
-        bool ours = moving && g_strcmp0(service->target, request->target) == 0;
-        if (ours && request->options != NULL && service->options == NULL) {
-            ops_warn(request->ops,
-                     "the HA master on node '%s' runs an older version, which ignores bwlimit, "
-                     "migration_network and postcopy; the settings of datacenter.cfg apply",
-                     status->master_node);
-        }
         follow_task(request, task);
         return MIGRATING;
     }

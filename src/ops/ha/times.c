@@ -30,7 +30,6 @@ ha_times_free(HaTimes *times)
     if (times != NULL) {
         g_ptr_array_unref(times->nodes);
         g_free(times->manager.node);
-        g_free(times->outdated_node);
         g_free(times);
     }
 }
@@ -66,16 +65,6 @@ read_lease(CfsClient *cfs, const char *name, const HaTiming *configured, HaNodeT
     return g_strdup(q_json_string(lease, "node", ""));
 }
 
-static bool
-runs_first_release(CfsClient *cfs, const char *node)
-{
-    g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", node);
-    g_autofree char *text = cfs_read(cfs, path, NULL, NULL, NULL);
-    g_autoptr(HaLrmStatus) status = text != NULL ? ha_lrm_status_parse(text, NULL) : NULL;
-
-    return status == NULL || status->cfsd_level < 1;
-}
-
 static void
 add_node(CfsClient *cfs, HaTimes *times, const char *name)
 {
@@ -92,9 +81,6 @@ add_node(CfsClient *cfs, HaTimes *times, const char *name)
                              (int)q_json_int(node->watchdog, "late_ms", 0));
     }
     g_free(read_lease(cfs, lease, &times->configured, node));
-    if (times->outdated_node == NULL && runs_first_release(cfs, name)) {
-        times->outdated_node = g_strdup(name);
-    }
     g_ptr_array_add(times->nodes, node);
 }
 

@@ -18,8 +18,7 @@ typedef struct {
     HaTiming default_token; /* and with the token that `pvecm create` writes */
     HaNodeTimes manager;    /* of the manager lease; its node is NULL if that is not held */
     GPtrArray *nodes;       /* HaNodeTimes, by name */
-    char *outdated_node; /* (nullable): runs the first release, so held leases keep their times */
-    bool single_link;    /* there is a cluster, and Corosync has one link */
+    bool single_link;       /* there is a cluster, and Corosync has one link */
 } HaTimes;
 
 /** ha_times_read: Errors: those of cfsd, or Q_ERROR_INVALID: the settings give no safe times */

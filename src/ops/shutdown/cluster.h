@@ -15,7 +15,7 @@
  *            The phase is preparing, stopping, replicating, ready or off; then starting or done.
  */
 #define SHUTDOWN_RECORD_PATH "priv/cluster-shutdown.json"
-#define SHUTDOWN_SERVICE_KEY "cluster-shutdown-service" /* absent on 0.3.0 */
+#define SHUTDOWN_SERVICE_KEY "cluster-shutdown-service"
 
 enum { SHUTDOWN_TICK_US = 250 * 1000 };
 

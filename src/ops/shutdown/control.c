@@ -70,7 +70,7 @@ shutdown_warnings(const ShutdownCluster *cluster, const GPtrArray *vms, int64_t 
             add_warning(warnings, "%s is offline, and is not shut down", node);
         } else if (shutdown_is_plain(cluster, node)) {
             add_warning(warnings,
-                        "%s runs an older version, or no quorate-schedd: it gets an ordinary "
+                        "%s runs no quorate-schedd: it gets an ordinary "
                         "shutdown, without the order and the deadline",
                         node);
         }

@@ -202,7 +202,6 @@ is_recorded(const ShutdownCluster *cluster, JsonObject *request)
 bool
 shutdown_plan_commit(const ShutdownCluster *cluster, JsonObject *request, GError **error)
 {
-    /* A master of 0.3.0 knows only the first line. */
     static const char disarm[] = "disarm-ha freeze\ndisarm-ha " HA_DISARM_SHUTDOWN "\n";
 
     if (is_recorded(cluster, request)) {

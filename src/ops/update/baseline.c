@@ -139,31 +139,6 @@ update_baseline_record(Ops *ops, GError **error)
     return baseline;
 }
 
-/* Release 0.3.0 has begun this turn, and has recorded only the node's @faults, as "CHECK/SUBJECT".
- * Returns: (transfer full): the counts of @findings without the node's other faults */
-static JsonObject *
-count_tolerated(JsonArray *findings, JsonObject *faults, const char *node)
-{
-    g_autoptr(GList) keys = faults != NULL ? json_object_get_members(faults) : NULL;
-    g_autoptr(JsonArray) tolerated = json_array_new();
-
-    for (guint i = 0; i < json_array_get_length(findings); i++) {
-        JsonObject *finding = json_array_get_object_element(findings, i);
-        g_autofree char *prefix = g_strconcat(q_json_string(finding, "check", ""), "/", NULL);
-        bool is_new = strcmp(q_json_string(finding, "node", ""), node) == 0
-                      && (strcmp(q_json_string(finding, "severity", ""), "fault") == 0
-                          || q_is_word_of("service/ no-kvm/", prefix));
-
-        for (const GList *key = keys; key != NULL; key = key->next) {
-            is_new = is_new && !g_str_has_prefix(key->data, prefix);
-        }
-        if (!is_new) {
-            json_array_add_object_element(tolerated, json_object_ref(finding));
-        }
-    }
-    return update_findings_count(tolerated);
-}
-
 bool
 update_baseline_check(Ops *ops, JsonObject *entry, bool in_maintenance, GError **error)
 {
@@ -175,8 +150,7 @@ update_baseline_check(Ops *ops, JsonObject *entry, bool in_maintenance, GError *
         return false;
     }
     g_autoptr(JsonObject) before =
-        counts != NULL ? json_object_ref(counts)
-                       : count_tolerated(findings, q_json_object(entry, "faults"), ops->node);
+        counts != NULL ? json_object_ref(counts) : update_findings_count(findings);
     g_autofree char *found = update_findings_new(findings, before, in_maintenance);
 
     if (found != NULL) {

@@ -1,4 +1,5 @@
 #include "ops/update/control.h"
+#include "cfs/cluster_version.h"
 #include <string.h>
 #include "ops/ha/request.h"
 #include "ops/shutdown/local.h"
@@ -43,7 +44,7 @@ nodes_in_order(Ops *ops, char **chosen, GError **error)
 }
 
 static bool
-check_takes_part(JsonArray *members, const char *node, GError **error)
+check_takes_part(Ops *ops, JsonArray *members, const char *node, GError **error)
 {
     g_autofree char *id = g_strconcat("node/", node, NULL);
     JsonObject *member = update_find_row(members, "id", id);
@@ -52,11 +53,8 @@ check_takes_part(JsonArray *members, const char *node, GError **error)
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "%s is offline: start it, or leave it out with --nodes", node);
     }
-    return json_object_has_member(member, "quorate-version")
-           || q_set_error(error, Q_ERROR_CONFLICT,
-                          "%s runs a version before 0.3.0: upgrade it by hand, or leave it out "
-                          "with --nodes",
-                          node);
+    CfsClient *cfs = ops_cfs(ops, error);
+    return cfs != NULL && cluster_version_check_peer(cfs, node, error);
 }
 
 static bool
@@ -65,7 +63,7 @@ plan_node(Ops *ops, const UpdateOptions *options, JsonArray *members, JsonObject
 {
     const char *node = q_json_string(row, "node", "");
     JsonArray *vms =
-        check_takes_part(members, node, error) ? evacuation_plan(ops, node, error) : NULL;
+        check_takes_part(ops, members, node, error) ? evacuation_plan(ops, node, error) : NULL;
 
     json_object_set_array_member(row, "vms", vms != NULL ? vms : json_array_new());
     return vms != NULL && evacuation_check_quorum(ops, node, error)

@@ -30,7 +30,7 @@ enum {
     "-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold dist-upgrade"
 
 /* This node's turn. Its entry in the state also has, once they are known:
- *   faults       the turn has begun; empty unless release 0.3.0 began it
+ *   faults       the turn has begun; an empty object
  *   baseline     of update_baseline_record(), until the node is done
  *   checked      its health has been compared with that; accepted: the result does not count
  *   restarted    IDs of the VMs that were shut down

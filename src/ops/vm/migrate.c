@@ -1,6 +1,7 @@
 #include "ops/vm/migrate.h"
 #include "cfs/conditions.h"
 #include <string.h>
+#include "cfs/cluster_version.h"
 #include "cfs/datacenter.h"
 #include "guest/cluster_shutdown.h"
 #include "guest/migrate/migrate.h"
@@ -10,31 +11,20 @@
 #include "replication/move.h"
 #include "replication/volumes.h"
 
-/* A node of an older version looks at what it knows of. But it must not receive a guest without
- * what it cannot be told: that would be another guest. */
 JsonObject *
 vm_migrate_ask(bool begin, JsonObject *parameters, gpointer data, GError **error)
 {
     const VmMigratePeer *asker = data;
     g_autofree char *path =
         g_strdup_printf("/nodes/%s/qemu/%u/incoming", asker->target, asker->vmid);
-    g_autoptr(GError) failed = NULL;
-    g_autoptr(JsonNode) answer = asker->ops->host->call_node(
-        asker->ops->data, asker->target, begin ? "POST" : "GET", path, parameters, &failed);
-    const char *unknown = answer == NULL ? ops_unknown_parameter(failed) : NULL;
+    CfsClient *cfs = ops_cfs(asker->ops, error);
 
-    if (unknown != NULL && !begin && json_object_has_member(parameters, unknown)) {
-        json_object_remove_member(parameters, unknown);
-        return vm_migrate_ask(false, parameters, data, error);
-    }
-    if (unknown != NULL) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED,
-                    "node '%s' runs an older version, which does not know '%s': upgrade it first",
-                    asker->target, unknown);
+    if (cfs == NULL || !cluster_version_check_peer(cfs, asker->target, error)) {
         return NULL;
     }
+    g_autoptr(JsonNode) answer = asker->ops->host->call_node(
+        asker->ops->data, asker->target, begin ? "POST" : "GET", path, parameters, error);
     if (answer == NULL) {
-        g_propagate_error(error, g_steal_pointer(&failed));
         return NULL;
     }
     return JSON_NODE_HOLDS_OBJECT(answer) ? json_object_ref(json_node_get_object(answer))

@@ -109,9 +109,8 @@ check_cpu(const Look *look, const char *target, JsonObject *answer, GPtrArray *r
     g_autoptr(GError) why = NULL;
 
     if (hardware->cpu != NULL
-        && !guest_cpu_check_target(look->cfs, guest_config_main(look->file->config), hardware->cpu,
-                                   hardware->kvm, target, q_json_object(answer, "cpu-offer"),
-                                   &why)) {
+        && !guest_cpu_check_target(guest_config_main(look->file->config), hardware->cpu, target,
+                                   q_json_object(answer, "cpu-offer"), &why)) {
         g_ptr_array_add(reasons, g_strdup(why->message));
     }
 }

@@ -32,10 +32,9 @@ apply_is_dead(Fast *fast, const HaWorld *world, const HaRun *run)
 }
 
 void
-apply_void(const Host *sender, HaConfig *config)
+apply_void(HaConfig *config)
 {
-    if (!sender->outdated)
-        g_clear_pointer(&config->run, ha_run_free);
+    g_clear_pointer(&config->run, ha_run_free);
 }
 
 static bool
@@ -108,7 +107,7 @@ apply_recover(Fast *fast, State *state, const Host *sender, const HaChange *chan
     check_recovered(fast, g_hash_table_lookup(state->world.configs, change->sid), change);
     HaConfig *config = state_config(fast, state, change->sid);
     state_set_move(fast, state, change->sid, NULL);
-    apply_void(sender, config);
+    apply_void(config);
     g_free(config->node);
     config->node = g_strdup(change->to);
     config->version++;
@@ -251,7 +250,7 @@ apply_move(Fast *fast, Op *op, State *state)
         || !apply_holds(&state->world, name, op->task->generation))
         return false;
     HaConfig *config = state_config(fast, state, op->task->sid);
-    apply_void(op->host, config);
+    apply_void(config);
     g_free(config->node);
     config->node = g_strdup(op->task->target);
     config->version++;

@@ -63,7 +63,7 @@ show_grace(Host *host)
         HaNode *node = fast->has_power ? g_hash_table_lookup(host->nodes, other->name) : NULL;
 
         if (node != NULL)
-            node->in_grace = !host->outdated && fast->now_ms < other->awaited_ms;
+            node->in_grace = fast->now_ms < other->awaited_ms;
     }
 }
 
@@ -133,7 +133,6 @@ env_read(HaEnv *env)
         seen->error = (char *)"ha/manager_status: half of it is missing";
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
     seen->boot = host->boot;
-    seen->cfsd_level = host->outdated ? 0 : 1;
     seen->grace = host->fast->now_ms < host->grace_ms;
     show_grace(host);
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;

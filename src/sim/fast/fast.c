@@ -339,7 +339,6 @@ set_up(Fast *fast, uint64_t seed, const GArray *faults)
     draw_delays(fast, (guint)seed);
     fast->disk_dice = fault_mix((guint)seed, 1, 1) | 1;
     fast->drain_hangs = fault_mix((guint)seed, 2, 2) % 3 == 0 ? 1 : 0.15;
-    fast->hosts[0]->outdated = fault_mix((guint)seed, 3, 3) % 10 == 0;
     copies_begin(fast, seed);
     cfs_begin(fast);
     cfs_edit(fast, first_files, NULL);

@@ -235,7 +235,6 @@ struct Host {
     bool boosted;
     guint steps;        /* of the suspension, under way and in order */
     int64_t steps_ms;   /* when the last of them ends */
-    bool outdated;      /* it runs the release before suspension */
     int64_t grace_ms;   /* S59: until then */
     int64_t awaited_ms; /* until then the others wait for it, missing since an outage */
     bool was_minority;
@@ -582,7 +581,7 @@ bool apply_op(Fast *fast, Op *op, State *state);
 bool apply_holds(const HaWorld *world, const char *lease, HaGeneration generation);
 
 bool apply_is_dead(Fast *fast, const HaWorld *world, const HaRun *run); /* S34 */
-void apply_void(const Host *sender, HaConfig *config);                  /* S57 */
+void apply_void(HaConfig *config);                                      /* S57 */
 
 /* suspend.c */
 void suspend_seat(Seat *seat);

@@ -53,9 +53,9 @@ grace_open_ring(Fast *fast, const Ring *ring)
         if (!is_voting(fast, ring, i))
             continue;
         member->was_minority = member->is_new_voter = false;
-        if (has_grace && !member->outdated)
+        if (has_grace)
             member->grace_ms = fast->now_ms + member->lrm_seat.timing.lapse_ms;
-        bool restarts = (has_grace || has_returned) && !member->outdated;
+        bool restarts = has_grace || has_returned;
         if (restarts || member->last_epoch + 1 != ring->epoch) /* it missed one (S21) */
             restart_clocks(member);
     }
@@ -66,7 +66,7 @@ grace_wait_left_ms(const Host *voter, const char *node)
 {
     const Fast *fast = voter->fast;
 
-    for (guint i = 0; i < fast->count && !voter->outdated; i++) {
+    for (guint i = 0; i < fast->count; i++) {
         const Host *host = fast->hosts[i];
 
         if (fast->now_ms < host->awaited_ms && g_str_equal(host->name, node))

@@ -419,7 +419,7 @@ env_save_note(HaEnv *env, const HaSuspensionNote *note)
 void
 suspend_seat(Seat *seat)
 {
-    seat->env.start_step = seat->host->outdated ? NULL : env_start_step;
+    seat->env.start_step = env_start_step;
     seat->env.load_note = env_load_note;
     seat->env.save_note = env_save_note;
 }
@@ -452,7 +452,7 @@ edit_rollback(Fast *fast, State *state, gpointer data)
         || migrate_of(state, qemu->sid) != NULL) {
         return false;
     }
-    apply_void(qemu->host, state_config(fast, state, qemu->sid));
+    apply_void(state_config(fast, state, qemu->sid));
     state->changed_disks = qemu->sid;
     return true;
 }
@@ -483,7 +483,7 @@ is_healthy(const Host *host)
         }
     }
     return host->quorate && host->stalled == 0 && host->device_taken == 0 && !host->going_down
-           && host->tasks->len == 0 && !host->outdated && host->note->vms->len == 0;
+           && host->tasks->len == 0 && host->note->vms->len == 0;
 }
 
 static bool

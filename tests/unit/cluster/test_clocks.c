@@ -175,21 +175,6 @@ test_delayed_first_report(void)
     g_assert_true(clocks_are_confirmed(clocks));
 }
 
-static void
-test_earlier_release(void)
-{
-    g_autoptr(Clocks) clocks = clocks_new(&(ClocksState){ 0 });
-    int64_t value_ms = 0;
-
-    clocks_note_own(clocks, true_base_ms, true, 0);
-    clocks_note_timestamp(clocks, 2, true_base_ms / 1000, 0);
-    g_assert_cmpint(clocks_choose(clocks, 2)->base_ms, ==, true_base_ms);
-    g_assert_false(clocks_boot_time(clocks, 2, 0, &value_ms));
-
-    clocks_note_timestamp(clocks, 2, (true_base_ms / 1000) + 30, 0);
-    g_assert_cmpint(clocks_choose(clocks, 2)->base_ms, ==, true_base_ms + 30500);
-}
-
 int
 main(int argc, char **argv)
 {
@@ -200,6 +185,5 @@ main(int argc, char **argv)
     g_test_add_func("/clocks/synchronized-wins", test_synchronized_clock_wins_a_tie);
     g_test_add_func("/clocks/delayed-report", test_delayed_report);
     g_test_add_func("/clocks/delayed-first-report", test_delayed_first_report);
-    g_test_add_func("/clocks/earlier-release", test_earlier_release);
     return g_test_run();
 }

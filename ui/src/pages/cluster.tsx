@@ -234,8 +234,7 @@ export function ClusterPage() {
     const versions = useLoad(() => call('GET /cluster/status'), [], 10_000).data;
     const versionOf = ({ name }: Member) => {
         const row = versions?.find((one) => one.id === `node/${name}`);
-        if (row?.['quorate-version']) return versionText(row['quorate-version'], row['quorate-commit']);
-        return row?.online ? t('before 0.3.0') : '';
+        return row?.['quorate-version'] ? versionText(row['quorate-version'], row['quorate-commit']) : '';
     };
     if (alone) {
         return (

@@ -31,7 +31,6 @@ interface Answer {
     nodes: NodeTimes[];
     advice: Advice[];
     'single-link': number;
-    'outdated-node'?: string;
 }
 
 const RELOAD_MS = 3000;
@@ -105,7 +104,6 @@ const watchdogActions = (node: string): Action[] => [
 export function Times() {
     const times = useLoad(() => attempt('GET /cluster/ha/times') as Promise<Answer | undefined>, [], RELOAD_MS).data;
     if (!times) return null;
-    const outdated = times.nodes.some((row) => 'next-failover' in row) ? times['outdated-node'] : undefined;
     return (
         <Card title={t('Times')} icon="fenced" actions={<a href="#/dc/options">{t('Options')}</a>}>
             {times['single-link'] === 1 && (
@@ -153,7 +151,6 @@ export function Times() {
 width: '4rem', cell: ({ node }) => <Button kind="quiet" icon="more" label={t('Watchdog of {node}', { node })} onClick={(event) => openMenu(event, watchdogActions(node))} /> },
                 ]}
             />
-            {outdated && <p>{t('The times change when {node} has been upgraded.', { node: outdated })}</p>}
             <First of={times.advice} n={ADVICE_SHOWN}>
                 {(advice) => (
                     <p key={advice.text} class="muted">

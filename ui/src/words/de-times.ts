@@ -10,7 +10,6 @@ export const deTimes: Record<string, string> = {
     '{driver} failed its test': '{driver} hat den Test nicht bestanden',
     '{driver}, fired after {fired} with a timeout of {timeout}':
         '{driver}, nach {fired} ausgelöst bei einem Timeout von {timeout}',
-    'The times change when {node} has been upgraded.': 'Die Zeiten ändern sich, sobald {node} aktualisiert ist.',
     'The option “{setting}” would shorten the failover to {failover}.':
         'Die Option „{setting}“ würde das Failover auf {failover} verkürzen.',
     'Corosync’s token is long: {setting} in corosync.conf would allow a failover in {failover}.':

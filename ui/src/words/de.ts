@@ -549,7 +549,6 @@ export const de: Record<string, string> = {
     CPUs: 'CPUs',
     Kernel: 'Kernel',
     Version: 'Version',
-    'before 0.3.0': 'vor 0.3.0',
     'Without Corosync, the cluster filesystem or its HA services, {node} cannot keep its HA VMs running, and may be reset.':
         'Ohne Corosync, das Cluster-Dateisystem oder seine HA-Dienste kann {node} seine HA-VMs nicht weiterlaufen lassen und wird möglicherweise zurückgesetzt.',
     Services: 'Dienste',
