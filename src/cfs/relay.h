@@ -8,7 +8,7 @@
  * which treats it as one of its own. This node only reads the committed state.
  *
  * A request is sent once, in the status group. Without a response its outcome is unknown, as after
- * any timeout (S14). Nodes of older versions ignore these messages and are never chosen.
+ * any timeout (S14).
  */
 typedef struct CfsRelay CfsRelay;
 

@@ -164,10 +164,8 @@ print_loads(JsonObject *answer)
                (int)q_json_int(row, "services_after", 0),
                json_object_get_double_member(row, "memory") / GIB,
                json_object_get_double_member(row, "memory_after") / GIB);
-        /* A node of an older release reports no reserve. */
-        const char *limit = json_object_has_member(row, "vm_memory") ? "vm_memory" : "max_memory";
-        if (json_object_has_member(row, limit)) {
-            printf(" of %.1f", json_object_get_double_member(row, limit) / GIB);
+        if (json_object_has_member(row, "vm_memory")) {
+            printf(" of %.1f", json_object_get_double_member(row, "vm_memory") / GIB);
         }
         printf("\n");
     }

@@ -5,7 +5,7 @@
 /* The interfaces and addresses of the cluster's nodes. Each node's quorate-netd publishes its own;
  * those of an offline node are the last that it published. */
 
-#define FW_INVENTORY_KEY "interfaces" /* a status key; nodes of older versions have none */
+#define FW_INVENTORY_KEY "interfaces" /* a status key */
 
 /** fw_inventory_text: Returns: (transfer full): this node's value of FW_INVENTORY_KEY: JSON with
  *  `interfaces` (names, without our own devices) and `addresses` ("ADDRESS/LENGTH") */

@@ -19,7 +19,6 @@ struct HaBeacon {
     int fd; /* a connection of its own, so that no promise waits behind a check; -1: none */
     bool asked;
     int missed;
-    bool outdated; /* that watchdogd does not know WATCHDOG_CHECK */
     const char *fault;
 };
 
@@ -32,7 +31,7 @@ disconnect(HaBeacon *beacon)
         close(beacon->fd);
     }
     beacon->fd = -1;
-    beacon->asked = beacon->outdated = false;
+    beacon->asked = false;
 }
 
 static void
@@ -50,10 +49,9 @@ read_check(HaBeacon *beacon)
     }
     beacon->asked = false;
     beacon->missed = 0;
-    beacon->outdated = beacon->outdated || answer.status == EINVAL;
-    beacon->fault = answer.status == 0 || beacon->outdated ? NULL
-                    : answer.status == EPERM               ? "the watchdog is being tested"
-                                                           : watchdog_client_reason(answer.status);
+    beacon->fault = answer.status == 0       ? NULL
+                    : answer.status == EPERM ? "the watchdog is being tested"
+                                             : watchdog_client_reason(answer.status);
 }
 
 static void
@@ -71,8 +69,7 @@ connect_watchdogd(HaBeacon *beacon)
 static void
 send_check(HaBeacon *beacon)
 {
-    WatchdogRequest request = { .magic = WATCHDOG_MAGIC,
-                                .verb = beacon->outdated ? WATCHDOG_ASK : WATCHDOG_CHECK };
+    WatchdogRequest request = { .magic = WATCHDOG_MAGIC, .verb = WATCHDOG_CHECK };
     bool unanswered = beacon->asked;
 
     if (beacon->fd < 0) {
@@ -116,11 +113,6 @@ publish(HaBeacon *beacon)
     JsonObject *arguments = json_object_new();
 
     q_json_set_optional(report, "fault", beacon->fault);
-    if (beacon->outdated) {
-        json_object_set_string_member(report, "unknown",
-                                      "quorate-watchdogd is of an older release, and does not "
-                                      "check its device");
-    }
     g_autofree char *text = q_json_object_text(report, Q_JSON_COMPACT);
     json_object_set_string_member(arguments, "key", is_lrm ? HA_READY_LRM_KEY : HA_READY_CRM_KEY);
     json_object_set_string_member(arguments, "text", text);

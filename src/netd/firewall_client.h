@@ -21,7 +21,7 @@
 #define NETD_FIREWALL_KEY "firewall" /* the status key with a node's row */
 
 /** netd_firewall_row: Returns: (transfer full) (nullable): the row that @node has published; %NULL
- *  if it runs an older version, or if its quorate-netd has not run since its cfsd started */
+ *  if its quorate-netd has not run since its cfsd started */
 JsonObject *netd_firewall_row(CfsClient *cfs, const char *node);
 
 /** netd_firewall_wait: until every online node with a running firewall has applied the update

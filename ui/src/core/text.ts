@@ -102,6 +102,6 @@ export const joinCommand = (address: string, fingerprint: string, links: number[
 export const tokenCommand = (token: string, links: number[]): string =>
     `pvecm add --token '${token}'${linkOptions(links)}`;
 
-/** "0.3.0 (0123abcd)". Releases before 0.3.0 report no commit, and all call themselves 0.1.0. */
+/** "0.3.0 (0123abcd)". */
 export const versionText = (version: string | undefined, commit: string | undefined): string =>
-    commit ? `${version} (${commit.slice(0, 8)})` : '0.1.0 / 0.2.0';
+    commit ? `${version} (${commit.slice(0, 8)})` : (version ?? '');
