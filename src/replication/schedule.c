@@ -19,6 +19,7 @@
 #include "replication/report.h"
 #include "replication/orphan.h"
 #include "replication/shutdown.h"
+#include "replication/status.h"
 #include "replication/store.h"
 #include "replication/sync_record.h"
 #include "replication/sync_schedule.h"
@@ -391,14 +392,35 @@ add_left(Look *look)
     }
 }
 
-static void
-add_due_job(Look *look, const ReplicationJob *job)
+/* The job's own state does not tell: a node to which the VM has migrated has not run it yet. */
+static bool
+needs_full_sync(CopyReports *reports, const ReplicationJob *job)
 {
+    JsonObject *replicas =
+        reports != NULL ? copy_reports_live(reports, job->target, REPLICATION_STATUS_KEY) : NULL;
+    g_autofree char *vmid = g_strdup_printf("%u", job->vmid);
     g_auto(ReplicationState) state = { 0 };
 
-    replication_read_state(job->id, &state);
-    bool first = state.last_sync_s == 0 && job->remove_job == NULL;
-    g_ptr_array_add(look->start, slot_new(job->id, job->vmid, job->target, first));
+    if (replicas == NULL) {
+        replication_read_state(job->id, &state);
+        return state.last_sync_s == 0;
+    }
+    JsonObject *row = q_json_object(replicas, vmid);
+    return row == NULL
+           || !(json_object_has_member(row, "time") || json_object_has_member(row, "partial_time"));
+}
+
+static void
+add_due_jobs(Look *look, CfsClient *cfs, const GPtrArray *due)
+{
+    g_autoptr(CopyReports) reports = due->len > 0 ? copy_reports_new(cfs, NULL) : NULL;
+
+    for (guint i = 0; i < due->len; i++) {
+        const ReplicationJob *job = due->pdata[i];
+        bool whole = job->remove_job == NULL && needs_full_sync(reports, job);
+
+        g_ptr_array_add(look->start, slot_new(job->id, job->vmid, job->target, whole));
+    }
 }
 
 /* That the two sides have to compare is known only when a run has begun. */
@@ -459,9 +481,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
             replication_status_catch_up(cfs, ours, look->schedule->requested);
             sync_schedule(cfs, jobs, here, online);
             g_autoptr(GPtrArray) due = choose(jobs, &turn, look->busy, online);
-            for (guint i = 0; i < due->len; i++) {
-                add_due_job(look, due->pdata[i]);
-            }
+            add_due_jobs(look, cfs, due);
         }
         sync_schedule_orphans(cfs, jobs);
         verify_schedule(&look->schedule->verify, cfs, jobs);
