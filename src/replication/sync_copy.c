@@ -13,6 +13,7 @@
 
 enum {
     TPM_BYTES = 512 * 1024, /* swtpm uses less, at the start of the volume */
+    TPM_VOLUME_MAX_BYTES = 16 << 20,
     TPM_TRIES = 5,
     SHORT_MS = 30,
     BACKLOG_TRIES = 4,
@@ -141,6 +142,50 @@ sync_copy_tpm_has_changed(const SyncCopy *copy)
     g_autofree char *mark = tpm_mark(copy);
 
     return g_strcmp0(mark, copy->tpm_mark) != 0;
+}
+
+/* One write replaces all of it, so that the target never has parts of two states.
+ * Returns: (transfer full) (nullable): NULL also if the state is too large for that */
+static char *
+read_tpm(const SyncCopy *copy, uint64_t *length)
+{
+    const Run *run = &copy->run;
+    size_t size = 0;
+    g_autofree char *bytes =
+        strcmp(run->formats->pdata[copy->tpm], "raw") == 0
+            ? q_file_read(run->paths->pdata[copy->tpm], TPM_VOLUME_MAX_BYTES, &size, NULL)
+            : NULL;
+
+    if (bytes == NULL || size == 0) {
+        return NULL;
+    }
+    for (size_t at = TPM_BYTES; at < size; at++) {
+        if (bytes[at] != 0) {
+            return NULL;
+        }
+    }
+    *length = MIN(size, TPM_BYTES);
+    return g_steal_pointer(&bytes);
+}
+
+bool
+sync_copy_send_tpm(SyncCopy *copy, SyncRelay *relay)
+{
+    for (int tries = 0; tries < TPM_TRIES && sync_copy_tpm_has_changed(copy); tries++) {
+        ReplicationMessage head = { REPLICATION_DATA, (uint32_t)copy->tpm };
+        g_autofree char *before = tpm_mark(copy), *bytes = read_tpm(copy, &head.length);
+        g_autofree char *after = tpm_mark(copy);
+
+        if (g_strcmp0(before, after) != 0) {
+            continue;
+        }
+        if (bytes == NULL || !sync_relay_send(relay, &head, bytes)) {
+            return false;
+        }
+        g_free(copy->tpm_mark);
+        copy->tpm_mark = g_steal_pointer(&after);
+    }
+    return !sync_copy_tpm_has_changed(copy);
 }
 
 bool

@@ -38,6 +38,9 @@ int sync_copy_efi_disk(const SyncCopy *copy);         /* for SyncRelayOptions */
 bool sync_copy_is_first(const SyncCopy *copy);        /* the target lacks a whole volume */
 int64_t sync_copy_branch(const SyncCopy *copy);       /* of the replica's position */
 bool sync_copy_tpm_has_changed(const SyncCopy *copy); /* Y8: since it was sent */
+/** sync_copy_send_tpm: once in sync: sends a changed TPM state among the guest's writes.
+ *  Returns: whether the target has the current one */
+bool sync_copy_send_tpm(SyncCopy *copy, SyncRelay *relay);
 
 /** sync_copy_bitmaps: (transfer full): the names of the job's dirty bitmaps in QEMU */
 GPtrArray *sync_copy_bitmaps(const SyncCopy *copy);

@@ -159,17 +159,29 @@ find_vm_change(Steady *steady, CfsClient *cfs)
                : NULL;
 }
 
+/* swtpm writes its volume when QEMU saves the VM's memory. */
+static bool
+sends_tpm_for_snapshot(const SyncSession *session, CfsClient *cfs)
+{
+    g_autoptr(GuestFile) file =
+        cfs != NULL ? guest_file_read(cfs, NULL, session->vmid, NULL) : NULL;
+
+    return file != NULL
+           && g_strcmp0(guest_get(guest_config_main(file->config), "lock"), "snapshot") == 0
+           && sync_copy_send_tpm(session->copy, session->relay);
+}
+
 /* Without quorum nothing is known to have changed, and the session continues: a cfsd that has just
  * started can show an older state than the session knows. */
 static const char *
 find_change(Steady *steady)
 {
     const SyncSession *session = steady->session;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", NULL);
 
-    if (sync_copy_tpm_has_changed(session->copy)) {
+    if (sync_copy_tpm_has_changed(session->copy) && !sends_tpm_for_snapshot(session, cfs)) {
         return "the TPM state has changed";
     }
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", NULL);
     g_autoptr(GPtrArray) jobs =
         cfs != NULL && cfs_quorate(cfs, NULL) ? replication_read_jobs(cfs, NULL) : NULL;
     if (jobs == NULL) {
@@ -539,6 +551,7 @@ serve_snapshot(Steady *steady, CfsClient *cfs, const char *name, GError **error)
     g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, session->vmid, error);
     g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
 
+    sync_copy_send_tpm(session->copy, session->relay); /* the next check notices a failure */
     if (set == NULL || !streams_any(session, set)) {
         return set != NULL;
     }
