@@ -173,11 +173,36 @@ check_room(const Source *source, GError **error)
                        size, source->volume->key, missing);
 }
 
+/* One trim can discard most of a disk, in requests of up to 2 GiB, and must not fail the backup.
+ * Only a chosen fleecing storage can hang while the VM's disk and the node still work.
+ * @needed_bytes: (inout): for all disks so far */
+static void
+plan_discards(const Source *source, const BackupCaptureOptions *options, uint64_t *needed_bytes)
+{
+    LiveDisk *live = source->live;
+
+    live->has_timeout = true;
+    if (!live_has_discards(live)) {
+        return;
+    }
+    live->drops_discards = !q_space_check_fd(source->fd, *needed_bytes + live->used_bytes, 0, NULL);
+    if (live->drops_discards) {
+        guest_say(options->call,
+                  "%s: discards are ignored during this backup, because the scratch space is "
+                  "smaller than the disk's data; choose a larger one with fleecing=storage=ID",
+                  source->volume->key);
+        return;
+    }
+    *needed_bytes += live->used_bytes;
+    live->has_timeout = options->scratch_dir != NULL;
+}
+
 /* The slow part, before the VM is frozen or paused. */
 static bool
 prepare_scratch(BackupCapture *capture, const BackupCaptureOptions *options, GError **error)
 {
     g_autoptr(Qmp) qmp = qmp_connect(capture->vmid, MONITOR_WAIT_MS, error);
+    uint64_t needed_bytes = 0;
 
     capture->in_qemu = qmp != NULL ? live_backup_disks(qmp, options->section, error) : NULL;
     for (guint i = 0; capture->in_qemu != NULL && i < capture->sources->len; i++) {
@@ -193,6 +218,7 @@ prepare_scratch(BackupCapture *capture, const BackupCaptureOptions *options, GEr
         if (source->fd < 0 || !check_room(source, error)) {
             return false;
         }
+        plan_discards(source, options, &needed_bytes);
         source->size_bytes = source->live->size;
         g_ptr_array_add(capture->served, source->live);
     }

@@ -69,6 +69,12 @@ live_export_name(const LiveDisk *disk, bool is_saved)
     return own_name(disk, is_saved ? SAVED_EXPORT : DISK_EXPORT);
 }
 
+bool
+live_has_discards(const LiveDisk *disk)
+{
+    return strcmp(q_property_get(disk->drive->options, "discard", "ignore"), "on") == 0;
+}
+
 char *
 live_socket_path(uint32_t vmid)
 {
@@ -207,6 +213,9 @@ read_disk(JsonArray *nodes, GuestDrive *drive)
     disk->path = g_strdup(file != NULL ? q_json_string(file, "file", "") : "");
     disk->format = g_strdup(q_json_string(format, "node-name", ""));
     disk->size = (uint64_t)q_json_int(image, "virtual-size", 0);
+    int64_t used_bytes = q_json_int(image, "actual-size", 0); /* 0 for a device */
+    bool is_whole = used_bytes > 0 && !json_object_has_member(image, "backing-filename");
+    disk->used_bytes = is_whole ? MIN((uint64_t)used_bytes, disk->size) : disk->size;
     disk->cache = json_object_ref(q_json_object(top, "cache"));
     disk->bitmaps = g_ptr_array_new_with_free_func(g_free);
     for (guint i = 0; bitmaps != NULL && i < json_array_get_length(bitmaps); i++) {
@@ -437,7 +446,7 @@ put_under_limits(Qmp *qmp, const LiveDisk *disk, const char *child, JsonObject *
 {
     g_autofree char *top = node_name(disk, "drive");
     g_autofree char *group = node_name(disk, "throttle-drive");
-    bool discard = strcmp(q_property_get(disk->drive->options, "discard", "ignore"), "on") == 0;
+    bool discard = live_has_discards(disk);
     JsonObject *cache = json_object_new(), *object = json_object_new();
     JsonObject *node = arguments("driver", "throttle", "node-name", top, "throttle-group", group,
                                  "file", child, "discard", discard ? "unmap" : "ignore", NULL);
@@ -465,7 +474,8 @@ add_filter(Qmp *qmp, const LiveDisk *disk, const char *child, GError **error)
     JsonObject *node = arguments("driver", "copy-before-write", "node-name", filter, "file", child,
                                  "target", scratch, "on-cbw-error", "break-snapshot", NULL);
 
-    if (disk->owner == LIVE_BACKUP) {
+    json_object_set_string_member(node, "discard", disk->drops_discards ? "ignore" : "unmap");
+    if (disk->has_timeout) {
         json_object_set_int_member(node, "cbw-timeout", BACKUP_SAVE_S);
     }
     return command(qmp, "blockdev-add", node, error);

@@ -21,6 +21,10 @@ typedef struct {
     char *format; /* name of the node */
     char *thread; /* its I/O thread, in a QEMU that needs care with those; else NULL */
     uint64_t size;
+    uint64_t used_bytes; /* at most so much is saved if the guest discards all of it */
+    /* For live_hold(). A discard is passed on after the data in its range has been saved. */
+    bool drops_discards;
+    bool has_timeout;   /* a slow scratch image fails the capture instead of delaying the guest */
     JsonObject *cache;  /* as the disk was opened */
     GPtrArray *bitmaps; /* char *: those of replication */
 } LiveDisk;
@@ -31,6 +35,8 @@ GPtrArray *live_disks(Qmp *qmp, const GuestSection *config, GError **error);
 
 /** live_backup_disks: the same for a backup, with the EFI disk. */
 GPtrArray *live_backup_disks(Qmp *qmp, const GuestSection *config, GError **error);
+
+bool live_has_discards(const LiveDisk *disk); /* its option discard=on */
 
 char *live_socket_path(uint32_t vmid); /* (transfer full): of QEMU's NBD server */
 
