@@ -1,7 +1,7 @@
 #include "storage/fork.h"
 #include "storage/core/volume_id.h"
 #include "storage/lock.h"
-#include "storage/plugin.h"
+#include "storage/zfspool_priv.h"
 
 /* @id: (out) (transfer full) */
 static Storage *
@@ -38,6 +38,20 @@ storage_fork(StorageSet *set, CfsClient *cfs, const char *from, const char *snap
             && plugin->fork(section, volume_id_name(source), snapshot, volume_id_name(target),
                             error))
            || q_prefix_error(error, "cannot create '%s' as a clone of '%s': ", to, from);
+}
+
+uint64_t
+storage_referenced_bytes(StorageSet *set, const char *volid)
+{
+    g_autoptr(VolumeId) id = NULL;
+    const Storage *storage = find_storage(set, volid, &id, NULL);
+
+    if (storage == NULL || storage_plugin(storage) != &storage_zfspool) {
+        return 0;
+    }
+    g_autofree char *dataset = zfs_dataset(storage_section(storage), volume_id_name(id));
+    g_autofree char *text = zfs_get_one(dataset, "referenced", NULL);
+    return text != NULL ? g_ascii_strtoull(text, NULL, 10) : 0;
 }
 
 bool

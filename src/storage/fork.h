@@ -21,6 +21,10 @@ bool storage_can_fork(StorageSet *set, const char *volid);
 bool storage_fork(StorageSet *set, CfsClient *cfs, const char *from, const char *snapshot,
                   const char *to, GError **error);
 
+/** storage_referenced_bytes: the data of a ZFS volume, including what it shares with its origin and
+ *  what therefore is not in its used_bytes. 0 on other storages, and if it is unknown. */
+uint64_t storage_referenced_bytes(StorageSet *set, const char *volid);
+
 /** storage_fork_reclaim: @volid was set aside and is a VM's disk again. It gets back its
  *  reservation, and the snapshots that it has lost to forks which are now set aside themselves. */
 bool storage_fork_reclaim(StorageSet *set, const char *volid, GError **error);

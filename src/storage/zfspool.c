@@ -566,7 +566,7 @@ zfs_move(const char *from, const char *to, GError **error)
     if (is_mounted && !zfs_insist("unmount", from, NULL, error)) {
         return false;
     }
-    bool moved = zfs_insist("rename", from, to, error);
+    bool moved = zfs_fork_rename(from, to, is_mounted || g_strcmp0(mounted, "no") == 0, error);
     if (is_mounted) {
         zfs_insist("mount", moved ? to : from, NULL, NULL); /* else who opens it does */
     }

@@ -244,6 +244,39 @@ zfs_fork_detach(const char *what, GError **error)
            && zfs_insist("promote", heir, NULL, error);
 }
 
+/* ------------------------------------------------------------------ rename */
+
+/* Returns: (transfer full) (element-type utf8): the forks of @dataset that were mounted */
+static GPtrArray *
+unmount_forks(const char *dataset)
+{
+    g_autoptr(GHashTable) origins = read_origins(dataset, NULL);
+    g_autoptr(GList) clones = origins != NULL ? g_hash_table_get_keys(origins) : NULL;
+    GPtrArray *forks = g_ptr_array_new_with_free_func(g_free);
+
+    for (const GList *item = clones; item != NULL; item = item->next) {
+        const char *clone = item->data;
+
+        if (is_fork_of(clone, value_of(origins, clone, "origin"), dataset)
+            && zfs_insist("unmount", clone, NULL, NULL)) {
+            g_ptr_array_add(forks, g_strdup(clone));
+        }
+    }
+    return forks;
+}
+
+bool
+zfs_fork_rename(const char *from, const char *to, bool is_file, GError **error)
+{
+    g_autoptr(GPtrArray) forks = is_file ? unmount_forks(from) : g_ptr_array_new();
+    bool done = zfs_insist("rename", from, to, error);
+
+    for (guint i = 0; i < forks->len; i++) {
+        zfs_insist("mount", forks->pdata[i], NULL, NULL); /* else zfs_open() does */
+    }
+    return done;
+}
+
 /* ------------------------------------------------------------------ rollback */
 
 bool

@@ -18,6 +18,10 @@ bool zfs_fork_depends_on(const char *what);
  *  and a dataset can be destroyed. */
 bool zfs_fork_detach(const char *what, GError **error);
 
+/** zfs_fork_rename: renames the unmounted dataset @from. zfs-fuse refuses that while a clone of it
+ *  is mounted, so the forks of one that @is_file are unmounted meanwhile. */
+bool zfs_fork_rename(const char *from, const char *to, bool is_file, GError **error);
+
 /** zfs_fork_blocks_rollback: whether a hidden snapshot is newer than @snapshot of @dataset. */
 bool zfs_fork_blocks_rollback(const char *dataset, const char *snapshot);
 

@@ -201,7 +201,9 @@ zfs_reserve_space(const QSection *section, const char *volume)
 static bool
 give_name(const Stage *stage, const char *what, const char *name, GError **error)
 {
-    return unmount(stage, what, error) && zfs_insist("rename", what, name, error);
+    bool is_file = strcmp(property(stage, what, "type"), "volume") != 0;
+
+    return unmount(stage, what, error) && zfs_fork_rename(what, name, is_file, error);
 }
 
 static bool

@@ -159,6 +159,22 @@ test_present_content(void)
     free_last(DISK);
 }
 
+static void
+test_stage(void)
+{
+    set_aside(KEPT);
+    MUST(storage_fork, NULL, KEPT, "base", DISK);
+    MUST(storage_stage_begin, DISK, "base");
+    MUST(storage_stage_commit, DISK);
+    assert_volume(DISK, "base: old base");
+    MUST(storage_stage_begin, DISK, "old");
+    MUST(storage_stage_commit, DISK);
+    assert_volume(DISK, "old: old");
+    assert_volume(KEPT, "mine: base own");
+    MUST(storage_free, NULL, KEPT);
+    free_last(DISK);
+}
+
 static int
 run_tests(void)
 {
@@ -173,6 +189,7 @@ run_tests(void)
     g_test_add_func("/storage/fork/free-origin", test_free_origin);
     g_test_add_func("/storage/fork/reclaim", test_reclaim);
     g_test_add_func("/storage/fork/present-content", test_present_content);
+    g_test_add_func("/storage/fork/stage", test_stage);
     return g_test_run();
 }
 
