@@ -199,8 +199,13 @@ read_members(const char *top, JsonObject *manifest, GError **error)
     JsonObject *sums = q_json_object(manifest, "sha256");
     g_autoptr(GHashTable) files = config_archive_new();
 
+    if (q_json_int(manifest, "format", 0) > FORMAT) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "its format is unknown to this version of Quorate: use a newer release");
+        return NULL;
+    }
     if (q_json_int(manifest, "format", 0) != FORMAT || sums == NULL) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED, "its format is unknown to this version of Quorate");
+        q_set_error(error, Q_ERROR_INVALID, "its manifest is damaged");
         return NULL;
     }
     g_autoptr(GList) names = json_object_get_members(sums);

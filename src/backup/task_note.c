@@ -8,10 +8,9 @@
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/record.h"
 
 #define NOTE_DIR Q_STATE_DIR "/backup-tasks"
-
-enum { NOTE_MAX_BYTES = 1024 * 1024 };
 
 static const char *const report_options[] = { "mailto", "mailnotification", "notification-mode" };
 
@@ -40,9 +39,8 @@ backup_task_note(const char *job_id, GHashTable *options, GArray *vmids)
         q_json_set_optional(note, report_options[i],
                             g_hash_table_lookup(options, report_options[i]));
     }
-    g_autofree char *text = q_json_object_text(note, Q_JSON_COMPACT);
     if (!q_file_make_dir(NOTE_DIR, 0700, &error)
-        || !q_file_write_atomic(path, text, strlen(text), 0600, &error)) {
+        || !q_record_write(Q_RECORD_BACKUP_TASK, path, note, &error)) {
         q_warn("continuing without a note of this backup task: %s", error->message);
     }
 }
@@ -52,7 +50,7 @@ backup_task_note_remove(void)
 {
     g_autofree char *path = note_path(getpid());
 
-    unlink(path);
+    q_record_remove(Q_RECORD_BACKUP_TASK, path, NULL);
 }
 
 static void
@@ -91,9 +89,9 @@ backup_task_notes_report(void)
     for (guint i = 0; i < pids->len; i++) {
         pid_t pid = (pid_t)g_array_index(pids, uint32_t, i);
         g_autofree char *path = note_path(pid);
-        g_autofree char *text = q_file_read(path, NOTE_MAX_BYTES, NULL, NULL);
-        g_autoptr(JsonObject) note = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+        g_autoptr(JsonObject) note = NULL;
 
+        q_record_read(Q_RECORD_BACKUP_TASK, path, &note, NULL);
         /* unlink() fails if the task has finished normally since the note was read. */
         if (note != NULL && !is_alive(pid, note) && unlink(path) == 0) {
             report(note);

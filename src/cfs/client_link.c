@@ -6,7 +6,9 @@
 #include "cfs/author.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
+#include "sys/file.h"
 #include "sys/loop.h"
+#include "sys/paths.h"
 
 /* The connection of a client to quorate-cfsd: what goes out, what comes in, and what breaks. */
 
@@ -129,17 +131,27 @@ cfs_link_watch(CfsClient *client, Watch *watch)
 
 /* ------------------------------------------------------------------ connecting */
 
+static bool
+fail_to_connect(const CfsClient *client, int number, GError **error)
+{
+    g_autofree char *refusal = q_file_read_or_empty(Q_CFS_REFUSAL_FILE);
+
+    if (*refusal != '\0') {
+        return q_set_error(error, Q_ERROR_UNREACHABLE, "quorate-cfsd has stopped: %s", refusal);
+    }
+    return q_set_error(
+        error, Q_ERROR_UNREACHABLE,
+        "quorate-cfsd does not respond on %s: %s; start it with 'systemctl start quorate-cfsd'",
+        client->path, g_strerror(number));
+}
+
 bool
 cfs_link_open(CfsClient *client, GError **error)
 {
     int fd = q_unix_connect(client->path, SOCK_SEQPACKET | SOCK_NONBLOCK);
 
     if (fd < 0) {
-        g_set_error(
-            error, Q_ERROR, Q_ERROR_UNREACHABLE,
-            "quorate-cfsd does not respond on %s: %s; start it with 'systemctl start quorate-cfsd'",
-            client->path, g_strerror(errno));
-        return false;
+        return fail_to_connect(client, errno, error);
     }
     client->fd = fd;
     client->link = LINK_HELLO;

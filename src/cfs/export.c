@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cfs/core/tree.h"
+#include "cfs/store.h"
 #include "cfs/store_chunks.h"
 
 /* STEPS_MAX, in instructions of SQLite, stops a query that a damaged table makes endless. */
@@ -153,6 +154,11 @@ cfs_export(const char *database, GError **error)
     g_autofree char *copy = g_build_filename(folder, "config.db", NULL);
     GVariant *files =
         copy_part(database, copy, "", error) && copy_part(database, copy, "-wal", error)
+                && (store_file_check_format(copy, NULL)
+                    || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                                   "'%s' is from a newer release of Quorate: import it with that "
+                                   "release",
+                                   database))
             ? read_files(copy, error)
             : NULL;
     for (size_t i = 0; i < G_N_ELEMENTS(suffixes); i++) {

@@ -9,6 +9,7 @@
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 
 #define SAVED_FILE Q_STATE_DIR "/corosync.conf.started"
 #define PID_FILE "/run/corosync.pid"
@@ -62,6 +63,15 @@ is_older_than_corosync(const char *path)
     return stat(path, &file) == 0 && stat(PID_FILE, &pid) == 0 && file.st_mtime < pid.st_mtime;
 }
 
+/* An earlier cluster can have had the same name and members. */
+static char *
+read_saved(void)
+{
+    return q_records_predate_cluster(Q_STATE_DIR, SAVED_FILE)
+               ? NULL
+               : q_file_read(SAVED_FILE, TREE_FILE_MAX, NULL, NULL);
+}
+
 static void
 save_if_valid(const char *text)
 {
@@ -77,7 +87,7 @@ bool
 cfs_fallback_observe(CfsFallback *fallback, const char *path, const char *present)
 {
     int64_t running = (int64_t)cluster_running_version();
-    g_autofree char *saved = q_file_read(SAVED_FILE, TREE_FILE_MAX, NULL, NULL);
+    g_autofree char *saved = read_saved();
 
     fallback->began_ms = fallback->began_ms != 0 ? fallback->began_ms : q_clock_mono_ms();
     fallback->has_run = fallback->has_run || running > 0;
@@ -122,7 +132,7 @@ stand_in(const CfsFallback *fallback, const char *good, const char *wanted)
 char *
 cfs_fallback_choose(const CfsFallback *fallback, const char *wanted, const char *present)
 {
-    g_autofree char *saved = q_file_read(SAVED_FILE, TREE_FILE_MAX, NULL, NULL);
+    g_autofree char *saved = read_saved();
     g_autoptr(GError) error = NULL;
 
     if (g_strcmp0(wanted, saved) == 0

@@ -122,6 +122,7 @@ cfs_host_carry_out(CfsHost *host, ReplicaEffect *effect)
         break;
     case EFFECT_VISIBLE:
         cfs_shown_write(host->shown_fd, replica_shown(host->replica));
+        cfs_host_note_cluster(host);
         cfs_host_follow_config(host);
         if (host->events.visible != NULL) {
             host->events.visible(effect, host->events.data);

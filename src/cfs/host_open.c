@@ -1,11 +1,17 @@
+#include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 #include "cfs/host_priv.h"
 #include "cluster/corosync_conf.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
+#include "sys/paths.h"
+#include "sys/record.h"
 
 /* From a folder to a running core; and what becomes of a database that is damaged. */
+
+enum { NOTE_RETRY_MS = 10000 };
 
 static uint64_t
 random_number(void)
@@ -142,6 +148,27 @@ add_way_out(const CfsHost *host, GError *damage)
         what, host->folder, host->folder);
 }
 
+/* It writes only when the cluster has changed, and before any client sees the new cluster. */
+void
+cfs_host_note_cluster(CfsHost *host)
+{
+    const char *id = replica_cluster_id(host->replica);
+    g_autoptr(GError) error = NULL;
+
+    if (!host->corosync || *id == '\0' || strcmp(id, host->noted_cluster) == 0
+        || q_clock_mono_ms() < host->note_retry_ms) {
+        return;
+    }
+    if (q_records_set_cluster(Q_STATE_DIR, id, &error)) {
+        g_strlcpy(host->noted_cluster, id, sizeof host->noted_cluster);
+        return;
+    }
+    if (host->note_retry_ms == 0) {
+        q_warn("cannot store the cluster's id, will retry: %s", error->message);
+    }
+    host->note_retry_ms = q_clock_mono_ms() + NOTE_RETRY_MS;
+}
+
 bool
 cfs_host_open_core(CfsHost *host, CfsPersistedFunc persisted, GError **error)
 {
@@ -162,6 +189,7 @@ cfs_host_open_core(CfsHost *host, CfsPersistedFunc persisted, GError **error)
             return false;
         }
     }
+    cfs_host_note_cluster(host);
     cfs_host_feed(host, &(ReplicaInput){ .kind = REPLICA_START });
     cfs_host_follow_config(host);
     return true;

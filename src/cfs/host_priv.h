@@ -25,8 +25,10 @@ struct CfsHost {
     char *node;
     char *boot;
     char *folder;
-    char *suspect_path; /* nullable */
-    int shown_fd;       /* -1: none */
+    char *suspect_path;     /* nullable */
+    int shown_fd;           /* -1: none */
+    char noted_cluster[17]; /* the id that this node's records are bound to; "": not set yet */
+    int64_t note_retry_ms;
     uint32_t node_id;
     bool local;
     bool corosync;
@@ -72,6 +74,9 @@ void cfs_host_answer(CfsHost *host, uint64_t number, const UpdateResult *result)
 /** cfs_host_begin_anew: as if the daemon were started again; what is under way is answered UNKNOWN.
  */
 void cfs_host_begin_anew(CfsHost *host);
+
+/** cfs_host_note_cluster: binds this node's records to the cluster of its database. */
+void cfs_host_note_cluster(CfsHost *host);
 
 /* host_corosync.c */
 /** cfs_host_follow_config: joins the groups; begins anew when the tree has got its corosync.conf.

@@ -7,6 +7,7 @@
 #include "sys/log.h"
 #include "sys/loop.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 #include "sys/service.h"
 
 enum {
@@ -72,10 +73,15 @@ cfs_serve(const CfsDaemonSetup *setup, int ready)
     g_autoptr(GError) error = NULL;
     g_autoptr(CfsDaemon) daemon = cfs_daemon_new(setup, &error);
 
+    unlink(Q_CFS_REFUSAL_FILE);
     if (daemon == NULL) {
         q_err("not started: %s", error->message);
         fprintf(stderr, "quorate-cfsd: not started: %s\n", error->message);
-        return EXIT_REFUSED;
+        if (!g_error_matches(error, Q_ERROR, Q_ERROR_UNSUPPORTED)) {
+            return EXIT_REFUSED;
+        }
+        q_file_write_atomic(Q_CFS_REFUSAL_FILE, error->message, strlen(error->message), 0644, NULL);
+        return Q_EXIT_NEWER_DATA;
     }
     settle_name(cfs_host_node(daemon->host));
     g_idle_add(on_ready, GINT_TO_POINTER(ready));

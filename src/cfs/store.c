@@ -309,7 +309,7 @@ refuse_emptied(const CfsStore *store, GError **error)
 static bool
 load(CfsStore *store, CfsLoaded *loaded, GError **error)
 {
-    if (!store_file_finish(store->path, error)
+    if (!store_file_check_format(store->path, error) || !store_file_finish(store->path, error)
         || (access(store->path, F_OK) != 0 && !store_file_create(store->path, error))
         || !refuse_emptied(store, error)) {
         return false;

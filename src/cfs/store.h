@@ -37,9 +37,15 @@ CfsStore *cfs_store_new(const char *folder, CfsPersistedFunc persisted, gpointer
  * Opens the database, or makes it, and begins to take writes. One that is damaged is left alone.
  *
  * Returns: (transfer full): what it holds; NULL with Q_ERROR_INVALID (what the file holds is no
- *   whole database of ours) or Q_ERROR_IO (it could not be looked at)
+ *   whole database of ours), Q_ERROR_UNSUPPORTED (it is newer) or Q_ERROR_IO (it could not be
+ * looked at)
  */
 CfsLoaded *cfs_store_load(CfsStore *store, GError **error);
+
+/** store_file_check_format: reads the database's `user_version`, which is the cluster version, and
+ *  changes nothing. This process must not have @path open. Errors: Q_ERROR_UNSUPPORTED: it is newer
+ */
+bool store_file_check_format(const char *path, GError **error);
 
 /** cfs_store_set_aside: ends the writing and moves the file, damaged as it is, into FOLDER/backup/;
  *  cfs_store_load() then begins with an empty one. Returns: (transfer full): to where */

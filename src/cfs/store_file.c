@@ -6,11 +6,13 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include "base/wire.h"
 #include "cfs/store_chunks.h"
 #include "cfs/store_reserve.h"
 #include "cfs/store_vfs.h"
 #include "sys/fd.h"
 #include "sys/file.h"
+#include "sys/record.h"
 
 enum {
     /* Small: a change of one entry should not write 4 KiB for each of its pages. */
@@ -52,7 +54,8 @@ static const char *const sql_texts[SQL_COUNT] = {
     [SQL_DROP_ALL_ROWS] = "DELETE FROM quorate",
 };
 
-#define UNDO_PREFIX "undo/" /* as in core/disk.c */
+#define UNDO_PREFIX "undo/"          /* as in core/disk.c */
+#define VERSION_ROW "record/version" /* the cluster version */
 #define ENTRIES_SQL "SELECT inode, parent, version, writer, mtime, type, name, data FROM tree"
 
 /* Source of the layout of `tree`: Proxmox VE documentation, pmxcfs, and existing databases. */
@@ -117,6 +120,60 @@ set_sql_error(StoreFile *file, GError **error, const char *what)
                        file->db != NULL ? sqlite3_errmsg(file->db) : "out of memory",
                        code == Q_ERROR_IO && number != 0 ? ": " : "",
                        code == Q_ERROR_IO && number != 0 ? g_strerror(number) : "");
+}
+
+/* ------------------------------------------------------------------ the format version */
+
+/* Source: SQLite's documentation, "Database File Format", 1.3. */
+static int64_t
+format_in_header(const char *path)
+{
+    enum { USER_VERSION_AT = 60 };
+    static const char magic[] = "SQLite format 3";
+    char header[USER_VERSION_AT + sizeof(int32_t)];
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int32_t format = 0;
+
+    if (fd < 0) {
+        return 0;
+    }
+    if (read(fd, header, sizeof header) == sizeof header
+        && memcmp(header, magic, sizeof magic) == 0) {
+        memcpy(&format, header + USER_VERSION_AT, sizeof format);
+    }
+    close(fd);
+    return GINT32_FROM_BE(format);
+}
+
+/* Even a read-only connection creates a missing log, and deletes that of an empty file. */
+static int64_t
+format_in_log(const char *path)
+{
+    g_autofree char *log = g_strconcat(path, "-wal", NULL);
+    sqlite3 *db = NULL;
+    sqlite3_stmt *row = NULL;
+    struct stat info;
+    int64_t format = 0;
+
+    if (access(log, F_OK) == 0 && stat(path, &info) == 0 && info.st_size > 0
+        && sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL) == SQLITE_OK
+        && sqlite3_prepare_v2(db, "PRAGMA user_version", -1, &row, NULL) == SQLITE_OK
+        && sqlite3_step(row) == SQLITE_ROW) {
+        format = sqlite3_column_int64(row, 0);
+    }
+    sqlite3_finalize(row);
+    sqlite3_close(db);
+    return format;
+}
+
+bool
+store_file_check_format(const char *path, GError **error)
+{
+    g_autofree char *fresh = g_strconcat(path, ".new", NULL);
+
+    return q_record_check_format(fresh, format_in_header(fresh), error)
+           && q_record_check_format(path, format_in_header(path), error)
+           && q_record_check_format(path, format_in_log(path), error);
 }
 
 /* ------------------------------------------------------------------ opening */
@@ -505,6 +562,18 @@ put_figures(StoreFile *file, const TreeFigures *figures, GError **error)
 
 /* @beside_chunks: the write has a chunked file, whose previous content an undo row may hold. An
  * earlier release cannot decode a list as an undo row, so it refuses that too. */
+/* A program can read the header without knowing the tables. Releases up to 0.4.0 ignore it. */
+static bool
+put_format(StoreFile *file, GBytes *version, GError **error)
+{
+    QReader reader;
+
+    q_reader_init_bytes(&reader, version);
+    g_autofree char *sql = g_strdup_printf("PRAGMA user_version = %d", (int)q_get_var(&reader));
+    return sqlite3_exec(file->db, sql, NULL, NULL, NULL) == SQLITE_OK
+           || set_sql_error(file, error, sql);
+}
+
 static bool
 put_row(StoreFile *file, const StoreRow *row, bool beside_chunks, GError **error)
 {
@@ -515,6 +584,9 @@ put_row(StoreFile *file, const StoreRow *row, bool beside_chunks, GError **error
     if (row->value == NULL) {
         store_chunks_release(file->chunks, row->key);
         return run(file, sql, error);
+    }
+    if (strcmp(row->key, VERSION_ROW) == 0 && !put_format(file, row->value, error)) {
+        return false;
     }
     bool is_chunked = beside_chunks && g_bytes_get_size(row->value) >= CHUNKED_MIN_BYTES
                       && g_str_has_prefix(row->key, UNDO_PREFIX);

@@ -12,14 +12,13 @@
 #include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 #include "sys/service.h"
 
 #define STATE_PATH Q_STATE_DIR "/" JOIN_STATE_FILE
-#define STATE_MAX 65536
 #define ASIDE_DIR Q_DB_DIR "/before-join"
 #define BACKUP_DIR Q_DB_DIR "/backup"
 #define BACKUPS_KEPT 10
-#define KEPT_SUFFIX ".before-join"
 #define DATABASE "config.db" /* and what SQLite keeps beside it */
 
 static const char *const step_names[] = { "none", "request", "files", "database", "vote" };
@@ -33,20 +32,19 @@ join_state_clear(JoinState *state)
     g_clear_pointer(&state->fingerprint, g_free);
     g_clear_pointer(&state->node, g_free);
     g_clear_pointer(&state->secret, g_free);
+    g_clear_pointer(&state->origin, g_free);
 }
 
 bool
 join_state_load(JoinState *state, GError **error)
 {
     g_autoptr(GError) why = NULL;
-    g_autofree char *text = q_file_read(STATE_PATH, STATE_MAX, NULL, &why);
+    g_autoptr(JsonObject) file = NULL;
+    QRecordResult result = q_record_read(Q_RECORD_JOIN, STATE_PATH, &file, &why);
 
     state->step = JOIN_NONE;
-    if (text == NULL && g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND))
-        return true;
-    g_autoptr(JsonObject) file = text != NULL ? q_json_parse_object(text, -1, &why) : NULL;
-    if (file == NULL)
-        return q_set_error(error, Q_ERROR_IO, "%s: %s", STATE_PATH, why->message);
+    if (result != Q_RECORD_FOUND)
+        return result == Q_RECORD_MISSING || q_propagate_error(error, &why);
     const char *step = q_json_string(file, "step", "");
     for (size_t i = 0; i < G_N_ELEMENTS(step_names); i++)
         if (strcmp(step, step_names[i]) == 0)
@@ -56,6 +54,7 @@ join_state_load(JoinState *state, GError **error)
     state->fingerprint = g_strdup(q_json_string(file, "fingerprint", ""));
     state->node = g_strdup(q_json_string(file, "node", ""));
     state->secret = g_strdup(q_json_string(file, "secret", ""));
+    state->origin = g_strdup(q_json_string(file, "origin", NULL));
     state->had_key = q_json_bool(file, "had-key", false);
     state->had_conf = q_json_bool(file, "had-conf", false);
     state->had_corosync = q_json_bool(file, "had-corosync", false);
@@ -79,9 +78,9 @@ join_state_enter(JoinState *state, JoinStep step, GError **error)
     json_object_set_boolean_member(file, "had-corosync", state->had_corosync);
     json_object_set_boolean_member(file, "may-replace", state->may_replace);
     json_object_set_boolean_member(file, "leaves", state->leaves);
-    g_autofree char *text = q_json_object_text(file, Q_JSON_PRETTY);
+    q_json_set_optional(file, "origin", state->origin);
     if (!q_file_make_dir(Q_STATE_DIR, 0755, error)
-        || !q_file_write_atomic(STATE_PATH, text, strlen(text), 0600, error))
+        || !q_record_write(Q_RECORD_JOIN, STATE_PATH, file, error))
         return false;
     state->step = step;
     return true;
@@ -97,7 +96,7 @@ remove_path(const char *path, GError **error)
 bool
 join_state_end(GError **error)
 {
-    return remove_path(STATE_PATH, error);
+    return q_record_remove(Q_RECORD_JOIN, STATE_PATH, error);
 }
 
 /* ------------------------------------------------------------------ /etc/corosync */
@@ -106,10 +105,17 @@ join_state_end(GError **error)
 static bool
 keep_beside(const char *path, GError **error)
 {
-    g_autofree char *kept = g_strconcat(path, KEPT_SUFFIX, NULL);
+    g_autofree char *kept = g_strconcat(path, JOIN_KEPT_SUFFIX, NULL);
 
     return link(path, kept) == 0 || errno == EEXIST
            || q_set_error_errno(error, errno, "saving '%s'", path);
+}
+
+static bool
+remove_kept_files(GError **error)
+{
+    return remove_path(COROSYNC_KEY_FILE JOIN_KEPT_SUFFIX, error)
+           && remove_path(COROSYNC_CONF_FILE JOIN_KEPT_SUFFIX, error);
 }
 
 bool
@@ -119,7 +125,9 @@ join_install_files(JoinState *state, const void *key, size_t key_length, const c
     state->had_key = access(COROSYNC_KEY_FILE, F_OK) == 0;
     state->had_conf = access(COROSYNC_CONF_FILE, F_OK) == 0;
     state->had_corosync = state->had_conf && q_service_running(COROSYNC_SERVICE);
-    return q_file_make_dir(COROSYNC_DIR, 0755, error) && join_state_enter(state, JOIN_FILES, error)
+    /* An undo must not restore the files of an earlier join whose record was deleted. */
+    return q_file_make_dir(COROSYNC_DIR, 0755, error) && remove_kept_files(error)
+           && join_state_enter(state, JOIN_FILES, error)
            && (!state->had_key || keep_beside(COROSYNC_KEY_FILE, error))
            && (!state->had_conf || keep_beside(COROSYNC_CONF_FILE, error))
            && q_file_write_atomic(COROSYNC_KEY_FILE, key, key_length, 0400, error)
@@ -129,7 +137,7 @@ join_install_files(JoinState *state, const void *key, size_t key_length, const c
 static bool
 restore_file(const char *path, bool had, GError **error)
 {
-    g_autofree char *kept = g_strconcat(path, KEPT_SUFFIX, NULL);
+    g_autofree char *kept = g_strconcat(path, JOIN_KEPT_SUFFIX, NULL);
 
     if (!had)
         return remove_path(path, error);
@@ -185,10 +193,35 @@ remove_all(const char *folder, GError **error)
 }
 
 bool
+join_database_exists(void)
+{
+    return access(Q_DB_DIR "/" DATABASE, F_OK) == 0;
+}
+
+bool
+join_database_is_set_aside(void)
+{
+    return access(ASIDE_DIR, F_OK) == 0;
+}
+
+bool
+join_database_is_unreplaced(void)
+{
+    struct stat present, aside;
+
+    return stat(Q_DB_DIR "/" DATABASE, &present) == 0 && stat(ASIDE_DIR "/" DATABASE, &aside) == 0
+           && aside.st_ino == present.st_ino;
+}
+
+bool
 join_swap_database(JoinState *state, JoinSay say, gpointer data, GError **error)
 {
     say("stopping pve-cluster service", data);
     if (!q_service_stop(CFSD_SERVICE, error))
+        return false;
+    /* An interrupted command may have left another database there. */
+    if (join_database_is_set_aside() && !join_database_is_unreplaced()
+        && !join_back_up_database(say, data, error))
         return false;
     /* Until both names are complete, the first ones are untouched. */
     if (!q_file_make_dir(ASIDE_DIR, 0700, error) || !remove_all(ASIDE_DIR, error)
@@ -290,10 +323,7 @@ join_back_up_database(JoinSay say, gpointer data, GError **error)
 bool
 join_back_up_new_database(const JoinState *state, JoinSay say, gpointer data, GError **error)
 {
-    struct stat present, aside;
-
-    if (state->step < JOIN_DATABASE || stat(Q_DB_DIR "/" DATABASE, &present) != 0
-        || (stat(ASIDE_DIR "/" DATABASE, &aside) == 0 && aside.st_ino == present.st_ino))
+    if (state->step < JOIN_DATABASE || !join_database_exists() || join_database_is_unreplaced())
         return true;
     return move_to_backups(Q_DB_DIR, say, data, error);
 }
@@ -301,9 +331,6 @@ join_back_up_new_database(const JoinState *state, JoinSay say, gpointer data, GE
 bool
 join_finish(JoinState *state, JoinSay say, gpointer data, GError **error)
 {
-    g_autofree char *key = g_strconcat(COROSYNC_KEY_FILE, KEPT_SUFFIX, NULL);
-    g_autofree char *conf = g_strconcat(COROSYNC_CONF_FILE, KEPT_SUFFIX, NULL);
-
-    return join_back_up_database(say, data, error) && remove_path(key, error)
-           && remove_path(conf, error) && join_state_end(error);
+    return join_back_up_database(say, data, error) && remove_kept_files(error)
+           && join_state_end(error);
 }

@@ -17,6 +17,7 @@ typedef struct {
     JoinStep step;
     char *host, *fingerprint; /* of the member that was asked */
     char *node, *secret;      /* how it knows us */
+    char *origin;             /* (nullable): id of the cluster that the node was in before */
     bool had_key, had_conf;   /* --force: there was a file before, kept beside */
     bool had_corosync;        /* it was running */
     bool may_replace;         /* the cluster may have an entry of this name from before the join */
@@ -24,16 +25,21 @@ typedef struct {
 } JoinState;
 
 #define JOIN_STATE_FILE "join.json" /* in Q_STATE_DIR */
+#define JOIN_KEPT_SUFFIX ".before-join"
 
 void join_state_clear(JoinState *state);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(JoinState, join_state_clear)
 
-/** join_state_load: @state: untouched but for its step if there is no join. Errors: the file cannot
- * be read. */
+/** join_state_load: @state: untouched but for its step if there is no join. Errors: the record is
+ * damaged or newer. */
 bool join_state_load(JoinState *state, GError **error);
 /** join_state_enter: writes @step, durably, before the step begins. */
 bool join_state_enter(JoinState *state, JoinStep step, GError **error);
 bool join_state_end(GError **error);
+
+bool join_database_exists(void);
+bool join_database_is_set_aside(void);  /* an undo has something to restore */
+bool join_database_is_unreplaced(void); /* the one that is set aside is still in its place too */
 
 /** JoinSay: a line for the user. */
 typedef void (*JoinSay)(const char *line, gpointer data);

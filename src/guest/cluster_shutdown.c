@@ -3,6 +3,7 @@
 #include "guest/file.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/record.h"
 
 enum { HOLD_MS = 30000 };
 
@@ -15,10 +16,16 @@ guest_check_no_cluster_shutdown(const char *action, uint32_t vmid, GError **erro
 }
 
 bool
+guest_cluster_shutdown_has_list(void)
+{
+    return q_record_read(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL, NULL) != Q_RECORD_MISSING;
+}
+
+bool
 guest_cluster_shutdown_is_pending(void)
 {
     return g_file_test(SHUTDOWN_REQUEST_FILE, G_FILE_TEST_EXISTS)
-           || g_file_test(SHUTDOWN_VMS_FILE, G_FILE_TEST_EXISTS);
+           || guest_cluster_shutdown_has_list();
 }
 
 /* The file has the end of the hold on the boot clock, and the VM IDs. A space follows each. */

@@ -14,6 +14,9 @@
 /** guest_check_no_cluster_shutdown: @action: "start". Errors: Q_ERROR_BUSY */
 bool guest_check_no_cluster_shutdown(const char *action, uint32_t vmid, GError **error);
 
+/** guest_cluster_shutdown_has_list: SHUTDOWN_VMS_FILE is of this cluster, readable or not. */
+bool guest_cluster_shutdown_has_list(void);
+
 /** guest_cluster_shutdown_is_pending: this node is going down, or has VMs to start after that. */
 bool guest_cluster_shutdown_is_pending(void);
 

@@ -13,6 +13,7 @@
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 
 enum {
     STOP_WAIT_MS = 10000,
@@ -278,6 +279,10 @@ lab_daemon_ended(LabDaemon *daemon, int status)
     if (!wanted) {
         daemon->restart_ms = RESTART_FIRST_MS;
         set_state(daemon, LAB_DAEMON_STOPPED, NULL);
+        return;
+    }
+    if (WIFEXITED(status) && WEXITSTATUS(status) == Q_EXIT_NEWER_DATA) { /* as in its unit */
+        set_state(daemon, LAB_DAEMON_STOPPED, why);
         return;
     }
     if (q_clock_mono_ms() - daemon->started_ms >= LASTED_MS) {

@@ -5,7 +5,6 @@
 #include "base/property_string.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/corosync_conf.h"
-#include "cluster/join_state.h"
 #include "cluster/link_report.h"
 #include "ha/core/admission.h"
 #include "ha/core/fence.h"
@@ -16,6 +15,7 @@
 #include "monitor/checks.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
+#include "monitor/doctor_records.h"
 #include "monitor/doctor_shutdown.h"
 #include "monitor/doctor_waits.h"
 #include "monitor/findings.h"
@@ -147,27 +147,6 @@ check_link_mode(Doctor *doctor, const CorosyncConf *conf)
                                  "Corosync on node '%s' still uses one link at a time", node->name),
                      node->name);
         }
-    }
-}
-
-/* Only the node itself has the record, and a command that still runs holds the lock. */
-static void
-check_interrupted_change(Doctor *doctor)
-{
-    const char *node = cfs_client_node(doctor->cluster->cfs);
-    g_auto(JoinState) state = { 0 };
-
-    if (!join_state_load(&state, NULL) || state.step == JOIN_NONE) {
-        return;
-    }
-    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
-    if (lock != NULL) {
-        set_node(finding_add(doctor, FAULT, "interrupted-membership-change",
-                             state.leaves ? "Complete it on that node: pvecm leave"
-                                          : "Repeat it on that node, or undo it: pvecm add --abort",
-                             "'pvecm %s' was interrupted on node '%s'",
-                             state.leaves ? "leave" : "add", node),
-                 node);
     }
 }
 
@@ -627,7 +606,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
         doctor.uses_ha = doctor.uses_ha || ((const ViewSample *)vms->pdata[i])->ha_state != NULL;
     }
     check_membership(&doctor);
-    check_interrupted_change(&doctor);
+    doctor_check_records(&doctor);
     doctor_check_shutdown(&doctor);
     check_conditions(&doctor);
     doctor_check_waits(&doctor);

@@ -7,6 +7,7 @@ monitor = static_library('monitor',
   'upgrade_checks.c',
   'doctor_encryption.c',
   'doctor_files.c',
+  'doctor_records.c',
   'doctor_waits.c',
   dependencies: monitor_deps)
 monitor_dep = declare_dependency(link_with: monitor, dependencies: monitor_deps)

@@ -4,17 +4,19 @@
 #include <sys/stat.h>
 #include "cfs/export.h"
 #include "cfs/serve.h"
+#include "cfs/store.h"
 #include "sys/fd.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
+#include "sys/record.h"
 #include "sys/version.h"
 
 enum {
     PRIORITY = 99
 }; /* as Corosync, which otherwise turns its ring while we wait for a processor */
 
-static gboolean foreground, debug, local, show_version;
+static gboolean foreground, debug, local, show_version, check_format;
 static char *export_path;
 
 static const GOptionEntry options[] = {
@@ -24,6 +26,8 @@ static const GOptionEntry options[] = {
       "Ignore corosync.conf and run as a single, writable node; changes are lost when this node "
       "rejoins its cluster",
       NULL },
+    { "check-format", 0, 0, G_OPTION_ARG_NONE, &check_format,
+      "Only check that the database is not from a newer release", NULL },
     { "export", 0, G_OPTION_FLAG_HIDDEN, G_OPTION_ARG_FILENAME, &export_path, NULL, NULL },
     { "version", 0, 0, G_OPTION_ARG_NONE, &show_version, "Print the version", NULL },
     { NULL },
@@ -68,6 +72,13 @@ main(int argc, char **argv)
     if (show_version) {
         puts(q_version());
         return EXIT_SUCCESS;
+    }
+    if (check_format) {
+        if (store_file_check_format(Q_DB_DIR "/config.db", &error)) {
+            return EXIT_SUCCESS;
+        }
+        fprintf(stderr, "%s\n", error->message);
+        return Q_EXIT_NEWER_DATA;
     }
     if (export_path != NULL) {
         return print_export();

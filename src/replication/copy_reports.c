@@ -4,11 +4,12 @@
 #include "replication/status.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 
 /* {"time", "outline", "seen": {NODE: time}, "keys": {"NODE/KEY": value}} */
 #define SAVED_PATH Q_STATE_DIR "/copy-reports.json"
 
-enum { SAVED_MAX_BYTES = 16 * 1024 * 1024, SAVE_INTERVAL_S = 60 };
+enum { SAVE_INTERVAL_S = 60 };
 
 static const char *const saved_keys[] = { REPLICATION_STATUS_KEY, REPLICATION_COPIES_KEY,
                                           DIVERGED_STATUS_KEY };
@@ -103,9 +104,9 @@ static JsonObject *
 read_saved(CopyReports *reports, const char *part)
 {
     if (reports->saved == NULL) {
-        g_autofree char *text = q_file_read(SAVED_PATH, SAVED_MAX_BYTES, NULL, NULL);
-        JsonObject *saved = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+        JsonObject *saved = NULL;
 
+        q_record_read(Q_RECORD_COPY_REPORTS, SAVED_PATH, &saved, NULL); /* else they are unknown */
         reports->saved = saved != NULL ? saved : json_object_new();
     }
     return member_or_empty(reports, reports->saved, part);
@@ -176,9 +177,8 @@ copy_reports_save(CopyReports *reports, GError **error)
         && (is_recent || json_object_equal(keys, old_keys))) {
         return true;
     }
-    g_autofree char *text = q_json_object_text(next, Q_JSON_COMPACT);
     q_file_forget_attempts(SAVED_PATH);
-    return q_file_write_atomic(SAVED_PATH, text, strlen(text), 0600, error);
+    return q_record_write(Q_RECORD_COPY_REPORTS, SAVED_PATH, next, error);
 }
 
 /* Compares with cfsd's value, because a restart of cfsd removes the key. */

@@ -8,11 +8,12 @@
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/record.h"
 #include "sys/system_disk.h"
 
 #define STATE_DIR Q_STATE_DIR "/replication"
 
-enum { STATE_MAX_BYTES = 1024 * 1024, LOCK_MS = 5000 };
+enum { LOCK_MS = 5000 };
 
 GPtrArray *
 replication_read_checked(CfsClient *cfs, GPtrArray *warnings, GError **error)
@@ -109,8 +110,9 @@ void
 replication_read_state(const char *job, ReplicationState *state)
 {
     g_autofree char *path = state_path(job, ".json");
-    g_autofree char *text = q_file_read(path, STATE_MAX_BYTES, NULL, NULL);
+    g_autofree char *text = NULL;
 
+    q_record_read_text(Q_RECORD_JOB_STATE, path, &text, NULL); /* without it, the job is due */
     replication_state_read(text, state);
     replication_state_check_clock(state, q_clock_wall_s());
 }
@@ -130,7 +132,7 @@ replication_change_state(const char *job, ReplicationChange change, gpointer dat
     replication_read_state(job, &state);
     change(&state, data);
     g_autofree char *text = replication_state_text(&state);
-    return q_file_write_atomic(path, text, strlen(text), 0600, error);
+    return q_record_write_text(Q_RECORD_JOB_STATE, path, text, error);
 }
 
 void
@@ -140,8 +142,7 @@ replication_forget_state(const char *job)
     g_autofree char *lock = state_path(job, ".lock");
     g_autofree char *log = replication_log_path(job);
 
-    if (q_system_disk_check(path, NULL)) {
-        unlink(path);
+    if (q_system_disk_check(path, NULL) && q_record_remove(Q_RECORD_JOB_STATE, path, NULL)) {
         unlink(lock);
     }
     if (q_system_disk_check(log, NULL)) {

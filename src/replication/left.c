@@ -10,11 +10,12 @@
 #include "replication/volumes.h"
 #include "sys/cluster_time.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 #include "sys/system_disk.h"
 
 #define LEFT_DIR Q_STATE_DIR "/left"
 
-enum { NOTE_MAX_BYTES = 1024 * 1024, AGAIN_S = 30 };
+enum { AGAIN_S = 30 };
 
 /* Without the note, the disks that the VM leaves here are only not removed. */
 static char *
@@ -41,18 +42,18 @@ write_note(uint32_t vmid, JsonObject *note, GError **error)
 {
     q_file_make_dir(LEFT_DIR, 0700, NULL); /* waits for a slow disk; the write reports a failure */
     g_autofree char *path = note_path(vmid);
-    g_autofree char *text = q_json_object_text(note, Q_JSON_COMPACT);
 
-    return q_file_write_atomic(path, text, strlen(text), 0600, error);
+    return q_record_write(Q_RECORD_LEFT_DISKS, path, note, error);
 }
 
 static JsonObject *
 read_note(uint32_t vmid, GError **error)
 {
     g_autofree char *path = note_path(vmid);
-    g_autofree char *text = q_file_read(path, NOTE_MAX_BYTES, NULL, error);
+    JsonObject *note = NULL;
 
-    return text != NULL ? q_json_parse_object(text, -1, error) : NULL;
+    q_record_read(Q_RECORD_LEFT_DISKS, path, &note, error);
+    return note;
 }
 
 /* Local volumes that the configuration names and this node does not have. @sent: all others */
@@ -103,7 +104,7 @@ left_is_noted(uint32_t vmid)
 {
     g_autofree char *path = note_path(vmid);
 
-    return access(path, F_OK) == 0;
+    return q_record_read(Q_RECORD_LEFT_DISKS, path, NULL, NULL) != Q_RECORD_MISSING;
 }
 
 void
@@ -113,7 +114,7 @@ left_forget(CfsClient *cfs, uint32_t vmid)
     g_autofree char *proof = guest_moved_path(cfs_client_node(cfs), vmid);
     g_autoptr(CfsTxn) txn = cfs_txn_new();
 
-    if (unlink(path) == 0) {
+    if (left_is_noted(vmid) && q_record_remove(Q_RECORD_LEFT_DISKS, path, NULL)) {
         cfs_txn_remove(txn, proof);
         cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, NULL); /* there may be none */
     }

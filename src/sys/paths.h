@@ -11,6 +11,7 @@
 #define Q_CONF_FILE "/etc/quorate/quorate.conf"
 #define Q_NODE_FILE Q_RUN_DIR "/node" /* who this host is until it boots again */
 #define Q_CFS_SOCKET Q_RUN_DIR "/cfs.sock"
+#define Q_CFS_REFUSAL_FILE Q_RUN_DIR "/cfs-refusal" /* why quorate-cfsd has stopped for good */
 #define Q_CRM_SOCKET Q_RUN_DIR "/crm.sock"
 #define Q_LRM_SOCKET Q_RUN_DIR "/lrm.sock"
 #define Q_WATCHDOG_SOCKET Q_RUN_DIR "/watchdog.sock"

@@ -3,6 +3,7 @@
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/loop.h"
+#include "sys/record.h"
 #include "sys/service.h"
 #include "sys/version.h"
 #include "witness/port.h"
@@ -58,7 +59,7 @@ serve(const Options *options)
     server = witness_server_new(options->state, (uint16_t)options->port, &error);
     if (server == NULL) {
         q_err("cannot start: %s", error->message);
-        return 1;
+        return g_error_matches(error, Q_ERROR, Q_ERROR_UNSUPPORTED) ? Q_EXIT_NEWER_DATA : 1;
     }
     q_notify("READY=1");
     return q_loop_run();

@@ -6,6 +6,7 @@
 #include "cluster/join_token.h"
 #include "cluster/pki.h"
 #include "sys/file.h"
+#include "sys/record.h"
 
 enum { FILE_MAX_BYTES = 64 * 1024 };
 
@@ -47,6 +48,17 @@ exists(const char *folder, const char *name)
 
 /* ------------------------------------------------------------------ opening */
 
+/* No release writes this line yet: 0.4.0 takes a register with an unknown line for damaged. */
+static bool
+check_not_newer(const char *folder, const char *text, GError **error)
+{
+    g_autofree char *path = path_of(folder, "register");
+    const char *line = strstr(text, Q_RECORD_FORMAT_KEY ":");
+
+    return line == NULL
+           || q_record_check_format(path, g_ascii_strtoll(strchr(line, ':') + 1, NULL, 10), error);
+}
+
 WitnessStore *
 witness_store_open(const char *folder, GError **error)
 {
@@ -61,6 +73,8 @@ witness_store_open(const char *folder, GError **error)
     if (!exists(folder, "register"))
         return g_steal_pointer(&store);
     g_autofree char *text = read_file(folder, "register", error);
+    if (text != NULL && !check_not_newer(folder, text, error))
+        return NULL;
     if (text != NULL)
         store->reg = witness_register_parse(text, error);
     if (store->reg == NULL) {

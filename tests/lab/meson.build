@@ -15,7 +15,7 @@ endforeach
 # The scripts of a row share a lab: its number of nodes, then the scripts in their order. The file shared-lab has the rules.
 shared_labs = {
   'one-node': ['1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'],
-  'one-node-life': ['1', 'storage-read-only', 'guest-life-short', 'node-disks-short', 'config-backup-short'],
+  'one-node-life': ['1', 'storage-read-only', 'guest-life-short', 'node-disks-short', 'config-backup-short', 'stored-records'],
   'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'pve-compat', 'firewall-api'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
   'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],

@@ -5,6 +5,7 @@
 #include "guest/process.h"
 #include "sys/clock.h"
 #include "sys/process.h"
+#include "sys/record.h"
 
 /* The notes that 0.3.0 and earlier releases leave become entries of the journals. */
 
@@ -34,6 +35,9 @@ static char *
 read_note(const char *directory, uint32_t vmid, const char *suffix, char **path)
 {
     *path = g_strdup_printf("%s/%u%s", directory, vmid, suffix);
+    if (q_records_predate_cluster(Q_STATE_DIR, *path)) {
+        unlink(*path); /* it is about another VM with this ID */
+    }
     return q_file_read(*path, 1 << 20, NULL, NULL);
 }
 

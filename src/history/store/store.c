@@ -2,12 +2,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 #include "base/sorted.h"
 #include "sys/fd.h"
 
-#define MAGIC 0x3130545349485141U
+#define MAGIC 0x3130545349485141U /* "AQHIST01"; a later layout has a higher number */
+#define MAGIC_NAME "AQHIST"
 
 enum {
     HEADER_BYTES = 16, /* MAGIC and the lineage */
@@ -103,6 +105,23 @@ read_file(HistoryStore *store, bool verifies, GError **error)
     return !failed || q_set_error_errno(error, EIO, "cannot read '%s'", store->path);
 }
 
+static bool
+check_not_newer(const HistoryStore *store, GError **error)
+{
+    char magic[sizeof(uint64_t)];
+    const char *number = magic + strlen(MAGIC_NAME);
+
+    if (pread(store->fd, magic, sizeof magic, 0) != sizeof magic
+        || memcmp(magic, MAGIC_NAME, strlen(MAGIC_NAME)) != 0 || !g_ascii_isdigit(number[0])
+        || !g_ascii_isdigit(number[1]) || memcmp(number, "01", 2) <= 0) {
+        return true;
+    }
+    return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                       "'%s' was written by a newer release, and was left unchanged. Install that "
+                       "release of Quorate again",
+                       store->path);
+}
+
 HistoryStore *
 history_store_open(const char *path, bool writes, GError **error)
 {
@@ -117,7 +136,9 @@ history_store_open(const char *path, bool writes, GError **error)
         q_set_error_errno(error, errno, "cannot open '%s'", path);
         return NULL;
     }
-    return store->fd < 0 || read_file(store, writes, error) ? g_steal_pointer(&store) : NULL;
+    return store->fd < 0 || (check_not_newer(store, error) && read_file(store, writes, error))
+               ? g_steal_pointer(&store)
+               : NULL;
 }
 
 void

@@ -5,6 +5,7 @@
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
+#include "cfs/join_record.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/host_address.h"
 #include "cluster/join_client.h"
@@ -24,6 +25,7 @@
 #define JOIN_LOOK_MS 4000 /* a join takes about 2.5 s from here */
 #define JOIN_COUNTED_MS 10000
 #define JOIN_COUNTED_LOOK_US 50000
+#define UNFINISHED_LEAVE "this node was interrupted while leaving its cluster: repeat 'pvecm leave'"
 #define CONF_MAX (1024 * 1024)
 
 /* The new node's side of a join. Steps and what each leaves behind: cluster/join_state.h. */
@@ -89,6 +91,16 @@ check_tree(Join *join, GPtrArray *errors)
                  (char *)vmid->data);
 }
 
+/* A database that is newer than this release is not set aside or replaced. */
+static bool
+check_database(GError **error)
+{
+    g_autofree char *refusal = q_file_read_or_empty(Q_CFS_REFUSAL_FILE);
+
+    return *refusal == '\0' || !join_database_exists()
+           || q_set_error(error, Q_ERROR_UNSUPPORTED, "%s", refusal);
+}
+
 /* What --force does not override. */
 static bool
 check_harmless(GError **error)
@@ -113,7 +125,7 @@ check_local(Join *join, GError **error)
         return q_set_error(error, Q_ERROR_INVALID,
                            "the working directory is under " Q_PVE_DIR
                            ", which is about to be replaced; change to another directory");
-    if (join->args->force && !check_harmless(error))
+    if (!check_database(error) || (join->args->force && !check_harmless(error)))
         return false;
     check_files(errors);
     check_tree(join, errors);
@@ -477,35 +489,44 @@ finish(Ops *ops, JoinState *state, GError **error)
            && join_finish(state, certs.say, certs.data, error);
 }
 
-/* Whether the node has been cleared by hand, or has got another cluster, since @state was written.
- * A node that was in a cluster before the join had a key. A replacement can have votes in the
- * cluster that it was joining. */
-static bool
-is_obsolete(const JoinState *state)
+static JoinRecordAge
+record_age(const JoinState *state)
 {
-    if (state->step >= (state->had_key ? JOIN_FILES : JOIN_DATABASE)
-        && access(COROSYNC_KEY_FILE, F_OK) != 0)
-        return true;
-    if (state->had_key || state->may_replace
-        || (state->step != JOIN_FILES && state->step != JOIN_DATABASE))
-        return false;
     g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
-    g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, NULL) : NULL;
-    CorosyncNode self;
 
-    if (conf == NULL || !corosync_conf_node(conf, state->node, &self) || self.votes == 0)
-        return false;
-    g_autofree char *pending = cluster_tree_text(cfs, JOIN_PENDING_FILE, NULL, NULL);
-    return !join_pending_knows(pending, state->node, state->secret);
+    return join_record_age(state, cfs);
 }
 
-static bool
-discard_record(Join *join, GError **error)
+bool
+cluster_record_check(const JoinState *state, bool dry_run, bool *is_obsolete, GError **error)
 {
-    g_free(cluster_join_request(&join->state, "/cluster/config/join-undo", NULL));
-    if (!join_finish(&join->state, ops_say, join->ops, error))
+    JoinRecordAge age = record_age(state);
+
+    if (age == JOIN_RECORD_UNDECIDED && !dry_run && q_service_start(CFSD_SERVICE, NULL))
+        age = record_age(state);
+    if (!check_database(error))
         return false;
-    ops_log(join->ops, "this node has been set up again since that join: its configuration stays");
+    *is_obsolete = age == JOIN_RECORD_OBSOLETE;
+    return age != JOIN_RECORD_UNDECIDED
+           || q_set_error(error, Q_ERROR_UNREACHABLE,
+                          "cannot check which cluster this node is in: run 'systemctl start "
+                          "quorate-cfsd', and repeat the command");
+}
+
+bool
+cluster_record_discard(Ops *ops, JoinState *state, GError **error)
+{
+    bool has_key = access(COROSYNC_KEY_FILE, F_OK) == 0;
+
+    if (*state->host != '\0')
+        g_free(cluster_join_request(state, "/cluster/config/join-undo", NULL));
+    /* The interrupted command, or its undo, may have stopped the services. */
+    if ((has_key && (state->had_corosync || state->leaves)
+         && !q_service_start(COROSYNC_SERVICE, error))
+        || !q_service_start(CFSD_SERVICE, error) || !join_finish(state, ops_say, ops, error))
+        return false;
+    ops_log(ops, "this node has been set up again since that %s: its configuration stays",
+            state->leaves ? "leave" : "join");
     return true;
 }
 
@@ -518,15 +539,15 @@ static bool
 undo(Join *join, bool is_former, GError **error)
 {
     g_autoptr(GError) why = NULL;
-    bool voted = join->state.step == JOIN_VOTE;
+    bool voted = join->state.step == JOIN_VOTE, is_obsolete = false;
     g_autofree char *said = NULL;
 
+    if (is_former && !cluster_record_check(&join->state, false, &is_obsolete, error))
+        return false;
+    if (is_obsolete)
+        return cluster_record_discard(join->ops, &join->state, error);
     if (join->state.leaves)
-        return q_set_error(
-            error, Q_ERROR_BUSY,
-            "this node was interrupted while leaving its cluster: repeat 'pvecm leave'");
-    if (is_former && is_obsolete(&join->state))
-        return discard_record(join, error);
+        return q_set_error(error, Q_ERROR_BUSY, UNFINISHED_LEAVE);
     if (join->state.step == JOIN_DATABASE && !cluster_check_no_local_vms(error))
         return false;
     if (!voted && !join_stop_services(&join->state, error))
@@ -558,6 +579,25 @@ undo(Join *join, bool is_former, GError **error)
     return true;
 }
 
+/* A dry run goes on only if there is nothing to undo. */
+static bool
+check_former(Join *join, GError **error)
+{
+    bool is_obsolete = false;
+
+    if (!cluster_record_check(&join->state, true, &is_obsolete, error))
+        return false;
+    if (is_obsolete) {
+        join->state.step = JOIN_NONE;
+        return true;
+    }
+    if (join->state.leaves)
+        return q_set_error(error, Q_ERROR_BUSY, UNFINISHED_LEAVE);
+    return q_set_error(error, Q_ERROR_BUSY,
+                       "a join to '%s' was interrupted: undo it first with 'pvecm add --abort'",
+                       join->state.host);
+}
+
 static bool
 undo_former(Join *join, GError **error)
 {
@@ -565,10 +605,8 @@ undo_former(Join *join, GError **error)
         return false;
     if (join->state.step == JOIN_NONE)
         return true;
-    if (join->args->dry_run && !join->state.leaves)
-        return q_set_error(error, Q_ERROR_BUSY,
-                           "a join to '%s' was interrupted: undo it first with 'pvecm add --abort'",
-                           join->state.host);
+    if (join->args->dry_run)
+        return check_former(join, error);
     ops_log(join->ops, "undoing an interrupted join to '%s'", join->state.host);
     if (!undo(join, true, error))
         return false;
@@ -605,12 +643,15 @@ cluster_join_resume(const char *node, GError **error)
         return false;
     if (state.step != JOIN_VOTE && !is_working_replacement(cfs, &state))
         return true;
+    JoinRecordAge age = join_record_age(&state, cfs);
+    Ops quiet = { .node = node };
+    if (age != JOIN_RECORD_CURRENT)
+        return age == JOIN_RECORD_UNDECIDED || finish(&quiet, &state, error);
     if (!join_state_enter(&state, JOIN_VOTE, error))
         return false;
     if (!cluster_give_vote(cfs, node, &why) && !g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         return q_propagate_error(error, &why);
     }
-    Ops quiet = { .node = node };
     return finish(&quiet, &state, error);
 }
 
@@ -651,6 +692,7 @@ carry_out(Join *join, GError **error)
                                .node = g_strdup(join->ops->node),
                                .secret = join_secret_new(),
                                .may_replace = join->args->replace || join->args->force };
+    join_record_note_origin(&join->state, ops_cfs(join->ops, NULL));
     if (!join->args->dry_run && !join_state_enter(&join->state, JOIN_REQUEST, error))
         return false;
     g_autoptr(JsonObject) answer = request_addition(join, error);
@@ -715,9 +757,18 @@ cluster_join_abort(Ops *ops, const ClusterJoin *args, GError **error)
         return false;
     if (join.state.step == JOIN_NONE)
         return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no interrupted join on this node");
-    if (args->dry_run && !join.state.leaves) {
-        ops_log(ops, "dry run: would %s the join to '%s'",
-                is_obsolete(&join.state) ? "only delete the record of" : "undo", join.state.host);
+    if (args->dry_run) {
+        bool is_obsolete = false;
+
+        if (!cluster_record_check(&join.state, true, &is_obsolete, error))
+            return false;
+        if (join.state.leaves && !is_obsolete)
+            return q_set_error(error, Q_ERROR_BUSY, UNFINISHED_LEAVE);
+        if (join.state.leaves)
+            ops_log(ops, "dry run: would only delete the record of an earlier leave");
+        else
+            ops_log(ops, "dry run: would %s the join to '%s'",
+                    is_obsolete ? "only delete the record of" : "undo", join.state.host);
         return true;
     }
     return undo(&join, true, error);

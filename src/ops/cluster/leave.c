@@ -5,6 +5,7 @@
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
+#include "cfs/join_record.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_client.h"
 #include "cluster/join_state.h"
@@ -149,6 +150,7 @@ begin_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **erro
         (JoinState){ .node = g_strdup(ops->node), .secret = join_secret_new(), .leaves = true };
     if (conf == NULL || !check_heard(cfs, error))
         return false;
+    join_record_note_origin(state, cfs);
     g_autoptr(GArray) members = corosync_conf_nodes(conf);
     if (members->len == 1) { /* there is no vote to hand over, and no member to notify */
         state->host = g_strdup("");
@@ -198,7 +200,7 @@ check_again(Ops *ops, const ClusterDelete *args, JoinState *state, GError **erro
 static bool
 resume_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **error)
 {
-    bool is_cleared = is_alone(ops), is_set_aside = state->step >= JOIN_DATABASE;
+    bool is_cleared = is_alone(ops);
 
     if (!is_cleared && !check_again(ops, args, state, error))
         return false;
@@ -208,9 +210,7 @@ resume_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **err
         return true;
     if (is_cleared)
         return join_finish(state, ops_say, ops, error);
-    /* The next swap would delete the database that the interrupted one has set aside. */
-    return (!is_set_aside || join_back_up_database(ops_say, ops, error))
-           && become_alone(ops, state, error);
+    return become_alone(ops, state, error);
 }
 
 bool
@@ -222,7 +222,12 @@ cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
 
     if (lock == NULL || !join_state_load(&state, error))
         return false;
-    bool resumes = state.leaves;
+    bool is_obsolete = false;
+    if (state.leaves && !cluster_record_check(&state, args->dry_run, &is_obsolete, error))
+        return false;
+    if (is_obsolete && !args->dry_run && !cluster_record_discard(ops, &state, error))
+        return false;
+    bool resumes = state.leaves && !is_obsolete;
     if (!(resumes ? resume_leave(ops, args, &state, error) : begin_leave(ops, args, &state, error)))
         return false;
     if (args->dry_run)

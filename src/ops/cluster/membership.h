@@ -102,3 +102,11 @@ bool cluster_drop_pending(CfsClient *cfs, const char *node, const char *secret, 
 
 /** cluster_join_resume: completes an interrupted join whose vote was asked for. */
 bool cluster_join_resume(const char *node, GError **error);
+
+/** cluster_record_check: whether the record of an interrupted join or leave is from before the
+ *  node's present cluster. Starts quorate-cfsd if that is needed to find out, unless @dry_run. */
+bool cluster_record_check(const JoinState *state, bool dry_run, bool *is_obsolete, GError **error);
+
+/** cluster_record_discard: ends an obsolete record. A database that it set aside becomes a backup.
+ */
+bool cluster_record_discard(Ops *ops, JoinState *state, GError **error);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "sys/clock.h"
 #include "sys/log.h"
+#include "sys/record.h"
 
 enum { FILE_MAX_BYTES = 4 << 20, LOCK_WAIT_MS = 5000, LOG_MAX_LINES = 200 };
 
@@ -67,7 +68,7 @@ store_vms(gpointer data, gpointer unused)
     g_autofree char *text = data;
     g_autoptr(GError) error = NULL;
 
-    if (!q_file_write_atomic(SHUTDOWN_VMS_FILE, text, strlen(text), 0600, &error)) {
+    if (!q_record_write_text(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, text, &error)) {
         g_print("WARN: cannot store the list of VMs; the cluster's list will be used: %s\n",
                 error->message);
     }
@@ -89,7 +90,8 @@ shutdown_report_open(ShutdownReport *report)
         shutdown_vms_add(report->vms, report->json);
         return;
     }
-    g_autoptr(JsonObject) stored = shutdown_file_read(SHUTDOWN_VMS_FILE);
+    g_autoptr(JsonObject) stored = NULL;
+    q_record_read(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, &stored, NULL);
     shutdown_vms_add(report->vms, stored);
     for (guint i = 0; i < report->vms->len; i++) {
         for (size_t n = 0; n < G_N_ELEMENTS(of_one_boot); n++) {

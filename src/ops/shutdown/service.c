@@ -3,6 +3,7 @@
 #include "ops/shutdown/local.h"
 #include "ops/shutdown/tasks.h"
 #include "sys/log.h"
+#include "sys/record.h"
 #include "task/task.h"
 
 bool
@@ -29,7 +30,8 @@ has_vms_to_start(void)
     g_autoptr(JsonObject) report = shutdown_file_read(SHUTDOWN_REPORT_FILE);
 
     if (shutdown_phase_is(report, "done")) {
-        unlink(SHUTDOWN_VMS_FILE); /* its task may have been killed before that */
+        /* Its task may have been killed before it removed the list. */
+        q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL);
         return false;
     }
     return report != NULL || guest_cluster_shutdown_is_pending();

@@ -10,6 +10,7 @@
 #include "ops/shutdown/tasks.h"
 #include "ops/vm/config.h"
 #include "sys/clock.h"
+#include "sys/record.h"
 #include "task/task.h"
 
 #define USED_LISTS_PATH "nodes/%s/cluster-startups" /* one list ID per line, newest first */
@@ -473,15 +474,19 @@ static void
 begin_report(Start *start)
 {
     const ShutdownCluster *cluster = start->cluster;
-    g_autoptr(JsonObject) stored = shutdown_file_read(SHUTDOWN_VMS_FILE);
-    bool has_list = stored != NULL && !drop_used_list(start);
+    g_autoptr(GError) error = NULL;
+    QRecordResult stored = q_record_read(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL, &error);
+    bool has_list = stored == Q_RECORD_FOUND && !drop_used_list(start);
 
+    if (stored == Q_RECORD_DAMAGED || stored == Q_RECORD_NEWER) {
+        g_print("WARN: using the cluster's list of VMs: %s\n", error->message);
+    }
     if (!has_list && shutdown_record_is_open(cluster)
         && shutdown_has_rebooted(cluster, cluster->node)) {
         g_ptr_array_extend_and_steal(start->report.vms,
                                      shutdown_record_vms(cluster, cluster->node));
     }
-    if (stored != NULL) { /* otherwise guest_onboot() has not waited */
+    if (stored != Q_RECORD_MISSING) { /* otherwise guest_onboot() has not waited */
         shutdown_plan_add_onboot(cluster, start->report.vms);
     }
     for (guint i = 0; i < start->report.vms->len; i++) {
@@ -616,7 +621,7 @@ shutdown_start_run(Ops *ops, GError **error)
     g_free(start.missing);
     unlink(SHUTDOWN_STARTING_FILE);
     if (done) {
-        unlink(SHUTDOWN_VMS_FILE);
+        q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL);
     }
     return true;
 }

@@ -412,6 +412,71 @@ test_damaged(Fixture *fixture, gconstpointer data)
 }
 
 static void
+put_cluster_version(StoreFile *file, uint8_t version)
+{
+    StoreWrite *write = write_new(version);
+    StoreRow row = { g_strdup("record/version"), g_bytes_new(&version, 1) };
+
+    g_array_append_val(write->rows, row);
+    put(file, write);
+}
+
+static char *
+checksums(const char *folder)
+{
+    g_autoptr(GPtrArray) names = q_dir_names(folder, "config.db*");
+    GString *all = g_string_new(NULL);
+
+    for (guint i = 0; i < names->len; i++) {
+        g_autofree char *path = g_build_filename(folder, names->pdata[i], NULL);
+        size_t length = 0;
+        g_autofree char *data = q_file_read(path, 64 << 20, &length, NULL);
+        g_autofree char *sum = g_compute_checksum_for_data(G_CHECKSUM_MD5, (guchar *)data, length);
+
+        /* SQLite rebuilds this index from the log. */
+        if (!g_str_has_suffix(path, "-shm")) {
+            g_string_append_printf(all, "%s %s\n", path, sum);
+        }
+    }
+    return g_string_free(all, FALSE);
+}
+
+static void
+assert_newer(Fixture *fixture)
+{
+    g_autofree char *before = checksums(fixture->folder);
+    g_autoptr(GError) error = NULL;
+    CfsStore *store = cfs_store_new(fixture->folder, no_persisted, NULL, NULL);
+
+    g_assert_null(cfs_store_load(store, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_UNSUPPORTED);
+    cfs_store_free(store);
+    g_autofree char *after = checksums(fixture->folder);
+    g_assert_cmpstr(after, ==, before);
+}
+
+/* The version is only in the log, then in the file, then in a replacement that is not in place. */
+static void
+test_newer(Fixture *fixture, gconstpointer data)
+{
+    g_autofree char *fresh = g_strconcat(fixture->path, ".new", NULL);
+    StoreFile *file = open_file(fixture->path);
+
+    put_cluster_version(file, FORMAT_VERSION);
+    store_file_close(file);
+    g_assert_true(store_file_check_format(fixture->path, NULL));
+    file = open_file(fixture->path);
+    put_cluster_version(file, FORMAT_VERSION + 1);
+    store_file_doubt(file);
+    store_file_close(file);
+    assert_newer(fixture);
+    store_file_close(open_file(fixture->path));
+    assert_newer(fixture);
+    g_assert_cmpint(g_rename(fixture->path, fresh), ==, 0);
+    assert_newer(fixture);
+}
+
+static void
 assert_set_aside(Fixture *fixture, const char *content, size_t length)
 {
     g_autoptr(GError) error = NULL;
@@ -861,6 +926,7 @@ main(int argc, char **argv)
     ADD("doubted-keeps-log", test_doubted_keeps_log);
     ADD("kept-copies", test_kept_copies);
     ADD("damaged", test_damaged);
+    ADD("newer", test_newer);
     ADD("set-aside", test_set_aside);
     ADD("made-whole", test_made_whole);
     ADD("power-cuts", test_power_cuts);

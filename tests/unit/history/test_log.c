@@ -209,6 +209,23 @@ test_torn_file(void)
     g_rmdir(directory);
 }
 
+static void
+test_newer_file(void)
+{
+    g_autofree char *directory = g_dir_make_tmp("quorate-history-XXXXXX", NULL);
+    g_autofree char *path = g_build_filename(directory, "history.log", NULL);
+    g_autoptr(GError) error = NULL;
+
+    g_assert_true(g_file_set_contents(path, "AQHIST02 another layout", -1, NULL));
+    g_assert_null(history_store_open(path, true, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_UNSUPPORTED);
+    g_assert_true(g_file_set_contents(path, "AQHISTxx overwritten", -1, NULL));
+    g_autoptr(HistoryStore) damaged = history_store_open(path, true, NULL);
+    g_assert_true(history_store_was_damaged(damaged));
+    g_unlink(path);
+    g_rmdir(directory);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -217,5 +234,6 @@ main(int argc, char **argv)
     g_test_add_func("/history/expiry", test_expiry);
     g_test_add_func("/history/exchange", test_exchange);
     g_test_add_func("/history/torn-file", test_torn_file);
+    g_test_add_func("/history/newer-file", test_newer_file);
     return g_test_run();
 }

@@ -1,0 +1,118 @@
+#include "monitor/doctor_records.h"
+#include <fnmatch.h>
+#include "base/sorted.h"
+#include "cfs/join_record.h"
+#include "cfs/snapshot.h"
+#include "cluster/cluster_paths.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+#include "sys/record.h"
+#include "sys/system_disk.h"
+
+#define JOIN_PATH Q_STATE_DIR "/" JOIN_STATE_FILE
+
+/* JSON files that the daemons write in /etc/pve. The cluster version keeps newer ones away. */
+/* clang-format off */
+static const struct {
+    const char *pattern, *remedy;
+} shared_records[] = {
+    { "ha/branches/*",              "Remove the file, and run that VM's replication jobs. Until then, its copies cannot be compared" },
+    { "ha/sync/*",                  "Remove the file. That VM's synchronous job then resynchronizes" },
+    { "replica-verification/*",     "Verify that job again, which rewrites the file: pvesr verify JOB" },
+    { "priv/disk-history/*.json",   "Remove the file, and verify that VM's replicas: pvesr verify JOB" },
+    { "priv/cluster-shutdown.json", "Remove the file. If 'ha-manager status' shows HA as disarmed, arm it" },
+    { "priv/rolling-update.json",   "Remove the file, and check with 'ha-manager status' that no node is left in maintenance" },
+    { "nodes/*/evacuated.json",     "Remove the file, and migrate or start the VMs that were on that node before its maintenance" },
+    { "priv/join-*.json",           "Remove the file, and repeat any unfinished join with a new token" },
+    { "backup-success.json",        "Remove the file. VMs then count as not backed up until their next backup" },
+};
+/* clang-format on */
+
+static const char *
+shared_remedy(const char *path)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(shared_records); i++) {
+        if (fnmatch(shared_records[i].pattern, path, FNM_PATHNAME) == 0) {
+            return shared_records[i].remedy;
+        }
+    }
+    return NULL;
+}
+
+static bool
+is_shared_record(const char *path)
+{
+    return shared_remedy(path) != NULL;
+}
+
+/* doctor_check_files() reports if /etc/pve cannot be read. */
+static void
+check_shared_records(Doctor *doctor)
+{
+    g_autoptr(GHashTable) files = cfs_snapshot(doctor->cluster->cfs, is_shared_record, NULL);
+    g_autoptr(GPtrArray) paths = files != NULL ? q_sorted_keys(files) : NULL;
+
+    for (guint i = 0; paths != NULL && i < paths->len; i++) {
+        const char *path = paths->pdata[i];
+        gsize size = 0;
+        const char *text = g_bytes_get_data(g_hash_table_lookup(files, path), &size);
+        g_autoptr(JsonNode) record = size > 0 ? q_json_parse(text, (gssize)size, NULL) : NULL;
+
+        if (size > 0 && record == NULL) {
+            finding_add(doctor, FAULT, "damaged-record", shared_remedy(path),
+                        Q_PVE_DIR "/%s is damaged", path);
+        }
+    }
+}
+
+static void
+report_record(const char *path, QRecordResult result, const char *remedy, gpointer data)
+{
+    Doctor *doctor = data;
+    const char *node = cfs_client_node(doctor->cluster->cfs);
+    bool is_newer = result == Q_RECORD_NEWER;
+    JsonObject *row = finding_add(doctor, FAULT, is_newer ? "newer-record" : "damaged-record",
+                                  remedy, "%s on node '%s' %s", path, node,
+                                  is_newer ? "was written by a newer release" : "is damaged");
+
+    json_object_set_string_member(row, "node", node);
+}
+
+/* A command that still runs holds the lock. */
+static void
+check_interrupted_change(Doctor *doctor)
+{
+    const char *node = cfs_client_node(doctor->cluster->cfs);
+    g_auto(JoinState) state = { 0 };
+
+    if (!join_state_load(&state, NULL) || state.step == JOIN_NONE) {
+        return;
+    }
+    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
+    if (lock == NULL) {
+        return;
+    }
+    const char *command = state.leaves ? "leave" : "add";
+    JsonObject *row =
+        join_record_age(&state, doctor->cluster->cfs) == JOIN_RECORD_OBSOLETE
+            ? finding_add(doctor, WARNING, "obsolete-membership-record",
+                          "Delete it on that node: rm " JOIN_PATH,
+                          "Node '%s' has a record of 'pvecm %s' from before it was set up again",
+                          node, command)
+            : finding_add(doctor, FAULT, "interrupted-membership-change",
+                          state.leaves ? "Complete it on that node: pvecm leave"
+                                       : "Repeat it on that node, or undo it: pvecm add --abort",
+                          "'pvecm %s' was interrupted on node '%s'", command, node);
+    json_object_set_string_member(row, "node", node);
+}
+
+void
+doctor_check_records(Doctor *doctor)
+{
+    check_interrupted_change(doctor);
+    check_shared_records(doctor);
+    /* Another check reports a disk that fails, and reading from it may block. */
+    if (q_system_disk_check(JOIN_PATH, NULL)) {
+        q_records_check(Q_STATE_DIR, report_record, doctor);
+    }
+}

@@ -1,0 +1,84 @@
+#!/bin/bash
+# Stored data that is damaged, from a newer release, or from an earlier cluster. The node ends up in a new cluster.
+# shellcheck disable=SC2016 # the host expands these
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+lab_up 1
+
+state=/var/lib/quorate database=/var/lib/pve-cluster/config.db
+put() { on node1 sh -c 'mkdir -p "${1%/*}" && printf %s "$2" > "$1"' sh "$@"; } # PATH TEXT
+doctor() { on node1 pvecm doctor 2>&1; }
+cluster() { on node1 sh -c 'sha256sum /etc/corosync/authkey /etc/corosync/corosync.conf /etc/pve/corosync.conf /etc/pve/qemu-server/*' 2>&1; }
+
+guest_create_idle node1 100 > /dev/null && on node1 qm start 100 && caught_up node1
+ok "a VM runs" || exit
+before=$(cluster) qemu=$(on node1 cat /run/qemu-server/100.pid)
+
+# --- records of a join or leave that 0.3.0 has left before this cluster was created
+old_record() { # STEP MEMBERS: with the files that a forced join keeps. The earlier cluster had the same corosync.conf.
+    put $state/join.json '{"step":"'"$1"'","host":"127.0.0.1","fingerprint":"00","node":"node1","secret":"old",'"$2"'}'
+    put /var/lib/pve-cluster/before-join/config.db earlier
+    put /etc/corosync/authkey.before-join earlier
+    on node1 cp /etc/corosync/corosync.conf /etc/corosync/corosync.conf.before-join
+}
+forced='"had-key":true,"had-conf":true,"had-corosync":true'
+for record in "files $forced" "database $forced,\"may-replace\":true" 'request "leaves":true'; do
+    old_record "${record% *}" "${record#* }"
+    findings=$(doctor)
+    is "$findings" "*from before it was set up again*rm $state/join.json*" "the doctor reports an obsolete record: $record"
+    isnt "$findings" "*was interrupted*" "and advises neither an undo nor a leave"
+    is "$(on node1 pvecm add --abort 2>&1)" "*its configuration stays*" "an abort only ends the record"
+    same "$(cluster)" "$before" "the cluster is unchanged"
+done
+old_record database "$forced" && unit node1 stop quorate-cfsd
+is "$(on node1 pvecm add --abort 2>&1)" "*its configuration stays*" "also if quorate-cfsd was stopped"
+caught_up node1
+same "$(cluster)" "$before" "the cluster is unchanged"
+
+# --- damaged and newer records
+newer='{"format-version":99}'
+put $state/join.json '{"st' && put $state/twins/100.json "$newer"
+is "$(doctor)" "*join.json on node 'node1' is damaged*twins/100.json on node 'node1' was written by a newer release*Install*" \
+    "the doctor tells damaged from newer"
+is "$(on node1 pvecm add --abort 2>&1)" "*join.json' is damaged*Remove the file*" "a damaged record is not taken for missing"
+put $state/join.json "$newer"
+is "$(on node1 pvecm add --abort 2>&1)" "*format version 99*" "a newer record is refused"
+same "$(on node1 cat $state/join.json)" "$newer" "and stays"
+put /etc/pve/priv/cluster-shutdown.json '{"st'
+is "$(doctor)" "*/etc/pve/priv/cluster-shutdown.json is damaged*Remove the file*" "the doctor also checks the records in /etc/pve"
+on node1 rm $state/join.json $state/twins/100.json /etc/pve/priv/cluster-shutdown.json
+
+# --- a newer database
+set_format() { # NUMBER: prints the one before
+    on node1 python3 -c 'import sqlite3, sys
+db = sqlite3.connect(sys.argv[1])
+print(db.execute("PRAGMA user_version").fetchone()[0])
+db.execute("PRAGMA user_version = " + sys.argv[2])
+db.close()' $database "$1"
+}
+files() { on node1 sh -c 'find /var/lib/pve-cluster -type f | sort | xargs sha256sum'; }
+unit node1 stop quorate-cfsd
+format=$(set_format 99) stored=$(files)
+unit node1 start quorate-cfsd
+soon 30 "*quorate-cfsd has stopped*format version 99*Install the newer release*" "commands name a newer database" \
+    on node1 sh -c 'pvecm doctor 2>&1'
+is "$(on node1 pvecm add 127.0.0.1 --force 1 2>&1 < /dev/null)" "*format version 99*" "a join does not set it aside"
+same "$(files)" "$stored" "which is unchanged"
+[ "$format" -ge 5 ]; ok "the database had the cluster version in its header"
+set_format "$format" > /dev/null && unit node1 start quorate-cfsd && caught_up node1
+same "$(cluster) $(on node1 cat /run/qemu-server/100.pid)" "$before $qemu" "with a release that reads it, the cluster and its VM are back"
+
+# --- a later cluster with the same name
+name=$(on node1 sed -n 's/^ *cluster_name: //p' /etc/pve/corosync.conf)
+on node1 qm stop 100 && on node1 qm destroy 100 > /dev/null
+id=$(on node1 head -n 1 $state/cluster-id)
+on node1 pvecm leave --force 1 > /dev/null && on node1 pvecm create "$name" > /dev/null && caught_up node1
+ok "the node leaves, and creates a cluster with the same name"
+on node1 qm create 100 --memory 32 --lock backup
+put $state/backup/100 "1 1 boot" && on node1 touch -d yesterday $state/backup/100
+put $state/cluster-shutdown.json '{"cluster-id":"'"$id"'","boot":"earlier","vms":[{"vmid":100}]}'
+is "$(on node1 pvesh get /cluster/shutdown --output-format json)" '*"state":"none"*' "the earlier cluster's shutdown starts no VM"
+lab daemon restart node1 lrmd
+within 60 on node1 test ! -e $state/backup/100
+is "$(on node1 qm config 100)" "*lock: backup*" "the earlier cluster's backup does not unlock a VM"
+on node1 qm unlock 100 && on node1 qm destroy 100 > /dev/null
