@@ -13,6 +13,7 @@
 #include "replication/store.h"
 #include "storage/core/chain.h"
 #include "storage/core/volume_id.h"
+#include "storage/fork.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -159,6 +160,73 @@ new_record(const char *name, uint32_t vmid)
     return record;
 }
 
+bool
+diverged_begin(const char *name, DataPosition position, int64_t time_s, int64_t vm_created_s,
+               GError **error)
+{
+    g_autoptr(JsonObject) record = new_record(name, diverged_vmid(name));
+    g_autofree char *text = data_position_text(position);
+    g_autoptr(QFileLock) lock = lock_records(error);
+
+    json_object_set_string_member(record, "position", text);
+    json_object_set_int_member(record, "data_time", time_s);
+    json_object_set_object_member(record, "unfinished",
+                                  q_json_with_int("vm-created", vm_created_s));
+    return lock != NULL && write_record(name, record, error);
+}
+
+char *
+diverged_unfinished(uint32_t vmid, int64_t *vm_created_s)
+{
+    g_autoptr(JsonArray) records = diverged_list();
+
+    for (guint i = 0; i < json_array_get_length(records); i++) {
+        JsonObject *record = json_array_get_object_element(records, i);
+        JsonObject *unfinished = q_json_object(record, "unfinished");
+
+        if (unfinished != NULL && q_json_int(record, "vmid", 0) == vmid) {
+            *vm_created_s = q_json_int(unfinished, "vm-created", 0);
+            return g_strdup(q_json_string(record, "name", NULL));
+        }
+    }
+    return NULL;
+}
+
+/* Removes the row of an attempt that ended before its volume was renamed. @volid: NULL: any */
+static void
+drop_attempt(StorageSet *set, JsonArray *rows, const char *volid)
+{
+    guint count = json_array_get_length(rows);
+    JsonObject *last = count > 0 ? json_array_get_object_element(rows, count - 1) : NULL;
+    bool exists = true;
+
+    if (last != NULL && (volid == NULL || strcmp(q_json_string(last, "volid", ""), volid) == 0)
+        && replica_find(set, q_json_string(last, "kept", ""), &exists, NULL) && !exists) {
+        json_array_remove_element(rows, count - 1);
+    }
+}
+
+bool
+diverged_finish(StorageSet *set, const char *name, GError **error)
+{
+    g_autoptr(QFileLock) lock = lock_records(error);
+    g_autoptr(JsonObject) record = lock != NULL ? diverged_read(name, NULL) : NULL;
+
+    if (record == NULL) {
+        return lock != NULL;
+    }
+    JsonArray *rows = q_json_array(record, "volumes");
+    if (q_json_object(record, "restore") == NULL) { /* which renames them */
+        drop_attempt(set, rows, NULL);
+    }
+    if (json_array_get_length(rows) == 0) {
+        g_clear_pointer(&lock, q_file_unlock);
+        return diverged_forget(name, error);
+    }
+    json_object_remove_member(record, "unfinished");
+    return write_record(name, record, error);
+}
+
 /* ------------------------------------------------------------------ room */
 
 static char *
@@ -217,7 +285,8 @@ bytes_for_copy(StorageSet *set, const char *volid)
     }
     /* Snapshots of ZFS are passed on as streams, whatever its files could share. */
     bool is_zfs = strcmp(storage_type(storage_get(set, id, NULL)), "zfspool") == 0;
-    uint64_t data_bytes = volume->used_bytes - volume->reserved_bytes;
+    uint64_t shared_bytes = storage_referenced_bytes(set, volid);
+    uint64_t data_bytes = MAX(volume->used_bytes - volume->reserved_bytes, shared_bytes);
     /* diverged_keep() releases the reservation, and the copy gets that space. */
     return !is_zfs && shares_blocks(path) ? 0
                                           : data_bytes - MIN(data_bytes, volume->reserved_bytes);
@@ -260,20 +329,6 @@ name_aside(const char *name, const char *volid, uint32_t vmid, guint number)
 
     return g_strdup_printf("vm-%u-diverged-%s-%u%s", vmid, strrchr(name, '-') + 1, number,
                            ending != NULL ? ending : "");
-}
-
-/* Removes the row of an attempt that ended before @volid was renamed. */
-static void
-drop_attempt(StorageSet *set, JsonArray *rows, const char *volid)
-{
-    guint count = json_array_get_length(rows);
-    JsonObject *last = count > 0 ? json_array_get_object_element(rows, count - 1) : NULL;
-    bool exists = true;
-
-    if (last != NULL && strcmp(q_json_string(last, "volid", ""), volid) == 0
-        && replica_find(set, q_json_string(last, "kept", ""), &exists, NULL) && !exists) {
-        json_array_remove_element(rows, count - 1);
-    }
 }
 
 static void
@@ -358,6 +413,14 @@ kept_of(JsonObject *record, const char *volid)
         }
     }
     return NULL;
+}
+
+char *
+diverged_kept(const char *name, const char *volid)
+{
+    g_autoptr(JsonObject) record = read_record(name);
+
+    return g_strdup(kept_of(record, volid));
 }
 
 /* Creates the volume @to with the content of @from. */
@@ -617,6 +680,16 @@ volumes_in_use(CfsClient *cfs, uint32_t vmid, GError **error)
     return file != NULL ? guest_disks_owned(file->config, vmid) : NULL;
 }
 
+/* The volume of a linked clone is listed with its base only while it is that base's direct clone.
+ */
+static gboolean
+is_same_volume(gconstpointer a, gconstpointer b)
+{
+    g_autofree char *first = volume_without_base(a), *second = volume_without_base(b);
+
+    return strcmp(first, second) == 0;
+}
+
 bool
 diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **error)
 {
@@ -632,7 +705,7 @@ diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **err
     for (guint i = 0; i < json_array_get_length(volumes); i++) {
         const char *kept = q_json_string(json_array_get_object_element(volumes, i), "kept", "");
         g_autoptr(GError) cause = NULL;
-        if (!g_ptr_array_find_with_equal_func(used, kept, g_str_equal, NULL)
+        if (!g_ptr_array_find_with_equal_func(used, kept, is_same_volume, NULL)
             && !guest_free_volume(set, cfs, 0, kept, &cause) && cause->code != Q_ERROR_NOT_FOUND) {
             g_propagate_error(error, g_steal_pointer(&cause));
             return false;

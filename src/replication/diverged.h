@@ -26,6 +26,20 @@ uint32_t diverged_vmid(const char *name); /* 0: not the name of a set */
  *  for the copies that take their places. Errors: Q_ERROR_FULL */
 bool diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error);
 
+/** diverged_begin: creates the set @name, without volumes and unfinished. The other parameters are
+ *  those of diverged_set_position(), and the VM's creation time. */
+bool diverged_begin(const char *name, DataPosition position, int64_t time_s, int64_t vm_created_s,
+                    GError **error);
+
+/** diverged_unfinished: (transfer full) (nullable): the name of the unfinished set of VM @vmid */
+char *diverged_unfinished(uint32_t vmid, int64_t *vm_created_s);
+
+/** diverged_finish: no run continues the set any more. It is forgotten if it has no volume. */
+bool diverged_finish(StorageSet *set, const char *name, GError **error);
+
+/** diverged_kept: (transfer full) (nullable): the ID that @volid has in the set @name */
+char *diverged_kept(const char *name, const char *volid);
+
 /** diverged_keep: gives @volid another name, as belonging to set @name. There is no @volid then. */
 bool diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
                    GError **error);

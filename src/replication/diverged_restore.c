@@ -16,6 +16,7 @@
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "storage/core/volume_id.h"
+#include "storage/fork.h"
 #include "sys/clock.h"
 
 enum { LOCK_WAIT_MS = 20000 };
@@ -457,6 +458,19 @@ place(Restore *restore, GError **error)
     return guest_file_write(restore->call.cfs, restore->file, error);
 }
 
+/* The VM can run without this, so a failure does not keep it locked. */
+static void
+reclaim_volumes(const Restore *restore)
+{
+    for (guint i = 0; i < restore->volids->len; i++) {
+        g_autoptr(GError) error = NULL;
+
+        if (!storage_fork_reclaim(restore->set, restore->volids->pdata[i], &error)) {
+            log_line(restore, "WARN: %s", error->message);
+        }
+    }
+}
+
 /* A branch from the end of the head would make the previous disks older, and runs would overwrite
  * them. */
 static bool
@@ -494,6 +508,7 @@ run_steps(Restore *restore, GError **error)
             return false;
         }
     }
+    reclaim_volumes(restore);
     if (!read_config(restore, NULL, error)) {
         return false;
     }

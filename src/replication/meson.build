@@ -1,5 +1,6 @@
 replication_deps = [base_dep, sys_dep, cfs_dep, notify_dep, storage_dep, guest_dep, replication_core_dep, gio_dep]
 replication = static_library('replication',
+  'receive_aside.c', 'receive_equal.c',
   'copy_list.c', 'copy_reports.c', 'diverged_restore.c', 'diverged_watch.c', 'job_status.c',
   'capture.c', 'claim.c', 'device_mark.c', 'diverged.c', 'files.c', 'follow.c', 'holes.c', 'image.c', 'left.c', 'libnbd_loader.c', 'live.c', 'move.c', 'orphan.c',
   'points.c', 'progress.c', 'receive.c', 'receive_images.c', 'receive_snapshots.c', 'report.c', 'run.c', 'run_snapshots.c', 'schedule.c', 'stale.c', 'status.c', 'store.c', 'stream.c', 'target_watch.c',

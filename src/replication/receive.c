@@ -47,6 +47,8 @@ receive_volume_free(Volume *volume)
     g_free(volume->path);
     g_free(volume->changes);
     g_free(volume->format);
+    g_free(volume->aside_base);
+    g_clear_pointer(&volume->aside_changes, g_array_unref);
     g_clear_pointer(&volume->offered, g_ptr_array_unref);
     g_clear_pointer(&volume->had, g_ptr_array_unref);
     g_free(volume);

@@ -1,7 +1,6 @@
 #include "guest/changes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
-#include "replication/diverged.h"
 #include "replication/live.h"
 #include "replication/receive_priv.h"
 #include "sys/log.h"
@@ -85,15 +84,6 @@ receive_count_changes(Receiver *receiver)
     }
 }
 
-void
-receive_drop_equal_aside(Receiver *receiver)
-{
-    if (receiver->aside != NULL && !receiver->aside_is_more
-        && !q_json_bool(receiver->request, "differed", true)) {
-        diverged_discard(receiver->set, receiver->cfs, receiver->aside, NULL);
-    }
-}
-
 static bool
 apply(Receiver *receiver, GError **error)
 {
@@ -101,12 +91,12 @@ apply(Receiver *receiver, GError **error)
         return false;
     }
     shed(receiver);
+    receive_drop_equal_aside(receiver);
     receive_prune(receiver);
     receive_end_resync(receiver, q_json_string(receiver->request, "point", NULL));
     if (receive_is_expected(receiver) && !replica_is_of_move(receiver->replica)) {
         receive_count_changes(receiver);
     }
-    receive_drop_equal_aside(receiver);
     return true;
 }
 

@@ -1,26 +1,18 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/file.h"
 #include "guest/release.h"
-#include "replication/diverged.h"
-#include "replication/files.h"
-#include "replication/orphan.h"
-#include "replication/points.h"
 #include "replication/receive_priv.h"
 #include "replication/repair_backup.h"
-#include "storage/core/chain.h"
 #include "storage/volume.h"
-#include "sys/clock.h"
-#include "sys/file.h"
 #include "sys/log.h"
 #include "sys/process.h"
 
-/* What the volumes of a copy are written to: images made, fitted, or set aside before it comes. */
+/* What the volumes of a copy are written to: images made or fitted before it comes. */
 
 #define WIDE_TABLES_FROM_BYTES ((uint64_t)256 << 30)
 
-enum { FORMAT_MS = 20000, SIGN_MAX = 64 };
+enum { FORMAT_MS = 20000 };
 
 /* The image as it is, or an empty one of the right name and form. */
 bool
@@ -33,171 +25,6 @@ receive_make_image(Receiver *receiver, Volume *volume, GError **error)
 
     volume->is_new = made != NULL && storage_can(receiver->set, made, STORAGE_CAN_SPARSE, NULL);
     return made != NULL;
-}
-
-/* A shared folder that is defined as if each node had its own: what is there is the guest's disk
- * itself. */
-static bool
-check_is_another(const Receiver *receiver, const Volume *volume, GError **error)
-{
-    g_autofree char *path = replication_sign_path(volume->path);
-    g_autofree char *found = q_file_read(path, SIGN_MAX, NULL, NULL);
-    int length = (int)strcspn(volume->volid, ":");
-
-    return found == NULL || g_strcmp0(found, receiver->sign) != 0
-           || q_set_error(error, Q_ERROR_CONFLICT,
-                          "storage '%.*s' is the same directory on both nodes, so nothing needs to "
-                          "be copied: mark it with 'pvesm set %.*s --shared 1'",
-                          length, volume->volid, length, volume->volid);
-}
-
-/* An image brings the snapshots inside it along, also those that the guest has lost or deleted
- * since it left. What was set aside keeps them. */
-static bool
-go_on_with(Receiver *receiver, const Volume *volume, GError **error)
-{
-    if (!diverged_go_on(receiver->set, receiver->cfs, receiver->aside, volume->volid, error)) {
-        return false;
-    }
-    g_autoptr(GuestFile) file =
-        guest_file_read(receiver->cfs, receiver->source, receiver->vmid, NULL);
-    if (file != NULL) {
-        points_remove_unknown(receiver->set, file->config, volume->volid);
-    }
-    return true;
-}
-
-static bool
-set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
-{
-    g_autoptr(StorageVolume) there = storage_volume_stat(receiver->set, volume->volid, error);
-
-    if (receiver->aside == NULL) {
-        receiver->aside = diverged_name(receiver->vmid, q_clock_wall_s());
-    }
-    if (there == NULL) {
-        return false;
-    }
-    g_autoptr(GPtrArray) snapshots = storage_snapshots(receiver->set, volume->volid, NULL);
-    bool is_larger = there->size_bytes > volume->size;
-    if (is_larger || volume->offered != NULL || snapshots == NULL || snapshots->len > 0) {
-        receiver->aside_is_more = true;
-    }
-    if (!diverged_keep(receiver->set, receiver->cfs, receiver->aside, volume->volid, error)
-        || !diverged_set_position(receiver->aside, receiver->aside_position, receiver->aside_time_s,
-                                  error)) {
-        return false;
-    }
-    /* On record at once: what is there from now on is ours, and not set aside a second time. */
-    replica_add_partial(receiver->replica, volume->volid);
-    if (!replica_write(receiver->replica, error)) {
-        return false;
-    }
-    if (volume->offered != NULL) {
-        return diverged_pass_on(receiver->set, receiver->aside, volume->volid, volume->offered,
-                                error);
-    }
-    return is_larger || go_on_with(receiver, volume, error);
-}
-
-/* As a replica that Proxmox VE has left: it reads like a point that the source has too, and has no
- * snapshot of its own. */
-static bool
-has_nothing_of_its_own(const Receiver *receiver, const Volume *volume)
-{
-    g_autoptr(GPtrArray) chain =
-        volume->offered != NULL ? storage_snapshots_and_points(receiver->set, volume->volid, NULL)
-                                : NULL;
-    int base = chain != NULL ? chain_base(volume->offered, chain) : -1;
-
-    if (base < 0) {
-        return false;
-    }
-    for (guint i = 0; i < chain->len; i++) {
-        const StorageSnapshot *snapshot = chain->pdata[i];
-
-        if (!storage_is_point(snapshot->name) && !chain_has(volume->offered, snapshot)) {
-            return false;
-        }
-    }
-    const StorageSnapshot *newest = chain->pdata[chain->len - 1];
-    return storage_is_point(newest->name)
-           && strcmp(newest->name, ((StorageSnapshot *)volume->offered->pdata[base])->name) == 0
-           && storage_is_unwritten(receiver->set, volume->volid);
-}
-
-/* All or none: disks that are set aside must be a whole VM. */
-static bool
-can_adopt(const Receiver *receiver, const GPtrArray *volumes)
-{
-    for (guint i = 0; i < volumes->len; i++) {
-        if (!has_nothing_of_its_own(receiver, volumes->pdata[i])) {
-            return false;
-        }
-    }
-    return volumes->len > 0;
-}
-
-static bool
-adopt(Receiver *receiver, const GPtrArray *volids, GError **error)
-{
-    for (guint i = 0; i < volids->len; i++) {
-        q_info("VM %u: '%s' is used as its replica", receiver->vmid, (char *)volids->pdata[i]);
-        replica_add_partial(receiver->replica, volids->pdata[i]);
-    }
-    return replica_write(receiver->replica, error);
-}
-
-/* Disks that the VM has moved, replaced or removed since the copies diverged. */
-static bool
-set_unsent_aside(Receiver *receiver, GPtrArray *volids, GError **error)
-{
-    g_autofree char *name = diverged_name(receiver->vmid, q_clock_wall_s());
-
-    if (!orphan_set_aside(receiver->cfs, receiver->set, name, volids, &receiver->aside_is_more,
-                          error)) {
-        return false;
-    }
-    if (!receiver->aside_is_more) {
-        return true;
-    }
-    receiver->aside = g_steal_pointer(&name);
-    return diverged_set_position(receiver->aside, receiver->aside_position, receiver->aside_time_s,
-                                 error);
-}
-
-/* All are looked at before any is touched. */
-bool
-receive_set_aside(Receiver *receiver, GError **error)
-{
-    g_autoptr(GPtrArray) found = g_ptr_array_new(), volids = g_ptr_array_new();
-
-    g_autoptr(GPtrArray) unsent = receive_weigh_copy(receiver);
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        Volume *volume = receiver->volumes->pdata[i];
-        bool ours = receive_owns(receiver, volume);
-        bool there = false;
-
-        if ((!ours && !replica_find(receiver->set, volume->volid, &there, error))
-            || ((there || receiver->replica->found)
-                && !check_is_another(receiver, volume, error))) {
-            return false;
-        }
-        if (there) {
-            g_ptr_array_add(found, volume);
-            g_ptr_array_add(volids, volume->volid);
-        }
-    }
-    bool has_unsent = unsent != NULL && unsent->len > 0;
-    if (!has_unsent && can_adopt(receiver, found)) {
-        return adopt(receiver, volids, error);
-    }
-    bool done = diverged_check_room(receiver->set, volids, error)
-                && (!has_unsent || set_unsent_aside(receiver, unsent, error));
-    for (guint i = 0; done && i < found->len; i++) {
-        done = set_volume_aside(receiver, found->pdata[i], error);
-    }
-    return done;
 }
 
 /* The disk has grown since: changes beyond the end of a device could not be put into place. What is
@@ -242,6 +69,7 @@ static bool
 forget_image(Receiver *receiver, Volume *volume, GError **error)
 {
     volume->known = false;
+    volume->base = NULL;
     receiver->is_other = true;
     replica_lose(receiver->replica, volume->volid);
     return replica_write(receiver->replica, error);

@@ -24,6 +24,10 @@ typedef struct {
     const char *declined;     /* why it comes as blocks though snapshots were offered */
     uint64_t unchecked_bytes; /* see q_space_is_due() */
     bool is_written;          /* in this run, and in place: there was no complete replica */
+    /* Of a volume that this run has set aside. */
+    char *aside_base;      /* (nullable): the newest snapshot that it shares with the source */
+    GArray *aside_changes; /* (nullable): where it differs from that snapshot (base/ranges.h) */
+    bool aside_has_stream; /* it is replaced by streams, so no comparison of blocks sees it */
     /* Of a synchronous job. */
     GPtrArray *twins;   /* (nullable): the source's snapshots that a replica must have */
     const char *base;   /* (nullable): the newest of them that has its twin here */
@@ -57,7 +61,8 @@ typedef struct {
     DataHistory *history;
     DataPosition aside_position;
     int64_t aside_time_s;
-    int64_t waited_ms; /* when zeroing last sent a WAIT */
+    bool aside_is_ancestor; /* the source descends from the last sync point of the set */
+    int64_t waited_ms;      /* when zeroing last sent a WAIT */
     uint32_t vmid, number;
     bool arrived;  /* the guest is on this node already */
     bool over;     /* nothing comes after the first word */
@@ -96,11 +101,17 @@ bool receive_settle(Receiver *receiver, GError **error);
 bool receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **error);
 /** receive_shed_before_session: removes the replicas of deleted volumes, if all others are here. */
 bool receive_shed_before_session(Receiver *receiver, GError **error);
-/** receive_drop_equal_aside: if the comparison has shown that it is equal to the new replica. */
-void receive_drop_equal_aside(Receiver *receiver);
 /** receive_count_changes: if the VM moves here, the node that it leaves has this generation too:
  *  only changes go back. */
 void receive_count_changes(Receiver *receiver);
+
+/* receive_equal.c */
+/** receive_note_aside_changes: of @kept, the set-aside @volume, while it still has its aside_base.
+ */
+void receive_note_aside_changes(const Receiver *receiver, Volume *volume, const char *kept);
+/** receive_drop_equal_aside: when the new replica is complete: discards a set that has nothing
+ * which the VM's disks lack. */
+void receive_drop_equal_aside(Receiver *receiver);
 
 /* receive_position.c, in the order of a run */
 /** receive_check_position: before anything is changed. Errors: Q_ERROR_CONFLICT: the copy on this
@@ -135,6 +146,9 @@ bool receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *ro
 /** receive_needs_run: a session cannot begin before a run has brought the source's snapshots,
  *  or removed a disk. */
 bool receive_needs_run(const Receiver *receiver);
+/** receive_twin_base: (nullable): the newest snapshot of @ours that has a twin on the source, if no
+ *  stream could begin there. Borrowed from @volume. */
+const char *receive_twin_base(const Volume *volume, GPtrArray *ours);
 void receive_choose_twins(Receiver *receiver); /* volumes with a base come as blocks */
 bool receive_keep_previous(Receiver *receiver, GError **error);
 /** receive_answer_twins: (transfer full): by volume, the name of its base, or "" */

@@ -96,13 +96,38 @@ receive_needs_run(const Receiver *receiver)
     return lacks || has_removed_disk || (has_twins && !receive_may_overwrite(receiver));
 }
 
+const char *
+receive_twin_base(const Volume *volume, GPtrArray *ours)
+{
+    int base = volume->twins != NULL ? chain_twin_base(volume->twins, ours) : -1;
+
+    return base >= 0 && base != chain_base(volume->twins, ours)
+               ? ((StorageSnapshot *)volume->twins->pdata[base])->name
+               : NULL;
+}
+
+/* An incomplete replica has twins if it began from diverged data. */
+static const char *
+base_of_partial(const Receiver *receiver, const Volume *volume)
+{
+    g_autoptr(StorageVolume) found = volume->twins != NULL && volume->offered != NULL
+                                         ? storage_volume_stat(receiver->set, volume->volid, NULL)
+                                         : NULL;
+    g_autoptr(GPtrArray) ours =
+        found != NULL && found->size_bytes <= volume->size
+            ? twins_chain(receiver->set, receiver->vmid, volume->volid, NULL, NULL)
+            : NULL;
+
+    return ours != NULL ? receive_twin_base(volume, ours) : NULL;
+}
+
 void
 receive_choose_twins(Receiver *receiver)
 {
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
-        volume->base = volume->known ? volume->base : NULL;
+        volume->base = volume->known ? volume->base : base_of_partial(receiver, volume);
         if (volume->base != NULL) {
             g_clear_pointer(&volume->offered, g_ptr_array_unref);
             receiver->resync = true;
@@ -148,6 +173,17 @@ keep_previous(Receiver *receiver, Volume *volume, GError **error)
     return volume->undo != NULL;
 }
 
+/* An incomplete replica needs no undo, but the search for its changes reads that snapshot. */
+static bool
+snapshot_partial(const Receiver *receiver, const Volume *volume, GError **error)
+{
+    g_autofree char *name = twins_undo_name(receiver->job);
+
+    return replication_image_sync(volume->path, error)
+           && storage_snapshot_remove(receiver->set, volume->volid, name, error)
+           && storage_snapshot(receiver->set, volume->volid, name, error);
+}
+
 bool
 receive_keep_previous(Receiver *receiver, GError **error)
 {
@@ -157,6 +193,9 @@ receive_keep_previous(Receiver *receiver, GError **error)
     for (guint i = 0; receiver->resync && i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
+        if (!volume->known && volume->base != NULL && !snapshot_partial(receiver, volume, error)) {
+            return false;
+        }
         if (volume->known && volume->offered == NULL && !receive_is_staged(receiver, volume)) {
             if (!keep_previous(receiver, volume, error)) {
                 return q_prefix_error(error,
@@ -193,7 +232,8 @@ receive_answer_twins(const Receiver *receiver)
     for (guint i = 0; i < receiver->volumes->len; i++) {
         const Volume *volume = receiver->volumes->pdata[i];
 
-        if (volume->known && volume->twins != NULL && volume->offered == NULL) {
+        if ((volume->known || volume->base != NULL) && volume->twins != NULL
+            && volume->offered == NULL) {
             json_object_set_string_member(bases, volume->volid,
                                           volume->base != NULL ? volume->base : "");
         }
@@ -401,7 +441,7 @@ receive_twin(Receiver *receiver, const ReplicationMessage *message, GError **err
     }
     uint64_t n = (uint64_t)q_json_int(request, "volume", -1);
     const Volume *volume = n < receiver->volumes->len ? receiver->volumes->pdata[n] : NULL;
-    if (volume == NULL || volume->base == NULL || !volume->known || receiver->scan != NULL) {
+    if (volume == NULL || volume->base == NULL || receiver->scan != NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "that volume has no twin snapshots");
     }
     if (!json_object_has_member(request, "name")) {

@@ -4,6 +4,7 @@
 #include "replication/points.h"
 #include "replication/receive_priv.h"
 #include "storage/core/chain.h"
+#include "storage/fork.h"
 #include "storage/pump.h"
 #include "sys/space.h"
 
@@ -36,19 +37,36 @@ receive_read_offer(const Receiver *receiver, Volume *volume, JsonObject *row, GE
     return volume->offered != NULL;
 }
 
+/* Returns: 0 if @volume has no replica */
+static uint64_t
+bytes_for_second(const Receiver *receiver, const Volume *volume)
+{
+    g_autoptr(StorageVolume) first = storage_volume_stat(receiver->set, volume->volid, NULL);
+    uint64_t shared_bytes = storage_referenced_bytes(receiver->set, volume->volid);
+
+    return first != NULL ? MAX(first->used_bytes - first->reserved_bytes, shared_bytes) : 0;
+}
+
+/* The full streams that the run has already accepted for this storage count too. */
 static bool
 has_room_for_second(const Receiver *receiver, const Volume *volume)
 {
     g_autofree char *id = g_strndup(volume->volid, strcspn(volume->volid, ":"));
-    g_autoptr(StorageVolume) first = storage_volume_stat(receiver->set, volume->volid, NULL);
     StorageStatus status = { 0 };
+    uint64_t needed = 0;
 
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *other = receiver->volumes->pdata[i];
+
+        if (strncmp(other->volid, volume->volid, strlen(id) + 1) == 0 && other->offered != NULL
+            && other->had != NULL && chain_base(other->offered, other->had) < 0) {
+            needed += bytes_for_second(receiver, other);
+        }
+    }
     storage_status(storage_get(receiver->set, id, NULL), &status);
     storage_status_clear(&status);
     /* Not to the last byte: other guests live there. */
-    return first != NULL
-           && status.avail_bytes
-                  > first->used_bytes - first->reserved_bytes + status.total_bytes / SPARE_PART;
+    return status.avail_bytes > needed + status.total_bytes / SPARE_PART;
 }
 
 bool

@@ -64,19 +64,31 @@ counts(const char *name, const GuestConfig *config)
                                   : config == NULL || guest_config_snapshot(config, name) != NULL;
 }
 
+void
+twins_assign(uint32_t vmid, const char *volid, GPtrArray *chain)
+{
+    g_autoptr(JsonObject) all = read_all(vmid);
+
+    for (guint i = 0; i < chain->len; i++) {
+        StorageSnapshot *snapshot = chain->pdata[i];
+        JsonObject *entry = entry_of(all, volid, snapshot);
+
+        snapshot->twin = entry != NULL ? g_strdup(q_json_string(entry, "twin", NULL)) : NULL;
+    }
+}
+
 GPtrArray *
 twins_chain(StorageSet *set, uint32_t vmid, const char *volid, const GuestConfig *config,
             GError **error)
 {
     GPtrArray *chain = storage_snapshots_and_points(set, volid, error);
-    g_autoptr(JsonObject) all = read_all(vmid);
 
-    for (guint i = chain != NULL ? chain->len : 0; i-- > 0;) {
-        StorageSnapshot *snapshot = chain->pdata[i];
-        JsonObject *entry = entry_of(all, volid, snapshot);
-
-        snapshot->twin = entry != NULL ? g_strdup(q_json_string(entry, "twin", NULL)) : NULL;
-        if (!counts(snapshot->name, config)) {
+    if (chain == NULL) {
+        return NULL;
+    }
+    twins_assign(vmid, volid, chain);
+    for (guint i = chain->len; i-- > 0;) {
+        if (!counts(((StorageSnapshot *)chain->pdata[i])->name, config)) {
             g_ptr_array_remove_index(chain, i);
         }
     }

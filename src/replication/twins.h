@@ -21,6 +21,9 @@ char *twins_scan_name(const char *job); /* of the source, to find its changes */
 GPtrArray *twins_chain(StorageSet *set, uint32_t vmid, const char *volid, const GuestConfig *config,
                        GError **error);
 
+/** twins_assign: sets the `twin` of each snapshot in @chain, which @volid has or had. */
+void twins_assign(uint32_t vmid, const char *volid, GPtrArray *chain);
+
 /** twins_add: the snapshot @name of @volid equals the one with the ID @twin outside of @uncertain
  *  (nullable). The caller has the replica lock. */
 bool twins_add(StorageSet *set, uint32_t vmid, const char *volid, const char *name,
