@@ -1,5 +1,7 @@
 #include "monitor/doctor.h"
 #include <string.h>
+#include "cfs/cluster_version.h"
+#include "cfs/datacenter.h"
 #include "backup/core/selection.h"
 #include "base/node_condition.h"
 #include "base/property_string.h"
@@ -532,34 +534,83 @@ add_upgrade(const char *id, const char *text, const char *remedy, gpointer docto
     finding_add(doctor, WARNING, check, remedy, "[%s] %s", id, text);
 }
 
+/* Returns: whether @node is too old for this cluster */
+static bool
+check_release(Doctor *doctor, const ClusterVersion *versions, const char *node)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (versions == NULL || cluster_version_check_member(versions, node, &error)) {
+        return false;
+    }
+    set_node(finding_add(doctor, FAULT, "version", "See 'Older nodes' in the guide to upgrading.",
+                         "The %s", error->message),
+             node);
+    return true;
+}
+
+static void
+warn_of_new_option(Doctor *doctor, const ClusterVersion *versions, int since, const char *name)
+{
+    g_autofree char *what = g_strdup_printf("'%s' in " DATACENTER_FILE, name);
+    g_autoptr(GError) error = NULL;
+
+    if (!cluster_version_check(versions, since, what, &error)) {
+        finding_add(doctor, WARNING, "version", "Until then, remove it: older nodes ignore it.",
+                    "%s", error->message);
+    }
+}
+
+/* Commands refuse such options, but an edit of the file is not refused. */
+static void
+check_new_options(Doctor *doctor, const ClusterVersion *versions)
+{
+    g_autofree char *text = datacenter_text(doctor->cluster->cfs);
+    const DatacenterOption *option;
+
+    for (size_t n = 0; (option = datacenter_option_at(n)) != NULL; n++) {
+        g_autofree char *value = datacenter_value(text, option->name);
+
+        if (value == NULL) {
+            continue;
+        }
+        if (option->new_values == NULL || q_is_word_of(option->new_values, value)) {
+            warn_of_new_option(doctor, versions, option->since, option->name);
+        }
+        g_autoptr(QPropertyString) parts =
+            option->rows != NULL ? datacenter_parts(text, option->name) : NULL;
+        for (const QPropertyRow *row = option->rows; parts != NULL && row->name != NULL; row++) {
+            if (q_property_get(parts, row->name, NULL) != NULL) {
+                warn_of_new_option(doctor, versions, row->since, row->name);
+            }
+        }
+    }
+}
+
 static void
 check_versions(Doctor *doctor)
 {
     const MonitorCluster *cluster = doctor->cluster;
     g_autofree char *own = cfs_status_get(cluster->cfs, NULL, Q_VERSION_STATUS_KEY, NULL);
-    bool any_old = false, any_first = false;
+    g_autoptr(ClusterVersion) versions = cluster_version_read(cluster->cfs, NULL);
 
+    if (versions != NULL && versions->version < FORMAT_VERSION) {
+        check_new_options(doctor, versions);
+    }
     for (guint i = 0; i < cluster->nodes->len; i++) {
         const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
         g_autofree char *version =
             cfs_status_get(cluster->cfs, node->name, Q_VERSION_STATUS_KEY, NULL);
-        bool is_old = version == NULL || version[0] == '\0';
 
-        if (!node->online || g_strcmp0(version, own) == 0) {
+        if (!node->online || check_release(doctor, versions, node->name) || version == NULL
+            || version[0] == '\0' || g_strcmp0(version, own) == 0) {
             continue;
         }
         set_node(finding_add(doctor, WARNING, "version",
                              "Upgrade all nodes to the same version. To list them: pvecm nodes",
                              "Node '%s' runs another version than node '%s': %s", node->name,
-                             cfs_client_node(cluster->cfs), is_old ? "before 0.3.0" : version),
+                             cfs_client_node(cluster->cfs), version),
                  node->name);
-        g_autofree char *facts = cfs_status_get(cluster->cfs, node->name, GUEST_FACTS_KEY, NULL);
-        any_old = any_old || is_old;
-        any_first = any_first || (is_old && (facts == NULL || facts[0] == '\0'));
-    }
-    if (any_old) {
-        upgrade_checks_run("", any_first ? UPGRADE_FROM_0_1 : UPGRADE_FROM_0_2, add_upgrade,
-                           doctor);
     }
 }
 

@@ -89,6 +89,7 @@ same "$(new_options node2 | grep -c 'needs cluster version 5.*node1 (release 0.4
 same "$(configuration node2)" "$stored" "the configuration is unchanged"
 claim_release node1 "0.3.0 unknown"
 soon 30 "*node 'node1' runs release 0.3.0*Upgrade it to 0.4.0*" "a node that reports 0.3.0 is named, with the steps" on node2 pvecm status
+is "$(on node2 pvecm doctor)" "*node 'node1' runs release 0.3.0*" "also by the doctor"
 is "$(on node2 qm migrate 101 node1 --online 2>&1)" "*node 'node1' runs release 0.3.0*" "no VM migrates to it"
 claim_release node1 "0.4.0 unknown" && within 30 lab_says "*node1 (release 0.4.0)*" on node2 pvecm status
 on node2 qm migrate 101 node1 --online > /dev/null && guest_runs_on 101 node1; ok "a VM migrates live to an old node"
@@ -105,6 +106,8 @@ upgrade node3 && agree_on_writes; ok "node3 is upgraded" || exit
 same "$(for node in $(lab_nodes); do cluster_version "$node"; done | xargs)" "5 5 5" "the cluster version has risen"
 isnt "$(new_options node1)" "*cluster version*" "new options are no longer refused"
 is "$(configuration node1)" "*reboot_wait=200*on-poweroff stop*" "and are stored"
+is "$(on node1 pvesh create /cluster/config/nodes/node9 --apiversion 1 --version 0.4.0 --link0 10.77.0.9 2>&1)" \
+    "*node 'node9' runs release 0.4.0*Upgrade it*" "a node of the release can no longer join"
 same "$(processes 100 101 500)" "$before" "no VM was restarted"
 on node1 qm migrate 101 node3 --online > /dev/null && guest_runs_on 101 node3; ok "a VM that the release has started migrates live"
 within 120 on node1 pvesr run 503-0; ok "the job replicates between new nodes"

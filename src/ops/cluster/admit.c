@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "access/keys.h"
+#include "cfs/cluster_version.h"
 #include "cfs/queries.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/replace.h"
@@ -56,6 +57,18 @@ check_joiner(const ClusterAdmit *args, GError **error)
                 (double)ABS(ahead_ms) / 1000, ahead_ms > 0 ? "ahead of" : "behind");
     }
     return true;
+}
+
+static bool
+check_release(CfsClient *cfs, const ClusterAdmit *args, GError **error)
+{
+    int format = args->version != NULL ? format_version_of(args->version) : 0;
+
+    if (format == 0)
+        return true;
+    g_autoptr(ClusterVersion) cluster = cluster_version_read(cfs, error);
+    return cluster != NULL
+           && format_version_check_node(cluster->version, args->node, format, error);
 }
 
 /* UDP both ways on each link, from the member's own address, in full-size packets. */
@@ -283,7 +296,8 @@ cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error)
     CorosyncConf *fresh = NULL;
 
     if (cfs != NULL && check_token(cfs, args, error) && check_joiner(args, error)
-        && cluster_parse_links(args->link, links, error) >= 0 && wait_settled(error))
+        && check_release(cfs, args, error) && cluster_parse_links(args->link, links, error) >= 0
+        && wait_settled(error))
         add_in_turn(ops, &adding, &fresh, error);
     corosync_links_clear(links);
     return fresh;

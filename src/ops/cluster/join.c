@@ -209,6 +209,31 @@ trust(Join *join, GError **error)
     return true;
 }
 
+/* A member of an older release does not refuse this node. Only members since 0.4.0 take tokens. */
+static bool
+check_releases(Join *join, GError **error)
+{
+    g_autoptr(JsonNode) answer =
+        join_client_call(join->client, "GET", "/cluster/status", NULL, error);
+    JsonArray *rows =
+        answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonNode *element = json_array_get_element(rows, i);
+        JsonObject *row = JSON_NODE_HOLDS_OBJECT(element) ? json_node_get_object(element) : NULL;
+
+        if (row == NULL || !q_json_bool(row, "online", false))
+            continue;
+        /* Of a node that has just come online, the release may not be known yet. */
+        const char *unnamed = q_json_bool(row, "local", false) ? "0.1.0" : "";
+        int format = format_version_of(q_json_string(row, "quorate-version", unnamed));
+        if (format != 0 && format < FORMAT_VERSION - 1)
+            return format_version_check_node(FORMAT_VERSION_IMPLICIT,
+                                             q_json_string(row, "name", ""), format, error);
+    }
+    return answer != NULL;
+}
+
 static bool
 login(Join *join, GError **error)
 {
@@ -228,7 +253,7 @@ login(Join *join, GError **error)
     ops_log(join->ops, "check cluster join API version");
     g_autoptr(JsonNode) answer =
         join_client_call(join->client, "GET", "/cluster/config/apiversion", NULL, error);
-    if (answer == NULL)
+    if (answer == NULL || !check_releases(join, error))
         return false;
     version = JSON_NODE_HOLDS_VALUE(answer) ? json_node_get_int(answer) : 0;
     return version == CLUSTER_JOIN_API
@@ -250,7 +275,8 @@ request_parameters(Join *join)
     json_object_set_int_member(parameters, "votes", args->votes);
     json_object_set_int_member(parameters, "now-ms", q_clock_wall_ms());
     json_object_set_int_member(parameters, "probe-port", PROBE_PORT);
-    json_object_set_string_member(parameters, "version", q_version());
+    g_autofree char *version = g_strdup_printf("%s+format%d", q_version(), FORMAT_VERSION);
+    json_object_set_string_member(parameters, "version", version);
     json_object_set_string_member(parameters, "join-secret", join->state.secret);
     if (args->nodeid > 0)
         json_object_set_int_member(parameters, "nodeid", args->nodeid);
