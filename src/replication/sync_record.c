@@ -12,25 +12,6 @@
 enum { POLL_MS = 200, SESSION_WAIT_MS = 15000, BOOT_WAIT_MS = 3000 };
 
 bool
-sync_check_nodes(CfsClient *cfs, GError **error)
-{
-    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(online);
-
-    for (guint i = 0; i < nodes->len; i++) {
-        g_autofree char *level = cfs_status_get(cfs, nodes->pdata[i], SYNC_SUPPORT_KEY, NULL);
-
-        if (level == NULL || *level == '\0') {
-            return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "node '%s' runs an older version without synchronous replication, "
-                               "or its quorate-schedd is not running",
-                               (char *)nodes->pdata[i]);
-        }
-    }
-    return true;
-}
-
-bool
 sync_node_knows_twins(CfsClient *cfs, const char *node)
 {
     g_autofree char *value = cfs_status_get(cfs, node, SYNC_TWINS_KEY, NULL);
@@ -38,8 +19,8 @@ sync_node_knows_twins(CfsClient *cfs, const char *node)
     return value != NULL && *value != '\0';
 }
 
-bool
-sync_node_is_old(CfsClient *cfs, const char *node)
+void
+sync_wait_for_boot(CfsClient *cfs, const char *node)
 {
     for (int waited_ms = 0; waited_ms < BOOT_WAIT_MS; waited_ms += POLL_MS) {
         g_autofree char *level = cfs_status_get(cfs, node, SYNC_SUPPORT_KEY, NULL);
@@ -49,7 +30,6 @@ sync_node_is_old(CfsClient *cfs, const char *node)
         }
         g_usleep((gulong)POLL_MS * 1000);
     }
-    return !sync_node_knows_twins(cfs, node);
 }
 
 static CfsTxn *

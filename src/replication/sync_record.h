@@ -10,11 +10,9 @@
 #define SYNC_SUPPORT_NO_POSITIONS "1"      /* release 0.3.0 */
 #define SYNC_TWINS_KEY "replication-twins" /* "1": it resynchronizes in place, and knows twins */
 
-/** sync_check_nodes: Errors: Q_ERROR_UNSUPPORTED: an online node runs an older version */
-bool sync_check_nodes(CfsClient *cfs, GError **error);
-
-/** sync_node_is_old: it runs release 0.3.0. Waits a little for a node that is still booting. */
-bool sync_node_is_old(CfsClient *cfs, const char *node);
+/** sync_wait_for_boot: waits a little for the quorate-schedd of a node that has just come online.
+ */
+void sync_wait_for_boot(CfsClient *cfs, const char *node);
 bool sync_node_knows_twins(CfsClient *cfs, const char *node);
 
 /* Both updates fail unless the VM's run record has the start ID of @record, or both have none. */

@@ -35,9 +35,6 @@ enum {
     /* For a target that has accepted the copy. Guests give up on a disk after 30 s. */
     HOLD_MS = 15000,
     START_ID_MAX_BYTES = 256,
-    /* A target of release 0.3.0 stages the whole copy, and applies it while writes wait. */
-    STAGED_BYTES_MAX = 16 << 20,
-    STAGED_ROUNDS_MAX = 8,
 };
 
 /* A start that waits for the mirrors. */
@@ -459,22 +456,6 @@ run_first(SyncSession *session, bool as_blocks, GError **error)
     return replication_run(&run, error);
 }
 
-/* Ordinary runs leave little for the copy to a target of release 0.3.0. */
-static bool
-catch_up_old_target(SyncSession *session, GError **error)
-{
-    bool streams = false;
-
-    for (int round = 0;
-         round < STAGED_ROUNDS_MAX && estimate_bytes(session, &streams) > STAGED_BYTES_MAX;
-         round++) {
-        if (!run_first(session, true, error)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static char *
 snapshots_text(const SyncSession *session)
 {
@@ -493,13 +474,12 @@ resynchronize(SyncSession *session, GError **error)
     g_autoptr(SyncTurn) turn =
         sync_turn_wait(session->vmid, bytes, datacenter_max_workers(cfs, COPIES_AT_ONCE), is_wanted,
                        session, error);
-    bool is_old = turn != NULL && sync_node_is_old(cfs, session->record->target);
-    bool lacks_twins = streams && is_old;
 
-    if (turn == NULL
-        || ((lacks_twins || sync_session_needs_repair(session, cfs))
-            && !run_first(session, !lacks_twins, error))
-        || (is_old && !catch_up_old_target(session, error))) {
+    if (turn == NULL) {
+        return false;
+    }
+    sync_wait_for_boot(cfs, session->record->target);
+    if (sync_session_needs_repair(session, cfs) && !run_first(session, true, error)) {
         return false;
     }
     /* The VM may get a snapshot during a run. Else a second one would bring nothing more. */
@@ -525,10 +505,7 @@ can_hold_writes(const SyncSession *session)
     bool streams = false;
     uint64_t bytes = estimate_bytes(session, &streams);
 
-    return !sync_session_needs_repair(session, cfs)
-           && (sync_node_knows_twins(cfs, session->record->target)
-                   ? bytes <= HELD_BYTES_MAX || streams
-                   : bytes <= STAGED_BYTES_MAX);
+    return !sync_session_needs_repair(session, cfs) && (bytes <= HELD_BYTES_MAX || streams);
 }
 
 /* @start: (nullable) */

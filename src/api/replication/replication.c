@@ -288,12 +288,11 @@ apply_settings(ApiCall *call, const JobArgs *args, QSection *section)
 
 /* Before the settings are applied. A job that is synchronous already can always be sent back. */
 static bool
-check_sync(CfsClient *cfs, const HaSections *jobs, const JobArgs *args, GError **error)
+check_sync(const HaSections *jobs, const JobArgs *args, GError **error)
 {
     g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
     uint32_t vmid = 0;
     g_autofree char *id = replication_id_parse(args->id, &vmid, NULL);
-    g_autoptr(GError) cause = NULL;
 
     for (guint i = 0; args->sync && i < present->len; i++) {
         const ReplicationJob *job = present->pdata[i];
@@ -304,20 +303,18 @@ check_sync(CfsClient *cfs, const HaSections *jobs, const JobArgs *args, GError *
                                 job->id);
         }
     }
-    return !args->sync || sync_check_nodes(cfs, &cause)
-           || api_blame(error, "sync", "%s", cause->message);
+    return true;
 }
 
 /* A VM has one synchronous job. If another job has taken that role since, it keeps it. */
 static bool
-check_inherited_sync(CfsClient *cfs, const HaSections *jobs, QSection *section, GError **error)
+check_inherited_sync(const HaSections *jobs, QSection *section, GError **error)
 {
     if (!q_section_get_bool(section, "sync", false)) {
         return true;
     }
     g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
     const char *id = q_section_id(section);
-    g_autoptr(GError) cause = NULL;
 
     for (guint i = 0; i < present->len; i++) {
         const ReplicationJob *job = present->pdata[i];
@@ -332,8 +329,7 @@ check_inherited_sync(CfsClient *cfs, const HaSections *jobs, QSection *section, 
                               "removed: try again later",
                               id, job->id);
     }
-    return sync_check_nodes(cfs, &cause)
-           || api_blame(error, "inherit", "sync of the deleted job: %s", cause->message);
+    return true;
 }
 
 /* A copy must be possible: a disk that is here alone, on storages that the target has as well. */
@@ -449,14 +445,14 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
     if (!check_target(call, cfs, jobs, node, args->target, vmid, error)
         || !check_count(cfs, jobs, node, args->target, error)
         || !check_volumes(call, cfs, node, args->target, vmid, error)
-        || !check_sync(cfs, jobs, args, error)) {
+        || !check_sync(jobs, args, error)) {
         return false;
     }
     QSection *section = q_section_config_add(jobs->config, "local", id, error);
     g_auto(ApiInherited) inherited = { 0 };
     q_section_set(section, "target", args->target);
     if (!api_inherit(call, vmid, jobs->config, section, &inherited, error)
-        || !check_inherited_sync(cfs, jobs, section, error)) {
+        || !check_inherited_sync(jobs, section, error)) {
         return false;
     }
     apply_settings(call, args, section);
@@ -547,7 +543,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
     QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
     if (section == NULL || !ha_sections_check_digest(jobs, args->digest, error)
-        || !check_sync(cfs, jobs, args, error)
+        || !check_sync(jobs, args, error)
         || (args->remove_job != NULL && !check_removal(call, section, false, error))
         || !ha_delete_keys(call, section, args->delete, optional_keys, error)) {
         return NULL;
