@@ -183,7 +183,6 @@ write_status(Lrm *lrm, HaEnv *env, const HaWorld *world)
     lrm->status->mode = lrm->mode;
     lrm->status->host_goes_down = lrm_host_goes_down(lrm);
     lrm->status->reports_shutdown = true;
-    lrm->status->cfsd_level = 1;
     lrm->status->timestamp_s = world->wall_s;
 
     g_autoptr(HaCommit) commit = ha_commit_new(NULL, (HaGeneration){ 0, 0 });

@@ -631,7 +631,6 @@ ha_lrm_status_parse(const char *text, GError **error)
     status->timestamp_s = q_json_int(object, "timestamp", 0);
     status->host_goes_down = q_json_bool(object, "host_goes_down", false);
     status->reports_shutdown = json_object_has_member(object, "host_goes_down");
-    status->cfsd_level = (int)CLAMP(q_json_int(object, "cfsd_level", 0), 0, G_MAXINT);
 
     JsonObject *results = q_json_object(object, "results");
     g_autoptr(GList) uids = results != NULL ? json_object_get_members(results) : NULL;
@@ -692,7 +691,7 @@ lrm_text(const HaLrmStatus *status, ResultDetail detail)
 {
     GString *out = g_string_new("{");
 
-    ha_put_int(out, "cfsd_level", status->cfsd_level, 0);
+    ha_put_int(out, "cfsd_level", 1, 0); /* without it, release 0.4.0 suspends no VM */
     if (status->reports_shutdown)
         ha_put_int(out, "host_goes_down", status->host_goes_down, -1);
     ha_put_string(out, "mode", ha_mode_name(status->mode));

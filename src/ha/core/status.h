@@ -103,6 +103,8 @@ typedef struct {
     char *disarm_mode;    /* "freeze", "ignore"; NULL: armed */
     char *disarm_state;   /* "deferred", "disarming", "disarmed" */
     GHashTable *services; /* sid -> HaService */
+    bool avoids_table; /* not stored: its text must not use status_table.h, which 0.4.0 cannot read
+                        */
 } HaStatus;
 
 HaStatus *ha_status_new(void);
@@ -143,7 +145,6 @@ typedef struct {
     GHashTable *results; /* uid -> HaResult */
     GHashTable *ready;   /* sids that are probed and have answered (a set); NULL: none */
     GHashTable *waits;   /* lrm_waits.h */
-    int cfsd_level;      /* HaWorld.cfsd_level of its node */
 } HaLrmStatus;
 
 HaLrmStatus *ha_lrm_status_new(void);

@@ -95,7 +95,8 @@ ha_status_put_compact(GString *out, const HaStatus *status, size_t max_bytes)
         if (fallbacks[i].drop != NULL) {
             fallbacks[i].drop(reduced);
         }
-        fallbacks[i].put(g_string_truncate(out, begin), (const HaService *const *)reduced);
+        (status->avoids_table ? put_groups : fallbacks[i].put)(g_string_truncate(out, begin),
+                                                               (const HaService *const *)reduced);
     }
 }
 

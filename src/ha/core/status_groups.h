@@ -3,8 +3,7 @@
 
 /*
  * A manager_status that would not fit into a file of /etc/pve stores what resources have in common
- * only once: "service_status": {"groups": [[SERVICE, {SID: UID or null, …}], …]}. An earlier
- * release refuses that form, and could not write so large a status either.
+ * only once: "service_status": {"groups": [[SERVICE, {SID: UID or null, …}], …]}.
  */
 enum {
     HA_RESOURCES_MAX = 10000,
@@ -12,8 +11,8 @@ enum {
 };
 
 /** ha_status_put_compact: appends the member "groups" for all services of @status. If @out would
- *  then exceed @max_bytes, it drops the reasons of failed migrations, then uses status_table.h, and
- *  at last drops all but the newest failed nodes. */
+ *  then exceed @max_bytes, it drops the reasons of failed migrations, then uses status_table.h if
+ * it may, and at last drops all but the newest failed nodes. */
 void ha_status_put_compact(GString *out, const HaStatus *status, size_t max_bytes);
 
 /** ha_status_expand_groups: @document: (transfer full) (nullable): a parsed manager_status

@@ -1,3 +1,4 @@
+#include "base/format_version.h"
 #include "sim/fast/fast_priv.h"
 #include <string.h>
 
@@ -133,6 +134,7 @@ env_read(HaEnv *env)
         seen->error = (char *)"ha/manager_status: half of it is missing";
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
     seen->boot = host->boot;
+    seen->cfsd_level = FORMAT_VERSION;
     seen->grace = host->fast->now_ms < host->grace_ms;
     show_grace(host);
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;
