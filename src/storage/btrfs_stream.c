@@ -106,6 +106,7 @@ typedef struct {
     Subvolume volume;
     char *folder;
     char *spent; /* the folder's name once it is committed: a part of it must not be so again */
+    char *file;  /* see storage_first_file() */
 } Stage;
 
 static void
@@ -114,6 +115,7 @@ stage_clear(Stage *stage)
     btrfs_subvolume_clear(&stage->volume);
     g_free(stage->folder);
     g_free(stage->spent);
+    g_free(stage->file);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Stage, stage_clear)
 
@@ -125,6 +127,7 @@ stage_locate(const QSection *section, const char *name, Stage *stage, GError **e
     }
     stage->folder = g_strdup_printf("%s/.%s.next", stage->volume.folder, stage->volume.stem);
     stage->spent = g_strdup_printf("%s/.%s.spent", stage->volume.folder, stage->volume.stem);
+    stage->file = g_strdup_printf("%s/.%s.first", stage->volume.folder, stage->volume.stem);
     return true;
 }
 
@@ -181,6 +184,7 @@ stage_drop(const QSection *section, const char *name, GError **error)
     if (!stage_locate(section, name, &stage, error)) {
         return false;
     }
+    unlink(stage.file);
     clear_away(&stage, NULL);   /* no reason not to start a guest: the next stage says it */
     rmdir(stage.volume.folder); /* only if the guest has no image here */
     return true;
@@ -299,6 +303,7 @@ stage_commit(const QSection *section, const char *name, GError **error)
     if (staged->len > 0 && rename(stage.folder, stage.spent) != 0) {
         return q_set_error_errno(error, errno, "cannot rename '%s'", stage.folder);
     }
+    unlink(stage.file);
     clear_received(stage.spent, NULL); /* no reason not to start a guest: the next stage says it */
     return stage_sync(&stage, error);
 }
@@ -318,4 +323,75 @@ pass_on(const QSection *section, const char *from, const char *base, const char 
            && (rename(old, new) == 0 || q_set_error_errno(error, errno, "cannot rename '%s'", old));
 }
 
-const StorageStage btrfs_stage = { stage_begin, stage_receive, stage_commit, stage_drop, pass_on };
+/* ------------------------------------------------------------------ first transfers */
+
+static bool
+first_snapshots(const QSection *section, const char *name, GPtrArray *found, char **token,
+                GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    if (!stage_locate(section, name, &stage, error)) {
+        return false;
+    }
+    g_ptr_array_extend_and_steal(found, stage_list(&stage));
+    for (guint i = 0; i < found->len; i++) {
+        StorageSnapshot *snapshot = found->pdata[i];
+        char *own = g_strdup(short_name(snapshot));
+
+        g_free(snapshot->name);
+        snapshot->name = own;
+    }
+    return true;
+}
+
+/* Removes the snapshots after @base, and one that is incomplete. */
+static bool
+return_to_base(const Stage *stage, const char *base, GError **error)
+{
+    g_autoptr(GPtrArray) kept = stage_list(stage);
+    g_autoptr(GDir) dir = g_dir_open(stage->folder, 0, NULL);
+
+    while (kept->len > 0 && strcmp(short_name(kept->pdata[kept->len - 1]), base) != 0) {
+        g_ptr_array_remove_index(kept, kept->len - 1);
+    }
+    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
+        g_autofree char *path = g_build_filename(stage->folder, name, NULL);
+
+        if (storage_snapshots_find(kept, name) == NULL && !btrfs_delete(path, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool
+first_receive(const QSection *section, const char *name, const StorageStream *stream, int fd,
+              GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    return stage_locate(section, name, &stage, error)
+           && (stream->base != NULL ? return_to_base(&stage, stream->base, error)
+                                    : stage_begin(section, name, NULL, error))
+           && stage_receive(section, name, stream->snapshot, fd, error);
+}
+
+static char *
+first_file(const QSection *section, const char *name, GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    return stage_locate(section, name, &stage, error) ? g_steal_pointer(&stage.file) : NULL;
+}
+
+const StorageStage btrfs_stage = {
+    .begin = stage_begin,
+    .receive = stage_receive,
+    .commit = stage_commit,
+    .drop = stage_drop,
+    .pass_on = pass_on,
+    .first_snapshots = first_snapshots,
+    .first_receive = first_receive,
+    .first_file = first_file,
+};

@@ -1,6 +1,7 @@
 #pragma once
 #include "storage/core/change_set.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/stage.h"
 #include "storage/volume.h"
 
 /* As storage_stage_begin() and those after it in volume.h. */
@@ -13,6 +14,16 @@ typedef struct {
     bool (*pass_on)(const QSection *section, const char *from, const char *base,
                     const char *snapshot, const char *to, GError **error);
     bool (*is_unwritten)(const QSection *section, const char *name); /* (nullable) */
+
+    /* As in stage.h. The first three may be NULL. */
+    StorageStageMode (*mode)(const QSection *section, const char *name, const char *base);
+    void (*sweep)(const QSection *section, const char *name);
+    bool (*send_rest)(const char *token, int fd, GError **error);
+    bool (*first_snapshots)(const QSection *section, const char *name, GPtrArray *found,
+                            char **token, GError **error);
+    bool (*first_receive)(const QSection *section, const char *name, const StorageStream *stream,
+                          int fd, GError **error);
+    char *(*first_file)(const QSection *section, const char *name, GError **error);
 } StorageStage;
 
 /*
@@ -83,6 +94,12 @@ typedef struct {
                               guint count, const char *snapshot, GError **error);
     bool (*snapshot_remove)(const QSection *section, const char *name, const char *snapshot,
                             GError **error);
+    /* These three may be NULL. snapshot_defer: hides a snapshot that is held or cloned, and removes
+     * it when that ends. The others are storage_snapshot_hold() and storage_snapshot_release(). */
+    bool (*snapshot_defer)(const QSection *section, const char *name, const char *snapshot,
+                           GError **error);
+    bool (*hold)(const QSection *section, const char *name, const char *snapshot, GError **error);
+    void (*release)(const QSection *section, const char *name, const char *snapshot);
     bool (*rollback)(const QSection *section, const char *name, const char *snapshot,
                      GError **error);
     bool rolls_back_to_newest; /* and to no other: what is younger has to go first */

@@ -12,6 +12,7 @@
 #include "storage/reserve.h"
 #include "sys/process.h"
 #include "sys/space.h"
+#include "storage/stage.h"
 
 /* A volume, found in its storage. */
 typedef struct {
@@ -156,6 +157,21 @@ storage_snapshots(StorageSet *set, const char *volid, GError **error)
     return snapshots;
 }
 
+static bool
+discard_snapshot(const Volume *volume, const StorageSnapshot *snapshot, GError **error)
+{
+    const StoragePlugin *plugin = volume->plugin;
+    g_autoptr(GError) cause = NULL;
+
+    if (snapshot->is_held) {
+        return plugin->snapshot_defer(volume->section, volume->name, snapshot->name, error);
+    }
+    return plugin->snapshot_remove(volume->section, volume->name, snapshot->name, &cause)
+           || (plugin->snapshot_defer != NULL
+               && plugin->snapshot_defer(volume->section, volume->name, snapshot->name, NULL))
+           || q_propagate_error(error, &cause);
+}
+
 /* @since: (nullable): only those that are younger than this snapshot */
 static bool
 remove_points(const Volume *volume, const char *since, GError **error)
@@ -170,8 +186,7 @@ remove_points(const Volume *volume, const char *since, GError **error)
         if (g_strcmp0(name, since) == 0) {
             break;
         }
-        if (storage_is_point(name)
-            && !volume->plugin->snapshot_remove(volume->section, volume->name, name, error)) {
+        if (storage_is_point(name) && !discard_snapshot(volume, snapshots->pdata[i], error)) {
             return q_prefix_error(error, "removing snapshot '%s' of '%s': ", name, volume->volid);
         }
     }
@@ -210,6 +225,42 @@ storage_snapshot_remove(StorageSet *set, const char *volid, const char *name, GE
            && (storage_snapshots_find(snapshots, name) == NULL
                || volume.plugin->snapshot_remove(volume.section, volume.name, name, error)
                || q_prefix_error(error, "removing snapshot '%s' of '%s': ", name, volid));
+}
+
+bool
+storage_snapshot_discard(StorageSet *set, const char *volid, const char *name, GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+
+    if (!open_for(set, volid, STORAGE_CAN_SNAPSHOT, NULL, "snapshotted", &volume, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) snapshots = list_snapshots(&volume, error);
+    if (snapshots == NULL) {
+        return false;
+    }
+    const StorageSnapshot *snapshot = storage_snapshots_find(snapshots, name);
+    return snapshot == NULL || discard_snapshot(&volume, snapshot, error)
+           || q_prefix_error(error, "removing snapshot '%s' of '%s': ", name, volid);
+}
+
+bool
+storage_snapshot_hold(StorageSet *set, const char *volid, const char *name)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return find(set, volid, &volume, NULL) && volume.plugin->hold != NULL
+           && volume.plugin->hold(volume.section, volume.name, name, NULL);
+}
+
+void
+storage_snapshot_release(StorageSet *set, const char *volid, const char *name)
+{
+    g_auto(Volume) volume = { 0 };
+
+    if (find(set, volid, &volume, NULL) && volume.plugin->release != NULL) {
+        volume.plugin->release(volume.section, volume.name, name);
+    }
 }
 
 char *
@@ -278,6 +329,16 @@ storage_rollback(StorageSet *set, const char *volid, const char *name, GError **
 
     return open_to_roll_back(set, volid, name, &volume, error)
            && (!volume.plugin->rolls_back_to_newest || remove_points(&volume, name, error))
+           && (volume.plugin->rollback(volume.section, volume.name, name, error)
+               || q_prefix_error(error, "rolling '%s' back to '%s': ", volid, name));
+}
+
+bool
+storage_restore(StorageSet *set, const char *volid, const char *name, GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return open_for(set, volid, STORAGE_CAN_SNAPSHOT, NULL, "rolled back", &volume, error)
            && (volume.plugin->rollback(volume.section, volume.name, name, error)
                || q_prefix_error(error, "rolling '%s' back to '%s': ", volid, name));
 }
@@ -673,4 +734,111 @@ storage_pass_on(StorageSet *set, const char *from, const char *base, const char 
                                              target.name, error)
                || q_prefix_error(error, "giving snapshot '%s' of '%s' to '%s': ", snapshot, from,
                                  to));
+}
+
+/* ------------------------------------------------------------------ more about stages (stage.h) */
+
+typedef struct {
+    VolumeId *id;
+    const QSection *section;
+    const char *name;
+    const StorageStage *stage;
+} Staged;
+
+static void
+staged_clear(Staged *staged)
+{
+    volume_id_free(staged->id);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Staged, staged_clear)
+
+static bool
+find_stage(StorageSet *set, const char *volid, Staged *staged, GError **error)
+{
+    staged->id = volume_id_parse(volid, error);
+    Storage *storage =
+        staged->id != NULL ? storage_get(set, volume_id_storage(staged->id), error) : NULL;
+
+    if (storage == NULL) {
+        return false;
+    }
+    staged->section = storage_section(storage);
+    staged->name = volume_id_name(staged->id);
+    staged->stage = storage_plugin(storage)->stage;
+    if (staged->stage == NULL) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED, "'%s' cannot be sent as snapshots", volid);
+        return false;
+    }
+    return storage_activate(storage, error);
+}
+
+StorageStageMode
+storage_stage_mode(StorageSet *set, const char *volid, const char *base)
+{
+    g_auto(Staged) staged = { 0 };
+
+    return find_stage(set, volid, &staged, NULL) && staged.stage->mode != NULL
+               ? staged.stage->mode(staged.section, staged.name, base)
+               : STORAGE_STAGE_SEPARATE;
+}
+
+void
+storage_stage_sweep(StorageSet *set, const char *volid)
+{
+    g_auto(Staged) staged = { 0 };
+
+    if (find_stage(set, volid, &staged, NULL) && staged.stage->sweep != NULL) {
+        staged.stage->sweep(staged.section, staged.name);
+    }
+}
+
+GPtrArray *
+storage_first_snapshots(StorageSet *set, const char *volid, char **token, GError **error)
+{
+    g_autoptr(GPtrArray) found = storage_snapshots_new();
+    g_auto(Staged) staged = { 0 };
+
+    *token = NULL;
+    if (!find_stage(set, volid, &staged, error)
+        || !staged.stage->first_snapshots(staged.section, staged.name, found, token, error)) {
+        return NULL;
+    }
+    storage_snapshots_sort(found);
+    return g_steal_pointer(&found);
+}
+
+bool
+storage_first_receive(StorageSet *set, const char *volid, const StorageStream *stream, int fd,
+                      GError **error)
+{
+    g_auto(Staged) staged = { 0 };
+
+    return find_stage(set, volid, &staged, error)
+           && (staged.stage->first_receive(staged.section, staged.name, stream, fd, error)
+               || q_prefix_error(error, "receiving '%s': ", volid));
+}
+
+char *
+storage_first_file(StorageSet *set, const char *volid, GError **error)
+{
+    g_auto(Staged) staged = { 0 };
+
+    return find_stage(set, volid, &staged, error)
+               ? staged.stage->first_file(staged.section, staged.name, error)
+               : NULL;
+}
+
+bool
+storage_send_rest(StorageSet *set, const char *volid, const char *token, int fd, GError **error)
+{
+    g_auto(Staged) staged = { 0 };
+
+    if (!find_stage(set, volid, &staged, error)) {
+        return false;
+    }
+    if (staged.stage->send_rest == NULL) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED, "cannot resume a stream of '%s'", volid);
+    }
+    return staged.stage->send_rest(token, fd, error)
+           || q_prefix_error(error, "sending the rest of '%s': ", volid);
 }

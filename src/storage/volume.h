@@ -26,6 +26,14 @@ GPtrArray *storage_snapshots_and_points(StorageSet *set, const char *volid, GErr
 bool storage_snapshot(StorageSet *set, const char *volid, const char *name, GError **error);
 /** storage_snapshot_remove: a snapshot that is not there is fine. */
 bool storage_snapshot_remove(StorageSet *set, const char *volid, const char *name, GError **error);
+/** storage_snapshot_discard: likewise. One that another tool holds or has cloned is no longer
+ *  listed, and is removed when that ends. */
+bool storage_snapshot_discard(StorageSet *set, const char *volid, const char *name, GError **error);
+/** storage_snapshot_hold: keeps other tools from removing it, if the storage can. Returns: whether
+ *  it has added a hold */
+bool storage_snapshot_hold(StorageSet *set, const char *volid, const char *name);
+/** storage_snapshot_release: @name: NULL for all that storage_snapshot_hold() has held */
+void storage_snapshot_release(StorageSet *set, const char *volid, const char *name);
 /** storage_snapshot_open: (transfer full): the path of a raw image that reads as the snapshot,
  * until storage_snapshot_close(). Only where storage_streams(). */
 char *storage_snapshot_open(StorageSet *set, const char *volid, const char *name, GError **error);
@@ -34,6 +42,9 @@ void storage_snapshot_close(StorageSet *set, const char *volid, const char *name
  *  Q_ERROR_CONFLICT where younger snapshots stand in the way; they are named. */
 bool storage_check_rollback(StorageSet *set, const char *volid, const char *name, GError **error);
 bool storage_rollback(StorageSet *set, const char *volid, const char *name, GError **error);
+/** storage_restore: as storage_rollback(), but all later snapshots stay. On ZFS it then takes as
+ *  long as writing the changes back. */
+bool storage_restore(StorageSet *set, const char *volid, const char *name, GError **error);
 
 /** storage_check_growth: Errors: Q_ERROR_FULL: it could never be filled. Disks do not shrink again,
  *  so that a slip of the finger stays. */

@@ -53,8 +53,8 @@ snapshot_of(const QSection *section, const char *name, const char *snapshot)
 
 /* ------------------------------------------------------------------ asking */
 
-static uint64_t
-number(GHashTable *values, const char *property)
+uint64_t
+zfs_number(GHashTable *values, const char *property)
 {
     const char *text = g_hash_table_lookup(values, property);
 
@@ -82,8 +82,8 @@ find_mount(const char *dataset)
     return found;
 }
 
-static char *
-mount_point(const QSection *section)
+char *
+zfs_mount_point(const QSection *section)
 {
     const char *known = q_section_get(section, "mountpoint", NULL);
 
@@ -98,7 +98,7 @@ mount_point(const QSection *section)
 static char *
 disk_file(const QSection *section, const char *name)
 {
-    g_autofree char *root = mount_point(section);
+    g_autofree char *root = zfs_mount_point(section);
     const char *slash = strchr(name, '/');
 
     return g_build_filename(root, slash != NULL ? slash + 1 : name, DISK_FILE, NULL);
@@ -156,8 +156,8 @@ zfs_status(const QSection *section, StorageStatus *status)
         return;
     }
     status->active = true;
-    status->used_bytes = number(values, "used");
-    status->avail_bytes = number(values, "available");
+    status->used_bytes = zfs_number(values, "used");
+    status->avail_bytes = zfs_number(values, "available");
     status->total_bytes = status->used_bytes + status->avail_bytes;
 }
 
@@ -201,10 +201,10 @@ describe(const QSection *section, const BlockName *name, GHashTable *values)
     volume->content = g_strdup("images");
     volume->format = g_strdup("raw");
     volume->vmid = name->vmid;
-    volume->size_bytes = number(values, "volsize");
-    volume->used_bytes = number(values, "used");
-    volume->reserved_bytes = number(values, "usedbyrefreservation");
-    volume->ctime_s = number(values, "creation");
+    volume->size_bytes = zfs_number(values, "volsize");
+    volume->used_bytes = zfs_number(values, "used");
+    volume->reserved_bytes = zfs_number(values, "usedbyrefreservation");
+    volume->ctime_s = zfs_number(values, "creation");
     g_autofree char *file = disk_file(section, name->name);
     if (volume->size_bytes == 0 && stat(file, &info) == 0) {
         volume->size_bytes = info.st_size;
@@ -371,6 +371,11 @@ zfs_destroy(const char *what, GError **error)
 {
     g_autoptr(GError) cause = NULL;
 
+    if (ZFS(NULL, "destroy", "-r", what)) {
+        return true;
+    }
+    g_autofree char *dataset = g_strndup(what, strcspn(what, "@"));
+    zfs_release_all(dataset); /* those of an interrupted transfer */
     if (zfs_insist("destroy", "-r", what, &cause)) {
         return true;
     }
@@ -433,12 +438,12 @@ zfs_resize(const QSection *section, const char *name, uint64_t size_bytes, GErro
 
 /* ------------------------------------------------------------------ snapshots */
 
-static bool
-zfs_snapshots(const QSection *section, const char *name, GPtrArray *found, GError **error)
+bool
+zfs_list_snapshots(const char *what, GPtrArray *found, GError **error)
 {
-    g_autofree char *what = zfs_dataset(section, name);
     g_autofree char *prefix = g_strconcat(what, "@", NULL);
-    g_autoptr(GHashTable) all = zfs_get(what, "guid,creation,createtxg", true, error);
+    g_autoptr(GHashTable) all =
+        zfs_get(what, "guid,creation,createtxg,userrefs,defer_destroy", true, error);
     GHashTableIter iter;
     gpointer key, values;
 
@@ -447,25 +452,40 @@ zfs_snapshots(const QSection *section, const char *name, GPtrArray *found, GErro
     }
     g_hash_table_iter_init(&iter, all);
     while (g_hash_table_iter_next(&iter, &key, &values)) {
-        if (!g_str_has_prefix(key, prefix) || zfs_fork_hides((char *)key + strlen(prefix))) {
+        if (!g_str_has_prefix(key, prefix) || zfs_fork_hides((char *)key + strlen(prefix))
+            || g_strcmp0(g_hash_table_lookup(values, "defer_destroy"), "on") == 0) {
             continue;
         }
         StorageSnapshot *snapshot = g_new0(StorageSnapshot, 1);
         snapshot->name = g_strdup((char *)key + strlen(prefix));
         snapshot->id = g_strdup(g_hash_table_lookup(values, "guid"));
-        snapshot->created_s = number(values, "creation");
-        snapshot->order = number(values, "createtxg");
+        snapshot->created_s = zfs_number(values, "creation");
+        snapshot->order = zfs_number(values, "createtxg");
+        snapshot->is_held = zfs_number(values, "userrefs") > 0;
         g_ptr_array_add(found, snapshot);
     }
     return true;
 }
 
 static bool
+zfs_snapshots(const QSection *section, const char *name, GPtrArray *found, GError **error)
+{
+    g_autofree char *what = zfs_dataset(section, name);
+
+    return zfs_list_snapshots(what, found, error);
+}
+
+static bool
 zfs_snapshot(const QSection *section, const char *name, const char *snapshot, GError **error)
 {
     g_autofree char *what = snapshot_of(section, name, snapshot);
+    g_autoptr(GError) cause = NULL;
 
-    return ZFS(error, "snapshot", what);
+    if (ZFS(&cause, "snapshot", what)) {
+        return true;
+    }
+    return zfs_free_deferred_name(what) ? ZFS(error, "snapshot", what)
+                                        : q_propagate_error(error, &cause);
 }
 
 /* One `zfs snapshot` is atomic within a pool. zfs-fuse, which has no zvols, takes one name only. */
@@ -488,7 +508,16 @@ zfs_snapshot_together(const QSection *const *sections, const char *const *names,
     for (guint i = 0; i < count; i++) {
         g_ptr_array_add(argv, snapshot_of(sections[i], names[i], snapshot));
     }
-    return zfs_run((const char *const *)argv->pdata, NULL, error);
+    g_autoptr(GError) cause = NULL;
+    bool has_freed = false;
+    if (zfs_run((const char *const *)argv->pdata, NULL, &cause)) {
+        return true;
+    }
+    for (guint i = 2; i < argv->len; i++) {
+        has_freed = zfs_free_deferred_name(argv->pdata[i]) || has_freed;
+    }
+    return has_freed ? zfs_run((const char *const *)argv->pdata, NULL, error)
+                     : q_propagate_error(error, &cause);
 }
 
 /* A snapshot is read through a clone: neither zvols nor datasets show theirs everywhere. */
@@ -511,7 +540,7 @@ zfs_snapshot_remove(const QSection *section, const char *name, const char *snaps
         if (ZFS(NULL, "destroy", what)) {
             return true;
         }
-        ZFS(NULL, "destroy", clone);
+        ZFS(NULL, "destroy", "-r", clone);
     }
     return zfs_destroy(what, error);
 }
@@ -623,7 +652,7 @@ zfs_close_snapshot(const QSection *section, const char *name, const char *snapsh
     g_autofree char *copy = copy_name(name, snapshot);
     g_autofree char *what = zfs_dataset(section, copy);
 
-    zfs_destroy(what, NULL);
+    zfs_discard(section, what, NULL);
 }
 
 static char *
@@ -635,7 +664,8 @@ zfs_open_snapshot(const QSection *section, const char *name, const char *snapsho
     g_autofree char *old = zfs_get_one(to, "type", NULL); /* of one that was killed */
     bool is_file = zfs_is_file(section, name);
 
-    if ((old != NULL && !zfs_destroy(to, error)) || !zfs_clone_dataset(from, to, is_file, error)) {
+    if ((old != NULL && !zfs_discard(section, to, error))
+        || !zfs_clone_dataset(from, to, is_file, error)) {
         return NULL;
     }
     if (!zfs_open(section, copy, error)) {
@@ -684,7 +714,7 @@ static void
 zfspool_names(const QSection *section, const char *name, GPtrArray *names)
 {
     const char *pool = q_section_get(section, "pool", "");
-    g_autofree char *root = mount_point(section);
+    g_autofree char *root = zfs_mount_point(section);
 
     g_ptr_array_add(names, g_build_filename("/dev/zvol", pool, name, NULL));
     g_ptr_array_add(names, g_build_filename("/", root, name, DISK_FILE, NULL));
@@ -709,6 +739,9 @@ const StoragePlugin storage_zfspool = {
     .snapshot_group = zfs_snapshot_group,
     .snapshot_together = zfs_snapshot_together,
     .snapshot_remove = zfs_snapshot_remove,
+    .snapshot_defer = zfs_defer,
+    .hold = zfs_hold,
+    .release = zfs_release,
     .rollback = zfs_rollback,
     .rolls_back_to_newest = true,
     .make_template = zfs_make_template,

@@ -4,15 +4,19 @@
 #include <sys/file.h>
 #include <unistd.h>
 #include "storage/command.h"
+#include "storage/core/zfs_undo.h"
+#include "storage/zfspool_fork.h"
 #include "storage/zfspool_priv.h"
 #include "storage/zvol.h"
 #include "sys/file.h" // NOLINT(readability-duplicate-include): ours, not the system's
+#include "sys/log.h"
 #include "sys/paths.h"
 
 /*
- * The usual replica is a zvol that equals its newest snapshot. A stream that builds on that
- * snapshot is received into the zvol itself: `zfs receive` is atomic, and a rollback undoes it
- * without loss.
+ * The usual replica is a zvol that equals the snapshot of the last run. A stream that builds on
+ * that snapshot is received into the zvol itself: `zfs receive` is atomic, and a rollback undoes
+ * it. Without -F, it accepts and keeps later snapshots that have the same content, as those of
+ * other tools do.
  *
  * An undo file, written first, names the base and then each snapshot that may have arrived.
  * `zfs receive` inherits a lock, so that a drop can wait for one that outlives its parent (S51).
@@ -40,26 +44,51 @@ value_of(GHashTable *found, const char *what, const char *property)
     return value != NULL ? value : "";
 }
 
-/* Returns: (transfer container): the snapshots of @what after @base; NULL if it has no such base */
-static GPtrArray *
+static uint64_t
+txg_of(GHashTable *found, const char *snapshot)
+{
+    return g_ascii_strtoull(value_of(found, snapshot, "createtxg"), NULL, 10);
+}
+
+static int
+compare_order(gconstpointer a, gconstpointer b)
+{
+    const ZfsLater *first = a, *second = b;
+
+    return (first->order > second->order) - (first->order < second->order);
+}
+
+static bool
+is_written(GHashTable *found, const char *what)
+{
+    return strcmp(value_of(found, what, "written"), "0") != 0;
+}
+
+/* Returns: (transfer full) (element-type ZfsLater): the snapshots of @what after @base, oldest
+ * first; NULL if it has no such base */
+static GArray *
 snapshots_after(GHashTable *found, const char *what, const char *base)
 {
     g_autofree char *full = g_strconcat(what, "@", base, NULL);
-    uint64_t base_txg = g_ascii_strtoull(value_of(found, full, "createtxg"), NULL, 10);
-    GPtrArray *names = base_txg != 0 ? g_ptr_array_new() : NULL;
+    uint64_t base_txg = txg_of(found, full);
     GHashTableIter iter;
     gpointer key;
 
+    if (base_txg == 0) {
+        return NULL;
+    }
+    GArray *later = g_array_new(FALSE, FALSE, sizeof(ZfsLater));
     g_hash_table_iter_init(&iter, found);
-    while (names != NULL && g_hash_table_iter_next(&iter, &key, NULL)) {
-        char *at = strchr(key, '@');
+    while (g_hash_table_iter_next(&iter, &key, NULL)) {
+        const char *at = strchr(key, '@');
 
-        if (at != NULL && strcmp(key, full) != 0
-            && g_ascii_strtoull(value_of(found, key, "createtxg"), NULL, 10) >= base_txg) {
-            g_ptr_array_add(names, at + 1);
+        if (at != NULL && strcmp(key, full) != 0 && txg_of(found, key) >= base_txg) {
+            ZfsLater one = { at + 1, txg_of(found, key), is_written(found, key) };
+            g_array_append_val(later, one);
         }
     }
-    return names;
+    g_array_sort(later, compare_order);
+    return later;
 }
 
 static bool
@@ -107,14 +136,24 @@ zfs_direct_commit(const char *what, GError **error)
 }
 
 bool
-zfs_direct_begin(const char *what, const char *base, bool *direct, GError **error)
+zfs_direct_is_possible(const char *what, const char *base)
 {
     g_autoptr(GHashTable) found =
         base != NULL && zvol_is_ready(what) ? zfs_get(what, "createtxg,written", true, NULL) : NULL;
-    g_autoptr(GPtrArray) newer = found != NULL ? snapshots_after(found, what, base) : NULL;
+    g_autoptr(GArray) later = found != NULL ? snapshots_after(found, what, base) : NULL;
 
-    *direct =
-        newer != NULL && newer->len == 0 && strcmp(value_of(found, what, "written"), "0") == 0;
+    for (guint i = 0; later != NULL && i < later->len; i++) {
+        if (g_array_index(later, ZfsLater, i).is_written) {
+            return false;
+        }
+    }
+    return later != NULL && !is_written(found, what);
+}
+
+bool
+zfs_direct_begin(const char *what, const char *base, bool *direct, GError **error)
+{
+    *direct = zfs_direct_is_possible(what, base);
     return *direct ? write_undo(what, base, error) : zfs_direct_commit(what, error);
 }
 
@@ -151,38 +190,79 @@ zfs_direct_receive(const char *what, const char *snapshot, int fd, GError **erro
     g_autofree char *text = g_strconcat(before, "\n", snapshot, NULL);
     g_autofree char *full = g_strconcat(what, "@", snapshot, NULL);
     /* A snapshot that has this name already was deleted on the source, and the name reused. */
-    return (!g_hash_table_contains(found, full) || zfs_destroy(full, error))
+    return (!g_hash_table_contains(found, full) || zfs_free_snapshot_name(full, error))
            && write_undo(what, text, error) && run_receive(what, fd, error);
+}
+
+/* Nothing but a receive should have written to the zvol, so those writes are kept. */
+static bool
+keep_writes(const char *what, GError **error)
+{
+    g_autofree char *kept =
+        g_strdup_printf("%s@quorate-kept-%" G_GINT64_FORMAT, what, g_get_real_time());
+
+    if (!ZFS(error, "snapshot", kept)) {
+        return false;
+    }
+    q_warn("%s was changed on this node during an interrupted replication run; the changes are "
+           "kept in the snapshot %s",
+           what, kept);
+    return true;
+}
+
+/* The new point makes `written` 0 again, by which a replica is known to be unmodified. The
+ * snapshots that have arrived go last: while one is left, a repeated call writes back again. */
+static bool
+write_back(const QSection *section, const char *name, const char *const *undo, GError **error)
+{
+    g_autofree char *what = zfs_dataset(section, name);
+    g_autofree char *point = storage_point_name("0-0", g_get_real_time());
+    g_autofree char *restored = g_strconcat(what, "@", point, NULL);
+
+    if (!zfs_fork_roll_back(section, name, undo[0], error) || !ZFS(error, "snapshot", restored)) {
+        return false;
+    }
+    for (int i = 1; undo[i] != NULL; i++) {
+        zfs_defer(section, name, undo[i], NULL); /* fails for one that has not arrived */
+    }
+    return true;
 }
 
 /* @undo: the base, then the snapshots that may have arrived */
 static bool
-roll_back(const char *what, const char *const *undo, GError **error)
+roll_back(const QSection *section, const char *name, const char *const *undo, GError **error)
 {
+    g_autofree char *what = zfs_dataset(section, name);
+
     zfs_cache_flush();
     g_autoptr(GHashTable) found = zfs_get(what, "createtxg,written", true, error);
-    g_autoptr(GPtrArray) newer = found != NULL ? snapshots_after(found, what, undo[0]) : NULL;
-    g_autofree char *base = g_strconcat(what, "@", undo[0], NULL);
-
-    if (found == NULL || (newer != NULL && newer->len == 0)) {
-        return found != NULL;
+    if (found == NULL) {
+        return false;
     }
-    bool loses_nothing = newer != NULL && strcmp(value_of(found, what, "written"), "0") == 0;
-    for (guint i = 0; loses_nothing && i < newer->len; i++) {
-        loses_nothing = g_strv_contains(undo, newer->pdata[i]);
-    }
-    if (!loses_nothing) {
+    g_autoptr(GArray) later = snapshots_after(found, what, undo[0]);
+    if (later == NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT,
-                           "%s was changed on this node during an interrupted replication run; to "
-                           "discard those changes, run: zfs rollback -r %s",
-                           what, base);
+                           "cannot undo an interrupted replication run: the snapshot %s@%s was "
+                           "removed",
+                           what, undo[0]);
     }
-    return zfs_insist("rollback", "-r", base, error);
+    ZfsUndo plan = zfs_undo_plan(undo, later, is_written(found, what));
+    if (plan.way == ZFS_UNDO_NOTHING) {
+        return true;
+    }
+    g_autofree char *target = g_strconcat(what, "@", plan.snapshot, NULL);
+    if (plan.way == ZFS_UNDO_ROLLBACK && zfs_insist("rollback", "-r", target, NULL)) {
+        return true;
+    }
+    return (!is_written(found, what) || keep_writes(what, error))
+           && write_back(section, name, undo, error);
 }
 
 bool
-zfs_direct_drop(const char *what, GError **error)
+zfs_direct_drop(const QSection *section, const char *name, GError **error)
 {
+    g_autofree char *what = zfs_dataset(section, name);
+
     if (!zfs_direct_is_open(what)) {
         return true;
     }
@@ -196,6 +276,6 @@ zfs_direct_drop(const char *what, GError **error)
         return false;
     }
     g_auto(GStrv) undo = g_strsplit(text, "\n", -1);
-    return (undo[0] == NULL || roll_back(what, (const char *const *)undo, error))
+    return (undo[0] == NULL || roll_back(section, name, (const char *const *)undo, error))
            && zfs_direct_commit(what, error);
 }

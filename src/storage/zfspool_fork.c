@@ -285,7 +285,9 @@ zfs_fork_blocks_rollback(const char *dataset, const char *snapshot)
     g_autofree char *full = g_strconcat(dataset, "@", snapshot, NULL);
     g_autoptr(GHashTable) found = zfs_get(dataset, "createtxg", true, NULL);
 
-    return txg_of(found, full) != 0 && newest_txg(found, dataset, true) > txg_of(found, full);
+    return txg_of(found, full) != 0
+           && MAX(newest_txg(found, dataset, true), newest_txg(found, dataset, false))
+                  > txg_of(found, full);
 }
 
 /* Returns: (transfer full): where the volume may differ from @snapshot; all of it if unknown */

@@ -22,7 +22,7 @@ bool zfs_fork_detach(const char *what, GError **error);
  *  is mounted, so the forks of one that @is_file are unmounted meanwhile. */
 bool zfs_fork_rename(const char *from, const char *to, bool is_file, GError **error);
 
-/** zfs_fork_blocks_rollback: whether a hidden snapshot is newer than @snapshot of @dataset. */
+/** zfs_fork_blocks_rollback: whether any snapshot is newer than @snapshot of @dataset. */
 bool zfs_fork_blocks_rollback(const char *dataset, const char *snapshot);
 
 /** zfs_fork_roll_back: then does the rollback, by writing. It can be repeated. */

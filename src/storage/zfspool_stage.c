@@ -1,10 +1,14 @@
 #include <string.h>
+#include <unistd.h>
 #include "storage/command.h"
 #include "storage/pump.h"
 #include "storage/zfspool_fork.h"
 #include "storage/zfspool_priv.h"
 #include "sys/log.h"
 #include "sys/process.h"
+#include "base/property_string.h"
+#include "storage/zvol.h"
+#include "sys/paths.h"
 
 /*
  * `zfs receive` into a volume first takes it back to the base, and what it had beyond that is gone:
@@ -15,6 +19,7 @@
  */
 
 typedef struct {
+    const QSection *section;
     char *volume;
     char *room;        /* the parent of the next two: nothing below it is ever mounted */
     char *next;        /* the stage */
@@ -38,6 +43,7 @@ static bool
 stage_look(const QSection *section, const char *name, const char *snapshot, Stage *stage,
            GError **error)
 {
+    stage->section = section;
     stage->volume = zfs_dataset(section, name);
     const char *own = strrchr(stage->volume, '/') + 1;
     stage->room = zfs_dataset(section, ZFS_STAGE_ROOM);
@@ -86,8 +92,23 @@ take_back(const Stage *stage, GError **error)
 static bool
 clear_away(const Stage *stage, GError **error)
 {
-    return (!exists(stage, stage->spent) || zfs_destroy(stage->spent, error))
-           && (!exists(stage, stage->next) || zfs_destroy(stage->next, error));
+    if (exists(stage, stage->spent) && !zfs_discard(stage->section, stage->spent, error)) {
+        return false;
+    }
+    if (!exists(stage, stage->next)) {
+        return true;
+    }
+    zfs_first_abort(stage->next, NULL); /* which destroys a stage that has no snapshot yet */
+    g_autofree char *type = zfs_get_one(stage->next, "type", NULL);
+    return type == NULL || zfs_discard(stage->section, stage->next, error);
+}
+
+static void
+remove_first_file(const QSection *section, const char *name)
+{
+    g_autofree char *path = zfs_first_file(section, name, NULL);
+
+    unlink(path);
 }
 
 static bool
@@ -96,9 +117,13 @@ stage_drop(const QSection *section, const char *name, GError **error)
     g_auto(Stage) stage = { 0 };
 
     if (!stage_look(section, name, NULL, &stage, error) || !take_back(&stage, error)
-        || !(exists(&stage, stage.volume) ? zfs_direct_drop(stage.volume, error)
+        || !(exists(&stage, stage.volume) ? zfs_direct_drop(section, name, error)
                                           : zfs_direct_commit(stage.volume, error))) {
         return false;
+    }
+    remove_first_file(section, name);
+    if (exists(&stage, stage.room)) {
+        zfs_sweep(section);
     }
     clear_away(&stage, NULL); /* no reason not to start a guest: the next stage says it */
     return true;
@@ -138,8 +163,8 @@ stage_begin(const QSection *section, const char *name, const char *base, GError 
     return begin(section, name, base, true, error);
 }
 
-static bool
-check_arrived(const char *dataset, const char *snapshot, GError **error)
+bool
+zfs_check_arrived(const char *dataset, const char *snapshot, GError **error)
 {
     g_autofree char *what = g_strconcat(dataset, "@", snapshot, NULL);
     g_autofree char *type = zfs_get_one(what, "type", NULL);
@@ -163,9 +188,9 @@ receive_beside(const QSection *section, const char *name, const char *snapshot, 
     const char *const of_zvol[] = { "zfs", "receive", "-o", ZFS_NO_PARTITIONS, stage.next, NULL };
     const char *const *argv = creates_zvol ? of_zvol : plain;
     /* One of this name that is here was deleted at home, and the name given again. */
-    return (!exists(&stage, what) || zfs_destroy(what, error))
+    return (!exists(&stage, what) || zfs_free_snapshot_name(what, error))
            && zfs_run(argv, &(QRunOptions){ .input_fd = fd }, error)
-           && check_arrived(stage.next, snapshot, error);
+           && zfs_check_arrived(stage.next, snapshot, error);
 }
 
 static bool
@@ -175,7 +200,7 @@ stage_receive(const QSection *section, const char *name, const char *snapshot, i
     g_autofree char *volume = zfs_dataset(section, name);
 
     return zfs_direct_is_open(volume) ? zfs_direct_receive(volume, snapshot, fd, error)
-                                            && check_arrived(volume, snapshot, error)
+                                            && zfs_check_arrived(volume, snapshot, error)
                                       : receive_beside(section, name, snapshot, fd, error);
 }
 
@@ -223,7 +248,7 @@ commit_beside(const QSection *section, const char *name, GError **error)
         return false;
     }
     if (replaces || exists(&stage, stage.spent)) {
-        zfs_destroy(stage.spent, NULL); /* no reason not to start a guest: the next stage says it */
+        zfs_discard(section, stage.spent, NULL); /* if it fails, the next stage reports it */
     }
     if (strcmp(property(&stage, waits ? stage.next : stage.volume, "type"), "volume") == 0) {
         zfs_reserve_space(section, stage.volume);
@@ -240,6 +265,7 @@ stage_commit(const QSection *section, const char *name, GError **error)
     if (direct) {
         zfs_reserve_space(section, volume);
     }
+    remove_first_file(section, name);
     return zfs_direct_commit(volume, error) && (direct || commit_beside(section, name, error));
 }
 
@@ -289,5 +315,194 @@ is_unwritten(const QSection *section, const char *name)
     return g_strcmp0(written, "0") == 0 && !zfs_fork_hides_newest(what);
 }
 
-const StorageStage zfs_stage = { stage_begin, stage_receive, stage_commit,
-                                 stage_drop,  pass_on,       is_unwritten };
+static StorageStageMode
+stage_mode(const QSection *section, const char *name, const char *base)
+{
+    g_autofree char *volume = zfs_dataset(section, name);
+
+    return zfs_direct_is_possible(volume, base) ? STORAGE_STAGE_IN_PLACE : STORAGE_STAGE_REPLACES;
+}
+
+/* This is called after each run, so it usually runs no command: a dataset that was set aside for a
+ * hold keeps a snapshot of the volume from being destroyed, unless it had none in common. */
+static void
+stage_sweep(const QSection *section, const char *name)
+{
+    g_autofree char *volume = zfs_dataset(section, name);
+    g_autoptr(GHashTable) found = zfs_get(volume, "defer_destroy", true, NULL);
+    g_autoptr(GList) all = found != NULL ? g_hash_table_get_values(found) : NULL;
+
+    for (const GList *item = all; item != NULL; item = item->next) {
+        if (g_strcmp0(g_hash_table_lookup(item->data, "defer_destroy"), "on") == 0) {
+            zfs_sweep(section);
+            return;
+        }
+    }
+}
+
+const StorageStage zfs_stage = {
+    .begin = stage_begin,
+    .receive = stage_receive,
+    .commit = stage_commit,
+    .drop = stage_drop,
+    .pass_on = pass_on,
+    .is_unwritten = is_unwritten,
+    .mode = stage_mode,
+    .sweep = stage_sweep,
+    .send_rest = zfs_send_rest,
+    .first_snapshots = zfs_first_snapshots,
+    .first_receive = zfs_first_receive,
+    .first_file = zfs_first_file,
+};
+
+/* ------------------------------------------------------------------ first transfers */
+
+/*
+ * First transfers (stage.h). OpenZFS keeps what an interrupted `zfs receive -s` has written, and
+ * the property receive_resume_token tells `zfs send -t` where to continue. zfs-fuse has neither.
+ */
+
+#define FIRST_DIR Q_STATE_DIR "/zfs-receive"
+#define TOKEN_PROPERTY "receive_resume_token"
+
+static char *
+stage_of(const QSection *section, const char *name)
+{
+    g_autofree char *volume = zfs_dataset(section, name);
+
+    return g_strconcat(zfs_pool(section), "/" ZFS_STAGE_ROOM "/next-", strrchr(volume, '/') + 1,
+                       NULL);
+}
+
+static bool
+can_resume(const QSection *section)
+{
+    const char *dataset = zfs_pool(section);
+    g_autofree char *pool = g_strndup(dataset, strcspn(dataset, "/")), *state = NULL;
+
+    return zvol_pool_is_imported(dataset)
+           && storage_command(&state, NULL, "zpool", "get", "-H", "-o", "value",
+                              "feature@extensible_dataset", pool, NULL)
+           && q_is_word_of("enabled active", g_strchomp(state));
+}
+
+/* Returns: (transfer full): "" if @dataset has no unfinished stream */
+static char *
+read_token(const char *dataset)
+{
+    g_autofree char *token =
+        zvol_pool_is_imported(dataset) ? zfs_get_one(dataset, TOKEN_PROPERTY, NULL) : NULL;
+
+    return g_strdup(token != NULL && strcmp(token, "-") != 0 ? token : "");
+}
+
+bool
+zfs_first_abort(const char *dataset, GError **error)
+{
+    g_autofree char *token = read_token(dataset);
+
+    return *token == '\0' || zfs_insist("receive", "-A", dataset, error);
+}
+
+static bool
+list_stage(const QSection *section, const char *stage, bool *exists, GPtrArray *snapshots,
+           GError **error)
+{
+    g_autoptr(GHashTable) found =
+        zfs_get_existing(section, (const char *[]){ stage, NULL }, "type", error);
+
+    *exists = found != NULL && g_hash_table_contains(found, stage);
+    return found != NULL && (!*exists || zfs_list_snapshots(stage, snapshots, error));
+}
+
+bool
+zfs_first_snapshots(const QSection *section, const char *name, GPtrArray *found, char **token,
+                    GError **error)
+{
+    g_autofree char *stage = stage_of(section, name);
+    bool exists = false;
+
+    if (!list_stage(section, stage, &exists, found, error)) {
+        return false;
+    }
+    if (can_resume(section)) {
+        *token = exists ? read_token(stage) : g_strdup("");
+    }
+    return true;
+}
+
+char *
+zfs_first_file(const QSection *section, const char *name, GError **error)
+{
+    g_autofree char *volume = zfs_dataset(section, name);
+
+    if (zvol_pool_is_imported(volume)) {
+        return g_strconcat(FIRST_DIR "/", g_strdelimit(volume, "/", '%'), "@first", NULL);
+    }
+    g_autofree char *root = zfs_mount_point(section);
+    return g_strconcat(root, "/.", strrchr(volume, '/') + 1, ".first", NULL);
+}
+
+/* Other tools' snapshots of the stage are of no use to them, but they may be held. Those that have
+ * the content of @base do not disturb a receive without -F.
+ * @force: (out): whether -F can be used, with which a snapshot during the stream does no harm */
+static bool
+return_to_base(const char *stage, const GPtrArray *snapshots, const char *base, bool *force,
+               GError **error)
+{
+    const StorageSnapshot *newest =
+        snapshots->len > 0 ? snapshots->pdata[snapshots->len - 1] : NULL;
+    g_autofree char *what = g_strconcat(stage, "@", base, NULL);
+
+    if (!zfs_first_abort(stage, error)) {
+        return false;
+    }
+    *force =
+        (newest != NULL && strcmp(newest->name, base) == 0) || ZFS(NULL, "rollback", "-r", what);
+    return true;
+}
+
+bool
+zfs_first_receive(const QSection *section, const char *name, const StorageStream *stream, int fd,
+                  GError **error)
+{
+    g_autofree char *stage = stage_of(section, name);
+    g_autofree char *what = g_strconcat(stage, "@", stream->snapshot, NULL);
+    g_autoptr(GPtrArray) snapshots = storage_snapshots_new();
+    bool exists = false, force = stream->base != NULL;
+
+    if (!stream->is_rest && stream->base == NULL && !zfs_stage.begin(section, name, NULL, error)) {
+        return false;
+    }
+    if (!stream->is_rest && stream->base != NULL) {
+        if (!list_stage(section, stage, &exists, snapshots, error)) {
+            return false;
+        }
+        storage_snapshots_sort(snapshots);
+        if (!return_to_base(stage, snapshots, stream->base, &force, error)
+            || !zfs_free_snapshot_name(what, error)) {
+            return false;
+        }
+    }
+    bool creates_zvol = stream->base == NULL && !zfs_is_file(section, name);
+    const char *const argv[] = { "zfs",
+                                 "receive",
+                                 can_resume(section) ? "-s" : "",
+                                 force ? "-F" : "",
+                                 creates_zvol ? "-o" : "",
+                                 creates_zvol ? ZFS_NO_PARTITIONS : "",
+                                 stage,
+                                 NULL };
+    return zfs_run(argv, &(QRunOptions){ .input_fd = fd }, error)
+           && zfs_check_arrived(stage, stream->snapshot, error);
+}
+
+bool
+zfs_send_rest(const char *token, int fd, GError **error)
+{
+    if (!q_matches("[0-9]+(-[0-9a-f]+){3}", token)) {
+        return q_set_error(error, Q_ERROR_INVALID, "the target's resume token is malformed");
+    }
+    return zfs_run((const char *[]){ "zfs", "send", "-t", token, NULL },
+                   &(QRunOptions){ .output_fd = fd }, error);
+}

@@ -13,6 +13,12 @@ chain_json(GPtrArray *chain)
         json_object_set_string_member(row, "name", snapshot->name);
         json_object_set_string_member(row, "id", snapshot->id);
         q_json_set_optional(row, "twin", snapshot->twin);
+        if (snapshot->is_foreign) {
+            json_object_set_boolean_member(row, "foreign", TRUE);
+        }
+        if (snapshot->is_received) {
+            json_object_set_boolean_member(row, "received", TRUE);
+        }
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -43,6 +49,8 @@ chain_parse(JsonArray *rows, GError **error)
         snapshot->name = g_strdup(name);
         snapshot->id = g_strdup(q_json_string(row, "id", NULL));
         snapshot->twin = g_strdup(q_json_string(row, "twin", NULL));
+        snapshot->is_foreign = q_json_bool(row, "foreign", false);
+        snapshot->is_received = q_json_bool(row, "received", false);
         g_ptr_array_add(chain, snapshot);
     }
     return g_steal_pointer(&chain);
@@ -81,7 +89,7 @@ find_base(GPtrArray *source, GPtrArray *target, bool (*has)(GPtrArray *, const S
 
         if (has(target, snapshot)) {
             base = (int)i;
-        } else if (!storage_is_point(snapshot->name)) {
+        } else if (!storage_is_point(snapshot->name) && !snapshot->is_foreign) {
             break;
         }
     }

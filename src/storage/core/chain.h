@@ -19,7 +19,7 @@ bool chain_has(GPtrArray *chain, const StorageSnapshot *snapshot);
  * chain_base:
  *
  * Where sending begins: the newest snapshot that both have, before the first that @target lacks.
- * None can be put between others later. Points of replication that it lacks are not missed.
+ * None can be put between others later. Points of replication and foreign snapshots may be missing.
  *
  * Returns: its place in @source; -1: everything has to go
  */

@@ -10,6 +10,10 @@ typedef struct {
     char *twin; /* (nullable): the ID of one with the same content that another node has taken */
     int64_t created_s;
     uint64_t order; /* of two in one second */
+    bool is_held;   /* by `zfs hold` */
+    /* Set by replication. */
+    bool is_foreign;  /* neither the VM nor replication has created it */
+    bool is_received; /* a run has brought it to this node */
 } StorageSnapshot;
 void storage_snapshot_free(StorageSnapshot *snapshot);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageSnapshot, storage_snapshot_free)

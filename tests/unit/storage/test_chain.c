@@ -1,7 +1,8 @@
 #include <string.h>
 #include "storage/core/chain.h"
 
-/* A character a snapshot: digits are points, and 'A' is another one with the name of 'a'. */
+/* A character a snapshot: digits are points, and 'A' is another one with the name of 'a'. From 'x'
+ * on they are foreign. */
 static GPtrArray *
 chain_of(const char *text)
 {
@@ -13,6 +14,7 @@ chain_of(const char *text)
         snapshot->name =
             g_ascii_isdigit(*at) ? storage_point_name("100-0", *at) : g_ascii_strdown(at, 1);
         snapshot->id = *at != '?' ? g_strndup(at, 1) : NULL;
+        snapshot->is_foreign = g_ascii_tolower(*at) >= 'x';
         g_ptr_array_add(chain, snapshot);
     }
     g_autoptr(JsonArray) rows = chain_json(chain);
@@ -32,6 +34,9 @@ test_base(void)
         { "13",   "12",   0, "the target is ahead" },
         { "12",   "a1",   0, "a snapshot was deleted" },
         { "1a2",  "1",    0, "one was taken" },
+        { "xa1",  "a1",   2, "a tool has pruned its snapshot on the target" },
+        { "x12",  "X1y",  1, "tools on both nodes use the same names" },
+        { "xy1",  "x",    0, "a first transfer was interrupted" },
         { "a1",   "",    -1, "the first run" },
     };
     /* clang-format on */
