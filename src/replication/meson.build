@@ -4,7 +4,7 @@ replication = static_library('replication',
   'copy_list.c', 'copy_reports.c', 'diverged_restore.c', 'diverged_watch.c', 'job_status.c',
   'capture.c', 'claim.c', 'device_mark.c', 'diverged.c', 'files.c', 'follow.c', 'holes.c', 'image.c', 'left.c', 'libnbd_loader.c', 'live.c', 'move.c', 'orphan.c',
   'points.c', 'progress.c', 'receive.c', 'receive_images.c', 'receive_snapshots.c', 'report.c', 'run.c', 'run_snapshots.c', 'schedule.c', 'stale.c', 'status.c', 'store.c', 'stream.c', 'target_watch.c',
-  'shutdown.c', 'sync_queue.c',
+  'receive_first.c', 'receive_foreign.c', 'run_streams.c', 'shutdown.c', 'sync_queue.c',
   'durability.c', 'firmware_copy.c', 'receive_memory.c', 'receive_write.c', 'sync_memory.c',
 
   'receive_finish.c', 'receive_resync.c', 'run_remove.c', 'run_twins.c', 'twins.c', 'undo.c', 'undo_file.c', 'sync_control.c', 'sync_copy.c', 'sync_start.c', 'sync_steady.c',

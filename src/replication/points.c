@@ -23,10 +23,21 @@ points_remove(StorageSet *set, const char *volid, const char *snapshot)
 {
     g_autoptr(GError) error = NULL;
 
-    if (!storage_snapshot_remove(set, volid, snapshot, &error)) {
+    if (!storage_snapshot_discard(set, volid, snapshot, &error)) {
         q_warn("cannot remove an unneeded snapshot: %s", error->message);
     }
     return error == NULL;
+}
+
+void
+points_release(StorageSet *set, const char *volid, const GPtrArray *chain)
+{
+    for (guint i = 0; chain != NULL && i < chain->len; i++) {
+        if (((const StorageSnapshot *)chain->pdata[i])->is_held) {
+            storage_snapshot_release(set, volid, NULL);
+            return;
+        }
+    }
 }
 
 void
@@ -38,6 +49,7 @@ points_forget(StorageSet *set, GPtrArray *volumes, const char *job)
                                          ? storage_snapshots_and_points(set, volid, NULL)
                                          : NULL;
 
+        points_release(set, volid, chain);
         for (guint k = 0; chain != NULL && k < chain->len; k++) {
             const StorageSnapshot *snapshot = chain->pdata[k];
             g_autofree char *whose = storage_point_job(snapshot->name);

@@ -14,6 +14,9 @@ char *points_kind(StorageSet *set, const char *volid, const char *path);
 /** points_remove: a failure only costs room, and is logged. Returns: it is gone */
 bool points_remove(StorageSet *set, const char *volid, const char *snapshot);
 
+/** points_release: the holds that an interrupted transfer may have left on @chain (nullable). */
+void points_release(StorageSet *set, const char *volid, const GPtrArray *chain);
+
 /** points_forget: removes those of @job from @volumes (element-type utf8) (nullable). */
 void points_forget(StorageSet *set, GPtrArray *volumes, const char *job);
 

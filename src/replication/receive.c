@@ -51,6 +51,10 @@ receive_volume_free(Volume *volume)
     g_clear_pointer(&volume->aside_changes, g_array_unref);
     g_clear_pointer(&volume->offered, g_ptr_array_unref);
     g_clear_pointer(&volume->had, g_ptr_array_unref);
+    g_clear_pointer(&volume->on_source, g_ptr_array_unref);
+    g_clear_pointer(&volume->spare_twins, g_ptr_array_unref);
+    g_clear_pointer(&volume->arrived, g_ptr_array_unref);
+    g_clear_pointer(&volume->first, first_transfer_free);
     g_free(volume);
 }
 
@@ -251,6 +255,7 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     }
     json_object_set_array_member(answer, "volumes", rows);
     json_object_set_object_member(answer, "snapshots", receive_answer_offers(receiver));
+    json_object_set_object_member(answer, "unfinished", receive_answer_unfinished(receiver));
     if (receiver->resync) {
         json_object_set_object_member(answer, "twins", receive_answer_twins(receiver));
     }
@@ -599,11 +604,24 @@ open_store(Receiver *receiver, GError **error)
     return receive_check_source(receiver, true, error);
 }
 
+static bool
+drop_run(Receiver *receiver, GError **error)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        g_clear_pointer(&((Volume *)receiver->volumes->pdata[i])->image, replication_image_close);
+    }
+    return replica_settle(receiver->replica, receiver->set, error);
+}
+
 static void
 complain(Receiver *receiver, const GError *error)
 {
     g_autoptr(JsonObject) object = json_object_new();
 
+    /* The next attempt follows at once, and waits only briefly for the lock. */
+    if (receiver->asks_repeat && receive_work_long(receiver, drop_run, NULL)) {
+        json_object_set_boolean_member(object, "repeat", TRUE);
+    }
     json_object_set_string_member(object, "code", q_error_code_name((QError)error->code));
     json_object_set_string_member(object, "message", error->message);
     replication_send_json(receiver->stream, REPLICATION_FAILED, object, NULL);

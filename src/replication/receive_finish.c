@@ -116,6 +116,7 @@ receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **e
         || (is_mirrored && !receive_sync_check_images(receiver, error))) {
         return false;
     }
+    receive_stage_point(receiver, q_json_string(request, "point", ""));
     replica_complete(receiver->replica, q_json_int(request, "seq", 0),
                      q_json_string(request, "generation", ""), q_json_int(request, "time", 0));
     receiver->replica->next.position =

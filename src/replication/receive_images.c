@@ -92,11 +92,14 @@ make_file(Receiver *receiver, Volume *volume, bool there, GError **error)
     return true;
 }
 
-/* Snapshots bring their image along. On record first: whoever comes after us drops the stage. */
+/* Snapshots bring their image along. On record first: whoever comes after us drops the stage,
+ * unless it is that of a first transfer. */
 static bool
 expect_snapshots(Receiver *receiver, Volume *volume, bool there, GError **error)
 {
-    replica_stage(receiver->replica, volume->volid, "");
+    if (volume->first == NULL) {
+        replica_stage(receiver->replica, volume->volid, "");
+    }
     return volume->known && !there ? forget_image(receiver, volume, error)
                                    : replica_write(receiver->replica, error);
 }
@@ -136,6 +139,9 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
     if (volume->known) {
         q_warn("VM %u: replica of '%s' is missing, starting a full sync", receiver->vmid,
                volume->volid);
+    }
+    if (storage_streams(receiver->set, volume->volid, NULL)) {
+        storage_stage_drop(receiver->set, volume->volid, NULL); /* an unfinished first transfer */
     }
     return (!volume->known || forget_image(receiver, volume, error))
            && receive_make_image(receiver, volume, error);

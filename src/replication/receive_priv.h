@@ -3,6 +3,7 @@
 #include "base/data_history.h"
 #include "replication/core/validity.h"
 #include "replication/image.h"
+#include "replication/receive_first.h"
 #include "replication/receive_write.h"
 #include "replication/store.h"
 #include "replication/stream.h"
@@ -28,6 +29,14 @@ typedef struct {
     char *aside_base;      /* (nullable): the newest snapshot that it shares with the source */
     GArray *aside_changes; /* (nullable): where it differs from that snapshot (base/ranges.h) */
     bool aside_has_stream; /* it is replaced by streams, so no comparison of blocks sees it */
+    /* Of a volume whose snapshots were offered. */
+    GPtrArray *on_source;   /* (nullable): `offered`, also if it comes as blocks */
+    GPtrArray *spare_twins; /* (nullable): `twins` while streams serve as well */
+    GPtrArray *arrived;     /* (element-type utf8): the snapshots that this run has brought */
+    FirstTransfer *first;   /* (nullable): the volume does not exist yet */
+    StorageStageMode mode;  /* of its stage */
+    int attempt;            /* see REPLICATION_LAST_ATTEMPT; -1: the source repeats nothing */
+    int resends;
     /* Of a synchronous job. */
     GPtrArray *twins;   /* (nullable): the source's snapshots that a replica must have */
     const char *base;   /* (nullable): the newest of them that has its twin here */
@@ -69,7 +78,8 @@ typedef struct {
     bool in_place; /* a guest moves here: nobody needs the copy as it was before */
     bool
         resync; /* of a synchronous job, or with twins: blocks are written in place, with an undo */
-    bool is_other; /* the complete copy is not as it was left: no record of changes fits it */
+    bool is_other;    /* the complete copy is not as it was left: no record of changes fits it */
+    bool asks_repeat; /* the run has failed for a reason that the next attempt avoids */
     struct Arrival *arrival; /* the snapshot that comes right now */
 } Receiver;
 
@@ -136,8 +146,19 @@ bool receive_weigh_offer(const Receiver *receiver, Volume *volume, bool there, G
 JsonObject *receive_answer_offers(const Receiver *receiver);
 /** receive_snapshot: @message, and the stream that follows it. */
 bool receive_snapshot(Receiver *receiver, const ReplicationMessage *message, GError **error);
-bool receive_check_point(const Receiver *receiver, const char *point,
-                         GError **error); /* all have it */
+/** receive_answer_unfinished: (transfer full): first_transfer_offer() by volume */
+JsonObject *receive_answer_unfinished(const Receiver *receiver);
+bool receive_check_point(Receiver *receiver, const char *point, GError **error); /* all have it */
+/** receive_stage_point: from now on, the record's next generation has all stages. */
+void receive_stage_point(Receiver *receiver, const char *point);
+
+/* receive_foreign.c, in the order of a run */
+/** receive_keep_foreign: gives a complete replica a twin base if streams would harm the snapshots
+ *  that a tool has taken of it. */
+void receive_keep_foreign(const Receiver *receiver, Volume *volume);
+bool receive_has_foreign(const Receiver *receiver, const Volume *volume); /* of such a tool */
+/** receive_check_foreign: before the commit: the tool has taken none that would be lost. */
+bool receive_check_foreign(Receiver *receiver, const Volume *volume, GError **error);
 /** receive_prune: when the new generation is in place: snapshots that the source has no more. */
 void receive_prune(Receiver *receiver);
 

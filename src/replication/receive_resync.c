@@ -61,7 +61,7 @@ receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GE
     }
     int base = chain_twin_base(volume->twins, ours);
     if (!receiver->resync && base == chain_base(volume->twins, ours)) {
-        g_clear_pointer(&volume->twins, g_ptr_array_unref); /* a stream serves as well */
+        volume->spare_twins = g_steal_pointer(&volume->twins); /* a stream serves as well */
         return true;
     }
     volume->base = base >= 0 && !volume->has_shrunk
@@ -128,6 +128,11 @@ receive_choose_twins(Receiver *receiver)
         Volume *volume = receiver->volumes->pdata[i];
 
         volume->base = volume->known ? volume->base : base_of_partial(receiver, volume);
+        if (volume->known) {
+            receive_keep_foreign(receiver, volume);
+        } else {
+            g_clear_pointer(&volume->spare_twins, g_ptr_array_unref);
+        }
         if (volume->base != NULL) {
             g_clear_pointer(&volume->offered, g_ptr_array_unref);
             receiver->resync = true;
@@ -180,7 +185,7 @@ snapshot_partial(const Receiver *receiver, const Volume *volume, GError **error)
     g_autofree char *name = twins_undo_name(receiver->job);
 
     return replication_image_sync(volume->path, error)
-           && storage_snapshot_remove(receiver->set, volume->volid, name, error)
+           && storage_snapshot_discard(receiver->set, volume->volid, name, error)
            && storage_snapshot(receiver->set, volume->volid, name, error);
 }
 
@@ -414,7 +419,7 @@ receive_take_twin(StorageSet *set, const Volume *volume, const char *name, GErro
         return q_set_error(error, Q_ERROR_INVALID, "snapshot '%s' is not expected", name);
     }
     /* One of this name was deleted on the source, and the name given again. */
-    return storage_snapshot_remove(set, volume->volid, name, error)
+    return storage_snapshot_discard(set, volume->volid, name, error)
            && storage_snapshot(set, volume->volid, name, error);
 }
 

@@ -530,6 +530,7 @@ copy(Run *run, GError **error)
     bool done = sent && run_say_finished(run, error) && run_is_finished(run, error);
     run->marks = replication_capture_marks(capture);
     if (!done) {
+        run->may_repeat |= replication_stream_asks_repeat(run->stream);
         g_clear_pointer(&run->stream, replication_stream_free); /* both sides tidy up at once */
     }
     replication_capture_end(capture, done);
@@ -644,7 +645,8 @@ run_begin(Run *run, GError **error)
     if (q_file_make_dir(REPLICATION_LOG_DIR, 0755, NULL)) {
         run->log = fopen(path, "ae"); /* a session appends to it meanwhile */
     }
-    if (run->log != NULL && !run->run->continues && ftruncate(fileno(run->log), 0) != 0) {
+    if (run->log != NULL && !run->run->continues && run->attempt == 0
+        && ftruncate(fileno(run->log), 0) != 0) {
         g_clear_pointer(&run->log, fclose);
     }
     return true;
@@ -718,23 +720,20 @@ replication_call(CfsClient *cfs, uint32_t vmid)
     return (GuestCall){ .cfs = cfs, .vmid = vmid, .say = log_notice };
 }
 
-bool
-replication_run(const ReplicationRun *request, GError **error)
+/* @repeats: (out): it has failed without an error, and the next attempt follows */
+static bool
+run_once(const ReplicationRun *request, int attempt, bool *repeats, GError **error)
 {
     g_auto(Run) run = { .run = request,
                         .job = request->job,
                         .method = "unchanged",
+                        .attempt = attempt,
                         .started_s = q_clock_wall_s(),
                         .started_ms = q_clock_mono_ms() };
-    GuestCall call = replication_call(request->cfs, request->job->vmid);
-    g_autoptr(Operation) operation =
-        request->moving ? NULL : operation_begin(&call, OPERATION_REPLICATE, error);
     g_autoptr(GError) failed = NULL;
     GuestProcess before;
 
-    if (operation == NULL && !request->moving) {
-        return false;
-    }
+    *repeats = false;
     guest_process(request->job->vmid, &before);
     if (!run_begin(&run, error)) {
         return false;
@@ -747,9 +746,28 @@ replication_run(const ReplicationRun *request, GError **error)
         run_sayf(&run, "end replication job");
         return run_record(&run, error);
     }
+    *repeats = run.may_repeat && !run.is_overtaken && attempt < REPLICATION_LAST_ATTEMPT;
+    if (*repeats) {
+        run_sayf(&run, "repeating the run: %s", failed->message);
+        return false;
+    }
     run_sayf(&run, "end replication job with error: %s", failed->message);
     ReplicationChange note = was_disturbed(&run, &before) ? note_disturbance : note_failure;
     replication_change_state(request->job->id, note, failed->message, NULL);
     g_propagate_error(error, g_steal_pointer(&failed));
     return false;
+}
+
+bool
+replication_run(const ReplicationRun *request, GError **error)
+{
+    GuestCall call = replication_call(request->cfs, request->job->vmid);
+    g_autoptr(Operation) operation =
+        request->moving ? NULL : operation_begin(&call, OPERATION_REPLICATE, error);
+    bool done = false, repeats = operation != NULL || request->moving;
+
+    for (int attempt = 0; repeats; attempt++) {
+        done = run_once(request, attempt, &repeats, error);
+    }
+    return done;
 }

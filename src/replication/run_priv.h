@@ -6,6 +6,7 @@
 #include "replication/core/verification.h"
 #include "replication/files.h"
 #include "replication/run.h"
+#include "storage/core/snapshot.h"
 #include "storage/storage.h"
 
 /* The pieces of a run: run.c puts them together for one generation, follow.c for a guest that
@@ -46,6 +47,9 @@ typedef struct {
         has_arrived; /* the VM has just migrated here, so the target has all that is not attached */
     bool has_mirrored; /* writes of the guest may have hidden differences from the comparison */
     bool may_need_run; /* a session's target may ask for an ordinary run first */
+    int attempt;       /* see REPLICATION_LAST_ATTEMPT */
+    bool may_repeat;   /* another attempt avoids the reason of its failure */
+    bool keeps_point;  /* after a failure, since the target can resume its transfer */
     /* run_position.c */
     DataPosition position; /* of the source; after the capture, the one that the replica gets */
     bool is_tracked;       /* the VM has positions */
@@ -104,8 +108,20 @@ bool run_share_point(const Run *run, bool is_taken);
 GArray *run_scan_twins(Run *run, guint n, GError **error);
 bool run_send_twins(Run *run, guint n, GError **error); /* the snapshots up to the run's point */
 
+/* run_streams.c */
+typedef struct {
+    const char *base; /* (nullable) */
+    const StorageSnapshot *snapshot;
+    JsonObject *unfinished; /* (nullable): what the target has of this stream (receive_first.h) */
+    bool is_optional;       /* the target may decline it */
+    bool needs_foreign;     /* another tool may remove the snapshot or the base */
+} RunStream;
+bool run_send_stream(Run *run, guint n, const RunStream *stream, bool *has_arrived, GError **error);
+
 /* run_snapshots.c: volumes that go as the snapshots of their storage, in the order of a run */
 bool run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error);
+/** run_skips_point: whether @snapshot is a point that this run does not bring to its target. */
+bool run_skips_point(const Run *run, const char *snapshot);
 bool run_agree_on_snapshots(Run *run, GError **error); /* by the target's answer */
 bool run_send_snapshots(Run *run, guint n, ReplicationMethod *method, GError **error);
 /** run_end_snapshots: @complete: the target has the new point: the job's older ones go; else that

@@ -1,20 +1,60 @@
-#include <errno.h>
-#include <poll.h>
 #include <string.h>
-#include <unistd.h>
+#include "guest/core/volumes.h"
 #include "replication/points.h"
 #include "replication/run_priv.h"
 #include "replication/twins.h"
 #include "replication/volumes.h"
 #include "storage/core/chain.h"
-#include "storage/pump.h"
 
 /*
  * The source's side of volumes on ZFS and btrfs. All their snapshots go, also the points of other
  * jobs: by these two targets have a base in common when the guest goes on at one of them.
+ * The snapshots of other tools go too while they exist, but no run depends on them.
  */
 
-enum { PIECE_BYTES = 256 * 1024, WAIT_EACH_MS = 3000 };
+#define TEMPLATE_SNAPSHOT "__base__"
+
+/* Returns: (transfer full): the snapshots of @volid, with all that replication knows of them */
+static GPtrArray *
+list_snapshots(const Run *run, const char *volid, GError **error)
+{
+    GPtrArray *chain = twins_chain(run->set, run->job->vmid, volid, NULL, error);
+
+    for (guint i = 0; chain != NULL && i < chain->len; i++) {
+        StorageSnapshot *snapshot = chain->pdata[i];
+
+        snapshot->is_foreign = !storage_is_point(snapshot->name)
+                               && strcmp(snapshot->name, TEMPLATE_SNAPSHOT) != 0
+                               && guest_config_snapshot(run->file->config, snapshot->name) == NULL;
+    }
+    return chain;
+}
+
+/* A migration without a job frees the disk, so its foreign snapshots have to go with it. */
+static bool
+frees_source(const Run *run)
+{
+    return run->job->number == REPLICATION_MOVING;
+}
+
+/* Returns: (nullable): NULL unless this is a first transfer that the target can resume */
+static JsonObject *
+unfinished_of(const Run *run, const char *volid)
+{
+    JsonObject *all = q_json_object(run->begun, "unfinished");
+
+    return all != NULL ? q_json_object(all, run_name_there(run, volid)) : NULL;
+}
+
+static bool
+is_unfinished(const Run *run, const char *volid, const StorageSnapshot *snapshot)
+{
+    JsonObject *unfinished = unfinished_of(run, volid);
+
+    return unfinished != NULL && run->attempt < REPLICATION_LAST_ATTEMPT
+           && strcmp(q_json_string(unfinished, "name", ""), snapshot->name) == 0
+           && g_strcmp0(q_json_string(unfinished, "id", ""), snapshot->id) == 0;
+}
 
 /* ------------------------------------------------------------------ which volumes */
 
@@ -27,13 +67,14 @@ run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error)
     if (kind == NULL) {
         return true;
     }
-    g_autoptr(GPtrArray) chain = twins_chain(run->set, run->job->vmid, volid, NULL, error);
+    g_autoptr(GPtrArray) chain = list_snapshots(run, volid, error);
     /* A disk without any that moves gains nothing, and may have a copy there to go on from. */
     if (chain != NULL && (chain->len > 0 || !run->run->moving)) {
         if (run_damage(run, n) != NULL) {
             g_ptr_array_set_size(chain, 0); /* the target then checks its space for a full stream */
         }
         json_object_set_string_member(row, "kind", kind);
+        json_object_set_int_member(row, "attempt", run->attempt);
         json_object_set_array_member(row, "snapshots", chain_json(chain));
     }
     JsonObject *records =
@@ -60,6 +101,9 @@ go_without(Run *run, const char *volid, const char *why, GError **error)
                  volid, why);
         return true;
     }
+    if (!frees_source(run) && !guest_volume_in_snapshots(run->file->config, volid)) {
+        return true;
+    }
     g_autoptr(GPtrArray) own = storage_snapshots(run->set, volid, error);
     return own != NULL
            && (own->len == 0
@@ -82,10 +126,10 @@ may_remove(const Run *run, const char *snapshot)
 }
 
 /* Its session replaces such a point every few minutes, so only a migration takes it along. */
-static bool
-is_of_sync_job(const Run *run, const char *snapshot)
+bool
+run_skips_point(const Run *run, const char *snapshot)
 {
-    g_autofree char *id = storage_point_job(snapshot);
+    g_autofree char *id = !run->run->moving ? storage_point_job(snapshot) : NULL;
     g_autoptr(GPtrArray) jobs = id != NULL ? replication_read_jobs(run->run->cfs, NULL) : NULL;
     const ReplicationJob *job = jobs != NULL ? replication_jobs_find(jobs, id) : NULL;
 
@@ -103,8 +147,9 @@ remove_stale(Run *run, const char *volid, GPtrArray *theirs, GPtrArray *taken, G
     }
     for (guint i = 0; i < ours->len; i++) {
         const StorageSnapshot *snapshot = ours->pdata[i];
-        bool has_arrived = theirs != NULL ? chain_has(theirs, snapshot)
-                                          : strcmp(snapshot->name, run_twin_base(run, volid)) == 0;
+        bool has_arrived = theirs != NULL
+                               ? chain_has(theirs, snapshot) || is_unfinished(run, volid, snapshot)
+                               : strcmp(snapshot->name, run_twin_base(run, volid)) == 0;
 
         if (!has_arrived && may_remove(run, snapshot->name)
             && points_remove(run->set, volid, snapshot->name)) {
@@ -156,115 +201,126 @@ run_agree_on_snapshots(Run *run, GError **error)
 
 /* ------------------------------------------------------------------ sending */
 
-typedef struct {
-    Run *run;
-    guint n;
-    const char *base, *snapshot;
-} Sending;
-
 static bool
-send_into(int fd, gpointer data, GError **error)
+is_wanted(const Run *run, guint n, const StorageSnapshot *snapshot)
 {
-    const Sending *sending = data;
+    GPtrArray *theirs = g_hash_table_lookup(run->chains, run->volumes->pdata[n]);
 
-    return storage_send(sending->run->set, sending->run->volumes->pdata[sending->n], sending->base,
-                        sending->snapshot, fd, error);
+    if (strcmp(snapshot->name, run->point) == 0) {
+        return true;
+    }
+    if (snapshot->is_foreign) {
+        bool has_namesake = storage_snapshots_find(theirs, snapshot->name) != NULL;
+
+        return frees_source(run)
+               || (run->attempt == 0 && (!has_namesake || chain_has(theirs, snapshot)));
+    }
+    return !run_skips_point(run, snapshot->name)
+           && (run_damage(run, n) == NULL || !may_remove(run, snapshot->name));
 }
 
+/* Returns: false if its tool has pruned it */
 static bool
-forward(Run *run, guint n, int fd, GError **error)
+hold_foreign(const Run *run, const char *volid, const StorageSnapshot *snapshot)
 {
-    g_autofree char *piece = g_malloc(PIECE_BYTES);
+    if (!snapshot->is_foreign || storage_snapshot_hold(run->set, volid, snapshot->name)) {
+        return true;
+    }
+    g_autoptr(GPtrArray) ours = storage_snapshots(run->set, volid, NULL);
+    return ours == NULL || chain_has(ours, snapshot);
+}
 
-    for (;;) {
-        if (poll(&(struct pollfd){ fd, POLLIN }, 1, WAIT_EACH_MS) <= 0) {
-            if (!replication_send(run->stream, REPLICATION_WAIT, n, 0, 0, NULL, error)) {
-                return false;
-            }
+static void
+release_foreign(const Run *run, const char *volid, const StorageSnapshot *snapshot)
+{
+    if (snapshot != NULL && snapshot->is_foreign) {
+        storage_snapshot_release(run->set, volid, snapshot->name);
+    }
+}
+
+/* Returns: the place in @ours of the snapshot whose stream on @base can be resumed, or -1 */
+static int
+find_unfinished(const Run *run, const char *volid, GPtrArray *ours, const StorageSnapshot *base)
+{
+    for (guint i = 0; i < ours->len; i++) {
+        if (is_unfinished(run, volid, ours->pdata[i])) {
+            const char *begun_on = q_json_string(unfinished_of(run, volid), "base", NULL);
+
+            return g_strcmp0(begun_on, base != NULL ? base->name : NULL) == 0 ? (int)i : -1;
+        }
+    }
+    return -1;
+}
+
+/* A foreign snapshot is held while it is sent, and while it is the base of the next stream. What
+ * was taken after the point goes with the next run. */
+static bool
+send_after(Run *run, guint n, GPtrArray *ours, int start, GError **error)
+{
+    const char *volid = run->volumes->pdata[n];
+    const StorageSnapshot *base = start >= 0 ? ours->pdata[start] : NULL;
+    int resumed = find_unfinished(run, volid, ours, base);
+
+    if (base != NULL) {
+        hold_foreign(run, volid, base);
+    }
+    for (int i = MAX(start + 1, resumed);
+         i < (int)ours->len && (base == NULL || strcmp(base->name, run->point) != 0); i++) {
+        const StorageSnapshot *snapshot = ours->pdata[i];
+        RunStream stream = {
+            .base = base != NULL ? base->name : NULL,
+            .snapshot = snapshot,
+            .unfinished = i == resumed ? unfinished_of(run, volid) : NULL,
+            .is_optional = snapshot->is_foreign && !frees_source(run),
+            .needs_foreign = snapshot->is_foreign || (base != NULL && base->is_foreign),
+        };
+        bool has_arrived = false;
+
+        if ((i != resumed && !is_wanted(run, n, snapshot)) || !hold_foreign(run, volid, snapshot)) {
             continue;
         }
-        ssize_t got = read(fd, piece, PIECE_BYTES);
-        if (got <= 0) {
-            return got == 0 || q_set_error_errno(error, errno, "reading a snapshot");
+        if (i == resumed) {
+            run_sayf(run, "resuming the transfer of '%s' (%s)", volid, snapshot->name);
         }
-        run->figures.changed_bytes += (uint64_t)got;
-        g_autofree char *sent =
-            g_format_size_full(run->figures.changed_bytes, G_FORMAT_SIZE_IEC_UNITS);
-        g_autofree char *line =
-            g_strdup_printf("%s: transferred %s in all", (char *)run->volumes->pdata[n], sent);
-        run_tell(line, run);
-        if (!replication_send(run->stream, REPLICATION_DATA, n, 0, (uint64_t)got, piece, error)) {
+        run->keeps_point |=
+            unfinished_of(run, volid) != NULL && strcmp(snapshot->name, run->point) == 0;
+        if (!run_send_stream(run, n, &stream, &has_arrived, error)) {
             return false;
         }
+        release_foreign(run, volid, has_arrived ? base : snapshot);
+        base = has_arrived ? snapshot : base;
     }
-}
-
-static bool
-is_agreed(Run *run, GError **error)
-{
-    g_autoptr(JsonObject) answer = replication_answer_json(run->stream, error);
-
-    return answer != NULL;
-}
-
-static bool
-send_snapshot(Sending *sending, GError **error)
-{
-    Run *run = sending->run;
-    g_autoptr(JsonObject) request = json_object_new();
-
-    json_object_set_int_member(request, "volume", sending->n);
-    json_object_set_string_member(request, "name", sending->snapshot);
-    json_object_set_string_member(request, "base", sending->base);
-    if (!replication_send_json(run->stream, REPLICATION_SNAPSHOT, request, error)
-        || !is_agreed(run, error)) {
-        return false;
-    }
-    StoragePump *pump = storage_pump_new(STORAGE_PUMP_WRITES, send_into, sending, error);
-    if (pump == NULL) {
-        return false;
-    }
-    bool sent = forward(run, sending->n, storage_pump_fd(pump), error);
-    return storage_pump_end(pump, sent ? error : NULL) && sent
-           && replication_send(run->stream, REPLICATION_DATA, sending->n, 0, 0, NULL, error)
-           && is_agreed(run, error);
+    return true;
 }
 
 bool
 run_send_snapshots(Run *run, guint n, ReplicationMethod *method, GError **error)
 {
     const char *volid = run->volumes->pdata[n];
-    g_autoptr(GPtrArray) ours = storage_snapshots_and_points(run->set, volid, error);
-    Sending sending = { run, n };
+    g_autoptr(GPtrArray) ours = list_snapshots(run, volid, error);
 
     if (ours == NULL) {
         return false;
     }
     int base =
         run_damage(run, n) != NULL ? -1 : chain_base(ours, g_hash_table_lookup(run->chains, volid));
-    run->reads_all = base < 0;
+    bool is_first = unfinished_of(run, volid) != NULL;
+    run->reads_all = base < 0 || is_first;
     if (base >= 0) {
-        sending.base = ((StorageSnapshot *)ours->pdata[base])->name;
-        run_sayf(run, "incremental sync '%s' (%s => %s)", volid, sending.base, run->point);
+        run_sayf(run, "incremental sync '%s' (%s => %s)", volid,
+                 ((StorageSnapshot *)ours->pdata[base])->name, run->point);
     } else {
         run_sayf(run, "full sync '%s' (%s)", volid, run->point);
     }
-    /* What was taken after the point goes with the next run. */
-    for (guint i = (guint)(base + 1); i < ours->len && g_strcmp0(sending.base, run->point) != 0;
-         i++) {
-        sending.snapshot = ((StorageSnapshot *)ours->pdata[i])->name;
-        if (strcmp(sending.snapshot, run->point) != 0
-            && ((!run->run->moving && is_of_sync_job(run, sending.snapshot))
-                || (run_damage(run, n) != NULL && may_remove(run, sending.snapshot)))) {
-            continue;
-        }
-        if (!send_snapshot(&sending, error)) {
-            return false;
-        }
-        sending.base = sending.snapshot;
-    }
     *method = base >= 0 ? REPLICATION_INCREMENT : REPLICATION_FULL;
-    return true;
+    if (send_after(run, n, ours, base, error)) {
+        points_release(run->set, volid, ours);
+        return true;
+    }
+    if (!is_first) { /* else the holds keep what the next run resumes */
+        storage_snapshot_release(run->set, volid, NULL);
+    }
+    return false;
 }
 
 /* ------------------------------------------------------------------ afterwards */
@@ -317,7 +373,7 @@ run_end_snapshots(Run *run, bool complete)
         }
         if (complete) {
             remove_previous(run, volid);
-        } else {
+        } else if (!run->keeps_point) {
             points_remove(run->set, volid, run->point);
         }
     }

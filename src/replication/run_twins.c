@@ -23,9 +23,11 @@ run_offer_twins(const Run *run, guint n, JsonObject *row, GError **error)
     g_autoptr(GPtrArray) chain =
         twins_chain(run->set, run->job->vmid, volid, run->file->config, error);
     JsonArray *all = q_json_array(row, "snapshots");
-    /* Only streams carry the snapshots of other tools. */
-    if (chain != NULL
-        && (run->resyncs || (all != NULL && json_array_get_length(all) == chain->len))) {
+    /* Only streams carry the snapshots of other tools, which a migration without a job frees. */
+    bool is_enough =
+        all != NULL && chain != NULL
+        && (run->job->number != REPLICATION_MOVING || json_array_get_length(all) == chain->len);
+    if (chain != NULL && (run->resyncs || is_enough)) {
         json_object_set_array_member(row, "twins", chain_json(chain));
     }
     return chain != NULL;
@@ -138,7 +140,7 @@ run_scan_twins(Run *run, guint n, GError **error)
     g_autoptr(JsonObject) theirs = NULL;
 
     if (!replication_image_sync(run->paths->pdata[n], error)
-        || !storage_snapshot_remove(run->set, volid, name, error)
+        || !storage_snapshot_discard(run->set, volid, name, error)
         || !storage_snapshot(run->set, volid, name, error)) {
         return NULL;
     }
@@ -188,7 +190,9 @@ run_send_twins(Run *run, guint n, GError **error)
         g_autofree char *job = storage_point_job(snapshot->name);
 
         if (!is_behind_base
-            || (!is_last && job != NULL && (!run->resyncs || strcmp(job, run->job->id) == 0))) {
+            || (!is_last && job != NULL
+                && (strcmp(job, run->job->id) == 0
+                    || (!run->resyncs && run_skips_point(run, snapshot->name))))) {
             is_behind_base = is_behind_base || strcmp(snapshot->name, base) == 0;
             continue;
         }

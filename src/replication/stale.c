@@ -106,7 +106,7 @@ remove_snapshot(Replica *replica, StorageSet *set, const char *volid, const char
         return true;
     }
     bool was_unchanged = replica_is_as_left(replica, volid, path);
-    if (!storage_snapshot_remove(set, volid, name, error)) {
+    if (!storage_snapshot_discard(set, volid, name, error)) {
         return q_prefix_error(error, "cannot remove the deleted snapshot '%s' from '%s': ", name,
                               volid);
     }

@@ -27,6 +27,7 @@ struct ReplicationStream {
     const _Atomic uint64_t *followed_bytes_s; /* (nullable) */
     int64_t limited_since_ms;
     ReplicationSink sink; /* of a diverted stream */
+    bool asks_repeat;
 };
 
 void
@@ -368,13 +369,20 @@ replication_payload_json(const ReplicationMessage *message, GError **error)
 }
 
 static bool
-take_complaint(const ReplicationMessage *message, GError **error)
+take_complaint(ReplicationStream *stream, const ReplicationMessage *message, GError **error)
 {
     g_autoptr(JsonObject) object = replication_payload_json(message, NULL);
 
+    stream->asks_repeat = object != NULL && q_json_bool(object, "repeat", false);
     return q_set_error(
         error, object != NULL ? q_error_code_parse(q_json_string(object, "code", "")) : Q_ERROR_IO,
         "%s", object != NULL ? q_json_string(object, "message", "it failed") : "it failed");
+}
+
+bool
+replication_stream_asks_repeat(const ReplicationStream *stream)
+{
+    return stream->asks_repeat;
 }
 
 GBytes *
@@ -390,7 +398,7 @@ replication_answer(ReplicationStream *stream, ReplicationKind kind, GError **err
             return g_steal_pointer(&message.payload);
         }
         if (message.kind == REPLICATION_FAILED) {
-            take_complaint(&message, error);
+            take_complaint(stream, &message, error);
             return NULL;
         }
         if (message.kind != REPLICATION_WAIT) {
@@ -421,7 +429,7 @@ replication_acknowledgement(ReplicationStream *stream, uint64_t *number, JsonObj
         return false;
     }
     if (message.kind == REPLICATION_FAILED) {
-        return take_complaint(&message, error);
+        return take_complaint(stream, &message, error);
     }
     if (message.kind == REPLICATION_OK) {
         *answer = replication_payload_json(&message, error);

@@ -117,3 +117,10 @@ bool replication_acknowledgement(ReplicationStream *stream, uint64_t *number, Js
 void replication_drain(ReplicationStream *stream);
 
 JsonObject *replication_payload_json(const ReplicationMessage *message, GError **error);
+
+/* A run that another tool's snapshots have disturbed is repeated at once. Attempt 1 sends none of
+ * the source's foreign snapshots. The last one also avoids streams, and resumes none. */
+enum { REPLICATION_LAST_ATTEMPT = 2 };
+
+/** replication_stream_asks_repeat: whether the target has failed for such a reason */
+bool replication_stream_asks_repeat(const ReplicationStream *stream);

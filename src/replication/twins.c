@@ -4,9 +4,11 @@
 #include "replication/stream.h"
 #include "storage/changes.h"
 #include "sys/file.h"
+#include "sys/log.h"
 #include "sys/paths.h"
 
-/* volume ID -> ID of a snapshot -> { "twin": ID, "uncertain": ranges } */
+/* volume ID -> ID of a snapshot -> { "twin": ID, "uncertain": ranges }, and
+ * "received VOLUME-ID" -> ID of a snapshot -> true */
 #define TWINS_DIR Q_STATE_DIR "/twins"
 
 enum { FILE_MAX_BYTES = 64 * 1024 * 1024, UNDO_TIME = 0, SCAN_TIME = 1 };
@@ -57,6 +59,12 @@ entry_of(JsonObject *all, const char *volid, const StorageSnapshot *snapshot)
     return entries != NULL && snapshot->id != NULL ? q_json_object(entries, snapshot->id) : NULL;
 }
 
+static char *
+received_key(const char *volid)
+{
+    return g_strconcat("received ", volid, NULL);
+}
+
 static bool
 counts(const char *name, const GuestConfig *config)
 {
@@ -68,12 +76,42 @@ void
 twins_assign(uint32_t vmid, const char *volid, GPtrArray *chain)
 {
     g_autoptr(JsonObject) all = read_all(vmid);
+    g_autofree char *key = received_key(volid);
+    JsonObject *received = q_json_object(all, key);
 
     for (guint i = 0; i < chain->len; i++) {
         StorageSnapshot *snapshot = chain->pdata[i];
         JsonObject *entry = entry_of(all, volid, snapshot);
 
         snapshot->twin = entry != NULL ? g_strdup(q_json_string(entry, "twin", NULL)) : NULL;
+        snapshot->is_received = received != NULL && snapshot->id != NULL
+                                && json_object_has_member(received, snapshot->id);
+    }
+}
+
+void
+twins_set_received(uint32_t vmid, const char *volid, const GPtrArray *snapshots)
+{
+    g_autoptr(JsonObject) all = read_all(vmid), received = json_object_new();
+    g_autofree char *key = received_key(volid);
+    JsonObject *before = q_json_object(all, key);
+    g_autoptr(GError) error = NULL;
+
+    for (guint i = 0; i < snapshots->len; i++) {
+        const StorageSnapshot *snapshot = snapshots->pdata[i];
+
+        if (snapshot->id != NULL) {
+            json_object_set_boolean_member(received, snapshot->id, TRUE);
+        }
+    }
+    if (before != NULL ? json_object_equal(before, received) : snapshots->len == 0) {
+        return;
+    }
+    json_object_set_object_member(all, key, g_steal_pointer(&received));
+    if (!write_all(vmid, all, &error)) {
+        q_warn("VM %u: cannot record which snapshots of '%s' are the source's; the next run "
+               "retries: %s",
+               vmid, volid, error->message);
     }
 }
 

@@ -21,8 +21,11 @@ char *twins_scan_name(const char *job); /* of the source, to find its changes */
 GPtrArray *twins_chain(StorageSet *set, uint32_t vmid, const char *volid, const GuestConfig *config,
                        GError **error);
 
-/** twins_assign: sets the `twin` of each snapshot in @chain, which @volid has or had. */
+/** twins_assign: sets `twin` and `is_received` in @chain, whose snapshots @volid has or had. */
 void twins_assign(uint32_t vmid, const char *volid, GPtrArray *chain);
+
+/** twins_set_received: of the snapshots of @volid, runs have brought @snapshots to this node. */
+void twins_set_received(uint32_t vmid, const char *volid, const GPtrArray *snapshots);
 
 /** twins_add: the snapshot @name of @volid equals the one with the ID @twin outside of @uncertain
  *  (nullable). The caller has the replica lock. */

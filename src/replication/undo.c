@@ -4,13 +4,9 @@
 #include <unistd.h>
 #include "replication/points.h"
 #include "replication/store.h"
-#include "replication/stream.h"
 #include "replication/twins.h"
-#include "storage/changes.h"
 #include "storage/lvm_undo.h"
 #include "sys/log.h"
-
-enum { BLOCK = REPLICATION_BLOCK_BYTES };
 
 static bool
 is_on_lvm(StorageSet *set, const char *volid)
@@ -44,59 +40,10 @@ undo_path(StorageSet *set, const char *volid, GError **error)
 /* ------------------------------------------------------------------ after an interruption */
 
 static bool
-copy_ranges(const char *from_path, const char *to_path, const GArray *ranges, GError **error)
+roll_back(StorageSet *set, const Replica *replica, const char *volid, bool *restored,
+          GError **error)
 {
-    g_autoptr(ReplicationImage) from = replication_image_open(from_path, "raw", false, error);
-    g_autoptr(ReplicationImage) to =
-        from != NULL ? replication_image_open(to_path, "raw", true, error) : NULL;
-    g_autofree uint8_t *wanted = g_malloc(BLOCK), *found = g_malloc(BLOCK);
-    bool ok = to != NULL;
-
-    for (guint i = 0; ok && i < ranges->len; i++) {
-        const QRange *range = &g_array_index(ranges, QRange, i);
-        uint64_t end = MIN(range->end, replication_image_size(from));
-
-        for (uint64_t at = range->start; ok && at < end; at += BLOCK) {
-            size_t length = MIN(end - at, BLOCK);
-
-            ok = replication_image_read(from, wanted, length, at, error)
-                 && replication_image_read(to, found, length, at, error)
-                 && (memcmp(wanted, found, length) == 0
-                     || replication_image_write(to, wanted, length, at, error));
-        }
-    }
-    return ok && replication_image_flush(to, error);
-}
-
-/* Instead of a rollback, which a later snapshot prevents that another tool holds or has cloned. */
-static bool
-copy_back(StorageSet *set, const char *job, const char *volid, GError **error)
-{
-    g_autofree char *undo = twins_undo_name(job), *now = twins_scan_name(job);
-    g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, error);
-    g_autoptr(GArray) written = NULL, holes = NULL;
-
-    if (path == NULL || !replication_image_sync(path, error)
-        || !storage_snapshot_remove(set, volid, now, error)
-        || !storage_snapshot(set, volid, now, error)) {
-        return false;
-    }
-    bool is_listed = storage_changes(set, volid, undo, now, &written, &holes, NULL);
-    g_autoptr(GArray) changed = is_listed ? q_ranges_union(written, holes) : q_ranges_new();
-    if (!is_listed) {
-        q_ranges_add(changed, 0, G_MAXUINT64);
-    }
-    points_remove(set, volid, now);
-    g_autofree char *previous = storage_snapshot_open(set, volid, undo, error);
-    bool done = previous != NULL && copy_ranges(previous, path, changed, error);
-    storage_snapshot_close(set, volid, undo);
-    return done;
-}
-
-static bool
-roll_back(StorageSet *set, const char *job, const char *volid, bool *restored, GError **error)
-{
-    g_autofree char *name = twins_undo_name(job);
+    g_autofree char *name = twins_undo_name(replica->job);
     g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, volid, error);
     const StorageSnapshot *undo = chain != NULL ? storage_snapshots_find(chain, name) : NULL;
 
@@ -105,13 +52,15 @@ roll_back(StorageSet *set, const char *job, const char *volid, bool *restored, G
         return chain != NULL;
     }
     /* Twins of the interrupted run. LVM-thin has none, and lists its snapshots in no order. */
+    twins_assign(replica->vmid, volid, chain);
     for (guint i = chain->len; storage_streams(set, volid, NULL) && chain->pdata[--i] != undo;) {
-        if (!storage_snapshot_remove(set, volid, ((StorageSnapshot *)chain->pdata[i])->name,
-                                     NULL)) {
-            return copy_back(set, job, volid, error);
+        const StorageSnapshot *snapshot = chain->pdata[i];
+
+        if (storage_is_point(snapshot->name) || snapshot->twin != NULL) {
+            points_remove(set, volid, snapshot->name);
         }
     }
-    return storage_rollback(set, volid, name, error);
+    return storage_restore(set, volid, name, error);
 }
 
 bool
@@ -132,7 +81,7 @@ undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *res
         return path != NULL;
     }
     if (undo_uses_snapshot(set, volid)) {
-        return roll_back(set, replica->job, volid, restored, error)
+        return roll_back(set, replica, volid, restored, error)
                && (!*restored || storage_open(set, volid, error));
     }
     if (is_on_lvm(set, volid) && !lvm_undo_activate(set, volid, error)) {

@@ -9,3 +9,6 @@
  * lock that keeps other processes from changing the volumes.
  */
 void zfs_cache_enable(bool enabled);
+
+/** zfs_cache_flush: to see what another program has done since. */
+void zfs_cache_flush(void);

@@ -1,5 +1,6 @@
 #pragma once
 #include "storage/plugin.h"
+#include "storage/zfs_cache.h"
 #include "sys/process.h"
 
 /* What the files zfspool*.c share. @name is a volume's, @what a dataset or a snapshot. */
@@ -27,7 +28,6 @@ char *zfs_get_one(const char *what, const char *property, GError **error);
  *  @options: (nullable): NULL sets the usual time limit */
 bool zfs_run(const char *const *argv, const QRunOptions *options, GError **error);
 #define ZFS(error, ...) zfs_run((const char *[]){ "zfs", __VA_ARGS__, NULL }, NULL, error)
-void zfs_cache_flush(void);
 
 /** zfs_insist: zfs VERB FIRST [SECOND], for some seconds again while ZFS says "busy" */
 bool zfs_insist(const char *verb, const char *first, const char *second, GError **error);

@@ -69,7 +69,7 @@ more_lab_tests = [
   'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
   'replication-resync-faults', 'storage-writeback',
-  'replication-discards', 'replication-durability',
+  'discards-during-copy', 'replication-discards', 'replication-durability',
   'rolling-update-guards', 'migrate-firmware',
   'cluster-shutdown', 'cluster-shutdown-faults', 'cluster-shutdown-small', 'cluster-shutdown-update',
   'cluster-shutdown-order', 'cluster-shutdown-overlap',
@@ -140,6 +140,8 @@ test('soak-chaos', find_program('chaos'), args: [meson.project_build_root(), '--
   suite: 'soak', is_parallel: false, timeout: 3 * 3600)
 foreach storage : ['btrfs', 'zfs']
   test('replication-resync-' + storage, find_program('replication-resync.sh'), args: [meson.project_build_root(), storage],
+    suite: 'lab-more', timeout: 900)
+  test('replication-foreign-' + storage, find_program('replication-foreign.sh'), args: [meson.project_build_root(), storage],
     suite: 'lab-more', timeout: 900)
   test('newest-copy-' + storage, find_program('newest-copy.sh'), args: [meson.project_build_root()],
     env: { 'STORAGE': storage }, suite: 'lab-more', timeout: 900)
