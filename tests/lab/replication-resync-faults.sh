@@ -91,7 +91,7 @@ tpm_sum() { on "$1" sh -c 'cat "$0" /dev/zero | head -c 4M | md5sum' "$state"; }
 case_tpm_memory() {
     start_vm zfs --tpmstate0 zfs:1,version=v2.0 && on node1 qm snapshot "$vmid" one --vmstate 1 > /dev/null || return
     state=$(path_of tpmstate0)
-    gets_in_sync node1 "after a snapshot with memory and a TPM, the job returns to sync"
+    gets_in_sync node1 "after a snapshot with memory and a TPM, the job is in sync"
     same "$(memory_sum node2 one) $(tpm_sum node2)" "$(memory_sum node1 one) $(tpm_sum node1)" "with both"
 }
 

@@ -26,7 +26,8 @@ within 120 records_flow && within 60 in_sync node1; ok "the VM runs, and is in s
 session=$(sync_session node1)
 on node1 qm snapshot 100 one > /dev/null && within 60 records_flow; ok "a snapshot"
 same "$(sync_session node1) $(snapshots node2)" "$session one" "is on the target at once, in the same session"
-resyncs node1 "a snapshot with memory" on node1 qm snapshot 100 two --vmstate 1
+on node1 qm snapshot 100 two --vmstate 1 > /dev/null && within 60 records_flow && during 2 in_sync node1; ok "a snapshot with memory"
+same "$(sync_session node1) $(on node2 cksum "$(tpm_path node2)")" "$session $(on node1 cksum "$(tpm_path node1)")" "keeps the session, and its TPM state is copied"
 same "$(snapshots node2)" "one two" "both are on the target"
 resyncs node1 "one is deleted" on node1 qm delsnapshot 100 two
 same "$(snapshots node2)" one "on the target too"
