@@ -125,17 +125,46 @@ replica_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes)
                                                : image != REPLICA_IMAGE_AS_LEFT) {
             return doubt_text(replica, volid, path, image);
         }
-        const char *fault = q_json_string(replica->faults, volid, NULL);
-        if (fault != NULL && replica->state != REPLICA_PROMOTED) {
-            return strcmp(fault, REPLICA_FAULT_MISSING) == 0
-                       ? g_strdup_printf("disk '%s' is missing", volid)
-                       : g_strdup_printf(
-                           "disk '%s' was replaced or modified after its last "
-                           "replication; to use the disks as they are: pvesr accept-copy %u",
-                           volid, replica->vmid);
+    }
+    ReplicaVerdict verdict = replica_judge(replica, volumes);
+    if (verdict.faulty == NULL) {
+        return NULL;
+    }
+    return strcmp(verdict.fault, REPLICA_FAULT_MISSING) == 0
+               ? g_strdup_printf("disk '%s' is missing", verdict.faulty)
+               : g_strdup_printf("disk '%s' was replaced or modified after its last "
+                                 "replication; to use the disks as they are: pvesr accept-copy %u",
+                                 verdict.faulty, replica->vmid);
+}
+
+ReplicaAssessment
+replica_assess(const Replica *replica, StorageSet *set, const GuestConfig *config)
+{
+    GPtrArray *needed = replication_needed_volumes(set, config, replica->vmid, true);
+    g_autoptr(GPtrArray) present = g_ptr_array_new();
+
+    for (guint i = 0; i < needed->len; i++) {
+        if (replica_has(replica, needed->pdata[i])) {
+            g_ptr_array_add(present, needed->pdata[i]);
         }
     }
-    return NULL;
+    return (ReplicaAssessment){ needed, replica_judge(replica, needed),
+                                replica_doubt(replica, set, present) };
+}
+
+void
+replica_assessment_clear(ReplicaAssessment *assessment)
+{
+    g_clear_pointer(&assessment->needed, g_ptr_array_unref);
+    g_clear_pointer(&assessment->doubt, g_free);
+}
+
+bool
+replica_check_labels(Replica *replica, StorageSet *set, const GuestConfig *config, GError **error)
+{
+    g_autoptr(GPtrArray) needed = replication_needed_volumes(set, config, replica->vmid, true);
+
+    return copy_labels_check(replica, set, needed, error);
 }
 
 static bool
@@ -146,15 +175,30 @@ check_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes, GError 
     return doubt == NULL || q_set_error(error, Q_ERROR_CONFLICT, "%s", doubt);
 }
 
+/* A hibernated VM resumes from its saved memory. */
+static void
+add_saved_memory(const GuestConfig *config, uint32_t vmid, StorageSet *set, GPtrArray *volumes)
+{
+    const GuestSection *section = guest_config_main(config);
+    const char *volid = guest_get(section, "vmstate");
+
+    if (volid == NULL || g_strcmp0(guest_get(section, "lock"), "suspended") != 0) {
+        return;
+    }
+    g_autoptr(GPtrArray) local = replication_volumes(set, config, vmid, true, NULL);
+    if (local == NULL || g_ptr_array_find_with_equal_func(local, volid, g_str_equal, NULL)) {
+        g_ptr_array_add(volumes, g_strdup(volid));
+    }
+}
+
 /* All that the guest needs of this node's own storages, mounted. */
 static GPtrArray *
 find_own(const GuestConfig *config, uint32_t vmid, StorageSet *set, GError **error)
 {
-    bool resumes = g_strcmp0(guest_get(guest_config_main(config), "lock"), "suspended") == 0;
-    g_autoptr(GPtrArray) volumes = resumes ? replication_volumes(set, config, vmid, true, error)
-                                           : replication_needed_volumes(set, config, vmid, true);
+    g_autoptr(GPtrArray) volumes = replication_needed_volumes(set, config, vmid, true);
 
-    for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
+    add_saved_memory(config, vmid, set, volumes);
+    for (guint i = 0; i < volumes->len; i++) {
         bool there;
         if (!replica_find(set, volumes->pdata[i], &there, error)) {
             return NULL;
@@ -175,12 +219,13 @@ static bool
 check_whole(const Replica *replica, StorageSet *set, const GuestConfig *config, GError **error)
 {
     g_autoptr(GPtrArray) volumes = find_own(config, replica->vmid, set, error);
-    const char *missing = NULL;
 
     if (volumes == NULL) {
         return false;
     }
-    if (!replica_usable(replica, volumes, &missing)) {
+    ReplicaVerdict verdict = replica_judge(replica, volumes);
+    const char *missing = verdict.lacking;
+    if (!verdict.complete) {
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "disk '%s' does not match the others: it was never replicated to this "
                            "node; to use the disks as they are: pvesr accept-copy %u",
@@ -210,7 +255,7 @@ accept(Replica *replica, StorageSet *set, GPtrArray *volumes, GError **error)
             oldest_s = MIN(oldest_s, replica_mark_s(mark));
         }
     }
-    if (!copy_labels_check(replica, set, error)) {
+    if (!copy_labels_check(replica, set, volumes, error)) {
         return false;
     }
     g_autofree char *doubt = replica_doubt(replica, set, volumes);

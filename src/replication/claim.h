@@ -1,5 +1,6 @@
 #pragma once
-#include "replication/core/replica.h"
+#include "guest/core/config.h"
+#include "replication/core/validity.h"
 #include "storage/storage.h"
 
 /* Whether the copies on this node are fit to start a guest from, and the start that makes them its
@@ -9,6 +10,23 @@
  * to do; NULL: they are as the last run has left them. Touches only files, and waits for nothing.
  */
 char *replica_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes);
+
+/* Whether a VM can start from a replica. HA's prediction and the start both use this. */
+typedef struct {
+    GPtrArray *needed; /* the IDs of the volumes that count */
+    ReplicaVerdict verdict;
+    char *doubt; /* (nullable): replica_doubt() of those that the replica has */
+} ReplicaAssessment;
+
+/** replica_assess: by the last copy_labels_check(). Touches only files, and waits for nothing. */
+ReplicaAssessment replica_assess(const Replica *replica, StorageSet *set,
+                                 const GuestConfig *config);
+void replica_assessment_clear(ReplicaAssessment *assessment);
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(ReplicaAssessment, replica_assessment_clear)
+
+/** replica_check_labels: copy_labels_check(), which only a volume that the VM needs can fail. */
+bool replica_check_labels(Replica *replica, StorageSet *set, const GuestConfig *config,
+                          GError **error);
 
 /** replica_accept_images: a person has looked: the guest can start from the images that are here.
  * Errors: Q_ERROR_CONFLICT: one is an unfinished copy */

@@ -87,17 +87,25 @@ durability_forget(uint32_t vmid, const char *job)
     unlink(path);
 }
 
-/* @reason: (out): of the first volume that is not durable */
+/* @required: the volumes whose storage has to respond; NULL: all, unless that was removed
+ * @reason: (out): of the first volume that is not durable */
 static bool
-ask_storages(StorageDurability *storages, const Replica *replica, char **reason, GError **error)
+ask_storages(StorageDurability *storages, const Replica *replica, GPtrArray *required,
+             char **reason, GError **error)
 {
     const GPtrArray *lists[] = { replica->now.volumes, replica->next.volumes };
 
     *reason = NULL;
     for (size_t k = 0; k < G_N_ELEMENTS(lists); k++) {
         for (guint i = 0; lists[k] != NULL && i < lists[k]->len && *reason == NULL; i++) {
-            if (!storage_durability_check(storages, lists[k]->pdata[i], reason, error)) {
-                return false;
+            const char *volid = lists[k]->pdata[i];
+            g_autoptr(GError) cause = NULL;
+
+            if (!storage_durability_check(storages, volid, reason, &cause)
+                && (required != NULL
+                        ? g_ptr_array_find_with_equal_func(required, volid, g_str_equal, NULL)
+                        : !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND))) {
+                return q_propagate_error(error, &cause);
             }
         }
     }
@@ -105,7 +113,7 @@ ask_storages(StorageDurability *storages, const Replica *replica, char **reason,
 }
 
 bool
-durability_check_reboot(Replica *replica, StorageSet *set, GError **error)
+durability_check_reboot(Replica *replica, StorageSet *set, GPtrArray *required, GError **error)
 {
     g_autoptr(StorageDurability) storages = storage_durability_new(set);
     g_autofree char *reason = NULL;
@@ -113,7 +121,7 @@ durability_check_reboot(Replica *replica, StorageSet *set, GError **error)
     if (durability_of(replica->vmid, replica->job, NULL) != DURABILITY_UNCHECKED) {
         return true;
     }
-    if (!ask_storages(storages, replica, &reason, error)) {
+    if (!ask_storages(storages, replica, required, &reason, error)) {
         return false;
     }
     if (reason != NULL) {
@@ -128,7 +136,7 @@ update_note(StorageDurability *storages, const Replica *replica, const Note *not
     g_autoptr(GError) error = NULL;
     g_autofree char *reason = NULL;
 
-    if (!ask_storages(storages, replica, &reason, NULL)
+    if (!ask_storages(storages, replica, NULL, &reason, NULL)
         || (note->exists && g_strcmp0(reason, note->reason) == 0)) {
         return;
     }

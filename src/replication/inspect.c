@@ -212,8 +212,10 @@ job_for_found(const Step *step, uint32_t vmid)
 
 /* Returns: false: try again soon. So do inspect_own() and inspect(). */
 static bool
-inspect_replicas(Step *step, StorageSet *set, const char *owner, uint32_t vmid)
+inspect_replicas(Step *step, StorageSet *set, const char *owner, const GuestFile *file)
 {
+    uint32_t vmid = file->vmid;
+    g_autoptr(GPtrArray) needed = replication_needed_volumes(set, file->config, vmid, true);
     g_autofree char *job = job_for_found(step, vmid);
     g_autoptr(GPtrArray) migs = cfs_migs(step->cfs, vmid, NULL, NULL);
     bool done = true;
@@ -228,12 +230,12 @@ inspect_replicas(Step *step, StorageSet *set, const char *owner, uint32_t vmid)
         Replica *replica = replicas->pdata[i];
         g_autofree char *before = replica_text(replica);
 
-        done = copy_labels_check(replica, set, NULL) && done;
+        done = copy_labels_check(replica, set, needed, NULL) && done;
         g_autofree char *after = replica_text(replica);
         bool is_stored = strcmp(before, after) == 0
                          && durability_of(vmid, replica->job, NULL) != DURABILITY_VOID;
         done = (is_stored || replica_write(replica, NULL)) && done
-               && json_object_get_size(replica->faults) == 0;
+               && replica_judge(replica, needed).faulty == NULL;
     }
     return done;
 }
@@ -303,7 +305,7 @@ inspect_own(Step *step, uint32_t vmid)
 static bool
 has_lost_storage(StorageSet *set, const GuestFile *file)
 {
-    g_autoptr(GPtrArray) volids = replication_volumes(set, file->config, file->vmid, true, NULL);
+    g_autoptr(GPtrArray) volids = replication_needed_volumes(set, file->config, file->vmid, true);
 
     return replication_storage_is_lost(set, volids);
 }
@@ -329,7 +331,7 @@ inspect(Step *step, uint32_t vmid)
     }
     return strcmp(owner, cfs_client_node(step->cfs)) == 0
                ? inspect_own(step, vmid)
-               : inspect_replicas(step, set, owner, vmid);
+               : inspect_replicas(step, set, owner, file);
 }
 
 /* ------------------------------------------------------------------ whose turn it is */

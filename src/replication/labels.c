@@ -4,6 +4,7 @@
 #include "replication/durability.h"
 #include "replication/image.h"
 #include "replication/store.h"
+#include "replication/volumes.h"
 #include "storage/core/chain.h"
 #include "storage/label.h"
 #include "storage/volume.h"
@@ -203,23 +204,33 @@ follow_newer_labels(Replica *replica, const CopyLabel *labels)
     }
 }
 
+static void
+read_optional_label(StorageSet *set, uint32_t vmid, const char *volid, CopyLabel *label)
+{
+    if (replication_volume_is_lost(set, volid) || !copy_label_read(set, vmid, volid, label, NULL)) {
+        copy_label_clear(label);
+    }
+}
+
 bool
-copy_labels_check(Replica *replica, StorageSet *set, GError **error)
+copy_labels_check(Replica *replica, StorageSet *set, GPtrArray *required, GError **error)
 {
     GPtrArray *volids = replica->now.volumes;
     g_autoptr(GArray) array = g_array_new(FALSE, TRUE, sizeof(CopyLabel));
 
     if (replica->state != REPLICA_IDLE) {
-        return durability_check_reboot(replica, set, error);
+        return durability_check_reboot(replica, set, required, error);
     }
     g_array_set_clear_func(array, (GDestroyNotify)copy_label_clear);
     CopyLabel *labels = (CopyLabel *)g_array_set_size(array, volids->len)->data;
     for (guint i = 0; i < volids->len; i++) {
-        if (!copy_label_read(set, replica->vmid, volids->pdata[i], &labels[i], error)) {
+        if (!g_ptr_array_find_with_equal_func(required, volids->pdata[i], g_str_equal, NULL)) {
+            read_optional_label(set, replica->vmid, volids->pdata[i], &labels[i]);
+        } else if (!copy_label_read(set, replica->vmid, volids->pdata[i], &labels[i], error)) {
             return false;
         }
     }
-    if (!durability_check_reboot(replica, set, error)) {
+    if (!durability_check_reboot(replica, set, required, error)) {
         return false;
     }
     follow_newer_labels(replica, labels);

@@ -33,8 +33,9 @@ bool copy_labels_write(Replica *record, StorageSet *set, GPtrArray *volids, Json
 
 /** copy_labels_check: compares an idle replica with its volumes, and updates its `faults`. If
  *  all labels are ahead of the record, as after a restore of the system disk, the record follows.
- */
-bool copy_labels_check(Replica *replica, StorageSet *set, GError **error);
+ *  @required: (element-type utf8): any other volume that cannot be checked counts as missing
+ *  Errors: the storage of a required volume is not available */
+bool copy_labels_check(Replica *replica, StorageSet *set, GPtrArray *required, GError **error);
 
 /** copy_label_is_obsolete: whether a release without positions has written @record since the label
  *  of @time_s. After a downgrade, it changes the volumes and leaves their labels as they are. */

@@ -167,18 +167,15 @@ read_unclaimed(OwnCopy *own, GError **error)
     }
     replica_look_again(replica, own->set);
     g_autofree char *before = replica_text(replica);
-    if (!copy_labels_check(replica, own->set, error)) {
+    if (!replica_check_labels(replica, own->set, own->file->config, error)) {
         return false;
     }
-    g_autoptr(GPtrArray) needed =
-        replication_needed_volumes(own->set, own->file->config, replica->vmid, true);
-    g_autofree char *doubt =
-        guest_running(replica->vmid) ? NULL : replica_doubt(replica, own->set, needed);
-    const char *half = replica_half(replica, needed);
-    if (doubt != NULL) {
-        own_copy_lose(own, "%s", doubt);
+    g_auto(ReplicaAssessment) assessment = replica_assess(replica, own->set, own->file->config);
+    const char *half = replica_half(replica, assessment.needed);
+    if (assessment.doubt != NULL && !guest_running(replica->vmid)) {
+        own_copy_lose(own, "%s", assessment.doubt);
     } else if (half != NULL) {
-        own_copy_lose(own, "disk '%s' is an incomplete replica", half);
+        own_copy_lose(own, "disk '%s' is missing, or an incomplete replica", half);
     } else {
         complete_if_in_sync(own);
     }

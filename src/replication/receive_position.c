@@ -66,12 +66,29 @@ end_ancestry(DataHistory *history, CfsTxn *txn, gpointer source, GError **error)
     return true;
 }
 
+static GPtrArray *
+sent_volumes(const Receiver *receiver)
+{
+    JsonArray *rows = q_json_array(receiver->request, "volumes");
+    GPtrArray *volids = g_ptr_array_new();
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonNode *row = json_array_get_element(rows, i);
+
+        if (JSON_NODE_HOLDS_OBJECT(row)) {
+            g_ptr_array_add(volids, (char *)q_json_string(json_node_get_object(row), "volid", ""));
+        }
+    }
+    return volids;
+}
+
 static bool
 check_not_newer(Receiver *receiver, Replica *replica, GError **error)
 {
     g_autofree char *before = replica_text(replica);
+    g_autoptr(GPtrArray) sent = sent_volumes(receiver);
 
-    if (!copy_labels_check(replica, receiver->set, error)) {
+    if (!copy_labels_check(replica, receiver->set, sent, error)) {
         return false;
     }
     g_autofree char *after = replica_text(replica);

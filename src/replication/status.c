@@ -46,13 +46,6 @@ awaits_repair(CfsClient *cfs, const ReplicationJob *job)
            && verification_needs_repair(record);
 }
 
-static bool
-has_volume(const Replica *replica, const char *volume)
-{
-    return g_ptr_array_find_with_equal_func(replica_newest(replica)->volumes, volume, g_str_equal,
-                                            NULL);
-}
-
 static void
 put_tags(JsonObject *row, const Replica *replica)
 {
@@ -81,6 +74,9 @@ is_missing(const Replica *replica, StorageSet *set, GPtrArray *volids)
     for (guint i = 0; replica->state == REPLICA_IDLE && i < volids->len; i++) {
         const char *volid = volids->pdata[i];
 
+        if (!replica_has(replica, volid)) {
+            continue;
+        }
         if (strcmp(q_json_string(replica->faults, volid, ""), REPLICA_FAULT_MISSING) == 0) {
             return true;
         }
@@ -101,31 +97,25 @@ describe(JsonObject *row, Replica *replica, const ReplicaContext *context, Stora
 {
     g_autoptr(GPtrArray) needed = replication_needed_volumes(set, config, replica->vmid, true);
     g_autoptr(GPtrArray) sent = replication_needed_volumes(set, config, replica->vmid, false);
-    g_autoptr(GPtrArray) present = g_ptr_array_new();
     g_autofree char *outdated = replica_outdated_by(replica, context, needed);
-    const char *missing = NULL;
     const char *unsent = NULL;
 
     replica_drop_stale(replica, context);
-    bool complete = replica_usable(replica, needed, &missing);
-    for (guint i = 0; i < needed->len; i++) {
-        if (has_volume(replica, needed->pdata[i])) {
-            g_ptr_array_add(present, needed->pdata[i]);
-        }
-    }
+    g_auto(ReplicaAssessment) assessment = replica_assess(replica, set, config);
+    bool complete = assessment.verdict.complete;
     json_object_set_int_member(row, complete ? "time" : "partial_time",
                                replica_newest(replica)->time_s);
     g_autofree char *position = data_position_text(replica_newest(replica)->position);
     put_string(row, "position", *position != '\0' ? position : NULL);
     put_tags(row, replica);
     put_string(row, "outdated", outdated);
-    g_autofree char *doubt = replica_doubt(replica, set, present);
-    put_string(row, "doubt", doubt);
-    g_autofree char *why = complete ? NULL : g_strdup_printf("'%s' is not replicated yet", missing);
+    put_string(row, "doubt", assessment.doubt);
+    g_autofree char *why =
+        complete ? NULL : g_strdup_printf("'%s' is not replicated yet", assessment.verdict.lacking);
     put_string(row, "why", why);
 
     if (!replica_usable(replica, sent, &unsent) || outdated != NULL
-        || is_missing(replica, set, present)) {
+        || is_missing(replica, set, needed)) {
         g_autofree char *change =
             g_strdup_printf("%" G_GINT64_FORMAT " %s", disk_history_serial(context->history),
                             unsent != NULL ? unsent : "");
@@ -176,7 +166,7 @@ put_session(JsonObject *row, const Replica *replica)
 
 /* Returns: NULL if the VM is on no node, or unless @own on this one. */
 static JsonObject *
-row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool lost, bool own)
+row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool own)
 {
     g_autofree char *node = guest_find_node(cfs, replica->vmid, NULL);
     g_autoptr(GuestFile) file =
@@ -189,7 +179,8 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
     }
     JsonObject *row = json_object_new();
     put_string(row, "job", replica->job);
-    if (lost) {
+    g_autoptr(GPtrArray) needed = replication_needed_volumes(set, file->config, file->vmid, true);
+    if (!own && replication_storage_is_lost(set, needed)) {
         put_string(row, "why", "its storage does not respond");
     } else if (!replica_context_read(cfs, replica->vmid, file->config, &context, &error)) {
         put_string(row, "why", error->message);
@@ -244,7 +235,7 @@ put_faults(JsonObject *status, CfsClient *cfs, StorageSet *set, GPtrArray *jobs,
         const OwnFault *fault = value;
         g_autofree char *name = g_strdup_printf("%u", GPOINTER_TO_UINT(vmid));
         JsonObject *row =
-            fault->record != NULL ? row_of(cfs, set, jobs, fault->record, false, true) : NULL;
+            fault->record != NULL ? row_of(cfs, set, jobs, fault->record, true) : NULL;
 
         row = row != NULL ? row : json_object_new();
         put_string(row, "own", fault->why);
@@ -268,14 +259,13 @@ replicas_text(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection)
     for (guint i = 0; set != NULL && i < replicas->len; i++) {
         Replica *replica = replicas->pdata[i];
         g_autofree char *name = g_strdup_printf("%u", replica->vmid);
-        bool lost = replication_storage_is_lost(set, replica_newest(replica)->volumes);
 
-        if (!lost) {
+        if (!replication_storage_is_lost(set, replica_newest(replica)->volumes)) {
             find_late_images(replica, set);
         }
         /* HA must not count on half of a migration (S51). */
         JsonObject *row =
-            replica_is_of_move(replica) ? NULL : row_of(cfs, set, jobs, replica, lost, false);
+            replica_is_of_move(replica) ? NULL : row_of(cfs, set, jobs, replica, false);
         if (row != NULL) {
             json_object_set_object_member(status, name, row);
         }

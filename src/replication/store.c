@@ -19,6 +19,7 @@
 #include "replication/stale.h"
 #include "replication/twins.h"
 #include "replication/undo.h"
+#include "replication/volumes.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -316,6 +317,10 @@ settle_volume(const Replica *replica, StorageSet *set, const char *volid, bool *
 {
     const char *point = replica_staged(replica, volid);
 
+    if (replication_storage_is_removed(set, volid)) {
+        *there = false;
+        return true;
+    }
     if (replica_needs_undo(replica, volid)) {
         return undo_apply(replica, set, volid, there, error);
     }

@@ -53,6 +53,40 @@ replication_foreign(const GuestSection *section)
     return NULL;
 }
 
+/* A disk, or the state of a suspended VM: also while its removal is pending. */
+static bool
+is_attached(const GuestConfig *config, const char *volid)
+{
+    g_autofree char *use = guest_volume_use(config, volid);
+
+    return use != NULL && !g_str_has_prefix(use, "snapshot ");
+}
+
+static Storage *
+storage_of(StorageSet *set, const char *volid, GError **error)
+{
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+
+    return storage_get(set, id, error);
+}
+
+bool
+replication_storage_is_removed(StorageSet *set, const char *volid)
+{
+    g_autoptr(GError) error = NULL;
+
+    return storage_of(set, volid, &error) == NULL
+           && g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND);
+}
+
+bool
+replication_volume_is_lost(StorageSet *set, const char *volid)
+{
+    const Storage *storage = storage_of(set, volid, NULL);
+
+    return storage != NULL && storage_is_lost(storage);
+}
+
 GPtrArray *
 replication_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid, bool all,
                     GError **error)
@@ -69,12 +103,14 @@ replication_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid, b
     }
     for (guint i = 0; i < owned->len; i++) {
         const char *volid = owned->pdata[i];
-        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+        bool is_unavailable =
+            all ? replication_storage_is_removed(set, volid) : storage_of(set, volid, NULL) == NULL;
 
-        if (g_hash_table_contains(refused, volid)) {
+        if (g_hash_table_contains(refused, volid)
+            || (is_unavailable && !is_attached(config, volid))) {
             continue;
         }
-        Storage *storage = storage_get(set, id, error);
+        Storage *storage = storage_of(set, volid, error);
         if (storage == NULL) {
             q_prefix_error(error, "volume '%s': ", volid);
             return NULL;
@@ -104,15 +140,6 @@ replication_needed_volumes(StorageSet *set, const GuestConfig *config, uint32_t 
     return volumes;
 }
 
-/* A disk, or the state of a suspended VM: also while its removal is pending. */
-static bool
-is_attached(const GuestConfig *config, const char *volid)
-{
-    g_autofree char *use = guest_volume_use(config, volid);
-
-    return use != NULL && !g_str_has_prefix(use, "snapshot ");
-}
-
 GPtrArray *
 replication_present_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid, bool all,
                             GError **error)
@@ -121,11 +148,14 @@ replication_present_volumes(StorageSet *set, const GuestConfig *config, uint32_t
 
     for (guint i = volumes != NULL ? volumes->len : 0; i-- > 0;) {
         g_autoptr(GError) cause = NULL;
-        g_autoptr(StorageVolume) found = is_attached(config, volumes->pdata[i])
-                                             ? NULL
-                                             : storage_volume_stat(set, volumes->pdata[i], &cause);
 
-        if (found == NULL && g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        if (is_attached(config, volumes->pdata[i])) {
+            continue;
+        }
+        bool is_lost = !all && replication_volume_is_lost(set, volumes->pdata[i]);
+        g_autoptr(StorageVolume) found =
+            is_lost ? NULL : storage_volume_stat(set, volumes->pdata[i], &cause);
+        if (is_lost || g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
             g_ptr_array_remove_index(volumes, i);
         }
     }
@@ -158,11 +188,7 @@ replication_storage_is_lost(StorageSet *set, GPtrArray *volids)
     bool lost = false;
 
     for (guint i = 0; volids != NULL && !lost && i < volids->len; i++) {
-        const char *volid = volids->pdata[i];
-        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
-        Storage *storage = storage_get(set, id, NULL);
-
-        lost = storage != NULL && storage_is_lost(storage);
+        lost = replication_volume_is_lost(set, volids->pdata[i]);
     }
     return lost;
 }

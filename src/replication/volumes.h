@@ -11,7 +11,8 @@ char *replication_foreign(const GuestSection *section);
  *
  * What a copy of the guest needs: its disks, EFI and TPM state, unused and pending ones, those that
  * snapshots use; on storages of this node alone. Not: what is shared, CD-ROMs, and unless @all is
- * asked for, `replicate=0`.
+ * asked for, `replicate=0`. A volume that is not attached is left out if its storage was removed,
+ * and unless @all, also if that is disabled or not meant for this node.
  *
  * Errors: Q_ERROR_INVALID: unless @all, replication_foreign()
  * Returns: (transfer full) (element-type utf8): volume ids, sorted
@@ -37,6 +38,12 @@ GPtrArray *replication_data_disks(StorageSet *set, const GuestConfig *config, ui
 /** replication_discarding_drives: (transfer full) (element-type GuestDrive): the replicated disks
  *  with discard=on. A synchronous job drops their discards. */
 GPtrArray *replication_discarding_drives(StorageSet *set, const GuestConfig *config, uint32_t vmid);
+
+/** replication_storage_is_removed: the storage of @volid is not defined any more. */
+bool replication_storage_is_removed(StorageSet *set, const char *volid);
+
+/** replication_volume_is_lost: its storage does not respond, as the storage monitor reports. */
+bool replication_volume_is_lost(StorageSet *set, const char *volid);
 
 /** replication_storage_is_lost: of any of @volids (nullable), as the storage monitor reports. */
 bool replication_storage_is_lost(StorageSet *set, GPtrArray *volids);

@@ -149,3 +149,19 @@ replica_has_stale_snapshot(const Replica *replica, const ReplicaContext *context
     return deleted != NULL && !is_local(deleted, context) && replica->state == REPLICA_IDLE
            && deleted->serial > replica->snapshots_serial;
 }
+
+ReplicaVerdict
+replica_judge(const Replica *replica, GPtrArray *needed)
+{
+    ReplicaVerdict verdict = { 0 };
+
+    verdict.complete = replica_usable(replica, needed, &verdict.lacking);
+    for (guint i = 0; replica->state != REPLICA_PROMOTED && i < needed->len; i++) {
+        verdict.fault = q_json_string(replica->faults, needed->pdata[i], NULL);
+        if (verdict.fault != NULL) {
+            verdict.faulty = needed->pdata[i];
+            break;
+        }
+    }
+    return verdict;
+}

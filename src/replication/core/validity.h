@@ -43,3 +43,15 @@ char *replica_outdated_by(const Replica *replica, const ReplicaContext *context,
  *  @name: NULL: the snapshot that was deleted last */
 bool replica_has_stale_snapshot(const Replica *replica, const ReplicaContext *context,
                                 const char *name);
+
+/* What the record of a replica says about the volumes that a VM needs. Strings are borrowed. */
+typedef struct {
+    bool complete;       /* its complete generation has them all */
+    const char *lacking; /* (nullable): the first that it does not have */
+    const char *faulty;  /* (nullable): the first that the last check has found a fault in */
+    const char *fault;   /* REPLICA_FAULT_… of @faulty */
+} ReplicaVerdict;
+
+/** replica_judge: other volumes do not count, whatever has become of them or of their storages.
+ *  @needed: (element-type utf8) */
+ReplicaVerdict replica_judge(const Replica *replica, GPtrArray *needed);

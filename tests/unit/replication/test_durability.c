@@ -85,7 +85,7 @@ inspect(const Node *node)
 {
     g_autoptr(Replica) replica = replica_read(100, "100-0");
 
-    g_assert_true(copy_labels_check(replica, node->set, NULL));
+    g_assert_true(copy_labels_check(replica, node->set, replica->now.volumes, NULL));
     g_assert_true(replica_write(replica, NULL));
 }
 

@@ -159,6 +159,26 @@ test_overflow(void)
     g_assert_false(replica_is_stale(later, &context, DISK));
 }
 
+static void
+test_only_needed_volumes_count(void)
+{
+    g_autoptr(Replica) replica = replica_of(NULL);
+    g_autoptr(GPtrArray) needed = g_ptr_array_new();
+
+    json_object_set_string_member(replica->faults, OTHER, REPLICA_FAULT_MISSING);
+    g_ptr_array_add(needed, (gpointer)DISK);
+    ReplicaVerdict verdict = replica_judge(replica, needed);
+    g_assert_true(verdict.complete);
+    g_assert_null(verdict.faulty);
+
+    g_ptr_array_add(needed, (gpointer)OTHER);
+    g_ptr_array_add(needed, (gpointer) "tank:vm-100-disk-2");
+    verdict = replica_judge(replica, needed);
+    g_assert_false(verdict.complete);
+    g_assert_cmpstr(verdict.lacking, ==, "tank:vm-100-disk-2");
+    g_assert_cmpstr(verdict.faulty, ==, OTHER);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -168,5 +188,6 @@ main(int argc, char **argv)
     g_test_add_func("/validity/recreated-without-event", test_recreated_without_event);
     g_test_add_func("/validity/stale-snapshot", test_stale_snapshot);
     g_test_add_func("/validity/overflow", test_overflow);
+    g_test_add_func("/validity/only-needed-volumes-count", test_only_needed_volumes_count);
     return g_test_run();
 }
