@@ -12,8 +12,10 @@
 #include "guest/release.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
+#include "storage/move_note.h"
 #include "storage/reserve.h"
 #include "storage/volume.h"
+#include "sys/clock.h"
 #include "sys/stop.h"
 
 #define RESIZE_MS 60000
@@ -380,6 +382,22 @@ remove_old(const Disk *disk, GError **error)
     return file != NULL && operation_write(call, file, (OperationUpdate){ freed }, error);
 }
 
+/* An import of an earlier configuration must not start the VM from the old volume. */
+static void
+note_move(const Disk *disk, const char *volume)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (guest_volume_is_owned(disk->volume, disk->call->vmid)
+        && !storage_move_note_write(disk->set, disk->call->cfs, disk->volume, volume,
+                                    q_clock_wall_s(), &error)
+        && !g_error_matches(error, Q_ERROR, Q_ERROR_UNSUPPORTED)) {
+        guest_say(disk->call,
+                  "cannot note the move on '%s', so back up the configuration again: %s",
+                  disk->volume, error->message);
+    }
+}
+
 static bool
 move_disk(const GuestCall *call, const GuestMove *move, GError **error)
 {
@@ -408,6 +426,9 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
     if (move->delete &&!remove_old(&disk, &failed)) {
         guest_say(call, "WARN: the disk was moved, but '%s' was not deleted: %s", disk.volume,
                   failed->message);
+    }
+    if (!move->delete || failed != NULL) {
+        note_move(&disk, volume);
     }
     return true;
 }

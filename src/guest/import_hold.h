@@ -11,6 +11,7 @@
 /* One line: IMPORT_COPYING, IMPORT_HELD, or IMPORT_CONFIRMED and a unique ID. */
 #define IMPORT_STATE_FILE IMPORT_DIR "/state"
 #define IMPORT_JOURNAL_FILE IMPORT_DIR "/journal" /* see import/apply.c */
+#define IMPORT_ARCHIVE_TIME "\nt " /* in the journal, before the time of its archive */
 #define IMPORT_COPYING "copying"
 #define IMPORT_HELD "held"
 #define IMPORT_CONFIRMED "confirmed"
@@ -30,3 +31,8 @@ bool guest_import_check(CfsClient *cfs, GError **error);
 /** guest_import_awaits_placement: @vmid was replicated in a Quorate cluster, and is imported but
  *  not confirmed. Any node may have its newest disks. @awaits: (out) */
 bool guest_import_awaits_placement(CfsClient *cfs, uint32_t vmid, bool *awaits, GError **error);
+
+/** guest_import_moved_disks: while the import of an archive is not confirmed: which disks in the
+ *  file of @vmid were moved after the archive was written, by their old volumes on this node.
+ *  Returns: (transfer full): a message; "": none */
+char *guest_import_moved_disks(CfsClient *cfs, uint32_t vmid, GError **error);

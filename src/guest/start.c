@@ -151,6 +151,14 @@ check_import(const GuestCall *call, GError **error)
         return q_set_error(error, Q_ERROR_BUSY, "cannot start VM %u: " IMPORT_HOLD_TEXT,
                            call->vmid);
     }
+    g_autofree char *moved = guest_import_moved_disks(call->cfs, call->vmid, error);
+    if (g_strcmp0(moved, "") != 0) {
+        return moved != NULL
+               && q_set_error(error, Q_ERROR_CONFLICT,
+                              "cannot start VM %u: %s; attach the new volume with 'qm set', or "
+                              "keep the old one with 'pvecm import --confirm --force'",
+                              call->vmid, moved);
+    }
     guest_say(call, "WARN: the import is not confirmed: VM %u must not run on the old cluster too",
               call->vmid);
     return true;

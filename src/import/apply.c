@@ -6,6 +6,7 @@
 #include "firewall/core/inputs.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
+#include "import/moved.h"
 #include "import/placement.h"
 #include "import/unreferenced.h"
 #include "ops/cluster/tree.h"
@@ -202,6 +203,10 @@ journal_new(const ImportSource *source, GHashTable *tree, bool disarmed)
     g_autoptr(GPtrArray) paths = q_sorted_keys(source->files);
     GString *journal = g_string_new(source->manifest != NULL ? FROM_ARCHIVE : NULL);
 
+    if (source->manifest != NULL) {
+        g_string_append_printf(journal, "%s%" G_GINT64_FORMAT "\n", &IMPORT_ARCHIVE_TIME[1],
+                               q_json_int(source->manifest, "time", 0));
+    }
     journal_add_parents(journal, tree, STATUS_FILE);
     for (guint i = 0; i < paths->len; i++) {
         journal_add_parents(journal, tree, paths->pdata[i]);
@@ -544,9 +549,11 @@ import_confirm(Ops *ops, bool force, GError **error)
     }
     warn_of_absent_nodes(ops);
     g_autofree char *journal = cfs_read_or_empty(ops->cfs, IMPORT_JOURNAL_FILE, NULL, error);
+    bool is_archive = journal != NULL && g_str_has_prefix(journal, FROM_ARCHIVE);
     if (journal == NULL || !import_place_vms(ops, force, error)
-        || (g_str_has_prefix(journal, FROM_ARCHIVE)
-            && !import_check_unreferenced(ops, force, error))
+        || (is_archive
+            && (!import_check_unreferenced(ops, force, error)
+                || !import_check_moved(ops, force, error)))
         || !journal_end(ops->cfs, confirmed, error)) {
         return false;
     }

@@ -7,6 +7,7 @@
 #include "storage/core/block_name.h"
 #include "storage/core/secret.h"
 #include "storage/plugin.h"
+#include "storage/rbd_meta.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -337,6 +338,25 @@ rbd_stat(const QSection *section, const char *name, GError **error)
         return NULL;
     }
     return g_steal_pointer(&volume);
+}
+
+bool
+rbd_meta_set(const QSection *section, const char *name, const char *key, const char *value,
+             GError **error)
+{
+    g_autofree char *what = image(section, name, NULL);
+
+    return rbd(section, NULL, error, "image-meta", "set", what, key, value);
+}
+
+char *
+rbd_meta_get(const QSection *section, const char *name, const char *key)
+{
+    g_autofree char *what = image(section, name, NULL), *value = NULL;
+
+    return rbd(section, &value, NULL, "image-meta", "get", what, key, NULL)
+               ? g_steal_pointer(&value)
+               : NULL;
 }
 
 static bool

@@ -7,6 +7,7 @@
 #include "storage/core/volume_id.h"
 #include "storage/deadline.h"
 #include "storage/lock.h"
+#include "storage/move_note.h"
 #include "storage/plugin.h"
 #include "storage/probe.h"
 #include "storage/reserve.h"
@@ -662,5 +663,6 @@ storage_free(StorageSet *set, CfsClient *cfs, const char *volid, GError **error)
     if (storage->plugin->frees_unlocked) {
         g_clear_pointer(&lock, storage_unlock); /* it has shown that this node has quorum */
     }
+    storage_move_note_forget(set, volid);
     return storage->plugin->free(storage->section, volume_id_name(id), error);
 }

@@ -32,6 +32,7 @@ QUERIES = {
     "/cluster/sdn/dry-run": ["node=node1"],
     "/cluster/copies": ["vmid=503"],
     "*/copy-position": ["vmid=503"],
+    "*/moved-disks": ["vmid=503"],
     "*/vzdump/defaults": ["", "storage=more"],
     "*/feature": ["feature=snapshot"],
     "*/durability": ["volume=500/vm-500-disk-0.raw"],

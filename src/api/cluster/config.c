@@ -552,6 +552,7 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_pvecm_import,
     &api_pvecm_setup,
     &api_node_copy_position,
+    &api_node_moved_disks,
     &api_pvecm_backup,
     &api_node_host_files,
     NULL,

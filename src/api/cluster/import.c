@@ -3,6 +3,7 @@
 #include "api/access/realms.h"
 #include "api/cluster/options.h"
 #include "base/text_lines.h"
+#include "guest/import_hold.h"
 #include "import/apply.h"
 #include "import/check.h"
 #include "import/files.h"
@@ -86,8 +87,7 @@ import_from(ApiCall *call, const ImportArgs *args, GError **error)
     g_autoptr(ImportReport) report = import_report_new();
     g_autoptr(GError) obstacle = NULL;
     const char *storages =
-        "     Repeat the changes to storages since the backup, and mount all of them:\n"
-        "     otherwise a VM whose disk has moved there starts from its old image.\n";
+        "     Repeat the changes to storages since the backup, and mount all of them.\n";
 
     if (source == NULL) {
         return NULL;
@@ -197,4 +197,27 @@ const ApiMethod api_node_copy_position = {
     .on_node = "node",
     .as_root = true,
     .run = position_run,
+};
+
+static JsonNode *
+moved_run(ApiCall *call, const void *data, GError **error)
+{
+    const PositionArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *text = cfs != NULL ? guest_import_moved_disks(cfs, args->vmid, error) : NULL;
+
+    return text != NULL ? q_json_node_string(text) : NULL;
+}
+
+const ApiMethod api_node_moved_disks = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/moved-disks",
+    .doc = "Describe the disks of a VM that were moved after the imported archive was written, for "
+           "'pvecm import'. Empty if this node finds none.",
+    .params = position_params,
+    .returns = API_STRING,
+    .access = "root",
+    .on_node = "node",
+    .as_root = true,
+    .run = moved_run,
 };
