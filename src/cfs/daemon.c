@@ -9,6 +9,7 @@
 #include "cfs/history.h"
 #include "cfs/vitals.h"
 #include "cfs/mount.h"
+#include "cfs/presence_keeper.h"
 #include "cfs/propagate.h"
 #include "cfs/version_keeper.h"
 #include "sys/file.h"
@@ -63,6 +64,7 @@ on_visible(const ReplicaEffect *effect, gpointer data)
         cfs_relay_visible(daemon->relay);
     }
     cfs_status_names_changed(daemon->status);
+    cfs_presence_keeper_check(daemon->presence);
     cfs_version_keeper_check(daemon->version_keeper);
     follow_relay(daemon);
 }
@@ -255,6 +257,7 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     if (setup->watches_disk) {
         daemon->disk_watch = cfs_disk_watch_new(daemon->host, daemon->status);
         daemon->vitals = cfs_vitals_new(daemon->host, daemon->status, daemon->disk_watch);
+        daemon->presence = cfs_presence_keeper_new(daemon);
     }
     wait_until_writable(daemon);
     cfs_history_follow(daemon->history, NULL);
@@ -283,6 +286,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     /* First: it runs the main loop while it waits, and callbacks use the other parts. */
     g_clear_pointer(&daemon->propagate, cfs_propagate_free);
     g_clear_pointer(&daemon->counter, cfs_change_counter_free);
+    g_clear_pointer(&daemon->presence, cfs_presence_keeper_free);
     g_clear_pointer(&daemon->vitals, cfs_vitals_free);
     g_clear_pointer(&daemon->disk_watch, cfs_disk_watch_free);
     g_clear_pointer(&daemon->relay, cfs_relay_free);

@@ -21,12 +21,13 @@ typedef struct {
     CfsRelay *relay;
     struct CfsHistory *history;
     struct CfsVersionKeeper *version_keeper;
-    CfsChangeCounter *counter; /* (nullable) */
-    CfsMount *mount;           /* NULL without one (tests) */
-    CfsPropagate *propagate;   /* NULL without one (tests, -l) */
-    CfsDiskWatch *disk_watch;  /* NULL without one (tests) */
-    struct CfsVitals *vitals;  /* likewise */
-    bool corosync;             /* it may be looked for */
+    CfsChangeCounter *counter;          /* (nullable) */
+    CfsMount *mount;                    /* NULL without one (tests) */
+    CfsPropagate *propagate;            /* NULL without one (tests, -l) */
+    CfsDiskWatch *disk_watch;           /* NULL without one (tests) */
+    struct CfsVitals *vitals;           /* likewise */
+    struct CfsPresenceKeeper *presence; /* likewise */
+    bool corosync;                      /* it may be looked for */
     bool clustered;
     bool quorate;
     bool relays; /* cfs_daemon_relays(), as the watches last heard it */
