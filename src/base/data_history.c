@@ -86,6 +86,7 @@ data_history_parse(const char *text)
     history->writer = g_strdup(q_json_string(object, "writer", NULL));
     history->owner = g_strdup(q_json_string(object, "owner", NULL));
     history->shutdown = q_json_bool(object, "shutdown", false);
+    history->replaced = q_json_bool(object, "replaced", false);
     history->approved_node = g_strdup(q_json_string(object, "approved-node", NULL));
     history->approved = data_position_parse(q_json_string(object, "approved", NULL));
     history->considered = g_strsplit(q_json_string(object, "considered", ""), ",", -1);
@@ -123,6 +124,9 @@ data_history_text(const DataHistory *history)
     q_json_set_optional(object, "owner", history->owner);
     if (history->shutdown) {
         json_object_set_boolean_member(object, "shutdown", TRUE);
+    }
+    if (history->replaced) {
+        json_object_set_boolean_member(object, "replaced", TRUE);
     }
     if (history->approved_node != NULL) {
         g_autofree char *considered =
@@ -182,6 +186,7 @@ data_history_activate(DataHistory *history, int64_t branch, const char *node, co
     replace(&history->writer, boot);
     replace(&history->owner, node);
     replace(&history->approved_node, NULL);
+    history->replaced = false;
     return true;
 }
 
@@ -209,6 +214,7 @@ data_history_approve(DataHistory *history, const char *node, DataPosition positi
     replace(&history->approved_node, node);
     replace(&history->owner, position.branch != 0 ? node : NULL);
     history->approved = position;
+    history->replaced = false;
     g_strfreev(history->considered);
     history->considered = g_strdupv((char **)considered);
 }
@@ -329,6 +335,22 @@ data_rank(const DataHistory *history, DataPosition a, DataPosition b)
     int order = data_position_order(shared_with_head(history, a), shared_with_head(history, b));
 
     return order != 0 ? order : data_position_order(a, b);
+}
+
+int64_t
+data_history_restart(const DataHistory *history)
+{
+    const DataBranch *root = find(history, data_history_head(history));
+
+    while (root != NULL && root->parent.branch != 0) {
+        root = find(history, root->parent.branch);
+    }
+    for (guint i = 0; root != NULL && branch_at(history, i) != root; i++) {
+        if (!branch_at(history, i)->reserved) {
+            return root->id;
+        }
+    }
+    return 0;
 }
 
 bool

@@ -28,6 +28,7 @@ typedef struct {
      * release records none, so no copy is known to be current while the VM is on another node. */
     char *owner;
     bool shutdown; /* G7: the VM is, or is being, stopped for the shutdown of its node */
+    bool replaced; /* A8: the owner has found the VM's disks replaced by ones of unknown origin */
     /* HA's decision to continue from a copy. It ends with the next branch. */
     char *approved_node; /* (nullable) */
     DataPosition approved;
@@ -88,6 +89,10 @@ bool data_is_contained(const DataHistory *history, DataPosition a, DataPosition 
  *  newer copy ranks higher, and of two diverged ones the one that shares more with the head. The
  *  unknown position ranks lowest. */
 int data_rank(const DataHistory *history, DataPosition a, DataPosition b);
+
+/** data_history_restart: the branch with which the head's ancestry began from disks of unknown
+ *  origin, after earlier branches. No copy from before it is an ancestor. Returns: 0: none */
+int64_t data_history_restart(const DataHistory *history);
 
 /** data_is_current: the history knows of no write that the copy at @position lacks. */
 bool data_is_current(const DataHistory *history, DataPosition position);

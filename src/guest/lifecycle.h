@@ -27,6 +27,7 @@ struct GuestCall {
     bool (*begin_writes)(const GuestCall *call, const char *start_id, GError **error);
     /** protect: (nullable): lets a synchronous job attach its mirrors before the guest runs */
     const struct GuestProtect *protect;
+    bool requested;      /* by a user, which is consent to disks of unknown origin (A8) */
     bool replaces_disks; /* a hold skips both: its caller begins the branch once the new disks are
                             in place */
     void (*say)(const char *line,

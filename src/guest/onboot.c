@@ -97,6 +97,7 @@ guest_start_by_task(CfsClient *cfs, uint32_t vmid)
 
     json_object_set_string_member(arguments, "node", cfs_client_node(cfs));
     json_object_set_string_member(arguments, "vmid", id);
+    json_object_set_int_member(arguments, "automatic", 1);
     /* A power cut, or a killed backup in stop mode, leaves the VM locked. */
     operation_end(operation_begin_within(&(GuestCall){ cfs, vmid, .say = guest_say_nothing },
                                          OPERATION_CLEANUP, 0, NULL));

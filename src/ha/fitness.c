@@ -308,6 +308,8 @@ ha_fitness_apply_replication(HaConfig *config, const GuestNeeds *needs,
         }
         if (is_home) {
             fault = judge_own_disks(config, needs, node, replication->history_version);
+            config->disks.replaced =
+                fault != NULL && guest_node_own_is_replaced(node, ha_sid_vmid(config->sid));
         } else if (is_synced) {
             apply_sync(config, replication, node, node->replicas != NULL && lost == NULL);
         }

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/presence.h"
 #include "cfs/changes.h"
 #include "cfs/datacenter.h"
 #include "ha/core/status.h"
@@ -211,6 +212,7 @@ on_look(gpointer data)
             }
             /* A recovery takes seconds: it would choose by copies that have long been renewed. */
             poll_status(mirror, HA_COPIES_KEY);
+            poll_status(mirror, PRESENCE_STATUS_KEY);
             poll_status(mirror, HA_REFUSAL_KEY);
             poll_status(mirror, NODE_CONDITIONS_KEY);
             poll_status(mirror, "node-capacity"); /* with the free memory, for planned moves */
@@ -250,6 +252,7 @@ ha_mirror_catch_up(HaMirror *mirror)
         poll_status(mirror, GUEST_FACTS_KEY); /* status keys are not watched */
         poll_status(mirror, GUEST_FIREWALL_KEY);
         poll_status(mirror, HA_COPIES_KEY);
+        poll_status(mirror, PRESENCE_STATUS_KEY);
         poll_status(mirror, NODE_CONDITIONS_KEY);
         poll_status(mirror, HA_REFUSAL_KEY);
         poll_status(mirror, STORAGE_STATUS_KEY);

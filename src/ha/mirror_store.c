@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/presence.h"
 #include "cfs/frame.h"
 #include "ha/core/status.h"
 #include "ha/mirror_priv.h"
@@ -119,6 +120,7 @@ take_nodes(HaMirror *mirror, JsonObject *ok)
     }
     mirror_want_of_all(mirror, GUEST_FACTS_KEY); /* before the first decision */
     mirror_want_of_all(mirror, HA_COPIES_KEY);
+    mirror_want_of_all(mirror, PRESENCE_STATUS_KEY);
     mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
     mirror_want_of_all(mirror, NODE_CONDITIONS_KEY);
 }

@@ -599,6 +599,36 @@ job_nodes(const HaMirror *mirror, uint32_t vmid)
     return file != NULL ? g_hash_table_lookup(file->derived, GUINT_TO_POINTER(vmid)) : NULL;
 }
 
+/* (element-type Presence): of the online nodes */
+static GPtrArray *
+presence_reports(const HaWorld *world, const HaMirror *mirror, const GPtrArray *names)
+{
+    GPtrArray *reports = g_ptr_array_new_with_free_func((GDestroyNotify)presence_free);
+
+    for (guint i = 0; world->quorate && i < names->len; i++) {
+        if (ha_world_online(world, names->pdata[i])) {
+            const char *text = ha_mirror_figures(mirror, names->pdata[i], PRESENCE_STATUS_KEY);
+
+            g_ptr_array_add(reports, presence_parse(text));
+        }
+    }
+    return reports;
+}
+
+static void
+add_last_write(HaConfig *config, const HaWorld *world, const HaMirror *mirror,
+               const GPtrArray *reports)
+{
+    g_autofree char *path = data_history_path(ha_sid_vmid(config->sid));
+    const HaFile *file = ha_mirror_file(mirror, path);
+
+    config->disks.writer = (PresenceEnd){ 0 };
+    if (file != NULL && file->derived != NULL) {
+        ha_disks_find_last_write(config, file->derived, ha_world_node(world, config->node),
+                                 reports);
+    }
+}
+
 /* @needs: (nullable) unless @config has copies. The LRM needs the history of unmanaged VMs too. */
 static void
 add_replication(HaConfig *config, const GuestNeeds *needs, const HaMirror *mirror,
@@ -639,6 +669,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
         storage_config_parse(storage_cfg != NULL ? storage_cfg->text : NULL);
     g_autoptr(GPtrArray) names = q_sorted_keys(world->nodes);
     g_autoptr(GPtrArray) nodes = g_ptr_array_new_with_free_func((GDestroyNotify)guest_node_free);
+    g_autoptr(GPtrArray) reports = NULL; /* parsed on first use */
     bool any_gone = false;
     GHashTableIter iter;
     gpointer value;
@@ -669,6 +700,10 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
             ha_fitness_apply(config, guest_facts(file, path)->needs, nodes,
                              any_gone && is_to_leave(mirror, config));
             add_replication(config, guest_facts(file, path)->needs, mirror, nodes);
+        }
+        if (config->copies != NULL && config->disks.replicated) {
+            reports = reports != NULL ? reports : presence_reports(world, mirror, names);
+            add_last_write(config, world, mirror, reports);
         }
     }
 }

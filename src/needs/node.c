@@ -287,6 +287,14 @@ guest_node_own_fault(const GuestNode *node, uint32_t vmid, uint64_t version)
 }
 
 bool
+guest_node_own_is_replaced(const GuestNode *node, uint32_t vmid)
+{
+    JsonObject *row = replica_row(node, vmid);
+
+    return row != NULL && q_json_bool(row, "replaced", false);
+}
+
+bool
 guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica)
 {
     JsonObject *row = replica_row(node, vmid);

@@ -111,6 +111,9 @@ bool guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *repl
  *  Returns: (nullable): borrowed */
 const char *guest_node_own_fault(const GuestNode *node, uint32_t vmid, uint64_t version);
 
+/** guest_node_own_is_replaced: A8: the fault is that they were replaced by hand. */
+bool guest_node_own_is_replaced(const GuestNode *node, uint32_t vmid);
+
 /* A status key holds 32 KiB, so a volume is listed by a hash. A start checks the full names. */
 enum { GUEST_REPLICA_TAG_LENGTH = 6 };
 char *guest_replica_tag(const char *volume); /* (transfer full) */

@@ -1,6 +1,7 @@
 #include "replication/inspect.h"
 #include <string.h>
 #include <unistd.h>
+#include "cfs/cluster_version.h"
 #include "guest/branches.h"
 #include "guest/operation/operation.h"
 #include "guest/sync.h"
@@ -265,6 +266,32 @@ has_task(uint32_t vmid)
 }
 
 static bool
+set_replaced(DataHistory *history, CfsTxn *txn, gpointer data, GError **error)
+{
+    const OwnCopy *own = data;
+
+    if (g_strcmp0(history->owner, own->disks.node) == 0) {
+        history->replaced = own->disks.replaced;
+    }
+    return true;
+}
+
+/* A8: HA must know of replaced disks also while this node is offline. Returns: false: try again */
+static bool
+commit_replaced(OwnCopy *own)
+{
+    uint32_t vmid = own->file->vmid;
+
+    if (own->history->replaced == own->disks.replaced || !cluster_version_at_least(own->cfs, 5)) {
+        return true;
+    }
+    g_autoptr(DataHistory) history = guest_branches_update(own->cfs, vmid, set_replaced, own, NULL)
+                                         ? guest_branches_read(own->cfs, vmid, &own->version, NULL)
+                                         : NULL;
+    return history != NULL;
+}
+
+static bool
 inspect_own(Step *step, uint32_t vmid)
 {
     GHashTable *faults = step->inspection->faults;
@@ -283,7 +310,8 @@ inspect_own(Step *step, uint32_t vmid)
     if (why == NULL) {
         g_hash_table_remove(faults, GUINT_TO_POINTER(vmid));
         branch_if_modified(own);
-        return !own->is_unclaimed; /* a node with a newer copy may return */
+        /* A node with a newer copy may return. */
+        return commit_replaced(own) && !own->is_unclaimed;
     }
     /* An operation may be exchanging the disks, and a hook script may provide them. */
     if (!refused && !was_faulty && own->disks.lost
@@ -294,9 +322,10 @@ inspect_own(Step *step, uint32_t vmid)
     if (!was_faulty) {
         q_warn("VM %u: %s", vmid, why);
     }
+    commit_replaced(own); /* a fault is inspected again anyway */
     bool is_copy = !own->disks.lost && (own->disks.position.branch != 0 || own->is_unclaimed);
     OwnFault fault = { g_steal_pointer(&why), own->version,
-                       is_copy ? g_steal_pointer(&own->record) : NULL };
+                       is_copy ? g_steal_pointer(&own->record) : NULL, own->disks.replaced };
     g_hash_table_replace(faults, GUINT_TO_POINTER(vmid), g_memdup2(&fault, sizeof fault));
     return false;
 }

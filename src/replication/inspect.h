@@ -14,6 +14,7 @@ typedef struct {
     char *why;
     uint64_t version; /* of the data history that they were judged by */
     Replica *record;  /* (nullable): describes them, unless they are lost */
+    bool replaced;    /* as in OwnDisks */
 } OwnFault;
 
 Inspection *inspection_new(void);

@@ -7,6 +7,7 @@
 #include "cfs/queries.h"
 #include "guest/branches.h"
 #include "guest/import_hold.h"
+#include "guest/record.h"
 #include "guest/sync.h"
 #include "replication/claim.h"
 #include "replication/files.h"
@@ -148,7 +149,7 @@ probe_volumes(OwnCopy *own)
     g_autoptr(GPtrArray) volids =
         replication_needed_volumes(own->set, own->file->config, own->file->vmid, false);
 
-    for (guint i = 0; i < volids->len && !own->disks.lost; i++) {
+    for (guint i = 0; i < volids->len && (!own->disks.lost || own->disks.replaced); i++) {
         if (replica_has(own->record, volids->pdata[i])) {
             probe_volume(own, volids->pdata[i]);
         }
@@ -158,7 +159,7 @@ probe_volumes(OwnCopy *own)
 static char *
 verdict_text(const OwnCopy *own, OwnVerdict verdict, const OtherCopy *best)
 {
-    if (verdict == OWN_LOST) {
+    if (verdict == OWN_LOST || verdict == OWN_REPLACED) {
         return g_strdup(own->fault != NULL
                             ? own->fault
                             : "its disks were replaced by volumes of unknown origin");
@@ -177,12 +178,12 @@ remedy_text(const OwnCopy *own, const OtherCopy *best)
     uint32_t vmid = own->file->vmid;
     GString *text = g_string_new(NULL);
 
-    if (best != NULL) {
+    if (best != NULL && !own->disks.replaced) {
         g_string_printf(
             text, "; to use the copy on node '%s': mv /etc/pve/%s /etc/pve/nodes/%s/qemu-server/",
             best->node, own->file->path, best->node);
     }
-    if (own->fault == NULL || !own->is_unclaimed) {
+    if (own->fault == NULL || !own->is_unclaimed || own->disks.replaced) {
         g_string_append_printf(text, "; to use the disks as they are: pvesr accept-copy %u", vmid);
     }
     return g_string_free(text, FALSE);
@@ -200,6 +201,7 @@ own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, c
 
     if (needed->len == 0
         || (others->len == 0 && !own->is_unclaimed && !replication_has_jobs(own->cfs, vmid))) {
+        own->disks.replaced = false;
         return NULL; /* it is not replicated any more */
     }
     probe_volumes(own);
@@ -211,6 +213,7 @@ own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, c
         || (own->record->accepted && !own->disks.lost)) {
         return NULL;
     }
+    own->disks.replaced = verdict == OWN_REPLACED;
     if (remedy != NULL) {
         *remedy = remedy_text(own, verdict != OWN_BEHIND ? best : NULL);
     }
@@ -318,6 +321,57 @@ wait_until_published(CfsClient *cfs, uint32_t vmid)
     }
 }
 
+/* Their runs may have been refused for the disks that are now the head. */
+static void
+retry_failed_jobs(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, NULL);
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        g_auto(ReplicationState) state = { 0 };
+
+        if (job->vmid == vmid) {
+            replication_read_state(job->id, &state);
+        }
+        if (state.fail_count > 0) {
+            replication_request_now(job->id, NULL);
+        }
+    }
+}
+
+/* Returns: (transfer full) (nullable): the warning, if their unknown origin is the only objection
+ */
+static char *
+replaced_warning(OwnCopy *own, const PublishedCopies *published)
+{
+    g_autofree char *why = own_copy_objection(own, published, OWN_USE_MANUAL_START, NULL);
+
+    return why != NULL && own->disks.replaced
+               ? g_strdup_printf("VM %u continues from the disks on node '%s', although %s; the "
+                                 "next replication keeps its replicas as diverged data",
+                                 own->file->vmid, own->disks.node, why)
+               : NULL;
+}
+
+/* The caller has the VM's operation lock, and not its replica lock. */
+static bool
+accept_replaced(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    GuestCall call = replication_call(cfs, vmid);
+    g_auto(GuestRecord) run = { 0 };
+
+    if (replica_is_unclaimed(vmid)) {
+        return guest_record_read(cfs, vmid, &run, error) && replica_accept_images(cfs, vmid, error)
+               && own_disks_begin_writes(&call, run.start_id, error);
+    }
+    if (!own_disks_replace(cfs, vmid, (DataPosition){ 0 }, error)) {
+        return false;
+    }
+    retry_failed_jobs(cfs, vmid);
+    return true;
+}
+
 static bool
 check_start(const GuestCall *call, OwnUse use, GError **error)
 {
@@ -327,6 +381,15 @@ check_start(const GuestCall *call, OwnUse use, GError **error)
     g_autoptr(QFileLock) lock = replica_lock(call->vmid, REPLICA_WAIT_MS, error);
     g_autoptr(OwnCopy) own =
         lock != NULL ? own_copy_read(call->cfs, NULL, call->vmid, error) : NULL;
+    g_autofree char *warning =
+        own != NULL && call->requested ? replaced_warning(own, published) : NULL;
+    if (warning != NULL) {
+        g_autofree char *line = g_strconcat("WARN: ", warning, NULL);
+
+        g_clear_pointer(&lock, q_file_unlock);
+        call->say(line, call->data);
+        return accept_replaced(call->cfs, call->vmid, error);
+    }
     if (own == NULL || !own_copy_check(own, published, use, error)) {
         return false;
     }
@@ -366,25 +429,6 @@ own_disks_check_start(const GuestCall *call, GError **error)
     return q_propagate_error(error, &cause);
 }
 
-/* Their runs may have been refused for the disks that are now the head. */
-static void
-retry_failed_jobs(CfsClient *cfs, uint32_t vmid)
-{
-    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, NULL);
-
-    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
-        const ReplicationJob *job = jobs->pdata[i];
-        g_auto(ReplicationState) state = { 0 };
-
-        if (job->vmid == vmid) {
-            replication_read_state(job->id, &state);
-        }
-        if (state.fail_count > 0) {
-            replication_request_now(job->id, NULL);
-        }
-    }
-}
-
 bool
 own_disks_begin_writes(const GuestCall *call, const char *start_id, GError **error)
 {
@@ -420,7 +464,7 @@ check_readable(CfsClient *cfs, uint32_t vmid, DataPosition *position, GError **e
         return false;
     }
     *position = own->disks.position;
-    own->disks.lost = false;
+    own->disks.lost = own->disks.replaced = false;
     g_clear_pointer(&own->fault, g_free);
     probe_volumes(own);
     return !own->disks.lost
@@ -451,5 +495,45 @@ own_disks_accept(CfsClient *cfs, uint32_t vmid, GError **error)
         return false;
     }
     retry_failed_jobs(cfs, vmid);
+    return true;
+}
+
+static char *
+read_replaced_warning(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, NULL, vmid, NULL) : NULL;
+    g_autoptr(GPtrArray) needed =
+        file != NULL ? replication_needed_volumes(set, file->config, vmid, true) : NULL;
+
+    if (needed == NULL || replication_storage_is_lost(set, needed) || guest_running(vmid)
+        || guest_get(guest_config_main(file->config), "lock") != NULL) {
+        return NULL;
+    }
+    g_autoptr(PublishedCopies) published = published_copies_read(cfs);
+    g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, NULL);
+    g_autoptr(OwnCopy) own = lock != NULL ? own_copy_read(cfs, NULL, vmid, NULL) : NULL;
+    return own != NULL ? replaced_warning(own, published) : NULL;
+}
+
+bool
+own_disks_accept_replaced(CfsClient *cfs, uint32_t vmid, char **warning, GError **error)
+{
+    g_autofree char *seen =
+        own_disks_are_tracked(cfs, vmid) ? read_replaced_warning(cfs, vmid) : NULL;
+    GuestCall call = replication_call(cfs, vmid);
+
+    *warning = NULL;
+    if (seen == NULL) {
+        return true;
+    }
+    /* A task may have been exchanging the disks. */
+    g_autoptr(Operation) lock =
+        operation_begin_within(&call, OPERATION_CLEANUP, REPLICA_WAIT_MS, NULL);
+    g_autofree char *text = lock != NULL ? read_replaced_warning(cfs, vmid) : NULL;
+    if (text != NULL && !accept_replaced(cfs, vmid, error)) {
+        return false;
+    }
+    *warning = g_steal_pointer(&text);
     return true;
 }

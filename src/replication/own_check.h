@@ -18,6 +18,7 @@ OwnUse own_use_of_task(CfsClient *cfs, uint32_t vmid);
 
 /** own_copy_objection: @published: read before @own, so that no replica seems ahead of its source.
  *  @remedy: (out) (optional) (transfer full)
+ *  Sets own->disks.replaced if the objection is only their unknown origin.
  *  Returns: (transfer full): why the disks of the stopped VM are not fit for @use; NULL: they are
  */
 char *own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, char **remedy);
@@ -34,6 +35,11 @@ void own_disks_warn(const GuestCall *call);
 /* The callbacks of a GuestCall. */
 bool own_disks_check_start(const GuestCall *call, GError **error);
 bool own_disks_begin_writes(const GuestCall *call, const char *start_id, GError **error);
+
+/** own_disks_accept_replaced: A8: a user's request to start the stopped VM on this node is consent
+ *  to disks of unknown origin. Does nothing for any other disks, and if the VM is busy.
+ *  @warning: (out) (transfer full): NULL unless they were accepted */
+bool own_disks_accept_replaced(CfsClient *cfs, uint32_t vmid, char **warning, GError **error);
 
 /** own_disks_accept: the administrator's consent to continue from the disks on this node, whether
  *  they are a replica or the VM's own. Newer copies elsewhere become diverged data. */

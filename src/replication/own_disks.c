@@ -117,11 +117,25 @@ own_copy_lose(OwnCopy *own, const char *format, ...)
 {
     va_list args;
 
+    if (own->disks.replaced) {
+        g_clear_pointer(&own->fault, g_free);
+    }
     own->disks.lost = true;
+    own->disks.replaced = false;
     if (own->fault == NULL) {
         va_start(args, format);
         own->fault = g_strdup_vprintf(format, args);
         va_end(args);
+    }
+}
+
+/* Any other fault takes precedence. */
+static void
+note_replaced(OwnCopy *own, const char *volid, const char *how)
+{
+    if (!own->disks.lost) {
+        own->disks.lost = own->disks.replaced = true;
+        own->fault = g_strdup_printf("'%s' was %s", volid, how);
     }
 }
 
@@ -157,6 +171,34 @@ complete_if_in_sync(OwnCopy *own)
     }
 }
 
+/* HA has recovered the VM to this replica while that was intact, and a tool has changed it since.
+ * Returns: (nullable): a changed volume, unless another one is missing or older */
+static const char *
+find_changed_since_recovery(const OwnCopy *own, const ReplicaAssessment *assessment)
+{
+    const Replica *replica = own->record;
+    const char *changed = NULL;
+
+    if (g_strcmp0(own->history->approved_node, own->disks.node) != 0
+        || !assessment->verdict.complete) {
+        return NULL;
+    }
+    for (guint i = 0; i < assessment->needed->len; i++) {
+        const char *volid = assessment->needed->pdata[i];
+        const char *fault = q_json_string(replica->faults, volid, NULL);
+        g_autofree char *path = storage_path(own->set, volid, NULL, NULL, NULL, NULL);
+        ReplicaImage image =
+            path != NULL ? replica_image_now(replica, volid, path) : REPLICA_IMAGE_GONE;
+
+        if (image == REPLICA_IMAGE_GONE || image == REPLICA_IMAGE_OLDER
+            || g_strcmp0(fault, REPLICA_FAULT_MISSING) == 0) {
+            return NULL;
+        }
+        changed = image == REPLICA_IMAGE_CHANGED || fault != NULL ? volid : changed;
+    }
+    return changed;
+}
+
 static bool
 read_unclaimed(OwnCopy *own, GError **error)
 {
@@ -173,7 +215,13 @@ read_unclaimed(OwnCopy *own, GError **error)
     g_auto(ReplicaAssessment) assessment = replica_assess(replica, own->set, own->file->config);
     const char *half = replica_half(replica, assessment.needed);
     if (assessment.doubt != NULL && !guest_running(replica->vmid)) {
-        own_copy_lose(own, "%s", assessment.doubt);
+        const char *changed = find_changed_since_recovery(own, &assessment);
+
+        if (changed != NULL) {
+            note_replaced(own, changed, "replaced or modified after the recovery");
+        } else {
+            own_copy_lose(own, "%s", assessment.doubt);
+        }
     } else if (half != NULL) {
         own_copy_lose(own, "disk '%s' is missing, or an incomplete replica", half);
     } else {
@@ -229,7 +277,8 @@ add_volume(OwnCopy *own, const char *volid, const CopyLabel *label, GArray *posi
     }
     if (label_overrides(own, volid, label)) {
         if (label->position.branch == 0) {
-            own_copy_lose(own, "'%s' was replaced by a volume of unknown origin", volid);
+            note_replaced(own, volid, "replaced by a volume of unknown origin");
+            return;
         }
         g_array_append_val(positions, label->position);
         record->now.time_s = label->time_s;
@@ -277,6 +326,7 @@ read_labels(OwnCopy *own, GError **error)
     g_autoptr(GPtrArray) volids =
         replication_data_disks(own->set, own->file->config, own->file->vmid);
     g_autoptr(GArray) positions = g_array_new(FALSE, FALSE, sizeof(DataPosition));
+    DataPosition recorded = own->record->now.position;
     bool supported = false;
 
     for (guint i = 0; i < volids->len; i++) {
@@ -294,7 +344,9 @@ read_labels(OwnCopy *own, GError **error)
     if (positions->len > 0) {
         own->record->now.position =
             newest_combine(own->history, (DataPosition *)positions->data, positions->len);
-        if (own->record->now.position.branch == 0) {
+        if (own->record->now.position.branch == 0
+            || (own->disks.replaced
+                && data_rank(own->history, own->record->now.position, recorded) < 0)) {
             own_copy_lose(own, "its disks are of different times");
         }
     }

@@ -34,7 +34,7 @@ OwnCopy *own_copy_read(CfsClient *cfs, const char *node, uint32_t vmid, GError *
 void own_copy_free(OwnCopy *own);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(OwnCopy, own_copy_free)
 
-/** own_copy_lose: sets disks.lost, and `fault` unless there is one. */
+/** own_copy_lose: sets disks.lost, and `fault` unless there is one. It overrides disks.replaced. */
 void own_copy_lose(OwnCopy *own, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
 bool own_copy_store(OwnCopy *own, DataPosition position, GError **error);

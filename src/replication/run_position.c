@@ -84,7 +84,12 @@ static void
 put_ancestors(const Run *run, JsonObject *request)
 {
     g_autoptr(GPtrArray) replicas = replica_list(run->job->vmid);
+    g_autoptr(DataHistory) history = guest_branches_read(run->run->cfs, run->job->vmid, NULL, NULL);
 
+    /* A8: what this node has sent or received says nothing about the disks that replaced those. */
+    if (history == NULL || data_history_restart(history) != 0) {
+        return;
+    }
     q_json_set_optional(request, "last-sent", run->state.generation);
     for (guint i = 0; i < replicas->len; i++) {
         const Replica *replica = replicas->pdata[i];

@@ -15,6 +15,7 @@
 #include "replication/store.h"
 #include "replication/verify_record.h"
 #include "replication/volumes.h"
+#include "storage/label.h"
 #include "sys/log.h"
 
 enum { ANY_LOSS = -1 }; /* HA_LOSS_UNLIMITED */
@@ -240,6 +241,9 @@ put_faults(JsonObject *status, CfsClient *cfs, StorageSet *set, GPtrArray *jobs,
         row = row != NULL ? row : json_object_new();
         put_string(row, "own", fault->why);
         json_object_set_int_member(row, "version", (int64_t)fault->version);
+        if (fault->replaced) {
+            json_object_set_int_member(row, "replaced", 1);
+        }
         json_object_set_object_member(status, name, row);
     }
 }
@@ -281,6 +285,16 @@ replicas_text(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection)
     return text;
 }
 
+/* Only of a file: reading the label of a zvol runs a command. */
+static bool
+has_lost_label(StorageSet *set, const char *volid, const char *path)
+{
+    g_autofree char *label =
+        !g_str_has_prefix(path, "/dev/") ? storage_label_read(set, volid, NULL) : NULL;
+
+    return label != NULL && *label == '\0';
+}
+
 /* Replicas of a stopped VM count as current, which a tool's edit of its disks must end quickly. */
 static void
 watch_stopped(const Replica *own, StorageSet *set)
@@ -294,7 +308,7 @@ watch_stopped(const Replica *own, StorageSet *set)
                                     ? storage_path(set, volid, NULL, NULL, NULL, NULL)
                                     : NULL;
 
-        if (path != NULL && access(path, F_OK) != 0) {
+        if (path != NULL && (access(path, F_OK) != 0 || has_lost_label(set, volid, path))) {
             inspection_request(own->vmid, false);
         }
     }

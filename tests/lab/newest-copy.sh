@@ -79,12 +79,18 @@ if [ "$storage" = local ]; then
     soon 60 88 "a session notices a deleted replica" content_of node3 100 disk
     on node1 qm stop 101 > /dev/null
     path=$(paths_of node1 101 disk) && on node1 rm "$path" && on node1 truncate -s 10M "$path"
-    is "$(on node1 qm start 101 2>&1)" "*unknown origin*" "an empty volume does not pass for the VM's disk"
+    is "$(on node1 qm start 101 --automatic 1 2>&1)" "*cannot use*unknown origin*accept-copy 101*" \
+        "an empty volume does not pass for the VM's disk at an automatic start"
     ! on node1 pvesr run 101-0 > /dev/null 2>&1 && [ "$(content_of node2 101 disk)" = 11 ]
     ok "and is not replicated"
     on node1 rm "$path" && on node1 qm set 101 --virtio1 local:0.01,format=raw > /dev/null 2>&1
     ! on node1 pvesr run 101-0 > /dev/null 2>&1 && [ "$(content_of node2 101 disk)" = 11 ]
     ok "nor is a new disk that gets the name of the missing one"
+
+    vm_create node1 106 && edit node1 106 11 && on node1 pvesr create-local-job 106-0 node2 --schedule yearly && run_job node1 106-0
+    path=$(paths_of node1 106 disk) && edit node1 106 22 && on node1 qemu-img convert -O raw "$path" "$path.new" && on node1 mv "$path.new" "$path"
+    is "$(on node1 qm start 106 2>&1 && run_job node1 106-0)" "*WARN*unknown origin*" "a requested start uses a compacted image, with a warning"
+    same "$(content_of node2 106 disk)/$(content_of node2 106 diverged)" 22/11 "and its replica is kept as diverged data"
 
     vm_create node1 105 --virtio1 local:0.01 && edit node1 105 11 && on node1 pvesr create-local-job 105-0 node2 --schedule yearly && run_job node1 105-0
     on node1 rm /var/lib/vz/images/105/vm-105-disk-0.raw && on node1 qm set 105 --delete virtio0 > /dev/null && run_job node1 105-0
@@ -101,4 +107,10 @@ elif [ "$storage" = zfs ]; then
     on node1 qm snapshot 101 old > /dev/null && vm_write node1 101 99 && run_job node1 101-0 && on node1 qm stop 101 > /dev/null
     within 20 on node1 zfs rollback -r tank/vm-101-disk-0@old && run_job node1 101-0
     is "$(content_of node2 101 diverged)" "*99*" "after zfs rollback on the source, the replica is set aside"
+
+    vm_create node1 106 && edit node1 106 11 && on node1 pvesr create-local-job 106-0 node2 --schedule yearly && run_job node1 106-0
+    edit node1 106 22 && within 20 on node1 zfs rename tank/vm-106-disk-0 tank/before &&
+        on node1 sh -c 'zfs snapshot tank/before@copy && zfs send tank/before@copy | zfs receive tank/vm-106-disk-0'
+    is "$(on node1 qm start 106 2>&1 && run_job node1 106-0)" "*WARN*unknown origin*" "a requested start uses a received volume, with a warning"
+    same "$(content_of node2 106 disk)/$(content_of node2 106 diverged)" 22/11 "and its replica is kept as diverged data"
 fi

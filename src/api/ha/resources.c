@@ -4,11 +4,13 @@
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
+#include "cfs/queries.h"
 #include "guest/disks.h"
 #include "ha/core/env.h"
 #include "ha/core/order.h"
 #include "ha/core/probe.h"
 #include "ha/core/status_groups.h"
+#include "replication/own_disks.h"
 #include "cfs/cluster_version.h"
 
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
@@ -395,6 +397,33 @@ is_to_run(const QSection *section)
            && request == HA_REQUEST_STARTED;
 }
 
+/* A8: HA's own start is an automatic one, so the VM's node records the user's consent first. If
+ * that fails, HA waits and prints the command. */
+static void
+accept_replaced_disks(ApiCall *call, CfsClient *cfs, const char *sid)
+{
+    uint32_t vmid = ha_sid_vmid(sid);
+    g_autofree char *node = g_str_has_prefix(sid, "vm:") && own_disks_are_tracked(cfs, vmid)
+                                ? ha_guest_node(cfs, sid, NULL)
+                                : NULL;
+    g_autoptr(GHashTable) online = node != NULL ? cfs_online_nodes(cfs) : NULL;
+
+    if (online == NULL || !g_hash_table_contains(online, node)
+        || !cluster_version_at_least(cfs, 5)) {
+        return;
+    }
+    Ops *ops = api_ops(call);
+    g_autofree char *path = g_strdup_printf("/nodes/%s/accept-replaced-disks", node);
+    g_autoptr(JsonObject) parameters = q_json_with_int("vmid", vmid);
+    g_autoptr(JsonNode) response =
+        ops->host->call_node(ops->data, node, "POST", path, parameters, NULL);
+    const char *warning =
+        response != NULL && JSON_NODE_HOLDS_VALUE(response) ? json_node_get_string(response) : NULL;
+    if (warning != NULL && *warning != '\0') {
+        api_warn(call, "%s", warning);
+    }
+}
+
 static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
@@ -452,6 +481,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     omit_default_poweroff(call, cfs, section);
     warn_of_deaf_probe(call, cfs, args, sid);
     if (is_to_run(section)) {
+        accept_replaced_disks(call, cfs, sid);
         ha_warn_admission(call, sid);
     }
     if (!ha_sections_write(resources, cfs, error)) {
@@ -527,6 +557,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     omit_default_poweroff(call, cfs, section);
     warn_of_deaf_probe(call, cfs, args, sid);
     if (!was_to_run && is_to_run(section)) {
+        accept_replaced_disks(call, cfs, sid);
         ha_warn_admission(call, sid);
     }
     return ha_sections_write(resources, cfs, error) ? q_json_node_null() : NULL;

@@ -673,7 +673,10 @@ qemu_take_cdrom(GHashTable *keys, const char *cdrom)
 bool
 qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **error)
 {
-    return ops_guest_call(api_ops(call), vmid, guest, error);
+    bool is_connected = ops_guest_call(api_ops(call), vmid, guest, error);
+
+    guest->requested = vmid != 0; /* a backup task has none, and may be a scheduled one */
+    return is_connected;
 }
 
 bool

@@ -3,6 +3,7 @@
 #include "guest/frozen.h"
 #include "guest/poweroff.h"
 #include "guest/record.h"
+#include "replication/own_check.h"
 #include "sys/clock.h"
 
 /* Start, stop, shutdown, reboot, reset. A guest under HA is not touched here: its requested state
@@ -21,6 +22,7 @@ typedef struct {
     bool overrule;
     bool todisk;
     bool nocheck;
+    bool automatic;
     char *statestorage;
 } PowerArgs;
 
@@ -128,6 +130,9 @@ static const ApiParam start_params[] = {
     QEMU_PARAM_VMID(PowerArgs),
     QEMU_PARAM_SKIPLOCK(PowerArgs),
     PARAM_TIMEOUT("Seconds that QEMU may take to start."),
+    API_PARAM(PowerArgs, automatic, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "No person has asked for this start, so replaced disks of a replicated VM are "
+                     "refused instead of used with a warning."),
     API_REFUSED("force-cpu", API_STRING, "Not supported: set the VM's cpu option."),
     API_REFUSED("machine", API_STRING, "Not supported: set the VM's machine option."),
     API_REFUSED("migratedfrom", API_NODE, OF_MIGRATION),
@@ -158,7 +163,26 @@ prepare_guest(ApiCall *call, const PowerArgs *args, GuestCall *guest, GError **e
 
     guest->skiplock = args->skiplock;
     guest->timeout_s = args->timeout;
+    guest->requested = !args->automatic;
     return ok;
+}
+
+/* HA's own start is an automatic one, so the user's consent is recorded before the request. */
+static bool
+accept_replaced_disks(ApiCall *call, const PowerArgs *args, GError **error)
+{
+    g_autofree char *warning = NULL;
+    bool managed = false;
+
+    if (!is_managed(call, args->vmid, &managed, error)
+        || (managed && !args->automatic
+            && !own_disks_accept_replaced(api_cfs(call, NULL), args->vmid, &warning, error))) {
+        return false;
+    }
+    if (warning != NULL) {
+        api_warn(call, "%s", warning);
+    }
+    return true;
 }
 
 static JsonNode *
@@ -168,6 +192,9 @@ start_run(ApiCall *call, const void *data, GError **error)
     GuestCall guest;
     bool done;
 
+    if (!accept_replaced_disks(call, args, error)) {
+        return NULL;
+    }
     if (request_ha(call, args->vmid, -1, &done, error)) {
         return result(done);
     }

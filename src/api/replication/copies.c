@@ -7,6 +7,7 @@
 /* The copies of a VM's disks. */
 
 typedef struct {
+    char *node;
     uint32_t vmid;
 } CopiesArgs;
 
@@ -32,6 +33,38 @@ const ApiMethod api_replication_accept_copy = {
     .access = "root",
     .as_root = true,
     .run = accept_run,
+};
+
+static const ApiParam replaced_params[] = {
+    API_PARAM(CopiesArgs, node, API_NODE, .doc = "Node that the VM is on."),
+    API_PARAM(CopiesArgs, vmid, API_VMID, .doc = "VM id."),
+    { 0 },
+};
+
+static JsonNode *
+accept_replaced_run(ApiCall *call, const void *data, GError **error)
+{
+    const CopiesArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *warning = NULL;
+
+    return cfs != NULL && own_disks_accept_replaced(cfs, args->vmid, &warning, error)
+               ? q_json_node_string(warning != NULL ? warning : "")
+               : NULL;
+}
+
+const ApiMethod api_replication_accept_replaced = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/accept-replaced-disks",
+    .doc = "Let a stopped VM continue from disks that were replaced by hand, for 'ha-manager set'. "
+           "Returns a warning, which is empty if none was replaced.",
+    .params = replaced_params,
+    .returns = API_STRING,
+    .access = "root",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = accept_replaced_run,
 };
 
 static JsonObject *

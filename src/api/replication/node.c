@@ -417,6 +417,7 @@ const ApiMethod *const api_replication_methods[] = {
     &api_replication_read,
     &api_replication_update,
     &api_replication_delete,
+    &api_replication_accept_replaced,
     &api_replication_status,
     &api_replication_job,
     &api_replication_log,

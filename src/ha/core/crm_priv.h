@@ -222,6 +222,7 @@ bool service_is_proven_dead(HaRound *round,
 /* recovery_copy.c. The round_ functions are for a service with copies. */
 HaAccess round_copy_access(HaRound *round, const HaService *service, const char *node);
 HaHold round_copy_hold(HaRound *round, const HaService *service, const char *node, int64_t *loss_s);
+int64_t round_copy_loss_end_s(HaRound *round, const HaService *service, const char *node);
 /** round_could_host_in_maintenance: @node is in maintenance, and nothing else keeps @service away
  */
 bool round_could_host_in_maintenance(HaRound *round, const HaService *service, const char *node);

@@ -14,8 +14,9 @@ is_abandoned(const DataHistory *history, DataPosition position)
 {
     DataPosition begin = { .branch = data_history_resolve(history, position).branch };
 
-    return data_compare(history, begin, data_position_final(data_history_head(history)))
-           == DATA_DIVERGED;
+    return (begin.branch != 0 && begin.branch < data_history_restart(history))
+           || data_compare(history, begin, data_position_final(data_history_head(history)))
+                  == DATA_DIVERGED;
 }
 
 /* A copy of an older release has no position. It gets the highest rank of the copies that were
@@ -68,6 +69,7 @@ ha_disks_apply(HaConfig *config, const DataHistory *history, uint64_t version, c
     disks->owner = history->owner == NULL                         ? HA_OWNER_NONE
                    : g_strcmp0(history->owner, config->node) == 0 ? HA_OWNER_HOME
                                                                   : HA_OWNER_OTHER;
+    disks->replaced = disks->replaced || (history->replaced && disks->owner == HA_OWNER_HOME);
     if (fault != NULL) {
         g_free(disks->fault);
         disks->fault = g_strdup(fault);
@@ -78,6 +80,23 @@ ha_disks_apply(HaConfig *config, const DataHistory *history, uint64_t version, c
         rank_copies(copies, history, disks->owner == HA_OWNER_HOME || fault != NULL);
         share_times_of_damaged(copies, history);
     }
+}
+
+/* An unguarded VM writes on without a quorum. A record that is gone may have been of such a run,
+ * unless the writer has removed it itself, or its node is online and knows when that boot ended. */
+void
+ha_disks_find_last_write(HaConfig *config, const DataHistory *history, const HaNode *home,
+                         const GPtrArray *reports)
+{
+    const char *boot = NULL;
+
+    if (config->run != NULL) {
+        boot = !ha_generation_none(config->run->guard) ? config->run->boot : NULL;
+    } else if (config->disks.owner == HA_OWNER_HOME && home != NULL
+               && (home->online || g_strcmp0(home->boot, history->writer) == 0)) {
+        boot = history->writer;
+    }
+    config->disks.writer = boot != NULL ? presence_end(reports, boot) : (PresenceEnd){ 0 };
 }
 
 /* ------------------------------------------------------------------ the choice */
@@ -160,6 +179,9 @@ ha_disks_awaited(const HaDisksQuery *query, const char *node)
     const HaConfig *config = query->config;
     g_autoptr(GPtrArray) nodes = q_sorted_keys(config->copies);
 
+    if (config->disks.replaced) {
+        return NULL;
+    }
     for (guint i = 0; ha_disks_is_damaged(config, node) && i < nodes->len; i++) {
         if (access_of(query, nodes->pdata[i]) == HA_ACCESS_SOON
             && can_replace_damaged(query, nodes->pdata[i])) {
@@ -219,17 +241,38 @@ was_shut_down(const HaConfig *config)
     return config->disks.shutdown && !ran_since;
 }
 
+int64_t
+ha_disks_loss_end_s(const HaDisksQuery *query, const char *node)
+{
+    const HaCopy *copy = g_hash_table_lookup(query->config->copies, node);
+    const PresenceEnd *writer = &query->config->disks.writer;
+
+    if (writer->seen_s == 0 || copy == NULL) {
+        return query->now_s;
+    }
+    int64_t end_s = writer->seen_s + query->lapse_s;
+    /* A time before that is a clock that was set back, as after a blackout without a battery. */
+    if (query->now_s >= writer->seen_s - PRESENCE_MARGIN_S - HA_COPY_WAIT_S) {
+        end_s = MIN(end_s, query->now_s);
+    }
+    bool predates_step = copy->time_s < writer->set_back_at_s || copy->time_s > writer->seen_s;
+    return end_s + (predates_step ? writer->set_back_s : 0);
+}
+
 HaHold
 ha_disks_hold(const HaDisksQuery *query, const char *node, int64_t *loss_s)
 {
     const HaConfig *config = query->config;
     const HaCopy *copy = g_hash_table_lookup(config->copies, node);
     bool too_old = false;
-    int64_t age_s = ha_copies_loss(config->copies, query->home, node, query->now_s,
-                                   config->max_loss_s, &too_old);
+    int64_t age_s = ha_copies_loss(config->copies, query->home, node,
+                                   ha_disks_loss_end_s(query, node), config->max_loss_s, &too_old);
 
     if (loss_s != NULL) {
         *loss_s = age_s;
+    }
+    if (copy != NULL && config->disks.replaced && !query->accepted) {
+        return HA_HOLD_REPLACED;
     }
     if (copy == NULL || loses_nothing(query, node)) {
         return HA_HOLD_NONE;
@@ -258,6 +301,7 @@ ha_hold_text(HaHold hold)
 {
     static const char *const texts[] = {
         [HA_HOLD_DOUBT] = "the replica may be inconsistent",
+        [HA_HOLD_REPLACED] = "the VM's own disks were replaced by hand, and may be newer",
         [HA_HOLD_SHUTDOWN] =
             "the VM was stopped for a shutdown, and the replica lacks its last writes",
         [HA_HOLD_IN_SYNC] = "a replica is in sync on an online node that cannot start the VM",

@@ -19,6 +19,11 @@ enum { HA_COPY_WAIT_S = 30 }; /* for a passing obstacle before an older copy is 
 void ha_disks_apply(HaConfig *config, const DataHistory *history, uint64_t version,
                     const char *fault);
 
+/** ha_disks_find_last_write: after that: sets HaDisks.writer.
+ *  @home: (nullable): the VM's node. @reports: as for presence_end() */
+void ha_disks_find_last_write(HaConfig *config, const DataHistory *history, const HaNode *home,
+                              const GPtrArray *reports);
+
 /** ha_disks_home: (nullable): @node, if it has the VM and its disks are usable as they are. */
 const char *ha_disks_home(const HaConfig *config, const char *node);
 
@@ -35,7 +40,8 @@ typedef struct {
     const HaConfig *config; /* with copies */
     const char *home;       /* (nullable): ha_disks_home() */
     int64_t now_s;
-    bool accepted; /* accept-loss */
+    int64_t lapse_s; /* for how long the VM may have written after its node was last seen */
+    bool accepted;   /* accept-loss */
     HaAccess (*access)(const char *node, gconstpointer data);
     gconstpointer data;
 } HaDisksQuery;
@@ -52,11 +58,16 @@ const char *ha_disks_awaited(const HaDisksQuery *query, const char *node);
 typedef enum {
     HA_HOLD_NONE,
     HA_HOLD_DOUBT,    /* accept-loss does not end this one */
+    HA_HOLD_REPLACED, /* A8 */
     HA_HOLD_SHUTDOWN, /* G7 */
     HA_HOLD_IN_SYNC,  /* G5: an online node has a replica that is in sync */
     HA_HOLD_ABANDONED,
     HA_HOLD_MAX_LOSS,
 } HaHold;
+
+/** ha_disks_loss_end_s: the last moment at which the VM could write, on the clock of the copy on
+ *  @node. Without evidence, that is now. */
+int64_t ha_disks_loss_end_s(const HaDisksQuery *query, const char *node);
 
 /** ha_disks_hold: why the copy on @node must not be used. @loss_s: (out) (optional) */
 HaHold ha_disks_hold(const HaDisksQuery *query, const char *node, int64_t *loss_s);

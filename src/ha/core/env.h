@@ -1,5 +1,6 @@
 #pragma once
 #include "base/json.h"
+#include "base/presence.h"
 #include "ha/core/copies.h"
 #include "ha/core/event.h"
 #include "ha/core/free_memory.h"
@@ -66,9 +67,11 @@ typedef struct {
     HaOwner owner;     /* whether that history names the VM's node */
     bool shutdown;     /* G7, as in that history */
     char *fault;       /* G8: why the disks on its node are not usable as they are */
+    bool replaced;     /* A8: by disks of unknown origin, which only a user may choose or abandon */
     char **publishers; /* online nodes that publish a copy, usable or not */
     char **unreported; /* nodes that may have a copy, but whose daemon or storage is not up yet */
     char *unconfirmed_sync; /* the target of its sync record, if that cannot report its replica */
+    PresenceEnd writer;     /* of the boot in which it ran last, if that limits its writes */
 } HaDisks;
 void ha_disks_clear(HaDisks *disks);
 

@@ -110,7 +110,7 @@ explain_chosen_copy(Explain *explain, JsonObject *answer)
         return;
     g_autoptr(JsonObject) row = json_object_new();
     HaHold hold = round_copy_hold(round, service, node, NULL);
-    ha_what_if_put_copy(row, copies, node, explain->world->wall_s);
+    ha_what_if_put_copy(row, copies, node, round_copy_loss_end_s(round, service, node));
     if (hold != HA_HOLD_NONE)
         json_object_set_string_member(row, "hold", ha_hold_text(hold));
     explain_replica(explain, row, answer);

@@ -417,6 +417,13 @@ explain_recovery(Explain *explain, GPtrArray *verdicts)
     if (run != NULL
         && ha_proof_of_death(run, lease, node != NULL ? node->boot : NULL) == HA_ALIVE) {
         wait_for_proof(explain, run);
+    } else if (config != NULL && config->disks.replaced && config->disks.fault != NULL
+               && explain->service->loss != HA_LOSS_ACCEPTED
+               && ha_world_online(explain->world, config->node)) {
+        explain_wait(explain, HA_WAIT_REPLACED_DISKS, config->node, -1,
+                     "your choice between its replaced disks on %s and a replica, which "
+                     "'ha-manager accept-loss %s' would use",
+                     config->node, config->sid);
     } else if (explain->service->loss == HA_LOSS_HELD) {
         wait_for_consent(explain);
     } else {

@@ -120,7 +120,7 @@ why_held(HaRound *round, const HaService *service)
         const HaCopy *copy = g_hash_table_lookup(copies, node);
         return g_strdup_printf("its replica on %s cannot be used: %s", node, copy->doubt);
     }
-    return g_strdup(hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC || hold == HA_HOLD_ABANDONED
+    return g_strdup(hold != HA_HOLD_NONE && hold != HA_HOLD_MAX_LOSS
                         ? ha_hold_text(hold)
                         : "its newest replica is older than max-loss allows, or in doubt");
 }

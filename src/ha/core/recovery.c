@@ -173,7 +173,9 @@ is_left_for_repair(HaRound *round, HaService *service, const HaConfig *config)
     if (config->disks.fault == NULL || config->run != NULL
         || !ha_world_online(round->world, config->node))
         return false;
-    if (round_request(round, service->sid) != HA_REQUEST_DISABLED)
+    HaRequest request = round_request(round, service->sid);
+    if (request != HA_REQUEST_DISABLED
+        && !(request == HA_REQUEST_STOPPED && config->disks.replaced))
         return ha_config_is_locked(config);
     service->loss = HA_LOSS_NONE;
     service_set(round, service, HA_STATE_STOPPED, NULL, NULL, -1);

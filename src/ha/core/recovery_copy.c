@@ -77,6 +77,17 @@ waited_s(const HaRound *round, const HaService *service)
     return since_ms != NULL ? MIN((round->now_ms - *since_ms) / 1000, HA_COPY_WAIT_S) : -1;
 }
 
+/* The lease that guarded the VM keeps its own time when the settings change (S61). */
+static int64_t
+lapse_s(const HaRound *round, const HaConfig *config)
+{
+    const HaLeaseView *lease =
+        config->run != NULL ? ha_world_agent_lease(round->world, config->run->node) : NULL;
+
+    return (MAX(round->env->timing->lapse_ms, lease != NULL ? lease->times.lapse_ms : 0) + 999)
+           / 1000;
+}
+
 /* The VM writes nothing during the wait, so that does not count towards max-loss. */
 static void
 choice_init(Choice *choice, HaRound *round, const HaService *service)
@@ -89,6 +100,7 @@ choice_init(Choice *choice, HaRound *round, const HaService *service)
         .config = config,
         .home = ha_disks_home(config, service->node),
         .now_s = round->world->wall_s - MAX(waited_s(round, service), 0),
+        .lapse_s = config->disks.writer.seen_s != 0 ? lapse_s(round, config) : 0,
         .accepted = service->loss == HA_LOSS_ACCEPTED,
         .access = access_of,
         .data = choice,
@@ -104,6 +116,15 @@ round_copy_hold(HaRound *round, const HaService *service, const char *node, int6
 
     choice_init(&choice, round, service);
     return ha_disks_hold(&choice.query, node, loss_s);
+}
+
+int64_t
+round_copy_loss_end_s(HaRound *round, const HaService *service, const char *node)
+{
+    Choice choice;
+
+    choice_init(&choice, round, service);
+    return ha_disks_loss_end_s(&choice.query, node);
 }
 
 const char *
@@ -256,11 +277,9 @@ service_leaves_faulty_disks(HaRound *round, HaService *service)
         service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, 0);
         return true;
     }
-    /* Disks that are missing or replaced may be under repair, and a stopped VM can wait for that.
-     */
-    bool gains = has_newer
-                 && (g_hash_table_contains(config->copies, service->node)
-                     || ha_copies_lossless(config->copies, newest));
+    /* A8: an administrator may be working on disks that are missing or replaced, so a VM that is to
+     * stay stopped leaves only disks that are known to be older. */
+    bool gains = has_newer && g_hash_table_contains(config->copies, service->node);
     if (round_request(round, service->sid) != HA_REQUEST_STARTED && !gains) {
         return false;
     }

@@ -216,6 +216,10 @@ write_config(const HaConfig *config)
     ha_put_int(out, "history_owner", config->disks.owner, HA_OWNER_NONE);
     ha_put_int(out, "shutdown", config->disks.shutdown, 0);
     ha_put_string(out, "disk_fault", config->disks.fault);
+    ha_put_int(out, "disks_replaced", config->disks.replaced, 0);
+    ha_put_int(out, "writer_seen_s", config->disks.writer.seen_s, 0);
+    ha_put_int(out, "set_back_s", config->disks.writer.set_back_s, 0);
+    ha_put_int(out, "set_back_at_s", config->disks.writer.set_back_at_s, 0);
     put_names(out, "publishers", config->disks.publishers);
     put_names(out, "unreported", config->disks.unreported);
     ha_put_string(out, "unconfirmed_sync", config->disks.unconfirmed_sync);
@@ -597,6 +601,9 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
         .owner = (HaOwner)q_json_int(row, "history_owner", HA_OWNER_NONE),
         .shutdown = q_json_bool(row, "shutdown", false),
         .fault = get_string(row, "disk_fault"),
+        .replaced = q_json_bool(row, "disks_replaced", false),
+        .writer = { q_json_int(row, "writer_seen_s", 0), q_json_int(row, "set_back_s", 0),
+                    q_json_int(row, "set_back_at_s", 0) },
         .publishers = read_names(q_json_array(row, "publishers")),
         .unreported = read_names(q_json_array(row, "unreported")),
         .unconfirmed_sync = get_string(row, "unconfirmed_sync"),

@@ -26,6 +26,7 @@ static const HaWaitRow rows[HA_WAIT_REASONS] = {
     [HA_WAIT_NEWER_COPY]    = { "newer-copy",    true },
     [HA_WAIT_CONSENT]       = { "consent",       false, "To start it from the newest replica, and lose the later writes", ACCEPT_LOSS },
     [HA_WAIT_DOUBTFUL_COPY] = { "doubtful-copy", false, "To use that replica as it is, run on {object}", "pvesr accept-copy {vmid}", true },
+    [HA_WAIT_REPLACED_DISKS] = { "replaced-disks", false, "To start it from those disks, run on {object}", "pvesr accept-copy {vmid}", true },
     [HA_WAIT_MISSING_DISKS] = { "missing-disks", false, "To start it on {object} without those disks", ACCEPT_LOSS },
     [HA_WAIT_NO_NODE]       = { "no-node",       true,  "Bring a node back, or provide what 'ha-manager explain vm:{vmid}' shows to be missing on one" },
     [HA_WAIT_MAINTENANCE]   = { "maintenance",   false, "To start it on {object}", "ha-manager crm-command node-maintenance disable {object}" },

@@ -166,7 +166,9 @@ put_held_copy(JsonObject *row, HaRound *round, const HaService *service, int64_t
 
     if (node == NULL)
         return;
-    ha_what_if_put_copy(row, copies, node, now_s);
+    bool has_ended = round_config(round, service->sid)->disks.writer.seen_s != 0;
+    ha_what_if_put_copy(row, copies, node,
+                        has_ended ? round_copy_loss_end_s(round, service, node) : now_s);
     HaHold hold = round_copy_hold(round, service, node, NULL);
     if (hold != HA_HOLD_NONE)
         json_object_set_string_member(row, "hold", ha_hold_text(hold));

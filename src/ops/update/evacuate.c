@@ -1,5 +1,6 @@
 #include "ops/update/evacuate.h"
 #include <string.h>
+#include "cfs/cluster_version.h"
 #include "ha/core/env.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
@@ -447,7 +448,9 @@ bring_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char 
         return status != NULL;
     }
     report(evacuation, "starting VM %s on %s", vmid, node);
-    return update_post(ops, node, NULL, error, "/nodes/%s/qemu/%s/status/start", node, vmid)
+    g_autoptr(JsonObject) parameters =
+        cluster_version_at_least(ops->cfs, 5) ? q_json_with_int("automatic", 1) : NULL;
+    return update_post(ops, node, parameters, error, "/nodes/%s/qemu/%s/status/start", node, vmid)
            || q_prefix_error(error, "cannot start VM %s: ", vmid);
 }
 

@@ -49,12 +49,15 @@ newest_judge(const DataHistory *history, const OwnDisks *own, const OtherCopy *o
     if (best != NULL) {
         *best = newer != NULL ? newer : find_best(history, others, count, ignored, NULL);
     }
+    if (own->lost && own->replaced) {
+        return OWN_REPLACED;
+    }
     if (own->lost) {
         return OWN_LOST;
     }
     /* Without a position, they were written by an older release, or they have lost it. */
     if (!has_position && !own->is_replica) {
-        return g_strcmp0(history->owner, own->node) == 0 ? OWN_LOST : OWN_USABLE;
+        return g_strcmp0(history->owner, own->node) == 0 ? OWN_REPLACED : OWN_USABLE;
     }
     if (newer != NULL) {
         return OWN_OUTRANKED;
@@ -123,6 +126,8 @@ TargetAction
 newest_target_action(const DataHistory *history, DataPosition target, bool doubtful,
                      DataPosition source)
 {
+    /* A published position may be that of disks that have been replaced since. */
+    doubtful = doubtful || source.branch < data_history_restart(history);
     if (!doubtful && data_is_contained(history, target, source)) {
         return TARGET_OVERWRITE;
     }

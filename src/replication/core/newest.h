@@ -9,6 +9,7 @@ typedef struct {
     const char *node, *boot;
     DataPosition position;
     bool lost;       /* one is missing, unreadable, or not the volume that was recorded */
+    bool replaced;   /* with @lost: all are readable, but one is of unknown origin */
     bool modified;   /* by a tool, after they had reached @position */
     bool is_replica; /* they were received from another node, and the VM has not used them yet */
 } OwnDisks;
@@ -26,6 +27,7 @@ typedef enum {
     OWN_BEHIND,    /* they lack writes that no online node has, and HA has not approved that */
     OWN_OUTRANKED, /* an online node has a newer copy */
     OWN_LOST,
+    OWN_REPLACED, /* A8: probably by an administrator. Only a user's request may use them */
 } OwnVerdict;
 
 /** newest_judge: @best: (out) (optional): the highest ranking of @others that counts, or NULL */

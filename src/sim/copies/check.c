@@ -107,7 +107,7 @@ is_within_max_loss(const World *world, int kept)
         first_lost = writes[first_lost].parent;
     }
     return world->max_loss_s == HA_LOSS_UNLIMITED
-           || world->step - writes[first_lost].step <= world->max_loss_s;
+           || writes[world->account.allowed].step - writes[first_lost].step <= world->max_loss_s;
 }
 
 void
@@ -117,6 +117,8 @@ copies_check_recovery(World *world, const Node *chosen, bool accepted)
     int kept = level(world, &chosen->row.disk);
     bool deceives = passes_for_complete(world, chosen, &chosen->row.disk);
 
+    require(world, accepted || !account->knows_replaced || !world->owner->disk.replaced,
+            "replaced");
     account->weighed = 0;
     for (int i = 0; i < NODES; i++) {
         const Node *other = &world->nodes[i];
@@ -150,6 +152,7 @@ copies_check_start(World *world, Requester by)
     if (by == BY_CONSENT) {
         return;
     }
+    require(world, !world->owner->disk.replaced, "replaced");
     for (int i = 0; i < NODES; i++) {
         bool weighed = allowed && (account->weighed & 1U << i) != 0;
 
@@ -161,15 +164,45 @@ copies_check_start(World *world, Requester by)
     }
 }
 
+void
+copies_check_refusal(World *world, Requester by)
+{
+    const Disk *disk = &world->owner->disk;
+
+    require(world, by == BY_HA || !disk->replaced || disk->is_replica, "replaced");
+}
+
+/* A1: the time after the VM's node has lost its power is no reason to wait. */
+void
+copies_check_hold(World *world, const Node *node, HaHold hold)
+{
+    int ended = world->account.run_ended;
+
+    if (hold == HA_HOLD_MAX_LOSS && world->max_loss_s > 0 && *world->run_boot != '\0' && ended != 0
+        && copies_has_quorum(world)) {
+        require(world,
+                ended + PRESENCE_MARGIN_S + LAPSE_STEPS - node->row.disk.time > world->max_loss_s,
+                "available");
+    }
+}
+
 bool
 copies_have_converged(const World *world)
 {
-    int usable = 0, complete = 0;
+    int usable = 0, behind = 0;
 
     for (const Node *node = world->nodes; node < world->nodes + NODES; node++) {
-        usable += node->disk.present && !node->disk.modified;
-        complete += world->account.writes[level(world, &node->disk)].step > FAULT_STEPS;
+        const Disk *disk = &node->disk;
+
+        if (node != world->stays_off) {
+            usable += disk->present
+                      && (!disk->modified
+                          || (disk->replaced && !disk->is_replica && node == world->owner));
+            behind += world->account.writes[level(world, disk)].step < world->quiet_since;
+        }
     }
     return usable == 0
-           || (world->running && complete == NODES && copies_is_in_sync(world, world->sync_target));
+           || (world->running && behind == 0
+               && (world->sync_target == world->stays_off
+                   || copies_is_in_sync(world, world->sync_target)));
 }

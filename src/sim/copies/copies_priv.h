@@ -1,5 +1,7 @@
 #pragma once
+#include "base/presence.h"
 #include "base/random.h"
+#include "ha/core/disks.h"
 #include "replication/core/newest.h"
 
 /*
@@ -8,7 +10,7 @@
  * the steps are models. docs/internals/data-generations.md lists the checks and their exemptions.
  */
 
-enum { NODES = 3, FAULT_STEPS = 1500, QUIET_STEPS = 4000, ID_SIZE = 12 };
+enum { NODES = 3, FAULT_STEPS = 1500, QUIET_STEPS = 4000, ID_SIZE = 12, LAPSE_STEPS = 8 };
 
 /* The completed writes form a tree. The data of a copy is one of them, and all its ancestors. */
 typedef struct {
@@ -17,6 +19,8 @@ typedef struct {
 
 typedef struct {
     bool present, is_replica, modified;
+    bool replaced; /* by hand, with a volume that has no position */
+    enum { UNUSED_NONE, UNUSED_PRESENT, UNUSED_REMOVED } unused; /* a volume, and its storage */
     DataPosition position;
     char session[ID_SIZE];
     int time; /* the step of its last sync point */
@@ -29,6 +33,7 @@ typedef struct {
 typedef struct {
     Disk disk;
     uint64_t fault_version; /* of the history by which its own disks are not usable; 0: they are */
+    bool replaced;
 } Row;
 
 typedef struct {
@@ -40,6 +45,8 @@ typedef struct {
     Disk disk;
     Disk incoming; /* of a run that the target has not finished */
     Row row;
+    Presence *presence;
+    int noted; /* the step of its last entry */
 } Node;
 
 typedef struct World World;
@@ -81,16 +88,22 @@ typedef struct {
     int allowed;       /* a recovery was allowed to go back to this write */
     unsigned weighed;  /* the nodes, as bits, whose copies the last recovery was checked against */
     bool planned_stop; /* for a shutdown */
+    bool knows_replaced; /* the owner has reported that its disk was replaced */
+    int run_ended;       /* the step at which the node of the last run lost its power; 0: not yet */
     const char *violation;
 } Account;
 
 typedef struct {
-    int64_t starts, lossless, lossy, migrations, overwritten, set_aside, restores;
+    int64_t starts, lossless, lossy, migrations, overwritten, set_aside, restores, commands;
 } Totals;
 
 struct World {
     QRandom random;
-    int step, ids;
+    int step, ids;    /* the step is the clock, which a blackout advances */
+    int quiet_since;  /* the step after the last fault; 0: not yet */
+    int quorum_until; /* the last step before a loss of the quorum */
+    Node *stays_off;  /* NULL: every node returns */
+    bool has_unused;  /* the VM has an unused disk on a second storage */
     Node nodes[NODES];
     Task task;
     Mirror mirror;
@@ -100,6 +113,7 @@ struct World {
     /* Committed. */
     Node *owner, *sync_target;
     char start_id[ID_SIZE];
+    char run_boot[ID_SIZE]; /* of its run record, which is guarded; "": there is none */
     DataHistory *history;
     uint64_t version; /* of the history */
     SyncRecord *record;
@@ -115,9 +129,20 @@ void copies_check_positions(World *world);
 void copies_check_overwrite(World *world, const Disk *old, const Disk *source);
 void copies_check_recovery(World *world, const Node *chosen, bool accepted);
 void copies_check_start(World *world, Requester by);
+void copies_check_refusal(World *world, Requester by);
+void copies_check_hold(World *world, const Node *node, HaHold hold);
 bool copies_have_converged(const World *world);
 
+/* members.c */
+bool copies_has_quorum(const World *world);
+bool copies_may_write(const World *world);
+void copies_note_members(World *world);
+void copies_leave_cluster(World *world, Node *node);
+GPtrArray *copies_presence_reports(const World *world);
+
 /* vm.c */
+void copies_record_run(World *world);
+bool copies_is_sound(const Disk *disk);
 void copies_new_id(World *world, char id[ID_SIZE]);
 OwnDisks copies_own_disks(const World *world);
 OwnVerdict copies_judge(World *world);
@@ -147,6 +172,7 @@ void copies_publish(World *world, Node *node);
 bool copies_is_offered(const World *world, const Node *node);
 bool copies_is_in_sync(const World *world, const Node *node);
 void copies_recover(World *world, bool accepted);
+void copies_run_remedy(World *world); /* the command that HA prints for its wait, if any */
 
 /* events.c: draws and runs one. Returns: its name */
 const char *copies_next_event(World *world, uint64_t enabled_faults);

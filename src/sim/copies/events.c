@@ -18,7 +18,8 @@ static void
 cut_power(World *world, Node *node)
 {
     interrupt(world, node);
-    node->online = node->shutting_down = false;
+    copies_leave_cluster(world, node);
+    node->shutting_down = false;
     node->row = (Row){ 0 };
 }
 
@@ -30,12 +31,22 @@ cut_all(World *world)
     }
 }
 
+/* Of any length from seconds to days. Every other one leaves a node off for good. */
+static void
+black_out(World *world, Node *node)
+{
+    cut_all(world);
+    world->step += 1 << q_random_below(&world->random, 19);
+    world->stays_off = q_random_below(&world->random, 2) == 0 ? node : NULL;
+}
+
 static void
 boot(World *world, Node *node)
 {
-    if (!node->online) {
+    if (!node->online && node != world->stays_off) {
         node->online = true;
         copies_new_id(world, node->boot);
+        copies_note_members(world);
     }
 }
 
@@ -135,6 +146,35 @@ edit_with_tool(World *world, Node *node)
     }
 }
 
+/* The new file has no position, and nothing is known about its content. */
+static void
+convert_image(World *world)
+{
+    Disk *disk = &world->owner->disk;
+
+    if (disk->present && !disk->is_replica && !world->running && world->task.next == NULL) {
+        *disk = (Disk){
+            .present = true, .modified = true, .replaced = true, .data = copies_new_write(world, 0)
+        };
+    }
+}
+
+static void
+move_disk(World *world)
+{
+    world->has_unused = true;
+}
+
+/* After the unused disk was deleted. The replicas still list it. */
+static void
+remove_storage(World *world)
+{
+    world->has_unused = false;
+    for (Node *node = world->nodes; node < world->nodes + NODES; node++) {
+        node->disk.unused = node->disk.unused != UNUSED_NONE ? UNUSED_REMOVED : UNUSED_NONE;
+    }
+}
+
 /* ------------------------------------------------------------------ HA and the administrator */
 
 static void
@@ -155,6 +195,9 @@ static void
 request_stop(World *world)
 {
     world->wanted = false;
+    if (world->running) {
+        *world->run_boot = '\0';
+    }
     copies_stop(world);
 }
 
@@ -236,7 +279,7 @@ static const Event routine[] = {
     { "remove-orphan",   10, .run_on = copies_remove_orphan },
     { "request-start",   10, request_start },
     { "reset-settings",  15, .run_on = reset_settings },
-    { "accept-loss",      6, accept_loss },
+    { "remedy",           6, copies_run_remedy },
 };
 
 static const Event faults[] = {
@@ -248,8 +291,8 @@ static const Event faults[] = {
     { "fail-task",       20, copies_abort_task },
     { "leave-sync",       5, copies_leave_sync },
     { "empty-pool",       2, .run_on = empty_pool },
-    { "take-image",       8, .run_on = take_image },
-    { "restore-image",    4, restore_image },
+    { "take-image",      12, .run_on = take_image },
+    { "restore-image",    8, restore_image },
     { "tool-edit",        3, .run_on = edit_with_tool },
     { "request-stop",     4, request_stop },
     { "start-by-hand",   20, start_by_hand },
@@ -260,10 +303,15 @@ static const Event faults[] = {
     { "maintenance",      6, .run_on = begin_maintenance },
     { "strict-rule",      4, .run_on = bar },
     { "remove-job",       3, .run_on = remove_job },
+    { "accept-loss",      2, accept_loss },
+    { "blackout",         2, .run_on = black_out },
+    { "convert-image",    3, convert_image },
+    { "move-disk",        3, move_disk },
+    { "remove-storage",   2, remove_storage },
 };
 /* clang-format on */
 
-enum { WEIGHTS_MAX = 1440 }; /* at least the sum of both tables */
+enum { WEIGHTS_MAX = 1465 }; /* at least the sum of both tables */
 
 static const Event *
 find_event(const Event *events, size_t count, int *dice)

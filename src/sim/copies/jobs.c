@@ -24,7 +24,7 @@ ask_target(World *world)
 {
     Node *target = world->task.target;
 
-    return target->online && !target->incoming.present
+    return target->online && !target->incoming.present && copies_is_sound(&target->disk)
                    && make_room(world, target, &world->owner->disk)
                ? STEP_DONE
                : STEP_FAILED;
@@ -53,7 +53,8 @@ copies_remove_orphan(World *world, Node *node)
 
     if (node->online && node != owner && !node->has_job && !node->incoming.present
         && node != world->task.target && node != world->mirror.target && owner->row.disk.present
-        && owner->disk.present && make_room(world, node, &owner->row.disk)) {
+        && owner->disk.present && !owner->disk.replaced
+        && make_room(world, node, &owner->row.disk)) {
         copies_check_overwrite(world, &node->disk, &owner->disk);
         node->disk = (Disk){ 0 };
     }
@@ -75,7 +76,8 @@ judge_source(World *world)
     OwnVerdict verdict = copies_judge(world);
     SourceStep step = source_step(world);
 
-    if (verdict == OWN_LOST || verdict == OWN_OUTRANKED || step == SOURCE_REFUSE) {
+    if (verdict == OWN_LOST || verdict == OWN_REPLACED || verdict == OWN_OUTRANKED
+        || step == SOURCE_REFUSE) {
         return STEP_FAILED;
     }
     world->task.keeps_branch = step != SOURCE_BRANCH;
@@ -106,6 +108,7 @@ capture(World *world)
     world->task.capture = (Disk){ .present = true,
                                   .is_replica = true,
                                   .position = data_history_resolve(world->history, own->position),
+                                  .unused = world->has_unused ? UNUSED_PRESENT : UNUSED_NONE,
                                   .time = world->step,
                                   .data = own->data,
                                   .restored = own->restored };
@@ -280,7 +283,7 @@ commit_live(World *world)
 {
     Node *target = world->task.target;
 
-    if (!world->mirror.flowing
+    if (!world->mirror.flowing || !copies_has_quorum(world)
         || !data_history_migrated(world->history, world->task.migration, target->name,
                                   target->boot)) {
         return STEP_FAILED;
@@ -289,7 +292,7 @@ commit_live(World *world)
     world->totals->migrations++;
     copies_move(world, target);
     copies_check_start(world, BY_HA);
-    copies_new_id(world, world->start_id);
+    copies_record_run(world);
     target->disk.is_replica = false;
     world->running = true;
     return STEP_DONE;

@@ -14,7 +14,10 @@ describe_disk(GString *text, const World *world, const Disk *disk)
     g_autofree char *position =
         data_position_text(data_history_resolve(world->history, disk->position));
 
-    g_string_append_printf(text, "%s=%d%s%s", position, disk->data, disk->modified ? " edited" : "",
+    g_string_append_printf(text, "%s=%d%s%s", position, disk->data,
+                           disk->replaced   ? " replaced"
+                           : disk->modified ? " edited"
+                                            : "",
                            disk->restored ? " image" : "");
 }
 
@@ -63,8 +66,10 @@ set_up(World *world, uint64_t seed)
     q_random_seed(&world->random, seed);
     for (int i = 0; i < NODES; i++) {
         world->nodes[i] = (Node){ .name = names[i], .online = true, .has_job = true };
+        world->nodes[i].presence = presence_new("", 1);
         copies_new_id(world, world->nodes[i].boot);
     }
+    copies_note_members(world);
     world->owner = &world->nodes[0];
     world->owner->disk = (Disk){ .present = true, .data = copies_new_write(world, 0) };
     world->sync_target = &world->nodes[1];
@@ -83,25 +88,31 @@ set_up(World *world, uint64_t seed)
 static const char *
 run_history(uint64_t seed, bool trace, Totals *totals)
 {
-    World world = { .totals = totals };
+    World world = { .step = 1, .totals = totals };
     g_autofree char *traced = NULL;
 
     set_up(&world, seed);
     uint64_t faults = q_random_below(&world.random, G_MAXUINT32);
     faults |= q_random_below(&world.random, G_MAXUINT32);
-    while (world.account.violation == NULL
-           && (++world.step <= FAULT_STEPS || !copies_have_converged(&world))) {
-        const char *event = copies_next_event(&world, world.step <= FAULT_STEPS ? faults : 0);
-
-        if (world.step % POSITION_CHECK_STEPS == 0) {
+    for (int turn = 1; world.account.violation == NULL; turn++) {
+        world.step++;
+        world.quiet_since = turn == FAULT_STEPS + 1 ? world.step : world.quiet_since;
+        if (turn > FAULT_STEPS && copies_have_converged(&world)) {
+            break;
+        }
+        const char *event = copies_next_event(&world, turn <= FAULT_STEPS ? faults : 0);
+        if (turn % POSITION_CHECK_STEPS == 0) {
             copies_check_positions(&world);
         }
-        if (world.step == FAULT_STEPS + QUIET_STEPS) {
+        if (turn == FAULT_STEPS + QUIET_STEPS) {
             world.account.violation = "progress";
         }
         if (trace) {
             trace_change(&world, event, &traced);
         }
+    }
+    for (int i = 0; i < NODES; i++) {
+        presence_free(world.nodes[i].presence);
     }
     data_history_free(world.history);
     sync_record_free(world.record);
@@ -128,8 +139,10 @@ sim_copies_main(int argc, char **argv)
     }
     printf("%" PRId64 " histories, %" PRId64 " violations, %" PRId64 " starts, %" PRId64
            " recoveries without loss, %" PRId64 " others, %" PRId64 " migrations, %" PRId64
-           " restored images, %" PRId64 " copies overwritten, %" PRId64 " set aside\n",
+           " restored images, %" PRId64 " copies overwritten, %" PRId64 " set aside, %" PRId64
+           " commands\n",
            (int64_t)seeds.count, violations, totals.starts, totals.lossless, totals.lossy,
-           totals.migrations, totals.restores, totals.overwritten, totals.set_aside);
+           totals.migrations, totals.restores, totals.overwritten, totals.set_aside,
+           totals.commands);
     return violations > 0;
 }

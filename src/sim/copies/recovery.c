@@ -1,4 +1,4 @@
-#include "ha/core/disks.h"
+#include "ha/core/waits.h"
 #include "sim/copies/copies_priv.h"
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaConfig, ha_config_free)
@@ -11,11 +11,18 @@ copies_publish(World *world, Node *node)
     if (!node->online) {
         return;
     }
-    bool has_fault = is_owner && !world->running && copies_judge(world) != OWN_USABLE;
+    OwnVerdict verdict = is_owner && !world->running ? copies_judge(world) : OWN_USABLE;
+    if (is_owner && world->task.next == NULL && g_strcmp0(world->history->owner, node->name) == 0) {
+        world->version += world->history->replaced != (verdict == OWN_REPLACED);
+        world->history->replaced = verdict == OWN_REPLACED;
+        world->account.knows_replaced = node->disk.replaced && !node->disk.is_replica;
+    }
     node->disk.is_replica |= !is_owner;
-    node->row =
-        (Row){ .disk = node->disk.modified && node->disk.is_replica ? (Disk){ 0 } : node->disk,
-               .fault_version = has_fault ? world->version : 0 };
+    bool is_copy = !(node->disk.modified && node->disk.is_replica) && !node->disk.replaced
+                   && copies_is_sound(&node->disk);
+    node->row = (Row){ .disk = is_copy ? node->disk : (Disk){ 0 },
+                       .fault_version = verdict != OWN_USABLE ? world->version : 0,
+                       .replaced = verdict == OWN_REPLACED };
 }
 
 /* Whether HA sees the copy on @node. */
@@ -46,6 +53,18 @@ node_access(const char *name, gconstpointer world)
                                : HA_ACCESS_READY;
 }
 
+static void
+find_last_write(const World *world, HaConfig *config)
+{
+    g_autoptr(GPtrArray) reports = copies_presence_reports(world);
+    HaRun run = { .boot = (char *)world->run_boot, .guard = { 1, 1 } };
+    HaNode home = { .online = world->owner->online, .boot = world->owner->boot };
+
+    config->run = *world->run_boot != '\0' ? &run : NULL;
+    ha_disks_find_last_write(config, world->history, &home, reports);
+    config->run = NULL;
+}
+
 static HaConfig *
 read_config(const World *world, bool has_fault)
 {
@@ -64,7 +83,9 @@ read_config(const World *world, bool has_fault)
         }
     }
     config->disks.publishers = g_strv_builder_end(publishers);
+    config->disks.replaced = has_fault && world->owner->row.replaced;
     ha_disks_apply(config, world->history, world->version, has_fault ? "not usable" : NULL);
+    find_last_write(world, config);
     return config;
 }
 
@@ -72,29 +93,44 @@ static bool
 must_wait(World *world, const HaDisksQuery *query, const char *node)
 {
     world->waits_since = world->waits_since != 0 ? world->waits_since : world->step;
-    return ha_disks_hold(query, node, NULL) != HA_HOLD_NONE
+    HaHold hold = ha_disks_hold(query, node, NULL);
+    copies_check_hold(world, &world->nodes[*node - 'a'], hold);
+    return hold != HA_HOLD_NONE
            || (ha_disks_awaited(query, node) != NULL
                && world->step < world->waits_since + HA_COPY_WAIT_S);
+}
+
+static bool
+owner_has_fault(const World *world)
+{
+    return world->owner->row.fault_version == world->version && !world->running
+           && world->task.next == NULL;
+}
+
+static HaDisksQuery
+query_of(World *world, const HaConfig *config, bool accepted)
+{
+    return (HaDisksQuery){ .config = config,
+                           .home = ha_disks_home(config, config->node),
+                           .now_s = world->step,
+                           .lapse_s = LAPSE_STEPS,
+                           .accepted = accepted,
+                           .access = node_access,
+                           .data = world };
 }
 
 /* Proof of death is not this model's subject: a node is offline only while it has no power. */
 void
 copies_recover(World *world, bool accepted)
 {
-    bool has_fault = world->owner->row.fault_version == world->version && !world->running
-                     && world->task.next == NULL;
+    bool has_fault = owner_has_fault(world);
 
     if (world->owner->online && !has_fault) {
         world->waits_since = 0;
         return;
     }
     g_autoptr(HaConfig) config = read_config(world, has_fault);
-    HaDisksQuery query = { .config = config,
-                           .home = ha_disks_home(config, config->node),
-                           .now_s = world->step,
-                           .accepted = accepted,
-                           .access = node_access,
-                           .data = world };
+    HaDisksQuery query = query_of(world, config, accepted);
     const char *name = ha_disks_choose(&query);
     if (name == NULL || must_wait(world, &query, name)) {
         return;
@@ -108,4 +144,37 @@ copies_recover(World *world, bool accepted)
     g_strfreev(change.considered);
     world->version++;
     copies_move(world, chosen);
+}
+
+/* Returns: HA_WAIT_REASONS if HA waits for no command */
+static HaWaitReason
+find_wait(World *world)
+{
+    bool has_fault = owner_has_fault(world);
+
+    if (world->owner->online && !has_fault) {
+        return HA_WAIT_REASONS;
+    }
+    g_autoptr(HaConfig) config = read_config(world, has_fault);
+    HaDisksQuery query = query_of(world, config, false);
+    const char *name = ha_disks_choose(&query);
+    if (has_fault && config->disks.replaced) {
+        return HA_WAIT_REPLACED_DISKS;
+    }
+    return name != NULL && ha_disks_hold(&query, name, NULL) != HA_HOLD_NONE ? HA_WAIT_CONSENT
+                                                                             : HA_WAIT_REASONS;
+}
+
+void
+copies_run_remedy(World *world)
+{
+    HaWaitReason reason = find_wait(world);
+    const char *command = reason != HA_WAIT_REASONS ? ha_wait_row(reason)->command : NULL;
+
+    world->totals->commands += command != NULL;
+    if (g_strcmp0(command, "pvesr accept-copy {vmid}") == 0) {
+        copies_accept_copy(world);
+    } else if (g_strcmp0(command, "ha-manager accept-loss vm:{vmid}") == 0) {
+        copies_recover(world, true);
+    }
 }

@@ -1,9 +1,39 @@
+#include "replication/core/validity.h"
 #include "sim/copies/copies_priv.h"
 
 void
 copies_new_id(World *world, char id[ID_SIZE])
 {
     g_snprintf(id, ID_SIZE, "%d", ++world->ids);
+}
+
+void
+copies_record_run(World *world)
+{
+    copies_new_id(world, world->start_id);
+    g_strlcpy(world->run_boot, world->owner->boot, ID_SIZE);
+    world->account.run_ended = 0;
+}
+
+/* Whether its record passes the check of a prediction, a start and a run. */
+bool
+copies_is_sound(const Disk *disk)
+{
+    if (disk->unused != UNUSED_REMOVED) {
+        return true;
+    }
+    g_autoptr(Replica) replica = replica_record_new("100-0", 100);
+    g_autoptr(GPtrArray) volumes = g_ptr_array_new();
+
+    g_ptr_array_add(volumes, (gpointer) "new:disk");
+    g_ptr_array_add(volumes, (gpointer) "old:disk");
+    replica_begin(replica, "source", volumes);
+    replica_complete(replica, 1, NULL, disk->time);
+    replica_applied(replica);
+    json_object_set_string_member(replica->faults, "old:disk", REPLICA_FAULT_MISSING);
+    g_ptr_array_set_size(volumes, 1);
+    ReplicaVerdict verdict = replica_judge(replica, volumes);
+    return verdict.complete && verdict.faulty == NULL;
 }
 
 OwnDisks
@@ -14,7 +44,9 @@ copies_own_disks(const World *world)
     return (OwnDisks){ .node = world->owner->name,
                        .boot = world->owner->boot,
                        .position = disk->position,
-                       .lost = !disk->present || (disk->is_replica && disk->modified),
+                       .lost = !disk->present || disk->replaced
+                               || (disk->is_replica && disk->modified) || !copies_is_sound(disk),
+                       .replaced = disk->replaced && !disk->is_replica,
                        .modified = disk->modified,
                        .is_replica = disk->is_replica };
 }
@@ -100,6 +132,9 @@ copies_activate_branch(World *world)
     if (world->task.keeps_branch) {
         return STEP_DONE;
     }
+    if (!copies_has_quorum(world)) {
+        return STEP_WAITS;
+    }
     if (!data_history_activate(world->history, world->task.branch.branch, node->name, node->boot)) {
         return STEP_FAILED;
     }
@@ -109,6 +144,8 @@ copies_activate_branch(World *world)
     }
     world->history->shutdown &= is_run;
     world->account.planned_stop &= is_run;
+    world->account.knows_replaced = false;
+    *world->run_boot = '\0';
     world->version++;
     node->disk = (Disk){ .present = true,
                          .position = node->disk.position,
@@ -129,8 +166,10 @@ judge_start(World *world)
         return STEP_FAILED;
     }
     OwnVerdict verdict = copies_judge(world);
+    by = by == BY_HAND && verdict == OWN_REPLACED ? BY_CONSENT : by;
     if (by == BY_CONSENT ? !world->owner->disk.present
                          : !newest_may_start(world->history, verdict, by == BY_HA)) {
+        copies_check_refusal(world, by);
         return STEP_FAILED;
     }
     copies_check_start(world, by);
@@ -140,7 +179,7 @@ judge_start(World *world)
 static StepResult
 run_guest(World *world)
 {
-    copies_new_id(world, world->start_id);
+    copies_record_run(world);
     world->running = true;
     world->totals->starts++;
     return STEP_DONE;
@@ -163,6 +202,9 @@ write_own_disk(World *world)
 {
     Disk *disk = &world->owner->disk;
 
+    if (!copies_may_write(world)) {
+        return STEP_WAITS;
+    }
     store_write(world->owner, copies_new_write(world, disk->data));
     copies_set_latest(world, disk->data);
     return STEP_DONE;
@@ -202,8 +244,7 @@ copies_write(World *world)
     if (!world->running || (target != NULL && !world->mirror.flowing)) {
         return;
     }
-    write_own_disk(world);
-    if (target != NULL) {
+    if (write_own_disk(world) == STEP_DONE && target != NULL) {
         store_write(target, world->owner->disk.data);
     }
 }
@@ -223,6 +264,8 @@ copies_move(World *world, Node *to)
 {
     copies_stop(world);
     to->incoming.present = false;
+    world->account.knows_replaced = false;
+    *world->run_boot = '\0';
     world->owner->has_job = to->has_job;
     world->sync_target = world->sync_target == to ? world->owner : world->sync_target;
     world->owner = to;

@@ -134,6 +134,22 @@ test_damaged(void)
     }
 }
 
+static void
+test_restart(void)
+{
+    g_autoptr(DataHistory) history = data_history_parse(forked);
+
+    g_assert_cmpint(data_history_restart(history), ==, 0);
+    history->replaced = true;
+    DataPosition root = data_history_reserve(history, (DataPosition){ 0 }, NULL, 50);
+    g_assert_cmpint(data_history_restart(history), ==, 0);
+    g_assert_true(data_history_activate(history, root.branch, "a", "boot"));
+    g_assert_false(history->replaced);
+    DataPosition next = data_history_reserve(history, root, NULL, 60);
+    g_assert_true(data_history_activate(history, next.branch, "a", "boot"));
+    g_assert_cmpint(data_history_restart(history), ==, root.branch);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -144,5 +160,6 @@ main(int argc, char **argv)
     g_test_add_func("/data-history/activate", test_activate);
     g_test_add_func("/data-history/failed-starts", test_failed_starts_keep_the_head);
     g_test_add_func("/data-history/damaged", test_damaged);
+    g_test_add_func("/data-history/restart", test_restart);
     return g_test_run();
 }

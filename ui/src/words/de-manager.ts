@@ -86,6 +86,10 @@ export const deManager: Sayings = {
     '%s, which may have newer disks, for %s s at most': '%1, wo neuere Platten liegen können, höchstens %2 s lang',
     'a newer copy of its disks, or your confirmation that the writes after the newest replica are lost':
         'eine neuere Kopie seiner Platten oder Ihre Bestätigung des Verlusts',
+    "your choice between its replaced disks on %s and a replica, which 'ha-manager accept-loss %s' would use":
+        'Ihre Wahl zwischen seinen ersetzten Platten auf %1 und einem Replikat, das „ha-manager accept-loss %2“ verwenden würde',
+    "the VM's own disks were replaced by hand, and may be newer":
+        'die Platten der VM wurden von Hand ersetzt und sind möglicherweise neuer',
     'the replica may be inconsistent': 'das Replikat ist möglicherweise inkonsistent',
     'the VM was stopped for a shutdown, and the replica lacks its last writes':
         'die VM wurde mit ihrem Knoten heruntergefahren, und dem Replikat fehlen ihre letzten Schreibvorgänge',
@@ -156,6 +160,7 @@ export const deManager: Sayings = {
     'To start it from the newest replica, and lose the later writes':
         'Um ihn vom neuesten Replikat zu starten und spätere Schreibvorgänge zu verlieren',
     'To use that replica as it is, run on %s': 'Um dieses Replikat unverändert zu verwenden, auf %1',
+    'To start it from those disks, run on %s': 'Um ihn von diesen Platten zu starten, auf %1',
     'To start it on %s without those disks': 'Um ihn auf %1 ohne diese Platten zu starten',
     "Bring a node back, or provide what 'ha-manager explain %s' shows to be missing on one":
         "Starten Sie einen Knoten wieder, oder stellen Sie auf einem bereit, was laut 'ha-manager explain %1' fehlt",

@@ -446,7 +446,87 @@ test_stopped_without_disks(Fixture *f, gconstpointer data)
     fault(f);
     expect(f, "stopped", "node1");
     publish(f, "node2", data_position_final(7), 995);
-    expect(f, "request_stop", "node2");
+    expect(f, "stopped", "node1"); /* an administrator may be converting the image */
+    f->config->state = HA_REQUEST_STARTED;
+    expect(f, "started", "node2");
+}
+
+static void
+test_replaced(Fixture *f, gconstpointer accepts_loss)
+{
+    publish(f, "node2", data_position_final(7), 995);
+    f->history->replaced = true;
+    fault(f);
+    expect(f, "held", "node1");
+    g_autoptr(JsonObject) why =
+        ha_explain(f->world, &f->timing, "vm:100", &(HaExplainFacts){ .node = "node2" }, NULL);
+    g_autofree char *text = q_json_object_text(why, Q_JSON_COMPACT);
+    g_assert_nonnull(strstr(text, "pvesr accept-copy 100"));
+    if (accepts_loss != NULL) {
+        accept_loss(f);
+    } else {
+        f->config->disks.replaced = false;
+        set_text(&f->config->disks.fault, NULL);
+    }
+    expect(f, "started", accepts_loss != NULL ? "node2" : "node1");
+}
+
+static void
+test_replaced_on_lost_node(Fixture *f, gconstpointer data)
+{
+    f->config->state = HA_REQUEST_STOPPED;
+    service(f)->state = HA_STATE_STOPPED;
+    ha_run_free(g_steal_pointer(&f->config->run));
+    f->history->replaced = true;
+    publish(f, "node2", data_position_final(7), 995);
+    lose_node1(f);
+    expect(f, "held", "node1");
+}
+
+/* The replica on node3 is of 950, and max-loss is 60 s. */
+static void
+test_end_of_loss(Fixture *f, gconstpointer data)
+{
+    static const struct {
+        PresenceEnd writer;
+        int64_t now_s, loss_s;
+    } cases[] = {
+        { { 0 }, 90000, 89050 },
+        { { 960 }, 90000, 18 },
+        { { 960 }, 963, 13 },
+        { { 2000 }, 90000, 1058 },
+        { { 2000 }, 5, 1058 },               /* no battery in the clocks */
+        { { 700, 3600, 600 }, 90000, 3358 }, /* set back after the capture */
+        { { 1000, 30, 960 }, 90000, 88 },
+        { { 960, 3600, 600 }, 90000, 18 }, /* set back before it */
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        HaDisksQuery query = { .config = f->config, .now_s = cases[i].now_s, .lapse_s = 8 };
+
+        g_test_message("case %zu", i);
+        f->config->disks.writer = cases[i].writer;
+        g_assert_cmpint(ha_disks_loss_end_s(&query, "node3") - 950, ==, cases[i].loss_s);
+    }
+}
+
+static void
+test_blackout(Fixture *f, gconstpointer is_unguarded)
+{
+    g_autoptr(Presence) presence = presence_new("", 900);
+    g_autoptr(GPtrArray) reports = g_ptr_array_new();
+
+    presence_note(presence, (const char *const[]){ f->config->run->boot, NULL }, 960, 0);
+    presence_resume(presence);
+    g_ptr_array_add(reports, presence);
+    if (is_unguarded != NULL) {
+        f->config->run->guard = (HaGeneration){ 0 };
+        f->config->run->stated_dead = true;
+    }
+    pass(f, 86400);
+    lose_node1(f);
+    ha_disks_find_last_write(f->config, f->history, cluster_node(f->world, "node1"), reports);
+    expect(f, is_unguarded != NULL ? "held" : "started", is_unguarded != NULL ? "node1" : "node3");
 }
 
 static void
@@ -597,6 +677,12 @@ main(int argc, char **argv)
     ADD("restored-image", test_restored_image, NULL);
     ADD("stopped", test_stopped, NULL);
     ADD("stopped-without-disks", test_stopped_without_disks, NULL);
+    ADD("replaced", test_replaced, NULL);
+    ADD("replaced-accept-loss", test_replaced, "accept-loss");
+    ADD("replaced-on-lost-node", test_replaced_on_lost_node, NULL);
+    ADD("end-of-loss", test_end_of_loss, NULL);
+    ADD("blackout", test_blackout, NULL);
+    ADD("blackout-unguarded", test_blackout, "unguarded");
     ADD("moved-by-hand", test_moved_by_hand, NULL);
     ADD("lost-storage", test_lost_storage, NULL);
     ADD("failed-starts", test_failed_starts, NULL);

@@ -31,7 +31,7 @@ test_judge(void)
     g_assert_cmpint(judge(history, "a", "20.2.0.w", "10.9.0.w"), ==, OWN_USABLE);
     g_assert_cmpint(judge(history, "a", "20.2.0.w", "20.3.0.p"), ==, OWN_OUTRANKED);
     g_assert_cmpint(judge(history, "a", "10.0.0.f", NULL), ==, OWN_BEHIND);
-    g_assert_cmpint(judge(history, "a", "", NULL), ==, OWN_LOST);
+    g_assert_cmpint(judge(history, "a", "", NULL), ==, OWN_REPLACED);
     g_assert_cmpint(judge(history, "b", "", NULL), ==, OWN_USABLE); /* of an older release */
     g_assert_cmpint(judge(history, "b", "20.2.0.p", "20.1.0.p"), ==, OWN_BEHIND);
     g_assert_cmpint(judge(history, "b", "20.2.5.p", "20.2.4.m"), ==, OWN_OUTRANKED);
