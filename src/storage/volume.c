@@ -12,7 +12,6 @@
 #include "storage/reserve.h"
 #include "sys/process.h"
 #include "sys/space.h"
-#include "storage/stage.h"
 
 /* A volume, found in its storage. */
 typedef struct {
@@ -734,111 +733,4 @@ storage_pass_on(StorageSet *set, const char *from, const char *base, const char 
                                              target.name, error)
                || q_prefix_error(error, "giving snapshot '%s' of '%s' to '%s': ", snapshot, from,
                                  to));
-}
-
-/* ------------------------------------------------------------------ more about stages (stage.h) */
-
-typedef struct {
-    VolumeId *id;
-    const QSection *section;
-    const char *name;
-    const StorageStage *stage;
-} Staged;
-
-static void
-staged_clear(Staged *staged)
-{
-    volume_id_free(staged->id);
-}
-G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Staged, staged_clear)
-
-static bool
-find_stage(StorageSet *set, const char *volid, Staged *staged, GError **error)
-{
-    staged->id = volume_id_parse(volid, error);
-    Storage *storage =
-        staged->id != NULL ? storage_get(set, volume_id_storage(staged->id), error) : NULL;
-
-    if (storage == NULL) {
-        return false;
-    }
-    staged->section = storage_section(storage);
-    staged->name = volume_id_name(staged->id);
-    staged->stage = storage_plugin(storage)->stage;
-    if (staged->stage == NULL) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED, "'%s' cannot be sent as snapshots", volid);
-        return false;
-    }
-    return storage_activate(storage, error);
-}
-
-StorageStageMode
-storage_stage_mode(StorageSet *set, const char *volid, const char *base)
-{
-    g_auto(Staged) staged = { 0 };
-
-    return find_stage(set, volid, &staged, NULL) && staged.stage->mode != NULL
-               ? staged.stage->mode(staged.section, staged.name, base)
-               : STORAGE_STAGE_SEPARATE;
-}
-
-void
-storage_stage_sweep(StorageSet *set, const char *volid)
-{
-    g_auto(Staged) staged = { 0 };
-
-    if (find_stage(set, volid, &staged, NULL) && staged.stage->sweep != NULL) {
-        staged.stage->sweep(staged.section, staged.name);
-    }
-}
-
-GPtrArray *
-storage_first_snapshots(StorageSet *set, const char *volid, char **token, GError **error)
-{
-    g_autoptr(GPtrArray) found = storage_snapshots_new();
-    g_auto(Staged) staged = { 0 };
-
-    *token = NULL;
-    if (!find_stage(set, volid, &staged, error)
-        || !staged.stage->first_snapshots(staged.section, staged.name, found, token, error)) {
-        return NULL;
-    }
-    storage_snapshots_sort(found);
-    return g_steal_pointer(&found);
-}
-
-bool
-storage_first_receive(StorageSet *set, const char *volid, const StorageStream *stream, int fd,
-                      GError **error)
-{
-    g_auto(Staged) staged = { 0 };
-
-    return find_stage(set, volid, &staged, error)
-           && (staged.stage->first_receive(staged.section, staged.name, stream, fd, error)
-               || q_prefix_error(error, "receiving '%s': ", volid));
-}
-
-char *
-storage_first_file(StorageSet *set, const char *volid, GError **error)
-{
-    g_auto(Staged) staged = { 0 };
-
-    return find_stage(set, volid, &staged, error)
-               ? staged.stage->first_file(staged.section, staged.name, error)
-               : NULL;
-}
-
-bool
-storage_send_rest(StorageSet *set, const char *volid, const char *token, int fd, GError **error)
-{
-    g_auto(Staged) staged = { 0 };
-
-    if (!find_stage(set, volid, &staged, error)) {
-        return false;
-    }
-    if (staged.stage->send_rest == NULL) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED, "cannot resume a stream of '%s'", volid);
-    }
-    return staged.stage->send_rest(token, fd, error)
-           || q_prefix_error(error, "sending the rest of '%s': ", volid);
 }
