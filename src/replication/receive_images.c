@@ -20,8 +20,9 @@ receive_make_image(Receiver *receiver, Volume *volume, GError **error)
 {
     g_autofree char *storage = g_strndup(volume->volid, strcspn(volume->volid, ":"));
     g_autofree char *name = g_path_get_basename(strchr(volume->volid, ':') + 1);
-    g_autofree char *made = storage_alloc(receiver->set, receiver->cfs, storage, receiver->vmid,
-                                          name, volume->format, volume->size, error);
+    g_autofree char *made =
+        storage_alloc_replica(receiver->set, receiver->cfs, storage, receiver->vmid, name,
+                              volume->format, volume->size, error);
 
     volume->is_new = made != NULL && storage_can(receiver->set, made, STORAGE_CAN_SPARSE, NULL);
     return made != NULL;

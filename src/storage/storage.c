@@ -579,17 +579,10 @@ check_room(Storage *storage, const char *name, const char *format, uint64_t size
                           free_text);
 }
 
-char *
-storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const char *name,
-              const char *format, uint64_t size_bytes, GError **error)
-{
-    return storage_alloc_recorded(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
-}
-
-char *
-storage_alloc_recorded(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
-                       const char *name, const char *format, uint64_t size_bytes,
-                       StorageRecord record, gpointer data, GError **error)
+static char *
+allocate(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const char *name,
+         const char *format, uint64_t size_bytes, StorageRecord record, gpointer data,
+         GError **error)
 {
     Storage *storage = storage_get(set, id, error);
     g_autofree char *reserved = NULL;
@@ -636,6 +629,35 @@ storage_alloc_recorded(StorageSet *set, CfsClient *cfs, const char *id, uint32_t
         return NULL;
     }
     return g_steal_pointer(&volid);
+}
+
+char *
+storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const char *name,
+              const char *format, uint64_t size_bytes, GError **error)
+{
+    return storage_alloc_recorded(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
+}
+
+char *
+storage_alloc_recorded(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
+                       const char *name, const char *format, uint64_t size_bytes,
+                       StorageRecord record, gpointer data, GError **error)
+{
+    Storage *storage = storage_get(set, id, NULL);
+
+    if (storage != NULL && name != NULL && g_str_has_prefix(name, "base-")
+        && storage_type_of(storage->section)->layout != STORAGE_LAYOUT_FILES) {
+        q_set_error(error, Q_ERROR_INVALID, "illegal name '%s' - should be 'vm-%u-*'", name, vmid);
+        return NULL;
+    }
+    return allocate(set, cfs, id, vmid, name, format, size_bytes, record, data, error);
+}
+
+char *
+storage_alloc_replica(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
+                      const char *name, const char *format, uint64_t size_bytes, GError **error)
+{
+    return allocate(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
 }
 
 bool

@@ -115,6 +115,11 @@ bool storage_check_makes_images(StorageSet *set, const char *id, GError **error)
 char *storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
                     const char *name, const char *format, uint64_t size_bytes, GError **error);
 
+/** storage_alloc_replica: likewise, and @name may be that of a template's base image. */
+char *storage_alloc_replica(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
+                            const char *name, const char *format, uint64_t size_bytes,
+                            GError **error);
+
 /** storage_free: deletes one volume. Q_ERROR_NOT_FOUND if it is not there; refuses what it does not
  *  understand as a volume of this storage. */
 bool storage_free(StorageSet *set, CfsClient *cfs, const char *volid, GError **error);

@@ -68,8 +68,7 @@ block_name_choose(GPtrArray *used, uint32_t vmid, const char *wanted, GError **e
     if (wanted != NULL) {
         g_auto(BlockName) name = { 0 };
 
-        if (!g_str_has_prefix(wanted, prefix) || !block_name_parse(wanted, &name, NULL)
-            || name.base != NULL) {
+        if (!block_name_parse(wanted, &name, NULL) || name.vmid != vmid || name.base != NULL) {
             q_set_error(error, Q_ERROR_INVALID, "illegal name '%s' - should be '%s*'", wanted,
                         prefix);
             return NULL;

@@ -23,7 +23,7 @@ bool block_name_describe(const char *text, BlockName *name, char **format, uint3
 /**
  * block_name_choose:
  * @used: (element-type utf8): names on the storage
- * @wanted: (nullable): a name of the caller's, which must begin "vm-VMID-"
+ * @wanted: (nullable): a name of the caller's, which must begin "vm-VMID-" or "base-VMID-"
  *
  * Returns: (transfer full): @wanted, or "vm-VMID-disk-N" with the lowest N that neither a volume
  * nor a template of the guest has

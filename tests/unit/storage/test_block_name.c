@@ -45,6 +45,8 @@ test_choose(void)
     g_assert_cmpstr(free_one, ==, "vm-100-disk-2");
     g_autofree char *wanted = block_name_choose(used, 100, "vm-100-cloudinit", &error);
     g_assert_cmpstr(wanted, ==, "vm-100-cloudinit");
+    g_autofree char *replica = block_name_choose(used, 100, "base-100-disk-0", &error);
+    g_assert_cmpstr(replica, ==, "base-100-disk-0");
     g_assert_null(block_name_choose(used, 100, "vm-101-disk-9", &error)); /* another's */
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
     g_clear_error(&error);
