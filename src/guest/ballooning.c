@@ -1,6 +1,7 @@
 #include "guest/ballooning.h"
 #include "guest/core/balloon.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/process.h"
 #include "sys/log.h"
 #include "sys/memory.h"
 
@@ -34,13 +35,12 @@ measure(GuestBalloon *balloon)
 static GArray *
 find_balloons(CfsClient *cfs)
 {
-    g_autoptr(GArray) vmids = guest_list(cfs, cfs_client_node(cfs), NULL);
+    g_autoptr(GArray) vmids = guest_list_running();
     GArray *balloons = g_array_new(FALSE, FALSE, sizeof(GuestBalloon));
 
-    for (guint i = 0; vmids != NULL && i < vmids->len; i++) {
+    for (guint i = 0; i < vmids->len; i++) {
         GuestBalloon balloon = { .vmid = g_array_index(vmids, uint32_t, i) };
-        g_autoptr(GuestFile) file =
-            guest_running(balloon.vmid) ? guest_file_read(cfs, NULL, balloon.vmid, NULL) : NULL;
+        g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, balloon.vmid, NULL);
 
         if (file != NULL && guest_file_check_lock(file, false, NULL)
             && guest_balloon_bounds(guest_config_main(file->config), &balloon)

@@ -84,13 +84,11 @@ static void
 remove_shared_memory(const GuestCall *call)
 {
     g_autofree char *path = shared_memory(call, call->vmid);
-    g_autoptr(GArray) vmids =
-        path != NULL ? guest_list(call->cfs, cfs_client_node(call->cfs), NULL) : NULL;
+    g_autoptr(GArray) vmids = path != NULL ? guest_list_running() : NULL;
 
     for (guint i = 0; vmids != NULL && i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
-        g_autofree char *other =
-            vmid != call->vmid && guest_running(vmid) ? shared_memory(call, vmid) : NULL;
+        g_autofree char *other = vmid != call->vmid ? shared_memory(call, vmid) : NULL;
 
         if (g_strcmp0(other, path) == 0) {
             return;

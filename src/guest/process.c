@@ -109,6 +109,34 @@ guest_running(uint32_t vmid)
     return guest_process(vmid, NULL);
 }
 
+static int
+compare_vmids(gconstpointer a, gconstpointer b)
+{
+    uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+GArray *
+guest_list_running(void)
+{
+    GArray *vmids = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
+    g_autoptr(GPtrArray) gates = gate_list(NULL);
+
+    for (guint i = 0; gates != NULL && i < gates->len; i++) {
+        g_array_append_val(vmids, ((const Gate *)gates->pdata[i])->vmid);
+    }
+    g_array_sort(vmids, compare_vmids);
+    for (guint i = vmids->len; i-- > 0;) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+
+        if ((i > 0 && g_array_index(vmids, uint32_t, i - 1) == vmid) || !guest_running(vmid)) {
+            g_array_remove_index(vmids, i);
+        }
+    }
+    return vmids;
+}
+
 char *
 guest_process_start_id(pid_t pid)
 {

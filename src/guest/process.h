@@ -8,6 +8,10 @@
  * as long as the process lives, whoever started it. */
 #define GUEST_START_ENV "QUORATE_START"
 
+/** guest_list_running: (transfer full) (element-type uint32_t): sorted. Its cost follows the VMs
+ * that run on this node, not those that are configured. */
+GArray *guest_list_running(void);
+
 char *guest_pid_path(uint32_t vmid);                               /* (transfer full) */
 char *guest_process_start_id(pid_t pid);                           /* (transfer full) or NULL */
 bool guest_process_wait(const GuestProcess *process, int wait_ms); /* true: it has ended */

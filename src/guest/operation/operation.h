@@ -107,7 +107,8 @@ bool operation_check_command(uint32_t vmid, const char *command, GError **error)
 
 bool operation_recovery_is_due(void); /* cheap: an operation has died */
 
-/** operation_recover_all: cleans up after all dead operations, but deletes no volume. */
+/** operation_recover_all: cleans up after all dead operations, but deletes no volume. One
+ * thread at a time may call it. */
 void operation_recover_all(CfsClient *cfs);
 
 /** operation_delete_leftovers: the part of that which may take long. */

@@ -138,8 +138,8 @@ operation_recovery_is_due(void)
     return due;
 }
 
-/* That needs the VM's gate, which a daemon cannot enter. */
-static void
+/* That needs the VM's gate, which a daemon cannot enter. Returns: true: it has none */
+static bool
 remove_partial_snapshot(const GuestCall *call)
 {
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
@@ -161,7 +161,7 @@ remove_partial_snapshot(const GuestCall *call)
     /* The old cluster may still be taking this snapshot of an imported VM, on the same disks. */
     if (name == NULL || guest_is_frozen(call->vmid) || !guest_import_check(call->cfs, NULL)
         || !may_retry(call->vmid, "snapshot", now->digest, SNAPSHOT_RETRY_MAX_MS)) {
-        return;
+        return file != NULL && guest_snapshot_partial(file->config) == NULL;
     }
     json_object_set_string_member(arguments, "node", cfs_client_node(call->cfs));
     json_object_set_string_member(arguments, "vmid", id);
@@ -171,6 +171,42 @@ remove_partial_snapshot(const GuestCall *call)
                 "VM %u: creating or deleting snapshot '%s' was interrupted: %s", call->vmid, name,
                 upid != NULL ? "removing its remains" : error->message);
     report(call->vmid, "snapshot", problem);
+    return false;
+}
+
+/* A node may have thousands of VMs, so a file is read again only when it has changed. */
+static void
+remove_partial_snapshots(CfsClient *cfs)
+{
+    static GHashTable *clean; /* "NAME VERSION" of the files without one */
+    g_autofree char *path = g_strdup_printf("nodes/%s/qemu-server", cfs_client_node(cfs));
+    g_autoptr(GPtrArray) entries = cfs_list(cfs, path, NULL);
+    g_autoptr(GArray) reported = q_dir_numbers(REPORT_DIR, ".snapshot");
+    g_autoptr(GHashTable) was_clean = clean;
+    GuestCall call = { .cfs = cfs, .say = say_log };
+
+    clean = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    for (guint i = 0; entries != NULL && i < entries->len; i++) {
+        const CfsEntry *entry = entries->pdata[i];
+        g_autofree char *key =
+            g_strdup_printf("%s %" G_GUINT64_FORMAT, entry->name, entry->version);
+        char *end;
+
+        call.vmid = (uint32_t)g_ascii_strtoull(entry->name, &end, 10);
+        if (strcmp(end, ".conf") == 0
+            && ((was_clean != NULL && g_hash_table_contains(was_clean, key))
+                || remove_partial_snapshot(&call))) {
+            g_hash_table_add(clean, g_steal_pointer(&key));
+        }
+    }
+    for (guint i = 0; i < reported->len; i++) {
+        call.vmid = g_array_index(reported, uint32_t, i);
+        g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, call.vmid, NULL);
+
+        if (file == NULL) {
+            report(call.vmid, "snapshot", NULL);
+        }
+    }
 }
 
 static void
@@ -195,9 +231,7 @@ void
 operation_recover_all(CfsClient *cfs)
 {
     g_autoptr(GHashTable) all = stored_vmids(cfs, ".qemu"), old = g_hash_table_new(NULL, NULL);
-    g_autoptr(GHashTable) here = g_hash_table_new(NULL, NULL);
     bool is_quorate = cfs_quorate(cfs, NULL);
-    GArray *vmids = is_quorate ? guest_list(cfs, cfs_client_node(cfs), NULL) : NULL;
     GuestCall call = { .cfs = cfs, .say = say_log };
     GHashTableIter iter;
     gpointer key;
@@ -209,13 +243,8 @@ operation_recover_all(CfsClient *cfs)
         call.vmid = GPOINTER_TO_UINT(key);
         recover(&call, is_quorate, g_hash_table_contains(old, key));
     }
-    if (vmids != NULL) {
-        add_vmids(here, vmids);
-        add_vmids(here, q_dir_numbers(REPORT_DIR, ".snapshot"));
-    }
-    for (g_hash_table_iter_init(&iter, here); g_hash_table_iter_next(&iter, &key, NULL);) {
-        call.vmid = GPOINTER_TO_UINT(key);
-        remove_partial_snapshot(&call);
+    if (is_quorate) {
+        remove_partial_snapshots(cfs);
     }
     publish(cfs);
 }
