@@ -259,6 +259,12 @@ env_submit(HaEnv *env, const HaJob *job, int *rc)
 }
 
 static void
+env_abort_job(HaEnv *env, uint64_t id)
+{
+    ha_jobs_abort(((HaHost *)env)->jobs, id);
+}
+
+static void
 env_emit(HaEnv *env, const HaEvent *event)
 {
     ha_journal_event(((HaHost *)env)->journal, event);
@@ -365,6 +371,7 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
         .guard = ha_host_guard,
         .commit = ha_host_commit,
         .submit = env_submit,
+        .abort_job = env_abort_job,
         .power = local ? NULL : ha_host_power,
         .emit = env_emit,
         .forget_poweroff = env_forget_poweroff,

@@ -220,6 +220,33 @@ ha_jobs_submit(HaJobs *jobs, const HaJob *job, const HaConfig *config, int *rc)
     return HA_PENDING;
 }
 
+static void
+abort_in_thread(GTask *task, gpointer source, gpointer text, GCancellable *cancellable)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(Upid) upid = upid_parse(text, &error);
+
+    if (upid == NULL || !task_stop(upid, &error)) {
+        q_warn("cannot abort %s: %s", (const char *)text, error->message);
+    }
+    g_task_return_boolean(task, TRUE);
+}
+
+void
+ha_jobs_abort(HaJobs *jobs, uint64_t id)
+{
+    for (guint i = 0; i < jobs->running->len; i++) {
+        const Running *running = jobs->running->pdata[i];
+
+        if (running->id == id && running->upid != NULL) {
+            g_autoptr(GTask) task = g_task_new(NULL, NULL, NULL, NULL);
+
+            g_task_set_task_data(task, g_strdup(running->upid), g_free);
+            g_task_run_in_thread(task, abort_in_thread);
+        }
+    }
+}
+
 void
 ha_jobs_busy(const HaJobs *jobs, GHashTable *busy)
 {

@@ -36,5 +36,8 @@ void ha_jobs_adopt(HaJobs *jobs);
 /** ha_jobs_submit: as HaEnv's submit; @config (nullable): the service as committed. */
 HaOutcome ha_jobs_submit(HaJobs *jobs, const HaJob *job, const HaConfig *config, int *rc);
 
+/** ha_jobs_abort: as HaEnv's abort_job */
+void ha_jobs_abort(HaJobs *jobs, uint64_t id);
+
 /** ha_jobs_busy: adds the sids under way to the set @busy. */
 void ha_jobs_busy(const HaJobs *jobs, GHashTable *busy);

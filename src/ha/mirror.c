@@ -209,9 +209,9 @@ ha_mirror_awaits(const HaMirror *mirror, const char *node)
 }
 
 int
-ha_mirror_cfsd_level(const HaMirror *mirror)
+ha_mirror_cluster_version(const HaMirror *mirror)
 {
-    return mirror->cfsd_level;
+    return mirror->cluster_version;
 }
 
 uint64_t

@@ -166,7 +166,7 @@ take_records(HaMirror *mirror, JsonObject *ok)
     JsonObject *boots = ok != NULL ? q_json_object(ok, "boots") : NULL;
     g_clear_pointer(&mirror->boots, json_object_unref);
     mirror->boots = boots != NULL ? json_object_ref(boots) : json_object_new();
-    mirror->cfsd_level = ok != NULL ? (int)q_json_int(ok, "level", 0) : 0;
+    mirror->cluster_version = ok != NULL ? (int)q_json_int(ok, "level", 0) : 0;
     mirror->lineage = ok != NULL ? (uint64_t)q_json_int(ok, "lineage", 0) : 0;
     note_change(mirror, HA_MIRROR_RECORDS);
 }

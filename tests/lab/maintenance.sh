@@ -77,3 +77,18 @@ on node2 sh -c "kill -STOP $task; touch /mnt/shared/answer"
 soon 90 "*110*the rack is full*" "a target that cleans up first logs why its task failed" on node3 cat /etc/pve/.clusterlog
 on node2 kill -CONT "$task"; wait $!
 is "$(cat "/tmp/lab-$LAB_NAME.said"; rm "/tmp/lab-$LAB_NAME.said")" "*the rack is full*" "and the source still gets that reason"
+
+# A pre-start hook that hangs holds up neither a stop nor the shutdown of the node.
+on node2 sh -c 'printf "%s\n" "$1" > /mnt/shared/snippets/hangs; chmod +x /mnt/shared/snippets/hangs' sh '#!/bin/sh
+[ "$2" = pre-start ] && [ "$(hostname)" = node2 ] || exit 0
+touch /mnt/shared/hanging-$1; exec sleep 1000'
+for vmid in 111 112; do
+    guest_create_idle node2 "$vmid" --hookscript shared:snippets/hangs > /dev/null
+    on node2 ha-manager add "vm:$vmid"
+    within 60 on node2 test -e "/mnt/shared/hanging-$vmid"; ok "the start of VM $vmid hangs"
+done
+soon 60 "*its start task on node2*hook script*" "explain names the task" on node1 ha-manager explain vm:111
+on node2 ha-manager set vm:111 --state stopped
+soon 90 "*vm:111 (node2, stopped)*" "a stop aborts it" on node1 ha-manager status
+lab shutdown node2 > /dev/null; ok "so does a shutdown of the node"
+within 60 guest_runs_on 112 node1 node3; ok "and that VM starts on another node"

@@ -250,7 +250,7 @@ typedef struct {
     bool quorate;       /* this node is in an open epoch (S1) */
     bool witness;       /* there is one: half of the votes may go on too (S3) */
     bool grace;         /* less than L has passed since a time without a majority (S59) */
-    int cfsd_level;     /* which updates this node's cfsd knows; 0: those of the first release */
+    int cluster_version;     /* base/format_version.h; it may lag behind, but never leads */
     uint64_t lineage;   /* changes with a forced recovery (S5) */
     char *boot;         /* of this node */
     int64_t wall_s;     /* for time stamps that people read */
@@ -296,9 +296,6 @@ bool ha_world_host_goes_down(const HaWorld *world, const char *node); /* only th
 bool ha_world_cannot_write(const HaWorld *world, const char *name);
 /** ha_world_has_other_writable: an online node other than @name can write */
 bool ha_world_has_other_writable(const HaWorld *world, const char *name);
-/** ha_world_outdated_node: a node whose cfsd may not know S56, S57 and S61, as its lrm_status
- *  shows; NULL: all know them */
-const char *ha_world_outdated_node(const HaWorld *world);
 bool ha_world_most_are_away(const HaWorld *world); /* more than half: of nodes, or of votes */
 bool ha_world_goes_on(const HaWorld *world, int left, int total); /* with so many votes left */
 const HaConfig *ha_world_config(const HaWorld *world, const char *sid); /* NULL: none */
@@ -466,6 +463,7 @@ struct HaEnv {
      * brings it. Says what it does by emit (move-begin, service-locked, …).
      */
     HaOutcome (*submit)(HaEnv *env, const HaJob *job, int *rc);
+    void (*abort_job)(HaEnv *env, uint64_t id); /* kills its task; lrm_job_done() follows */
 
     /*
      * Switches a node off; NULL: nothing here can. The first call for a (node, boot, manager)

@@ -34,6 +34,13 @@ explain_attempts(Explain *explain)
                      "what it needs on %s, unless its pre-start hook creates that: %s", node,
                      config->left_to_hook);
     }
+    if (ha_lrm_wait(explain->world, node, explain->sid, HA_LRM_WAIT_TURN) != NULL) {
+        explain_wait(explain, HA_WAIT_ORDER, NULL, -1,
+                     "its turn in the start order after the cluster's shutdown");
+    } else if (ha_lrm_wait(explain->world, node, explain->sid, HA_LRM_WAIT_TASK) != NULL) {
+        explain_wait(explain, HA_WAIT_START_TASK, node, -1,
+                     "its start task on %s, which takes unusually long", node);
+    }
     explain_retry(explain, HA_LRM_WAIT_RETRY, "the next attempt to start it");
     explain_retry(explain, HA_LRM_WAIT_VERDICT, "HA to give up, as no attempt is left");
 }

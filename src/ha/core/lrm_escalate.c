@@ -97,6 +97,7 @@ lrm_update_waits(Lrm *lrm, HaEnv *env, const HaWorld *world)
     g_autoptr(GHashTable) before = g_steal_pointer(&lrm->status->waits);
 
     lrm_list_attempts(lrm, env, world, &lrm->status->waits);
+    lrm_list_slow_starts(lrm, env, world, &lrm->status->waits);
     for (guint i = 0; i < sids->len; i++) {
         const char *sid = sids->pdata[i];
 

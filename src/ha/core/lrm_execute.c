@@ -250,7 +250,9 @@ submit(Lrm *lrm, HaEnv *env, Worker *worker, HaJobKind kind)
     };
     int rc = HA_RC_ERROR;
 
-    switch (env->submit(env, &job, &rc)) {
+    HaOutcome outcome = env->submit(env, &job, &rc);
+    worker->held = outcome == HA_REFUSED;
+    switch (outcome) {
     case HA_DONE:
         return job_result(env, worker, rc);
     case HA_PENDING:
@@ -309,7 +311,8 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
     if (attempt == LRM_ATTEMPT_LATER || !has_slot(lrm, world, worker)
         || lrm_pauses(lrm, world, worker) || lrm_must_wait(lrm, env, world, worker, config))
         return NOT_YET;
-    lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STARTING, HA_F_SID, worker->sid, HA_F_END));
+    if (!worker->held)
+        lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STARTING, HA_F_SID, worker->sid, HA_F_END));
     return submit(lrm, env, worker, HA_JOB_START);
 }
 
@@ -433,10 +436,8 @@ is_void(const Lrm *lrm, const Worker *worker)
 static bool
 holds_slot(HaEnv *env, const Worker *worker)
 {
-    enum { QUICK_JOB_MS = 20 * 1000 };
-
     return worker->queue == LRM_QUEUE_SLOW
-           || ha_elapsed_ms(worker->begun, env->now(env)) < QUICK_JOB_MS;
+           || ha_elapsed_ms(worker->begun, env->now(env)) < LRM_QUICK_JOB_MS;
 }
 
 bool
@@ -448,12 +449,14 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
     memset(lrm->under_way, 0, sizeof lrm->under_way);
     for (guint i = lrm->workers->len; i-- > 0;) {
         Worker *worker = lrm->workers->pdata[i];
-        if (worker->job_id != 0)
+        if (worker->job_id != 0) {
             lrm->under_way[worker->queue] += holds_slot(env, worker);
-        else if (is_void(lrm, worker))
+            lrm_abort_unwanted_start(lrm, env, world, worker);
+        } else if (is_void(lrm, worker)) {
             g_ptr_array_remove_index(lrm->workers, i);
-        else
+        } else {
             g_ptr_array_add(waiting, worker);
+        }
     }
     g_ptr_array_sort(waiting, compare_waiting);
     for (guint i = 0; i < waiting->len; i++) {
@@ -494,6 +497,8 @@ lrm_job_done(Lrm *lrm, HaEnv *env, uint64_t id, int rc, const char *why)
                 continue;
             if (repeats_stop(worker, rc)) {
                 worker->job_id = 0;
+            } else if (worker->aborted && rc != HA_RC_OK) {
+                g_ptr_array_remove_index(lrm->workers, i);
             } else {
                 const HaWorld *world = env->read(env);
                 if (finish(lrm, env, world, worker, job_result(env, worker, rc), why))

@@ -31,7 +31,11 @@ typedef struct {
     uint64_t job_id; /* under way; 0: waiting */
     LrmQueue queue;  /* of that job */
     HaTime begun;    /* when that job was submitted */
+    bool aborted;    /* that job; its failure is no attempt */
+    bool held;       /* the host has refused its last job for now */
 } Worker;
+
+enum { LRM_QUICK_JOB_MS = 20 * 1000 }; /* a start or kill that takes longer may hang */
 
 struct Lrm {
     LrmState state;
@@ -186,3 +190,7 @@ bool lrm_release(Lrm *lrm, HaEnv *env,
                  const HaWorld *world); /* true: lease and watchdog given up */
 void lrm_keep_records(Lrm *lrm, HaEnv *env, const HaWorld *world);
 bool lrm_gate_job_done(Lrm *lrm, uint64_t id); /* false: it is another job */
+
+/* lrm_slow_starts.c */
+void lrm_abort_unwanted_start(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker);
+void lrm_list_slow_starts(const Lrm *lrm, HaEnv *env, const HaWorld *world, GHashTable **waits);

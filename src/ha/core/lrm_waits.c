@@ -3,10 +3,9 @@
 #include "ha/core/json_out.h"
 
 static const char *const kind_names[] = {
-    [HA_LRM_WAIT_KILL] = "kill",
-    [HA_LRM_WAIT_RETRY] = "retry",
-    [HA_LRM_WAIT_VERDICT] = "verdict",
-    [HA_LRM_WAIT_OBSTACLE] = "obstacle",
+    [HA_LRM_WAIT_KILL] = "kill",       [HA_LRM_WAIT_RETRY] = "retry",
+    [HA_LRM_WAIT_VERDICT] = "verdict", [HA_LRM_WAIT_OBSTACLE] = "obstacle",
+    [HA_LRM_WAIT_TURN] = "turn",       [HA_LRM_WAIT_TASK] = "task",
 };
 
 static void

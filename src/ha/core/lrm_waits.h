@@ -10,6 +10,8 @@ typedef enum {
     HA_LRM_WAIT_RETRY,    /* its start has failed, and is retried at until_s (A3) */
     HA_LRM_WAIT_VERDICT,  /* its last attempt has failed, which is reported at until_s */
     HA_LRM_WAIT_OBSTACLE, /* it lacks something that another node has */
+    HA_LRM_WAIT_TURN,     /* the start after a cluster shutdown has not reached it yet */
+    HA_LRM_WAIT_TASK,     /* its start task takes long, and has no QEMU yet */
 } HaLrmWaitKind;
 
 typedef struct {

@@ -37,6 +37,7 @@ static const HaWaitRow rows[HA_WAIT_REASONS] = {
     [HA_WAIT_OBSTACLE]      = { "obstacle",      true },
     [HA_WAIT_LOCK]          = { "lock",          true,  "If no task is working on the VM, run on {object}", "qm unlock {vmid}", true },
     [HA_WAIT_ORDER]         = { "order",         true },
+    [HA_WAIT_START_TASK]    = { "start-task",    true,  "A hook script or a storage may hang. The log of that task on {object} shows its last step" },
     [HA_WAIT_BACKOFF]       = { "backoff",       true },
     [HA_WAIT_PROBE]         = { "probe",         true },
     [HA_WAIT_KILL]          = { "kill",          true },

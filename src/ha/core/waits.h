@@ -35,6 +35,7 @@ typedef enum {
     HA_WAIT_OBSTACLE,
     HA_WAIT_LOCK,
     HA_WAIT_ORDER,
+    HA_WAIT_START_TASK,
     HA_WAIT_BACKOFF,
     HA_WAIT_PROBE,
     HA_WAIT_KILL,

@@ -134,7 +134,7 @@ env_read(HaEnv *env)
         seen->error = (char *)"ha/manager_status: half of it is missing";
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
     seen->boot = host->boot;
-    seen->cfsd_level = FORMAT_VERSION;
+    seen->cluster_version = FORMAT_VERSION;
     seen->grace = host->fast->now_ms < host->grace_ms;
     show_grace(host);
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;
@@ -510,6 +510,7 @@ seat_init(Seat *seat, Host *host, ProcKind proc)
         .guard = env_guard,
         .commit = env_commit,
         .submit = guest_submit,
+        .abort_job = guest_abort_job,
         .power = host->fast->has_power ? power_run : NULL,
         .emit = env_emit,
         .forget_poweroff = guest_forget_poweroff,

@@ -491,6 +491,20 @@ guest_submit(HaEnv *env, const HaJob *job, int *rc)
 }
 
 void
+guest_abort_job(HaEnv *env, uint64_t id)
+{
+    GPtrArray *tasks = ((Seat *)env)->host->tasks;
+
+    for (guint i = tasks->len; i-- > 0;) {
+        Task *task = tasks->pdata[i];
+        if (task->id == id && task->kind == HA_JOB_START) {
+            task_end(task, HA_RC_CRASHED);
+            return;
+        }
+    }
+}
+
+void
 guest_measure(Host *host)
 {
     const GPtrArray *alive = host->fast->alive;

@@ -11,6 +11,7 @@ typedef struct {
     bool starts_fail, starts_hang;
     GString *starts; /* the second of each start */
     int moves;       /* they never end */
+    int aborts;
     Lrm *lrm;
 } Fixture;
 
@@ -45,6 +46,12 @@ env_submit(HaEnv *env, const HaJob *job, int *rc)
 }
 
 static void
+env_abort_job(HaEnv *env, uint64_t id)
+{
+    ((Fixture *)env)->aborts++;
+}
+
+static void
 env_emit(HaEnv *env, const HaEvent *event)
 {
     g_test_message("%s", ha_event_name(event));
@@ -59,6 +66,7 @@ set_up(Fixture *f, gconstpointer data)
                       .timing = &f->timing,
                       .now = env_now,
                       .submit = env_submit,
+                      .abort_job = env_abort_job,
                       .emit = env_emit };
     f->world->local = &f->local;
     f->world->boot = g_strdup("boot");
@@ -212,6 +220,18 @@ test_hanging_starts(Fixture *f, gconstpointer data)
     }
     work_until(f, 30);
     g_assert_cmpstr(f->starts->str, ==, "0 0 0 0 20 20 ");
+    g_assert_cmpint(f->aborts, ==, 0);
+
+    ha_status_service(f->lrm->view, "vm:100")->state = HA_STATE_REQUEST_STOP;
+    work_until(f, 32);
+    g_assert_cmpint(f->aborts, ==, 1);
+
+    f->lrm->shutdown_requested = true;
+    f->lrm->shutdown = HA_SHUTDOWN_REBOOT;
+    work_until(f, 39);
+    g_assert_cmpint(f->aborts, ==, 4); /* the last two get their 20 s */
+    work_until(f, 40);
+    g_assert_cmpint(f->aborts, ==, 6);
 }
 
 int
