@@ -463,7 +463,12 @@ check_replication(Doctor *doctor)
         const MonitorJob *job = jobs->pdata[i];
         JsonObject *row = NULL;
 
-        if (job->fail_count > 0) {
+        if (job->damage != NULL) {
+            row = finding_add(
+                doctor, FAULT, "replication",
+                "Check the disks of both nodes, then run that command on the VM's node.",
+                "Replication job %s: %s", job->id, job->damage);
+        } else if (job->fail_count > 0) {
             row = finding_add(doctor, FAULT, "replication",
                               "'pvesr status' on the VM's node shows the error.",
                               "Replication job %s to node '%s' fails", job->id, job->target);

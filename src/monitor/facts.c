@@ -11,6 +11,7 @@
 #include "replication/schedule.h"
 #include "replication/status.h"
 #include "replication/sync_record.h"
+#include "replication/verify_record.h"
 #include "sys/clock.h"
 
 MonitorCluster *
@@ -149,6 +150,7 @@ job_free(gpointer data)
     g_free(job->target);
     g_free(job->sync_reason);
     g_free(job->problem);
+    g_free(job->damage);
     g_free(job->not_durable);
     g_free(job->source);
     g_free(job);
@@ -281,6 +283,8 @@ take_health(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *con
         job_status_put(reader, settings, &state, row);
         job->enabled = !settings->disabled && settings->remove_job == NULL;
         job->problem = g_strdup(q_json_string(row, "replica-problem", NULL));
+        g_autoptr(Verification) verification = verify_record_read(cluster->cfs, settings, NULL);
+        job->damage = verification != NULL ? verification_remedy(verification, settings) : NULL;
         job->sync = sync_job_is_active(settings);
         job->in_sync = q_json_bool(row, "in-sync", false);
         job->sync_reason = g_strdup(q_json_string(row, "sync-reason", NULL));

@@ -62,6 +62,7 @@ typedef struct {
     bool sync, in_sync;  /* it is an enabled synchronous job; its replica is in sync */
     char *sync_reason;   /* (nullable): why it is not */
     char *problem;       /* (nullable): why HA would not use its replica */
+    char *damage;        /* (nullable): verification_remedy() */
     char *not_durable;   /* (nullable): why its target may lose acknowledged writes */
     bool enabled;
 } MonitorJob;

@@ -34,6 +34,7 @@ struct ReplicationImage {
     uint64_t size;
     bool maps; /* tells holes */
     bool borrowed;
+    bool expects_errors, was_unreadable;
     char *scratch_directory;   /* (nullable) */
     ReplicationImage *saved;   /* (nullable) */
     ReplicationImage *changes; /* (nullable): has the bitmap instead */
@@ -492,7 +493,21 @@ replication_image_read_finish(ReplicationImage *image, int64_t cookie, GError **
     while ((state = libnbd.aio_command_completed(image->nbd, cookie)) == 0
            && libnbd.poll(image->nbd, -1) >= 0) {
     }
+    image->was_unreadable = image->was_unreadable || (state < 0 && libnbd.get_errno() == EIO);
     return state == 1 || fail(error, "reading a disk");
+}
+
+void
+replication_image_expect_errors(ReplicationImage *image)
+{
+    image->expects_errors = true;
+    image->was_unreadable = false;
+}
+
+bool
+replication_image_was_unreadable(const ReplicationImage *image)
+{
+    return image->was_unreadable;
 }
 
 void
@@ -529,7 +544,9 @@ bool
 replication_image_read(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                        GError **error)
 {
-    size_t blocks = image->borrowed ? BORROWED_READS_MAX : image->saved != NULL ? READS_MAX : 0;
+    size_t blocks = image->borrowed                                 ? BORROWED_READS_MAX
+                    : image->saved != NULL || image->expects_errors ? READS_MAX
+                                                                    : 0;
 
     for (size_t done = 0; done < length;) {
         size_t piece =

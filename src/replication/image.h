@@ -48,6 +48,11 @@ int64_t replication_image_read_start(ReplicationImage *image, void *buffer, size
                                      uint64_t offset, GError **error);
 bool replication_image_read_finish(ReplicationImage *image, int64_t cookie, GError **error);
 
+/** replication_image_expect_errors: from now on, the connection survives a read that fails.
+ *  replication_image_was_unreadable() returns whether the disk has reported an I/O error since. */
+void replication_image_expect_errors(ReplicationImage *image);
+bool replication_image_was_unreadable(const ReplicationImage *image);
+
 /** replication_image_forget: whole blocks of a held disk will not be read again, so QEMU stops
  *  saving them and frees what it has saved. Does nothing if the export does not allow it. */
 void replication_image_forget(ReplicationImage *image, uint64_t length, uint64_t offset);

@@ -305,6 +305,7 @@ inspect_own(Step *step, uint32_t vmid)
         return false;
     }
     g_autofree char *why = own_copy_objection(own, step->published, OWN_USE_HA_START, NULL);
+    why = why != NULL ? why : own_copy_damage(own, step->published);
     const GuestSection *config = guest_config_main(own->file->config);
     bool refused = take_note(vmid, REFUSED_SUFFIX);
     if (why == NULL) {

@@ -69,7 +69,9 @@ find_problem(JobStatusReader *reader, const ReplicationJob *job, const Replicati
     bool in_sync = sync != NULL && sync->in_sync;
 
     if (verification != NULL && verification_needs_repair(verification)) {
-        return g_strdup(VERIFY_DIFFERS);
+        char *remedy = verification_remedy(verification, job);
+
+        return remedy != NULL ? remedy : g_strdup(VERIFY_DIFFERS);
     }
     return job_health_problem(&(JobEvidence){
         .target = job->target,

@@ -19,6 +19,7 @@
     X(connect_unix)                                                                                \
     X(create)                                                                                      \
     X(flush)                                                                                       \
+    X(get_errno)                                                                                   \
     X(get_error)                                                                                   \
     X(get_size)                                                                                    \
     X(poll)                                                                                        \

@@ -7,9 +7,11 @@
 #include "replication/core/newest.h"
 #include "replication/core/validity.h"
 #include "replication/diverged.h"
+#include "replication/files.h"
 #include "replication/labels.h"
 #include "replication/status.h"
 #include "replication/store.h"
+#include "replication/verify_record.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -154,6 +156,24 @@ is_incomparable(CfsClient *cfs, const DataHistory *history, const Replica *repli
                || (data_history_head(history) == 0 && replica->now.position.branch != 0));
 }
 
+/* A verification by any job of the VM may have found that the VM's own disks are damaged. */
+static bool
+may_be_only_intact(CfsClient *cfs, const Replica *replica)
+{
+    if (replica_is_of_move(replica)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, NULL);
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (job->vmid == replica->vmid && verify_record_protects(cfs, job->id)) {
+            return true;
+        }
+    }
+    return verify_record_protects(cfs, replica->job);
+}
+
 /* Found images stay as they are, and are listed until they are freed. */
 static bool
 keep_found(Replica *replica, StorageSet *set)
@@ -186,7 +206,8 @@ orphan_dispose(CfsClient *cfs, StorageSet *set, Replica *replica, const char *so
         return true;
     }
     bool is_redundant = action_for(history, replica, source) == TARGET_OVERWRITE
-                        && !is_incomparable(cfs, history, replica);
+                        && !is_incomparable(cfs, history, replica)
+                        && !may_be_only_intact(cfs, replica);
     return (is_redundant || set_aside(cfs, set, replica, kept, error))
            && replica_remove(replica, set, cfs, error);
 }

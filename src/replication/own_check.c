@@ -16,6 +16,7 @@
 #include "replication/status.h"
 #include "replication/store.h"
 #include "replication/sync_record.h"
+#include "replication/verify_record.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
 
@@ -220,6 +221,40 @@ own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, c
     return verdict_text(own, verdict, best);
 }
 
+/* G7: a VM that has stopped while its node was up gives up no write for an intact replica. */
+static bool
+has_intact_replica(const OwnCopy *own, const PublishedCopies *published)
+{
+    g_autofree char *name = g_strdup_printf("%u", own->file->vmid);
+    g_autoptr(GArray) others = usable_copies(published, own->file->vmid, false);
+    bool has_crashed = own->disks.position.extent == DATA_WRITER && !own->history->shutdown
+                       && !newest_is_writer(own->history, &own->disks);
+
+    for (guint i = 0; i < others->len; i++) {
+        const OtherCopy *other = &g_array_index(others, OtherCopy, i);
+        JsonObject *row = q_json_object(g_hash_table_lookup(published->rows, other->node), name);
+
+        if (!q_json_bool(row, "differs", false)
+            && (has_crashed || data_is_current(own->history, other->position))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+char *
+own_copy_damage(const OwnCopy *own, const PublishedCopies *published)
+{
+    bool is_decided = g_strcmp0(own->history->approved_node, own->disks.node) == 0
+                      || own->is_unclaimed || published->is_mixed
+                      || !has_intact_replica(own, published);
+    g_autoptr(GPtrArray) jobs = !is_decided ? replication_read_jobs(own->cfs, NULL) : NULL;
+
+    return jobs != NULL && verify_record_suspects(own->cfs, jobs, own->file->vmid, own->disks.node)
+               ? g_strdup("a verification has found damage in its disks")
+               : NULL;
+}
+
 /* After an import, no node publishes its copy. Only the confirmation compares them. */
 static bool
 check_import(const OwnCopy *own, GError **error)
@@ -373,6 +408,12 @@ accept_replaced(CfsClient *cfs, uint32_t vmid, GError **error)
 }
 
 static bool
+is_by_ha(const GuestCall *call)
+{
+    return cfs_generation_compare(call->generation, (CfsGeneration){ 0 }) != 0;
+}
+
+static bool
 check_start(const GuestCall *call, OwnUse use, GError **error)
 {
     g_autoptr(PublishedCopies) published = wait_for_copies(call->cfs, call->vmid);
@@ -392,6 +433,13 @@ check_start(const GuestCall *call, OwnUse use, GError **error)
     }
     if (own == NULL || !own_copy_check(own, published, use, error)) {
         return false;
+    }
+    g_autofree char *damage = is_by_ha(call) ? own_copy_damage(own, published) : NULL;
+    if (damage != NULL) {
+        inspection_request(call->vmid, true);
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "cannot use the disks of VM %u on node '%s': %s", call->vmid,
+                           own->disks.node, damage);
     }
     /* The claim of a replica reports its age. */
     if (*own->record->job == '\0'
@@ -415,7 +463,7 @@ own_use_of_task(CfsClient *cfs, uint32_t vmid)
 bool
 own_disks_check_start(const GuestCall *call, GError **error)
 {
-    bool by_ha = cfs_generation_compare(call->generation, (CfsGeneration){ 0 }) != 0;
+    bool by_ha = is_by_ha(call);
     g_autoptr(GError) cause = NULL;
 
     if (!own_disks_are_tracked(call->cfs, call->vmid)

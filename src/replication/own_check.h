@@ -23,6 +23,10 @@ OwnUse own_use_of_task(CfsClient *cfs, uint32_t vmid);
  */
 char *own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, char **remedy);
 
+/** own_copy_damage: (transfer full) (nullable): why HA has to choose between the disks, which have
+ *  unreadable blocks, and an intact replica. Not for tasks: a restore is a remedy for that. */
+char *own_copy_damage(const OwnCopy *own, const PublishedCopies *published);
+
 /** own_copy_check: the same as an error, Q_ERROR_CONFLICT. */
 bool own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use, GError **error);
 

@@ -15,6 +15,7 @@
 #include "replication/points.h"
 #include "replication/claim.h"
 #include "replication/receive_priv.h"
+#include "replication/receive_repair.h"
 #include "replication/stale.h"
 #include "replication/holes.h"
 #include "replication/transfer.h"
@@ -432,7 +433,10 @@ begin(Receiver *receiver, GError **error)
         receiver->over = true;
         return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
     }
-    if (!receive_work_long(receiver, receive_set_aside, error)) {
+    g_autoptr(JsonObject) repair = receive_work_long(receiver, receive_set_aside, error)
+                                       ? receive_keep_for_repair(receiver, error)
+                                       : NULL;
+    if (repair == NULL) {
         return false;
     }
     receive_choose_twins(receiver);
@@ -457,6 +461,7 @@ begin(Receiver *receiver, GError **error)
     receiver->writer = receiver->session != NULL ? replica_writer_new(receiver->volumes) : NULL;
     g_autoptr(JsonObject) answer =
         begin_answer(receiver, receiver->is_other ? NULL : generation, seq);
+    json_object_set_object_member(answer, "repair", g_steal_pointer(&repair));
     return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }
 

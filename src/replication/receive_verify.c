@@ -1,7 +1,5 @@
-#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
-#include <unistd.h>
 #include "guest/file.h"
 #include "replication/holes.h"
 #include "replication/store.h"
@@ -13,7 +11,7 @@
 /* The target's side of a pass. BEGIN names a volume, HASH requests follow, and the response to
  * FINISH confirms that it was the replica all the time. */
 
-enum { HASH = REPLICATION_HASH_BYTES, UNREADABLE = 0xff };
+enum { HASH = REPLICATION_HASH_BYTES };
 
 typedef struct {
     const char *job, *source;
@@ -45,18 +43,6 @@ next_request(const Reader *reader, ReplicationMessage *message, GError **error)
                : q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
 }
 
-/* The page cache would hide what the disk returns. */
-static void
-drop_cache(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-    if (fd >= 0) {
-        posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-        close(fd);
-    }
-}
-
 static bool
 open_volume(Reader *reader, const Replica *replica, const char *volid, JsonObject *response,
             GError **error)
@@ -71,7 +57,7 @@ open_volume(Reader *reader, const Replica *replica, const char *volid, JsonObjec
     if (!exists) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "the replica of '%s' is missing", volid);
     }
-    drop_cache(reader->path);
+    verify_drop_cache(reader->path);
     reader->image = replication_image_open(reader->path, reader->format, false, error);
     if (reader->image == NULL) {
         return false;
@@ -111,8 +97,8 @@ begin(Reader *reader, GError **error)
            && replication_send_json(reader->stream, REPLICATION_OK, response, error);
 }
 
-/* ZFS and btrfs report a damaged block as a read error. Its whole window then counts as different.
- * qemu-nbd closes the connection after such an error. */
+/* If the image's own metadata cannot be read, the whole window counts as unreadable. qemu-nbd may
+ * have closed the connection after such an error. */
 static bool
 send_hashes(Reader *reader, const ReplicationMessage *message, GError **error)
 {
@@ -125,10 +111,10 @@ send_hashes(Reader *reader, const ReplicationMessage *message, GError **error)
     if (message->length == 0) {
         return holes_respond(reader->stream, reader->image, message, error);
     }
-    if (!replication_hash_blocks(reader->image, message->offset, message->length, hashes, &cause)) {
+    if (!verify_hash_blocks(reader->image, message->offset, message->length, hashes, &cause)) {
         q_warn("job %s: cannot read '%s' at byte %" G_GUINT64_FORMAT ", continuing: %s",
                reader->job, reader->path, message->offset, cause->message);
-        memset(hashes, UNREADABLE, sizeof hashes);
+        memset(hashes, VERIFY_UNREADABLE, sizeof hashes);
         replication_image_close(reader->image);
         reader->image = replication_image_open(reader->path, reader->format, false, error);
     }

@@ -76,7 +76,9 @@ replication_report_verification(const ReplicationJob *job, bool differs, const c
         g_strdup_printf("Replication Job: '%s': the replica %s", job->id, result);
     g_autofree char *message = g_strdup_printf(
         "The replica of VM %u on node '%s' %s.\n\n%s\n%s", job->vmid, job->target, result, detail,
-        differs ? "\nThe next run repairs it from the source. Check the disks of both nodes.\n"
+        differs ? "\nThe next run repairs it from the source. Unless the replica is unreadable, it "
+                  "is kept as diverged data first, because the source may be the damaged side. "
+                  "Check the disks of both nodes.\n"
                 : "");
     g_autoptr(NotifyEvent) event = notify_event_new(
         "replication", node, differs ? NOTIFY_ERROR : NOTIFY_WARNING, title, message);
@@ -84,5 +86,21 @@ replication_report_verification(const ReplicationJob *job, bool differs, const c
     notify_event_set_field(event, "job-id", job->id);
     if (!notify_submit(event, &error)) {
         q_warn("job %s: cannot report its verification: %s", job->id, error->message);
+    }
+}
+
+void
+replication_report_damage(const ReplicationJob *job, const char *summary, const char *remedy)
+{
+    g_autoptr(GError) error = NULL;
+    g_autofree char *node = q_node_name();
+    g_autofree char *title = g_strdup_printf("Replication Job: '%s': %s", job->id, summary);
+    g_autofree char *message = g_strdup_printf("VM %u: %s\n", job->vmid, remedy);
+    g_autoptr(NotifyEvent) event =
+        notify_event_new("replication", node, NOTIFY_ERROR, title, message);
+
+    notify_event_set_field(event, "job-id", job->id);
+    if (!notify_submit(event, &error)) {
+        q_warn("job %s: cannot report that %s: %s", job->id, summary, error->message);
     }
 }

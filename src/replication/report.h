@@ -7,3 +7,6 @@ void replication_report_failure(const ReplicationJob *job);
 
 /** replication_report_verification: notifies that the replica @differs, or cannot be verified. */
 void replication_report_verification(const ReplicationJob *job, bool differs, const char *detail);
+
+/** replication_report_damage: @remedy: verification_remedy() */
+void replication_report_damage(const ReplicationJob *job, const char *summary, const char *remedy);

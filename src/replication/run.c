@@ -287,7 +287,7 @@ run_ask_target(Run *run, GError **error)
     g_autofree char *path = g_strdup_printf("/replication/%s", run->job->id);
 
     json_object_set_array_member(request, "volumes", rows);
-    if (!run_offer_position(run, request, error)) {
+    if (!run_offer_position(run, request, error) || !run_repair_offer(run, request, error)) {
         return false;
     }
     for (guint i = 0; i < run->volumes->len; i++) {
@@ -322,7 +322,7 @@ run_ask_target(Run *run, GError **error)
         run_sayf(run, "node '%s' had disks of its own: set aside there as %s", run->job->target,
                  q_json_string(run->begun, "diverged", ""));
     }
-    if (!look_at_answers(run, error)) {
+    if (!look_at_answers(run, error) || !run_repair_agree(run, error)) {
         return false;
     }
     if (run->run->session != NULL && q_json_string(run->begun, "boot", NULL) == NULL) {
@@ -394,6 +394,9 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
         return true;
     }
     method = agree_on(run, n, method);
+    if (!run_repair_check_method(run, n, method, error)) {
+        return false;
+    }
     bool scans = method == REPLICATION_COMPARE && run->run->session != NULL
                  && run_twin_base(run, volid) != NULL;
     if (!run->in_place && !run->goes_on) {
@@ -578,9 +581,7 @@ work(Run *run, GError **error)
     }
     say_start(run);
     run->resyncs = run->job->sync;
-    if (!run_repair_begin(run, error)) {
-        return false;
-    }
+    run->may_repair = true;
     if (!run->run->as_blocks) {
         run->chains =
             g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);

@@ -32,7 +32,9 @@ typedef struct {
                          * blocks, and the target's snapshots stay as they are */
     char *point;        /* the snapshot that this run makes of them */
     GHashTable *changed_regions; /* (nullable): see ReplicationHints */
-    Verification *verification;  /* (nullable): what this run repairs */
+    Verification *verification;  /* (nullable): the job's record */
+    bool may_repair;             /* it is an ordinary run, not a session or a migration's end */
+    bool repairs;                /* it repairs what that record lists */
     FILE *log;
     int64_t told_ms; /* monotonic: when its progress was noted last; 0: never */
     bool reads_all;  /* of the volume that goes now */
@@ -91,7 +93,13 @@ void run_put_position(DataPosition position, JsonObject *request);
 void run_describe_source(const Run *run, JsonObject *request);
 
 /* verify_repair.c. A damaged volume that goes as snapshots is sent without a base. */
-bool run_repair_begin(Run *run, GError **error);
+char *run_repair_name(const Verification *record, const char *job); /* (transfer full) */
+bool run_repair_offer(Run *run, JsonObject *request, GError **error);
+/** run_repair_agree: by the target's response. While a repair waits, runs send the VM's changes.
+ *  Errors: Q_ERROR_CONFLICT: this run cannot, because it migrates the VM or sends snapshots */
+bool run_repair_agree(Run *run, GError **error);
+/** run_repair_check_method: a comparison would overwrite the blocks whose repair waits. */
+bool run_repair_check_method(const Run *run, guint n, ReplicationMethod method, GError **error);
 const DamagedVolume *run_damage(const Run *run, guint n); /* (nullable) */
 /** run_repair_blocks: @image: (nullable): as replication_capture_open() has returned it */
 bool run_repair_blocks(Run *run, ReplicationCapture *capture, guint n, ReplicationImage *image,

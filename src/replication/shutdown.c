@@ -132,14 +132,6 @@ give_up(const LastRun *run, const char *why)
     return true;
 }
 
-static bool
-awaits_repair(const Flush *flush, const ReplicationJob *job)
-{
-    g_autoptr(Verification) record = verify_record_read(flush->cfs, job, NULL);
-
-    return record != NULL && verification_needs_repair(record);
-}
-
 /* A session requests a run just before it exits if the TPM state has changed (Y8). */
 static bool
 awaits_session(const ReplicationJob *job)
@@ -252,7 +244,7 @@ step(Flush *flush, LastRun *run, GHashTable *online, GHashTable *targets)
     const GuestNode *target = read_target(flush, targets, job->target);
     bool exists = guest_node_replica(target, job->vmid, &replica);
     int64_t idle_ms = q_clock_mono_ms() - run->ended_ms;
-    run->may_be_full = !exists || awaits_repair(flush, job);
+    run->may_be_full = !exists || verify_record_repair_is_due(flush->cfs, job);
     if (!run->may_be_full && !awaits_session(job) && is_current(flush, job, &replica)) {
         g_print("job %s: the replica on node '%s' has all writes\n", job->id, job->target);
         return true;

@@ -38,15 +38,6 @@ max_loss_s(GPtrArray *jobs, const Replica *replica)
     return auto_s >= 0 ? auto_s : G_MAXINT32;
 }
 
-static bool
-awaits_repair(CfsClient *cfs, const ReplicationJob *job)
-{
-    g_autoptr(Verification) record = verify_record_read(cfs, job, NULL);
-
-    return record != NULL && strcmp(job->target, cfs_client_node(cfs)) == 0
-           && verification_needs_repair(record);
-}
-
 static void
 put_tags(JsonObject *row, const Replica *replica)
 {
@@ -196,7 +187,7 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
         if (job != NULL && job->sync) {
             put_session(row, replica);
         }
-        if (job != NULL && awaits_repair(cfs, job)) {
+        if (verify_record_suspects(cfs, jobs, replica->vmid, cfs_client_node(cfs))) {
             json_object_set_int_member(row, "differs", 1);
         }
     }

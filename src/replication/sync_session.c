@@ -440,9 +440,7 @@ estimate_bytes(const SyncSession *session, bool *streams)
 bool
 sync_session_needs_repair(const SyncSession *session, CfsClient *cfs)
 {
-    g_autoptr(Verification) verification = verify_record_read(cfs, session->run.job, NULL);
-
-    return verification != NULL && verification_needs_repair(verification);
+    return verify_record_repair_is_due(cfs, session->run.job);
 }
 
 /* An ordinary run brings what the mirrors cannot: snapshots, repairs, the removal of a disk. */

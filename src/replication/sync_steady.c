@@ -9,6 +9,7 @@
 #include "replication/sync_record.h"
 #include "replication/sync_session_priv.h"
 #include "replication/twins.h"
+#include "replication/verify_record.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -648,7 +649,8 @@ serve_migration(Steady *steady, CfsClient *cfs, const char *step, JsonObject *re
     if (!carries(steady->session, request)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "the job does not replicate these disks");
     }
-    if (sync_session_needs_repair(steady->session, cfs)) {
+    g_autoptr(Verification) verification = verify_record_read(cfs, steady->session->run.job, NULL);
+    if (verification != NULL && verification_needs_repair(verification)) {
         return q_set_error(error, Q_ERROR_CONFLICT, "the replica needs a repair");
     }
     if (strcmp(step, "check") == 0) {

@@ -24,6 +24,7 @@ typedef struct {
     uint64_t offset;
     bool volume_done, done;
     const VerifyResult *result; /* of the pass that is being recorded */
+    Verification *found;        /* only its source_damaged is used */
     char *suspect; /* VerifyResult.first of an uncertain pass that a run has followed */
     uint64_t compared_bytes, rewritten_bytes, differing_bytes;
     int64_t logged_ms;
@@ -65,7 +66,63 @@ record_blocks(Verification *record, gpointer data)
             record, verifier->volid,
             (ByteRange){ g_array_index(blocks, uint64_t, i), REPLICATION_BLOCK_BYTES });
     }
+    guint unreadable = verify_result_count_unreadable(verifier->result);
     record->differing_bytes = verifier->differing_bytes;
+    record->disputed = record->disputed || unreadable < blocks->len;
+    record->replica_unreadable = record->replica_unreadable || unreadable > 0;
+    record->forced = false; /* that consent was for the earlier differences */
+}
+
+static void
+record_source_blocks(Verification *record, gpointer data)
+{
+    const Verifier *verifier = data;
+    GArray *blocks = verifier->result->source_unreadable;
+
+    for (guint i = 0; i < blocks->len; i++) {
+        verification_add_source_damage(
+            record, verifier->volid,
+            (ByteRange){ g_array_index(blocks, uint64_t, i), REPLICATION_BLOCK_BYTES });
+    }
+}
+
+static void
+record_source_result(Verification *record, gpointer data)
+{
+    verification_set_source_damage(record, ((const Verifier *)data)->found);
+}
+
+/* The source's damage concerns every job of the VM: any of their replicas may be the intact one,
+ * and the job that reverses has to repair this node's disks. */
+static bool
+update_all_jobs(Verifier *verifier, VerifyEdit edit, GError **error)
+{
+    CfsClient *cfs = verifier->request->cfs;
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, error);
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        ReplicationJob job = *(const ReplicationJob *)jobs->pdata[i];
+
+        job.source = (char *)cfs_client_node(cfs);
+        if (job.vmid == verifier->request->job->vmid
+            && !verify_record_update(cfs, &job, edit, verifier, error)) {
+            return false;
+        }
+    }
+    return jobs != NULL;
+}
+
+/* Only a complete verification shows that earlier damage has been overwritten. */
+static bool
+record_end(Verifier *verifier, GError **error)
+{
+    const ReplicationRun *request = verifier->request;
+    g_autoptr(Verification) record = verify_record_read(request->cfs, request->job, error);
+
+    return record != NULL
+           && (!verification_source_is_damaged(record)
+               || update_all_jobs(verifier, record_source_result, error))
+           && verify_record_update(request->cfs, request->job, record_error, NULL, error);
 }
 
 /* ------------------------------------------------------------------ one pass */
@@ -118,6 +175,30 @@ report_differences(Verifier *verifier, Run *run, const VerifyResult *result, GEr
         replication_report_verification(run->job, true, line);
     }
     verifier->differing_bytes = next.differing_bytes;
+    return true;
+}
+
+static bool
+report_source_damage(Verifier *verifier, Run *run, const VerifyResult *result, GError **error)
+{
+    const GArray *blocks = result->source_unreadable;
+    g_autofree char *size = size_text(blocks->len * (uint64_t)REPLICATION_BLOCK_BYTES);
+    bool is_first = !verification_source_is_damaged(verifier->found);
+    Verifier next = *verifier;
+
+    next.result = result;
+    run_sayf(run,
+             "%s: %s of the source cannot be read, first in the block at byte %" G_GUINT64_FORMAT,
+             verifier->volid, size, g_array_index(blocks, uint64_t, 0));
+    if (!update_all_jobs(&next, record_source_blocks, error)) {
+        return false;
+    }
+    record_source_blocks(verifier->found, &next);
+    if (is_first) {
+        g_autofree char *remedy = verification_remedy(verifier->found, run->job);
+
+        replication_report_damage(run->job, "the VM's disk is damaged", remedy);
+    }
     return true;
 }
 
@@ -221,6 +302,10 @@ try_pass(Verifier *verifier, const ReplicationRun *request, GError **error)
     if (verifier->done || !verify_pass(&run, verifier->offset, &result, error)) {
         return verifier->done;
     }
+    if (result.source_unreadable->len > 0
+        && !report_source_damage(verifier, &run, &result, error)) {
+        return false;
+    }
     bool differs = result.blocks->len > 0;
     if (differs && result.uncertain && g_strcmp0(result.first, verifier->suspect) != 0) {
         g_clear_pointer(&lock, operation_end);
@@ -298,6 +383,11 @@ conclude(const Verifier *verifier, GError **error)
     if (verifier->rewritten_bytes > 0) {
         run_sayf(&run, "skipped %s that the VM has written since the sync point", rewritten);
     }
+    if (verifier->differing_bytes == 0 && verification_source_is_damaged(verifier->found)) {
+        g_autofree char *remedy = verification_remedy(verifier->found, job);
+
+        return q_set_error(error, Q_ERROR_IO, "%s", remedy);
+    }
     if (verifier->differing_bytes > 0) {
         return q_set_error(error, Q_ERROR_IO,
                            "the replica on node '%s' differs from its source in %s of %s; the next "
@@ -315,8 +405,10 @@ verify_job(const ReplicationRun *run, GError **error)
     g_autoptr(QFileLock) lock = verify_lock(job->vmid, LOCK_MS, error);
     g_autofree char *marker = verify_marker_path(job->vmid);
     g_autoptr(GError) cause = NULL;
-    Verifier verifier = { .request = run, .logged_ms = q_clock_mono_ms() };
+    g_autoptr(Verification) found = verification_parse(NULL, job->target);
+    Verifier verifier = { .request = run, .found = found, .logged_ms = q_clock_mono_ms() };
 
+    found->source = g_strdup(cfs_client_node(run->cfs));
     if (lock != NULL && verify_record_awaits_run(run->cfs, job)) {
         return q_set_error(error, Q_ERROR_BUSY,
                            "cannot verify job '%s': VM %u uses a replica that failed its "
@@ -340,8 +432,7 @@ verify_job(const ReplicationRun *run, GError **error)
         return q_propagate_error(error, &cause);
     }
     unlink(marker);
-    return verify_record_update(run->cfs, job, record_error, NULL, error)
-           && conclude(&verifier, error);
+    return record_end(&verifier, error) && conclude(&verifier, error);
 }
 
 static void

@@ -1,5 +1,7 @@
 #include "replication/verify_pass.h"
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 #include "guest/branches.h"
 #include "guest/history.h"
 #include "guest/sync.h"
@@ -35,7 +37,26 @@ void
 verify_result_clear(VerifyResult *result)
 {
     g_clear_pointer(&result->blocks, g_array_unref);
+    g_clear_pointer(&result->replica_unreadable, g_array_unref);
+    g_clear_pointer(&result->source_unreadable, g_array_unref);
     g_clear_pointer(&result->first, g_free);
+}
+
+guint
+verify_result_count_unreadable(const VerifyResult *result)
+{
+    const GArray *unreadable = result->replica_unreadable;
+    guint count = 0;
+
+    for (guint i = 0, k = 0; i < result->blocks->len; i++) {
+        uint64_t offset = g_array_index(result->blocks, uint64_t, i);
+
+        while (k < unreadable->len && g_array_index(unreadable, uint64_t, k) < offset) {
+            k++;
+        }
+        count += k < unreadable->len && g_array_index(unreadable, uint64_t, k) == offset;
+    }
+    return count;
 }
 
 void
@@ -82,6 +103,49 @@ drain(const Pass *pass, GError **error)
     }
     g_autoptr(Qmp) qmp = qmp_connect(pass->run->job->vmid, QMP_CONNECT_MS, error);
     return qmp != NULL && sync_mirror_drain(qmp, error);
+}
+
+/* ------------------------------------------------------------------ reading either side */
+
+void
+verify_drop_cache(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd >= 0) {
+        posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+        close(fd);
+    }
+}
+
+bool
+verify_hash_blocks(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *hashes,
+                   GError **error)
+{
+    replication_image_expect_errors(image);
+    if (replication_hash_blocks(image, offset, count, hashes, NULL)) {
+        return true;
+    }
+    for (size_t i = 0; i < count; i++) {
+        g_autoptr(GError) cause = NULL;
+
+        replication_image_expect_errors(image);
+        if (replication_hash_blocks(image, offset + i * (uint64_t)BLOCK, 1, hashes + i * HASH,
+                                    &cause)) {
+            continue;
+        }
+        if (!replication_image_was_unreadable(image)) {
+            return q_propagate_error(error, &cause);
+        }
+        memset(hashes + i * HASH, VERIFY_UNREADABLE, HASH);
+    }
+    return true;
+}
+
+static bool
+is_unreadable(const uint8_t *hash)
+{
+    return hash[0] == VERIFY_UNREADABLE && memcmp(hash, hash + 1, HASH - 1) == 0;
 }
 
 /* ------------------------------------------------------------------ comparing */
@@ -151,7 +215,7 @@ compare_window(Pass *pass, ReplicationImage *image, GError **error)
 
     if (count == 0
         || !replication_send(stream, REPLICATION_HASH, 0, result->end_offset, count, NULL, error)
-        || !replication_hash_blocks(image, result->end_offset, count, ours, error)) {
+        || !verify_hash_blocks(image, result->end_offset, count, ours, error)) {
         return false;
     }
     g_autoptr(GBytes) response = replication_answer(stream, REPLICATION_HASHES, error);
@@ -167,8 +231,15 @@ compare_window(Pass *pass, ReplicationImage *image, GError **error)
 
         result->end_offset = MIN(offset + BLOCK, result->size_bytes);
         pass->read_bytes += (flags[i] & REPLICATION_HAS_DATA) != 0 ? BLOCK : 0;
-        if (result->end_offset > replica_bytes
-            || memcmp(ours + i * HASH, theirs + i * HASH, HASH) != 0) {
+        if (is_unreadable(ours + i * HASH)) {
+            g_array_append_val(result->source_unreadable, offset);
+        }
+        if (is_unreadable(theirs + i * HASH)) {
+            g_array_append_val(result->replica_unreadable, offset);
+            add_mismatch(result, offset, ours + i * HASH);
+        } else if (!is_unreadable(ours + i * HASH)
+                   && (result->end_offset > replica_bytes
+                       || memcmp(ours + i * HASH, theirs + i * HASH, HASH) != 0)) {
             add_mismatch(result, offset, ours + i * HASH);
         }
     }
@@ -190,7 +261,7 @@ keep_rate(const Pass *pass)
 static bool
 may_continue(const Pass *pass)
 {
-    return pass->result->blocks->len < MISMATCHES_MAX
+    return pass->result->blocks->len + pass->result->source_unreadable->len < MISMATCHES_MAX
            && q_clock_mono_ms() - pass->started_ms < PASS_MS
            && !operation_is_awaited(pass->run->job->vmid);
 }
@@ -314,8 +385,10 @@ judge(Pass *pass, GError **error)
     }
     /* No bitmap shows a resize, a rollback or a new volume with the same name. */
     bool is_same_disk = disk_history_serial(history) == q_json_int(run->begun, "serial", 0);
-    pass->result->uncertain = !run->job->sync && !q_json_bool(run->begun, "modified", false)
-                              && !(is_same_disk && (known || is_final(pass)));
+    pass->result->uncertain =
+        !run->job->sync && !q_json_bool(run->begun, "modified", false)
+        && verify_result_count_unreadable(pass->result) < pass->result->blocks->len
+        && !(is_same_disk && (known || is_final(pass)));
     return check_sync(pass, error) && check_same_process(pass, error);
 }
 
@@ -326,7 +399,12 @@ verify_pass(Run *run, uint64_t offset, VerifyResult *result, GError **error)
     ReplicationAsk ask = run_capture_ask(run);
 
     result->blocks = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    result->replica_unreadable = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    result->source_unreadable = g_array_new(FALSE, FALSE, sizeof(uint64_t));
     result->end_offset = offset;
+    if (offset == 0) {
+        verify_drop_cache(run->paths->pdata[0]);
+    }
     ask.live = true;
     ask.job = BITMAP_JOB;
     ask.generation = BITMAP_START;

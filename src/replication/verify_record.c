@@ -16,7 +16,40 @@ verify_record_read(CfsClient *cfs, const ReplicationJob *job, GError **error)
     g_autofree char *path = record_path(job->id);
     g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, error);
 
-    return text != NULL ? verification_parse(text, job->target) : NULL;
+    return text != NULL ? verification_parse_for(text, job) : NULL;
+}
+
+bool
+verify_record_suspects(CfsClient *cfs, GPtrArray *jobs, uint32_t vmid, const char *node)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        g_autoptr(Verification) record =
+            job->vmid == vmid ? verify_record_read(cfs, job, NULL) : NULL;
+
+        if (record != NULL && verification_suspects(record, node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+verify_record_repair_is_due(CfsClient *cfs, const ReplicationJob *job)
+{
+    g_autoptr(Verification) record = verify_record_read(cfs, job, NULL);
+
+    return record != NULL && verification_repair_is_due(record);
+}
+
+bool
+verify_record_protects(CfsClient *cfs, const char *job)
+{
+    g_autofree char *path = record_path(job);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, NULL);
+    g_autoptr(Verification) record = verification_parse(text, NULL);
+
+    return text == NULL || verification_protects_replica(record);
 }
 
 bool
@@ -34,7 +67,7 @@ verify_record_awaits_run(CfsClient *cfs, const ReplicationJob *job)
 }
 
 typedef struct {
-    const char *target;
+    const ReplicationJob *job;
     VerifyEdit edit;
     gpointer data;
 } Update;
@@ -43,7 +76,7 @@ static char *
 apply_update(const char *text, gpointer data, GError **error)
 {
     const Update *update = data;
-    g_autoptr(Verification) record = verification_parse(text, update->target);
+    g_autoptr(Verification) record = verification_parse_for(text, update->job);
 
     update->edit(record, update->data);
     return verification_text(record);
@@ -56,7 +89,7 @@ verify_record_update(CfsClient *cfs, const ReplicationJob *job, VerifyEdit edit,
     g_autofree char *path = record_path(job->id);
 
     cfs_try_mkdir(cfs, VERIFY_RECORD_DIR);
-    return cfs_modify(cfs, path, apply_update, &(Update){ job->target, edit, data }, error);
+    return cfs_modify(cfs, path, apply_update, &(Update){ job, edit, data }, error);
 }
 
 void
@@ -119,12 +152,14 @@ verify_put_status(CfsClient *cfs, const ReplicationJob *job, JsonObject *row)
         return;
     }
     bool differs = verification_needs_repair(record);
+    g_autofree char *remedy = verification_remedy(record, job);
     json_object_set_string_member(row, "verify-state",
                                   running && !differs ? "running" : verification_state(record));
     json_object_set_int_member(row, "last-verify", record->started_s);
     json_object_set_int_member(row, "verify-differing", (int64_t)record->differing_bytes);
     q_json_set_optional(row, "verify-error",
-                        differs   ? VERIFY_DIFFERS
-                        : running ? NULL
-                                  : record->error);
+                        remedy != NULL ? remedy
+                        : differs      ? VERIFY_DIFFERS
+                        : running      ? NULL
+                                       : record->error);
 }

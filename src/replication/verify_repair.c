@@ -1,4 +1,6 @@
+#include "replication/report.h"
 #include "replication/run_priv.h"
+#include "replication/verify.h"
 #include "replication/verify_record.h"
 #include "storage/volume.h"
 
@@ -7,18 +9,135 @@
 
 enum { PIECE_BYTES = 2 * 1024 * 1024 };
 
-bool
-run_repair_begin(Run *run, GError **error)
+/* ------------------------------------------------------------------ whether it repairs */
+
+/* Identifies the differences, so that the target keeps one copy however often the run is retried.
+ */
+char *
+run_repair_name(const Verification *record, const char *job)
 {
-    run->verification = verify_record_read(run->run->cfs, run->job, error);
-    return run->verification != NULL;
+    return g_strdup_printf("%s-%" G_GINT64_FORMAT "-%" G_GUINT64_FORMAT, job, record->started_s,
+                           record->differing_bytes);
 }
+
+bool
+run_repair_offer(Run *run, JsonObject *request, GError **error)
+{
+    verification_free(run->verification);
+    run->verification = verify_record_read(run->run->cfs, run->job, error);
+    if (run->verification == NULL) {
+        return false;
+    }
+    RepairStep step = verification_repair_step(run->verification);
+    /* The snapshots of a damaged source cannot be sent again in full. */
+    bool can_resend = step != REPAIR_NONE || !verification_source_is_damaged(run->verification);
+    run->repairs = run->may_repair && step != REPAIR_WAIT && can_resend;
+    g_autofree char *name = run->repairs && step == REPAIR_KEEP_FIRST
+                                ? run_repair_name(run->verification, run->job->id)
+                                : g_strdup("");
+    json_object_set_string_member(request, "keep-for-repair", name);
+    return true;
+}
+
+static void
+record_wait(Verification *record, gpointer why)
+{
+    if (!record->forced) { /* else the consent has come meanwhile, and the next run repairs */
+        g_free(record->waits);
+        record->waits = g_strdup(why);
+    }
+}
+
+static bool
+begin_wait(Run *run, const char *why, GError **error)
+{
+    bool is_new = run->verification->waits == NULL;
+
+    run->repairs = false;
+    record_wait(run->verification, (char *)why);
+    g_autofree char *remedy = verification_remedy(run->verification, run->job);
+    if (is_new) {
+        if (!verify_record_update(run->run->cfs, run->job, record_wait, (char *)why, error)) {
+            return false;
+        }
+        replication_report_damage(run->job, "the repair of the replica waits", remedy);
+    }
+    if (run->run->moving) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "%s", remedy);
+    }
+    run_sayf(run, "WARN: %s", remedy);
+    for (guint n = 0; n < run->volumes->len; n++) {
+        bool streams = storage_streams(run->set, run->volumes->pdata[n], NULL);
+
+        if (streams && verification_find(run->verification, run->volumes->pdata[n]) != NULL) {
+            return q_set_error(error, Q_ERROR_CONFLICT, "%s", remedy);
+        }
+    }
+    return true;
+}
+
+bool
+run_repair_agree(Run *run, GError **error)
+{
+    JsonObject *response = q_json_object(run->begun, "repair");
+    const char *kept = response != NULL ? q_json_string(response, "kept", NULL) : NULL;
+    const char *why = response != NULL ? q_json_string(response, "waits", NULL) : NULL;
+
+    if (kept != NULL) {
+        run_sayf(run, "node '%s' keeps the replica from before the repair as %s", run->job->target,
+                 kept);
+    }
+    if (run->may_repair && verification_repair_step(run->verification) == REPAIR_WAIT) {
+        why = verification_source_is_damaged(run->verification)
+                  ? "the source has unreadable blocks"
+                  : "it has unreadable blocks too, so no copy of it can be kept";
+    }
+    return why == NULL || begin_wait(run, why, error);
+}
+
+bool
+run_repair_check_method(const Run *run, guint n, ReplicationMethod method, GError **error)
+{
+    const Verification *record = run->verification;
+    const DamagedVolume *damage =
+        record != NULL && !run->repairs && verification_protects_replica(record)
+            ? verification_find(record, run->volumes->pdata[n])
+            : NULL;
+
+    if (damage == NULL || damage->ranges->len == 0 || method != REPLICATION_COMPARE) {
+        return true;
+    }
+    g_autofree char *remedy = verification_remedy(record, run->job);
+    return q_set_error(error, Q_ERROR_CONFLICT, "%s", remedy != NULL ? remedy : VERIFY_DIFFERS);
+}
+
+static void
+record_request(Verification *record, gpointer force)
+{
+    record->forced = verification_needs_repair(record) && (record->forced || *(bool *)force);
+    g_clear_pointer(&record->waits, g_free);
+}
+
+bool
+verify_request_repair(CfsClient *cfs, const ReplicationJob *job, bool force, GError **error)
+{
+    g_autoptr(Verification) record = verify_record_read(cfs, job, error);
+
+    if (record != NULL && !verification_needs_repair(record)) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND,
+                           "no verification has found a difference that job '%s' has to repair",
+                           job->id);
+    }
+    return record != NULL && verify_record_update(cfs, job, record_request, &force, error)
+           && replication_request_now(job->id, error);
+}
+
+/* ------------------------------------------------------------------ the repair */
 
 const DamagedVolume *
 run_damage(const Run *run, guint n)
 {
-    return run->verification != NULL ? verification_find(run->verification, run->volumes->pdata[n])
-                                     : NULL;
+    return run->repairs ? verification_find(run->verification, run->volumes->pdata[n]) : NULL;
 }
 
 static bool
@@ -82,6 +201,7 @@ record_repair(Verification *record, gpointer data)
             g_ptr_array_remove_index(record->damaged, i);
         }
     }
+    verification_end_repair(record);
 }
 
 void
@@ -91,6 +211,9 @@ run_repair_end(Run *run)
     bool repaired = verification_needs_repair(run->verification);
     guint before = run->verification->damaged->len;
 
+    if (!run->repairs) {
+        return;
+    }
     record_repair(run->verification, run);
     if ((repaired || run->verification->damaged->len != before)
         && !verify_record_update(run->run->cfs, run->job, record_repair, run, &error)) {

@@ -1,5 +1,6 @@
 #include "replication/verify_schedule.h"
 #include "cfs/queries.h"
+#include "guest/file.h"
 #include "replication/files.h"
 #include "replication/verify.h"
 #include "replication/verify_record.h"
@@ -7,6 +8,18 @@
 #include "sys/log.h"
 
 enum { SWEEP_MS = 60000 };
+
+/* The replica of a job that was deleted by force is removed much later, and the record decides
+ * whether it is kept as diverged data. */
+static bool
+is_still_needed(CfsClient *cfs, const char *job)
+{
+    uint32_t vmid = 0;
+    g_autofree char *id = replication_id_parse(job, &vmid, NULL);
+    g_autofree char *node = id != NULL ? guest_find_node(cfs, vmid, NULL) : NULL;
+
+    return node != NULL && verify_record_protects(cfs, job);
+}
 
 static void
 remove_obsolete(CfsClient *cfs)
@@ -17,7 +30,7 @@ remove_obsolete(CfsClient *cfs)
     for (guint i = 0; jobs != NULL && i < entries->len; i++) {
         const char *id = ((const CfsEntry *)entries->pdata[i])->name;
 
-        if (replication_jobs_find(jobs, id) == NULL) {
+        if (replication_jobs_find(jobs, id) == NULL && !is_still_needed(cfs, id)) {
             verify_record_remove(cfs, id);
         }
     }

@@ -73,7 +73,7 @@ more_lab_tests = [
   'rolling-update-guards', 'migrate-firmware',
   'cluster-shutdown', 'cluster-shutdown-faults', 'cluster-shutdown-small', 'cluster-shutdown-update',
   'cluster-shutdown-order', 'cluster-shutdown-overlap',
-  'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replication-btrfs', 'corosync-spin', 'rolling-update',
+  'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replica-repair', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
   'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]

@@ -19,4 +19,6 @@ is "$(verify)" "*differs from its source*exit [!0]*" "one damaged byte is found"
 job_has node1 100-0 '."verify-state" == "differs"'; ok "the status shows that"
 within 120 on node1 pvesr run 100-0
 same "$(on node2 cksum $image)" "$(on node1 cksum $image)" "the next run repairs it"
+is "$(on node2 sh -c 'tail -c +4194405 "${0%/*}"/*diverged* | head -c 1' $image)" "!" "what it has overwritten is kept"
+on node2 sh -c 'pvesr diverged list | grep -o "diverged-100-[0-9]*" | sort -u | xargs -n1 pvesr diverged discard'
 is "$(verify)" "*matches its source*exit 0" "and it matches again"

@@ -6,6 +6,7 @@
 
 typedef struct {
     char *node, *id;
+    bool force;
 } VerifyArgs;
 
 static const ApiParam verify_params[] = {
@@ -86,4 +87,36 @@ const ApiMethod api_replication_verify = {
     .needs_quorum = true,
     .prepare = verify_prepare,
     .run = verify_run,
+};
+
+static const ApiParam repair_params[] = {
+    API_PARAM(VerifyArgs, node, API_NODE, .doc = "Node that has the VM."),
+    API_PARAM(VerifyArgs, id, API_TEXT, .format = "pve-replication-job-id", .doc = "Job ID."),
+    API_PARAM(VerifyArgs, force, API_BOOLEAN, .optional = true,
+              .doc = "Overwrite the replica without keeping a copy of it as diverged data."),
+    { 0 },
+};
+
+static JsonNode *
+repair_run(ApiCall *call, const void *data, GError **error)
+{
+    const VerifyArgs *args = data;
+    g_autoptr(ReplicationJob) job = find_job(call, args, error);
+
+    return job != NULL && verify_request_repair(api_cfs(call, NULL), job, args->force, error)
+               ? q_json_node_string(job->id)
+               : NULL;
+}
+
+const ApiMethod api_replication_repair = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/replication/{id}/repair",
+    .doc = "Start the repair of a replica that has failed its verification, if that repair waits.",
+    .params = repair_params,
+    .returns = API_STRING,
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = repair_run,
 };

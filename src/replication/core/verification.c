@@ -18,17 +18,22 @@ verification_free(Verification *record)
 {
     if (record != NULL) {
         g_free(record->target);
+        g_free(record->source);
         g_free(record->error);
+        g_free(record->waits);
+        g_ptr_array_unref(record->source_damaged);
         g_ptr_array_unref(record->damaged);
         g_free(record);
     }
 }
 
-DamagedVolume *
-verification_find(const Verification *record, const char *volid)
+/* ------------------------------------------------------------------ lists of DamagedVolume */
+
+static DamagedVolume *
+find_volume(const GPtrArray *volumes, const char *volid)
 {
-    for (guint i = 0; i < record->damaged->len; i++) {
-        DamagedVolume *volume = record->damaged->pdata[i];
+    for (guint i = 0; i < volumes->len; i++) {
+        DamagedVolume *volume = volumes->pdata[i];
 
         if (strcmp(volume->volid, volid) == 0) {
             return volume;
@@ -38,14 +43,14 @@ verification_find(const Verification *record, const char *volid)
 }
 
 static GArray *
-ranges_of(Verification *record, const char *volid)
+ranges_of(GPtrArray *volumes, const char *volid)
 {
-    DamagedVolume *volume = verification_find(record, volid);
+    DamagedVolume *volume = find_volume(volumes, volid);
 
     if (volume == NULL) {
         volume = g_new(DamagedVolume, 1);
         *volume = (DamagedVolume){ g_strdup(volid), g_array_new(FALSE, FALSE, sizeof(ByteRange)) };
-        g_ptr_array_add(record->damaged, volume);
+        g_ptr_array_add(volumes, volume);
     }
     return volume->ranges;
 }
@@ -56,10 +61,10 @@ gap_after(const ByteRange *range)
     return (int64_t)(range[1].offset - (range->offset + range->length));
 }
 
-void
-verification_add(Verification *record, const char *volid, ByteRange range)
+static void
+add_range(GPtrArray *volumes, const char *volid, ByteRange range)
 {
-    GArray *ranges = ranges_of(record, volid);
+    GArray *ranges = ranges_of(volumes, volid);
     guint at = ranges->len;
 
     while (at > 0 && g_array_index(ranges, ByteRange, at - 1).offset > range.offset) {
@@ -82,11 +87,50 @@ verification_add(Verification *record, const char *volid, ByteRange range)
 }
 
 static void
-parse_volume(JsonObject *volumes, const char *volid, JsonNode *node, gpointer record)
+add_all(GPtrArray *to, const GPtrArray *from)
+{
+    for (guint i = 0; i < from->len; i++) {
+        const DamagedVolume *volume = from->pdata[i];
+
+        for (guint k = 0; k < volume->ranges->len; k++) {
+            add_range(to, volume->volid, g_array_index(volume->ranges, ByteRange, k));
+        }
+    }
+}
+
+DamagedVolume *
+verification_find(const Verification *record, const char *volid)
+{
+    return find_volume(record->damaged, volid);
+}
+
+void
+verification_add(Verification *record, const char *volid, ByteRange range)
+{
+    add_range(record->damaged, volid, range);
+}
+
+void
+verification_add_source_damage(Verification *record, const char *volid, ByteRange range)
+{
+    add_range(record->source_damaged, volid, range);
+}
+
+void
+verification_set_source_damage(Verification *record, const Verification *found)
+{
+    g_ptr_array_set_size(record->source_damaged, 0);
+    add_all(record->source_damaged, found->source_damaged);
+}
+
+/* ------------------------------------------------------------------ the stored form */
+
+static void
+parse_volume(JsonObject *volumes, const char *volid, JsonNode *node, gpointer list)
 {
     JsonArray *rows = q_json_array(volumes, volid);
 
-    ranges_of(record, volid);
+    ranges_of(list, volid);
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonNode *row = json_array_get_element(rows, i);
 
@@ -96,45 +140,120 @@ parse_volume(JsonObject *volumes, const char *volid, JsonNode *node, gpointer re
         int64_t offset = q_json_int(json_node_get_object(row), "offset", -1);
         int64_t length = q_json_int(json_node_get_object(row), "length", 0);
         if (offset >= 0 && length > 0) {
-            verification_add(record, volid, (ByteRange){ (uint64_t)offset, (uint64_t)length });
+            add_range(list, volid, (ByteRange){ (uint64_t)offset, (uint64_t)length });
         }
     }
+}
+
+static GPtrArray *
+parse_volumes(JsonObject *object, const char *name)
+{
+    GPtrArray *volumes = g_ptr_array_new_with_free_func(damaged_free);
+
+    if (q_json_object(object, name) != NULL) {
+        json_object_foreach_member(q_json_object(object, name), parse_volume, volumes);
+    }
+    return volumes;
+}
+
+static Verification *
+parse_stored(const char *text)
+{
+    g_autoptr(JsonObject) parsed =
+        text != NULL && *text != '\0' ? q_json_parse_object(text, -1, NULL) : NULL;
+    g_autoptr(JsonObject) object = parsed != NULL ? json_object_ref(parsed) : json_object_new();
+    Verification *record = g_new0(Verification, 1);
+
+    record->target = g_strdup(q_json_string(object, "target", ""));
+    record->source = g_strdup(q_json_string(object, "source", NULL));
+    record->scheduled_s = q_json_int(object, "scheduled", 0);
+    record->started_s = q_json_int(object, "started", 0);
+    record->differing_bytes = (uint64_t)q_json_int(object, "differing", 0);
+    record->error = g_strdup(q_json_string(object, "error", NULL));
+    record->damaged = parse_volumes(object, "damaged");
+    record->source_damaged = parse_volumes(object, "source-damaged");
+    /* Release 0.4.0 drops the members below, which can only make a repair more careful. */
+    record->disputed = verification_needs_repair(record) && q_json_bool(object, "disputed", true);
+    record->replica_unreadable = q_json_bool(object, "replica-unreadable", false);
+    record->waits = g_strdup(q_json_string(object, "waits", NULL));
+    record->forced = q_json_bool(object, "forced", false);
+    return record;
+}
+
+static Verification *
+without_result(const Verification *stored, const char *target)
+{
+    Verification *record = parse_stored(NULL);
+
+    g_free(record->target);
+    record->target = g_strdup(target);
+    record->scheduled_s = stored->scheduled_s;
+    return record;
 }
 
 Verification *
 verification_parse(const char *text, const char *target)
 {
-    g_autoptr(JsonObject) object =
-        text != NULL && *text != '\0' ? q_json_parse_object(text, -1, NULL) : NULL;
-    Verification *record = g_new0(Verification, 1);
+    g_autoptr(Verification) stored = parse_stored(text);
 
-    record->target = g_strdup(target);
-    record->damaged = g_ptr_array_new_with_free_func(damaged_free);
-    record->scheduled_s = object != NULL ? q_json_int(object, "scheduled", 0) : 0;
-    if (object == NULL || strcmp(q_json_string(object, "target", ""), target) != 0) {
+    return target == NULL || strcmp(stored->target, target) == 0 ? g_steal_pointer(&stored)
+                                                                 : without_result(stored, target);
+}
+
+/* The VM has moved to the recorded target. It may have passed other nodes, so the new target has
+ * the source's data, but not necessarily its unreadable blocks. */
+static Verification *
+reverse(const Verification *stored, const char *target)
+{
+    Verification *record = without_result(stored, target);
+
+    if (stored->source == NULL) {
         return record;
     }
-    record->started_s = q_json_int(object, "started", 0);
-    record->differing_bytes = (uint64_t)q_json_int(object, "differing", 0);
-    record->error = g_strdup(q_json_string(object, "error", NULL));
-    if (q_json_object(object, "damaged") != NULL) {
-        json_object_foreach_member(q_json_object(object, "damaged"), parse_volume, record);
+    record->source = g_strdup(stored->target);
+    record->disputed = stored->disputed;
+    if (stored->disputed) {
+        add_all(record->damaged, stored->damaged);
+    }
+    if (stored->replica_unreadable) {
+        add_all(record->source_damaged, stored->damaged);
+    }
+    if (strcmp(stored->source, target) == 0) {
+        add_all(record->damaged, stored->source_damaged);
+        record->replica_unreadable = verification_source_is_damaged(stored);
+    }
+    if (record->damaged->len > 0 || record->source_damaged->len > 0) {
+        record->started_s = stored->started_s;
+        record->differing_bytes = MAX(stored->differing_bytes, 1);
     }
     return record;
 }
 
-char *
-verification_text(const Verification *record)
+Verification *
+verification_parse_for(const char *text, const ReplicationJob *job)
 {
-    g_autoptr(JsonObject) object = q_json_with_string("target", record->target);
+    if (job->source == NULL) {
+        return verification_parse(text, job->target);
+    }
+    g_autoptr(Verification) stored = parse_stored(text);
+    Verification *record = strcmp(stored->target, job->target) == 0 ? g_steal_pointer(&stored)
+                                                                    : reverse(stored, job->target);
+
+    if (g_strcmp0(record->source, job->source) != 0) {
+        g_ptr_array_set_size(record->source_damaged, 0);
+        g_free(record->source);
+        record->source = g_strdup(job->source);
+    }
+    return record;
+}
+
+static JsonObject *
+volumes_json(const GPtrArray *list)
+{
     JsonObject *volumes = json_object_new();
 
-    json_object_set_int_member(object, "started", record->started_s);
-    json_object_set_int_member(object, "scheduled", record->scheduled_s);
-    json_object_set_int_member(object, "differing", (int64_t)record->differing_bytes);
-    q_json_set_optional(object, "error", record->error);
-    for (guint i = 0; i < record->damaged->len; i++) {
-        const DamagedVolume *volume = record->damaged->pdata[i];
+    for (guint i = 0; i < list->len; i++) {
+        const DamagedVolume *volume = list->pdata[i];
         JsonArray *rows = json_array_new();
 
         for (guint k = 0; k < volume->ranges->len; k++) {
@@ -147,9 +266,29 @@ verification_text(const Verification *record)
         }
         json_object_set_array_member(volumes, volume->volid, rows);
     }
-    json_object_set_object_member(object, "damaged", volumes);
+    return volumes;
+}
+
+char *
+verification_text(const Verification *record)
+{
+    g_autoptr(JsonObject) object = q_json_with_string("target", record->target);
+
+    q_json_set_optional(object, "source", record->source);
+    json_object_set_int_member(object, "started", record->started_s);
+    json_object_set_int_member(object, "scheduled", record->scheduled_s);
+    json_object_set_int_member(object, "differing", (int64_t)record->differing_bytes);
+    q_json_set_optional(object, "error", record->error);
+    json_object_set_object_member(object, "damaged", volumes_json(record->damaged));
+    json_object_set_object_member(object, "source-damaged", volumes_json(record->source_damaged));
+    json_object_set_int_member(object, "disputed", record->disputed || !record->replica_unreadable);
+    json_object_set_int_member(object, "replica-unreadable", record->replica_unreadable);
+    q_json_set_optional(object, "waits", record->waits);
+    json_object_set_int_member(object, "forced", record->forced);
     return q_json_object_text(object, Q_JSON_COMPACT);
 }
+
+/* ------------------------------------------------------------------ decisions */
 
 bool
 verification_needs_repair(const Verification *record)
@@ -162,11 +301,80 @@ verification_needs_repair(const Verification *record)
     return false;
 }
 
+bool
+verification_source_is_damaged(const Verification *record)
+{
+    return record->source_damaged->len > 0;
+}
+
+bool
+verification_suspects(const Verification *record, const char *node)
+{
+    return (strcmp(record->target, node) == 0 && verification_needs_repair(record))
+           || (g_strcmp0(record->source, node) == 0 && verification_source_is_damaged(record));
+}
+
+bool
+verification_protects_replica(const Verification *record)
+{
+    return !record->forced && (record->disputed || verification_source_is_damaged(record));
+}
+
+RepairStep
+verification_repair_step(const Verification *record)
+{
+    if (!verification_needs_repair(record)) {
+        return REPAIR_NONE;
+    }
+    if (!verification_protects_replica(record)) {
+        return REPAIR_OVERWRITE;
+    }
+    return record->replica_unreadable || verification_source_is_damaged(record) ? REPAIR_WAIT
+                                                                                : REPAIR_KEEP_FIRST;
+}
+
+bool
+verification_repair_is_due(const Verification *record)
+{
+    return verification_needs_repair(record) && record->waits == NULL;
+}
+
+void
+verification_end_repair(Verification *record)
+{
+    if (!verification_needs_repair(record)) {
+        record->disputed = record->replica_unreadable = record->forced = false;
+        g_clear_pointer(&record->waits, g_free);
+    }
+}
+
+char *
+verification_remedy(const Verification *record, const ReplicationJob *job)
+{
+    if (verification_needs_repair(record)) {
+        return record->waits == NULL
+                   ? NULL
+                   : g_strdup_printf(
+                       "the replica differs from its source and may have the only intact data, so "
+                       "its repair waits: %s; to overwrite it: pvesr repair %s --force 1",
+                       record->waits, job->id);
+    }
+    if (!verification_source_is_damaged(record)) {
+        return NULL;
+    }
+    return g_strdup_printf("'%s' has unreadable blocks on node '%s'; to continue from the replica, "
+                           "run there: qm migrate %u %s --online",
+                           ((const DamagedVolume *)record->source_damaged->pdata[0])->volid,
+                           record->source, job->vmid, job->target);
+}
+
 const char *
 verification_state(const Verification *record)
 {
+    bool has_failed = record->error != NULL || verification_source_is_damaged(record);
+
     return verification_needs_repair(record) ? "differs"
-           : record->error != NULL           ? "failed"
+           : has_failed                      ? "failed"
            : record->differing_bytes > 0     ? "repaired"
            : record->started_s > 0           ? "ok"
                                              : NULL;

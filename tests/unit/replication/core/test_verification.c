@@ -1,4 +1,5 @@
 #include "replication/core/verification.h"
+#include <string.h>
 
 enum { SPACE = 20000 };
 
@@ -55,6 +56,59 @@ test_states(void)
     }
 }
 
+#define BLOCK "{'v':[{'offset':0,'length':1}]}"
+#define FROM_A_TO_B "{'source':'a','target':'b','started':1,"
+#define DISPUTED FROM_A_TO_B "'damaged':" BLOCK
+#define BAD_REPLICA DISPUTED ",'disputed':0,'replica-unreadable':1"
+#define BAD_SOURCE FROM_A_TO_B "'source-damaged':" BLOCK
+
+static void
+test_repair_steps(void)
+{
+    static const struct {
+        const char *text, *source, *target;
+        RepairStep step;
+        bool protects;
+        const char *suspects; /* of the nodes a, b and c */
+    } cases[] = {
+        /* clang-format off */
+        { "{'target':'b','damaged':" BLOCK "}",        "a", "b", REPAIR_KEEP_FIRST, true,  "b" },
+        { DISPUTED "}",                                "a", "b", REPAIR_KEEP_FIRST, true,  "b" },
+        { DISPUTED "}",                                "c", "b", REPAIR_KEEP_FIRST, true,  "b" },
+        { DISPUTED "}",                                "b", "a", REPAIR_KEEP_FIRST, true,  "a" },
+        { DISPUTED "}",                                "c", "a", REPAIR_KEEP_FIRST, true,  "a" },
+        { DISPUTED "}",                                "b", "c", REPAIR_KEEP_FIRST, true,  "c" },
+        { DISPUTED ",'forced':1}",                     "a", "b", REPAIR_OVERWRITE,  false, "b" },
+        { DISPUTED ",'forced':1}",                     "b", "a", REPAIR_KEEP_FIRST, true,  "a" },
+        { DISPUTED ",'replica-unreadable':1}",         "a", "b", REPAIR_WAIT,       true,  "b" },
+        { BAD_REPLICA "}",                             "a", "b", REPAIR_OVERWRITE,  false, "b" },
+        { BAD_REPLICA "}",                             "b", "a", REPAIR_NONE,       true,  "b" },
+        { BAD_REPLICA ",'source-damaged':" BLOCK "}",  "a", "b", REPAIR_WAIT,       true,  "ab" },
+        { BAD_SOURCE "}",                              "a", "b", REPAIR_NONE,       true,  "a" },
+        { BAD_SOURCE "}",                              "b", "a", REPAIR_OVERWRITE,  false, "a" },
+        { BAD_SOURCE "}",                              "c", "b", REPAIR_NONE,       false, "" },
+        { FROM_A_TO_B "'damaged':{'v':[]}}",           "b", "a", REPAIR_NONE,       false, "" },
+        /* clang-format on */
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        ReplicationJob job = { .source = (char *)cases[i].source,
+                               .target = (char *)cases[i].target };
+        g_autofree char *text = g_strdelimit(g_strdup(cases[i].text), "'", '"');
+        g_autoptr(Verification) read = verification_parse_for(text, &job);
+        g_autofree char *stored = verification_text(read);
+        g_autoptr(Verification) record = verification_parse_for(stored, &job);
+
+        g_test_message("%s from %s to %s", text, job.source, job.target);
+        g_assert_cmpint(verification_repair_step(record), ==, cases[i].step);
+        g_assert_cmpint(verification_protects_replica(record), ==, cases[i].protects);
+        for (char node[] = "a"; *node <= 'c'; (*node)++) {
+            g_assert_cmpint(verification_suspects(record, node), ==,
+                            strstr(cases[i].suspects, node) != NULL);
+        }
+    }
+}
+
 static void
 test_due(void)
 {
@@ -93,6 +147,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/verification/ranges", test_ranges);
     g_test_add_func("/verification/states", test_states);
+    g_test_add_func("/verification/repair-steps", test_repair_steps);
     g_test_add_func("/verification/due", test_due);
     g_test_add_func("/verification/option", test_option);
     return g_test_run();
