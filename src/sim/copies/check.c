@@ -70,6 +70,17 @@ copies_check_overwrite(World *world, const Disk *old, const Disk *source)
     world->totals->overwritten += old->present;
 }
 
+void
+copies_check_intact(World *world)
+{
+    bool exists = false;
+
+    for (const Node *node = world->nodes; node < world->nodes + NODES; node++) {
+        exists |= node->disk.present && !node->disk.damaged;
+    }
+    require(world, exists || !world->account.knows_damage, "intact");
+}
+
 /* A copy counts once its node has published it, and while it exists. */
 static bool
 has_more(const World *world, const Node *node, int than)
@@ -110,6 +121,15 @@ is_within_max_loss(const World *world, int kept)
            || writes[world->account.allowed].step - writes[first_lost].step <= world->max_loss_s;
 }
 
+/* Only a case in which nothing else can hold the VM on @node. */
+static bool
+is_intact_alternative(const World *world, const Node *node)
+{
+    return world->max_loss_s == HA_LOSS_UNLIMITED && !world->history->shutdown
+           && !world->history->replaced && !world->owner->row.replaced && !world->record->in_sync
+           && !node->barred && !copies_is_suspect(world, node);
+}
+
 void
 copies_check_recovery(World *world, const Node *chosen, bool accepted)
 {
@@ -127,7 +147,10 @@ copies_check_recovery(World *world, const Node *chosen, bool accepted)
             continue;
         }
         account->weighed |= 1U << i;
-        if (has_more(world, other, kept) && !(deceives && copies_is_in_sync(world, chosen))) {
+        require(world, !copies_is_suspect(world, chosen) || !is_intact_alternative(world, other),
+                "intact-first");
+        if (has_more(world, other, kept) && !copies_is_suspect(world, other)
+            && !(deceives && copies_is_in_sync(world, chosen))) {
             require(world, other->barred || is_later_tick(world, chosen, other), "newest");
             require(world, accepted || !copies_is_in_sync(world, other), "newest");
         }
@@ -154,7 +177,10 @@ copies_check_start(World *world, Requester by)
     }
     require(world, !world->owner->disk.replaced, "replaced");
     for (int i = 0; i < NODES; i++) {
-        bool weighed = allowed && (account->weighed & 1U << i) != 0;
+        /* Exemption: after a migration, the source has yet to publish its disks as a replica. */
+        bool is_unpublished = g_strcmp0(world->history->approved_node, world->owner->name) == 0
+                              && !copies_is_offered(world, &world->nodes[i]);
+        bool weighed = allowed && ((account->weighed & 1U << i) != 0 || is_unpublished);
 
         require(world, weighed || !has_more(world, &world->nodes[i], kept), "newest");
     }

@@ -12,6 +12,8 @@
 
 enum { NODES = 3, FAULT_STEPS = 1500, QUIET_STEPS = 4000, ID_SIZE = 12, LAPSE_STEPS = 8 };
 
+enum { RECORD_SIZE = 256 };
+
 /* The completed writes form a tree. The data of a copy is one of them, and all its ancestors. */
 typedef struct {
     int parent, step;
@@ -23,9 +25,12 @@ typedef struct {
     enum { UNUSED_NONE, UNUSED_PRESENT, UNUSED_REMOVED } unused; /* a volume, and its storage */
     DataPosition position;
     char session[ID_SIZE];
-    int time; /* the step of its last sync point */
+    int time;                  /* the step of its last sync point */
+    const struct Node *source; /* of its last run */
+    bool repairs;              /* that run is a repair */
     /* For the checks only. */
     int data;
+    bool damaged;
     bool restored; /* from an image, and no branch has begun since */
 } Disk;
 
@@ -36,7 +41,7 @@ typedef struct {
     bool replaced;
 } Row;
 
-typedef struct {
+typedef struct Node {
     const char *name;
     char boot[ID_SIZE];
     bool online, shutting_down, maintenance;
@@ -45,6 +50,7 @@ typedef struct {
     Disk disk;
     Disk incoming; /* of a run that the target has not finished */
     Row row;
+    char verification[RECORD_SIZE]; /* the record of the job whose target it is */
     Presence *presence;
     int noted; /* the step of its last entry */
 } Node;
@@ -62,7 +68,7 @@ typedef struct {
     bool keeps_branch; /* it skips the steps that begin one */
     DataPosition branch;
     char migration[ID_SIZE];
-    bool has_capture, beside_session;
+    bool has_capture, beside_session, repairs;
     Disk capture;
 } Task;
 
@@ -90,11 +96,13 @@ typedef struct {
     bool planned_stop; /* for a shutdown */
     bool knows_replaced; /* the owner has reported that its disk was replaced */
     int run_ended;       /* the step at which the node of the last run lost its power; 0: not yet */
+    bool knows_damage; /* a verification has found it, and no intact copy was kept or lost since */
     const char *violation;
 } Account;
 
 typedef struct {
     int64_t starts, lossless, lossy, migrations, overwritten, set_aside, restores, commands;
+    int64_t repairs;
 } Totals;
 
 struct World {
@@ -127,6 +135,7 @@ int copies_new_write(World *world, int parent);
 void copies_set_latest(World *world, int data);
 void copies_check_positions(World *world);
 void copies_check_overwrite(World *world, const Disk *old, const Disk *source);
+void copies_check_intact(World *world);
 void copies_check_recovery(World *world, const Node *chosen, bool accepted);
 void copies_check_start(World *world, Requester by);
 void copies_check_refusal(World *world, Requester by);
@@ -166,6 +175,18 @@ void copies_advance_session(World *world);
 void copies_leave_sync(World *world);
 void copies_migrate(World *world, Node *target);
 void copies_remove_orphan(World *world, Node *node);
+
+/* damage.c */
+void copies_damage(World *world, Node *node);
+void copies_verify(World *world, Node *node);
+bool copies_is_suspect(const World *world, const Node *node);
+bool copies_are_disputed(const World *world);
+bool copies_doubts_new_source(const World *world, const Node *node);
+void copies_note_kept(World *world, const Disk *disk);
+void copies_note_move(World *world, const Node *to);
+bool copies_begin_repair(World *world, Node *target); /* false: it waits for space */
+void copies_transfer_damage(World *world, Disk *sent);
+void copies_end_repair(World *world, Node *target);
 
 /* recovery.c */
 void copies_publish(World *world, Node *node);

@@ -88,6 +88,7 @@ empty_pool(World *world, Node *node)
 {
     interrupt(world, node);
     node->disk = (Disk){ 0 };
+    world->account.knows_damage = false;
 }
 
 /* Exemption: an image between a capture and the store of its count has more than that count. */
@@ -125,6 +126,7 @@ restore_image(World *world)
     if (image->node != NULL && !image->in_last_tick) {
         cut_power(world, image->node);
         image->node->disk = image->disk;
+        world->account.knows_damage = false;
         world->totals->restores++;
     }
 }
@@ -303,6 +305,8 @@ static const Event faults[] = {
     { "maintenance",      6, .run_on = begin_maintenance },
     { "strict-rule",      4, .run_on = bar },
     { "remove-job",       3, .run_on = remove_job },
+    { "damage",           8, .run_on = copies_damage },
+    { "verify",          40, .run_on = copies_verify },
     { "accept-loss",      2, accept_loss },
     { "blackout",         2, .run_on = black_out },
     { "convert-image",    3, convert_image },
@@ -311,7 +315,7 @@ static const Event faults[] = {
 };
 /* clang-format on */
 
-enum { WEIGHTS_MAX = 1465 }; /* at least the sum of both tables */
+enum { WEIGHTS_MAX = 1513 }; /* at least the sum of both tables */
 
 static const Event *
 find_event(const Event *events, size_t count, int *dice)

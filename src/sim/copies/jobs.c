@@ -5,14 +5,16 @@
 
 /* Returns: false if the copy on @node has to stay as it is */
 static bool
-make_room(World *world, Node *node, const Disk *source)
+make_room(World *world, Node *node, const Disk *source, bool may_be_intact)
 {
     Disk *disk = &node->disk;
-    TargetAction action = disk->present ? newest_target_action(world->history, disk->position,
-                                                               disk->modified, source->position)
-                                        : TARGET_OVERWRITE;
+    TargetAction action =
+        disk->present ? newest_target_action(world->history, disk->position,
+                                             disk->modified || may_be_intact, source->position)
+                      : TARGET_OVERWRITE;
 
     if (action == TARGET_SET_ASIDE) {
+        copies_note_kept(world, disk);
         *disk = (Disk){ 0 };
         world->totals->set_aside++;
     }
@@ -25,7 +27,9 @@ ask_target(World *world)
     Node *target = world->task.target;
 
     return target->online && !target->incoming.present && copies_is_sound(&target->disk)
-                   && make_room(world, target, &world->owner->disk)
+                   && make_room(world, target, &world->owner->disk,
+                                copies_doubts_new_source(world, target))
+                   && copies_begin_repair(world, target)
                ? STEP_DONE
                : STEP_FAILED;
 }
@@ -37,6 +41,8 @@ copies_finish_run(World *world, Node *target)
         copies_check_overwrite(world, &target->disk, &target->incoming);
         target->disk = target->incoming;
         target->incoming.present = false;
+        copies_end_repair(world, target);
+        copies_check_intact(world);
     }
 }
 
@@ -54,9 +60,10 @@ copies_remove_orphan(World *world, Node *node)
     if (node->online && node != owner && !node->has_job && !node->incoming.present
         && node != world->task.target && node != world->mirror.target && owner->row.disk.present
         && owner->disk.present && !owner->disk.replaced
-        && make_room(world, node, &owner->row.disk)) {
+        && make_room(world, node, &owner->row.disk, copies_are_disputed(world))) {
         copies_check_overwrite(world, &node->disk, &owner->disk);
         node->disk = (Disk){ 0 };
+        copies_check_intact(world);
     }
 }
 
@@ -136,6 +143,7 @@ send_capture(World *world)
         task->capture.position.extent =
             world->running ? DATA_MIRROR : task->capture.position.extent;
     }
+    copies_transfer_damage(world, &task->capture);
     task->target->incoming = task->capture;
     return STEP_DONE;
 }

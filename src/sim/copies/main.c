@@ -14,6 +14,7 @@ describe_disk(GString *text, const World *world, const Disk *disk)
     g_autofree char *position =
         data_position_text(data_history_resolve(world->history, disk->position));
 
+    g_string_append(text, disk->damaged ? "damaged " : "");
     g_string_append_printf(text, "%s=%d%s%s", position, disk->data,
                            disk->replaced   ? " replaced"
                            : disk->modified ? " edited"
@@ -37,6 +38,7 @@ describe(const World *world)
     for (const Node *node = world->nodes; node < world->nodes + NODES; node++) {
         g_string_append_printf(text, " | %s%s%s ", node->name, node->online ? "" : " off",
                                node->barred ? " barred" : "");
+        g_string_append(text, copies_is_suspect(world, node) ? "suspect " : "");
         describe_disk(text, world, &node->disk);
         g_string_append(text, " [");
         describe_disk(text, world, &node->row.disk);
@@ -140,9 +142,9 @@ sim_copies_main(int argc, char **argv)
     printf("%" PRId64 " histories, %" PRId64 " violations, %" PRId64 " starts, %" PRId64
            " recoveries without loss, %" PRId64 " others, %" PRId64 " migrations, %" PRId64
            " restored images, %" PRId64 " copies overwritten, %" PRId64 " set aside, %" PRId64
-           " commands\n",
+           " commands, %" PRId64 " repairs\n",
            (int64_t)seeds.count, violations, totals.starts, totals.lossless, totals.lossy,
            totals.migrations, totals.restores, totals.overwritten, totals.set_aside,
-           totals.commands);
+           totals.commands, totals.repairs);
     return violations > 0;
 }

@@ -79,6 +79,8 @@ read_config(const World *world, bool has_fault)
             ha_copies_add(config->copies, node->name, node->row.disk.time, FAULT_STEPS);
             ha_copies_place(config->copies, node->name, node->row.disk.position);
             ha_copies_sync(config->copies, node->name, copies_is_in_sync(world, node), NULL);
+            ((HaCopy *)g_hash_table_lookup(config->copies, node->name))->damaged =
+                copies_is_suspect(world, node);
             g_strv_builder_add(publishers, node->name);
         }
     }

@@ -149,6 +149,7 @@ copies_activate_branch(World *world)
     world->version++;
     node->disk = (Disk){ .present = true,
                          .position = node->disk.position,
+                         .damaged = node->disk.damaged,
                          .time = world->step,
                          .data = node->disk.data };
     copies_set_latest(world, node->disk.data);
@@ -267,6 +268,11 @@ copies_move(World *world, Node *to)
     world->account.knows_replaced = false;
     *world->run_boot = '\0';
     world->owner->has_job = to->has_job;
+    if (to != world->owner) { /* the job reverses */
+        copies_note_move(world, to);
+        g_strlcpy(world->owner->verification, to->verification, RECORD_SIZE);
+        *to->verification = '\0';
+    }
     world->sync_target = world->sync_target == to ? world->owner : world->sync_target;
     world->owner = to;
 }
