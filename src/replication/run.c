@@ -18,6 +18,7 @@
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "storage/activation.h"
+#include "storage/core/volume_id.h"
 #include "storage/volume.h"
 #include "storage/zfs_cache.h"
 #include "sys/clock.h"
@@ -367,6 +368,22 @@ worse(const char *method, const char *other)
 
 static const char *const method_names[] = { "increment", "compare", "full" };
 
+/* A device does not show whether it was written, and would be compared in full by each run. A
+ * template's is read-only on LVM-thin, and on ZFS still equals the snapshot of its clones. */
+static bool
+is_unchanged_template(const Run *run, guint n)
+{
+    const char *volid = run->volumes->pdata[n];
+
+    if (!g_str_has_prefix(volume_own_name(volid), "base-") || run_damage(run, n) != NULL
+        || !g_str_has_prefix(run->paths->pdata[n], "/dev/")) {
+        return false;
+    }
+    g_autoptr(VolumeId) id = volume_id_parse(volid, NULL);
+    const char *type = storage_type(storage_get(run->set, volume_id_storage(id), NULL));
+    return strcmp(type, "lvmthin") == 0 || storage_is_unwritten(run->set, volid);
+}
+
 static bool
 send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
 {
@@ -379,6 +396,9 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
     g_autofree char *use = guest_volume_use(run->file->config, volid);
 
     if (has_base && run->has_arrived && (use == NULL || guest_key_find(use, NULL) == NULL)) {
+        return true;
+    }
+    if (has_base && run->base != NULL && is_unchanged_template(run, n)) {
         return true;
     }
     ReplicationImage *image = replication_capture_open(capture, n, has_base, &method, &failed);
