@@ -75,7 +75,7 @@ more_lab_tests = [
   'cluster-shutdown-order', 'cluster-shutdown-overlap',
   'recover', 'ha-slow', 'ha-very-slow', 'replica-verification', 'replica-repair', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'replication-copies', 'manual-samples', 'options', 'maintenance',
-  'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
+  'replication-late', 'ha-newest-copy', 'copy-choice', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]
 foreach name : more_lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
