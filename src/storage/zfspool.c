@@ -414,7 +414,8 @@ zfs_free(const QSection *section, const char *name, GError **error)
         return q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist",
                            q_section_id(section), name);
     }
-    return storage_has_no_clones(section, zfs_list, name, error) && zfs_destroy(what, error);
+    return storage_has_no_clones(section, zfs_list, name, error)
+           && zfs_fork_free(section, what, error);
 }
 
 static bool

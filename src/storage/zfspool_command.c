@@ -281,7 +281,6 @@ zfs_insist(const char *verb, const char *first, const char *second, GError **err
  */
 
 #define HOLD_TAG "quorate"
-#define PARKING ZFS_STAGE_ROOM "/held"
 
 /* Returns: (transfer full) (element-type utf8): the full names; empty after an error */
 static GPtrArray *
@@ -374,7 +373,7 @@ static bool
 park(const QSection *section, const char *dataset, GError **error)
 {
     g_autofree char *room = zfs_dataset(section, ZFS_STAGE_ROOM);
-    g_autofree char *parking = g_strconcat(zfs_pool(section), "/" PARKING, NULL);
+    g_autofree char *parking = g_strconcat(zfs_pool(section), "/" ZFS_PARKING, NULL);
     g_autofree char *parked = g_strdup_printf("%s%s-%" G_GINT64_FORMAT, parking,
                                               strrchr(dataset, '/'), g_get_real_time());
     g_autofree char *mounted = zfs_get_one(dataset, "mounted", NULL);
@@ -412,7 +411,7 @@ zfs_discard(const QSection *section, const char *dataset, GError **error)
 void
 zfs_sweep(const QSection *section)
 {
-    g_autofree char *parking = g_strconcat(zfs_pool(section), "/" PARKING, NULL);
+    g_autofree char *parking = g_strconcat(zfs_pool(section), "/" ZFS_PARKING, NULL);
     g_autoptr(GHashTable) found = zfs_get(parking, "type", true, NULL);
     GHashTableIter iter;
     gpointer what;

@@ -22,6 +22,8 @@
 #define DELETED_PREFIX "__deleted_"
 #define HEAD_PREFIX "__fork_" /* taken to fork a volume's present content */
 
+enum { RENAME_ATTEMPTS = 15, RENAME_WAIT_US = 100000 };
+
 bool
 zfs_fork_hides(const char *snapshot)
 {
@@ -140,17 +142,27 @@ zfs_fork(const QSection *section, const char *from, const char *snapshot, const 
 
 /* ------------------------------------------------------------------ removing what it depends on */
 
-/* Returns: (transfer full) (nullable): the origins of all volumes on the storage of @what */
+/* Returns: (transfer full) (nullable): the origins of all volumes on the storage of @what, and of
+ * those that zfs_discard() has renamed */
 static GHashTable *
 read_origins(const char *what, GError **error)
 {
     g_autofree char *dataset = g_strndup(what, strcspn(what, "@"));
     g_autofree char *parent = g_path_get_dirname(dataset);
+    char *room = strstr(parent, "/" ZFS_STAGE_ROOM);
 
-    if (g_str_has_suffix(parent, "/" ZFS_STAGE_ROOM)) {
-        *strrchr(parent, '/') = '\0';
+    if (room != NULL) {
+        *room = '\0';
     }
-    return zfs_get(parent, "origin", true, error);
+    g_autofree char *parking = g_strconcat(parent, "/" ZFS_PARKING, NULL);
+    GHashTable *origins = zfs_get(parent, "origin", true, error);
+    g_autoptr(GHashTable) parked = origins != NULL ? zfs_get(parking, "origin", true, NULL) : NULL;
+    g_autoptr(GList) names = parked != NULL ? g_hash_table_get_keys(parked) : NULL;
+    for (const GList *item = names; item != NULL; item = item->next) {
+        g_hash_table_insert(origins, g_strdup(item->data),
+                            g_hash_table_ref(g_hash_table_lookup(parked, item->data)));
+    }
+    return origins;
 }
 
 /* Linked clones and the clones of other tools are not forks, and keep blocking a destroy. */
@@ -244,35 +256,64 @@ zfs_fork_detach(const char *what, GError **error)
            && zfs_insist("promote", heir, NULL, error);
 }
 
+bool
+zfs_fork_free(const QSection *section, const char *dataset, GError **error)
+{
+    if (!is_set_aside(dataset)) {
+        return zfs_destroy(dataset, error);
+    }
+    return (!zfs_fork_depends_on(dataset) || zfs_fork_detach(dataset, error))
+           && zfs_discard(section, dataset, error);
+}
+
 /* ------------------------------------------------------------------ rename */
 
-/* Returns: (transfer full) (element-type utf8): the forks of @dataset that were mounted */
+/* Returns: (transfer full) (element-type utf8) */
 static GPtrArray *
-unmount_forks(const char *dataset)
+list_forks(const char *dataset)
 {
     g_autoptr(GHashTable) origins = read_origins(dataset, NULL);
     g_autoptr(GList) clones = origins != NULL ? g_hash_table_get_keys(origins) : NULL;
     GPtrArray *forks = g_ptr_array_new_with_free_func(g_free);
 
     for (const GList *item = clones; item != NULL; item = item->next) {
-        const char *clone = item->data;
-
-        if (is_fork_of(clone, value_of(origins, clone, "origin"), dataset)
-            && zfs_insist("unmount", clone, NULL, NULL)) {
-            g_ptr_array_add(forks, g_strdup(clone));
+        if (is_fork_of(item->data, value_of(origins, item->data, "origin"), dataset)) {
+            g_ptr_array_add(forks, g_strdup(item->data));
         }
     }
     return forks;
 }
 
+/* zfs-fuse releases a dataset only a moment after its unmount, and a failed rename mounts it again.
+ */
+static bool
+rename_unmounted(const char *from, const char *to, const GPtrArray *forks, GError **error)
+{
+    for (gulong attempt = 1;; attempt++) {
+        g_autoptr(GError) cause = NULL;
+
+        for (guint i = 0; i < forks->len; i++) {
+            ZFS(NULL, "unmount", forks->pdata[i]);
+        }
+        g_usleep(attempt * RENAME_WAIT_US);
+        if (ZFS(&cause, "rename", from, to)) {
+            return true;
+        }
+        if (attempt == RENAME_ATTEMPTS || strstr(cause->message, "busy") == NULL) {
+            return q_propagate_error(error, &cause);
+        }
+    }
+}
+
 bool
 zfs_fork_rename(const char *from, const char *to, bool is_file, GError **error)
 {
-    g_autoptr(GPtrArray) forks = is_file ? unmount_forks(from) : g_ptr_array_new();
-    bool done = zfs_insist("rename", from, to, error);
+    g_autoptr(GPtrArray) forks = is_file ? list_forks(from) : g_ptr_array_new();
+    bool done = forks->len > 0 ? rename_unmounted(from, to, forks, error)
+                               : zfs_insist("rename", from, to, error);
 
     for (guint i = 0; i < forks->len; i++) {
-        zfs_insist("mount", forks->pdata[i], NULL, NULL); /* else zfs_open() does */
+        ZFS(NULL, "mount", forks->pdata[i]); /* else zfs_open() does */
     }
     return done;
 }

@@ -9,6 +9,7 @@
 #define ZFS_NO_PARTITIONS "volmode=dev"
 #define ZFS_LABEL_PROPERTY "quorate:position" /* label.h */
 #define ZFS_STAGE_ROOM "quorate-stage"
+#define ZFS_PARKING ZFS_STAGE_ROOM "/held"
 
 const char *zfs_pool(const QSection *section);
 char *zfs_dataset(const QSection *section, const char *name);

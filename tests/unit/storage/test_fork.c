@@ -175,6 +175,23 @@ test_stage(void)
     free_last(DISK);
 }
 
+static void
+test_held(void)
+{
+    set_aside(KEPT);
+    g_assert_true(shell("zfs hold tool tank/vm-100-diverged-1-0@old"));
+    g_assert_true(shell("zfs hold tool tank/vm-100-diverged-1-0@own"));
+    MUST(storage_fork, NULL, KEPT, "base", DISK);
+    MUST(storage_free, NULL, KEPT);
+    g_assert_null(storage_volume_stat(set, KEPT, NULL));
+    assert_volume(DISK, "base: old base");
+    g_assert_true(shell("zfs release tool tank/vm-100-disk-0@old"));
+    MUST(storage_free, NULL, DISK);
+    g_assert_true(shell("zfs release tool $(zfs list -H -t snapshot -o name | grep @own)"));
+    MUST(storage_stage_drop, DISK);
+    g_assert_false(shell("zfs list -H -t all -o name | grep vm-100"));
+}
+
 static int
 run_tests(void)
 {
@@ -190,6 +207,7 @@ run_tests(void)
     g_test_add_func("/storage/fork/reclaim", test_reclaim);
     g_test_add_func("/storage/fork/present-content", test_present_content);
     g_test_add_func("/storage/fork/stage", test_stage);
+    g_test_add_func("/storage/fork/held", test_held);
     return g_test_run();
 }
 
