@@ -70,7 +70,7 @@ replica_has_all_of(const Receiver *receiver, const Volume *volume)
     if (!has_changes_of(receiver, volume, volume->aside_changes)) {
         return false;
     }
-    if (receiver->aside_is_ancestor) {
+    if (receiver->aside_has_diverged) {
         return true;
     }
     /* The source may have been overwritten by hand, so its changes must not have replaced data. */

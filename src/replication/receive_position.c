@@ -320,6 +320,10 @@ receive_weigh_copy(Receiver *receiver)
     }
     receiver->aside_position = keeps_position ? replica->now.position : (DataPosition){ 0 };
     receiver->aside_time_s = replica->now.time_s;
+    receiver->aside_has_diverged =
+        !doubtful && replica->found
+        && data_compare(receiver->history, replica->now.position, source_position(receiver))
+               == DATA_DIVERGED;
     replica_yield(replica);
     return g_steal_pointer(&volids);
 }

@@ -70,8 +70,8 @@ typedef struct {
     DataHistory *history;
     DataPosition aside_position;
     int64_t aside_time_s;
-    bool aside_is_ancestor; /* the source descends from the last sync point of the set */
-    int64_t waited_ms;      /* when zeroing last sent a WAIT */
+    bool aside_has_diverged; /* the VM's former disks, which may have later writes */
+    int64_t waited_ms;       /* when zeroing last sent a WAIT */
     uint32_t vmid, number;
     bool arrived;  /* the guest is on this node already */
     bool over;     /* nothing comes after the first word */
