@@ -179,6 +179,11 @@ show_copies(const CliCall *call, JsonNode *answer)
         if (json_object_has_member(row, "problem")) {
             g_string_append_printf(state, ": %s", q_json_string(row, "problem", ""));
         }
+        if (json_object_has_member(row, "expires")) {
+            g_autofree char *expires = time_text(q_json_int(row, "expires", 0));
+
+            g_string_append_printf(state, ", expires %s", expires);
+        }
         if (!q_json_bool(row, "online", false)) {
             g_string_append_printf(state, " (offline, last seen %s)", seen);
         }

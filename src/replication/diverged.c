@@ -588,6 +588,15 @@ newest_first(gconstpointer a, gconstpointer b)
     return (a_s < b_s) - (a_s > b_s);
 }
 
+/* Until its first look, a set has the whole time. */
+int64_t
+diverged_expires_s(JsonObject *record)
+{
+    int64_t first_s = q_json_int(record, "time", 0) + (int64_t)KEEP_LOOKS * REPLICA_LOOK_S;
+
+    return q_json_bool(record, "found", false) ? 0 : q_json_int(record, "expires", first_s);
+}
+
 static JsonObject *
 status_row(JsonObject *record)
 {
@@ -599,6 +608,7 @@ status_row(JsonObject *record)
         bytes += q_json_int(json_array_get_object_element(volumes, i), "size", 0);
     }
     json_object_set_int_member(row, "size", bytes);
+    json_object_set_int_member(row, "expires", diverged_expires_s(record));
     q_json_set_optional(row, "position", q_json_string(record, "position", NULL));
     return row;
 }
@@ -817,7 +827,10 @@ count_look(StorageSet *set, JsonObject *record, const DivergedExpiry *expiry)
     } else if (announced == 0 && expiry->announce(name, why, expiry->data)) {
         announced = looks;
     }
+    int64_t left =
+        announced > 0 ? announced + DAY_LOOKS - looks : MAX(KEEP_LOOKS - looks, DAY_LOOKS);
     json_object_set_int_member(members, "announced", announced);
+    json_object_set_int_member(members, "expires", q_clock_wall_s() + left * REPLICA_LOOK_S);
     if (!diverged_update(name, members, &error)) {
         q_warn("diverged disks '%s': %s", name, error->message);
     }

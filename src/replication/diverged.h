@@ -11,7 +11,7 @@
  * touches them, with a record in /var/lib/quorate/diverged/NAME.json.
  */
 
-/* The status key with a node's sets: NAME -> {position, time, size}. */
+/* The status key with a node's sets: NAME -> {position, time, size, expires}. */
 #define DIVERGED_STATUS_KEY "diverged"
 
 /* The `lock` of a VM during diverged_restore(). Older releases know it too. */
@@ -79,6 +79,10 @@ JsonArray *diverged_list(void);
  * disk. They have `found`, and neither a position nor the original names. Such a set never expires.
  */
 void diverged_find(StorageSet *set, CfsClient *cfs);
+
+/** diverged_expires_s: when the set of @record is deleted if its node stays up and its storage does
+ *  not fill, by the wall clock at the last diverged_look(). 0: never */
+int64_t diverged_expires_s(JsonObject *record);
 
 /** diverged_status_text: (transfer full): DIVERGED_STATUS_KEY for the @records of diverged_list().
  *  If they do not all fit, the oldest are left out. */

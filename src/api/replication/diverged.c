@@ -2,6 +2,7 @@
 #include "api/files.h"
 #include "replication/diverged.h"
 #include "replication/diverged_restore.h"
+#include "storage/core/volume_id.h"
 
 /* Disks that this node had written to before it was lost, and that were set aside when it came
  * back: of pvesr. */
@@ -25,7 +26,15 @@ list_run(ApiCall *call, const void *data, GError **error)
     if (set != NULL) {
         diverged_find(set, api_cfs(call, NULL));
     }
-    return q_json_node_array(diverged_list());
+    JsonArray *records = diverged_list();
+    for (guint i = 0; i < json_array_get_length(records); i++) {
+        JsonObject *record = json_array_get_object_element(records, i);
+
+        if (diverged_expires_s(record) > 0) {
+            json_object_set_int_member(record, "expires", diverged_expires_s(record));
+        }
+    }
+    return q_json_node_array(records);
 }
 
 static const ApiColumn list_columns[] = {
@@ -33,6 +42,8 @@ static const ApiColumn list_columns[] = {
     { "vmid", API_INTEGER, .doc = "VM id." },
     { "time", API_INTEGER, .renderer = "timestamp", .doc = "When it was set aside." },
     { "volumes", API_ANY, .doc = "Volumes: original name, current name and size." },
+    { "expires", API_INTEGER, .optional = true, .renderer = "timestamp",
+      .doc = "When it is expected to be deleted." },
     { 0 },
 };
 
@@ -96,8 +107,93 @@ const ApiMethod api_replication_diverged_discard = {
     .run = discard_run,
 };
 
+#define PARAM_NODE API_PARAM(DivergedArgs, node, API_NODE, .doc = "Node that has the set.")
+
+/* Returns: (transfer full): the set's record */
+static JsonObject *
+prepare_task(ApiCall *call, const char *name, GError **error)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", diverged_vmid(name));
+
+    api_set_task(call, NULL, vmid);
+    return diverged_read(name, error);
+}
+
+static const ApiParam export_task_params[] = {
+    PARAM_NODE,
+    PARAM_NAME,
+    API_PARAM(DivergedArgs, directory, API_STRING, .pattern = "/.*",
+              .doc = "Absolute path of the directory on that node to write the images to."),
+    { 0 },
+};
+
+static bool
+export_prepare(ApiCall *call, const void *data, GError **error)
+{
+    const DivergedArgs *args = data;
+    g_autoptr(JsonObject) record = prepare_task(call, args->name, error);
+
+    return record != NULL;
+}
+
+const ApiMethod api_replication_diverged_export_task = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/export-diverged",
+    .doc = "Copy a set of diverged disks into a directory on its node.",
+    .params = export_task_params,
+    .returns = API_UPID,
+    .task = "replexport",
+    .access = "root",
+    .on_node = "node",
+    .as_root = true,
+    .prepare = export_prepare,
+    .run = export_run,
+};
+
+static const ApiParam discard_task_params[] = { PARAM_NODE, PARAM_NAME, { 0 } };
+
+/* The set may be of an earlier VM with the same ID, so rights on the VM are not enough. */
+static bool
+discard_prepare(ApiCall *call, const void *data, GError **error)
+{
+    const DivergedArgs *args = data;
+    g_autoptr(JsonObject) record =
+        api_require(call, "VM.Config.Disk", error, "/vms/%u", diverged_vmid(args->name))
+            ? prepare_task(call, args->name, error)
+            : NULL;
+    JsonArray *rows = record != NULL ? q_json_array(record, "volumes") : NULL;
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        const char *kept = q_json_string(json_array_get_object_element(rows, i), "kept", "");
+        g_autoptr(VolumeId) id = volume_id_parse(kept, error);
+
+        if (id == NULL
+            || !api_require(call, "Datastore.Allocate", error, "/storage/%s",
+                            volume_id_storage(id))) {
+            return false;
+        }
+    }
+    return record != NULL;
+}
+
+const ApiMethod api_replication_diverged_discard_task = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/discard-diverged",
+    .doc = "Permanently delete a set of diverged disks. Needs VM.Config.Disk on the VM, and "
+           "Datastore.Allocate on the set's storages.",
+    .params = discard_task_params,
+    .returns = API_UPID,
+    .task = "repldiscard",
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .prepare = discard_prepare,
+    .run = discard_run,
+};
+
 static const ApiParam restore_params[] = {
-    API_PARAM(DivergedArgs, node, API_NODE, .doc = "Node that has the set."),
+    PARAM_NODE,
     PARAM_NAME,
     API_PARAM(DivergedArgs, force, API_BOOLEAN, .optional = true,
               .doc = "Also restore a set that is not known to be of this VM. Only root may."),
@@ -117,8 +213,7 @@ restore_prepare(ApiCall *call, const void *data, GError **error)
     if (args->force && !api_is_root(call)) {
         return q_set_error(error, Q_ERROR_DENIED, "only root may use the option 'force'");
     }
-    api_set_task(call, NULL, vmid);
-    g_autoptr(JsonObject) record = diverged_read(args->name, error);
+    g_autoptr(JsonObject) record = prepare_task(call, args->name, error);
     return record != NULL;
 }
 

@@ -9,6 +9,8 @@ extern const ApiMethod api_replication_update;
 extern const ApiMethod api_replication_delete;
 extern const ApiMethod api_replication_copies;
 extern const ApiMethod api_replication_diverged_restore;
+extern const ApiMethod api_replication_diverged_export_task;
+extern const ApiMethod api_replication_diverged_discard_task;
 extern const ApiMethod api_replication_status;       /* of a node */
 extern const ApiMethod api_replication_job;          /* folder of one job */
 extern const ApiMethod api_replication_job_status;   /* of one job */

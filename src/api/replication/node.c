@@ -430,5 +430,7 @@ const ApiMethod *const api_replication_methods[] = {
     &api_replication_diverged_export,
     &api_replication_diverged_discard,
     &api_replication_diverged_restore,
+    &api_replication_diverged_export_task,
+    &api_replication_diverged_discard_task,
     NULL,
 };

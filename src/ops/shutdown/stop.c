@@ -137,10 +137,10 @@ typedef struct {
 static OtherTasks
 cancel_tasks(Stop *stop)
 {
-    static const char *const cancelled[] = { "vzdump",     "qmigrate",     "qmmove",
-                                             "qmclone",    "evacuate",     "returnvms",
-                                             "migrateall", "bulk-migrate", "replverify",
-                                             NULL };
+    static const char *const cancelled[] = {
+        "vzdump",     "qmigrate",     "qmmove",     "qmclone",    "evacuate", "returnvms",
+        "migrateall", "bulk-migrate", "replverify", "replexport", NULL
+    };
     static const char *const awaited[] = { "rollingupdate",
                                            "qmsnapshot",
                                            "qmdelsnapshot",

@@ -154,6 +154,8 @@ static const struct {
     { "GET /nodes/{node}/scan/zfs", NULL, "pools of the node" },
     { "POST /cluster/config/join-token", NULL, "ours: joining without root's password" },
     { "GET /cluster/copies", NULL, "ours: all copies of a VM's disks" },
+    { "POST /nodes/{node}/discard-diverged", NULL, "ours: deleting diverged data" },
+    { "POST /nodes/{node}/export-diverged", NULL, "ours: saving diverged data" },
     { "POST /nodes/{node}/restore-diverged", NULL, "ours: switching a VM to its diverged data" },
     { "PUT /access/domains/{realm}", "username-claim", "may be changed as well" },
     { "PUT /access/users/{userid}/token/{tokenid}", "regenerate", "came with 9.2" },

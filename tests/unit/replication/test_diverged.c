@@ -1,6 +1,7 @@
 #include "replication/diverged.h"
 #include "cfs/status.h"
 #include "place.h"
+#include "sys/clock.h"
 
 #define NAME "diverged-100-1772226450"
 
@@ -74,6 +75,14 @@ ends_after(StorageSet *set, int looks)
     return ends->len;
 }
 
+static int64_t
+hours_left(void)
+{
+    g_autoptr(JsonObject) record = diverged_read(NAME, NULL);
+
+    return (diverged_expires_s(record) - q_clock_wall_s() + 1800) / 3600;
+}
+
 /* The wall clock of a node may jump by years: only time that has passed counts. */
 static void
 test_kept_long_enough(void)
@@ -91,7 +100,9 @@ test_kept_long_enough(void)
         g_autoptr(GPtrArray) old = diverged_look(set, &expiry);
         g_assert_cmpuint(old->len, ==, 0);
     }
+    g_assert_cmpint(hours_left(), ==, 168);
     g_assert_cmpuint(ends_after(set, 863), ==, 0);
+    g_assert_cmpint(hours_left(), ==, 24);
     g_assert_cmpint(cluster.announcements, ==, 0);
     g_assert_cmpuint(ends_after(set, 864), ==, 0);
     g_assert_cmpuint(ends_after(set, 1007), ==, 0);
@@ -135,6 +146,7 @@ test_little_room(void)
     g_assert_cmpuint(ends_after(set, 0) + ends_after(set, 200), ==, 0);
     g_assert_cmpint(place_sh("fallocate -l 7M /var/lib/files/full"), ==, 0);
     g_assert_cmpuint(ends_after(set, 100), ==, 0);
+    g_assert_cmpint(hours_left(), ==, 24);
     g_assert_cmpuint(ends_after(set, 243), ==, 0);
     g_assert_cmpuint(ends_after(set, 244), ==, 1);
     g_assert_cmpint(place_sh("rm -r /var/lib/quorate/diverged; umount /var/lib/files"), ==, 0);

@@ -1,12 +1,14 @@
 import { call } from '../api/call.ts';
-import { bytes, later, shortTime } from '../core/text.ts';
+import { bytes, dateTime, later, shortTime } from '../core/text.ts';
 import { guestOf, now, replications } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
+import { openForm } from '../parts/form.tsx';
 import { Card, Show, useLoad } from '../parts/page.tsx';
 import { Ago, State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { followThen } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+import { rootOnly } from './fence-devices.tsx';
 
 interface DiskCopy {
     node: string;
@@ -15,6 +17,7 @@ interface DiskCopy {
     state: string;
     size: number;
     time?: number;
+    expires?: number;
     name?: string;
     problem?: string;
     'last-seen'?: number;
@@ -35,6 +38,9 @@ function CopyState({ copy }: { copy: DiskCopy }) {
         <>
             <State of={copy.problem || !copy.online ? 'warn' : look} text={t(word)} />
             {copy.problem && <small class="condition">{copy.problem}</small>}
+            {copy.expires !== undefined && (
+                <small class="condition">{t('expires {time}', { time: dateTime(copy.expires).slice(0, -3) })}</small>
+            )}
             {!copy.online && (
                 <small class="condition">
                     {seen ? t('offline, last seen {time}', { time: shortTime(seen, now.value) }) : t('offline')}
@@ -57,6 +63,24 @@ export function Copies({ vmid }: { vmid: number }) {
             action: t('Restore'),
             danger: true,
             run: async () => followThen(await call('POST /nodes/{node}/restore-diverged', { node, name }), list.reload),
+        });
+    const save = (node: string, name: string) =>
+        openForm({
+            title: t('Export {name}', { name }),
+            intro: t('Its disk images are copied into a directory on {node}.', { node }),
+            fields: [{ name: 'directory', label: t('Directory'), needed: true }],
+            values: { directory: `/var/lib/vz/${name}` },
+            action: t('Export'),
+            submit: async ({ directory = '' }) =>
+                followThen(await call('POST /nodes/{node}/export-diverged', { node, name, directory }), list.reload),
+        });
+    const discard = (node: string, name: string) =>
+        confirm({
+            title: t('Discard {name}', { name }),
+            text: t('Writes that exist only in this data are lost. This cannot be undone.'),
+            action: t('Discard data'),
+            danger: true,
+            run: async () => followThen(await call('POST /nodes/{node}/discard-diverged', { node, name }), list.reload),
         });
     if (list.data?.length === 1) return null;
     return (
@@ -106,12 +130,18 @@ export function Copies({ vmid }: { vmid: number }) {
                             },
                             {
                                 ...ACTIONS_COLUMN,
-                                width: '10rem',
+                                width: '24rem',
                                 cell: ({ node, name, online }) =>
                                     name && online ? (
                                         <span class="row-actions">
                                             <Button writes onClick={() => restore(node, name)}>
                                                 {t('Restore')}
+                                            </Button>
+                                            <Button writes off={rootOnly()} onClick={() => save(node, name)}>
+                                                {t('Export')}
+                                            </Button>
+                                            <Button writes onClick={() => discard(node, name)}>
+                                                {t('Discard data')}
                                             </Button>
                                         </span>
                                     ) : null,

@@ -35,6 +35,8 @@ const TYPES: Record<string, string> = {
     qmconfig: later('Configure'),
     resize: later('Resize disk'),
     qmsnapshot: later('Snapshot'),
+    repldiscard: later('Discard diverged data'),
+    replexport: later('Export diverged data'),
     replrestore: later('Restore diverged data'),
     replverify: later('Verify replica'),
     qmrollback: later('Rollback'),

@@ -127,7 +127,8 @@ export const de: Record<string, string> = {
     'It could not start there: {why}': 'Er könnte dort nicht starten: {why}',
     'Wait for a rebooting node (s)': 'Warten auf einen neu startenden Knoten (s)',
     'Recover {sid}': '{sid} wiederherstellen',
-    'HA starts the VM again, if necessary on another node.': 'HA startet die VM wieder, wenn nötig auf einem anderen Knoten.',
+    'HA starts the VM again, if necessary on another node.':
+        'HA startet die VM wieder, wenn nötig auf einem anderen Knoten.',
     'Start from the replica': 'Vom Replikat starten',
     'Start {sid} from its newest replica': '{sid} vom neuesten Replikat starten',
     'Everything that the VM wrote after that replica is lost. If you wait for its old node to return, nothing is lost.':
@@ -147,7 +148,8 @@ export const de: Record<string, string> = {
     State: 'Zustand',
     Votes: 'Stimmen',
     'Link {n}': 'Link {n}',
-    'Power the node off, or remove it in its own console': 'Knoten ausschalten oder in seiner eigenen Konsole entfernen',
+    'Power the node off, or remove it in its own console':
+        'Knoten ausschalten oder in seiner eigenen Konsole entfernen',
     General: 'Allgemein',
     Tags: 'Tags',
     'Separated by semicolons': 'Durch Semikolon getrennt',
@@ -244,6 +246,16 @@ export const de: Record<string, string> = {
     'The VM must be stopped. It is switched to this data, and its present disks are set aside in turn.':
         'Die VM muss gestoppt sein. Sie wird auf diese Daten umgestellt, und ihre jetzigen Platten werden beiseitegelegt.',
     'The VM moves to {node}.': 'Die VM wechselt auf {node}.',
+    'expires {time}': 'läuft ab {time}',
+    'Export {name}': '{name} exportieren',
+    'Its disk images are copied into a directory on {node}.':
+        'Die Plattenabbilder werden in ein Verzeichnis auf {node} kopiert.',
+    'Discard {name}': '{name} verwerfen',
+    'Discard data': 'Daten verwerfen',
+    'Writes that exist only in this data are lost. This cannot be undone.':
+        'Was nur in diesen Daten steht, geht verloren. Das lässt sich nicht rückgängig machen.',
+    'Discard diverged data': 'Abweichende Daten verwerfen',
+    'Export diverged data': 'Abweichende Daten exportieren',
     'Restore diverged data': 'Abweichende Daten wiederherstellen',
     'Verify replica': 'Replikat prüfen',
     'Replication {id} has no usable replica': 'Replikation {id} hat kein nutzbares Replikat',
@@ -1091,7 +1103,8 @@ export const de: Record<string, string> = {
         '{node} antwortet nicht: Bleibt er weg, {n:startet|starten} {n} {n:VM|VMs} anderswo neu',
     '{node} is being fenced: {n} {n:VM restarts|VMs restart} afterwards':
         '{node} wird gefenct: {n} {n:VM startet|VMs starten} neu, sobald er sicher aus ist',
-    '{n} {n:VM waits|VMs wait} for {node}, which is down': '{n} {n:VM wartet|VMs warten} auf {node}, der ausgefallen ist',
+    '{n} {n:VM waits|VMs wait} for {node}, which is down':
+        '{n} {n:VM wartet|VMs warten} auf {node}, der ausgefallen ist',
     '{n} {n:VM|VMs} of {node} {n:waits|wait} for a node to start on':
         '{n} {n:VM|VMs} von {node} {n:wartet|warten} auf einen Knoten zum Starten',
     '{n} {n:VM|VMs} of {node} {n:needs|need} your confirmation':
