@@ -152,6 +152,13 @@ has_more_than_position(const Receiver *receiver, const Volume *volume)
     return snapshots == NULL || snapshots->len > 0;
 }
 
+static bool
+is_of_local_tool(const StorageSnapshot *snapshot, GPtrArray *offered)
+{
+    return !storage_is_point(snapshot->name) && snapshot->twin == NULL
+           && !chain_has_twin(offered, snapshot);
+}
+
 /* `zfs rollback -r` leaves the source's label as it is, but destroys the snapshot of the last run.
  */
 static bool
@@ -170,7 +177,11 @@ source_was_rolled_back(const Receiver *receiver, const Volume *volume)
     if (chain == NULL || chain_twin_base(offered, chain) < 0) {
         return false;
     }
-    const StorageSnapshot *last = chain->pdata[chain->len - 1];
+    guint place = chain->len - 1;
+    while (place > 0 && is_of_local_tool(chain->pdata[place], offered)) {
+        place--;
+    }
+    const StorageSnapshot *last = chain->pdata[place];
     g_autofree char *job = storage_point_job(last->name);
     bool is_confirmed = volume->twins == NULL || last->twin != NULL;
     return g_strcmp0(job, receiver->job) == 0 && is_confirmed && !chain_has_twin(offered, last);
