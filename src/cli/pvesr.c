@@ -1,7 +1,10 @@
 #include "cli/pvesr.h"
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include "api/replication/methods.h"
+#include "cfs/queries.h"
+#include "guest/file.h"
 #include "replication/copy_list.h"
 #include "replication/diverged.h"
 #include "replication/files.h"
@@ -19,6 +22,47 @@ tell_wrong(JsonObject *raw, GError **error)
         fprintf(stderr, "WARN: " REPLICATION_CFG ": %s\n", (char *)warnings->pdata[i]);
     }
     return true;
+}
+
+/* Only the VM's node has the state and log of its jobs. @vmid: 0 for this node */
+static void
+choose_node(JsonObject *raw, uint32_t vmid)
+{
+    if (json_object_has_member(raw, "node")) {
+        return;
+    }
+    g_autofree char *here = q_node_name();
+    g_autoptr(CfsClient) cfs = vmid != 0 ? cfs_client_connect("quorate", NULL) : NULL;
+    g_autofree char *owner = cfs != NULL ? guest_find_node(cfs, vmid, NULL) : NULL;
+    bool is_elsewhere = owner != NULL && strcmp(owner, here) != 0;
+    g_autoptr(GHashTable) online = is_elsewhere ? cfs_online_nodes(cfs) : NULL;
+    bool is_online = online != NULL && g_hash_table_contains(online, owner);
+
+    if (is_elsewhere && !is_online) {
+        fprintf(stderr, "WARN: VM %u is on node '%s', which is offline; see: pvesr copies %u\n",
+                vmid, owner, vmid);
+    }
+    json_object_set_string_member(raw, "node", is_online ? owner : here);
+}
+
+static bool
+find_job_node(JsonObject *raw, GError **error)
+{
+    uint32_t vmid = 0;
+
+    g_free(replication_id_parse(q_json_string(raw, "id", ""), &vmid, NULL));
+    choose_node(raw, vmid);
+    return true;
+}
+
+static bool
+prepare_status(JsonObject *raw, GError **error)
+{
+    guint64 vmid = 0;
+
+    g_ascii_string_to_unsigned(q_json_string(raw, "guest", ""), 10, 1, G_MAXUINT32, &vmid, NULL);
+    choose_node(raw, (uint32_t)vmid);
+    return tell_wrong(raw, error);
 }
 
 static int
@@ -116,6 +160,21 @@ verified_state_text(JsonObject *row)
                      problem != NULL && strstr(state, problem) == NULL ? problem : NULL, NULL);
 }
 
+/* Only for a person: scripts rely on the output being that of one node. */
+static void
+mention_other_jobs(const CliCall *call, guint shown)
+{
+    bool is_chosen =
+        json_object_has_member(call->given, "all") || json_object_has_member(call->given, "guest");
+    g_autoptr(CfsClient) cfs =
+        !is_chosen && isatty(STDOUT_FILENO) ? cfs_client_connect("quorate", NULL) : NULL;
+    g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, NULL) : NULL;
+
+    if (jobs != NULL && jobs->len > shown) {
+        fprintf(stderr, "For the jobs of VMs on other nodes, run: pvesr status --all\n");
+    }
+}
+
 static int
 show_status(const CliCall *call, JsonNode *answer)
 {
@@ -147,6 +206,7 @@ show_status(const CliCall *call, JsonNode *answer)
                fails, state);
     }
     tell_diverged(call);
+    mention_other_jobs(call, json_array_get_length(rows));
     return 0;
 }
 
@@ -262,7 +322,7 @@ find_diverged(JsonObject *raw, GError **error)
 
 /* clang-format off */
 static const CliCommand commands[] = {
-    { "status",           &api_replication_status,       CLI_WORDS(NULL),           CLI_ON_THIS_NODE, .prepare = tell_wrong, .show = show_status },
+    { "status",           &api_replication_status,       CLI_WORDS(NULL),           CLI_FINDS_NODE, .prepare = prepare_status, .show = show_status },
     { "list",             &api_replication_index,        CLI_WORDS(NULL),           .prepare = tell_wrong, .show = show_jobs },
     { "read",             &api_replication_read,         CLI_WORDS("id"),           .show = show_json },
     { "create-local-job", &api_replication_create,       CLI_WORDS("id", "target"), CLI_FIXED("type", "local") },
@@ -273,7 +333,7 @@ static const CliCommand commands[] = {
     { "schedule-now",     &api_replication_schedule_now, CLI_WORDS("id"),           CLI_ON_THIS_NODE, .show = cli_show_nothing },
     { "run",              &api_replication_run,          CLI_WORDS("id") },
     { "verify",           &api_replication_verify,       CLI_WORDS("id"),           CLI_ON_THIS_NODE },
-    { "log",              &api_replication_log,          CLI_WORDS("id"),           CLI_ON_THIS_NODE, .show = show_log },
+    { "log",              &api_replication_log,          CLI_WORDS("id"),           CLI_FINDS_NODE, .prepare = find_job_node, .show = show_log },
     { "copies",           &api_replication_copies,       CLI_WORDS("vmid"),         .show = show_copies },
     { "accept-copy",      &api_replication_accept_copy,  CLI_WORDS("vmid") },
     { "diverged list",    &api_replication_diverged },

@@ -27,6 +27,9 @@ within 60 grep -q '"id":"100-0".*"state":"ok"' "$events"
 ok "whoever listens on any node is told"
 rm -f "$events"
 soon 60 "*100-0*local/node2*OK*" "between two runs pvesr says that all is well" on node1 pvesr status
+soon 60 "*100-0*node2*100-0*node2*100-0: start replication job*" "also on another node" \
+    on node3 sh -c 'pvesr status --all && pvesr status --guest 100 && pvesr log 100-0'
+isnt "$(on node3 pvesr status)" "*100-0*" "whose plain status has only its own jobs"
 soon 60 "*replicated to node2*s old*" "the manager knows how old the copy is" on node1 ha-manager explain vm:100
 
 lab power off node1

@@ -1,3 +1,4 @@
+#include "api/gather.h"
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
 #include "api/replication/methods.h"
@@ -17,6 +18,7 @@ typedef struct {
     char *node;
     char *id;
     uint32_t guest;
+    bool all;
     int64_t start, limit;
 } NodeArgs;
 
@@ -128,10 +130,38 @@ status_json(CfsClient *cfs, JobStatusReader *reader, const ReplicationJob *job, 
 
 /* ------------------------------------------------------------------ all of a node */
 
-static JsonNode *
-status_run(ApiCall *call, const void *data, GError **error)
+static int
+compare_rows(gconstpointer a, gconstpointer b)
 {
-    const NodeArgs *args = data;
+    JsonObject *first = json_node_get_object(*(JsonNode *const *)a);
+    JsonObject *second = json_node_get_object(*(JsonNode *const *)b);
+    int64_t order = q_json_int(first, "guest", 0) - q_json_int(second, "guest", 0);
+
+    order = order != 0 ? order : q_json_int(first, "jobnum", 0) - q_json_int(second, "jobnum", 0);
+    return (order > 0) - (order < 0);
+}
+
+static JsonNode *
+status_of_cluster(ApiCall *call, const NodeArgs *args, GError **error)
+{
+    g_autoptr(JsonObject) arguments =
+        args->guest != 0 ? q_json_with_int("guest", args->guest) : json_object_new();
+    g_autoptr(GPtrArray) found = api_gather(call, "replication", arguments, error);
+
+    if (found == NULL) {
+        return NULL;
+    }
+    JsonArray *rows = json_array_new();
+    g_ptr_array_sort(found, compare_rows);
+    for (guint i = 0; i < found->len; i++) {
+        json_array_add_element(rows, json_node_ref(found->pdata[i]));
+    }
+    return q_json_node_array(rows);
+}
+
+static JsonNode *
+status_of_node(ApiCall *call, const NodeArgs *args, GError **error)
+{
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, error) : NULL;
     g_autoptr(GHashTable) online = NULL;
@@ -160,9 +190,18 @@ status_run(ApiCall *call, const void *data, GError **error)
     return q_json_node_array(rows);
 }
 
+static JsonNode *
+status_run(ApiCall *call, const void *data, GError **error)
+{
+    const NodeArgs *args = data;
+
+    return args->all ? status_of_cluster(call, args, error) : status_of_node(call, args, error);
+}
+
 static const ApiParam status_params[] = {
     PARAM_NODE,
     API_PARAM(NodeArgs, guest, API_VMID, .optional = true, .doc = "Only jobs of this VM."),
+    API_PARAM(NodeArgs, all, API_BOOLEAN, .optional = true, .doc = "The jobs of all online nodes."),
     { 0 },
 };
 

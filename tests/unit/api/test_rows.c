@@ -153,6 +153,7 @@ static const struct {
     { "DELETE /access/ticket", NULL, "logs the console out" },
     { "GET /nodes/{node}/scan/zfs", NULL, "pools of the node" },
     { "POST /cluster/config/join-token", NULL, "ours: joining without root's password" },
+    { "GET /nodes/{node}/replication", "all", "ours: the jobs of the whole cluster" },
     { "GET /cluster/copies", NULL, "ours: all copies of a VM's disks" },
     { "POST /nodes/{node}/discard-diverged", NULL, "ours: deleting diverged data" },
     { "POST /nodes/{node}/export-diverged", NULL, "ours: saving diverged data" },
