@@ -642,9 +642,13 @@ zfs_clone(const QSection *section, const char *name, const char *snapshot, uint3
         return NULL;
     }
     g_autofree char *to = zfs_dataset(section, made);
-    return zfs_clone_dataset(from, to, zfs_is_file(section, name), error)
-               ? g_strdup_printf("%s/%s", slash != NULL ? slash + 1 : name, made)
-               : NULL;
+    bool is_file = zfs_is_file(section, name);
+    g_autoptr(GError) cause = NULL;
+    /* A template that was replicated or migrated here has no snapshot yet. */
+    bool done = zfs_clone_dataset(from, to, is_file, &cause)
+                || (ZFS(NULL, "snapshot", from) ? zfs_clone_dataset(from, to, is_file, error)
+                                                : q_propagate_error(error, &cause));
+    return done ? g_strdup_printf("%s/%s", slash != NULL ? slash + 1 : name, made) : NULL;
 }
 
 static void
