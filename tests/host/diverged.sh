@@ -75,18 +75,18 @@ part_failovers() {
     [ "$(space node2 '.used * 100 / .total | round')" -ge 69 ]; ok "the target's storage is as full"
     quiet node1 ha-manager add "vm:$id" --max-loss unlimited
     for ((n = 1; n <= ${FAILOVERS:-10}; n++)); do
-        within 900 ha_has_started $from "$id" && rotate && run_job $from && rotate
-        used=$(space $from .used) since=$(node_time $to)
-        write $from $n $n && lab power off $from && within 1800 guest_runs_on "$id" $to && within 900 ha_has_started $to "$id" &&
-            write $to $((100 + n)) 0 && quiet $to sanoid --cron --force-update && rejoin $from
-        recovers $from $to $n "$used" "$since" || return
+        within 900 ha_has_started "$from" "$id" && rotate && run_job "$from" && rotate
+        used=$(space "$from" .used) since=$(node_time "$to")
+        write "$from" "$n" "$n" && lab power off "$from" && within 1800 guest_runs_on "$id" "$to" && within 900 ha_has_started "$to" "$id" &&
+            write "$to" $((100 + n)) 0 && quiet "$to" sanoid --cron --force-update && rejoin "$from"
+        recovers "$from" "$to" "$n" "$used" "$since" || return
         read -r from to <<< "$to $from"
     done
     same "$(sum node1)" "$(sum node2)" "the replica equals the VM's disk"
-    is "$(on $from zfs list -H -t snapshot -o name) $(on $to zfs list -H -t snapshot -o name)" "*disk-0@autosnap*disk-0@autosnap*" \
+    is "$(on "$from" zfs list -H -t snapshot -o name) $(on "$to" zfs list -H -t snapshot -o name)" "*disk-0@autosnap*disk-0@autosnap*" \
         "sanoid has taken snapshots"
     same "$(lab history --overlaps)" "" "the VM never ran twice"
-    quiet $from qm stop "$id"
+    quiet "$from" qm stop "$id"
 }
 
 part_encrypted() {

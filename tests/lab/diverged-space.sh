@@ -30,7 +30,7 @@ create() { # VMID
     for n in 0 1; do on node1 dd if=/dev/urandom "of=$(image $n)" bs=1M count=8 conv=notrunc,fsync status=none; done
 }
 
-protect() { quiet node1 pvesr create-local-job "$id-0" node2 --schedule yearly "$@" && run_job node1 "$id-0"; }
+protect() { quiet node1 pvesr create-local-job "$id-0" node2 --schedule yearly && run_job node1 "$id-0"; }
 
 # diverge FROM TO [NUMBER]: the VM writes that after its last run, and then continues from the replica
 diverge() {
