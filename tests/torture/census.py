@@ -5,7 +5,7 @@ import os
 import re
 import struct
 
-ROOTS = ("/var/lib/vz/images", "/mnt/btrfs/images", "/mnt/large/images", "/mnt/zfs/tank")
+ROOTS = ("/var/lib/vz", "/mnt/btrfs/images", "/mnt/large/images", "/mnt/zfs/tank")
 BLOCK, SLOTS = 4096, 16
 QCOW2_OFFSET, QCOW2_ZERO = 0x00FFFFFFFFFFFE00, 1
 

@@ -25,11 +25,11 @@ class NotReady(Exception):
     """The cluster has not reached the state in which the event begins."""
 
 
-def event(*variants, storage="shared", is_drawn=True):
-    """STORAGE: one that the set-up must have. An event that is not drawn runs only by name."""
+def event(*variants, storage="shared"):
+    """STORAGE: one that the set-up must have."""
 
     def register(function):
-        function.variants, function.storage, function.is_drawn = variants, storage, is_drawn
+        function.variants, function.storage = variants, storage
         EVENTS[function.__name__] = function
         return function
 

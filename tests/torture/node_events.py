@@ -16,6 +16,7 @@ from model import SNAPSHOTS, Event
 POLICIES = ("conditional", "failover", "freeze", "migrate")
 REBOOT_S, LEAVE_S = 60, 60  # the guests have 1 s to shut down, and a migration takes a few
 GRACE_S, REBOOT_WAIT_S = 10, 20
+LONG_BLACKOUT_S = 70  # more than max-loss
 SLOW_KIB_S = 2  # a migration or backup then outlasts the round
 # The lab's supervisor takes the requests that systemd takes on a real host. Each argument is a verb and its units.
 SERVICES_SCRIPT = """
@@ -161,14 +162,16 @@ def power_all(run, state, nodes):
         list(pool.map(lambda node: lab(run.world, "power", state, node), nodes))
 
 
-@event("all_return", "one_stays_lost")
+@event("all_return", "one_stays_lost", "long_and_one_stays_lost")
 def blackout(run):
     """It may be longer than max-loss. Of two nodes both return, because one alone may get no quorum from the witness."""
     run.set_options(ha=f"grace={GRACE_S}")
-    run.create_vms({}, {"storage": "local", "replication": run.dice.choice(["scheduled", "sync"])})
+    is_long = run.variant == "long_and_one_stays_lost"
+    replication = "scheduled" if is_long else run.dice.choice(["scheduled", "sync"])
+    run.create_vms({}, {"storage": "local", "replication": replication})
     with run.fault("blackout", nodes=tuple(run.nodes), restarts=True) as record:
         power_all(run, "off", run.nodes)
-        time.sleep(run.dice.choice([1, 5, 20, 70]))
+        time.sleep(LONG_BLACKOUT_S if is_long else run.dice.choice([1, 5, 20, LONG_BLACKOUT_S]))
         if run.variant == "all_return" or len(run.nodes) == 2:
             power_all(run, "on", run.nodes)
             return

@@ -115,7 +115,7 @@ def event_step(dice, name, variant):
 
 def deal_events(dice, setup):
     """Yields rounds with each event that the set-up allows, before any comes again."""
-    names = [name for name, event in sorted(EVENTS.items()) if event.is_drawn and event.storage in setup["storages"]]
+    names = [name for name, event in sorted(EVENTS.items()) if event.storage in setup["storages"]]
     while True:
         for name in dice.sample(names, len(names)):
             yield [event_step(dice, name, None)]

@@ -8,6 +8,7 @@ from cluster import Refused, Unknown
 
 PATIENCE_S = 15  # of an administrator who reads that a wait does not end by itself
 AFTER_COMMAND_S = 40
+UNNOTICED_S = 20  # after a node's loss, the others cannot know yet that its VMs have stopped
 NOTIFICATIONS = {"recovery-held": "ha-held", "error": "ha-error"}  # by HA's state
 
 
@@ -24,7 +25,8 @@ def has_lost_data(world, vm):
         return False
     kept = max(image.records.get(reports[-1].boot, 0) for image in images)
     missing = [report.time for report in reports if report.boot == reports[-1].boot and report.newest > kept]
-    return bool(missing) and time.monotonic() - missing[0] > copies.max_loss_s(world, vm) - copies.CLOCK_SLACK_S
+    loss_ended = min(time.monotonic(), reports[-1].time + UNNOTICED_S)  # a blackout or a wait adds no loss
+    return bool(missing) and loss_ended - missing[0] > copies.max_loss_s(world, vm) - copies.CLOCK_SLACK_S
 
 
 class Remedies:
