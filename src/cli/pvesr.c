@@ -333,6 +333,7 @@ static const CliCommand commands[] = {
     { "schedule-now",     &api_replication_schedule_now, CLI_WORDS("id"),           CLI_ON_THIS_NODE, .show = cli_show_nothing },
     { "run",              &api_replication_run,          CLI_WORDS("id") },
     { "verify",           &api_replication_verify,       CLI_WORDS("id"),           CLI_ON_THIS_NODE },
+    { "repair",           &api_replication_repair,       CLI_WORDS("id"),           CLI_FINDS_NODE, .prepare = find_job_node, .show = cli_show_nothing },
     { "log",              &api_replication_log,          CLI_WORDS("id"),           CLI_FINDS_NODE, .prepare = find_job_node, .show = show_log },
     { "copies",           &api_replication_copies,       CLI_WORDS("vmid"),         .show = show_copies },
     { "accept-copy",      &api_replication_accept_copy,  CLI_WORDS("vmid") },

@@ -187,7 +187,8 @@ source_was_rolled_back(const Receiver *receiver, const Volume *volume)
     return g_strcmp0(job, receiver->job) == 0 && is_confirmed && !chain_has_twin(offered, last);
 }
 
-/* The VM continues from a replica that had failed its verification, and this copy may be intact. */
+/* The VM may continue from a copy that differs from another one, and this copy may be intact. A
+ * job's own disputed replica is kept by receive_keep_for_repair(). */
 static bool
 new_source_is_damaged(const Receiver *receiver)
 {
@@ -200,8 +201,12 @@ new_source_is_damaged(const Receiver *receiver)
         ReplicationJob earlier = { .id = job->id, .target = (char *)receiver->source };
         g_autoptr(Verification) record =
             job->vmid == receiver->vmid ? verify_record_read(receiver->cfs, &earlier, NULL) : NULL;
+        g_autoptr(Verification) other = record != NULL && strcmp(job->id, receiver->job) != 0
+                                            ? verify_record_read(receiver->cfs, job, NULL)
+                                            : NULL;
 
-        if (record != NULL && verification_needs_repair(record)) {
+        if ((record != NULL && verification_needs_repair(record))
+            || (other != NULL && other->disputed)) {
             return true;
         }
     }

@@ -17,6 +17,7 @@ extern const ApiMethod api_replication_job_status;   /* of one job */
 extern const ApiMethod api_replication_log;          /* of its last run */
 extern const ApiMethod api_replication_schedule_now; /* and retry */
 extern const ApiMethod api_replication_verify;
+extern const ApiMethod api_replication_repair;
 extern const ApiMethod api_replication_accept_replaced;
 /* of pvesr: on this node */
 extern const ApiMethod api_replication_run;

@@ -463,6 +463,7 @@ const ApiMethod *const api_replication_methods[] = {
     &api_replication_job_status,
     &api_replication_schedule_now,
     &api_replication_verify,
+    &api_replication_repair,
     &api_replication_run,
     &api_replication_copies,
     &api_replication_diverged,

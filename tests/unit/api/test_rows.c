@@ -213,6 +213,7 @@ static const struct {
     { "GET /nodes/{node}/storage/{storage}/durability", NULL, "synchronous replication" },
     { NULL, "verify-schedule", "replica verification" },
     { "POST /nodes/{node}/replication/{id}/verify", NULL, "replica verification" },
+    { "POST /nodes/{node}/replication/{id}/repair", NULL, "likewise" },
     { "PUT /storage/{storage}", "force", "overrides the protection of a VM's newest copy" },
     { "DELETE /storage/{storage}", "force", "likewise" },
     { "DELETE /nodes/{node}/storage/{storage}/content/{volume}", "force", "likewise" },
