@@ -20,6 +20,7 @@
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/record.h"
 #include "sys/space.h"
 
 #define DIVERGED_DIR Q_STATE_DIR "/diverged"
@@ -30,7 +31,6 @@ enum {
     TIGHT_PERCENT = 15, /* of a storage that are free */
     SPARE_PERCENT = 5,  /* are never taken for a copy: other guests live there */
     LOCK_WAIT_MS = 30000,
-    RECORD_MAX_BYTES = 1024 * 1024,
 };
 
 static char *
@@ -39,24 +39,34 @@ record_path(const char *name)
     return g_strdup_printf(DIVERGED_DIR "/%s.json", name);
 }
 
-static JsonObject *
-read_record(const char *name)
+JsonObject *
+diverged_read(const char *name, GError **error)
 {
     g_autofree char *path = record_path(name);
-    g_autofree char *text =
-        strchr(name, '/') == NULL ? q_file_read(path, RECORD_MAX_BYTES, NULL, NULL) : NULL;
+    g_autoptr(JsonObject) record = NULL;
+    g_autoptr(GError) cause = NULL;
+    QRecordResult result = strchr(name, '/') == NULL
+                               ? q_record_read(Q_RECORD_DIVERGED, path, &record, &cause)
+                               : Q_RECORD_MISSING;
 
-    return text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    if (result == Q_RECORD_DAMAGED || result == Q_RECORD_NEWER) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
+    if (record == NULL || q_json_array(record, "volumes") == NULL) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "there is no diverged data '%s' on this node", name);
+        return NULL;
+    }
+    return g_steal_pointer(&record);
 }
 
 static bool
 write_record(const char *name, JsonObject *record, GError **error)
 {
     g_autofree char *path = record_path(name);
-    g_autofree char *text = q_json_object_text(record, Q_JSON_PRETTY);
 
     return q_file_make_dir(DIVERGED_DIR, 0700, error)
-           && q_file_write_atomic(path, text, strlen(text), 0600, error);
+           && q_record_write(Q_RECORD_DIVERGED, path, record, error);
 }
 
 static QFileLock *
@@ -71,25 +81,6 @@ static void
 copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
 {
     json_object_set_member(to, name, json_node_copy(value));
-}
-
-static JsonArray *
-volumes_of(JsonObject *record, const char *name, GError **error)
-{
-    JsonArray *volumes = record != NULL ? q_json_array(record, "volumes") : NULL;
-
-    if (volumes == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "there is no diverged data '%s' on this node", name);
-    }
-    return volumes;
-}
-
-JsonObject *
-diverged_read(const char *name, GError **error)
-{
-    g_autoptr(JsonObject) record = read_record(name);
-
-    return volumes_of(record, name, error) != NULL ? g_steal_pointer(&record) : NULL;
 }
 
 bool
@@ -121,8 +112,7 @@ diverged_forget(const char *name, GError **error)
     g_autofree char *path = record_path(name);
     g_autoptr(QFileLock) lock = lock_records(error);
 
-    return lock != NULL
-           && (unlink(path) == 0 || q_set_error_errno(error, errno, "cannot remove '%s'", path));
+    return lock != NULL && q_record_remove(Q_RECORD_DIVERGED, path, error);
 }
 
 char *
@@ -350,7 +340,7 @@ keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, bool 
     g_autofree char *path = storage_path(set, volid, NULL, &vmid, NULL, error);
     g_autoptr(StorageVolume) found = path != NULL ? storage_volume_stat(set, volid, error) : NULL;
     g_autoptr(QFileLock) lock = found != NULL ? lock_records(error) : NULL;
-    g_autoptr(JsonObject) record = read_record(name);
+    g_autoptr(JsonObject) record = diverged_read(name, NULL);
 
     if (lock == NULL) {
         return false;
@@ -418,7 +408,7 @@ kept_of(JsonObject *record, const char *volid)
 char *
 diverged_kept(const char *name, const char *volid)
 {
-    g_autoptr(JsonObject) record = read_record(name);
+    g_autoptr(JsonObject) record = diverged_read(name, NULL);
 
     return g_strdup(kept_of(record, volid));
 }
@@ -450,7 +440,7 @@ copy_volume(StorageSet *set, CfsClient *cfs, const char *from, const char *to, G
 bool
 diverged_go_on(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, GError **error)
 {
-    g_autoptr(JsonObject) record = read_record(name);
+    g_autoptr(JsonObject) record = diverged_read(name, NULL);
     const char *kept = kept_of(record, volid);
 
     if (kept == NULL) {
@@ -538,7 +528,7 @@ bool
 diverged_pass_on(StorageSet *set, const char *name, const char *volid, GPtrArray *wanted,
                  GError **error)
 {
-    g_autoptr(JsonObject) record = read_record(name);
+    g_autoptr(JsonObject) record = diverged_read(name, NULL);
     const char *kept = kept_of(record, volid), *before = NULL;
 
     if (kept == NULL) {
@@ -571,7 +561,7 @@ diverged_list(void)
 
     while (dir != NULL && (file = g_dir_read_name(dir)) != NULL) {
         g_autofree char *name = g_strndup(file, strcspn(file, "."));
-        JsonObject *record = file[0] != '.' ? read_record(name) : NULL;
+        JsonObject *record = file[0] != '.' ? diverged_read(name, NULL) : NULL;
         if (record != NULL) {
             json_array_add_object_element(rows, record);
         }
@@ -657,8 +647,8 @@ export_volume(StorageSet *set, JsonObject *row, const char *folder, GHashTable *
 bool
 diverged_export(StorageSet *set, const char *name, const char *folder, GError **error)
 {
-    g_autoptr(JsonObject) record = read_record(name);
-    JsonArray *volumes = volumes_of(record, name, error);
+    g_autoptr(JsonObject) record = diverged_read(name, error);
+    JsonArray *volumes = record != NULL ? q_json_array(record, "volumes") : NULL;
     g_autoptr(GHashTable) names = g_hash_table_new(g_str_hash, g_str_equal);
 
     if (volumes == NULL || !q_file_make_dir(folder, 0700, error)) {
@@ -703,8 +693,8 @@ is_same_volume(gconstpointer a, gconstpointer b)
 bool
 diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **error)
 {
-    g_autoptr(JsonObject) record = read_record(name);
-    JsonArray *volumes = volumes_of(record, name, error);
+    g_autoptr(JsonObject) record = diverged_read(name, error);
+    JsonArray *volumes = record != NULL ? q_json_array(record, "volumes") : NULL;
     g_autoptr(GPtrArray) used =
         volumes != NULL ? volumes_in_use(cfs, (uint32_t)q_json_int(record, "vmid", 0), error)
                         : NULL;
@@ -732,7 +722,7 @@ adopt_volume(StorageSet *set, const StorageVolume *volume, GError **error)
     g_auto(GStrv) words = g_strsplit(volume_own_name(volume->volid), "-", -1);
     g_autofree char *name = g_strdup_printf("diverged-%s-%s", words[1], words[3]);
     g_autoptr(QFileLock) lock = lock_records(error);
-    g_autoptr(JsonObject) record = read_record(name);
+    g_autoptr(JsonObject) record = diverged_read(name, NULL);
     bool exists = false;
 
     if (lock == NULL

@@ -8,6 +8,7 @@
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/record.h"
 
 enum { NOTE_MAX_BYTES = 4096, WATCH_MS = 5000 };
 
@@ -33,12 +34,12 @@ static Note
 note_read(uint32_t vmid, const char *job)
 {
     g_autofree char *path = note_path(vmid, job);
-    g_autofree char *text = q_file_read(path, NOTE_MAX_BYTES, NULL, NULL);
-    g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    g_autoptr(JsonObject) object = NULL;
+    QRecordResult result = q_record_read(Q_RECORD_DURABILITY, path, &object, NULL);
     g_autofree char *boot = object != NULL ? q_boot_id() : NULL;
 
     if (object == NULL) {
-        return (Note){ .exists = text != NULL };
+        return (Note){ .exists = result != Q_RECORD_MISSING };
     }
     return (Note){ true, g_strcmp0(boot, q_json_string(object, "boot", "")) == 0,
                    g_strdup(q_json_string(object, "not-durable", NULL)) };
@@ -53,8 +54,7 @@ note_write(uint32_t vmid, const char *job, bool is_of_this_boot, const char *rea
 
     q_json_set_optional(object, "boot", boot);
     q_json_set_optional(object, "not-durable", reason);
-    g_autofree char *text = q_json_object_text(object, Q_JSON_PRETTY);
-    return q_file_write_atomic(path, text, strlen(text), 0600, error);
+    return q_record_write(Q_RECORD_DURABILITY, path, object, error);
 }
 
 Durability
@@ -84,7 +84,7 @@ durability_forget(uint32_t vmid, const char *job)
 {
     g_autofree char *path = note_path(vmid, job);
 
-    unlink(path);
+    q_record_remove(Q_RECORD_DURABILITY, path, NULL);
 }
 
 /* @required: the volumes whose storage has to respond; NULL: all, unless that was removed

@@ -15,11 +15,10 @@
 #include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 #include "sys/system_disk.h"
 
 #define RECORD_DIR Q_STATE_DIR "/disks"
-
-enum { RECORD_MAX_BYTES = 1024 * 1024 };
 
 /* ------------------------------------------------------------------ the record */
 
@@ -32,13 +31,30 @@ record_path(uint32_t vmid)
     return q_system_disk_record_path(path);
 }
 
+bool
+own_record_check_not_newer(uint32_t vmid, GError **error)
+{
+    g_autofree char *path = g_strdup_printf(RECORD_DIR "/%u.json", vmid);
+
+    return q_record_check_not_newer(Q_RECORD_OWN_DISKS, path, error);
+}
+
+static bool
+is_record_damaged(uint32_t vmid)
+{
+    g_autofree char *path = record_path(vmid);
+
+    return q_record_read(Q_RECORD_OWN_DISKS, path, NULL, NULL) == Q_RECORD_DAMAGED;
+}
+
 Replica *
 own_record_read(uint32_t vmid)
 {
     g_autofree char *path = record_path(vmid);
-    g_autofree char *text = q_file_read(path, RECORD_MAX_BYTES, NULL, NULL);
-    g_autoptr(Replica) record = text != NULL ? replica_parse(text, NULL) : NULL;
+    g_autofree char *text = NULL;
 
+    q_record_read_text(Q_RECORD_OWN_DISKS, path, &text, NULL);
+    g_autoptr(Replica) record = text != NULL ? replica_parse(text, NULL) : NULL;
     return record != NULL && record->state == REPLICA_IDLE && record->now.seq > 0
                ? g_steal_pointer(&record)
                : NULL;
@@ -50,7 +66,7 @@ own_record_write(const Replica *record, GError **error)
     q_file_make_dir(RECORD_DIR, 0700, NULL); /* the write reports a failure */
     g_autofree char *path = record_path(record->vmid), *text = replica_text(record);
 
-    return q_file_write_atomic(path, text, strlen(text), 0600, error);
+    return q_record_write_text(Q_RECORD_OWN_DISKS, path, text, error);
 }
 
 void
@@ -58,8 +74,8 @@ own_record_forget(uint32_t vmid)
 {
     g_autofree char *path = record_path(vmid);
 
-    if (q_system_disk_check(path, NULL) && unlink(path) == 0
-        && g_str_has_prefix(path, RECORD_DIR)) {
+    if (q_system_disk_check(path, NULL) && access(path, F_OK) == 0
+        && q_record_remove(Q_RECORD_OWN_DISKS, path, NULL) && g_str_has_prefix(path, RECORD_DIR)) {
         q_sync_path(RECORD_DIR, 0, NULL);
     }
 }
@@ -350,7 +366,9 @@ read_labels(OwnCopy *own, GError **error)
             own_copy_lose(own, "its disks are of different times");
         }
     }
-    if (!supported && !own->is_recorded) {
+    if (!supported && !own->is_recorded && volids->len > 0 && is_record_damaged(own->file->vmid)) {
+        own_copy_lose(own, "the record of its disks is damaged, and their storage has no labels");
+    } else if (!supported && !own->is_recorded) {
         data_history_set_owner(own->history, NULL); /* the lack of a position proves nothing */
     }
     own->record->serial = own->record->now.serial;
@@ -414,7 +432,7 @@ own_copy_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
     own->set = storage_set_read(cfs, error);
     own->file = own->set != NULL ? guest_file_read(cfs, node, vmid, error) : NULL;
     own->history = own->file != NULL ? guest_branches_read(cfs, vmid, &own->version, error) : NULL;
-    if (own->history == NULL
+    if (own->history == NULL || !replica_check_not_newer(vmid, error)
         || !replica_context_read(cfs, vmid, own->file->config, &own->context, error)
         || !read_record(own, error)) {
         return NULL;

@@ -24,20 +24,37 @@
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/record.h"
 #include "sys/space.h"
 
 #define REPLICA_DIR Q_STATE_DIR "/replica"
 
-enum { RECORD_MAX_BYTES = 1024 * 1024 };
-
 /* ------------------------------------------------------------------ records */
+
+bool
+replica_check_not_newer(uint32_t vmid, GError **error)
+{
+    g_autofree char *directory = g_strdup_printf(REPLICA_DIR "/%u", vmid);
+    g_autoptr(GPtrArray) names = q_dir_names(directory, "[!.]*");
+
+    for (guint i = 0; i < names->len; i++) {
+        g_autofree char *path = g_build_filename(directory, names->pdata[i], NULL);
+        QRecordKind kind = g_str_has_suffix(path, ".json") ? Q_RECORD_REPLICA : Q_RECORD_DURABILITY;
+
+        if (!q_record_check_not_newer(kind, path, error)) {
+            return false;
+        }
+    }
+    return own_record_check_not_newer(vmid, error);
+}
 
 QFileLock *
 replica_lock(uint32_t vmid, int wait_ms, GError **error)
 {
     g_autofree char *path = g_strdup_printf(Q_RUN_DIR "/replication/replica-%u.lock", vmid);
 
-    return q_file_make_dir(Q_RUN_DIR "/replication", 0700, error)
+    return replica_check_not_newer(vmid, error)
+                   && q_file_make_dir(Q_RUN_DIR "/replication", 0700, error)
                ? q_file_lock(path, wait_ms, error)
                : NULL;
 }
@@ -53,9 +70,11 @@ replica_read(uint32_t vmid, const char *job)
 {
     g_autofree char *path = record_path(vmid, job);
     bool is_void = durability_of(vmid, job, NULL) == DURABILITY_VOID; /* a write ends that */
-    g_autofree char *text = q_file_read(path, RECORD_MAX_BYTES, NULL, NULL);
-    Replica *replica = text != NULL ? replica_parse(text, NULL) : NULL;
+    g_autofree char *text = NULL;
 
+    /* A record that cannot be used is still listed, as a replica without any complete disk. */
+    q_record_read_text(Q_RECORD_REPLICA, path, &text, NULL);
+    Replica *replica = text != NULL ? replica_parse(text, NULL) : NULL;
     if (replica != NULL && is_void) {
         replica_void(replica);
     }
@@ -71,7 +90,7 @@ replica_write(Replica *replica, GError **error)
     g_autofree char *text = replica_text(replica);
 
     return q_file_make_dir(folder, 0700, error)
-           && q_file_write_atomic(path, text, strlen(text), 0600, error)
+           && q_record_write_text(Q_RECORD_REPLICA, path, text, error)
            && durability_note_written(replica->vmid, replica->job, error);
 }
 
@@ -81,9 +100,10 @@ replica_forget(uint32_t vmid, const char *job)
     g_autofree char *path = record_path(vmid, job);
     g_autofree char *folder = g_path_get_dirname(path);
 
-    unlink(path);
-    durability_forget(vmid, job);
-    rmdir(folder);
+    if (q_record_remove(Q_RECORD_REPLICA, path, NULL)) {
+        durability_forget(vmid, job);
+        rmdir(folder);
+    }
 }
 
 static void

@@ -15,6 +15,10 @@ enum { REPLICA_WAIT_MS = 10000 }; /* for whoever receives to come to an end */
 /** replica_lock: Errors: Q_ERROR_BUSY: somebody receives */
 QFileLock *replica_lock(uint32_t vmid, int wait_ms, GError **error);
 
+/** replica_check_not_newer: fails if a newer release wrote a record of the VM's volumes on this
+ *  node. They must then be neither used nor changed, so replica_lock() fails too. */
+bool replica_check_not_newer(uint32_t vmid, GError **error);
+
 Replica *replica_read(uint32_t vmid, const char *job); /* new if there is none */
 bool replica_write(Replica *replica, GError **error);
 void replica_forget(uint32_t vmid, const char *job);

@@ -6,12 +6,13 @@
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 
 /* volume ID -> ID of a snapshot -> { "twin": ID, "uncertain": ranges }, and
  * "received VOLUME-ID" -> ID of a snapshot -> true */
 #define TWINS_DIR Q_STATE_DIR "/twins"
 
-enum { FILE_MAX_BYTES = 64 * 1024 * 1024, UNDO_TIME = 0, SCAN_TIME = 1 };
+enum { UNDO_TIME = 0, SCAN_TIME = 1 };
 
 char *
 twins_undo_name(const char *job)
@@ -36,19 +37,19 @@ static JsonObject *
 read_all(uint32_t vmid)
 {
     g_autofree char *path = path_of(vmid);
-    g_autofree char *text = q_file_read(path, FILE_MAX_BYTES, NULL, NULL);
-    JsonObject *all = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    JsonObject *all = NULL;
 
+    q_record_read(Q_RECORD_TWINS, path, &all, NULL);
     return all != NULL ? all : json_object_new();
 }
 
 static bool
 write_all(uint32_t vmid, JsonObject *all, GError **error)
 {
-    g_autofree char *path = path_of(vmid), *text = q_json_object_text(all, Q_JSON_COMPACT);
+    g_autofree char *path = path_of(vmid);
 
     return q_file_make_dir(TWINS_DIR, 0700, error)
-           && q_file_write_atomic(path, text, strlen(text), 0600, error);
+           && q_record_write(Q_RECORD_TWINS, path, all, error);
 }
 
 static JsonObject *
@@ -195,7 +196,7 @@ twins_forget(uint32_t vmid)
 {
     g_autofree char *path = path_of(vmid);
 
-    unlink(path);
+    q_record_remove(Q_RECORD_TWINS, path, NULL);
 }
 
 static GArray *

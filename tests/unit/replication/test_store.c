@@ -278,6 +278,34 @@ test_changes_apart(void)
     g_assert_cmpstr(first, !=, second);
 }
 
+#define RECORD "/var/lib/quorate/replica/100/100-0.json"
+
+/* Neither record makes its volumes look complete or absent, and neither gets them deleted. */
+static void
+test_unusable_record(void)
+{
+    g_autoptr(StorageSet) set = place_storages();
+    g_autofree char *volid = place_disk(set, "files", "a");
+    g_autoptr(Replica) replica = copy_of(set, volid, NULL);
+    g_autoptr(GError) error = NULL;
+
+    g_assert_cmpint(place_sh("sed -i 's/\\(format-version. :\\) [0-9]*/\\1 99/' " RECORD), ==, 0);
+    g_assert_null(replica_lock(100, 0, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_UNSUPPORTED);
+    g_assert_false(replica_write(replica, NULL));
+    replica_forget(100, "100-0");
+    g_assert_cmpint(place_sh("grep -q ': 99' " RECORD), ==, 0);
+    g_assert_true(replica_is_unclaimed(100));
+
+    g_assert_cmpint(place_sh("truncate -s 20 " RECORD), ==, 0);
+    g_autoptr(Replica) damaged = replica_read(100, "100-0");
+    g_assert_true(replica_is_unclaimed(100));
+    g_assert_false(replica_has(damaged, volid));
+    g_assert_true(replica_remove(damaged, set, NULL, NULL));
+    g_assert_true(place_is_there(set, volid));
+    g_assert_cmpint(place_sh("test -s /var/lib/quorate/damaged/replica-100-100-0.json"), ==, 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -296,5 +324,6 @@ main(int argc, char **argv)
     g_test_add_func("/store/touched", test_touched);
     g_test_add_func("/store/smaller", test_smaller);
     g_test_add_func("/store/changes-apart", test_changes_apart);
+    g_test_add_func("/store/unusable-record", test_unusable_record);
     return g_test_run();
 }
