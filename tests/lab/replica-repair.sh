@@ -27,14 +27,14 @@ damage() { # NODE
         touch -r /run/mtime "$0"' "$disk" && lab_says "*differs from its source*" on node1 pvesr verify "$job"
 }
 
-# Changes a byte below btrfs, which then finds a wrong checksum.
+# Changes a byte below btrfs, which then finds a wrong checksum. An unreadable first block would count as a lost disk.
 corrupt() { # NODE
     on "$1" sync -f /mnt/btrfs && python3 - "$vmid" "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/$1/disk/btrfs.img" << 'END'
 import sys
 mark = bytes([int(sys.argv[1])]) * 4096
 with open(sys.argv[2], "r+b", 0) as file:
     chunk = next(chunk for chunk in iter(lambda: file.read(1 << 20), b"") if mark in chunk)
-    file.seek(chunk.index(mark) - len(chunk) + 100, 1)
+    file.seek(chunk.index(mark) - len(chunk) + 65636, 1)
     file.write(b"!")
 END
 }
