@@ -174,7 +174,8 @@ check_room(const Source *source, GError **error)
 }
 
 /* One trim can discard most of a disk, in requests of up to 2 GiB, and must not fail the backup.
- * Only a chosen fleecing storage can hang while the VM's disk and the node still work.
+ * Saving such a request can exceed the timeout. A chosen fleecing storage needs that timeout: it
+ * can hang while the VM's disk and the node still work.
  * @needed_bytes: (inout): for all disks so far */
 static void
 plan_discards(const Source *source, const BackupCaptureOptions *options, uint64_t *needed_bytes)
@@ -185,16 +186,19 @@ plan_discards(const Source *source, const BackupCaptureOptions *options, uint64_
     if (!live_has_discards(live)) {
         return;
     }
-    live->drops_discards = !q_space_check_fd(source->fd, *needed_bytes + live->used_bytes, 0, NULL);
+    live->drops_discards =
+        options->scratch_dir != NULL
+        || !q_space_check_fd(source->fd, *needed_bytes + live->used_bytes, 0, NULL);
     if (live->drops_discards) {
-        guest_say(options->call,
-                  "%s: discards are ignored during this backup, because the scratch space is "
-                  "smaller than the disk's data; choose a larger one with fleecing=storage=ID",
-                  source->volume->key);
+        guest_say(options->call, "%s: discards are ignored during this backup, because %s",
+                  source->volume->key,
+                  options->scratch_dir != NULL
+                      ? "it uses a fleecing storage"
+                      : "the scratch space is smaller than the disk's data");
         return;
     }
     *needed_bytes += live->used_bytes;
-    live->has_timeout = options->scratch_dir != NULL;
+    live->has_timeout = false;
 }
 
 /* The slow part, before the VM is frozen or paused. */
