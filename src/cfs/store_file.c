@@ -560,8 +560,6 @@ put_figures(StoreFile *file, const TreeFigures *figures, GError **error)
     return run(file, SQL_PUT_ENTRY, error);
 }
 
-/* @beside_chunks: the write has a chunked file, whose previous content an undo row may hold. An
- * earlier release cannot decode a list as an undo row, so it refuses that too. */
 /* A program can read the header without knowing the tables. Releases up to 0.4.0 ignore it. */
 static bool
 put_format(StoreFile *file, GBytes *version, GError **error)
@@ -574,6 +572,8 @@ put_format(StoreFile *file, GBytes *version, GError **error)
            || set_sql_error(file, error, sql);
 }
 
+/* @beside_chunks: the write has a chunked file, whose previous content an undo row may hold. An
+ * earlier release cannot decode a list as an undo row, so it refuses that too. */
 static bool
 put_row(StoreFile *file, const StoreRow *row, bool beside_chunks, GError **error)
 {
@@ -585,7 +585,7 @@ put_row(StoreFile *file, const StoreRow *row, bool beside_chunks, GError **error
         store_chunks_release(file->chunks, row->key);
         return run(file, sql, error);
     }
-    if (strcmp(row->key, VERSION_ROW) == 0 && !put_format(file, row->value, error)) {
+    if (g_strcmp0(row->key, VERSION_ROW) == 0 && !put_format(file, row->value, error)) {
         return false;
     }
     bool is_chunked = beside_chunks && g_bytes_get_size(row->value) >= CHUNKED_MIN_BYTES
