@@ -432,6 +432,17 @@ assert_placement(HaTrial *trial, const char *expected)
     g_assert_cmpstr(found->str, ==, expected);
 }
 
+/* With the same boot, the master would wait for the node to resume its suspended VMs. */
+static void
+boot_again(HaTrial *trial, const char *name)
+{
+    HaNode *node = cluster_node(ha_trial_world(trial), name);
+
+    node->online = true;
+    g_free(node->boot);
+    node->boot = g_strdup("second-boot");
+}
+
 /* The VMs begin on node1, node2, node3, node1. */
 static void
 test_priorities(void)
@@ -467,7 +478,7 @@ test_priorities(void)
         assert_placement(trial, cases[i].at_rest);
         ha_trial_fail(trial, "node1");
         assert_placement(trial, cases[i].without_node1);
-        cluster_node(ha_trial_world(trial), "node1")->online = true;
+        boot_again(trial, "node1");
         assert_placement(trial, cases[i].back);
     }
 }
@@ -495,7 +506,7 @@ test_what_a_member_cannot_do(void)
     g_autoptr(HaTrial) trial = ha_trial_new(world, timing());
     ha_trial_fail(trial, "node1");
     assert_placement(trial, "3233");
-    cluster_node(ha_trial_world(trial), "node1")->online = true;
+    boot_again(trial, "node1");
     assert_placement(trial, "3233");
 }
 
