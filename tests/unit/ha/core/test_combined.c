@@ -193,13 +193,27 @@ is_accepted(const Drawn *drawn, const char *text)
     return problems->len == 0;
 }
 
+/* With the same boot, the master would wait for the node to resume its suspended VMs. */
+static void
+boot_again(HaTrial *trial, const char *name)
+{
+    HaNode *node = cluster_node(ha_trial_world(trial), name);
+
+    node->online = true;
+    g_free(node->boot);
+    node->boot = g_strdup("second-boot");
+}
+
 static void
 set_online(HaTrial *trial, Drawn *drawn, guint online)
 {
     drawn->online = online;
     for (int node = 0; node < drawn->nodes; node++) {
         g_autofree char *name = g_strdup_printf("node%d", node + 1);
-        cluster_node(ha_trial_world(trial), name)->online = has(online, node);
+        HaNode *info = cluster_node(ha_trial_world(trial), name);
+        if (has(online, node) && !info->online)
+            boot_again(trial, name);
+        info->online = has(online, node);
     }
 }
 
@@ -430,17 +444,6 @@ assert_placement(HaTrial *trial, const char *expected)
         g_string_append_c(found, service->state == HA_STATE_STARTED ? service->node[4] : '-');
     }
     g_assert_cmpstr(found->str, ==, expected);
-}
-
-/* With the same boot, the master would wait for the node to resume its suspended VMs. */
-static void
-boot_again(HaTrial *trial, const char *name)
-{
-    HaNode *node = cluster_node(ha_trial_world(trial), name);
-
-    node->online = true;
-    g_free(node->boot);
-    node->boot = g_strdup("second-boot");
 }
 
 /* The VMs begin on node1, node2, node3, node1. */
