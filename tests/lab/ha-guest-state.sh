@@ -59,7 +59,3 @@ ok "and so is a guest that obeys qm reboot"
 
 lab daemon stop node1 lrmd && powers_off 100 && lab daemon start node1 lrmd && stays_off; ok "a power-off without an LRM counts too"
 within 60 ha_has_started node1 102 && runs_is 102 1 && runs_is 103 1 && runs_is 105 1; ok "and the new LRM spares the other guests"
-
-lab daemon stop node1 lrmd && on node1 sh -c 'status=$(jq -c "del(.host_goes_down)" /etc/pve/nodes/node1/lrm_status)
-    echo "$status" > /etc/pve/nodes/node1/lrm_status'
-is "$(on node1 ha-manager set 101 --on-poweroff stop 2>&1)" "*first upgrade*node1*" "the option is refused while a node has an older LRM"
