@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """parameters.py OLD NEW: compares two OpenAPI documents.
 
-Prints the methods, parameters and values of OLD that NEW would refuse, and those that NEW accepts in a mixed cluster although OLD lacks them.
+Prints the methods, parameters and values of OLD that NEW would refuse,
+and those that NEW accepts in a mixed cluster although OLD lacks them.
 """
 import json
 import math
@@ -47,7 +48,8 @@ def additions(name, old, new):
         return
     gated = new.get("x-new-values", "").split()
     if "enum" in old:
-        yield from (f"{name}={value}" for value in new.get("enum", ["any"]) if value not in old["enum"] and value not in gated)
+        yield from (f"{name}={value}" for value in new.get("enum", ["any"])
+                    if value not in old["enum"] and value not in gated)
     if new.get("maximum", math.inf) > old.get("maximum", math.inf) and f"{new.get('maximum', math.inf):g}" not in gated:
         yield f"{name} above {old['maximum']:g}"
     old_keys = {key["name"]: key for key in old.get("x-properties", [])}
@@ -69,6 +71,7 @@ def ungated(old, new):
 released, current = methods(sys.argv[1]), methods(sys.argv[2])
 exempt = (Path(__file__).parent / "ungated.txt").read_text().splitlines()
 problems = list(differences(released, current))
-problems += [f"{item} is new: give it .since, or list it in ungated.txt" for item in ungated(released, current) if item not in exempt]
+problems += [f"{item} is new: give it .since, or list it in ungated.txt"
+             for item in ungated(released, current) if item not in exempt]
 print(*problems, sep="\n", end="")
 sys.exit(bool(problems))
