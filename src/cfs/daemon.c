@@ -204,8 +204,7 @@ open_socket(CfsDaemon *daemon, const char *path, GError **error)
 
 /* ------------------------------------------------------------------ life */
 
-/* A node alone is writable, and has this release's version, when somebody is told that it serves.
- */
+/* A single node reports readiness only when it is writable and has this release's version. */
 static void
 wait_until_writable(CfsDaemon *daemon)
 {

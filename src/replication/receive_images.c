@@ -93,8 +93,8 @@ make_file(Receiver *receiver, Volume *volume, bool there, GError **error)
     return true;
 }
 
-/* Snapshots bring their image along. On record first: whoever comes after us drops the stage,
- * unless it is that of a first transfer. */
+/* A snapshot stream creates its own image. The stage is recorded first, so that the next run can
+ * remove it, or resume it if it is a first transfer. */
 static bool
 expect_snapshots(Receiver *receiver, Volume *volume, bool there, GError **error)
 {
