@@ -204,7 +204,7 @@ open_socket(CfsDaemon *daemon, const char *path, GError **error)
 
 /* ------------------------------------------------------------------ life */
 
-/* A single node reports readiness only when it is writable and has this release's version. */
+/* Delays a single node's readiness until it is writable and its version is raised. */
 static void
 wait_until_writable(CfsDaemon *daemon)
 {
