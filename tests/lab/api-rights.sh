@@ -143,18 +143,9 @@ within 60 grep -q resync "$heard" && on node1 pveum user token delete ada@pve fr
 ok "a stream of events ends with its token"
 rm -f "$heard"
 
-# --- one who waits lets others through
-on node2 pkill -STOP -f 'qemu.*guest=open'
-mapfile -t pings < <(yes "$url/api2/json/nodes/node2/qemu/101/agent/ping" | head -n 70)
-curl -ks --parallel --parallel-immediate --parallel-max 70 -X POST -H "$ada" -m 20 "${pings[@]}" > /dev/null 2>&1 &
-sleep 2
-start=$(now_ms)
-is "$(api /access/permissions -H "$eve" -m 10)" '{"data":*' "70 calls that wait for a guest hold up nobody else"
-[ $(($(now_ms) - start)) -lt 5000 ]; ok "for long"
-on node2 pkill -CONT -f 'qemu.*guest=open'
-wait
+# --- a token has no more rights than it was given
 other=$(on node1 pveum user token add ada@pve other --output-format json | jq -r '"Authorization: PVEAPIToken=\(."full-tokenid")=\(.value)"')
-same "$(api /cluster/tasks -H "$other")" '{"data":[]}' "a token with rights of its own does not see them"
+same "$(api /cluster/tasks -H "$other")" '{"data":[]}' "a token with rights of its own does not see its user's tasks"
 is "$(api /access/users/ada@pve/token/strong -H "$other" -d privsep=0)" "*Permission check failed*" "nor makes one that may more"
 
 # --- settings that are refused change nothing

@@ -5,8 +5,8 @@ own_lab_tests = [
   'ha-waits', 'ha-guest-state', 'ha-urgent', 'daemon-restarts',
   'storage', 'firewall-packets', 'backup', 'newest-copy', 'witness-short', 'import-short', 'tutorial', 'clocks-short',
 ]
-# These measure times while a guest boots, so each runs alone.
-lab_tests = ['ha-failover', 'daemon-death']
+# These measure times under a load of their own, so each runs alone.
+lab_tests = ['ha-failover', 'daemon-death', 'api-fairness']
 foreach name : own_lab_tests + lab_tests
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()],
     suite: 'lab', is_parallel: name in own_lab_tests,
