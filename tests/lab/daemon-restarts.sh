@@ -64,8 +64,10 @@ survives "and its VM is protected again when it starts" "$node" "start lrmd"
 on node1 ha-manager rules add node-affinity stay --resources vm:102 --nodes node2 --strict 1 &&
     on node1 ha-manager crm-command node-maintenance enable node2 && within 60 ha_says node1 '^lrm node2 (maintenance'
 ok "node2 is in maintenance, with a VM that cannot leave"
-survives "its LRM restarts" node2 "stop lrmd" "start lrmd"
-is "$(lrm_log node2)" "*exiting without releasing the HA lease, because this node is in maintenance*" "without waiting for the VM"
+steps node2 "stop lrmd"
+same "$(deadline node2)" "" "its LRM exits without waiting for the VM, and disarms the watchdog"
+survives "the next LRM protects the VM again" node2 "start lrmd"
+within 60 ha_says node1 '^lrm node2 (maintenance'; ok "and the maintenance continues"
 on node1 ha-manager crm-command node-maintenance disable node2 && on node1 ha-manager rules remove stay &&
     within 60 ha_says node1 '^lrm node2 (active'
 is_untouched node1; ok "the VM on node1 has noticed none of this"

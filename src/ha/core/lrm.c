@@ -271,12 +271,6 @@ count_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
     return count;
 }
 
-bool
-lrm_has_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
-{
-    return count_active(lrm, env, world) > 0;
-}
-
 static bool
 has_any_service(Lrm *lrm, HaEnv *env)
 {
@@ -726,8 +720,7 @@ lrm_shutdown(Lrm *lrm, HaEnv *env, HaShutdown kind)
     lrm->told_to_leave = lrm->evacuation_seen = lrm->migration_expected = env->now(env);
     if (kind != HA_SHUTDOWN_DAEMON) {
         plan_shutdown(lrm, env, world);
-    } else if (lrm->mode != HA_MODE_MAINTENANCE
-               || (!lrm->expects_successor && lrm_has_active(lrm, env, world))) {
+    } else if (lrm->mode != HA_MODE_MAINTENANCE || count_active(lrm, env, world) > 0) {
         lrm_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_PLAN, HA_F_KIND, "restart", HA_F_PLAN,
                                    "freeze", HA_F_END));
         set_mode(lrm, HA_MODE_RESTART);

@@ -105,8 +105,7 @@ struct Lrm {
 
 void lrm_emit(HaEnv *env, HaEvent *event); /* (transfer full) */
 void lrm_set_state(Lrm *lrm, HaEnv *env, LrmState state);
-bool lrm_has_active(Lrm *lrm, HaEnv *env, const HaWorld *world); /* services that need the lease */
-bool lrm_same_set(GHashTable *a, GHashTable *b);                 /* of strings, or both NULL */
+bool lrm_same_set(GHashTable *a, GHashTable *b); /* of strings, or both NULL */
 
 /* lrm_execute.c */
 Worker *lrm_find_worker(Lrm *lrm, const char *sid); /* NULL: nothing is to be done with it */

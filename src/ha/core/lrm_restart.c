@@ -101,9 +101,7 @@ lrm_exits_at_once(Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (!lrm->expects_successor || !successor_can_continue(lrm, env, world)) {
         return false;
     }
-    const char *obstacle = lrm->mode == HA_MODE_MAINTENANCE && lrm_has_active(lrm, env, world)
-                               ? "this node is in maintenance"
-                               : release_obstacle(lrm, env, world);
+    const char *obstacle = release_obstacle(lrm, env, world);
     if (obstacle == NULL) {
         return false;
     }

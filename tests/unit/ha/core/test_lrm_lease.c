@@ -305,9 +305,10 @@ test_exit_without_quorum(void)
     }
 }
 
-/* A4: stopped in maintenance, it waits neither for a VM that cannot leave nor for a master. */
+/* A4: in maintenance, an LRM that exits waits neither for a VM that cannot leave nor for a master.
+ */
 static void
-test_stopped_in_maintenance(void)
+assert_exit_in_maintenance(bool restarts)
 {
     Fixture f;
 
@@ -315,7 +316,10 @@ test_stopped_in_maintenance(void)
     put_into_maintenance(&f);
     f.lrm->kept = true;
     lrm_step(f.lrm, &f.env);
-    lrm_shutdown(f.lrm, &f.env, HA_SHUTDOWN_DAEMON);
+    if (restarts)
+        lrm_restart(f.lrm, &f.env);
+    else
+        lrm_shutdown(f.lrm, &f.env, HA_SHUTDOWN_DAEMON);
     ((HaLrmStatus *)g_hash_table_lookup(f.world->lrm, "node1"))->mode = lrm_mode(f.lrm);
     lrm_step(f.lrm, &f.env);
     assert_done(&f, "");
@@ -323,6 +327,13 @@ test_stopped_in_maintenance(void)
     assert_lets_go(&f);
     g_assert_true(lrm_left(f.lrm));
     tear_down(&f);
+}
+
+static void
+test_stopped_in_maintenance(void)
+{
+    assert_exit_in_maintenance(false);
+    assert_exit_in_maintenance(true);
 }
 
 /* Given up, it runs on here: the node in maintenance lets go of it, once. */
