@@ -12,7 +12,7 @@
 
 /* The connection of a client to quorate-cfsd: what goes out, what comes in, and what breaks. */
 
-enum { PROTOCOL_VERSION = 1 };
+enum { PROTOCOL_VERSION = 1, RECEIVE_SLICE_MS = 20 };
 
 /* ------------------------------------------------------------------ sources */
 
@@ -317,9 +317,15 @@ on_socket(gint fd, GIOCondition condition, gpointer data)
     if (client->deferred_source != NULL) {
         on_deferred(client);
     }
+    /* Callbacks send new requests, so the socket may never be empty. The other sources of this
+     * loop have to run meanwhile: one of them may renew a lease. */
+    int64_t until_ms = q_clock_mono_ms() + RECEIVE_SLICE_MS;
     while (!client->ended && cfs_link_receive(client, &message)) {
         g_autoptr(JsonObject) owned = g_steal_pointer(&message);
         cfs_link_handle(client, owned);
+        if (q_clock_mono_ms() >= until_ms) {
+            break;
+        }
     }
     if (!client->ended && !cfs_link_flush(client)) {
         cfs_link_lost(client);

@@ -190,6 +190,36 @@ test_restart(const char *socket)
     events_end(&events);
 }
 
+enum { CHAIN_LENGTH = 10 };
+
+/* The next response arrives before this callback returns. */
+static void
+on_chained_reply(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    Events *events = data;
+
+    events->replied = true;
+    if (ok != NULL && ++events->messages < CHAIN_LENGTH) {
+        cfs_client_send(client, "quorum", NULL, on_chained_reply, events);
+        g_usleep(100000);
+    }
+}
+
+static void
+test_busy_client_yields(const char *socket)
+{
+    Events events = { 0 };
+
+    events_begin(&events, socket);
+    cfs_client_send(events.client, "quorum", NULL, on_chained_reply, &events);
+    for (guint i = 1; i <= CHAIN_LENGTH; i++) {
+        events.replied = false;
+        wait_for(&events, &events.replied);
+        g_assert_cmpuint(events.messages, ==, i);
+    }
+    events_end(&events);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -197,6 +227,7 @@ main(int argc, char **argv)
     socket_test("watch/watch", test_watch);
     socket_test("watch/slow-watcher", test_slow_watcher);
     socket_test("watch/end-with-requests", test_end_with_requests);
+    socket_test("watch/busy-client-yields", test_busy_client_yields);
     socket_test("watch/restart", test_restart);
     return g_test_run();
 }
