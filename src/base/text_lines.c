@@ -41,6 +41,9 @@ q_text_from(const void *data, size_t size)
         return text;
     }
     size_t length = 0, begin = size >= 3 && memcmp(bytes, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    if (size > 0 && memchr(bytes, '\0', size) == NULL) {
+        return g_strndup((const char *)bytes + begin, size - begin);
+    }
     text = g_malloc(size + 1);
     for (size_t i = begin; i < size; i++) {
         text[length] = (char)bytes[i];

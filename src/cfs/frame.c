@@ -49,10 +49,26 @@ cfs_frame_object(const CfsFrame *frame)
 
 /* ------------------------------------------------------------------ content */
 
+/* GLib 2.74 validates byte by byte, so the leading ASCII is skipped in words. */
+static bool
+is_text(const char *data, size_t length)
+{
+    const uint64_t ones = 0x0101010101010101;
+    uint64_t word;
+
+    for (; length >= sizeof word; data += sizeof word, length -= sizeof word) {
+        memcpy(&word, data, sizeof word);
+        if (((word | (word - ones)) & (ones << 7)) != 0) { /* a byte is 0, or above 127 */
+            break;
+        }
+    }
+    return length == 0 || g_utf8_validate_len(data, length, NULL);
+}
+
 void
 cfs_json_set_bytes(JsonObject *holder, const void *data, size_t length)
 {
-    if (g_utf8_validate_len(length > 0 ? data : "", length, NULL)) {
+    if (is_text(data, length)) {
         g_autofree char *text = g_strndup(data, length);
         json_object_set_string_member(holder, "text", text);
     } else {

@@ -32,6 +32,8 @@ new_set(void)
 
 #define BOUNDARY "\n\nvm: "
 
+enum { COMPARE_BYTES = 4096 }; /* a power of 8 */
+
 static bool
 is_boundary(const char *text)
 {
@@ -45,11 +47,17 @@ common_sections(const char *old, const char *fresh, size_t *head_bytes, size_t *
     size_t old_bytes = strlen(old), fresh_bytes = strlen(fresh);
     size_t shorter = MIN(old_bytes, fresh_bytes), head = 0, tail = 0;
 
-    while (head < shorter && old[head] == fresh[head]) {
-        head++;
+    for (size_t step = COMPARE_BYTES; step > 0; step /= 8) {
+        while (head + step <= shorter && memcmp(old + head, fresh + head, step) == 0) {
+            head += step;
+        }
     }
-    while (head + tail < shorter && old[old_bytes - tail - 1] == fresh[fresh_bytes - tail - 1]) {
-        tail++;
+    for (size_t step = COMPARE_BYTES; step > 0; step /= 8) {
+        while (head + tail + step <= shorter
+               && memcmp(old + old_bytes - tail - step, fresh + fresh_bytes - tail - step, step)
+                      == 0) {
+            tail += step;
+        }
     }
     head -= MIN(head, strlen(BOUNDARY));
     while (head > 0 && !is_boundary(old + head)) {

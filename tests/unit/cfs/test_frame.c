@@ -207,6 +207,22 @@ test_content(void)
     g_assert_cmpstr(none, ==, "");
 }
 
+static void
+test_binary_at_any_position(void)
+{
+    static const char bytes[] = { 0, (char)0x80, (char)0xff, 1, 0x7f };
+
+    for (size_t i = 0; i < 20 * sizeof bytes; i++) {
+        g_autoptr(JsonObject) holder = json_object_new();
+        char data[20], byte = bytes[i / sizeof data];
+
+        memset(data, 'a', sizeof data);
+        data[i % sizeof data] = byte;
+        cfs_json_set_bytes(holder, data, sizeof data);
+        g_assert_cmpint(json_object_has_member(holder, "text"), ==, byte == 1 || byte == 0x7f);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -218,5 +234,6 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/frame/unsealed", test_unsealed);
     g_test_add_func("/cfs/frame/base64", test_base64);
     g_test_add_func("/cfs/frame/content", test_content);
+    g_test_add_func("/cfs/frame/binary-at-any-position", test_binary_at_any_position);
     return g_test_run();
 }
