@@ -8,6 +8,8 @@
 
 /* What a guest's row was made of: unless that differs, the row stays. */
 typedef struct {
+    const char *node, *type; /* by its path, like vmid; static or interned */
+    uint32_t vmid;
     uint64_t version;
     int64_t sampled_at_s;
     const char *status, *halt, *state, *pool; /* static or interned */
@@ -155,7 +157,10 @@ refresh_guest(ClusterView *view, const char *path, GHashTable *running, GPtrArra
     Inputs *inputs = g_hash_table_lookup(view->inputs, path);
     ViewGuestFacts facts = { 0 };
 
-    if (!split_guest_path(path, &facts.node, &facts.type, &facts.vmid)) {
+    if (inputs != NULL) {
+        facts =
+            (ViewGuestFacts){ .node = inputs->node, .type = inputs->type, .vmid = inputs->vmid };
+    } else if (!split_guest_path(path, &facts.node, &facts.type, &facts.vmid)) {
         return;
     }
     g_autofree char *sid =
@@ -166,7 +171,10 @@ refresh_guest(ClusterView *view, const char *path, GHashTable *running, GPtrArra
     facts.halt = guest_halt(view, &facts);
     facts.state = g_hash_table_lookup(view->states, sid);
     facts.pool = g_hash_table_lookup(view->pools, GUINT_TO_POINTER(facts.vmid));
-    Inputs now = { .version = file->version,
+    Inputs now = { .node = facts.node,
+                   .type = facts.type,
+                   .vmid = facts.vmid,
+                   .version = file->version,
                    .sampled_at_s = facts.figures != NULL ? facts.figures->time_s : 0,
                    .status = facts.status,
                    .halt = facts.halt,
@@ -194,7 +202,7 @@ view_refresh_guests(ClusterView *view, GPtrArray *parts)
     g_autoptr(GHashTable) running = running_guests(view);
     g_autoptr(GHashTable) present = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     GHashTableIter iter;
-    gpointer path, value;
+    gpointer value;
 
     for (guint i = 0; i < paths->len; i++) {
         if (g_str_has_prefix(paths->pdata[i], "nodes/")) {
@@ -203,12 +211,9 @@ view_refresh_guests(ClusterView *view, GPtrArray *parts)
     }
     g_autoptr(GPtrArray) gone = g_ptr_array_new_with_free_func(g_free);
     g_hash_table_iter_init(&iter, view->inputs);
-    while (g_hash_table_iter_next(&iter, &path, &value)) {
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
         Inputs *inputs = value;
-        const char *node, *type;
-        uint32_t vmid = 0;
-        split_guest_path(path, &node, &type, &vmid);
-        char *id = g_strdup_printf("%s/%u", type, vmid);
+        char *id = g_strdup_printf("%s/%u", inputs->type, inputs->vmid);
         if (inputs->seen) {
             inputs->seen = false;
             g_hash_table_add(present, id);

@@ -7,7 +7,8 @@
 #include "sys/clock.h"
 
 enum {
-    REFRESH_MS = 50,    /* changes of one moment come together */
+    REFRESH_MS = 50, /* changes of one moment come together */
+    REFRESH_MAX_MS = 2000,
     SYNC_RETRY_MS = 2,  /* while what has changed is being read */
     SYNC_MAX_MS = 1000, /* then an answer may be a moment old */
     FIGURES_MS = 2000,  /* between two looks at what the nodes sampled */
@@ -30,6 +31,7 @@ on_refresh(gpointer data)
         g_ptr_array_unref(parts);
         return G_SOURCE_REMOVE;
     }
+    int64_t begun_ms = q_clock_mono_ms();
     view_refresh_states(view);
     view_tell_quorum(view);
     g_mutex_lock(&view->lock);
@@ -41,6 +43,10 @@ on_refresh(gpointer data)
     g_mutex_unlock(&view->lock);
     view_tell_storages(view, parts);
     view_feed_tell(view->feed, "resource", parts);
+    /* With thousands of VMs, this takes about a tenth of the time. Only events wait for it: a
+     * request has the view refreshed at once. */
+    int64_t took_ms = q_clock_mono_ms() - begun_ms;
+    view->refresh_pause_ms = (guint)CLAMP(10 * took_ms, REFRESH_MS, REFRESH_MAX_MS);
     return G_SOURCE_REMOVE;
 }
 
@@ -48,7 +54,7 @@ static void
 refresh_soon(ClusterView *view)
 {
     if (view->refresh_source == 0) {
-        view->refresh_source = g_timeout_add(view->ready ? REFRESH_MS : 0, on_refresh, view);
+        view->refresh_source = g_timeout_add(view->refresh_pause_ms, on_refresh, view);
     }
 }
 

@@ -131,7 +131,8 @@ struct ClusterView {
     ViewFeed *feed;
     ViewSilence *silence;
     ViewZones *zones;
-    ViewTails *tails; /* NULL: another view announces them */
+    ViewTails *tails;       /* NULL: another view announces them */
+    guint refresh_pause_ms; /* from a change until the next refresh */
     guint refresh_source, figures_source, log_source, silence_source;
     bool figures_due;
     GHashTable *figures; /* key → ViewFigures */

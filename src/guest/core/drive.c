@@ -50,10 +50,12 @@ guest_drives(const GuestSection *section, GError **error)
 
     for (size_t i = 0; i < G_N_ELEMENTS(buses); i++) {
         for (int n = 0; n < 31; n++) {
-            g_autofree char *id = g_strdup_printf("%s%d", buses[i], n);
-            const char *value = guest_key_find(id, NULL) != NULL ? guest_get(section, id) : NULL;
+            /* This runs for every VM in each round of statistics, where printf is too slow. */
+            char id[sizeof "virtio30"] = "", digits[] = { '0' + n / 10, '0' + n % 10, '\0' };
 
-            if (value != NULL) {
+            g_stpcpy(g_stpcpy(id, buses[i]), digits + (n < 10));
+            const char *value = guest_get(section, id);
+            if (value != NULL && guest_key_find(id, NULL) != NULL) {
                 GuestDrive *drive = guest_drive_parse(id, value, error);
                 if (drive == NULL) {
                     return NULL;
