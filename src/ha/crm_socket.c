@@ -3,6 +3,7 @@
 #include "cfs/client.h"
 #include "cfs/client_priv.h"
 #include "cfs/server.h"
+#include "ha/core/admission.h"
 #include "ha/core/snapshot.h"
 #include "ha/readiness.h"
 #include "sys/paths.h"
@@ -35,16 +36,31 @@ world_answer(const CrmSocket *socket, const char *snapshot)
     return ok;
 }
 
+static char *
+snapshot_text(const HaWorld *world, bool is_for_admission)
+{
+    g_autoptr(HaWorld) reduced = is_for_admission ? ha_world_without_resting(world) : NULL;
+
+    return ha_snapshot_text(reduced != NULL ? reduced : world);
+}
+
 static void
 answer_all(gpointer data)
 {
     CrmSocket *socket = data;
     HaEnv *env = ha_host_env(socket->host);
-    g_autofree char *snapshot = ha_snapshot_text(env->read(env));
+    const HaWorld *world = env->read(env);
+    g_autofree char *whole = NULL, *reduced = NULL;
     CfsRequest *request;
 
     while ((request = g_queue_pop_head(&socket->asking)) != NULL) {
-        cfs_request_ok(request, world_answer(socket, snapshot));
+        bool is_for_admission = q_json_bool(cfs_request_arguments(request), "admission", false);
+        char **text = is_for_admission ? &reduced : &whole;
+
+        if (*text == NULL) {
+            *text = snapshot_text(world, is_for_admission);
+        }
+        cfs_request_ok(request, world_answer(socket, *text));
     }
 }
 
@@ -108,12 +124,17 @@ crm_socket_free(CrmSocket *socket)
 
 /* ------------------------------------------------------------------ asking */
 
-HaWorld *
-crm_world_ask(HaTiming *timing, GError **error)
+static HaWorld *
+request_world(bool is_for_admission, HaTiming *timing, GError **error)
 {
+    g_autoptr(JsonObject) arguments = json_object_new();
+
+    json_object_set_boolean_member(arguments, "admission", is_for_admission);
     g_autoptr(CfsClient) client = cfs_client_connect_path(Q_CRM_SOCKET, "ha-insight", NULL);
     g_autoptr(JsonObject) answer =
-        client != NULL ? cfs_client_call(client, "world", NULL, ASK_TIMEOUT_MS, error) : NULL;
+        client != NULL
+            ? cfs_client_call(client, "world", g_steal_pointer(&arguments), ASK_TIMEOUT_MS, error)
+            : NULL;
 
     if (answer == NULL) {
         if (error != NULL && *error == NULL) {
@@ -140,4 +161,16 @@ crm_world_ask(HaTiming *timing, GError **error)
         ha_readiness_read(world);
     }
     return world;
+}
+
+HaWorld *
+crm_world_ask(HaTiming *timing, GError **error)
+{
+    return request_world(false, timing, error);
+}
+
+HaWorld *
+crm_world_for_admission(HaTiming *timing, GError **error)
+{
+    return request_world(true, timing, error);
 }

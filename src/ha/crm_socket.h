@@ -21,3 +21,7 @@ void crm_socket_free(CrmSocket *socket);
  *   Q_ERROR_UNREACHABLE: quorate-crmd does not run here
  */
 HaWorld *crm_world_ask(HaTiming *timing, GError **error);
+
+/** crm_world_for_admission: the same without the stopped resources that ha_admission() leaves out,
+ *  which saves most of the time if there are thousands */
+HaWorld *crm_world_for_admission(HaTiming *timing, GError **error);

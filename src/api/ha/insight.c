@@ -489,7 +489,7 @@ JsonObject *
 ha_admission_now(GError **error)
 {
     HaTiming timing;
-    g_autoptr(HaWorld) world = crm_world_ask(&timing, error);
+    g_autoptr(HaWorld) world = crm_world_for_admission(&timing, error);
 
     return world != NULL ? ha_admission(world, &timing) : NULL;
 }
