@@ -5,7 +5,6 @@
 #include <unistd.h>
 #include "backup/core/vma_header.h"
 #include "backup/read_ahead.h"
-#include "replication/stream.h"
 #include "sys/space.h"
 
 G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);

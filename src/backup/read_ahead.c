@@ -8,7 +8,6 @@
 #include "backup/core/vma_header.h"
 #include "guest/lifecycle.h"
 #include "replication/live.h"
-#include "replication/stream.h"
 #include "sys/file.h"
 
 enum {

@@ -8,7 +8,6 @@
 #include "base/json.h"
 #include "guest/core/block_address.h"
 #include "replication/libnbd_loader.h"
-#include "replication/stream.h"
 #include "storage/deadline.h"
 #include "sys/clock.h"
 #include "sys/space.h"

@@ -8,6 +8,8 @@
  */
 typedef struct ReplicationImage ReplicationImage;
 
+enum { REPLICATION_BLOCK_BYTES = 64 * 1024 }; /* the unit that is compared and tracked */
+
 /** replication_image_connect: @bitmap: (nullable): of the export, tells what has changed.
  *  @maps: holes are reported; else every block has data */
 ReplicationImage *replication_image_connect(const char *socket, const char *name,

@@ -10,7 +10,7 @@ replication = static_library('replication',
   'receive_finish.c', 'receive_resync.c', 'run_remove.c', 'run_twins.c', 'twins.c', 'undo.c', 'undo_file.c', 'sync_control.c', 'sync_copy.c', 'sync_start.c', 'sync_steady.c',
   'receive_sync.c', 'sync_mirror.c', 'sync_nbd.c', 'sync_record.c', 'sync_relay.c', 'sync_schedule.c', 'sync_session.c',
   'inspect.c', 'labels.c', 'own_check.c', 'own_disks.c', 'receive_position.c', 'run_position.c',
-  'transfer.c', 'volumes.c',
+  'call.c', 'flush_lock.c', 'job_source.c', 'left_note.c', 'transfer.c', 'volumes.c',
   'receive_repair.c', 'receive_verify.c', 'removal_guard.c', 'repair_backup.c', 'verify.c', 'verify_pass.c', 'verify_record.c', 'verify_repair.c', 'verify_schedule.c',
   dependencies: replication_deps + [dependency('libnbd').partial_dependency(compile_args: true), dependency('gnutls')])
 replication_dep = declare_dependency(link_with: [replication, cluster], dependencies: replication_deps)

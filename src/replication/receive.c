@@ -10,7 +10,7 @@
 #include "replication/diverged.h"
 #include "replication/diverged_restore.h"
 #include "replication/files.h"
-#include "replication/left.h"
+#include "replication/left_note.h"
 #include "replication/orphan.h"
 #include "replication/points.h"
 #include "replication/claim.h"

@@ -1,7 +1,7 @@
 #include "guest/changes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
-#include "replication/live.h"
+#include "guest/operation/filter.h"
 #include "replication/receive_priv.h"
 #include "sys/log.h"
 

@@ -1,7 +1,6 @@
 #include "replication/receive_repair.h"
 #include <string.h>
 #include "replication/diverged.h"
-#include "replication/run_priv.h"
 #include "replication/verify_record.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -27,7 +26,7 @@ find_repair(const Receiver *receiver, GError **error)
                                .target = (char *)cfs_client_node(receiver->cfs) };
     g_autoptr(Verification) record = verify_record_read(receiver->cfs, &to_here, error);
     return record != NULL && verification_repair_step(record) == REPAIR_KEEP_FIRST
-               ? run_repair_name(record, receiver->job)
+               ? verification_repair_name(record, receiver->job)
                : NULL;
 }
 

@@ -2,6 +2,7 @@
 #include "guest/history.h"
 #include "guest/operation/filter.h"
 #include "guest/operation/operation.h"
+#include "replication/call.h"
 #include "replication/target_watch.h"
 #include <errno.h>
 #include <glib/gstdio.h>
@@ -727,18 +728,6 @@ was_disturbed(const Run *run, const GuestProcess *before)
 
     return now.pid != before->pid || run->is_overtaken
            || (runs && run->uncaptured && now.uptime_s < STARTING_S);
-}
-
-static void
-log_notice(const char *line, gpointer data)
-{
-    q_notice("%s", line);
-}
-
-GuestCall
-replication_call(CfsClient *cfs, uint32_t vmid)
-{
-    return (GuestCall){ .cfs = cfs, .vmid = vmid, .say = log_notice };
 }
 
 /* @repeats: (out): it has failed without an error, and the next attempt follows */

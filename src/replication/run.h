@@ -47,6 +47,3 @@ bool replication_run(const ReplicationRun *run, GError **error);
  *  @position: (inout): the one that its disks have if the migration is aborted */
 bool replication_reserve_position(CfsClient *cfs, uint32_t vmid, DataPosition *position,
                                   GError **error);
-
-GuestCall replication_call(CfsClient *cfs,
-                           uint32_t vmid); /* for background work, which only logs */

@@ -93,7 +93,6 @@ void run_put_position(DataPosition position, JsonObject *request);
 void run_describe_source(const Run *run, JsonObject *request);
 
 /* verify_repair.c. A damaged volume that goes as snapshots is sent without a base. */
-char *run_repair_name(const Verification *record, const char *job); /* (transfer full) */
 bool run_repair_offer(Run *run, JsonObject *request, GError **error);
 /** run_repair_agree: by the target's response. While a repair waits, runs send the VM's changes.
  *  Errors: Q_ERROR_CONFLICT: this run cannot, because it migrates the VM or sends snapshots */

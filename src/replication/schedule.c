@@ -13,12 +13,13 @@
 #include "replication/core/plan.h"
 #include "replication/diverged_watch.h"
 #include "replication/files.h"
+#include "replication/flush_lock.h"
+#include "replication/job_source.h"
 #include "replication/job_status.h"
-#include "replication/left.h"
+#include "replication/left_note.h"
 #include "replication/repair_backup.h"
 #include "replication/report.h"
 #include "replication/orphan.h"
-#include "replication/shutdown.h"
 #include "replication/status.h"
 #include "replication/store.h"
 #include "replication/sync_record.h"
@@ -87,75 +88,6 @@ slot_free(gpointer data)
     g_free(slot);
 }
 
-/* ------------------------------------------------------------------ jobs follow their guests */
-
-typedef struct {
-    const char *node;
-    GArray *here; /* guests */
-} Turn;
-
-static bool
-is_here(GArray *here, uint32_t vmid)
-{
-    for (guint i = 0; i < here->len; i++) {
-        if (g_array_index(here, uint32_t, i) == vmid) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The job that copied to this node copies back to where the guest was. */
-static char *
-turn_round(const char *text, gpointer data, GError **error)
-{
-    const Turn *turn = data;
-    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
-    GPtrArray *sections = q_section_config_sections(config);
-
-    for (guint i = 0; i < sections->len; i++) {
-        QSection *section = sections->pdata[i];
-        const char *source = q_section_get(section, "source", NULL);
-        uint32_t vmid = 0;
-        g_autofree char *id = replication_id_parse(q_section_id(section), &vmid, NULL);
-
-        if (id == NULL || !is_here(turn->here, vmid) || g_strcmp0(source, turn->node) == 0) {
-            continue;
-        }
-        if (source != NULL && strcmp(q_section_get(section, "target", ""), turn->node) == 0) {
-            q_section_set(section, "target", source);
-        }
-        q_section_set(section, "source", turn->node);
-    }
-    return q_section_config_text(config);
-}
-
-static bool
-any_moved(GPtrArray *jobs, const Turn *turn)
-{
-    for (guint i = 0; i < jobs->len; i++) {
-        const ReplicationJob *job = jobs->pdata[i];
-        if (is_here(turn->here, job->vmid) && g_strcmp0(job->source, turn->node) != 0) {
-            q_notice("job %s: VM %u is now on this node, which becomes the source", job->id,
-                     job->vmid);
-            return true;
-        }
-    }
-    return false;
-}
-
-bool
-replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error)
-{
-    g_autoptr(GArray) here = g_array_new(FALSE, FALSE, sizeof(uint32_t));
-    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, error);
-    Turn turn = { cfs_client_node(cfs), g_array_append_val(here, vmid) };
-
-    return jobs != NULL
-           && (!any_moved(jobs, &turn)
-               || cfs_modify(cfs, REPLICATION_CFG, turn_round, &turn, error));
-}
-
 /* ------------------------------------------------------------------ what is due */
 
 static void
@@ -184,13 +116,13 @@ add_due(GHashTable *busy, GArray *due, const ReplicationJob *job, GHashTable *on
 }
 
 static void
-retry_failed(GPtrArray *jobs, const Turn *turn, const char *target)
+retry_failed(GPtrArray *jobs, const JobSource *turn, const char *target)
 {
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
         g_auto(ReplicationState) state = { 0 };
 
-        if (strcmp(job->target, target) == 0 && is_here(turn->here, job->vmid)) {
+        if (strcmp(job->target, target) == 0 && job_source_has_vm(turn->here, job->vmid)) {
             replication_read_state(job->id, &state);
             if (state.fail_count > 0) {
                 replication_request_now(job->id, NULL);
@@ -202,7 +134,8 @@ retry_failed(GPtrArray *jobs, const Turn *turn, const char *target)
 /* What failed since its target was away does not wait as long as after other errors: until there is
  * a new copy, a loss of this node costs more and more. */
 static void
-welcome_back(ReplicationSchedule *schedule, GPtrArray *jobs, const Turn *turn, GHashTable *online)
+welcome_back(ReplicationSchedule *schedule, GPtrArray *jobs, const JobSource *turn,
+             GHashTable *online)
 {
     GHashTableIter iter;
     gpointer node, looks;
@@ -228,12 +161,12 @@ welcome_back(ReplicationSchedule *schedule, GPtrArray *jobs, const Turn *turn, G
 }
 
 static GPtrArray *
-local_jobs(GPtrArray *jobs, const Turn *turn)
+local_jobs(GPtrArray *jobs, const JobSource *turn)
 {
     GPtrArray *ours = g_ptr_array_new();
 
     for (guint i = 0; i < jobs->len; i++) {
-        if (is_here(turn->here, ((const ReplicationJob *)jobs->pdata[i])->vmid)) {
+        if (job_source_has_vm(turn->here, ((const ReplicationJob *)jobs->pdata[i])->vmid)) {
             g_ptr_array_add(ours, jobs->pdata[i]);
         }
     }
@@ -242,7 +175,7 @@ local_jobs(GPtrArray *jobs, const Turn *turn)
 
 /* (element-type ReplicationJob), borrowed from @jobs */
 static GPtrArray *
-choose(GPtrArray *jobs, const Turn *turn, GHashTable *busy, GHashTable *online)
+choose(GPtrArray *jobs, const JobSource *turn, GHashTable *busy, GHashTable *online)
 {
     g_autoptr(GArray) due = g_array_new(FALSE, FALSE, sizeof(ReplicationDue));
     g_autoptr(GTimeZone) zone = g_time_zone_new_local();
@@ -250,7 +183,7 @@ choose(GPtrArray *jobs, const Turn *turn, GHashTable *busy, GHashTable *online)
 
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
-        if (is_here(turn->here, job->vmid) && strcmp(job->target, turn->node) != 0) {
+        if (job_source_has_vm(turn->here, job->vmid) && strcmp(job->target, turn->node) != 0) {
             add_due(busy, due, job, online, zone);
         }
     }
@@ -270,7 +203,7 @@ replication_due_jobs(CfsClient *cfs, GError **error)
     if (here == NULL) {
         return NULL;
     }
-    Turn turn = { cfs_client_node(cfs), here };
+    JobSource turn = { cfs_client_node(cfs), here };
     g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
     g_autoptr(GPtrArray) chosen = choose(jobs, &turn, NULL, online);
     GPtrArray *due = g_ptr_array_new_with_free_func((GDestroyNotify)replication_job_free);
@@ -301,7 +234,7 @@ job_times(const ReplicationJob *job, GHashTable *online, GTimeZone *zone)
 }
 
 static void
-tell_times(CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
+tell_times(CfsClient *cfs, GPtrArray *jobs, const JobSource *turn)
 {
     g_autoptr(GHashTable) online = jobs->len > 0 ? cfs_online_nodes(cfs) : NULL;
     g_autoptr(GTimeZone) zone = jobs->len > 0 ? g_time_zone_new_local() : NULL;
@@ -309,7 +242,7 @@ tell_times(CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
 
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
-        if (is_here(turn->here, job->vmid)) {
+        if (job_source_has_vm(turn->here, job->vmid)) {
             json_object_set_array_member(times, job->id, job_times(job, online, zone));
         }
     }
@@ -470,11 +403,11 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
 
     /* An import writes its hold before the jobs, so the hold is read after them. */
     if (here != NULL && guest_import_check(cfs, NULL)) {
-        Turn turn = { cfs_client_node(cfs), here };
+        JobSource turn = { cfs_client_node(cfs), here };
         g_autoptr(GPtrArray) ours = local_jobs(jobs, &turn);
         replication_forget_gone(jobs);
-        if (any_moved(jobs, &turn)) {
-            cfs_modify(cfs, REPLICATION_CFG, turn_round, &turn, NULL);
+        if (job_source_is_outdated(jobs, &turn)) {
+            job_source_take_jobs(cfs, &turn, NULL);
         } else if (!replication_shutdown_is_flushing()) {
             g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
             welcome_back(look->schedule, jobs, &turn, online);

@@ -19,6 +19,3 @@ GPtrArray *replication_due_jobs(CfsClient *cfs, GError **error);
 typedef struct ReplicationSchedule ReplicationSchedule;
 
 ReplicationSchedule *replication_schedule_new(void);
-
-/** replication_turn_jobs: VM @vmid is on this node: its jobs get this node as their source. */
-bool replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error);

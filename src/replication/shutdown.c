@@ -5,14 +5,10 @@
 #include "guest/branches.h"
 #include "guest/resources.h"
 #include "replication/files.h"
+#include "replication/flush_lock.h"
 #include "replication/sync_record.h"
-#include "replication/sync_session.h"
 #include "replication/verify_record.h"
 #include "sys/clock.h"
-#include "sys/file_shared.h"
-#include "sys/paths.h"
-
-#define FLUSH_LOCK Q_RUN_DIR "/replication-flush.lock"
 
 enum {
     POLL_MS = 200,
@@ -71,27 +67,6 @@ replication_shutdown_mark(void)
 }
 
 /* ------------------------------------------------------------------ the last runs */
-
-bool
-replication_shutdown_is_flushing(void)
-{
-    g_autoptr(GError) error = NULL;
-
-    q_file_unlock(q_file_lock_shared(FLUSH_LOCK, 0, &error));
-    return g_error_matches(error, Q_ERROR, Q_ERROR_BUSY);
-}
-
-bool
-replication_shutdown_preempts(const ReplicationJob *job)
-{
-    g_auto(ReplicationState) state = { 0 };
-
-    if (!replication_shutdown_is_flushing()) {
-        return false;
-    }
-    replication_read_state(job->id, &state);
-    return job->rate_mb_s > 0 || state.reads_all;
-}
 
 typedef struct {
     const ReplicationJob *job;
@@ -295,7 +270,7 @@ finish_runs(Flush *flush)
 void
 replication_shutdown_flush(void)
 {
-    g_autoptr(QFileLock) lock = q_file_lock(FLUSH_LOCK, RETRY_MS, NULL);
+    g_autoptr(QFileLock) lock = replication_shutdown_lock(RETRY_MS);
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-guests", NULL);
     g_autoptr(GPtrArray) jobs = own_jobs(cfs);
     g_autoptr(StorageSet) set = jobs != NULL ? storage_set_read(cfs, NULL) : NULL;

@@ -12,10 +12,3 @@ void replication_shutdown_mark(void);
 /** replication_shutdown_flush: after they have stopped: runs their jobs, and waits until the
  * targets have published the result, or until no run makes progress. */
 void replication_shutdown_flush(void);
-
-/** replication_shutdown_is_flushing: that is in progress, so the scheduler starts no run. */
-bool replication_shutdown_is_flushing(void);
-
-/** replication_shutdown_preempts: an ordinary run of @job must give way to the last runs, because
- *  it has a rate limit or reads whole disks. */
-bool replication_shutdown_preempts(const ReplicationJob *job);

@@ -1,6 +1,7 @@
 #pragma once
 #include <gio/gio.h>
 #include "base/json.h"
+#include "replication/image.h"
 
 /*
  * What the two ends of a copy say to each other, over a stream that somebody else has opened
@@ -36,8 +37,7 @@ typedef enum {
 } ReplicationKind;
 
 enum {
-    REPLICATION_BLOCK_BYTES = 64 * 1024, /* what is compared and tracked */
-    REPLICATION_HASH_BYTES = 32,         /* SHA-256; all zero: the block reads as zero */
+    REPLICATION_HASH_BYTES = 32, /* SHA-256; all zero: the block reads as zero */
     REPLICATION_PAYLOAD_MAX = 4 * 1024 * 1024,
     REPLICATION_SILENCE_S = 30,
 };

@@ -4,7 +4,6 @@
 #include "cfs/queries.h"
 #include "guest/file.h"
 #include "replication/files.h"
-#include "replication/sync_session.h"
 #include "sys/clock.h"
 
 #define NOT_YET "the replica has not been synchronized yet"
@@ -182,4 +181,20 @@ sync_job_wait(CfsClient *cfs, const ReplicationJob *job, GError **error)
         }
         g_usleep((gulong)POLL_MS * 1000);
     }
+}
+
+QFileLock *
+sync_session_lock(uint32_t vmid, int wait_ms, GError **error)
+{
+    g_autofree char *path = guest_sync_path(vmid, ".session");
+
+    return q_file_make_dir(GUEST_SYNC_DIR, 0700, error) ? q_file_lock(path, wait_ms, error) : NULL;
+}
+
+bool
+sync_session_exists(uint32_t vmid)
+{
+    g_autoptr(QFileLock) lock = sync_session_lock(vmid, 0, NULL);
+
+    return lock == NULL;
 }

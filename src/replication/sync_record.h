@@ -39,3 +39,7 @@ bool sync_job_needs_run(CfsClient *cfs, const ReplicationJob *job);
 
 /** sync_job_wait: requests a session, and waits until @job is in sync or has failed again. */
 bool sync_job_wait(CfsClient *cfs, const ReplicationJob *job, GError **error);
+
+/** sync_session_lock: held by the process of the VM's session on this node. */
+QFileLock *sync_session_lock(uint32_t vmid, int wait_ms, GError **error);
+bool sync_session_exists(uint32_t vmid);

@@ -7,7 +7,6 @@
 #include "guest/file.h"
 #include "replication/files.h"
 #include "replication/sync_record.h"
-#include "replication/sync_session.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 

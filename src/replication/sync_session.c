@@ -4,12 +4,13 @@
 #include "cfs/datacenter.h"
 #include "cfs/queries.h"
 #include "guest/copy.h"
+#include "replication/call.h"
 #include "replication/capture.h"
 #include "replication/files.h"
+#include "replication/flush_lock.h"
+#include "replication/job_source.h"
 #include "replication/own_check.h"
 #include "replication/report.h"
-#include "replication/schedule.h"
-#include "replication/shutdown.h"
 #include "replication/store.h"
 #include "replication/sync_mirror.h"
 #include "replication/sync_queue.h"
@@ -671,22 +672,6 @@ is_failure(const SyncSession *session, const GError *error)
     return error->code != Q_ERROR_BUSY && now.pid == session->qemu.pid;
 }
 
-static QFileLock *
-lock_session(uint32_t vmid, int wait_ms, GError **error)
-{
-    g_autofree char *path = guest_sync_path(vmid, ".session");
-
-    return q_file_make_dir(GUEST_SYNC_DIR, 0700, error) ? q_file_lock(path, wait_ms, error) : NULL;
-}
-
-bool
-sync_session_exists(uint32_t vmid)
-{
-    g_autoptr(QFileLock) lock = lock_session(vmid, 0, NULL);
-
-    return lock == NULL;
-}
-
 /* @reversed: room for the job as it will be. Returns: false without an error: there is no start */
 static bool
 wait_for_start(SyncSession *session, Start *start, ReplicationJob *reversed, GError **error)
@@ -718,7 +703,7 @@ wait_for_start(SyncSession *session, Start *start, ReplicationJob *reversed, GEr
 bool
 sync_session_run(const ReplicationRun *run, uint32_t vmid, GError **error)
 {
-    g_autoptr(QFileLock) lock = lock_session(vmid, CHECK_MS, error);
+    g_autoptr(QFileLock) lock = sync_session_lock(vmid, CHECK_MS, error);
     ReplicationJob reversed;
     g_auto(SyncSession)
         session = { .run = *run, .vmid = vmid, .control = -1, .cancel = g_cancellable_new() };

@@ -10,5 +10,3 @@
 /** sync_session_run: @run->job: (nullable): without an active job it only removes the mirrors that
  *  a killed session has left. */
 bool sync_session_run(const ReplicationRun *run, uint32_t vmid, GError **error);
-
-bool sync_session_exists(uint32_t vmid);

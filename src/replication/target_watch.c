@@ -2,7 +2,7 @@
 #include "cfs/client.h"
 #include "guest/operation/operation.h"
 #include "replication/files.h"
-#include "replication/shutdown.h"
+#include "replication/flush_lock.h"
 #include "replication/sync_record.h"
 
 enum { LOOK_MS = 1000, LOOKS = 2 }; /* a membership that changes shows nodes as away for a moment */

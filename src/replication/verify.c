@@ -1,6 +1,7 @@
 #include "replication/verify.h"
 #include <string.h>
 #include <unistd.h>
+#include "replication/call.h"
 #include "replication/report.h"
 #include "replication/sync_record.h"
 #include "replication/target_watch.h"
@@ -468,4 +469,25 @@ verify_clean_up(CfsClient *cfs)
         }
     }
     return running;
+}
+
+static void
+record_request(Verification *record, gpointer force)
+{
+    record->forced = verification_needs_repair(record) && (record->forced || *(bool *)force);
+    g_clear_pointer(&record->waits, g_free);
+}
+
+bool
+verify_request_repair(CfsClient *cfs, const ReplicationJob *job, bool force, GError **error)
+{
+    g_autoptr(Verification) record = verify_record_read(cfs, job, error);
+
+    if (record != NULL && !verification_needs_repair(record)) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND,
+                           "no verification has found a difference that job '%s' has to repair",
+                           job->id);
+    }
+    return record != NULL && verify_record_update(cfs, job, record_request, &force, error)
+           && replication_request_now(job->id, error);
 }

@@ -1,6 +1,5 @@
 #include "replication/report.h"
 #include "replication/run_priv.h"
-#include "replication/verify.h"
 #include "replication/verify_record.h"
 #include "storage/volume.h"
 
@@ -10,15 +9,6 @@
 enum { PIECE_BYTES = 2 * 1024 * 1024 };
 
 /* ------------------------------------------------------------------ whether it repairs */
-
-/* Identifies the differences, so that the target keeps one copy however often the run is retried.
- */
-char *
-run_repair_name(const Verification *record, const char *job)
-{
-    return g_strdup_printf("%s-%" G_GINT64_FORMAT "-%" G_GUINT64_FORMAT, job, record->started_s,
-                           record->differing_bytes);
-}
 
 bool
 run_repair_offer(Run *run, JsonObject *request, GError **error)
@@ -33,7 +23,7 @@ run_repair_offer(Run *run, JsonObject *request, GError **error)
     bool can_resend = step != REPAIR_NONE || !verification_source_is_damaged(run->verification);
     run->repairs = run->may_repair && step != REPAIR_WAIT && can_resend;
     g_autofree char *name = run->repairs && step == REPAIR_KEEP_FIRST
-                                ? run_repair_name(run->verification, run->job->id)
+                                ? verification_repair_name(run->verification, run->job->id)
                                 : g_strdup("");
     json_object_set_string_member(request, "keep-for-repair", name);
     return true;
@@ -109,27 +99,6 @@ run_repair_check_method(const Run *run, guint n, ReplicationMethod method, GErro
     }
     g_autofree char *remedy = verification_remedy(record, run->job);
     return q_set_error(error, Q_ERROR_CONFLICT, "%s", remedy != NULL ? remedy : VERIFY_DIFFERS);
-}
-
-static void
-record_request(Verification *record, gpointer force)
-{
-    record->forced = verification_needs_repair(record) && (record->forced || *(bool *)force);
-    g_clear_pointer(&record->waits, g_free);
-}
-
-bool
-verify_request_repair(CfsClient *cfs, const ReplicationJob *job, bool force, GError **error)
-{
-    g_autoptr(Verification) record = verify_record_read(cfs, job, error);
-
-    if (record != NULL && !verification_needs_repair(record)) {
-        return q_set_error(error, Q_ERROR_NOT_FOUND,
-                           "no verification has found a difference that job '%s' has to repair",
-                           job->id);
-    }
-    return record != NULL && verify_record_update(cfs, job, record_request, &force, error)
-           && replication_request_now(job->id, error);
 }
 
 /* ------------------------------------------------------------------ the repair */

@@ -390,3 +390,10 @@ verification_due(const Verification *record, const char *schedule, int64_t now_s
     int64_t next_s = calendar != NULL ? calendar_next(calendar, record->scheduled_s, zone) : 0;
     return next_s > 0 && next_s <= now_s ? VERIFICATION_DUE : VERIFICATION_NOT_DUE;
 }
+
+char *
+verification_repair_name(const Verification *record, const char *job)
+{
+    return g_strdup_printf("%s-%" G_GINT64_FORMAT "-%" G_GUINT64_FORMAT, job, record->started_s,
+                           record->differing_bytes);
+}

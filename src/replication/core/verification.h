@@ -91,3 +91,7 @@ typedef enum {
 } VerificationDue;
 VerificationDue verification_due(const Verification *record, const char *schedule, int64_t now_s,
                                  GTimeZone *zone);
+
+/** verification_repair_name: (transfer full): identifies the differences, so that the target keeps
+ *  one copy however often the run is retried. */
+char *verification_repair_name(const Verification *record, const char *job);

@@ -1,0 +1,19 @@
+#pragma once
+#include "cfs/client.h"
+
+/* A job follows its VM: the node that has the VM becomes the job's source in replication.cfg. */
+typedef struct {
+    const char *node; /* this one */
+    GArray *here;     /* (element-type uint32_t): its VMs */
+} JobSource;
+
+bool job_source_has_vm(GArray *here, uint32_t vmid);
+
+/** job_source_is_outdated: whether a job of a local VM names another source. Logs that job. */
+bool job_source_is_outdated(GPtrArray *jobs, const JobSource *local);
+
+/** job_source_take_jobs: corrects those jobs, and reverses one whose target is this node. */
+bool job_source_take_jobs(CfsClient *cfs, const JobSource *local, GError **error);
+
+/** replication_turn_jobs: VM @vmid is on this node: its jobs get this node as their source. */
+bool replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error);
