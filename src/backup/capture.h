@@ -2,7 +2,7 @@
 #include "base/json.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
-#include "replication/image.h"
+#include "block/image.h"
 #include "storage/storage.h"
 
 /*

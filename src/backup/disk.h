@@ -1,5 +1,5 @@
 #pragma once
-#include "replication/image.h"
+#include "block/image.h"
 
 /* The content of a disk as its VM sees it. A raw file or device is accessed directly, everything
  * else through QEMU's NBD server. */

@@ -7,7 +7,7 @@
 #include <unistd.h>
 #include "backup/core/vma_header.h"
 #include "guest/lifecycle.h"
-#include "replication/live.h"
+#include "replication/source/live.h"
 #include "sys/file.h"
 
 enum {

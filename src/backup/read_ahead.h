@@ -1,5 +1,5 @@
 #pragma once
-#include "replication/image.h"
+#include "block/image.h"
 
 /*
  * Keeps reads of an NBD export in flight, so that a storage's latency does not limit a backup.

@@ -5,9 +5,9 @@
 #include "api/replication/methods.h"
 #include "cfs/queries.h"
 #include "guest/file.h"
-#include "replication/copy_list.h"
-#include "replication/diverged.h"
-#include "replication/files.h"
+#include "replication/replica/copy_list.h"
+#include "replication/replica/diverged.h"
+#include "replication/state/files.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 

@@ -5,7 +5,7 @@
 #include "sys/paths.h"
 
 /*
- * What operations on a VM must know of synchronous replication (replication/sync_session.h). Its
+ * What operations on a VM must know of synchronous replication (replication/sync/sync_session.h). Its
  * mirrors in QEMU block resizes, qcow2 snapshots and other block jobs, and its record is true only
  * while all writes pass through them.
  */

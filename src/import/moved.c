@@ -4,7 +4,7 @@
 #include "cfs/queries.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
-#include "replication/files.h"
+#include "replication/state/files.h"
 
 /* Returns: (transfer full): as guest_import_moved_disks(), or "" */
 static char *

@@ -4,9 +4,9 @@
 #include "cfs/queries.h"
 #include "guest/import_hold.h"
 #include "ops/cluster/tree.h"
-#include "replication/files.h"
-#include "replication/own_disks.h"
-#include "replication/store.h"
+#include "replication/state/files.h"
+#include "replication/replica/own_disks.h"
+#include "replication/replica/store.h"
 
 typedef struct {
     Ops *ops;

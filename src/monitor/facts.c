@@ -6,12 +6,12 @@
 #include "ha/core/copies.h"
 #include "notify/store.h"
 #include "replication/core/plan.h"
-#include "replication/files.h"
-#include "replication/job_status.h"
-#include "replication/schedule.h"
-#include "replication/status.h"
-#include "replication/sync_record.h"
-#include "replication/verify_record.h"
+#include "replication/state/files.h"
+#include "replication/jobs/job_status.h"
+#include "replication/jobs/schedule.h"
+#include "replication/replica/status.h"
+#include "replication/state/sync_record.h"
+#include "replication/state/verify_record.h"
 #include "sys/clock.h"
 
 MonitorCluster *

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "guest/core/drive.h"
 #include "guest/file.h"
-#include "replication/volumes.h"
+#include "replication/state/volumes.h"
 #include "storage/monitor.h"
 
 static void

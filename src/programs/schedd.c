@@ -9,7 +9,7 @@
 #include "monitor/observer.h"
 #include "ops/shutdown/service.h"
 #include "ops/update/service.h"
-#include "replication/schedule.h"
+#include "replication/jobs/schedule.h"
 #include "stats/recorder.h"
 #include "stats/sampler.h"
 #include "storage/monitor.h"

@@ -5,7 +5,7 @@
 #include "ops/ha/protect.h"
 #include "replication/core/calendar.h"
 #include "replication/core/plan.h"
-#include "replication/volumes.h"
+#include "replication/state/volumes.h"
 #include "sys/clock.h"
 
 typedef struct {

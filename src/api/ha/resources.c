@@ -10,7 +10,7 @@
 #include "ha/core/order.h"
 #include "ha/core/probe.h"
 #include "ha/core/status_groups.h"
-#include "replication/own_disks.h"
+#include "replication/replica/own_disks.h"
 #include "cfs/cluster_version.h"
 
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };

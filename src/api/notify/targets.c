@@ -6,7 +6,7 @@
 #include "notify/notify.h"
 #include "notify/send.h"
 #include "notify/store.h"
-#include "replication/files.h"
+#include "replication/state/files.h"
 #include "sys/clock.h"
 
 static const ApiColumn name_columns[] = { { "name", API_STRING, .doc = "Name." }, { 0 } };

@@ -4,9 +4,9 @@
 #include "guest/clone.h"
 #include "guest/core/drive.h"
 #include "guest/import.h"
-#include "replication/claim.h"
-#include "replication/own_check.h"
-#include "replication/store.h"
+#include "replication/replica/claim.h"
+#include "replication/replica/own_check.h"
+#include "replication/replica/store.h"
 #include "storage/volume.h"
 
 /* Guests made of others, and disks made of images. */

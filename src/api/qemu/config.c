@@ -19,8 +19,8 @@
 #include "guest/operation/stored.h"
 #include "guest/pci.h"
 #include "guest/plug.h"
-#include "replication/files.h"
-#include "replication/volumes.h"
+#include "replication/state/files.h"
+#include "replication/state/volumes.h"
 
 /* ------------------------------------------------------------------ read */
 

@@ -6,7 +6,7 @@
 #include "guest/core/mapping.h"
 #include "guest/core/volumes.h"
 #include "guest/migrate/migrate.h"
-#include "replication/volumes.h"
+#include "replication/state/volumes.h"
 #include "storage/state.h"
 
 /* The look before a migration, in the shape that existing clients read. */

@@ -4,9 +4,9 @@
 #include "guest/core/snapshot.h"
 #include "guest/operation/operation.h"
 #include "guest/snapshot.h"
-#include "replication/claim.h"
-#include "replication/files.h"
-#include "replication/points.h"
+#include "replication/replica/claim.h"
+#include "replication/state/files.h"
+#include "replication/replica/points.h"
 
 #define SNAPSHOT "/nodes/{node}/qemu/{vmid}/snapshot"
 

@@ -3,8 +3,8 @@
 #include "cfs/queries.h"
 #include "guest/core/drive.h"
 #include "guest/file.h"
-#include "replication/files.h"
-#include "replication/volumes.h"
+#include "replication/state/files.h"
+#include "replication/state/volumes.h"
 
 /* @changed: (nullable): only these disks count */
 static char *

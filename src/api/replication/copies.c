@@ -1,7 +1,7 @@
 #include "api/replication/methods.h"
-#include "replication/copy_list.h"
-#include "replication/own_check.h"
-#include "replication/store.h"
+#include "replication/replica/copy_list.h"
+#include "replication/replica/own_check.h"
+#include "replication/replica/store.h"
 #include "sys/clock.h"
 
 /* The copies of a VM's disks. */

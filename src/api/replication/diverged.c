@@ -1,7 +1,7 @@
 #include "api/replication/methods.h"
 #include "api/files.h"
-#include "replication/diverged.h"
-#include "replication/diverged_restore.h"
+#include "replication/replica/diverged.h"
+#include "replication/replica/diverged_restore.h"
 #include "storage/core/volume_id.h"
 
 /* Disks that this node had written to before it was lost, and that were set aside when it came

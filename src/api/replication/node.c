@@ -5,11 +5,11 @@
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/core/plan.h"
-#include "replication/capture.h"
-#include "replication/files.h"
-#include "replication/job_status.h"
-#include "replication/verify_record.h"
-#include "replication/volumes.h"
+#include "replication/source/capture.h"
+#include "replication/state/files.h"
+#include "replication/jobs/job_status.h"
+#include "replication/state/verify_record.h"
+#include "replication/state/volumes.h"
 #include "sys/clock.h"
 
 /* How the jobs of the guests on a node are doing: /nodes/{node}/replication. */

@@ -1,6 +1,6 @@
 #pragma once
 #include "api/method.h"
-#include "replication/removal_guard.h"
+#include "replication/replica/removal_guard.h"
 
 #define API_PARAM_FORCE_REMOVAL(Type)                                                              \
     API_PARAM(Type, force, API_BOOLEAN, .optional = true, .def = "0",                              \

@@ -8,11 +8,11 @@
 #include "api/replication/removal.h"
 #include "guest/file.h"
 #include "replication/core/calendar.h"
-#include "replication/files.h"
-#include "replication/points.h"
-#include "replication/sync_record.h"
-#include "replication/verify_record.h"
-#include "replication/volumes.h"
+#include "replication/state/files.h"
+#include "replication/replica/points.h"
+#include "replication/state/sync_record.h"
+#include "replication/state/verify_record.h"
+#include "replication/state/volumes.h"
 #include "sys/clock.h"
 
 /* The jobs of the cluster: /cluster/replication. Who may see a guest sees its jobs; who may

@@ -1,8 +1,8 @@
-#include "replication/verify.h"
+#include "replication/verify/verify.h"
 #include "api/replication/methods.h"
 #include "cfs/datacenter.h"
 #include "ops/stream_network.h"
-#include "replication/files.h"
+#include "replication/state/files.h"
 
 typedef struct {
     char *node, *id;

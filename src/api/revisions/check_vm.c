@@ -5,8 +5,8 @@
 #include "guest/attach.h"
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
-#include "replication/files.h"
-#include "replication/volumes.h"
+#include "replication/state/files.h"
+#include "replication/state/volumes.h"
 #include "storage/core/storage_cfg.h"
 
 typedef struct {

@@ -11,7 +11,7 @@
 #include "guest/lifecycle.h"
 #include "guest/record.h"
 #include "ha/core/status.h"
-#include "replication/removal_guard.h"
+#include "replication/replica/removal_guard.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"

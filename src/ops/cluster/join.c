@@ -14,7 +14,7 @@
 #include "cluster/pki.h"
 #include "cluster/probe.h"
 #include "cluster/quorum_status.h"
-#include "replication/diverged.h"
+#include "replication/replica/diverged.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"

@@ -1,7 +1,7 @@
 #include "ops/ha/protect_room.h"
 #include <string.h>
-#include "replication/files.h"
-#include "replication/volumes.h"
+#include "replication/state/files.h"
+#include "replication/state/volumes.h"
 #include "sys/space.h"
 
 typedef struct {

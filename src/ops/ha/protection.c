@@ -4,7 +4,7 @@
 #include "guest/file.h"
 #include "guest/resources.h"
 #include "ops/ha/files.h"
-#include "replication/files.h"
+#include "replication/state/files.h"
 
 enum { WARNINGS_MAX = 10 };
 

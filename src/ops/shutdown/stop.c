@@ -8,7 +8,7 @@
 #include "ops/shutdown/plan.h"
 #include "ops/shutdown/tasks.h"
 #include "ops/update/state.h"
-#include "replication/shutdown.h"
+#include "replication/jobs/shutdown.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "sys/service.h"

@@ -5,7 +5,7 @@
 #include "guest/file.h"
 #include "monitor/facts.h"
 #include "ops/update/request.h"
-#include "replication/files.h"
+#include "replication/state/files.h"
 
 enum { REQUESTED_FAILURES_MAX = 3 }; /* then the job's own backoff applies */
 

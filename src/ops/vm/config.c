@@ -10,10 +10,10 @@
 #include "guest/disks.h"
 #include "guest/firmware.h"
 #include "guest/hook.h"
-#include "replication/claim.h"
-#include "replication/own_check.h"
-#include "replication/sync_start.h"
-#include "replication/store.h"
+#include "replication/replica/claim.h"
+#include "replication/replica/own_check.h"
+#include "replication/sync/sync_start.h"
+#include "replication/replica/store.h"
 
 bool
 qemu_imports(GHashTable *keys)

@@ -14,7 +14,7 @@
 #include "guest/operation/stored.h"
 #include "ops/cluster/tree.h"
 #include "ops/vm/config.h"
-#include "replication/store.h"
+#include "replication/replica/store.h"
 #include "sys/clock.h"
 #include "sys/stop.h"
 

@@ -10,8 +10,8 @@
 #include "ops/ha/files.h"
 #include "ops/vm/config.h"
 #include "ops/vm/retained.h"
-#include "replication/files.h"
-#include "replication/stale.h"
+#include "replication/state/files.h"
+#include "replication/replica/stale.h"
 
 /* A VM stays as long as another one uses one of its volumes, also as the base of a linked clone. */
 static bool

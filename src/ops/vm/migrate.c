@@ -8,8 +8,8 @@
 #include "guest/operation/operation.h"
 #include "ops/bandwidth.h"
 #include "ops/stream_network.h"
-#include "replication/move.h"
-#include "replication/volumes.h"
+#include "replication/migrate/move.h"
+#include "replication/state/volumes.h"
 
 JsonObject *
 vm_migrate_ask(bool begin, JsonObject *parameters, gpointer data, GError **error)

@@ -8,8 +8,8 @@
 #include "ops/ha/request.h"
 #include "ops/stream_network.h"
 #include "ops/vm/migrate.h"
-#include "replication/files.h"
-#include "replication/move.h"
+#include "replication/state/files.h"
+#include "replication/migrate/move.h"
 
 /* Who has a copy on one node and names another has mostly made a slip, which costs a full copy. */
 bool

@@ -1,4 +1,4 @@
-#include "replication/copy_list.h"
+#include "replication/replica/copy_list.h"
 
 /* The VM's node has begun branch 20 from 10.3.0.p. */
 static const struct {

@@ -1,4 +1,4 @@
-#include "replication/diverged.h"
+#include "replication/replica/diverged.h"
 #include "cfs/status.h"
 #include "place.h"
 #include "sys/clock.h"

@@ -1,7 +1,7 @@
-#include "replication/durability.h"
+#include "replication/replica/durability.h"
 #include "replication/core/job.h"
-#include "replication/labels.h"
-#include "replication/store.h"
+#include "replication/replica/labels.h"
+#include "replication/replica/store.h"
 #include "storage/durability.h"
 #include "place.h"
 

@@ -5,8 +5,8 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 #include "guest/operation/operation.h"
-#include "replication/live.h"
-#include "replication/stream.h"
+#include "replication/source/live.h"
+#include "replication/wire/stream.h"
 #include "sys/paths.h"
 #include "place.h"
 #include "qemu.h"

@@ -3,7 +3,7 @@
 #include <sys/wait.h>
 #include "guest/operation/mirror.h"
 #include "guest/operation/operation.h"
-#include "replication/sync_mirror.h"
+#include "replication/sync/sync_mirror.h"
 #include "sys/paths.h"
 #include "place.h"
 #include "qemu.h"

@@ -1,7 +1,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include "replication/receive_priv.h"
-#include "replication/receive_write.h"
+#include "replication/target/receive_priv.h"
+#include "replication/target/receive_write.h"
 #include "place.h"
 
 #define MIB ((uint64_t)1 << 20)

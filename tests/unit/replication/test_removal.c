@@ -1,4 +1,4 @@
-#include "replication/removal_guard.h"
+#include "replication/replica/removal_guard.h"
 
 /* A copy is "FLAGS POSITION", the VM's own disks first. Flags: x removed, o offline, ! has a
  * problem, s in sync, d set aside. Branch 20 began at 10.5.0.p. */

@@ -1,5 +1,5 @@
-#include "replication/claim.h"
-#include "replication/store.h"
+#include "replication/replica/claim.h"
+#include "replication/replica/store.h"
 #include "place.h"
 
 /* A complete copy of @volids, as a run leaves it. */

@@ -1,6 +1,6 @@
 #include <gio/gio.h>
 #include <sys/socket.h>
-#include "replication/stream.h"
+#include "replication/wire/stream.h"
 
 static GIOStream *
 stream_on(int fd)

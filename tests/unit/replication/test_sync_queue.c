@@ -4,7 +4,7 @@
 #include <sys/wait.h>
 #include "guest/sync.h"
 #include "place.h"
-#include "replication/sync_queue.h"
+#include "replication/sync/sync_queue.h"
 
 /* Every request is a real process. */
 

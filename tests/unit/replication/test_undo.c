@@ -1,7 +1,7 @@
 #include <glib/gstdio.h>
 #include <string.h>
-#include "replication/receive_priv.h"
-#include "replication/twins.h"
+#include "replication/target/receive_priv.h"
+#include "replication/replica/twins.h"
 #include "sys/process.h"
 
 enum { SIZE = 24 * 1024 * 1024 + 512, WRITES = 60 };

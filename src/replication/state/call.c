@@ -1,0 +1,14 @@
+#include "replication/state/call.h"
+#include "sys/log.h"
+
+static void
+log_notice(const char *line, gpointer data)
+{
+    q_notice("%s", line);
+}
+
+GuestCall
+replication_call(CfsClient *cfs, uint32_t vmid)
+{
+    return (GuestCall){ .cfs = cfs, .vmid = vmid, .say = log_notice };
+}

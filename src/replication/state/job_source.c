@@ -1,0 +1,72 @@
+#include "replication/state/job_source.h"
+#include <string.h>
+#include "replication/state/files.h"
+#include "sys/log.h"
+
+bool
+job_source_has_vm(GArray *here, uint32_t vmid)
+{
+    for (guint i = 0; i < here->len; i++) {
+        if (g_array_index(here, uint32_t, i) == vmid) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The job that copied to this node copies back to where the guest was. */
+static char *
+turn_round(const char *text, gpointer data, GError **error)
+{
+    const JobSource *local = data;
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    GPtrArray *sections = q_section_config_sections(config);
+
+    for (guint i = 0; i < sections->len; i++) {
+        QSection *section = sections->pdata[i];
+        const char *source = q_section_get(section, "source", NULL);
+        uint32_t vmid = 0;
+        g_autofree char *id = replication_id_parse(q_section_id(section), &vmid, NULL);
+
+        if (id == NULL || !job_source_has_vm(local->here, vmid)
+            || g_strcmp0(source, local->node) == 0) {
+            continue;
+        }
+        if (source != NULL && strcmp(q_section_get(section, "target", ""), local->node) == 0) {
+            q_section_set(section, "target", source);
+        }
+        q_section_set(section, "source", local->node);
+    }
+    return q_section_config_text(config);
+}
+
+bool
+job_source_is_outdated(GPtrArray *jobs, const JobSource *local)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        if (job_source_has_vm(local->here, job->vmid) && g_strcmp0(job->source, local->node) != 0) {
+            q_notice("job %s: VM %u is now on this node, which becomes the source", job->id,
+                     job->vmid);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+job_source_take_jobs(CfsClient *cfs, const JobSource *local, GError **error)
+{
+    return cfs_modify(cfs, REPLICATION_CFG, turn_round, (gpointer)local, error);
+}
+
+bool
+replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autoptr(GArray) here = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, error);
+    JobSource local = { cfs_client_node(cfs), g_array_append_val(here, vmid) };
+
+    return jobs != NULL
+           && (!job_source_is_outdated(jobs, &local) || job_source_take_jobs(cfs, &local, error));
+}

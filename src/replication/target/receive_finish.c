@@ -1,0 +1,141 @@
+#include "guest/changes.h"
+#include "guest/disks.h"
+#include "guest/file.h"
+#include "guest/operation/filter.h"
+#include "replication/target/receive_priv.h"
+#include "sys/log.h"
+
+/* The target's end of a run: the new generation is put into place. */
+
+bool
+receive_settle(Receiver *receiver, GError **error)
+{
+    bool vm_waits =
+        receiver->session != NULL || (receiver->history != NULL && guest_running(receiver->vmid));
+
+    return (vm_waits ? replica_settle_unlabelled : replica_settle)(receiver->replica, receiver->set,
+                                                                   error);
+}
+
+static bool
+close_images(Receiver *receiver, GError **error)
+{
+    if (!receive_flush_images(receiver, error)) {
+        return false;
+    }
+    /* The guest's writes wait until a session has its images. */
+    for (guint i = 0; !receive_is_mirrored(receiver) && i < receiver->volumes->len; i++) {
+        g_clear_pointer(&((Volume *)receiver->volumes->pdata[i])->image, replication_image_close);
+    }
+    return true;
+}
+
+/* Deletes the replicas of removed disks. The next run retries a failure. */
+static void
+shed(Receiver *receiver)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (receiver->replica->partial->len == 0) {
+        return; /* the VM may be paused until the response */
+    }
+    g_autoptr(GuestFile) file =
+        guest_file_read(receiver->cfs, receiver->source, receiver->vmid, &cause);
+    g_autoptr(GPtrArray) named =
+        file != NULL ? guest_disks_owned(file->config, receiver->vmid) : NULL;
+
+    if (named == NULL
+        || !replica_shed(receiver->replica, receiver->set, receiver->cfs, named, &cause)) {
+        q_notice("VM %u: cannot remove the replicas of deleted disks: %s", receiver->vmid,
+                 cause->message);
+    }
+}
+
+bool
+receive_shed_before_session(Receiver *receiver, GError **error)
+{
+    bool is_complete = receive_is_mirrored(receiver);
+
+    for (guint i = 0; is_complete && i < receiver->volumes->len; i++) {
+        is_complete = ((const Volume *)receiver->volumes->pdata[i])->known;
+    }
+    if (is_complete) {
+        shed(receiver);
+    }
+    return true;
+}
+
+void
+receive_count_changes(Receiver *receiver)
+{
+    const Replica *replica = receiver->replica;
+    g_autofree char *prefix = live_bitmap_name(receiver->job, "");
+    g_autofree char *name = live_bitmap_name(receiver->job, replica->now.id);
+
+    guest_changes_forget(receiver->vmid, prefix, NULL);
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+        g_autofree char *mark = guest_changes_mark(volume->path);
+
+        if (replica_has(replica, volume->volid)
+            && replica_is_as_left(replica, volume->volid, volume->path)) {
+            guest_changes_begin(receiver->vmid, name, volume->path, mark);
+        }
+    }
+}
+
+static bool
+apply(Receiver *receiver, GError **error)
+{
+    if (!receive_settle(receiver, error)) {
+        return false;
+    }
+    shed(receiver);
+    receive_drop_equal_aside(receiver);
+    receive_prune(receiver);
+    receive_end_resync(receiver, q_json_string(receiver->request, "point", NULL));
+    if (receive_is_expected(receiver) && !replica_is_of_move(receiver->replica)) {
+        receive_count_changes(receiver);
+    }
+    return true;
+}
+
+/* Once its record is written, the new generation survives any interruption. */
+bool
+receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
+{
+    g_autoptr(JsonObject) request = replication_payload_json(message, error);
+    g_autoptr(JsonObject) answer = json_object_new();
+    bool is_mirrored = receive_is_mirrored(receiver);
+
+    receiver->request = request;
+    if (request == NULL || !receive_work_long(receiver, close_images, error)
+        || !receive_check_source(receiver, false, error)
+        || !receive_check_point(receiver, q_json_string(request, "point", ""), error)
+        || (!is_mirrored && !replica_check_room(receiver->replica, receiver->set, error))
+        || (is_mirrored && !receive_sync_check_images(receiver, error))) {
+        return false;
+    }
+    receive_stage_point(receiver, q_json_string(request, "point", ""));
+    replica_complete(receiver->replica, q_json_int(request, "seq", 0),
+                     q_json_string(request, "generation", ""), q_json_int(request, "time", 0));
+    receiver->replica->next.position =
+        data_position_parse(q_json_string(request, "position", NULL));
+    if (receiver->in_place || is_mirrored) {
+        replica_applied(receiver->replica); /* there is nothing beside it */
+        replica_mark(receiver->replica, receiver->set);
+    }
+    if (is_mirrored) {
+        replica_begin_session(receiver->replica, receiver->session);
+    }
+    if (!replica_write(receiver->replica, error)) {
+        /* Either record may be on disk, so nothing is changed until it is read again. */
+        g_clear_pointer(&receiver->replica, replica_record_free);
+        return false;
+    }
+    return (is_mirrored
+            || (receive_work_long(receiver, apply, error)
+                && (receiver->session == NULL || receive_sync_begin(receiver, error))))
+           && replication_send_json(receiver->stream, REPLICATION_OK, answer, error)
+           && (receiver->session == NULL || receive_sync_serve(receiver, error));
+}

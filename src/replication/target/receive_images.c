@@ -1,0 +1,201 @@
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+#include "guest/release.h"
+#include "replication/target/receive_priv.h"
+#include "replication/target/repair_backup.h"
+#include "storage/volume.h"
+#include "sys/log.h"
+#include "sys/process.h"
+
+/* What the volumes of a copy are written to: images made or fitted before it comes. */
+
+#define WIDE_TABLES_FROM_BYTES ((uint64_t)256 << 30)
+
+enum { FORMAT_MS = 20000 };
+
+/* The image as it is, or an empty one of the right name and form. */
+bool
+receive_make_image(Receiver *receiver, Volume *volume, GError **error)
+{
+    g_autofree char *storage = g_strndup(volume->volid, strcspn(volume->volid, ":"));
+    g_autofree char *name = g_path_get_basename(strchr(volume->volid, ':') + 1);
+    g_autofree char *made =
+        storage_alloc_replica(receiver->set, receiver->cfs, storage, receiver->vmid, name,
+                              volume->format, volume->size, error);
+
+    volume->is_new = made != NULL && storage_can(receiver->set, made, STORAGE_CAN_SPARSE, NULL);
+    return made != NULL;
+}
+
+/* The disk has grown since: changes beyond the end of a device could not be put into place. What is
+ * in it stays the complete copy. */
+static bool
+grow_copy(Receiver *receiver, const Volume *volume, GError **error)
+{
+    g_autoptr(StorageVolume) there = storage_volume_stat(receiver->set, volume->volid, error);
+    bool as_left = replica_is_as_left(receiver->replica, volume->volid, volume->path);
+
+    if (there == NULL || there->size_bytes >= volume->size) {
+        return there != NULL;
+    }
+    if (!storage_resize(receiver->set, receiver->cfs, volume->volid, volume->size, error)) {
+        return false;
+    }
+    if (as_left) {
+        replica_mark_image(receiver->replica, volume->volid, volume->path);
+    }
+    return replica_write(receiver->replica, error);
+}
+
+/* What is there to go on from has the size that the guest sees now. */
+static bool
+fit_image(Receiver *receiver, Volume *volume, GError **error)
+{
+    g_autoptr(StorageVolume) there = storage_volume_stat(receiver->set, volume->volid, error);
+
+    if (there == NULL) {
+        return false;
+    }
+    if (there->size_bytes > volume->size) {
+        return guest_free_volume(receiver->set, receiver->cfs, receiver->vmid, volume->volid, error)
+               && receive_make_image(receiver, volume, error);
+    }
+    return there->size_bytes == volume->size
+           || storage_resize(receiver->set, receiver->cfs, volume->volid, volume->size, error);
+}
+
+/* An image of the complete copy cannot be used: the others stay, this one comes in full. */
+static bool
+forget_image(Receiver *receiver, Volume *volume, GError **error)
+{
+    volume->known = false;
+    volume->base = NULL;
+    receiver->is_other = true;
+    replica_lose(receiver->replica, volume->volid);
+    return replica_write(receiver->replica, error);
+}
+
+/* An image that comes as a file: whatever was there of it is of no use. From here on it is taken
+ * for what it is, bytes, which read as zero. */
+static bool
+make_file(Receiver *receiver, Volume *volume, bool there, GError **error)
+{
+    if ((volume->known && !forget_image(receiver, volume, error))
+        || (!there && !receive_make_image(receiver, volume, error))) {
+        return false;
+    }
+    if (truncate(volume->path, 0) != 0 || truncate(volume->path, (off_t)volume->file_bytes) != 0) {
+        return q_set_error_errno(error, errno, "'%s'", volume->path);
+    }
+    g_free(volume->format);
+    volume->format = g_strdup("raw");
+    return true;
+}
+
+/* A snapshot stream creates its own image. The stage is recorded first, so that the next run can
+ * remove it, or resume it if it is a first transfer. */
+static bool
+expect_snapshots(Receiver *receiver, Volume *volume, bool there, GError **error)
+{
+    if (volume->first == NULL) {
+        replica_stage(receiver->replica, volume->volid, "");
+    }
+    return volume->known && !there ? forget_image(receiver, volume, error)
+                                   : replica_write(receiver->replica, error);
+}
+
+static bool
+prepare_image(Receiver *receiver, Volume *volume, GError **error)
+{
+    bool there;
+
+    if (!replica_find(receiver->set, volume->volid, &there, error)) {
+        return false;
+    }
+    unlink(volume->changes); /* of a run that was dropped while the storage was away */
+    if (there && volume->known) {
+        repair_backup_save(receiver->cfs, receiver->job, volume->volid, volume->path,
+                           volume->format);
+    }
+    if (volume->offered != NULL && !receive_weigh_offer(receiver, volume, there, error)) {
+        return false;
+    }
+    if (volume->offered != NULL) {
+        return expect_snapshots(receiver, volume, there, error);
+    }
+    if (volume->file_bytes > 0) {
+        return make_file(receiver, volume, there, error);
+    }
+    if (there && volume->known
+        && !replica_is_as_left(receiver->replica, volume->volid, volume->path)) {
+        q_notice("VM %u: the replica of '%s' was modified; comparing it in full", receiver->vmid,
+                 volume->volid);
+        receiver->is_other = true;
+    }
+    if (there) {
+        return volume->known ? grow_copy(receiver, volume, error)
+                             : fit_image(receiver, volume, error);
+    }
+    if (volume->known) {
+        q_warn("VM %u: replica of '%s' is missing, starting a full sync", receiver->vmid,
+               volume->volid);
+    }
+    if (storage_streams(receiver->set, volume->volid, NULL)) {
+        storage_stage_drop(receiver->set, volume->volid, NULL); /* an unfinished first transfer */
+    }
+    return (!volume->known || forget_image(receiver, volume, error))
+           && receive_make_image(receiver, volume, error);
+}
+
+bool
+receive_prepare_images(Receiver *receiver, GError **error)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        if (!prepare_image(receiver, volume, error)) {
+            return q_prefix_error(error, "replica of '%s': ", volume->volid);
+        }
+    }
+    return true;
+}
+
+/* Changes to a complete copy are written beside it. Applying them takes a step for each L2 table
+ * that the file could have. With these clusters one covers 4 GiB, and a block still needs no data
+ * of the backing file. */
+static bool
+make_overlay(const Volume *volume, const char *path, GError **error)
+{
+    g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, volume->size);
+    const char *layout =
+        volume->size >= WIDE_TABLES_FROM_BYTES ? "-ocluster_size=256k,extended_l2=on" : NULL;
+    const char *const argv[] = { "qemu-img", "create",       "-q", "-f",         "qcow2",
+                                 "-F",       volume->format, "-b", volume->path, path,
+                                 size,       layout,         NULL };
+    QRunOptions options = { .timeout_ms = FORMAT_MS };
+
+    return q_run_ok(argv, &options, NULL, error);
+}
+
+bool
+receive_is_staged(const Receiver *receiver, const Volume *volume)
+{
+    return volume->known && !receiver->in_place
+           && (!receiver->resync || (volume->has_shrunk && receiver->session == NULL));
+}
+
+ReplicationImage *
+receive_open_image(const Receiver *receiver, Volume *volume, GError **error)
+{
+    bool beside = receive_is_staged(receiver, volume);
+
+    if (volume->image == NULL && beside && !make_overlay(volume, volume->changes, error)) {
+        return NULL;
+    }
+    if (volume->image == NULL) {
+        volume->image = replication_image_open(beside ? volume->changes : volume->path,
+                                               beside ? "qcow2" : volume->format, true, error);
+    }
+    return volume->image;
+}

@@ -1,0 +1,400 @@
+#include <string.h>
+#include "guest/branches.h"
+#include "guest/snapshot.h"
+#include "replication/replica/diverged.h"
+#include "replication/state/files.h"
+#include "replication/replica/inspect.h"
+#include "replication/replica/labels.h"
+#include "replication/replica/orphan.h"
+#include "replication/replica/own_disks.h"
+#include "replication/target/receive_priv.h"
+#include "replication/replica/twins.h"
+#include "replication/state/verify_record.h"
+#include "storage/core/chain.h"
+#include "storage/core/volume_id.h"
+#include "storage/volume.h"
+#include "sys/clock.h"
+#include "sys/log.h"
+
+/* G4 on the target of a run: the copy that is there is overwritten, set aside, or stops the job. */
+
+enum { HISTORY_WAIT_MS = 2000, POLL_MS = 10 };
+
+static bool
+has_position(const Receiver *receiver)
+{
+    return json_object_has_member(receiver->request, "position");
+}
+
+static DataPosition
+source_position(const Receiver *receiver)
+{
+    return data_position_parse(q_json_string(receiver->request, "position", NULL));
+}
+
+/* The source may have committed a branch that is not visible on this node yet. */
+static bool
+read_history(Receiver *receiver, GError **error)
+{
+    int64_t end_ms = q_clock_mono_ms() + HISTORY_WAIT_MS;
+
+    for (;;) {
+        data_history_free(receiver->history);
+        receiver->history = guest_branches_read(receiver->cfs, receiver->vmid, NULL, error);
+        if (receiver->history == NULL || q_clock_mono_ms() > end_ms
+            || data_history_head(receiver->history) >= source_position(receiver).branch) {
+            return receiver->history != NULL;
+        }
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+}
+
+/* The VM is on a node of an older release, so no copy with a position is current any more. */
+static bool
+end_ancestry(DataHistory *history, CfsTxn *txn, gpointer source, GError **error)
+{
+    guint count = history->branches->len;
+    bool has_ended = history->owner == NULL && history->writer == NULL;
+
+    if (count > 0 && !has_ended && g_strcmp0(history->owner, source) != 0) {
+        DataPosition next =
+            data_history_reserve(history, (DataPosition){ 0 }, NULL, q_clock_wall_ms());
+
+        data_history_activate(history, next.branch, NULL, NULL);
+        history->shutdown = false;
+    }
+    return true;
+}
+
+static GPtrArray *
+sent_volumes(const Receiver *receiver)
+{
+    JsonArray *rows = q_json_array(receiver->request, "volumes");
+    GPtrArray *volids = g_ptr_array_new();
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonNode *row = json_array_get_element(rows, i);
+
+        if (JSON_NODE_HOLDS_OBJECT(row)) {
+            g_ptr_array_add(volids, (char *)q_json_string(json_node_get_object(row), "volid", ""));
+        }
+    }
+    return volids;
+}
+
+static bool
+check_not_newer(Receiver *receiver, Replica *replica, GError **error)
+{
+    g_autofree char *before = replica_text(replica);
+    g_autoptr(GPtrArray) sent = sent_volumes(receiver);
+
+    if (!copy_labels_check(replica, receiver->set, sent, error)) {
+        return false;
+    }
+    g_autofree char *after = replica_text(replica);
+    if (strcmp(before, after) != 0 && !replica_write(replica, error)) {
+        return false;
+    }
+    if (replica->state != REPLICA_IDLE
+        || newest_target_action(receiver->history, replica->now.position, false,
+                                source_position(receiver))
+               != TARGET_REFUSE) {
+        return true;
+    }
+    return q_set_error(
+        error, Q_ERROR_CONFLICT,
+        "the copy of VM %u on node '%s' is newer than its disks on node '%s', and is "
+        "kept: see 'pvesr copies %u'",
+        receiver->vmid, cfs_client_node(receiver->cfs), receiver->source, receiver->vmid);
+}
+
+bool
+receive_check_position(Receiver *receiver, GError **error)
+{
+    if (!read_history(receiver, error)
+        || !inspection_record_found(receiver->cfs, receiver->source, receiver->vmid, receiver->job,
+                                    error)
+        || (!has_position(receiver)
+            && !guest_branches_update(receiver->cfs, receiver->vmid, end_ancestry,
+                                      (gpointer)receiver->source, error))) {
+        return false;
+    }
+    g_autoptr(GPtrArray) replicas = replica_list(receiver->vmid);
+    for (guint i = 0; i < replicas->len; i++) {
+        if (replica_origin(replicas->pdata[i], &receiver->context) == REPLICA_OF_THIS_VM
+            && !check_not_newer(receiver, replicas->pdata[i], error)) {
+            return false;
+        }
+    }
+    own_record_forget(receiver->vmid);
+    return true;
+}
+
+/* ------------------------------------------------------------------ overwrite, or set aside */
+
+/* The position does not cover what only the VM's own disks have: snapshots inside an image, and
+ * volumes that were not replicated and whose names have been reused. */
+static bool
+has_more_than_position(const Receiver *receiver, const Volume *volume)
+{
+    g_autoptr(StorageVolume) found = storage_volume_stat(receiver->set, volume->volid, NULL);
+
+    if (found == NULL) {
+        return false;
+    }
+    if (!volume->known || found->size_bytes > volume->size) {
+        return true;
+    }
+    if (volume->offered != NULL || volume->twins != NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) snapshots = storage_snapshots(receiver->set, volume->volid, NULL);
+    return snapshots == NULL || snapshots->len > 0;
+}
+
+static bool
+is_of_local_tool(const StorageSnapshot *snapshot, GPtrArray *offered)
+{
+    return !storage_is_point(snapshot->name) && snapshot->twin == NULL
+           && !chain_has_twin(offered, snapshot);
+}
+
+/* `zfs rollback -r` leaves the source's label as it is, but destroys the snapshot of the last run.
+ */
+static bool
+source_was_rolled_back(const Receiver *receiver, const Volume *volume)
+{
+    const DiskEvent *rollback =
+        disk_history_find(receiver->context.history, DISK_EVENT_ROLLBACK, NULL);
+    GPtrArray *offered = volume->twins != NULL ? volume->twins : volume->offered;
+
+    if (offered == NULL || strcmp(receiver->replica->source, receiver->source) != 0
+        || (rollback != NULL && rollback->serial > receiver->replica->now.serial)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) chain =
+        twins_chain(receiver->set, receiver->vmid, volume->volid, NULL, NULL);
+    if (chain == NULL || chain_twin_base(offered, chain) < 0) {
+        return false;
+    }
+    guint place = chain->len - 1;
+    while (place > 0 && is_of_local_tool(chain->pdata[place], offered)) {
+        place--;
+    }
+    const StorageSnapshot *last = chain->pdata[place];
+    g_autofree char *job = storage_point_job(last->name);
+    bool is_confirmed = volume->twins == NULL || last->twin != NULL;
+    return g_strcmp0(job, receiver->job) == 0 && is_confirmed && !chain_has_twin(offered, last);
+}
+
+/* The VM may continue from a copy that differs from another one, and this copy may be intact. A
+ * job's own disputed replica is kept by receive_keep_for_repair(). */
+static bool
+new_source_is_damaged(const Receiver *receiver)
+{
+    g_autoptr(GPtrArray) jobs = g_strcmp0(receiver->replica->source, receiver->source) != 0
+                                    ? replication_read_jobs(receiver->cfs, NULL)
+                                    : NULL;
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        ReplicationJob earlier = { .id = job->id, .target = (char *)receiver->source };
+        g_autoptr(Verification) record =
+            job->vmid == receiver->vmid ? verify_record_read(receiver->cfs, &earlier, NULL) : NULL;
+        g_autoptr(Verification) other = record != NULL && strcmp(job->id, receiver->job) != 0
+                                            ? verify_record_read(receiver->cfs, job, NULL)
+                                            : NULL;
+
+        if ((record != NULL && verification_needs_repair(record))
+            || (other != NULL && other->disputed)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* @extras: a greater size, snapshots and a damaged source count too, although they leave the
+ * position true */
+static bool
+is_doubtful(const Receiver *receiver, bool extras)
+{
+    const Replica *replica = receiver->replica;
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+        ReplicaImage image = replica_image_now(replica, volume->volid, volume->path);
+        const char *fault = q_json_string(replica->faults, volume->volid, "");
+
+        if ((volume->known
+             && (image == REPLICA_IMAGE_OLDER || image == REPLICA_IMAGE_CHANGED
+                 || strcmp(fault, REPLICA_FAULT_FOREIGN) == 0
+                 || source_was_rolled_back(receiver, volume)))
+            || (replica->found && (extras || !volume->known)
+                && has_more_than_position(receiver, volume))) {
+            return true;
+        }
+    }
+    return extras && new_source_is_damaged(receiver);
+}
+
+/* G3, where an older release has left one side without a position. Only times of the same node's
+ * clock are compared. */
+static bool
+is_known_ancestor(const Receiver *receiver)
+{
+    const Replica *replica = receiver->replica;
+    JsonObject *request = receiver->request;
+
+    if (replica->now.id == NULL) {
+        return false;
+    }
+    if (strcmp(replica->now.id, q_json_string(request, "last-sent", "")) == 0
+        || strcmp(replica->now.id, q_json_string(request, "last-received", "")) == 0) {
+        return replica->session == NULL || strcmp(replica->source, receiver->source) == 0;
+    }
+    const char *from = q_json_string(request, "received-from", "");
+    return replica->now.position.branch == 0 && replica->session == NULL
+           && (strcmp(from, replica->source) == 0
+               || strcmp(from, cfs_client_node(receiver->cfs)) == 0)
+           && replica->now.time_s <= q_json_int(request, "received-at", 0);
+}
+
+static bool
+may_overwrite(const Receiver *receiver, bool doubtful)
+{
+    DataPosition target = receiver->replica->now.position, source = source_position(receiver);
+
+    if (!has_position(receiver)) {
+        return !receiver->replica->found;
+    }
+    return newest_target_action(receiver->history, target, doubtful, source) == TARGET_OVERWRITE
+           || (!doubtful && data_compare(receiver->history, target, source) == DATA_UNKNOWN
+               && is_known_ancestor(receiver));
+}
+
+bool
+receive_may_overwrite(const Receiver *receiver)
+{
+    return receiver->replica->state == REPLICA_IDLE
+           && may_overwrite(receiver, is_doubtful(receiver, true));
+}
+
+/* Adds the memory of unfinished and deleted snapshots. A run frees it unless the VM names it. */
+static void
+add_deleted_memory(const Receiver *receiver, const GPtrArray *from, GPtrArray *volids)
+{
+    const Replica *replica = receiver->replica;
+    g_autofree char *prefix = g_strdup_printf("vm-%u-state-", receiver->vmid);
+    g_autoptr(GuestFile) file =
+        guest_file_read(receiver->cfs, receiver->source, receiver->vmid, NULL);
+    const char *unfinished = file != NULL ? guest_snapshot_partial(file->config) : NULL;
+
+    for (guint i = 0; i < from->len; i++) {
+        const char *volid = from->pdata[i], *name = volume_own_name(volid);
+
+        if (!g_str_has_prefix(name, prefix)) {
+            continue;
+        }
+        name += strlen(prefix);
+        g_autofree char *snapshot = g_strndup(name, strcspn(name, "."));
+        if (g_strcmp0(snapshot, unfinished) == 0
+            || replica_has_stale_snapshot(replica, &receiver->context, snapshot)) {
+            g_ptr_array_add(volids, g_strdup(volid));
+        }
+    }
+}
+
+GPtrArray *
+receive_weigh_copy(Receiver *receiver)
+{
+    Replica *replica = receiver->replica;
+    g_autoptr(GPtrArray) volids = orphan_volumes(replica);
+
+    if (replica->state != REPLICA_IDLE) {
+        return NULL;
+    }
+    bool doubtful = is_doubtful(receiver, true), overwrites = may_overwrite(receiver, doubtful);
+    bool keeps_position = !doubtful || !is_doubtful(receiver, false);
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+        guint index = 0;
+
+        volume->known = volume->known && overwrites;
+        if (overwrites) {
+            g_ptr_array_add(volids, g_strdup(volume->volid));
+        } else if (g_ptr_array_find_with_equal_func(volids, volume->volid, g_str_equal, &index)) {
+            g_ptr_array_remove_index(volids, index);
+        }
+    }
+    if (overwrites) {
+        if (replica->found) {
+            add_deleted_memory(receiver, replica->now.volumes, volids);
+            add_deleted_memory(receiver, replica->partial, volids);
+            replica_keep_only(replica, volids);
+        }
+        return NULL;
+    }
+    receiver->aside_position = keeps_position ? replica->now.position : (DataPosition){ 0 };
+    receiver->aside_time_s = replica->now.time_s;
+    receiver->aside_has_diverged =
+        !doubtful && replica->found
+        && data_compare(receiver->history, replica->now.position, source_position(receiver))
+               == DATA_DIVERGED;
+    replica_yield(replica);
+    return g_steal_pointer(&volids);
+}
+
+bool
+receive_owns(const Receiver *receiver, const Volume *volume)
+{
+    const Replica *replica = receiver->replica;
+    g_auto(CopyLabel) label = { 0 };
+
+    if (volume->known || !replica_is_partial(replica, volume->volid)) {
+        return volume->known;
+    }
+    if (!has_position(receiver)) {
+        return true;
+    }
+    /* A file system that was mounted late may have put a whole disk in the place of a part. */
+    return copy_label_read(receiver->set, receiver->vmid, volume->volid, &label, NULL)
+           && (label.position.branch == 0
+               || (copy_label_is_listed(replica, volume->volid)
+                   && copy_label_is_expected(replica, volume->volid, &label))
+               || data_is_contained(receiver->history, label.position, source_position(receiver)));
+}
+
+bool
+receive_keep_absent(Receiver *receiver, bool *kept, GError **error)
+{
+    JsonArray *absent = q_json_array(receiver->request, "absent");
+    g_autoptr(GPtrArray) volids = g_ptr_array_new();
+    g_autofree char *name = diverged_name(receiver->vmid, q_clock_wall_s());
+
+    for (guint i = 0; absent != NULL && i < json_array_get_length(absent); i++) {
+        const char *volid = q_json_string_at(absent, i);
+
+        if (volid != NULL
+            && (replica_has(receiver->replica, volid)
+                || replica_is_partial(receiver->replica, volid))) {
+            g_ptr_array_add(volids, (gpointer)volid);
+        }
+    }
+    /* Without a position of the source, the whole replica is set aside as one set. */
+    return source_position(receiver).branch == 0 || receiver->replica->found
+           || receiver->replica->state == REPLICA_PROMOTED
+           || orphan_set_aside(receiver->cfs, receiver->set, name, volids, kept, error);
+}
+
+void
+receive_note_arrival(Receiver *receiver)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(OwnCopy) own = own_disks_are_tracked(receiver->cfs, receiver->vmid)
+                                 ? own_copy_read(receiver->cfs, NULL, receiver->vmid, &error)
+                                 : NULL;
+
+    if ((own == NULL || !own_copy_arrived(own, &error)) && error != NULL) {
+        q_warn("VM %u: its position is stored by the next run: %s", receiver->vmid, error->message);
+    }
+}

@@ -1,0 +1,130 @@
+#include "replication/target/receive_repair.h"
+#include <string.h>
+#include "replication/replica/diverged.h"
+#include "replication/state/verify_record.h"
+#include "sys/clock.h"
+#include "sys/log.h"
+
+/*
+ * The target's part of a repair. If both sides can read the blocks that differ, the replica may be
+ * the intact side, so a copy of it becomes diverged data before anything is overwritten. The
+ * replica itself stays complete, and a failover can use it all the time.
+ *
+ * The set's record names the repair in `repair`. It gets a position when all volumes are copied.
+ */
+
+/* (transfer full) (nullable). A source of release 0.4.0 repairs without asking. */
+static char *
+find_repair(const Receiver *receiver, GError **error)
+{
+    const char *requested = q_json_string(receiver->request, "keep-for-repair", NULL);
+
+    if (requested != NULL || receiver->number == REPLICATION_MOVING) {
+        return requested != NULL && *requested != '\0' ? g_strdup(requested) : NULL;
+    }
+    ReplicationJob to_here = { .id = (char *)receiver->job,
+                               .target = (char *)cfs_client_node(receiver->cfs) };
+    g_autoptr(Verification) record = verify_record_read(receiver->cfs, &to_here, error);
+    return record != NULL && verification_repair_step(record) == REPAIR_KEEP_FIRST
+               ? verification_repair_name(record, receiver->job)
+               : NULL;
+}
+
+/* (transfer full) (nullable) */
+static char *
+find_set(const char *repair, bool complete)
+{
+    g_autoptr(JsonArray) sets = diverged_list();
+
+    for (guint i = 0; i < json_array_get_length(sets); i++) {
+        JsonObject *set = json_array_get_object_element(sets, i);
+
+        if (strcmp(q_json_string(set, "repair", ""), repair) == 0
+            && (bool)json_object_has_member(set, "position") == complete) {
+            return g_strdup(q_json_string(set, "name", ""));
+        }
+    }
+    return NULL;
+}
+
+/* All of them, because only a whole VM can be restored. A volume that is not known has been set
+ * aside by this run, or was never complete. */
+static GPtrArray *
+volumes_to_keep(const Receiver *receiver, GError **error)
+{
+    g_autoptr(GPtrArray) volids = g_ptr_array_new();
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+        bool exists = false;
+
+        if (volume->known && !replica_find(receiver->set, volume->volid, &exists, error)) {
+            return NULL;
+        }
+        if (exists) {
+            g_ptr_array_add(volids, volume->volid);
+        }
+    }
+    return g_steal_pointer(&volids);
+}
+
+/* No notification is due for a set that is still being copied. */
+static bool
+keep(Receiver *receiver, const char *repair, GPtrArray *volids, GError **error)
+{
+    const ReplicaGeneration *now = &receiver->replica->now;
+    g_autofree char *name = diverged_name(receiver->vmid, q_clock_wall_s());
+    g_autoptr(JsonObject) copying = q_json_with_string("repair", repair);
+    g_autoptr(JsonObject) complete = q_json_with_int("notified", 0);
+
+    json_object_set_int_member(copying, "notified", 1);
+    if (!diverged_keep_copies(receiver->set, receiver->cfs, name, volids, copying, error)
+        || !diverged_set_position(name, now->position, now->time_s, error)
+        || !diverged_update(name, complete, error)) {
+        return false;
+    }
+    q_notice("job %s: kept the replica from before its repair as '%s'", receiver->job, name);
+    return true;
+}
+
+static bool
+keep_once(Receiver *receiver, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *repair = find_repair(receiver, &cause);
+
+    if (repair == NULL) {
+        return cause == NULL || q_propagate_error(error, &cause);
+    }
+    g_autofree char *complete = find_set(repair, true), *interrupted = find_set(repair, false);
+    if (interrupted != NULL
+        && !diverged_discard(receiver->set, receiver->cfs, interrupted, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) volids = volumes_to_keep(receiver, error);
+    return volids != NULL
+           && (complete != NULL || volids->len == 0 || keep(receiver, repair, volids, error));
+}
+
+JsonObject *
+receive_keep_for_repair(Receiver *receiver, GError **error)
+{
+    const char *repair = q_json_string(receiver->request, "keep-for-repair", NULL);
+    g_autoptr(GError) cause = NULL;
+
+    if (g_strcmp0(repair, "") == 0 || receive_work_long(receiver, keep_once, &cause)) {
+        g_autofree char *kept = repair != NULL && *repair != '\0' ? find_set(repair, true) : NULL;
+
+        return kept != NULL ? q_json_with_string("kept", kept) : json_object_new();
+    }
+    g_autofree char *why = g_strdup_printf("node '%s' cannot keep a copy of it: %s",
+                                           cfs_client_node(receiver->cfs), cause->message);
+    if (repair == NULL) {
+        q_set_error(error, Q_ERROR_CONFLICT,
+                    "the repair of the replica waits: %s; to overwrite it, upgrade node '%s' and "
+                    "run: pvesr repair %s --force 1",
+                    why, receiver->source, receiver->job);
+        return NULL;
+    }
+    return q_json_with_string("waits", why);
+}

@@ -1,0 +1,378 @@
+#include <string.h>
+#include "replication/replica/labels.h"
+#include "replication/replica/points.h"
+#include "replication/target/receive_priv.h"
+#include "replication/target/receive_write.h"
+#include "replication/replica/twins.h"
+#include "storage/zfs_cache.h"
+#include "sys/clock.h"
+
+/*
+ * The target of a synchronous session. It writes to the replica in place, and acknowledges a write
+ * only when that is durable (Y5). Unacknowledged writes are in flight for the guest, so any subset
+ * of them leaves a state that a power cut could have left.
+ *
+ * Whatever may take longer than a write can wait is left to a second thread: the record, labels and
+ * snapshots. The source's TWIN asks for a "step", and is answered when that is done:
+ *
+ *   store     the record has the generation of the last MARK
+ *   take      the snapshot "name" of the volumes in "ids"
+ *   confirm   those are the twins of "ids", outside of "uncertain"; all but "keep" are pruned
+ *   memory-*  see receive_memory.c
+ *
+ * A second FINISH ends the session, and gives the replica the position of a migration's target.
+ */
+
+enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 256, BUSY_POLL_MS = 2 };
+
+typedef struct {
+    Receiver *receiver;
+    ReplicaWriter *writer;
+    uint64_t number;      /* of the last message */
+    JsonObject *handover; /* the second FINISH */
+
+    GThread *worker;
+    GAsyncQueue *tasks;   /* Task */
+    GAsyncQueue *answers; /* JsonObject */
+    guint unanswered;
+} Target;
+
+typedef struct {
+    Replica *record;     /* (nullable): a copy; the session changes the original */
+    JsonObject *request; /* (nullable): a TWIN. With neither, the worker ends */
+} Task;
+
+bool
+receive_is_mirrored(const Receiver *receiver)
+{
+    return receiver->session != NULL && receiver->resync;
+}
+
+void
+receive_sync_note_images(Receiver *receiver)
+{
+    for (guint i = 0; receiver->session != NULL && i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        stat(volume->path, &volume->noted);
+    }
+}
+
+bool
+receive_sync_begin(Receiver *receiver, GError **error)
+{
+    if (receiver->replica->state != REPLICA_IDLE) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "the replica is incomplete");
+    }
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (!replica_has(receiver->replica, volume->volid)
+            || !replica_is_as_left(receiver->replica, volume->volid, volume->path)) {
+            return q_set_error(error, Q_ERROR_CONFLICT, "the replica of '%s' was replaced",
+                               volume->volid);
+        }
+    }
+    receive_sync_note_images(receiver);
+    replica_begin_session(receiver->replica, receiver->session);
+    return replica_write(receiver->replica, error);
+}
+
+/* Writes to a deleted image still succeed. */
+static bool
+is_replaced(const Volume *volume)
+{
+    struct stat now;
+
+    return S_ISREG(volume->noted.st_mode)
+           && (stat(volume->path, &now) != 0 || now.st_ino != volume->noted.st_ino
+               || now.st_dev != volume->noted.st_dev
+               || (strcmp(volume->format, "raw") == 0 && now.st_size < volume->noted.st_size));
+}
+
+bool
+receive_sync_check_images(Receiver *receiver, GError **error)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (is_replaced(volume)) {
+            replica_lose(receiver->replica, volume->volid);
+            /* With a generation to build on, release 0.3.0 would refill it from its bitmap alone.
+             */
+            g_clear_pointer(&receiver->replica->now.id, g_free);
+            replica_set_mark(receiver->replica, volume->volid, NULL);
+            return q_set_error(error, Q_ERROR_IO, "the replica of '%s' was deleted or replaced",
+                               volume->volid);
+        }
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ the second thread */
+
+static bool
+confirm_twin(Receiver *receiver, const Volume *volume, JsonObject *request, GError **error)
+{
+    g_autoptr(GArray) uncertain =
+        q_ranges_get(q_json_object(request, "uncertain"), volume->volid, error);
+    g_auto(GStrv) keep = g_strsplit(q_json_string(request, "keep", ""), " ", -1);
+    const char *id = q_json_string(q_json_object(request, "ids"), volume->volid, "");
+
+    if (uncertain == NULL
+        || !twins_add(receiver->set, receiver->vmid, volume->volid,
+                      q_json_string(request, "name", ""), id, uncertain, error)) {
+        return false;
+    }
+    receive_prune_twins(receiver, volume, (const char *const *)keep);
+    return true;
+}
+
+/* Of the first @count volumes. */
+static void
+remove_taken(const Receiver *receiver, JsonObject *request, guint count)
+{
+    for (guint i = 0; i < count; i++) {
+        const char *volid = ((const Volume *)receiver->volumes->pdata[i])->volid;
+
+        if (json_object_has_member(q_json_object(request, "ids"), volid)) {
+            points_remove(receiver->set, volid, q_json_string(request, "name", ""));
+        }
+    }
+}
+
+static bool
+take_step(Receiver *receiver, JsonObject *request, GError **error)
+{
+    JsonObject *ids = q_json_object(request, "ids");
+    bool takes = strcmp(q_json_string(request, "step", ""), "take") == 0;
+
+    for (guint i = 0; ids != NULL && i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (json_object_has_member(ids, volume->volid)
+            && !(takes ? receive_take_twin(receiver->set, volume,
+                                           q_json_string(request, "name", ""), error)
+                       : confirm_twin(receiver, volume, request, error))) {
+            remove_taken(receiver, request, takes ? i : 0);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The first task has the record with which the session began. */
+static gpointer
+work(gpointer data)
+{
+    const Target *target = data;
+    Receiver *receiver = target->receiver;
+    g_autofree Task *first = g_async_queue_pop(target->tasks);
+
+    copy_labels_write(first->record, receiver->set, first->record->now.volumes, NULL);
+    replica_record_free(first->record);
+    if (receive_is_mirrored(receiver)) {
+        receive_end_resync(receiver, NULL);
+        receive_drop_equal_aside(receiver);
+    }
+    for (;;) {
+        g_autofree Task *task = g_async_queue_pop(target->tasks);
+        g_autoptr(Replica) record = task->record;
+        g_autoptr(JsonObject) request = task->request;
+        g_autoptr(GError) error = NULL;
+
+        if (request == NULL) {
+            return NULL;
+        }
+        JsonObject *answer = json_object_new();
+        bool done = record != NULL
+                        ? replica_write(record, &error)
+                              && receive_memory_end_step(receiver, record, request, answer, &error)
+                        : take_step(receiver, request, &error);
+        q_json_set_optional(answer, "error", done ? NULL : error->message);
+        g_async_queue_push(target->answers, answer);
+    }
+}
+
+static void
+add_task(Target *target, bool with_record, JsonObject *request)
+{
+    g_autofree char *text = with_record ? replica_text(target->receiver->replica) : NULL;
+    Task task = { text != NULL ? replica_parse(text, NULL) : NULL, request };
+
+    target->unanswered += request != NULL;
+    g_async_queue_push(target->tasks, g_memdup2(&task, sizeof task));
+}
+
+/* ------------------------------------------------------------------ messages */
+
+/* A source of an earlier release takes the acknowledgement for the proof that it is stored. */
+static bool
+take_mark(Target *target, const ReplicationMessage *message, GError **error)
+{
+    Receiver *receiver = target->receiver;
+    const char *generation = message->length > 0 ? g_bytes_get_data(message->payload, NULL) : NULL;
+
+    if (!receive_sync_check_images(receiver, error)
+        || (generation != NULL && !replica_writer_flush(target->writer, error))) {
+        return false;
+    }
+    receiver->replica->now.position.tick =
+        MAX(receiver->replica->now.position.tick, message->volume);
+    replica_advance(receiver->replica, generation, (int64_t)message->offset);
+    return generation == NULL || receiver->resync || replica_write(receiver->replica, error);
+}
+
+static bool
+take_request(Target *target, const ReplicationMessage *message, GError **error)
+{
+    g_autoptr(JsonObject) request = replication_payload_json(message, error);
+
+    if (request == NULL || !replica_writer_flush(target->writer, error)) {
+        return false;
+    }
+    if (message->kind == REPLICATION_FINISH) {
+        target->handover = g_steal_pointer(&request);
+        return true;
+    }
+    const char *step = q_json_string(request, "step", "");
+    bool is_memory = g_str_has_prefix(step, "memory-"),
+         stores = is_memory || strcmp(step, "store") == 0;
+    if (is_memory && target->unanswered > 0) {
+        return q_set_error(error, Q_ERROR_BUSY, "an earlier request has not completed");
+    }
+    if (is_memory && !receive_memory_begin_step(target->receiver, target->writer, request, error)) {
+        return false;
+    }
+    add_task(target, stores, g_steal_pointer(&request));
+    return true;
+}
+
+static bool
+take_message(Target *target, const ReplicationMessage *message, GError **error)
+{
+    switch (message->kind) {
+    case REPLICATION_DATA:
+    case REPLICATION_ZERO:
+        return replica_writer_write(target->writer, message, error);
+    case REPLICATION_MARK:
+        return take_mark(target, message, error);
+    case REPLICATION_TWIN:
+    case REPLICATION_FINISH:
+        return take_request(target, message, error);
+    default:
+        return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the source");
+    }
+}
+
+/* Sends the answers of the second thread meanwhile. */
+static bool
+wait_for_message(Target *target, GError **error)
+{
+    ReplicationStream *stream = target->receiver->stream;
+    int64_t end_ms = q_clock_mono_ms() + (REPLICATION_SILENCE_S * (int64_t)1000);
+
+    do {
+        g_autoptr(JsonObject) answer =
+            target->unanswered > 0 ? g_async_queue_try_pop(target->answers) : NULL;
+
+        target->unanswered -= answer != NULL;
+        if (answer != NULL && !replication_send_json(stream, REPLICATION_OK, answer, error)) {
+            return false;
+        }
+        if (replication_stream_wait(stream, target->unanswered > 0 ? BUSY_POLL_MS : 1000)) {
+            return true;
+        }
+    } while (q_clock_mono_ms() < end_ms);
+    return q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
+}
+
+/* All writes that have arrived share one flush. */
+static bool
+take_batch(Target *target, GError **error)
+{
+    ReplicationStream *stream = target->receiver->stream;
+    uint64_t bytes = 0, last = target->number + BATCH_MESSAGES;
+
+    if (!wait_for_message(target, error)) {
+        return false;
+    }
+    do {
+        g_auto(ReplicationMessage) message = { 0 };
+
+        if (!replication_receive(stream, &message, error)
+            || !take_message(target, &message, error)) {
+            return false;
+        }
+        bytes += message.length;
+    } while (++target->number < last && bytes < BATCH_BYTES && target->handover == NULL
+             && replication_stream_wait(stream, 0));
+    return replica_writer_flush(target->writer, error)
+           && replication_send(stream, REPLICATION_ACKNOWLEDGE, 0, target->number, 0, NULL, error);
+}
+
+/* ------------------------------------------------------------------ the session */
+
+/* After a failure the record stays as after a crash. */
+static bool
+end_session(Receiver *receiver, JsonObject *handover, GError **error)
+{
+    Replica *replica = receiver->replica;
+    bool synced = true;
+
+    if (!receive_sync_check_images(receiver, error)) {
+        replica_write(replica, NULL);
+        return false;
+    }
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        g_clear_pointer(&volume->image, replication_image_close);
+        synced = replication_image_sync(volume->path, synced ? error : NULL) && synced;
+    }
+    if (!synced) {
+        return false;
+    }
+    if (handover != NULL) {
+        replica_advance(replica, q_json_string(handover, "generation", ""),
+                        q_json_int(handover, "time", 0));
+        replica->now.position = data_position_parse(q_json_string(handover, "position", NULL));
+    }
+    replica_end_session(replica);
+    replica_mark(replica, receiver->set);
+    return replica_write(replica, error);
+}
+
+bool
+receive_sync_serve(Receiver *receiver, GError **error)
+{
+    Target target = { .receiver = receiver,
+                      .writer = g_steal_pointer(&receiver->writer),
+                      .tasks = g_async_queue_new(),
+                      .answers = g_async_queue_new_full((GDestroyNotify)json_object_unref) };
+    g_autoptr(JsonObject) answer = json_object_new();
+    g_autoptr(GError) cause = NULL;
+
+    zfs_cache_enable(false);
+    add_task(&target, true, NULL);
+    target.worker = g_thread_new("slow work", work, &target);
+    while (target.handover == NULL && take_batch(&target, &cause)) {
+    }
+    add_task(&target, false, NULL);
+    g_thread_join(target.worker);
+    g_clear_pointer(&receiver->added, receive_volume_free);
+    g_async_queue_unref(target.tasks);
+    g_async_queue_unref(target.answers);
+    replica_writer_free(target.writer);
+    g_autoptr(JsonObject) handover = target.handover;
+    if (cause != NULL) {
+        end_session(receiver, NULL, NULL);
+        /* The source ends a session by closing the stream. */
+        return cause->code == Q_ERROR_UNREACHABLE || q_propagate_error(error, &cause);
+    }
+    if (!end_session(receiver, handover, error)) {
+        return false;
+    }
+    receive_count_changes(receiver);
+    return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
+}

@@ -1,0 +1,16 @@
+#pragma once
+#include "replication/wire/stream.h"
+
+/* Writes the DATA and ZERO messages of a synchronous job to the replica's images, in place. */
+typedef struct ReplicaWriter ReplicaWriter;
+
+/** replica_writer_new: @volumes: (element-type Volume): borrowed. A volume's `image` is used if it
+ *  is open, and opened if it is needed; the caller closes it. */
+ReplicaWriter *replica_writer_new(GPtrArray *volumes);
+void replica_writer_extend(ReplicaWriter *writer); /* a volume was appended to its list */
+void replica_writer_free(ReplicaWriter *writer);   /* NULL is fine */
+
+bool replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message, GError **error);
+
+/** replica_writer_flush: all earlier writes are durable when this has succeeded (Y5). */
+bool replica_writer_flush(ReplicaWriter *writer, GError **error);
