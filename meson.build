@@ -32,6 +32,7 @@ json_dep = dependency('json-glib-1.0')
 subdir('tools/pch')
 glib_dep += pch_dep
 
+check_layers = find_program('tools/check-layers')
 check_pure = find_program('tools/check-pure')
 check_floors = find_program('tools/check-floors')
 

@@ -14,6 +14,7 @@ folders = [
 ]
 
 pure = []
+layered = {} # a directory with layers of its own -> their libraries, lowest first
 foreach folder : folders
   if fs.exists(folder / 'meson.build')
     subdir(folder)
@@ -21,6 +22,9 @@ foreach folder : folders
 endforeach
 
 test('floors', check_floors, args: [meson.current_source_dir(), folders], suite: 'house')
+foreach name, libs : layered
+  test('layers-' + name, check_layers, args: libs, suite: 'house')
+endforeach
 foreach lib : pure
   test('pure-' + lib.name(), check_pure, args: [lib], suite: 'house')
 endforeach
