@@ -5,6 +5,7 @@
 #include "replication/replica/copy_list.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/replica/diverged.h"
+#include "replication/replica/diverged_expiry.h"
 #include "replication/replica/store.h"
 #include "sys/log.h"
 

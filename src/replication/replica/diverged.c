@@ -1,19 +1,14 @@
 #include "replication/replica/diverged.h"
-#include <errno.h>
-#include <fcntl.h>
-#include <linux/fs.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 #include "cfs/status.h"
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/release.h"
+#include "replication/replica/diverged_priv.h"
 #include "replication/replica/store.h"
-#include "storage/core/chain.h"
 #include "storage/core/volume_id.h"
-#include "storage/fork.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -25,13 +20,7 @@
 
 #define DIVERGED_DIR Q_STATE_DIR "/diverged"
 
-enum {
-    DAY_LOOKS = 86400 / REPLICA_LOOK_S,
-    KEEP_LOOKS = 7 * DAY_LOOKS,
-    TIGHT_PERCENT = 15, /* of a storage that are free */
-    SPARE_PERCENT = 5,  /* are never taken for a copy: other guests live there */
-    LOCK_WAIT_MS = 30000,
-};
+enum { LOCK_WAIT_MS = 30000 };
 
 static char *
 record_path(const char *name)
@@ -60,8 +49,8 @@ diverged_read(const char *name, GError **error)
     return g_steal_pointer(&record);
 }
 
-static bool
-write_record(const char *name, JsonObject *record, GError **error)
+bool
+diverged_write(const char *name, JsonObject *record, GError **error)
 {
     g_autofree char *path = record_path(name);
 
@@ -69,16 +58,16 @@ write_record(const char *name, JsonObject *record, GError **error)
            && q_record_write(Q_RECORD_DIVERGED, path, record, error);
 }
 
-static QFileLock *
-lock_records(GError **error)
+QFileLock *
+diverged_lock(GError **error)
 {
     return q_file_make_dir(DIVERGED_DIR, 0700, error)
                ? q_file_lock(DIVERGED_DIR "/.lock", LOCK_WAIT_MS, error)
                : NULL;
 }
 
-static void
-copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
+void
+diverged_copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
 {
     json_object_set_member(to, name, json_node_copy(value));
 }
@@ -86,14 +75,14 @@ copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
 bool
 diverged_update(const char *name, JsonObject *members, GError **error)
 {
-    g_autoptr(QFileLock) lock = lock_records(error);
+    g_autoptr(QFileLock) lock = diverged_lock(error);
     g_autoptr(JsonObject) record = lock != NULL ? diverged_read(name, error) : NULL;
 
     if (record == NULL) {
         return false;
     }
-    json_object_foreach_member(members, copy_member, record);
-    return write_record(name, record, error);
+    json_object_foreach_member(members, diverged_copy_member, record);
+    return diverged_write(name, record, error);
 }
 
 bool
@@ -110,7 +99,7 @@ bool
 diverged_forget(const char *name, GError **error)
 {
     g_autofree char *path = record_path(name);
-    g_autoptr(QFileLock) lock = lock_records(error);
+    g_autoptr(QFileLock) lock = diverged_lock(error);
 
     return lock != NULL && q_record_remove(Q_RECORD_DIVERGED, path, error);
 }
@@ -138,8 +127,8 @@ diverged_vmid(const char *name)
     return vmid <= G_MAXUINT32 ? (uint32_t)vmid : 0;
 }
 
-static JsonObject *
-new_record(const char *name, uint32_t vmid)
+JsonObject *
+diverged_new_record(const char *name, uint32_t vmid)
 {
     JsonObject *record = json_object_new();
 
@@ -154,15 +143,15 @@ bool
 diverged_begin(const char *name, DataPosition position, int64_t time_s, int64_t vm_created_s,
                GError **error)
 {
-    g_autoptr(JsonObject) record = new_record(name, diverged_vmid(name));
+    g_autoptr(JsonObject) record = diverged_new_record(name, diverged_vmid(name));
     g_autofree char *text = data_position_text(position);
-    g_autoptr(QFileLock) lock = lock_records(error);
+    g_autoptr(QFileLock) lock = diverged_lock(error);
 
     json_object_set_string_member(record, "position", text);
     json_object_set_int_member(record, "data_time", time_s);
     json_object_set_object_member(record, "unfinished",
                                   q_json_with_int("vm-created", vm_created_s));
-    return lock != NULL && write_record(name, record, error);
+    return lock != NULL && diverged_write(name, record, error);
 }
 
 char *
@@ -183,8 +172,8 @@ diverged_unfinished(uint32_t vmid, int64_t *vm_created_s)
 }
 
 /* Removes the row of an attempt that ended before its volume was renamed. @volid: NULL: any */
-static void
-drop_attempt(StorageSet *set, JsonArray *rows, const char *volid)
+void
+diverged_drop_attempt(StorageSet *set, JsonArray *rows, const char *volid)
 {
     guint count = json_array_get_length(rows);
     JsonObject *last = count > 0 ? json_array_get_object_element(rows, count - 1) : NULL;
@@ -199,7 +188,7 @@ drop_attempt(StorageSet *set, JsonArray *rows, const char *volid)
 bool
 diverged_finish(StorageSet *set, const char *name, GError **error)
 {
-    g_autoptr(QFileLock) lock = lock_records(error);
+    g_autoptr(QFileLock) lock = diverged_lock(error);
     g_autoptr(JsonObject) record = lock != NULL ? diverged_read(name, NULL) : NULL;
 
     if (record == NULL) {
@@ -207,122 +196,18 @@ diverged_finish(StorageSet *set, const char *name, GError **error)
     }
     JsonArray *rows = q_json_array(record, "volumes");
     if (q_json_object(record, "restore") == NULL) { /* which renames them */
-        drop_attempt(set, rows, NULL);
+        diverged_drop_attempt(set, rows, NULL);
     }
     if (json_array_get_length(rows) == 0) {
         g_clear_pointer(&lock, q_file_unlock);
         return diverged_forget(name, error);
     }
     json_object_remove_member(record, "unfinished");
-    return write_record(name, record, error);
+    return diverged_write(name, record, error);
 }
 
-/* ------------------------------------------------------------------ room */
-
-static char *
-storage_id_of(const char *volid)
-{
-    return g_strndup(volid, strcspn(volid, ":"));
-}
-
-/* All zero if the storage does not tell. */
-static StorageStatus
-room_of(StorageSet *set, const char *volid)
-{
-    g_autofree char *id = storage_id_of(volid);
-    Storage *storage = storage_get(set, id, NULL);
-    StorageStatus status = { 0 }, room = { 0 };
-
-    if (storage != NULL) {
-        storage_status(storage, &status);
-    }
-    if (status.active) {
-        room =
-            (StorageStatus){ .total_bytes = status.total_bytes, .avail_bytes = status.avail_bytes };
-    }
-    storage_status_clear(&status);
-    return room;
-}
-
-/* Does a copy beside @path share its blocks, as on btrfs and XFS? */
-static bool
-shares_blocks(const char *path)
-{
-    g_autofree char *folder = g_path_get_dirname(path);
-    int one = open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    int other = one >= 0 ? open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600) : -1;
-    bool shares = other >= 0 && ioctl(other, FICLONE, one) == 0;
-
-    if (one >= 0) {
-        close(one);
-    }
-    if (other >= 0) {
-        close(other);
-    }
-    return shares;
-}
-
-static uint64_t
-bytes_for_copy(StorageSet *set, const char *volid)
-{
-    g_autofree char *id = storage_id_of(volid);
-    g_autoptr(StorageVolume) volume = storage_volume_stat(set, volid, NULL);
-    g_autofree char *path =
-        volume != NULL ? storage_path(set, volid, NULL, NULL, NULL, NULL) : NULL;
-
-    if (path == NULL) {
-        return 0;
-    }
-    /* Snapshots of ZFS are passed on as streams, whatever its files could share. */
-    bool is_zfs = strcmp(storage_type(storage_get(set, id, NULL)), "zfspool") == 0;
-    uint64_t shared_bytes = storage_referenced_bytes(set, volid);
-    uint64_t data_bytes = MAX(volume->used_bytes - volume->reserved_bytes, shared_bytes);
-    /* diverged_keep() releases the reservation, and the copy gets that space. */
-    return !is_zfs && shares_blocks(path) ? 0
-                                          : data_bytes - MIN(data_bytes, volume->reserved_bytes);
-}
-
-bool
-diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error)
-{
-    for (guint i = 0; i < volids->len; i++) {
-        const char *volid = volids->pdata[i];
-        StorageStatus room = room_of(set, volid);
-        uint64_t needed = 0;
-
-        for (guint k = 0; k <= i; k++) {
-            bool is_beside = strncmp(volids->pdata[k], volid, strcspn(volid, ":") + 1) == 0;
-            needed += is_beside ? bytes_for_copy(set, volids->pdata[k]) : 0;
-        }
-        uint64_t wanted = needed + room.total_bytes / 100 * SPARE_PERCENT;
-        if (needed > 0 && room.total_bytes > 0 && wanted > room.avail_bytes) {
-            g_autofree char *more =
-                g_format_size_full(wanted - room.avail_bytes, G_FORMAT_SIZE_IEC_UNITS);
-            return q_set_error(
-                error, Q_ERROR_FULL,
-                "'%s' on the target holds data from when the VM ran there, and there is no space "
-                "for a replica beside it: free %s of that storage, or discard that data by "
-                "deleting the volume with the storage's own tools",
-                volid, more);
-        }
-    }
-    return true;
-}
-
-/* ------------------------------------------------------------------ setting aside */
-
-/* "vm-100-diverged-TIME-N", with the ending that tells a file's format. */
-static char *
-name_aside(const char *name, const char *volid, uint32_t vmid, guint number)
-{
-    const char *ending = strrchr(volume_own_name(volid), '.');
-
-    return g_strdup_printf("vm-%u-diverged-%s-%u%s", vmid, strrchr(name, '-') + 1, number,
-                           ending != NULL ? ending : "");
-}
-
-static void
-add_row(JsonArray *rows, const char *volid, const char *kept, uint64_t size_bytes)
+void
+diverged_add_row(JsonArray *rows, const char *volid, const char *kept, uint64_t size_bytes)
 {
     JsonObject *row = q_json_with_string("volid", volid);
 
@@ -331,68 +216,8 @@ add_row(JsonArray *rows, const char *volid, const char *kept, uint64_t size_byte
     json_array_add_object_element(rows, row);
 }
 
-/* The record first: after a crash in between, the volume has one of two known names. */
-static bool
-keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, bool is_own,
-     GError **error)
-{
-    uint32_t vmid = 0;
-    g_autofree char *path = storage_path(set, volid, NULL, &vmid, NULL, error);
-    g_autoptr(StorageVolume) found = path != NULL ? storage_volume_stat(set, volid, error) : NULL;
-    g_autoptr(QFileLock) lock = found != NULL ? lock_records(error) : NULL;
-    g_autoptr(JsonObject) record = diverged_read(name, NULL);
-
-    if (lock == NULL) {
-        return false;
-    }
-    record = record != NULL ? record : new_record(name, vmid);
-    JsonArray *rows = q_json_array(record, "volumes");
-    drop_attempt(set, rows, volid);
-    g_autofree char *aside = name_aside(name, volid, vmid, json_array_get_length(rows));
-    g_autofree char *kept =
-        g_strdup_printf("%.*s%s", (int)(volume_own_name(volid) - volid), volid, aside);
-    add_row(rows, volid, kept, found->size_bytes);
-    if (!write_record(name, record, error)) {
-        return false;
-    }
-    g_clear_pointer(&lock, q_file_unlock);
-    VolumeRelease release = {
-        .set = set, .cfs = cfs, .vmid = vmid, .others_only = is_own, .keeps_replicas = is_own
-    };
-    g_autofree char *given = volume_release_rename(&release, volid, vmid, aside, error);
-    if (given != NULL && found->reserved_bytes > 0) {
-        return storage_unreserve(set, given, error);
-    }
-    return given != NULL
-           || q_prefix_error(
-               error,
-               "'%s' holds data from when the VM was on this node, and cannot be set aside: ",
-               volid);
-}
-
-bool
-diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, GError **error)
-{
-    return keep(set, cfs, name, volid, false, error);
-}
-
-bool
-diverged_keep_own(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
-                  GError **error)
-{
-    return keep(set, cfs, name, volid, true, error);
-}
-
-static bool
-copy_file(const char *from, const char *to, GError **error)
-{
-    const char *const argv[] = { "cp", "--reflink=auto", "--sparse=always", "--", from, to, NULL };
-
-    return q_space_run(argv, NULL, to, 0, error);
-}
-
-static const char *
-kept_of(JsonObject *record, const char *volid)
+const char *
+diverged_find_kept(JsonObject *record, const char *volid)
 {
     JsonArray *rows = record != NULL ? q_json_array(record, "volumes") : NULL;
 
@@ -410,144 +235,15 @@ diverged_kept(const char *name, const char *volid)
 {
     g_autoptr(JsonObject) record = diverged_read(name, NULL);
 
-    return g_strdup(kept_of(record, volid));
-}
-
-/* Creates the volume @to with the content of @from. */
-static bool
-copy_volume(StorageSet *set, CfsClient *cfs, const char *from, const char *to, GError **error)
-{
-    g_autofree char *storage = storage_id_of(to);
-    g_autofree char *format = NULL;
-    uint32_t vmid = 0;
-    g_autofree char *to_path = storage_path(set, to, &format, &vmid, NULL, error);
-    g_autoptr(StorageVolume) old = to_path != NULL ? storage_volume_stat(set, from, error) : NULL;
-    g_autofree char *from_path =
-        old != NULL ? storage_path(set, from, NULL, NULL, NULL, error) : NULL;
-    g_autofree char *made = from_path != NULL
-                                ? storage_alloc(set, cfs, storage, vmid, volume_own_name(to),
-                                                format, old->size_bytes, error)
-                                : NULL;
-
-    if (made == NULL) {
-        return false;
-    }
-    return g_str_has_prefix(from_path, "/dev/")
-               ? storage_copy(set, from, NULL, to, 0, NULL, NULL, error)
-               : copy_file(from_path, to_path, error) && q_sync_path(to_path, 0, error);
+    return g_strdup(diverged_find_kept(record, volid));
 }
 
 bool
-diverged_go_on(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, GError **error)
+diverged_copy_file(const char *from, const char *to, GError **error)
 {
-    g_autoptr(JsonObject) record = diverged_read(name, NULL);
-    const char *kept = kept_of(record, volid);
+    const char *const argv[] = { "cp", "--reflink=auto", "--sparse=always", "--", from, to, NULL };
 
-    if (kept == NULL) {
-        return q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' is not kept in '%s'", volid, name);
-    }
-    return copy_volume(set, cfs, kept, volid, error)
-           || q_prefix_error(error,
-                             "beside '%s', which holds data that only this node had: ", name);
-}
-
-static bool
-check_room_for_copies(StorageSet *set, GPtrArray *volids, GError **error)
-{
-    for (guint i = 0; i < volids->len; i++) {
-        g_autofree char *id = storage_id_of(volids->pdata[i]);
-        StorageStatus room = room_of(set, volids->pdata[i]);
-        uint64_t needed = 0;
-
-        for (guint k = 0; k < volids->len; k++) {
-            g_autofree char *other = storage_id_of(volids->pdata[k]);
-            g_autofree char *path = storage_path(set, volids->pdata[k], NULL, NULL, NULL, NULL);
-            g_autoptr(StorageVolume) volume =
-                strcmp(id, other) == 0 && path != NULL && !shares_blocks(path)
-                    ? storage_volume_stat(set, volids->pdata[k], NULL)
-                    : NULL;
-
-            needed += volume != NULL ? volume->used_bytes : 0;
-        }
-        uint64_t wanted = needed + room.total_bytes / 100 * SPARE_PERCENT;
-        if (needed > 0 && room.total_bytes > 0 && wanted > room.avail_bytes) {
-            g_autofree char *more =
-                g_format_size_full(wanted - room.avail_bytes, G_FORMAT_SIZE_IEC_UNITS);
-            return q_set_error(error, Q_ERROR_FULL, "storage '%s' needs %s more", id, more);
-        }
-    }
-    return true;
-}
-
-static bool
-record_copies(StorageSet *set, const char *name, GPtrArray *volids, JsonObject *record,
-              GError **error)
-{
-    for (guint i = 0; i < volids->len; i++) {
-        const char *volid = volids->pdata[i];
-        g_autoptr(StorageVolume) found = storage_volume_stat(set, volid, error);
-        g_autofree char *aside = name_aside(name, volid, diverged_vmid(name), i);
-        g_autofree char *kept =
-            g_strdup_printf("%.*s%s", (int)(volume_own_name(volid) - volid), volid, aside);
-
-        if (found == NULL) {
-            return false;
-        }
-        add_row(q_json_array(record, "volumes"), volid, kept, found->size_bytes);
-    }
-    g_autoptr(QFileLock) lock = lock_records(error);
-    return lock != NULL && write_record(name, record, error);
-}
-
-bool
-diverged_keep_copies(StorageSet *set, CfsClient *cfs, const char *name, GPtrArray *volids,
-                     JsonObject *members, GError **error)
-{
-    g_autoptr(JsonObject) record = new_record(name, diverged_vmid(name));
-
-    json_object_foreach_member(members, copy_member, record);
-    if (!check_room_for_copies(set, volids, error)
-        || !record_copies(set, name, volids, record, error)) {
-        return false;
-    }
-    for (guint i = 0; i < volids->len; i++) {
-        const char *kept = kept_of(record, volids->pdata[i]);
-        g_autoptr(StorageVolume) copy = copy_volume(set, cfs, volids->pdata[i], kept, error)
-                                            ? storage_volume_stat(set, kept, error)
-                                            : NULL;
-
-        if (copy == NULL || (copy->reserved_bytes > 0 && !storage_unreserve(set, kept, error))) {
-            diverged_discard(set, cfs, name, NULL); /* or else it expires */
-            return false;
-        }
-    }
-    return true;
-}
-
-bool
-diverged_pass_on(StorageSet *set, const char *name, const char *volid, GPtrArray *wanted,
-                 GError **error)
-{
-    g_autoptr(JsonObject) record = diverged_read(name, NULL);
-    const char *kept = kept_of(record, volid), *before = NULL;
-
-    if (kept == NULL) {
-        return q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' is not kept in '%s'", volid, name);
-    }
-    g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, kept, error);
-    int base = chain != NULL ? chain_base(wanted, chain) : -1;
-    for (int i = 0; i <= base; i++) {
-        const StorageSnapshot *snapshot = wanted->pdata[i];
-
-        if (!chain_has(chain, snapshot)) {
-            continue;
-        }
-        if (!storage_pass_on(set, kept, before, snapshot->name, volid, error)) {
-            return false;
-        }
-        before = snapshot->name;
-    }
-    return chain != NULL;
+    return q_space_run(argv, NULL, to, 0, error);
 }
 
 /* ------------------------------------------------------------------ what there is */
@@ -641,7 +337,7 @@ export_volume(StorageSet *set, JsonObject *row, const char *folder, GHashTable *
         return false;
     }
     return access(to, F_OK) == 0 ? q_set_error(error, Q_ERROR_EXISTS, "'%s' already exists", to)
-                                 : copy_file(from, to, error) && q_sync_path(to, 0, error);
+                                 : diverged_copy_file(from, to, error) && q_sync_path(to, 0, error);
 }
 
 bool
@@ -714,31 +410,33 @@ diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **err
     return diverged_forget(name, error);
 }
 
-/* Under the lock, because keep() writes its record before the volume gets its name, and a record is
- * removed only after its volumes. */
+/* Under the lock, because diverged_keep() writes its record before the volume gets its name, and a
+ * record is removed only after its volumes. */
 static bool
 adopt_volume(StorageSet *set, const StorageVolume *volume, GError **error)
 {
     g_auto(GStrv) words = g_strsplit(volume_own_name(volume->volid), "-", -1);
     g_autofree char *name = g_strdup_printf("diverged-%s-%s", words[1], words[3]);
-    g_autoptr(QFileLock) lock = lock_records(error);
+    g_autoptr(QFileLock) lock = diverged_lock(error);
     g_autoptr(JsonObject) record = diverged_read(name, NULL);
     bool exists = false;
 
     if (lock == NULL
         || (record != NULL
-            && (!q_json_bool(record, "found", false) || kept_of(record, volume->volid) != NULL))) {
+            && (!q_json_bool(record, "found", false)
+                || diverged_find_kept(record, volume->volid) != NULL))) {
         return lock != NULL;
     }
     if (record == NULL) {
-        record = new_record(name, diverged_vmid(name));
+        record = diverged_new_record(name, diverged_vmid(name));
         json_object_set_int_member(record, "time", g_ascii_strtoll(words[3], NULL, 10));
         json_object_set_boolean_member(record, "found", true);
         json_object_set_int_member(record, "notified", 1);
     }
-    add_row(q_json_array(record, "volumes"), volume->volid, volume->volid, volume->size_bytes);
+    diverged_add_row(q_json_array(record, "volumes"), volume->volid, volume->volid,
+                     volume->size_bytes);
     return replica_find(set, volume->volid, &exists, error)
-           && (!exists || write_record(name, record, error));
+           && (!exists || diverged_write(name, record, error));
 }
 
 static bool
@@ -773,75 +471,4 @@ diverged_find(StorageSet *set, CfsClient *cfs)
             }
         }
     }
-}
-
-static bool
-is_in_the_way(StorageSet *set, JsonObject *record)
-{
-    JsonArray *volumes = q_json_array(record, "volumes");
-    bool tight = false;
-
-    for (guint i = 0; volumes != NULL && !tight && i < json_array_get_length(volumes); i++) {
-        StorageStatus room =
-            room_of(set, q_json_string(json_array_get_object_element(volumes, i), "kept", ""));
-
-        tight = room.avail_bytes < room.total_bytes / 100 * TIGHT_PERCENT;
-    }
-    return tight;
-}
-
-static void
-end_free(gpointer data)
-{
-    DivergedEnd *end = data;
-
-    g_free(end->name);
-    g_free(end);
-}
-
-/* Returns: (nullable): why the set has expired */
-static const char *
-count_look(StorageSet *set, JsonObject *record, const DivergedExpiry *expiry)
-{
-    const char *name = q_json_string(record, "name", "");
-    int64_t looks = q_json_int(record, "looks", 0) + 1;
-    int64_t announced = q_json_int(record, "announced", 0); /* at this count of looks */
-    const char *why = looks > KEEP_LOOKS - DAY_LOOKS ? "diverged data is kept for 7 days"
-                      : is_in_the_way(set, record)   ? "less than 15 % of its storage is free"
-                                                     : NULL;
-    g_autoptr(JsonObject) members = q_json_with_int("looks", looks);
-    g_autoptr(GError) error = NULL;
-
-    if (why == NULL || !expiry->may_expire(diverged_vmid(name), expiry->data)) {
-        announced = 0;
-    } else if (announced == 0 && expiry->announce(name, why, expiry->data)) {
-        announced = looks;
-    }
-    int64_t left =
-        announced > 0 ? announced + DAY_LOOKS - looks : MAX(KEEP_LOOKS - looks, DAY_LOOKS);
-    json_object_set_int_member(members, "announced", announced);
-    json_object_set_int_member(members, "expires", q_clock_wall_s() + left * REPLICA_LOOK_S);
-    if (!diverged_update(name, members, &error)) {
-        q_warn("diverged disks '%s': %s", name, error->message);
-    }
-    return announced > 0 && looks - announced >= DAY_LOOKS ? why : NULL;
-}
-
-GPtrArray *
-diverged_look(StorageSet *set, const DivergedExpiry *expiry)
-{
-    g_autoptr(JsonArray) rows = diverged_list();
-    GPtrArray *ends = g_ptr_array_new_with_free_func(end_free);
-
-    for (guint i = 0; i < json_array_get_length(rows); i++) {
-        JsonObject *record = json_array_get_object_element(rows, i);
-        const char *why =
-            q_json_bool(record, "found", false) ? NULL : count_look(set, record, expiry);
-
-        if (why != NULL) {
-            DivergedEnd end = { g_strdup(q_json_string(record, "name", "")), why };
-            g_ptr_array_add(ends, g_memdup2(&end, sizeof end));
-        }
-    }
-    return ends;
 }

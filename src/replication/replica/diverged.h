@@ -22,10 +22,6 @@
 char *diverged_name(uint32_t vmid, int64_t now_s);
 uint32_t diverged_vmid(const char *name); /* 0: not the name of a set */
 
-/** diverged_check_room: before @volids (element-type utf8) are set aside: their storages have room
- *  for the copies that take their places. Errors: Q_ERROR_FULL */
-bool diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error);
-
 /** diverged_begin: creates the set @name, without volumes and unfinished. The other parameters are
  *  those of diverged_set_position(), and the VM's creation time. */
 bool diverged_begin(const char *name, DataPosition position, int64_t time_s, int64_t vm_created_s,
@@ -40,19 +36,6 @@ bool diverged_finish(StorageSet *set, const char *name, GError **error);
 /** diverged_kept: (transfer full) (nullable): the ID that @volid has in the set @name */
 char *diverged_kept(const char *name, const char *volid);
 
-/** diverged_keep: gives @volid another name, as belonging to set @name. There is no @volid then. */
-bool diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
-                   GError **error);
-
-/** diverged_keep_own: likewise for a disk of a stopped VM on this node, which gets another copy. */
-bool diverged_keep_own(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
-                       GError **error);
-
-/** diverged_keep_copies: makes the set @name of copies of @volids (element-type utf8), which stay
- * as they are. Its record has @members before the first copy begins. Errors: Q_ERROR_FULL */
-bool diverged_keep_copies(StorageSet *set, CfsClient *cfs, const char *name, GPtrArray *volids,
-                          JsonObject *members, GError **error);
-
 /** diverged_set_position: after diverged_keep(). @time_s: of the data; 0: unknown */
 bool diverged_set_position(const char *name, DataPosition position, int64_t time_s, GError **error);
 
@@ -60,16 +43,6 @@ bool diverged_set_position(const char *name, DataPosition position, int64_t time
 JsonObject *diverged_read(const char *name, GError **error);
 bool diverged_update(const char *name, JsonObject *members, GError **error); /* sets them in it */
 bool diverged_forget(const char *name, GError **error); /* removes it, but no volume */
-
-/** diverged_go_on: makes @volid anew, with what set @name keeps of it, so that only what differs
- *  has to come. */
-bool diverged_go_on(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
-                    GError **error);
-
-/** diverged_pass_on: likewise for a volume that comes as snapshots: it gets those of @wanted
- *  (element-type StorageSnapshot) that are kept. If there are none, there is no @volid. */
-bool diverged_pass_on(StorageSet *set, const char *name, const char *volid, GPtrArray *wanted,
-                      GError **error);
 
 /** diverged_list: (transfer full): [{name, vmid, time, volumes: [{volid, kept, size}]}]
  *  kept: the volume that has it now */
@@ -91,20 +64,3 @@ char *diverged_status_text(JsonArray *records);
 /** diverged_export: copies the images of @name to @folder. */
 bool diverged_export(StorageSet *set, const char *name, const char *folder, GError **error);
 bool diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **error);
-
-typedef struct {
-    char *name;
-    const char *why;
-} DivergedEnd;
-
-typedef struct {
-    bool (*may_expire)(uint32_t vmid, gpointer data); /* the VM does not depend on its sets */
-    bool (*announce)(const char *name, const char *why, gpointer data); /* false: not sent */
-    gpointer data;
-} DivergedExpiry;
-
-/** diverged_look: once every REPLICA_LOOK_S, while quorate. Looks are counted, not days of the wall
- *  clock, which may jump: what nobody else has must not go early for that.
- *  An expiry is announced after 6 days, or when less than 15 % of the storage is free.
- *  Returns: (transfer full) (element-type DivergedEnd): the sets that were announced a day ago */
-GPtrArray *diverged_look(StorageSet *set, const DivergedExpiry *expiry);

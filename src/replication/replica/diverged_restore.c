@@ -10,6 +10,7 @@
 #include "guest/release.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/diverged.h"
+#include "replication/replica/diverged_keep.h"
 #include "replication/state/files.h"
 #include "replication/replica/own_disks.h"
 #include "replication/replica/points.h"

@@ -7,6 +7,7 @@
 #include "replication/core/newest.h"
 #include "replication/core/validity.h"
 #include "replication/replica/diverged.h"
+#include "replication/replica/diverged_keep.h"
 #include "replication/state/files.h"
 #include "replication/replica/labels.h"
 #include "replication/replica/status.h"

@@ -2,6 +2,7 @@
 #include "cfs/cluster_version.h"
 #include "guest/file.h"
 #include "replication/replica/diverged.h"
+#include "replication/replica/diverged_keep.h"
 #include "replication/state/files.h"
 #include "replication/replica/orphan.h"
 #include "replication/replica/points.h"

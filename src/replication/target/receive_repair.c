@@ -1,6 +1,7 @@
 #include "replication/target/receive_repair.h"
 #include <string.h>
 #include "replication/replica/diverged.h"
+#include "replication/replica/diverged_keep.h"
 #include "replication/state/verify_record.h"
 #include "sys/clock.h"
 #include "sys/log.h"

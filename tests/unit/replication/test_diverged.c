@@ -1,6 +1,8 @@
 #include "replication/replica/diverged.h"
 #include "cfs/status.h"
 #include "place.h"
+#include "replication/replica/diverged_expiry.h"
+#include "replication/replica/diverged_keep.h"
 #include "sys/clock.h"
 
 #define NAME "diverged-100-1772226450"
