@@ -58,7 +58,6 @@ replica_end_receiver(uint32_t vmid)
     while (was_alive && (q_process_alive(pid, ticks) || kill(-pid, 0) == 0)
            && q_clock_mono_ms() < end_ms) {
         kill(-pid, SIGKILL);
-        kill(pid, SIGKILL); /* one from before an upgrade leads no group */
         g_usleep(10 * 1000);
     }
     unlink(path);

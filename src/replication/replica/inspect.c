@@ -385,17 +385,6 @@ is_not_in(gpointer vmid, gpointer value, gpointer set)
     return !g_hash_table_contains(set, vmid);
 }
 
-/* A session outlives an upgrade, and one of an older release never gives the copies a position. */
-static void
-end_old_session(uint32_t vmid)
-{
-    g_autoptr(Replica) record = own_record_read(vmid);
-
-    if (record == NULL && guest_sync_is_mirrored(vmid)) {
-        q_file_unlock(guest_sync_suspend(vmid, "an upgrade", NULL));
-    }
-}
-
 static void
 take_turn(Step *step, uint32_t vmid, bool is_here, bool requested, int64_t end_ms)
 {
@@ -404,7 +393,6 @@ take_turn(Step *step, uint32_t vmid, bool is_here, bool requested, int64_t end_m
     bool urgent = turn == NULL || turn->was_here != is_here || requested;
 
     if (turn == NULL) {
-        end_old_session(vmid);
         turn = g_new0(Turn, 1);
         g_hash_table_insert(inspection->turns, GUINT_TO_POINTER(vmid), turn);
     }

@@ -225,9 +225,8 @@ may_dispose(CfsClient *cfs, const Replica *replica, char **source)
     }
     *source = replication_status_own_position(cfs, owner, replica->vmid);
     return replica->state == REPLICA_EMPTY
-           || (*source == NULL
-                   ? g_strcmp0(history->owner, owner) != 0
-                   : **source != '\0' && action_for(history, replica, *source) != TARGET_REFUSE);
+           || (*source != NULL && **source != '\0'
+               && action_for(history, replica, *source) != TARGET_REFUSE);
 }
 
 void

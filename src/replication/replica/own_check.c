@@ -15,7 +15,6 @@
 #include "replication/replica/inspect.h"
 #include "replication/replica/status.h"
 #include "replication/replica/store.h"
-#include "replication/state/sync_record.h"
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
 #include "sys/clock.h"
@@ -32,7 +31,6 @@ struct PublishedCopies {
     GHashTable *rows; /* node -> JsonObject: REPLICATION_STATUS_KEY */
     GHashTable *own;  /* likewise REPLICATION_COPIES_KEY */
     bool is_pending;  /* a node has not published yet */
-    bool is_mixed;    /* a node may run an older release, whose CRM records no approval */
 };
 
 static JsonObject *
@@ -61,12 +59,7 @@ published_copies_read(CfsClient *cfs)
             continue;
         }
         g_autofree char *copies = cfs_status_get(cfs, node, REPLICATION_COPIES_KEY, NULL);
-        if (copies == NULL || *copies == '\0') {
-            g_autofree char *level = cfs_status_get(cfs, node, SYNC_SUPPORT_KEY, NULL);
-
-            published->is_pending |= g_strcmp0(level, SYNC_SUPPORT_NO_POSITIONS) != 0;
-            published->is_mixed |= g_strcmp0(level, SYNC_SUPPORT_LEVEL) != 0;
-        }
+        published->is_pending |= copies == NULL || *copies == '\0';
         g_hash_table_insert(published->own, g_strdup(node),
                             read_rows(cfs, node, REPLICATION_COPIES_KEY));
         g_hash_table_insert(published->rows, g_strdup(node),
@@ -208,7 +201,7 @@ own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, c
     probe_volumes(own);
     OwnVerdict verdict =
         newest_judge(own->history, &own->disks, (OtherCopy *)others->data, others->len, &best);
-    bool by_ha = use == OWN_USE_HA_START && !published->is_mixed;
+    bool by_ha = use == OWN_USE_HA_START;
     if (newest_may_start(own->history, verdict, by_ha)
         || (verdict == OWN_BEHIND && use == OWN_USE_RUN)
         || (own->record->accepted && !own->disks.lost)) {
@@ -246,8 +239,7 @@ char *
 own_copy_damage(const OwnCopy *own, const PublishedCopies *published)
 {
     bool is_decided = g_strcmp0(own->history->approved_node, own->disks.node) == 0
-                      || own->is_unclaimed || published->is_mixed
-                      || !has_intact_replica(own, published);
+                      || own->is_unclaimed || !has_intact_replica(own, published);
     g_autoptr(GPtrArray) jobs = !is_decided ? replication_read_jobs(own->cfs, NULL) : NULL;
 
     return jobs != NULL && verify_record_suspects(own->cfs, jobs, own->file->vmid, own->disks.node)

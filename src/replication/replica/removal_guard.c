@@ -16,7 +16,7 @@ enum { RECEIVER_WAIT_MS = 2000 };
 
 /* ------------------------------------------------------------------ decisions */
 
-/* Whether the usable @keeper has all that @copy has. An older release reports no positions; then
+/* Whether the usable @keeper has all that @copy has. An older release stored no positions; then
  * the VM's disks count as the newest, and of two replicas the later one. */
 static bool
 has_data_of(const DataHistory *history, const Copy *keeper, const Copy *copy)

@@ -8,7 +8,7 @@
 #define REPLICATION_STATUS_KEY "replica"
 
 /* VMID -> position, for the replicated VMs on a node whose disks are usable. A node sets it after
- * the first REPLICATION_STATUS_KEY, also if it is "{}". A node of an older release has none. */
+ * the first REPLICATION_STATUS_KEY, also if it is "{}". */
 #define REPLICATION_COPIES_KEY "copies"
 
 /** replication_status_publish: both keys of this node. May wait for a storage.
@@ -16,7 +16,7 @@
 void replication_status_publish(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection);
 
 /** replication_status_own_position: (transfer full): that @node has published for its VM @vmid; "":
- *  none. NULL: the node publishes no positions. */
+ *  none. NULL: the node has not published its positions. */
 char *replication_status_own_position(CfsClient *cfs, const char *node, uint32_t vmid);
 
 /**

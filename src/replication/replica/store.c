@@ -462,7 +462,7 @@ settle(Replica *replica, StorageSet *set, bool labels, GError **error)
         replica_applied(replica);
         replica_mark(replica, set);
         json_object_foreach_member(old_marks, keep_mark, replica->marks); /* they stay in doubt */
-        /* A source of an older release sends no position, and the last one must not stay. */
+        /* A generation without a position must not keep the labels of the last one. */
         if (replica->now.position.branch != 0 ? labels
                                               : json_object_get_size(replica->labels) > 0) {
             copy_labels_write(replica, set, replica->now.volumes, points);

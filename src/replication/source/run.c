@@ -188,23 +188,16 @@ run_name_there(const Run *run, const char *volid)
     return name != NULL ? name : volid;
 }
 
-/* What is as it was here need not be sent only if all of it is there. */
 static bool
-look_at_answers(Run *run, GError **error)
+check_response(const Run *run, GError **error)
 {
     JsonArray *volumes = q_json_array(run->begun, "volumes");
 
-    for (guint i = 0; i < run->volumes->len; i++) {
-        const char *answer = json_array_get_string_element(volumes, i);
-
-        /* Who does not know of files would write this one into the disk that it holds. */
-        if (goes_as_file(run, run->volumes->pdata[i]) != (strcmp(answer, "file") == 0)) {
-            return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "node '%s' cannot receive disks with their snapshots: upgrade it",
-                               run->job->target);
-        }
-    }
-    return true;
+    return (volumes != NULL && json_array_get_length(volumes) == run->volumes->len
+            && q_json_object(run->begun, "snapshots") != NULL
+            && (!run->resyncs || q_json_object(run->begun, "twins") != NULL))
+           || q_set_error(error, Q_ERROR_INVALID, "node '%s' has sent an incomplete response",
+                          run->job->target);
 }
 
 /* What the target needs to know of volume @n. */
@@ -324,13 +317,8 @@ run_ask_target(Run *run, GError **error)
         run_sayf(run, "node '%s' had disks of its own: set aside there as %s", run->job->target,
                  q_json_string(run->begun, "diverged", ""));
     }
-    if (!look_at_answers(run, error) || !run_repair_agree(run, error)) {
+    if (!check_response(run, error) || !run_repair_agree(run, error)) {
         return false;
-    }
-    if (run->run->session != NULL && q_json_string(run->begun, "boot", NULL) == NULL) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "node '%s' cannot replicate synchronously: upgrade it",
-                           run->job->target);
     }
     run->base = g_strdup(q_json_string(run->begun, "generation", NULL));
     run->seq = MAX(q_json_int(run->begun, "seq", 0), run->state.seq) + 1;

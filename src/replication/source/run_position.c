@@ -182,7 +182,7 @@ run_follow_position(Run *run, GError **error)
     if (run->is_written) {
         run->position.extent = DATA_MIRROR;
     }
-    if (!run->is_written || !run->run->moving || !q_json_bool(run->begun, "positions", false)) {
+    if (!run->is_written || !run->run->moving) {
         return true;
     }
     return replication_reserve_position(run->run->cfs, run->job->vmid, &run->position, error);

@@ -169,8 +169,8 @@ run_agree_on_snapshots(Run *run, GError **error)
     for (guint i = 0; i < run->volumes->len; i++) {
         char *volid = run->volumes->pdata[i];
         const char *there = run_name_there(run, volid);
-        JsonArray *rows = answers != NULL ? q_json_array(answers, there) : NULL;
-        const char *why = answers != NULL ? q_json_string(answers, there, "") : "upgrade it";
+        JsonArray *rows = q_json_array(answers, there);
+        const char *why = q_json_string(answers, there, "");
         g_autoptr(GPtrArray) theirs = chain_parse(rows, error);
         const char *twin = run_twin_base(run, volid);
 

@@ -11,9 +11,9 @@
 enum { POLL_MS = 200, SESSION_WAIT_MS = 15000, BOOT_WAIT_MS = 3000 };
 
 bool
-sync_node_knows_twins(CfsClient *cfs, const char *node)
+sync_node_has_booted(CfsClient *cfs, const char *node)
 {
-    g_autofree char *value = cfs_status_get(cfs, node, SYNC_TWINS_KEY, NULL);
+    g_autofree char *value = cfs_status_get(cfs, node, SYNC_SUPPORT_KEY, NULL);
 
     return value != NULL && *value != '\0';
 }
@@ -22,9 +22,7 @@ void
 sync_wait_for_boot(CfsClient *cfs, const char *node)
 {
     for (int waited_ms = 0; waited_ms < BOOT_WAIT_MS; waited_ms += POLL_MS) {
-        g_autofree char *level = cfs_status_get(cfs, node, SYNC_SUPPORT_KEY, NULL);
-
-        if (level != NULL && *level != '\0') {
+        if (sync_node_has_booted(cfs, node)) {
             break;
         }
         g_usleep((gulong)POLL_MS * 1000);

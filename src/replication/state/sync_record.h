@@ -7,13 +7,12 @@
 /* The status key by which a node reports that it can take part in synchronous replication. */
 #define SYNC_SUPPORT_KEY "replication-sync"
 #define SYNC_SUPPORT_LEVEL "2"
-#define SYNC_SUPPORT_NO_POSITIONS "1"      /* release 0.3.0 */
-#define SYNC_TWINS_KEY "replication-twins" /* "1": it resynchronizes in place, and knows twins */
+#define SYNC_TWINS_KEY "replication-twins" /* always "1"; release 0.4.0 reads it */
 
 /** sync_wait_for_boot: waits a little for the quorate-schedd of a node that has just come online.
  */
 void sync_wait_for_boot(CfsClient *cfs, const char *node);
-bool sync_node_knows_twins(CfsClient *cfs, const char *node);
+bool sync_node_has_booted(CfsClient *cfs, const char *node);
 
 /* Both updates fail unless the VM's run record has the start ID of @record, or both have none. */
 

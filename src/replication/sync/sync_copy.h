@@ -31,7 +31,7 @@ void sync_copy_end(SyncCopy *copy);
 GPtrArray *sync_copy_volumes(const SyncCopy *copy); /* in the stream's order */
 const GuestFile *sync_copy_file(const SyncCopy *copy);
 const char *sync_copy_boot(const SyncCopy *copy); /* the target's */
-/** sync_copy_twins: its members are the volumes that can have twins; NULL: an earlier release */
+/** sync_copy_twins: its members are the volumes that can have twins */
 JsonObject *sync_copy_twins(const SyncCopy *copy);
 
 int sync_copy_efi_disk(const SyncCopy *copy);         /* for SyncRelayOptions */

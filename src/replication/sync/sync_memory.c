@@ -86,7 +86,7 @@ sync_memory_send(SyncSession *session, CfsClient *cfs, JsonObject *request, Sync
     if (volumes == NULL || !g_ptr_array_find_with_equal_func(volumes, volid, g_str_equal, NULL)) {
         return volumes != NULL; /* it is on a shared storage */
     }
-    if (sync_copy_twins(session->copy) == NULL || !sync_session_has_volumes(session, set, file)) {
+    if (!sync_session_has_volumes(session, set, file)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "it needs a resynchronization");
     }
     bool has_zero_tail = length > 0 && storage_can(set, volid, STORAGE_CAN_SPARSE, NULL);

@@ -47,7 +47,7 @@ find_job(const GuestCall *call, bool incoming)
             : NULL;
 
     return online != NULL && g_hash_table_contains(online, peer)
-                   && sync_node_knows_twins(call->cfs, peer)
+                   && sync_node_has_booted(call->cfs, peer)
                ? g_strdup(job->id)
                : NULL;
 }

@@ -70,15 +70,13 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Steady, steady_clear)
 static bool
 has_twins(const SyncSession *session)
 {
-    JsonObject *twins = sync_copy_twins(session->copy);
-
-    return twins != NULL && json_object_get_size(twins) > 0;
+    return json_object_get_size(sync_copy_twins(session->copy)) > 0;
 }
 
 static bool
 can_twin(const SyncSession *session, const char *volid)
 {
-    return has_twins(session) && json_object_has_member(sync_copy_twins(session->copy), volid);
+    return json_object_has_member(sync_copy_twins(session->copy), volid);
 }
 
 /* ------------------------------------------------------------------ what must not change */
@@ -308,7 +306,6 @@ ask(const SyncSession *session, ReplicationKind kind, JsonObject *request, GErro
     return answer != NULL;
 }
 
-/* An earlier release has stored the mark when it acknowledges it. */
 static bool
 store_mark(const Steady *steady, const char *generation)
 {
@@ -318,8 +315,7 @@ store_mark(const Steady *steady, const char *generation)
     if (!sync_relay_mark(session->relay, generation, steady->point.tick)) {
         return false;
     }
-    if (sync_copy_twins(session->copy) != NULL
-        && !ask(session, REPLICATION_TWIN, q_json_with_string("step", "store"), &error)) {
+    if (!ask(session, REPLICATION_TWIN, q_json_with_string("step", "store"), &error)) {
         sync_relay_leave(session->relay, error->message, true);
     }
     return error == NULL;
@@ -593,8 +589,8 @@ carries(const SyncSession *session, JsonObject *request)
 {
     GPtrArray *ours = sync_copy_volumes(session->copy);
     JsonArray *volumes = q_json_array(request, "volumes");
-    bool all = sync_copy_twins(session->copy) != NULL && volumes != NULL
-               && strcmp(q_json_string(request, "job", ""), session->record->job) == 0;
+    bool all =
+        volumes != NULL && strcmp(q_json_string(request, "job", ""), session->record->job) == 0;
 
     for (guint i = 0; all && i < json_array_get_length(volumes); i++) {
         all =

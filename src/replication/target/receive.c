@@ -243,7 +243,7 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     JsonArray *rows = json_array_new();
 
     json_object_set_int_member(answer, "seq", seq);
-    json_object_set_boolean_member(answer, "positions", TRUE);
+    json_object_set_boolean_member(answer, "positions", TRUE); /* release 0.4.0 reads it */
     if (generation != NULL) {
         json_object_set_string_member(answer, "generation", generation);
     }
@@ -269,8 +269,8 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     return answer;
 }
 
-/* The source may have seen an event that is not visible on this node yet. A source of an older
- * version sends no serial number. */
+/* The source may have seen an event that is not visible on this node yet. The passes of a live
+ * migration send no serial number. */
 static bool
 read_context(Receiver *receiver, JsonObject *request, GError **error)
 {
@@ -424,6 +424,9 @@ begin(Receiver *receiver, GError **error)
     receiver->session = g_strdup(q_json_string(request, "session", NULL));
     receiver->sign = q_json_string(request, "sign", NULL);
     receiver->resync = q_json_bool(request, "resync", false);
+    if (receiver->session != NULL && !receiver->resync) {
+        return q_set_error(error, Q_ERROR_INVALID, "a session must begin with a resynchronization");
+    }
     if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, request, error)) {
         return false;
     }

@@ -133,9 +133,7 @@ receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **e
         g_clear_pointer(&receiver->replica, replica_record_free);
         return false;
     }
-    return (is_mirrored
-            || (receive_work_long(receiver, apply, error)
-                && (receiver->session == NULL || receive_sync_begin(receiver, error))))
+    return (is_mirrored || receive_work_long(receiver, apply, error))
            && replication_send_json(receiver->stream, REPLICATION_OK, answer, error)
-           && (receiver->session == NULL || receive_sync_serve(receiver, error));
+           && (!is_mirrored || receive_sync_serve(receiver, error));
 }

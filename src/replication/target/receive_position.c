@@ -49,21 +49,15 @@ read_history(Receiver *receiver, GError **error)
     }
 }
 
-/* The VM is on a node of an older release, so no copy with a position is current any more. */
+/* Only a VM that has never been replicated comes without a position. */
 static bool
-end_ancestry(DataHistory *history, CfsTxn *txn, gpointer source, GError **error)
+check_has_position(const Receiver *receiver, GError **error)
 {
-    guint count = history->branches->len;
-    bool has_ended = history->owner == NULL && history->writer == NULL;
-
-    if (count > 0 && !has_ended && g_strcmp0(history->owner, source) != 0) {
-        DataPosition next =
-            data_history_reserve(history, (DataPosition){ 0 }, NULL, q_clock_wall_ms());
-
-        data_history_activate(history, next.branch, NULL, NULL);
-        history->shutdown = false;
-    }
-    return true;
+    return has_position(receiver) || receiver->history->branches->len == 0
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "node '%s' has not reported how recent its disks of VM %u are; "
+                          "check its release with 'pvecm status'",
+                          receiver->source, receiver->vmid);
 }
 
 static GPtrArray *
@@ -111,12 +105,9 @@ check_not_newer(Receiver *receiver, Replica *replica, GError **error)
 bool
 receive_check_position(Receiver *receiver, GError **error)
 {
-    if (!read_history(receiver, error)
+    if (!read_history(receiver, error) || !check_has_position(receiver, error)
         || !inspection_record_found(receiver->cfs, receiver->source, receiver->vmid, receiver->job,
-                                    error)
-        || (!has_position(receiver)
-            && !guest_branches_update(receiver->cfs, receiver->vmid, end_ancestry,
-                                      (gpointer)receiver->source, error))) {
+                                    error)) {
         return false;
     }
     g_autoptr(GPtrArray) replicas = replica_list(receiver->vmid);

@@ -199,5 +199,4 @@ bool receive_is_mirrored(const Receiver *receiver);
 void receive_sync_note_images(Receiver *receiver);
 /** receive_sync_check_images: G9: they are still the files that were noted. */
 bool receive_sync_check_images(Receiver *receiver, GError **error);
-bool receive_sync_begin(Receiver *receiver, GError **error); /* when the run is applied */
 bool receive_sync_serve(Receiver *receiver, GError **error); /* until the session ends */

@@ -45,7 +45,7 @@ typedef struct {
 bool
 receive_is_mirrored(const Receiver *receiver)
 {
-    return receiver->session != NULL && receiver->resync;
+    return receiver->session != NULL;
 }
 
 void
@@ -56,26 +56,6 @@ receive_sync_note_images(Receiver *receiver)
 
         stat(volume->path, &volume->noted);
     }
-}
-
-bool
-receive_sync_begin(Receiver *receiver, GError **error)
-{
-    if (receiver->replica->state != REPLICA_IDLE) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "the replica is incomplete");
-    }
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        const Volume *volume = receiver->volumes->pdata[i];
-
-        if (!replica_has(receiver->replica, volume->volid)
-            || !replica_is_as_left(receiver->replica, volume->volid, volume->path)) {
-            return q_set_error(error, Q_ERROR_CONFLICT, "the replica of '%s' was replaced",
-                               volume->volid);
-        }
-    }
-    receive_sync_note_images(receiver);
-    replica_begin_session(receiver->replica, receiver->session);
-    return replica_write(receiver->replica, error);
 }
 
 /* Writes to a deleted image still succeed. */
@@ -98,9 +78,6 @@ receive_sync_check_images(Receiver *receiver, GError **error)
 
         if (is_replaced(volume)) {
             replica_lose(receiver->replica, volume->volid);
-            /* With a generation to build on, release 0.3.0 would refill it from its bitmap alone.
-             */
-            g_clear_pointer(&receiver->replica->now.id, g_free);
             replica_set_mark(receiver->replica, volume->volid, NULL);
             return q_set_error(error, Q_ERROR_IO, "the replica of '%s' was deleted or replaced",
                                volume->volid);
@@ -171,10 +148,8 @@ work(gpointer data)
 
     copy_labels_write(first->record, receiver->set, first->record->now.volumes, NULL);
     replica_record_free(first->record);
-    if (receive_is_mirrored(receiver)) {
-        receive_end_resync(receiver, NULL);
-        receive_drop_equal_aside(receiver);
-    }
+    receive_end_resync(receiver, NULL);
+    receive_drop_equal_aside(receiver);
     for (;;) {
         g_autofree Task *task = g_async_queue_pop(target->tasks);
         g_autoptr(Replica) record = task->record;
@@ -206,7 +181,6 @@ add_task(Target *target, bool with_record, JsonObject *request)
 
 /* ------------------------------------------------------------------ messages */
 
-/* A source of an earlier release takes the acknowledgement for the proof that it is stored. */
 static bool
 take_mark(Target *target, const ReplicationMessage *message, GError **error)
 {
@@ -220,7 +194,7 @@ take_mark(Target *target, const ReplicationMessage *message, GError **error)
     receiver->replica->now.position.tick =
         MAX(receiver->replica->now.position.tick, message->volume);
     replica_advance(receiver->replica, generation, (int64_t)message->offset);
-    return generation == NULL || receiver->resync || replica_write(receiver->replica, error);
+    return true;
 }
 
 static bool

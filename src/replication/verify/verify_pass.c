@@ -168,10 +168,8 @@ open_replica(Run *run, GError **error)
         run->begun = replication_answer_json(run->stream, &cause);
     }
     return cause == NULL
-           || q_set_error(
-               error, (QError)cause->code, "node '%s': %s%s", run->job->target, cause->message,
-               cause->code == Q_ERROR_UNREACHABLE ? "; upgrade it if it runs an older version"
-                                                  : "");
+           || q_set_error(error, (QError)cause->code, "node '%s': %s", run->job->target,
+                          cause->message);
 }
 
 /* Holes cost nothing, so a window is measured in blocks with data. Returns: 0 on failure */
@@ -190,7 +188,7 @@ plan_window(const Pass *pass, ReplicationImage *image, uint8_t *flags, GError **
     while (count < most && budget > 0) {
         budget -= (flags[count++] & REPLICATION_HAS_DATA) != 0;
     }
-    return holes_trim(&pass->holes, flags, count);
+    return holes_trim(flags, count);
 }
 
 static void

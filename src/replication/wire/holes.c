@@ -25,7 +25,7 @@ holes_keep_alive(ReplicationStream *stream, uint32_t volume, GError **error)
 bool
 holes_skip_asks(Holes *holes, uint64_t offset, bool *asks, GError **error)
 {
-    if (!holes->is_unsupported && (!holes->has_sought || holes->sought != offset)) {
+    if (!holes->has_sought || holes->sought != offset) {
         if (!replication_image_seek(holes->image, offset, REPLICATION_HAS_DATA, &holes->ours,
                                     error)) {
             return false;
@@ -33,8 +33,7 @@ holes_skip_asks(Holes *holes, uint64_t offset, bool *asks, GError **error)
         holes->has_sought = true;
         holes->sought = offset;
     }
-    *asks = !holes->is_unsupported && holes->theirs <= offset
-            && holes->ours - offset >= (uint64_t)LONG_BLOCKS * BLOCK;
+    *asks = holes->theirs <= offset && holes->ours - offset >= (uint64_t)LONG_BLOCKS * BLOCK;
     return true;
 }
 
@@ -53,10 +52,10 @@ holes_skip(Holes *holes, uint64_t *offset, GError **error)
         if (response == NULL) {
             return false;
         }
-        holes->is_unsupported = g_bytes_get_size(response) != sizeof next;
-        if (!holes->is_unsupported) {
-            memcpy(&next, g_bytes_get_data(response, NULL), sizeof next);
+        if (g_bytes_get_size(response) != sizeof next) {
+            return q_set_error(error, Q_ERROR_INVALID, "the target has sent an invalid offset");
         }
+        memcpy(&next, g_bytes_get_data(response, NULL), sizeof next);
         holes->theirs = GUINT64_FROM_BE(next);
     }
     uint64_t both = MIN(holes->ours, holes->theirs);
@@ -65,14 +64,14 @@ holes_skip(Holes *holes, uint64_t *offset, GError **error)
 }
 
 size_t
-holes_trim(const Holes *holes, const uint8_t *flags, size_t count)
+holes_trim(const uint8_t *flags, size_t count)
 {
     size_t used = count;
 
     while (used > 0 && (flags[used - 1] & REPLICATION_HAS_DATA) == 0) {
         used--;
     }
-    return !holes->is_unsupported && used > 0 && count - used >= LONG_BLOCKS ? used : count;
+    return used > 0 && count - used >= LONG_BLOCKS ? used : count;
 }
 
 /* After a failure nothing is skipped, and the request for those hashes reports it. */

@@ -378,7 +378,7 @@ ask_hashes(const Window *window, Holes *holes, uint64_t offset, Range *range, GE
     if (!replication_image_map(window->image, offset, count, flags, error)) {
         return false;
     }
-    *range = (Range){ offset, holes_trim(holes, flags, count) };
+    *range = (Range){ offset, holes_trim(flags, count) };
     return range->count == 0
            || replication_send(window->stream, REPLICATION_HASH, window->volume, offset,
                                range->count, NULL, error);
