@@ -85,10 +85,10 @@ tidy_up(ApiCall *call, CfsClient *cfs, uint32_t vmid, GError **error)
 static bool
 run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
 {
-    uint32_t vmid = 0, number = 0;
-    g_autofree char *id = replication_id_parse(args->id, &vmid, &number);
+    uint32_t vmid = 0;
+    g_autofree char *id = replication_id_parse(args->id, &vmid, NULL);
 
-    if (id != NULL && number == REPLICATION_MOVING) {
+    if (id != NULL && replication_id_is_migration(id)) {
         return tidy_up(call, cfs, vmid, error);
     }
     g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, error);

@@ -8,6 +8,7 @@
 #include "guest/import_hold.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
+#include "replication/core/mode.h"
 #include "replication/source/capture.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/core/plan.h"
@@ -319,7 +320,7 @@ add_left(Look *look)
 
     for (guint i = 0; i < left->len; i++) {
         uint32_t vmid = g_array_index(left, uint32_t, i);
-        g_autofree char *job = g_strdup_printf("%u-%d", vmid, REPLICATION_MOVING);
+        g_autofree char *job = replication_migration_id(vmid);
 
         g_ptr_array_add(look->start, slot_new(job, vmid, NULL, false));
     }

@@ -21,21 +21,16 @@ name_pass(Run *run)
 }
 
 ReplicationFollow *
-replication_follow_new(const ReplicationRun *request, bool in_place, GError **error)
+replication_follow_new(const ReplicationRun *request, GError **error)
 {
     ReplicationFollow *follow = g_new0(ReplicationFollow, 1);
     Run *run = &follow->run;
 
     follow->request = *request;
-    *run = (Run){ .run = &follow->request,
-                  .job = request->job,
-                  .method = "unchanged",
-                  .started_s = q_clock_wall_s(),
-                  .started_ms = q_clock_mono_ms(),
-                  .in_place = in_place };
+    *run = run_init(&follow->request, RUN_PHASE_FIRST_PASS);
     replication_read_state(request->job->id, &run->state);
     run->file = guest_file_read(request->cfs, NULL, request->job->vmid, error);
-    if (run->file == NULL || !run_find_volumes(run, error) || !run_ask_target(run, error)
+    if (run->file == NULL || !run_find_volumes(run, error) || !run_ask_target(run, false, error)
         || !run_follow_position(run, error)) {
         replication_follow_free(follow);
         return NULL;
@@ -65,14 +60,15 @@ pass(ReplicationFollow *follow, bool last, GError **error)
     /* The target finishes while we tidy up: the guest stands still for both. */
     bool sent =
         run_send_volumes(run, capture, error)
-        && (!last || (replication_capture_check(capture, error) && run_say_finished(run, error)));
+        && (!last
+            || (replication_capture_check(capture, error) && run_say_finished(run, false, error)));
     char *marks = replication_capture_marks(capture);
     replication_capture_end(capture, sent);
     g_free(run->marks);
     run->marks = marks;
     g_free(run->base);
     run->base = sent ? g_strdup(run->generation) : NULL;
-    run->goes_on = run->goes_on || sent;
+    run->phase = sent ? RUN_PHASE_LATER_PASS : run->phase;
     return sent;
 }
 

@@ -9,8 +9,8 @@
  */
 typedef struct ReplicationFollow ReplicationFollow;
 
-/** replication_follow_new: @in_place: nobody needs the copy that the target has now */
-ReplicationFollow *replication_follow_new(const ReplicationRun *run, bool in_place, GError **error);
+/** replication_follow_new: @run has the mode of a migration. */
+ReplicationFollow *replication_follow_new(const ReplicationRun *run, GError **error);
 
 /** replication_follow_pass: what was written since the last one. */
 bool replication_follow_pass(ReplicationFollow *follow, GError **error);

@@ -84,7 +84,7 @@ stay(const ReplicationRun *run, uint32_t vmid, GError **error)
         return false;
     }
     g_autoptr(GPtrArray) volumes = replication_volumes(set, file->config, vmid, true, NULL);
-    g_autofree char *job = g_strdup_printf("%u-%d", vmid, REPLICATION_MOVING);
+    g_autofree char *job = replication_migration_id(vmid);
     points_forget(set, volumes, job);
     return true;
 }
@@ -93,7 +93,7 @@ stay(const ReplicationRun *run, uint32_t vmid, GError **error)
 static bool
 leave(const ReplicationRun *run, uint32_t vmid, const char *node, GError **error)
 {
-    g_autofree char *job = g_strdup_printf("%u-%d", vmid, REPLICATION_MOVING);
+    g_autofree char *job = replication_migration_id(vmid);
     bool moved;
 
     if (!is_moved(run->cfs, vmid, node, &moved, error)) {

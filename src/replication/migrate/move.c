@@ -83,9 +83,8 @@ own_job(uint32_t vmid, const char *target)
 {
     ReplicationJob *job = g_new0(ReplicationJob, 1);
 
-    job->id = g_strdup_printf("%u-%d", vmid, REPLICATION_MOVING);
+    job->id = replication_migration_id(vmid);
     job->vmid = vmid;
-    job->number = REPLICATION_MOVING;
     job->target = g_strdup(target);
     job->schedule = g_strdup(REPLICATION_SCHEDULE);
     return job;
@@ -295,7 +294,8 @@ plan_move(const ReplicationRun *run, uint32_t vmid, const char *target, const ch
     move->job->rate_mb_s = (double)kib_s * 1024 / 1e6;
     move->run = *run;
     move->run.job = move->job;
-    move->run.moving = true;
+    move->run.mode =
+        move->own ? REPLICATION_MODE_MIGRATE_AND_FREE : REPLICATION_MODE_MIGRATE_TO_REPLICA;
     move->run.names = move->names;
     move->run.files = move->files;
     return move;
@@ -417,7 +417,7 @@ copy(ReplicationMove *move, GuestCopyPhase phase, GError **error)
         return copy_all(move, error);
     }
     if (move->follow == NULL) {
-        move->follow = replication_follow_new(&move->run, move->own, error);
+        move->follow = replication_follow_new(&move->run, error);
     }
     return move->follow != NULL
            && (phase == GUEST_COPY_REST ? replication_follow_rest(move->follow, error)

@@ -11,6 +11,7 @@
 #include "guest/history.h"
 #include "guest/release.h"
 #include "replication/core/job.h"
+#include "replication/core/mode.h"
 #include "replication/replica/durability.h"
 #include "block/image.h"
 #include "replication/replica/labels.h"
@@ -643,7 +644,7 @@ replica_abandon(CfsClient *cfs, uint32_t vmid, GError **error)
 bool
 replica_is_of_move(const Replica *replica)
 {
-    return g_str_has_suffix(replica->job, "-" G_STRINGIFY(REPLICATION_MOVING));
+    return replication_id_is_migration(replica->job);
 }
 
 bool
@@ -710,7 +711,7 @@ replica_leave(CfsClient *cfs, StorageSet *set, uint32_t vmid, GPtrArray *volids,
     g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
     g_autoptr(GPtrArray) left = g_ptr_array_new();
     g_autoptr(GPtrArray) kept = g_ptr_array_new();
-    g_autofree char *move_job = g_strdup_printf("%u-%d", vmid, REPLICATION_MOVING);
+    g_autofree char *move_job = replication_migration_id(vmid);
 
     if (lock == NULL || !has_left(cfs, vmid, error)) {
         return false;

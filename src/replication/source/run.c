@@ -31,6 +31,47 @@ enum {
     STARTING_S = 60 /* so long a new QEMU may be too busy to answer */
 };
 
+/* ------------------------------------------------------------------ mode and phase */
+
+Run
+run_init(const ReplicationRun *request, RunPhase phase)
+{
+    g_assert(phase == RUN_PHASE_GENERATION || replication_mode_migrates(request->mode));
+    g_assert((request->mode == REPLICATION_MODE_SESSION) == (request->session != NULL));
+    return (Run){ .run = request,
+                  .phase = phase,
+                  .job = request->job,
+                  .method = "unchanged",
+                  .started_s = q_clock_wall_s(),
+                  .started_ms = q_clock_mono_ms() };
+}
+
+bool
+run_migrates(const Run *run)
+{
+    return replication_mode_migrates(run->run->mode);
+}
+
+bool
+run_resyncs(const Run *run)
+{
+    return run->job->sync && run->phase == RUN_PHASE_GENERATION;
+}
+
+/* Without a job, no failover needs the generation that the passes overwrite. */
+static bool
+writes_in_place(const Run *run)
+{
+    return run->run->mode == REPLICATION_MODE_MIGRATE_AND_FREE
+           && run->phase != RUN_PHASE_GENERATION;
+}
+
+void
+run_note_failure(Run *run, RunFailure failure)
+{
+    run->failure = MAX(run->failure, failure);
+}
+
 /* ------------------------------------------------------------------ log and state */
 
 void
@@ -92,7 +133,7 @@ run_tell(const char *line, gpointer data)
 {
     Run *run = data;
 
-    if (!run->run->moving
+    if (!run_migrates(run)
         && q_clock_mono_ms() - MAX(run->told_ms, run->started_ms) >= TELL_EACH_MS) {
         replication_change_state(run->job->id, note_progress, &(Progress){ line, run->reads_all },
                                  NULL);
@@ -109,7 +150,7 @@ note_end(ReplicationState *state, gpointer data)
     state->fail_count = state->told = 0;
     g_clear_pointer(&state->error, g_free);
     state->last_sync_s = run->started_s;
-    state->last_freeze_s = run->froze ? run->started_s : state->last_freeze_s;
+    state->last_freeze_s = run->freeze != RUN_FREEZE_NONE ? run->started_s : state->last_freeze_s;
     state->duration_s = (double)(q_clock_mono_ms() - run->started_ms) / 1000;
     state->seq = run->seq;
     g_free(state->generation);
@@ -117,7 +158,7 @@ note_end(ReplicationState *state, gpointer data)
     state->changed_bytes = run->figures.changed_bytes;
     state->sent_bytes = replication_stream_sent(run->stream);
     state->frozen_ms = run->paused_ms;
-    state->quiesced = run->quiesced;
+    state->quiesced = run->freeze == RUN_FREEZE_DONE;
     g_free(state->method);
     state->method = g_strdup(run->method);
     g_free(state->unchanged);
@@ -156,7 +197,7 @@ run_find_volumes(Run *run, GError **error)
 {
     run->set = storage_set_read(run->run->cfs, error);
     run->volumes = run->set != NULL ? replication_present_volumes(
-                       run->set, run->file->config, run->job->vmid, run->run->moving, error)
+                       run->set, run->file->config, run->job->vmid, run_migrates(run), error)
                                     : NULL;
     if (run->volumes == NULL) {
         return false;
@@ -195,7 +236,7 @@ check_response(const Run *run, GError **error)
 
     return (volumes != NULL && json_array_get_length(volumes) == run->volumes->len
             && q_json_object(run->begun, "snapshots") != NULL
-            && (!run->resyncs || q_json_object(run->begun, "twins") != NULL))
+            && (!run_resyncs(run) || q_json_object(run->begun, "twins") != NULL))
            || q_set_error(error, Q_ERROR_INVALID, "node '%s' has sent an incomplete response",
                           run->job->target);
 }
@@ -275,7 +316,7 @@ say_transmission(Run *run, GIOStream *stream)
 }
 
 bool
-run_ask_target(Run *run, GError **error)
+run_ask_target(Run *run, bool may_need_run, GError **error)
 {
     g_autoptr(JsonObject) request = json_object_new();
     JsonArray *rows = json_array_new();
@@ -292,7 +333,8 @@ run_ask_target(Run *run, GError **error)
         }
         json_array_add_object_element(rows, row);
         if ((run->chains != NULL && !run_offer_snapshots(run, i, row, error))
-            || ((run->resyncs || run->chains != NULL) && !run_offer_twins(run, i, row, error))) {
+            || ((run_resyncs(run) || run->chains != NULL)
+                && !run_offer_twins(run, i, row, error))) {
             return false;
         }
     }
@@ -304,11 +346,11 @@ run_ask_target(Run *run, GError **error)
     say_transmission(run, stream);
     run->stream = replication_stream_of(stream);
     replication_stream_cancel_by(run->stream, run->run->cancel);
-    json_object_set_boolean_member(request, "in-place", run->in_place);
+    json_object_set_boolean_member(request, "in-place", writes_in_place(run));
     json_object_set_int_member(request, "serial", run->serial);
     q_json_set_optional(request, "session", run->run->session);
-    json_object_set_boolean_member(request, "resync", run->resyncs);
-    json_object_set_boolean_member(request, "may-need-run", run->may_need_run);
+    json_object_set_boolean_member(request, "resync", run_resyncs(run));
+    json_object_set_boolean_member(request, "may-need-run", may_need_run);
     run->begun = ask_with_sign(run, request, error);
     if (run->begun == NULL || json_object_has_member(run->begun, "needs-run")) {
         return run->begun != NULL;
@@ -337,9 +379,9 @@ agree_on(const Run *run, guint n, ReplicationMethod proposed)
 {
     const char *there = json_array_get_string_element(q_json_array(run->begun, "volumes"), n);
 
-    return run->goes_on || strcmp(there, "known") == 0 ? proposed
-           : q_is_word_of("new file", there)           ? REPLICATION_FULL
-                                                       : REPLICATION_COMPARE;
+    return run->phase == RUN_PHASE_LATER_PASS || strcmp(there, "known") == 0 ? proposed
+           : q_is_word_of("new file", there)                                 ? REPLICATION_FULL
+                                                                             : REPLICATION_COMPARE;
 }
 
 static const char *
@@ -380,11 +422,12 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
     ReplicationMethod method = REPLICATION_COMPARE;
     ReplicationFigures figures = { 0 };
     g_autoptr(GError) failed = NULL;
-    bool has_base =
-        !run->lacks_base && agree_on(run, n, REPLICATION_INCREMENT) == REPLICATION_INCREMENT;
+    bool has_base = run->counts_from != RUN_BASE_OTHER
+                    && agree_on(run, n, REPLICATION_INCREMENT) == REPLICATION_INCREMENT;
     g_autofree char *use = guest_volume_use(run->file->config, volid);
 
-    if (has_base && run->has_arrived && (use == NULL || guest_key_find(use, NULL) == NULL)) {
+    if (has_base && run->counts_from == RUN_BASE_ARRIVED
+        && (use == NULL || guest_key_find(use, NULL) == NULL)) {
         return true;
     }
     if (has_base && run->base != NULL && is_unchanged_template(run, n)) {
@@ -406,9 +449,10 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
     if (!run_repair_check_method(run, n, method, error)) {
         return false;
     }
-    bool scans = method == REPLICATION_COMPARE && run->run->session != NULL
+    bool scans = method == REPLICATION_COMPARE && run->run->mode == REPLICATION_MODE_SESSION
                  && run_twin_base(run, volid) != NULL;
-    if (!run->in_place && !run->goes_on) {
+    bool logs = !writes_in_place(run) && run->phase != RUN_PHASE_LATER_PASS;
+    if (logs) {
         run_sayf(run, "%s '%s' (%s%s%s)",
                  method == REPLICATION_INCREMENT ? "incremental sync"
                  : scans                         ? "checking the changes of"
@@ -418,9 +462,9 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
                  method == REPLICATION_INCREMENT ? " => " : "", run->generation);
     }
     g_autoptr(ReplicationProgress) progress =
-        !run->in_place && !run->goes_on ? replication_progress_new(
-            run->file->config, volid, run->run->moving ? run_say : run_tell, run)
-                                        : NULL;
+        logs ? replication_progress_new(run->file->config, volid,
+                                        run_migrates(run) ? run_say : run_tell, run)
+             : NULL;
     run->reads_all = method != REPLICATION_INCREMENT && run_twin_base(run, volid) == NULL;
     figures.progress = progress;
     if (run->changed_regions == NULL) {
@@ -459,7 +503,7 @@ send_volume(Run *run, ReplicationCapture *capture, guint n, GError **error)
 }
 
 bool
-run_say_finished(Run *run, GError **error)
+run_say_finished(Run *run, bool has_mirrored, GError **error)
 {
     g_autoptr(JsonObject) request = json_object_new();
 
@@ -468,7 +512,7 @@ run_say_finished(Run *run, GError **error)
     json_object_set_string_member(request, "point", run->point);
     json_object_set_int_member(request, "time", run->time_s);
     json_object_set_boolean_member(request, "differed",
-                                   run->figures.changed_bytes > 0 || run->has_mirrored);
+                                   run->figures.changed_bytes > 0 || has_mirrored);
     run_put_position(run->position, request);
     return replication_send_json(run->stream, REPLICATION_FINISH, request, error);
 }
@@ -516,33 +560,35 @@ copy(Run *run, GError **error)
     ReplicationAsk ask = run_capture_ask(run);
 
     ask.unchanged = same ? run->state.unchanged : NULL;
-    ask.freeze = !run->run->moving && !run->job->sync && guest_agent_may_freeze(ask.config)
+    ask.freeze = !run_migrates(run) && !run->job->sync && guest_agent_may_freeze(ask.config)
                  && replication_should_freeze(&run->state, run->started_s);
-    ask.is_first_pass = run->job->number == REPLICATION_MOVING;
+    ask.is_first_pass = run->run->mode == REPLICATION_MODE_MIGRATE_AND_FREE;
     ask.copies_firmware = !ask.is_first_pass;
-    run->froze = ask.freeze;
+    run->freeze = ask.freeze ? RUN_FREEZE_REQUESTED : RUN_FREEZE_NONE;
     bool shares = run_share_point(run, false);
     ReplicationCapture *capture = replication_capture(&ask, error);
     if (shares && capture != NULL) {
         run_share_point(run, true);
     }
     if (capture == NULL) {
-        run->uncaptured = true;
+        run_note_failure(run, RUN_FAILURE_CAPTURE);
         run_end_snapshots(run, false);
         return false;
     }
     run->time_s = replication_capture_time_s(capture);
     run->paused_ms = replication_capture_paused_ms(capture);
-    run->quiesced = replication_capture_was_frozen(capture);
+    run->freeze = replication_capture_was_frozen(capture) ? RUN_FREEZE_DONE : run->freeze;
     bool sent = run_advance_position(run, error) && run_send_volumes(run, capture, error)
                 && replication_capture_check(capture, error) && run_confirm_position(run, error);
-    if (sent && run->job->number != REPLICATION_MOVING) {
+    if (sent && run->run->mode != REPLICATION_MODE_MIGRATE_AND_FREE) {
         replication_capture_count_from(capture);
     }
-    bool done = sent && run_say_finished(run, error) && run_is_finished(run, error);
+    bool done = sent && run_say_finished(run, false, error) && run_is_finished(run, error);
     run->marks = replication_capture_marks(capture);
     if (!done) {
-        run->may_repeat |= replication_stream_asks_repeat(run->stream);
+        if (replication_stream_asks_repeat(run->stream)) {
+            run_note_failure(run, RUN_FAILURE_REPEATABLE);
+        }
         g_clear_pointer(&run->stream, replication_stream_free); /* both sides tidy up at once */
     }
     replication_capture_end(capture, done);
@@ -572,7 +618,7 @@ say_start(Run *run)
 static bool
 work(Run *run, GError **error)
 {
-    if (run->job->number != REPLICATION_MOVING && run->job->remove_job == NULL
+    if (run->run->mode != REPLICATION_MODE_MIGRATE_AND_FREE && run->job->remove_job == NULL
         && !guest_history_start(run->run->cfs, run->job->vmid, &run->serial, error)) {
         return false;
     }
@@ -589,14 +635,12 @@ work(Run *run, GError **error)
         return false;
     }
     say_start(run);
-    run->resyncs = run->job->sync;
-    run->may_repair = true;
-    if (!run->run->as_blocks) {
+    if (run->run->mode != REPLICATION_MODE_REPAIR) {
         run->chains =
             g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
     }
-    if (!run_ask_target(run, error) || (run->chains != NULL && !run_agree_on_snapshots(run, error))
-        || !copy(run, error)) {
+    if (!run_ask_target(run, false, error)
+        || (run->chains != NULL && !run_agree_on_snapshots(run, error)) || !copy(run, error)) {
         return false;
     }
     run_repair_end(run);
@@ -666,7 +710,7 @@ run_begin(Run *run, GError **error)
 static bool
 work_watched(Run *run, GError **error)
 {
-    if (run->run->cancel != NULL || run->run->moving) {
+    if (run->run->cancel != NULL || run_migrates(run)) {
         return work(run, error);
     }
     g_autoptr(GCancellable) cancel = g_cancellable_new();
@@ -692,7 +736,7 @@ work_watched(Run *run, GError **error)
     target_watch_free(watch);
     run->run = asked;
     if (has_yielded) {
-        run->is_overtaken = true;
+        run_note_failure(run, RUN_FAILURE_OVERTAKEN);
         return q_set_error(error, Q_ERROR_BUSY, "interrupted for another operation on VM %u",
                            run->job->vmid);
     }
@@ -714,23 +758,19 @@ was_disturbed(const Run *run, const GuestProcess *before)
     GuestProcess now;
     bool runs = guest_process(run->job->vmid, &now);
 
-    return now.pid != before->pid || run->is_overtaken
-           || (runs && run->uncaptured && now.uptime_s < STARTING_S);
+    return now.pid != before->pid || run->failure == RUN_FAILURE_OVERTAKEN
+           || (runs && run->failure == RUN_FAILURE_CAPTURE && now.uptime_s < STARTING_S);
 }
 
 /* @repeats: (out): it has failed without an error, and the next attempt follows */
 static bool
 run_once(const ReplicationRun *request, int attempt, bool *repeats, GError **error)
 {
-    g_auto(Run) run = { .run = request,
-                        .job = request->job,
-                        .method = "unchanged",
-                        .attempt = attempt,
-                        .started_s = q_clock_wall_s(),
-                        .started_ms = q_clock_mono_ms() };
+    g_auto(Run) run = run_init(request, RUN_PHASE_GENERATION);
     g_autoptr(GError) failed = NULL;
     GuestProcess before;
 
+    run.attempt = attempt;
     *repeats = false;
     guest_process(request->job->vmid, &before);
     if (!run_begin(&run, error)) {
@@ -744,7 +784,7 @@ run_once(const ReplicationRun *request, int attempt, bool *repeats, GError **err
         run_sayf(&run, "end replication job");
         return run_record(&run, error);
     }
-    *repeats = run.may_repeat && !run.is_overtaken && attempt < REPLICATION_LAST_ATTEMPT;
+    *repeats = run.failure == RUN_FAILURE_REPEATABLE && attempt < REPLICATION_LAST_ATTEMPT;
     if (*repeats) {
         run_sayf(&run, "repeating the run: %s", failed->message);
         return false;
@@ -760,9 +800,10 @@ bool
 replication_run(const ReplicationRun *request, GError **error)
 {
     GuestCall call = replication_call(request->cfs, request->job->vmid);
+    bool migrates = replication_mode_migrates(request->mode);
     g_autoptr(Operation) operation =
-        request->moving ? NULL : operation_begin(&call, OPERATION_REPLICATE, error);
-    bool done = false, repeats = operation != NULL || request->moving;
+        migrates ? NULL : operation_begin(&call, OPERATION_REPLICATE, error);
+    bool done = false, repeats = operation != NULL || migrates;
 
     for (int attempt = 0; repeats; attempt++) {
         done = run_once(request, attempt, &repeats, error);

@@ -5,6 +5,7 @@
 #include "guest/migrate/pace.h"
 #include "guest/operation/operation.h"
 #include "replication/core/job.h"
+#include "replication/core/mode.h"
 
 /** ReplicationOpen: a stream to @path ("/replication/100-0") of node @node, with both certificates
  *  verified. @network: (nullable): CIDR by which it goes. Returns: (transfer full) */
@@ -14,11 +15,11 @@ typedef GIOStream *(*ReplicationOpen)(const char *node, const char *network, con
 typedef struct {
     CfsClient *cfs;
     const ReplicationJob *job;
+    ReplicationMode mode;
     ReplicationOpen open;
     const char *network; /* (nullable) */
     gpointer data;
     void (*say)(const char *line, gpointer data); /* lines of the log, without time */
-    bool moving;             /* part of a migration: all disks, and the caller holds the lock */
     GHashTable *names;       /* (nullable): volume id -> what it is called on the target */
     GHashTable *files;       /* (nullable): of volume ids: the image file itself goes, with the
                               * snapshots in it; nobody writes it meanwhile */
@@ -27,9 +28,8 @@ typedef struct {
     uint64_t *changed_bytes; /* (out) (optional) */
     bool unlimited;          /* ignores the job's rate limit, and does not give way to a shutdown */
     /* Of a synchronous job. */
-    bool as_blocks;                 /* no storage snapshots are sent */
     bool continues;                 /* the job's log is appended to */
-    const char *session;            /* (nullable): the stream stays open for the guest's writes */
+    const char *session;            /* its ID, with REPLICATION_MODE_SESSION */
     _Atomic uint64_t *rate_bytes_s; /* (nullable): the job's current rate; the run updates it */
 } ReplicationRun;
 

@@ -17,16 +17,19 @@ take_steps(Run *run, OwnCopy *own, const GuestRecord *record, bool only_check, G
 
     /* An older release has recorded neither a position nor an approval. */
     own->disks.is_replica = own->disks.is_replica && own->disks.position.branch != 0;
-    SourceStep step = newest_source_step(own->history, &own->disks, run->is_written);
+    SourceStep step =
+        newest_source_step(own->history, &own->disks, run->disks == RUN_DISKS_WRITTEN);
     /* The target of a migration must pass the check of a start, as these disks have. The
      * administrator's consent makes them the head too. */
-    if ((run->run->moving || own->record->accepted)
+    if ((run_migrates(run) || own->record->accepted)
         && !data_is_current(own->history, own->disks.position)) {
         step = SOURCE_BRANCH;
     }
     if (step == SOURCE_REFUSE || (step != SOURCE_READY && record->kind == GUEST_RECORD_OTHERS)) {
         /* After a recovery, the start may be a moment away. */
-        run->is_overtaken = g_strcmp0(own->history->approved_node, own->disks.node) == 0;
+        if (g_strcmp0(own->history->approved_node, own->disks.node) == 0) {
+            run_note_failure(run, RUN_FAILURE_OVERTAKEN);
+        }
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "the disks of VM %u on this node lack later writes; to use them as they "
                            "are, start the VM, or run: pvesr accept-copy %u",
@@ -39,7 +42,7 @@ take_steps(Run *run, OwnCopy *own, const GuestRecord *record, bool only_check, G
         if (!own_copy_branch(own, record->start_id, false, error)) {
             return false;
         }
-        step = newest_source_step(own->history, &own->disks, run->is_written);
+        step = newest_source_step(own->history, &own->disks, run->disks == RUN_DISKS_WRITTEN);
     }
     return step != SOURCE_FINISH
            || own_copy_store(own, data_position_final(own->disks.position.branch), error);
@@ -60,19 +63,20 @@ read_position(Run *run, bool accepted, GError **error)
     if (own == NULL || !guest_record_read(cfs, vmid, &record, error)) {
         return false;
     }
-    OwnUse use = run->run->moving ? own_use_of_task(cfs, vmid) : OWN_USE_RUN;
+    OwnUse use = run_migrates(run) ? own_use_of_task(cfs, vmid) : OWN_USE_RUN;
     if (published != NULL && !own_copy_check(own, published, use, error)) {
         return false;
     }
-    if (own->disks.lost && run->job->number != REPLICATION_MOVING) {
+    if (own->disks.lost && run->run->mode != REPLICATION_MODE_MIGRATE_AND_FREE) {
         return q_set_error(error, Q_ERROR_CONFLICT, "cannot replicate VM %u: %s", vmid, own->fault);
     }
     /* A record without a process is left by a crash, or belongs to a start that may still fail. */
-    run->is_written =
+    bool is_written =
         guest_running(vmid)
         || (record.kind == GUEST_RECORD_OURS && own->disks.position.extent == DATA_WRITER
             && newest_is_writer(own->history, &own->disks));
-    if (!take_steps(run, own, &record, !accepted && !run->is_written, error)) {
+    run->disks = is_written ? RUN_DISKS_WRITTEN : RUN_DISKS_IDLE;
+    if (!take_steps(run, own, &record, !accepted && !is_written, error)) {
         return false;
     }
     run->position = own->disks.position;
@@ -111,8 +115,8 @@ run_put_position(DataPosition position, JsonObject *request)
 bool
 run_offer_position(Run *run, JsonObject *request, GError **error)
 {
-    run->is_tracked = own_disks_are_tracked(run->run->cfs, run->job->vmid);
-    if (!run->is_tracked) {
+    if (!own_disks_are_tracked(run->run->cfs, run->job->vmid)) {
+        run->disks = RUN_DISKS_UNTRACKED;
         return true;
     }
     operation_wait_for_start(run->job->vmid, QMP_CONNECT_MS);
@@ -127,8 +131,9 @@ run_offer_position(Run *run, JsonObject *request, GError **error)
 bool
 run_prepare_position(Run *run, GError **error)
 {
-    run->is_mirrored = run->run->session == NULL && guest_sync_is_mirrored(run->job->vmid);
-    return !run->is_tracked || run->is_written || read_position(run, true, error);
+    run->is_mirrored =
+        run->run->mode != REPLICATION_MODE_SESSION && guest_sync_is_mirrored(run->job->vmid);
+    return run->disks != RUN_DISKS_IDLE || read_position(run, true, error);
 }
 
 bool
@@ -136,26 +141,30 @@ run_advance_position(Run *run, GError **error)
 {
     g_autoptr(GError) cause = NULL;
 
-    if (!run->is_written
+    if (run->disks != RUN_DISKS_WRITTEN
         || own_disks_advance(run->run->cfs, run->job->vmid, run->position.branch, run->is_mirrored,
                              &run->position, &cause)) {
         return true;
     }
-    run->is_overtaken = g_error_matches(cause, Q_ERROR, Q_ERROR_CONFLICT);
+    if (g_error_matches(cause, Q_ERROR, Q_ERROR_CONFLICT)) {
+        run_note_failure(run, RUN_FAILURE_OVERTAKEN);
+    }
     return q_propagate_error(error, &cause);
 }
 
 bool
 run_confirm_position(Run *run, GError **error)
 {
-    if (!run->is_tracked || run->is_written) {
+    if (run->disks != RUN_DISKS_IDLE) {
         return true;
     }
     DataPosition now = own_disks_position(run->run->cfs, run->job->vmid);
-    run->is_overtaken = data_position_order(now, run->position) != 0;
-    return !run->is_overtaken
-           || q_set_error(error, Q_ERROR_CONFLICT, "the disks of VM %u were changed during the run",
-                          run->job->vmid);
+    if (data_position_order(now, run->position) == 0) {
+        return true;
+    }
+    run_note_failure(run, RUN_FAILURE_OVERTAKEN);
+    return q_set_error(error, Q_ERROR_CONFLICT, "the disks of VM %u were changed during the run",
+                       run->job->vmid);
 }
 
 typedef struct {
@@ -179,10 +188,10 @@ run_follow_position(Run *run, GError **error)
     if (!run_advance_position(run, error)) {
         return false;
     }
-    if (run->is_written) {
+    if (run->disks == RUN_DISKS_WRITTEN) {
         run->position.extent = DATA_MIRROR;
     }
-    if (!run->is_written || !run->run->moving) {
+    if (run->disks != RUN_DISKS_WRITTEN || !run_migrates(run)) {
         return true;
     }
     return replication_reserve_position(run->run->cfs, run->job->vmid, &run->position, error);

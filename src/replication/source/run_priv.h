@@ -12,8 +12,38 @@
 /* The pieces of a run: run.c puts them together for one generation, follow.c for a guest that
  * moves, and changes its disks all the time. */
 
+typedef enum {
+    RUN_PHASE_GENERATION, /* one capture makes a whole generation */
+    RUN_PHASE_FIRST_PASS, /* of a live migration: the changes since its last generation */
+    RUN_PHASE_LATER_PASS, /* the target has the earlier passes, so only changes are sent */
+} RunPhase;
+
+/* The generation from which the capture counts changes. */
+typedef enum {
+    RUN_BASE_SHARED,  /* the one that the target has reported */
+    RUN_BASE_ARRIVED, /* likewise, just after a migration: unattached volumes are equal too */
+    RUN_BASE_OTHER,
+} RunBase;
+
+typedef enum { RUN_FREEZE_NONE, RUN_FREEZE_REQUESTED, RUN_FREEZE_DONE } RunFreeze;
+
+typedef enum {
+    RUN_DISKS_UNTRACKED, /* the VM has no positions */
+    RUN_DISKS_IDLE,
+    RUN_DISKS_WRITTEN, /* the VM runs, or a task has its disks */
+} RunDisks;
+
+/* Why a run has failed. A later value takes precedence. */
+typedef enum {
+    RUN_FAILURE_OTHER,
+    RUN_FAILURE_CAPTURE,    /* the disks could not be captured */
+    RUN_FAILURE_REPEATABLE, /* another attempt avoids the cause */
+    RUN_FAILURE_OVERTAKEN,  /* a branch began or ended, or another operation needs the VM */
+} RunFailure;
+
 typedef struct {
     const ReplicationRun *run;
+    RunPhase phase;
     const ReplicationJob *job;
     ReplicationState state; /* as it was before */
     ReplicationFigures figures;
@@ -33,35 +63,28 @@ typedef struct {
     char *point;        /* the snapshot that this run makes of them */
     GHashTable *changed_regions; /* (nullable): see ReplicationHints */
     Verification *verification;  /* (nullable): the job's record */
-    bool may_repair;             /* it is an ordinary run, not a session or a migration's end */
     bool repairs;                /* it repairs what that record lists */
     FILE *log;
-    int64_t told_ms; /* monotonic: when its progress was noted last; 0: never */
-    bool reads_all;  /* of the volume that goes now */
-    bool froze;      /* the guest's agent, if it runs, was asked to */
-    bool quiesced;   /* and did */
-    bool uncaptured; /* it has failed for not getting hold of the guest's disks */
-    bool in_place;   /* the target writes over what it has: nobody needs it any more */
-    bool goes_on;    /* the target has what this run itself has sent: only changes go */
-    bool resyncs;    /* of a synchronous job: the target writes in place, and knows twins */
-    bool lacks_base; /* the capture counts changes from another generation than the target has */
-    bool
-        has_arrived; /* the VM has just migrated here, so the target has all that is not attached */
-    bool has_mirrored; /* writes of the guest may have hidden differences from the comparison */
-    bool may_need_run; /* a session's target may ask for an ordinary run first */
-    int attempt;       /* see REPLICATION_LAST_ATTEMPT */
-    bool may_repeat;   /* another attempt avoids the reason of its failure */
-    bool keeps_point;  /* after a failure, since the target can resume its transfer */
+    int64_t told_ms;  /* monotonic: when its progress was noted last; 0: never */
+    bool reads_all;   /* of the volume that goes now */
+    RunFreeze freeze; /* of the file systems, by the guest agent */
+    RunBase counts_from;
+    RunFailure failure;
+    int attempt;      /* see REPLICATION_LAST_ATTEMPT */
+    bool keeps_point; /* after a failure, since the target can resume its transfer */
     /* run_position.c */
     DataPosition position; /* of the source; after the capture, the one that the replica gets */
-    bool is_tracked;       /* the VM has positions */
-    bool is_written;       /* it runs, or a task has its disks */
-    bool is_mirrored;      /* by the session of another job */
-    bool is_overtaken;     /* the run has failed because a branch began or ended */
+    RunDisks disks;
+    bool is_mirrored; /* by the session of another job */
 } Run;
 
+Run run_init(const ReplicationRun *request, RunPhase phase); /* borrows @request */
 void run_clear(Run *run);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Run, run_clear)
+
+bool run_migrates(const Run *run);
+bool run_resyncs(const Run *run); /* the target writes in place with an undo, and takes twins */
+void run_note_failure(Run *run, RunFailure failure);
 
 void run_say(const char *line, gpointer run); /* to its log, and to who asked for it */
 void run_sayf(Run *run, const char *format, ...) G_GNUC_PRINTF(2, 3);
@@ -72,11 +95,13 @@ const char *run_name_there(const Run *run, const char *volid);
 /** run_begin: names its generation, notes it in the job's state, and opens the log. */
 bool run_begin(Run *run, GError **error);
 bool run_find_volumes(Run *run, GError **error);
-bool run_ask_target(Run *run, GError **error); /* opens the stream */
+/** run_ask_target: opens the stream. @may_need_run: a session's target may ask for a run first */
+bool run_ask_target(Run *run, bool may_need_run, GError **error);
 ReplicationAsk run_capture_ask(Run *run);
 bool run_send_volumes(Run *run, ReplicationCapture *capture, GError **error);
-/** run_say_finished: asks the target to put what it has got into place, which takes a while. */
-bool run_say_finished(Run *run, GError **error);
+/** run_say_finished: asks the target to put what it has got into place, which takes a while.
+ *  @has_mirrored: writes of the VM may have hidden differences from the comparison */
+bool run_say_finished(Run *run, bool has_mirrored, GError **error);
 bool run_is_finished(Run *run, GError **error); /* waits: the target has a generation more */
 bool run_record(Run *run, GError **error);      /* in the job's state */
 

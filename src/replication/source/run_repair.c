@@ -10,6 +10,12 @@ enum { PIECE_BYTES = 2 * 1024 * 1024 };
 
 /* ------------------------------------------------------------------ whether it repairs */
 
+static bool
+may_repair(const Run *run)
+{
+    return run->run->mode != REPLICATION_MODE_SESSION && run->phase == RUN_PHASE_GENERATION;
+}
+
 bool
 run_repair_offer(Run *run, JsonObject *request, GError **error)
 {
@@ -21,7 +27,7 @@ run_repair_offer(Run *run, JsonObject *request, GError **error)
     RepairStep step = verification_repair_step(run->verification);
     /* The snapshots of a damaged source cannot be sent again in full. */
     bool can_resend = step != REPAIR_NONE || !verification_source_is_damaged(run->verification);
-    run->repairs = run->may_repair && step != REPAIR_WAIT && can_resend;
+    run->repairs = may_repair(run) && step != REPAIR_WAIT && can_resend;
     g_autofree char *name = run->repairs && step == REPAIR_KEEP_FIRST
                                 ? verification_repair_name(run->verification, run->job->id)
                                 : g_strdup("");
@@ -52,7 +58,7 @@ begin_wait(Run *run, const char *why, GError **error)
         }
         replication_report_damage(run->job, "the repair of the replica waits", remedy);
     }
-    if (run->run->moving) {
+    if (run_migrates(run)) {
         return q_set_error(error, Q_ERROR_CONFLICT, "%s", remedy);
     }
     run_sayf(run, "WARN: %s", remedy);
@@ -77,7 +83,7 @@ run_repair_agree(Run *run, GError **error)
         run_sayf(run, "node '%s' keeps the replica from before the repair as %s", run->job->target,
                  kept);
     }
-    if (run->may_repair && verification_repair_step(run->verification) == REPAIR_WAIT) {
+    if (may_repair(run) && verification_repair_step(run->verification) == REPAIR_WAIT) {
         why = verification_source_is_damaged(run->verification)
                   ? "the source has unreadable blocks"
                   : "it has unreadable blocks too, so no copy of it can be kept";

@@ -34,7 +34,7 @@ list_snapshots(const Run *run, const char *volid, GError **error)
 static bool
 frees_source(const Run *run)
 {
-    return run->job->number == REPLICATION_MOVING;
+    return run->run->mode == REPLICATION_MODE_MIGRATE_AND_FREE;
 }
 
 /* Returns: (nullable): NULL unless this is a first transfer that the target can resume */
@@ -69,7 +69,7 @@ run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error)
     }
     g_autoptr(GPtrArray) chain = list_snapshots(run, volid, error);
     /* A disk without any that moves gains nothing, and may have a copy there to go on from. */
-    if (chain != NULL && (chain->len > 0 || !run->run->moving)) {
+    if (chain != NULL && (chain->len > 0 || !run_migrates(run))) {
         if (run_damage(run, n) != NULL) {
             g_ptr_array_set_size(chain, 0); /* the target then checks its space for a full stream */
         }
@@ -78,7 +78,7 @@ run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error)
         json_object_set_array_member(row, "snapshots", chain_json(chain));
     }
     JsonObject *records =
-        run->run->moving
+        run_migrates(run)
             ? twins_export(run->job->vmid, volid, REPLICATION_PAYLOAD_MAX / 2 / run->volumes->len)
             : NULL;
     if (records != NULL) {
@@ -90,13 +90,13 @@ run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error)
 static bool
 go_without(Run *run, const char *volid, const char *why, GError **error)
 {
-    if (!run->run->moving) {
+    if (!run_migrates(run)) {
         points_warn_if_any(run->file->config, volid, run_say, run);
     }
     if (!storage_streams(run->set, volid, NULL)) {
         return true;
     }
-    if (!run->run->moving) {
+    if (!run_migrates(run)) {
         run_sayf(run, "node '%s' receives '%s' as blocks, not as snapshots: %s", run->job->target,
                  volid, why);
         return true;
@@ -129,7 +129,7 @@ may_remove(const Run *run, const char *snapshot)
 bool
 run_skips_point(const Run *run, const char *snapshot)
 {
-    g_autofree char *id = !run->run->moving ? storage_point_job(snapshot) : NULL;
+    g_autofree char *id = !run_migrates(run) ? storage_point_job(snapshot) : NULL;
     g_autoptr(GPtrArray) jobs = id != NULL ? replication_read_jobs(run->run->cfs, NULL) : NULL;
     const ReplicationJob *job = jobs != NULL ? replication_jobs_find(jobs, id) : NULL;
 
@@ -362,7 +362,7 @@ run_end_snapshots(Run *run, bool complete)
     if (run->chains == NULL) {
         return;
     }
-    if (complete && !run->run->moving) {
+    if (complete && !run_migrates(run)) {
         remove_unused(run);
     }
     for (guint i = 0; i < run->volumes->len; i++) {

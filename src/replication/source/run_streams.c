@@ -77,7 +77,7 @@ skip_saved(const Sending *sending, int fd, GError **error)
     if (strcmp(g_checksum_get_string(checksum), sending->digest) == 0) {
         return true;
     }
-    sending->run->may_repeat = true;
+    run_note_failure(sending->run, RUN_FAILURE_REPEATABLE);
     return q_set_error(error, Q_ERROR_IO, "the stream of '%s' differs from the interrupted one",
                        sending->volid);
 }
@@ -135,7 +135,9 @@ send_data(Sending *sending, GError **error)
     bool sent =
         (sending->skip_bytes == 0 || skip_saved(sending, fd, error)) && forward(sending, fd, error);
     if (!storage_pump_end(pump, sent ? error : NULL) || !sent) {
-        run->may_repeat |= sent && (sending->token != NULL || sending->stream->needs_foreign);
+        if (sent && (sending->token != NULL || sending->stream->needs_foreign)) {
+            run_note_failure(run, RUN_FAILURE_REPEATABLE);
+        }
         return NULL;
     }
     return replication_send(run->stream, REPLICATION_DATA, sending->n, 0, 0, NULL, error)

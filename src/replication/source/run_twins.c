@@ -24,10 +24,10 @@ run_offer_twins(const Run *run, guint n, JsonObject *row, GError **error)
         twins_chain(run->set, run->job->vmid, volid, run->file->config, error);
     JsonArray *all = q_json_array(row, "snapshots");
     /* Only streams carry the snapshots of other tools, which a migration without a job frees. */
-    bool is_enough =
-        all != NULL && chain != NULL
-        && (run->job->number != REPLICATION_MOVING || json_array_get_length(all) == chain->len);
-    if (chain != NULL && (run->resyncs || is_enough)) {
+    bool is_enough = all != NULL && chain != NULL
+                     && (run->run->mode != REPLICATION_MODE_MIGRATE_AND_FREE
+                         || json_array_get_length(all) == chain->len);
+    if (chain != NULL && (run_resyncs(run) || is_enough)) {
         json_object_set_array_member(row, "twins", chain_json(chain));
     }
     return chain != NULL;
@@ -192,7 +192,7 @@ run_send_twins(Run *run, guint n, GError **error)
         if (!is_behind_base
             || (!is_last && job != NULL
                 && (strcmp(job, run->job->id) == 0
-                    || (!run->resyncs && run_skips_point(run, snapshot->name))))) {
+                    || (!run_resyncs(run) && run_skips_point(run, snapshot->name))))) {
             is_behind_base = is_behind_base || strcmp(snapshot->name, base) == 0;
             continue;
         }

@@ -5,6 +5,7 @@
 #include "cfs/queries.h"
 #include "guest/changes.h"
 #include "guest/file.h"
+#include "replication/core/mode.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -176,7 +177,6 @@ forget_changes(GPtrArray *jobs)
 void
 replication_forget_gone(GPtrArray *jobs)
 {
-    g_autofree char *of_move = g_strdup_printf("-%d", REPLICATION_MOVING);
     g_autoptr(GDir) dir = g_dir_open(STATE_DIR, 0, NULL);
 
     forget_changes(jobs);
@@ -187,7 +187,7 @@ replication_forget_gone(GPtrArray *jobs)
             continue;
         }
         job[strlen(job) - strlen(".json")] = '\0';
-        if (!g_str_has_suffix(job, of_move) && replication_jobs_find(jobs, job) == NULL) {
+        if (!replication_id_is_migration(job) && replication_jobs_find(jobs, job) == NULL) {
             replication_forget_ended(job);
         }
     }

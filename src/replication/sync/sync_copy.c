@@ -74,13 +74,9 @@ sync_copy_new(const ReplicationRun *run, bool starting, GError **error)
     SyncCopy *copy = g_new0(SyncCopy, 1);
 
     copy->request = *run;
+    copy->request.mode = REPLICATION_MODE_SESSION;
     copy->starting = starting;
-    copy->run = (Run){ .run = &copy->request,
-                       .job = run->job,
-                       .method = "unchanged",
-                       .started_s = q_clock_wall_s(),
-                       .started_ms = q_clock_mono_ms(),
-                       .resyncs = true };
+    copy->run = run_init(&copy->request, RUN_PHASE_GENERATION);
     if (!prepare(copy, error)) {
         sync_copy_end(copy);
         g_clear_pointer(&copy, sync_copy_free);
@@ -108,8 +104,7 @@ sync_copy_connect(SyncCopy *copy, bool *needs_run, GError **error)
     g_clear_pointer(&run->stream, replication_stream_free);
     g_clear_pointer(&run->begun, json_object_unref);
     g_clear_pointer(&run->base, g_free);
-    run->may_need_run = needs_run != NULL;
-    if (!run_ask_target(run, error)) {
+    if (!run_ask_target(run, needs_run != NULL, error)) {
         return false;
     }
     if (needs_run != NULL && json_object_has_member(run->begun, "needs-run")) {
@@ -252,10 +247,13 @@ sync_copy_send(SyncCopy *copy, SyncRelay *relay, bool arrived, GError **error)
 {
     Run *run = &copy->run;
 
-    run->has_arrived = arrived;
     copy->wire = run->stream;
     run->stream = sync_relay_connect(relay, copy->wire);
-    run->lacks_base = run->base == NULL || g_strcmp0(copy->base, run->base) != 0;
+    if (run->base == NULL || g_strcmp0(copy->base, run->base) != 0) {
+        run->counts_from = RUN_BASE_OTHER;
+    } else {
+        run->counts_from = arrived ? RUN_BASE_ARRIVED : RUN_BASE_SHARED;
+    }
     if (!run_send_volumes(run, copy->capture, error)) {
         return false;
     }
@@ -267,11 +265,11 @@ bool
 sync_copy_finish(SyncCopy *copy, SyncRelay *relay, GError **error)
 {
     Run *run = &copy->run;
+    bool has_mirrored = sync_relay_status(relay).blocks > 0;
 
-    run->has_mirrored = sync_relay_status(relay).blocks > 0;
     run->time_s = q_clock_wall_s();
     replication_stream_limit(run->stream, 0);
-    copy->is_complete = run_say_finished(run, error) && run_is_finished(run, error);
+    copy->is_complete = run_say_finished(run, has_mirrored, error) && run_is_finished(run, error);
     if (copy->is_complete) {
         sync_relay_caught_up(relay);
     }

@@ -446,11 +446,11 @@ sync_session_needs_repair(const SyncSession *session, CfsClient *cfs)
 
 /* An ordinary run brings what the mirrors cannot: snapshots, repairs, the removal of a disk. */
 static bool
-run_first(SyncSession *session, bool as_blocks, GError **error)
+run_first(SyncSession *session, ReplicationMode mode, GError **error)
 {
     ReplicationRun run = session->run;
 
-    run.as_blocks = as_blocks;
+    run.mode = mode;
     session->run.continues = true;
     return replication_run(&run, error);
 }
@@ -478,7 +478,8 @@ resynchronize(SyncSession *session, GError **error)
         return false;
     }
     sync_wait_for_boot(cfs, session->record->target);
-    if (sync_session_needs_repair(session, cfs) && !run_first(session, true, error)) {
+    if (sync_session_needs_repair(session, cfs)
+        && !run_first(session, REPLICATION_MODE_REPAIR, error)) {
         return false;
     }
     /* The VM may get a snapshot during a run. Else a second one would bring nothing more. */
@@ -489,7 +490,7 @@ resynchronize(SyncSession *session, GError **error)
         if (!enter(session, NULL, may_need_run ? &needs_run : NULL, error)) {
             return false;
         }
-        if (!needs_run || !run_first(session, false, error)) {
+        if (!needs_run || !run_first(session, REPLICATION_MODE_JOB, error)) {
             return !needs_run;
         }
         g_free(sent);

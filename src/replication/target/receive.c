@@ -7,6 +7,7 @@
 #include "guest/file.h"
 #include "guest/history.h"
 #include "guest/lifecycle.h"
+#include "replication/core/mode.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_restore.h"
 #include "replication/state/files.h"
@@ -115,7 +116,7 @@ check_migration(const Receiver *receiver, bool removes, GError **error)
 {
     int64_t end_ms = q_clock_mono_ms() + HEARD_MS;
 
-    while (receiver->number == REPLICATION_MOVING && receive_is_expected(receiver) == removes) {
+    while (receiver->is_migration && receive_is_expected(receiver) == removes) {
         if (q_clock_mono_ms() > end_ms) {
             return q_set_error(error, Q_ERROR_CONFLICT, "guest %u %s", receiver->vmid,
                                removes ? "is migrating here again: keeping its disks"
@@ -170,7 +171,7 @@ receive_check_source(Receiver *receiver, bool arrived, GError **error)
 static bool
 check_job(Receiver *receiver, GError **error)
 {
-    if (receiver->number == REPLICATION_MOVING) {
+    if (receiver->is_migration) {
         return true; /* a migration's own */
     }
     g_autoptr(GPtrArray) jobs = replication_read_jobs(receiver->cfs, error);
@@ -209,7 +210,7 @@ add_volume(Receiver *receiver, JsonObject *row, GError **error)
     volume->known = replica_has(receiver->replica, volume->volid);
     volume->file_bytes = (uint64_t)q_json_int(row, "file", 0);
     if (volume->file_bytes > 0
-        && (receiver->number != REPLICATION_MOVING || strcmp(volume->format, "qcow2") != 0)) {
+        && (!receiver->is_migration || strcmp(volume->format, "qcow2") != 0)) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "volume '%s' cannot be received with its snapshots", volume->volid);
     }
@@ -277,7 +278,7 @@ read_context(Receiver *receiver, JsonObject *request, GError **error)
     int64_t end_ms = q_clock_mono_ms() + HEARD_MS;
 
     receiver->serial = q_json_int(request, "serial", 0);
-    if (receiver->serial == 0 && receiver->number != REPLICATION_MOVING
+    if (receiver->serial == 0 && !receiver->is_migration
         && !guest_history_start(receiver->cfs, receiver->vmid, &receiver->serial, error)) {
         return false;
     }
@@ -372,7 +373,7 @@ confirm(Receiver *receiver, JsonObject *request, GError **error)
             return false;
         }
     }
-    if (receiver->number == REPLICATION_MOVING) {
+    if (receiver->is_migration) {
         points_forget(receiver->set, volids, receiver->job);
     }
     if (volids == NULL || !replica_adopt(receiver->replica, volids, error)) {
@@ -419,8 +420,7 @@ begin(Receiver *receiver, GError **error)
         replica_yield(receiver->replica);
     }
     replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
-    receiver->in_place =
-        receiver->number == REPLICATION_MOVING && q_json_bool(request, "in-place", false);
+    receiver->in_place = receiver->is_migration && q_json_bool(request, "in-place", false);
     receiver->session = g_strdup(q_json_string(request, "session", NULL));
     receiver->sign = q_json_string(request, "sign", NULL);
     receiver->resync = q_json_bool(request, "resync", false);
@@ -588,8 +588,7 @@ static bool
 open_store(Receiver *receiver, GError **error)
 {
     receiver->cfs = cfs_client_connect("quorate-replica", error);
-    if (receiver->cfs != NULL && receiver->number != REPLICATION_MOVING
-        && left_is_noted(receiver->vmid)) {
+    if (receiver->cfs != NULL && !receiver->is_migration && left_is_noted(receiver->vmid)) {
         /* The VM has just migrated away, and that task makes the disks here its replica. */
         q_file_unlock(left_lock(receiver->vmid, LOCK_MS, NULL));
     }
@@ -606,7 +605,7 @@ open_store(Receiver *receiver, GError **error)
         || !diverged_restore_revert(receiver->cfs, receiver->set, receiver->vmid, error)) {
         return false;
     }
-    zfs_cache_enable(receiver->number != REPLICATION_MOVING);
+    zfs_cache_enable(!receiver->is_migration);
     /* Again, now that nobody else can promote it. */
     receiver->replica = replica_read(receiver->vmid, receiver->job);
     return receive_check_source(receiver, true, error);
@@ -721,8 +720,9 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
                           .stream = replication_stream_of(g_object_ref(connection)),
                           .volumes =
                               g_ptr_array_new_with_free_func((GDestroyNotify)receive_volume_free) };
-    g_autofree char *id = replication_id_parse(job, &receiver.vmid, &receiver.number);
+    g_autofree char *id = replication_id_parse(job, &receiver.vmid, NULL);
 
+    receiver.is_migration = id != NULL && replication_id_is_migration(id);
     q_log_init("quorate-replica");
     signal(SIGPIPE, SIG_IGN); /* who has hung up hears no complaint, but leaves work */
     bool done = id != NULL && open_store(&receiver, &error) && receive(&receiver, &error);
@@ -738,14 +738,14 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
     replica_writer_free(receiver.writer);
     g_ptr_array_unref(receiver.volumes); /* images are closed before their parts are dropped */
     if (!done && receiver.replica != NULL && replica_settle(receiver.replica, receiver.set, NULL)
-        && g_error_matches(error, Q_ERROR, Q_ERROR_FULL) && receiver.number != REPLICATION_MOVING) {
+        && g_error_matches(error, Q_ERROR, Q_ERROR_FULL) && !receiver.is_migration) {
         remove_unfinished(&receiver, written);
     }
     q_file_unlock(receiver.lock);
     if (!done) {
         replication_drain(receiver.stream);
     }
-    if (!done && receiver.replica != NULL && receiver.number == REPLICATION_MOVING) {
+    if (!done && receiver.replica != NULL && receiver.is_migration) {
         remove_given_up(&receiver);
     }
     replication_stream_free(receiver.stream);

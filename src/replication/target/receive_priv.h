@@ -72,10 +72,11 @@ typedef struct {
     int64_t aside_time_s;
     bool aside_has_diverged; /* the VM's former disks, which may have later writes */
     int64_t waited_ms;       /* when zeroing last sent a WAIT */
-    uint32_t vmid, number;
-    bool arrived;  /* the guest is on this node already */
-    bool over;     /* nothing comes after the first word */
-    bool in_place; /* a guest moves here: nobody needs the copy as it was before */
+    uint32_t vmid;
+    bool is_migration; /* without a job */
+    bool arrived;      /* the guest is on this node already */
+    bool over;         /* nothing comes after the first word */
+    bool in_place;     /* a guest moves here: nobody needs the copy as it was before */
     bool
         resync; /* of a synchronous job, or with twins: blocks are written in place, with an undo */
     bool is_other;    /* the complete copy is not as it was left: no record of changes fits it */

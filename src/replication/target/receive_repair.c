@@ -20,7 +20,7 @@ find_repair(const Receiver *receiver, GError **error)
 {
     const char *requested = q_json_string(receiver->request, "keep-for-repair", NULL);
 
-    if (requested != NULL || receiver->number == REPLICATION_MOVING) {
+    if (requested != NULL || receiver->is_migration) {
         return requested != NULL && *requested != '\0' ? g_strdup(requested) : NULL;
     }
     ReplicationJob to_here = { .id = (char *)receiver->job,

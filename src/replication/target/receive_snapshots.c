@@ -86,7 +86,7 @@ has_room_for_second(const Receiver *receiver, const Volume *volume)
 static bool
 is_resumable(const Receiver *receiver, const Volume *volume)
 {
-    return volume->attempt >= 0 && receiver->number != REPLICATION_MOVING;
+    return volume->attempt >= 0 && !receiver->is_migration;
 }
 
 bool
