@@ -30,7 +30,6 @@
 enum {
     LOCK_MS = 5000,
     WAIT_EACH_MS = 3000,
-    VOLUMES_MAX = 256,
     SECTOR_BYTES = 512,
     HEARD_MS = 5000, /* until this node, too, has heard what the source has committed */
     LOOK_MS = 5,
@@ -107,24 +106,6 @@ receive_is_expected(const Receiver *receiver)
     const CfsMig *mig = migs != NULL && migs->len > 0 ? migs->pdata[0] : NULL;
 
     return mig != NULL && strcmp(mig->target, cfs_client_node(receiver->cfs)) == 0;
-}
-
-/* The copy of a migration is written while that is on record, and removed when none is: nobody
- * removes what the guest is about to have. */
-static bool
-check_migration(const Receiver *receiver, bool removes, GError **error)
-{
-    int64_t end_ms = q_clock_mono_ms() + HEARD_MS;
-
-    while (receiver->is_migration && receive_is_expected(receiver) == removes) {
-        if (q_clock_mono_ms() > end_ms) {
-            return q_set_error(error, Q_ERROR_CONFLICT, "guest %u %s", receiver->vmid,
-                               removes ? "is migrating here again: keeping its disks"
-                                       : "has no recorded migration to this node");
-        }
-        g_usleep(LOOK_MS * 1000);
-    }
-    return true;
 }
 
 /* Only the node that has the guest, by committed state, may change its copies (S51). @arrived: or
@@ -222,13 +203,10 @@ add_volume(Receiver *receiver, JsonObject *row, GError **error)
 }
 
 static bool
-read_begin(Receiver *receiver, JsonObject *request, GError **error)
+read_begin(Receiver *receiver, GError **error)
 {
-    JsonArray *rows = q_json_array(request, "volumes");
+    JsonArray *rows = receiver->begin.volumes;
 
-    if (rows == NULL || json_array_get_length(rows) > VOLUMES_MAX) {
-        return q_set_error(error, Q_ERROR_INVALID, "a list of volumes is missing, or too long");
-    }
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         if (!add_volume(receiver, json_array_get_object_element(rows, i), error)) {
             return false;
@@ -258,10 +236,10 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     json_object_set_array_member(answer, "volumes", rows);
     json_object_set_object_member(answer, "snapshots", receive_answer_offers(receiver));
     json_object_set_object_member(answer, "unfinished", receive_answer_unfinished(receiver));
-    if (receiver->resync) {
+    if (receive_mode_has_undo(receiver->mode)) {
         json_object_set_object_member(answer, "twins", receive_answer_twins(receiver));
     }
-    if (receiver->session != NULL) {
+    if (receiver->mode == RECEIVE_SESSION) {
         json_object_set_string_member(answer, "boot", cfs_client_boot(receiver->cfs));
     }
     if (receiver->aside != NULL) {
@@ -273,11 +251,11 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
 /* The source may have seen an event that is not visible on this node yet. The passes of a live
  * migration send no serial number. */
 static bool
-read_context(Receiver *receiver, JsonObject *request, GError **error)
+read_context(Receiver *receiver, GError **error)
 {
     int64_t end_ms = q_clock_mono_ms() + HEARD_MS;
 
-    receiver->serial = q_json_int(request, "serial", 0);
+    receiver->serial = receiver->begin.serial;
     if (receiver->serial == 0 && !receiver->is_migration
         && !guest_history_start(receiver->cfs, receiver->vmid, &receiver->serial, error)) {
         return false;
@@ -319,10 +297,9 @@ succeed(Receiver *receiver, GError **error)
 }
 
 static bool
-end_job(Receiver *receiver, const char *how, GError **error)
+end_job(Receiver *receiver, bool keeps, GError **error)
 {
     g_autoptr(JsonObject) answer = json_object_new();
-    bool keeps = strcmp(how, "local") == 0 && receiver->replica->state == REPLICA_IDLE;
     bool kept = false;
 
     if (keeps) {
@@ -330,8 +307,7 @@ end_job(Receiver *receiver, const char *how, GError **error)
         replica_forget(receiver->vmid, receiver->job);
     } else if (!receive_keep_absent(receiver, &kept, error)
                || !orphan_dispose(receiver->cfs, receiver->set, receiver->replica,
-                                  q_json_string(receiver->request, "position", NULL), &kept,
-                                  error)) {
+                                  receiver->begin.position, &kept, error)) {
         return false;
     }
     json_object_set_boolean_member(answer, "kept", kept);
@@ -341,23 +317,17 @@ end_job(Receiver *receiver, const char *how, GError **error)
 /* The guest has come here for good. When all of its disks are here, as its own, the node that it
  * left may remove those there. Which they are its configuration says: they may have moved since. */
 static bool
-confirm(Receiver *receiver, JsonObject *request, GError **error)
+confirm(Receiver *receiver, GError **error)
 {
     g_autoptr(GuestFile) file = guest_file_read(receiver->cfs, NULL, receiver->vmid, error);
     g_autoptr(GPtrArray) volids = NULL;
     g_autoptr(JsonObject) answer = json_object_new();
 
-    if (!q_json_bool(request, "arrived", false)) {
-        g_clear_error(error);
-        return q_set_error(error, Q_ERROR_DENIED,
-                           "cannot receive a replica of VM %u: the VM is on this node",
-                           receiver->vmid);
-    }
     volids = file != NULL
                  ? replication_volumes(receiver->set, file->config, receiver->vmid, true, error)
                  : NULL;
     /* The source did not have these either: unused disks that a recovery left on another node. */
-    JsonArray *absent = q_json_array(request, "absent");
+    JsonArray *absent = receiver->begin.absent;
     for (guint i = 0; volids != NULL && absent != NULL && i < json_array_get_length(absent); i++) {
         const char *volid = q_json_string_at(absent, i);
         guint index = 0;
@@ -383,57 +353,24 @@ confirm(Receiver *receiver, JsonObject *request, GError **error)
     return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }
 
+/* @continues: (out): set if the volumes follow */
 static bool
-begin(Receiver *receiver, GError **error)
+begin(Receiver *receiver, bool *continues, GError **error)
 {
-    g_auto(ReplicationMessage) message = { 0 };
-
-    if (!replication_receive(receiver->stream, &message, error)) {
-        return false;
-    }
-    g_autoptr(JsonObject) request = replication_payload_json(&message, error);
-    if (message.kind != REPLICATION_BEGIN || request == NULL) {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "unexpected first message of the replication stream");
-    }
-    if (!receive_work_long(receiver, receive_settle, error)) {
-        return false;
-    }
-    receiver->request = request;
-    const char *removes = q_json_string(request, "remove", NULL);
-    receiver->over = receiver->arrived || removes != NULL;
-    if (receiver->arrived) {
-        return confirm(receiver, request, error);
-    }
-    /* Waiting for the end of a migration may have been waiting for the guest. */
-    if (!check_migration(receiver, removes != NULL, error)
-        || !receive_check_source(receiver, false, error)) {
-        return false;
-    }
-    if (removes != NULL) {
-        return end_job(receiver, removes, error);
-    }
-    if (!read_context(receiver, request, error) || !receive_work_long(receiver, purge, error)) {
+    if (!read_context(receiver, error) || !receive_work_long(receiver, purge, error)) {
         return false;
     }
     if (receiver->replica->state == REPLICA_PROMOTED) {
         replica_yield(receiver->replica);
     }
     replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
-    receiver->in_place = receiver->is_migration && q_json_bool(request, "in-place", false);
-    receiver->session = g_strdup(q_json_string(request, "session", NULL));
-    receiver->sign = q_json_string(request, "sign", NULL);
-    receiver->resync = q_json_bool(request, "resync", false);
-    if (receiver->session != NULL && !receiver->resync) {
-        return q_set_error(error, Q_ERROR_INVALID, "a session must begin with a resynchronization");
-    }
-    if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, request, error)) {
+    receiver->mode = begin_receive_mode(&receiver->begin, receiver->is_migration);
+    if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, error)) {
         return false;
     }
-    if (q_json_bool(request, "may-need-run", false) && receive_needs_run(receiver)) {
+    if (receiver->begin.may_need_run && receive_needs_run(receiver)) {
         g_autoptr(JsonObject) answer = q_json_with_int("needs-run", 1);
 
-        receiver->over = true;
         return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
     }
     g_autoptr(JsonObject) repair = receive_work_long(receiver, receive_set_aside, error)
@@ -449,7 +386,7 @@ begin(Receiver *receiver, GError **error)
     }
     g_autofree char *generation = g_strdup(receiver->replica->now.id);
     int64_t seq = receiver->replica->now.seq;
-    if (receiver->in_place) {
+    if (receiver->mode == RECEIVE_IN_PLACE) {
         replica_open(receiver->replica);
     }
     replica_begin(receiver->replica, receiver->source, volids);
@@ -461,11 +398,79 @@ begin(Receiver *receiver, GError **error)
         return false;
     }
     receive_sync_note_images(receiver);
-    receiver->writer = receiver->session != NULL ? replica_writer_new(receiver->volumes) : NULL;
+    receiver->writer =
+        receiver->mode == RECEIVE_SESSION ? replica_writer_new(receiver->volumes) : NULL;
     g_autoptr(JsonObject) answer =
         begin_answer(receiver, receiver->is_other ? NULL : generation, seq);
     json_object_set_object_member(answer, "repair", g_steal_pointer(&repair));
+    *continues = true;
     return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
+}
+
+static bool
+read_request(Receiver *receiver, GError **error)
+{
+    g_auto(ReplicationMessage) message = { 0 };
+
+    if (!replication_receive(receiver->stream, &message, error)) {
+        return false;
+    }
+    g_autoptr(JsonObject) json =
+        message.kind == REPLICATION_BEGIN ? replication_payload_json(&message, NULL) : NULL;
+    if (json == NULL) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "unexpected first message of the replication stream");
+    }
+    return begin_request_parse(json, &receiver->begin, error);
+}
+
+static BeginAction
+wait_for_decision(const Receiver *receiver)
+{
+    for (int64_t end_ms = q_clock_mono_ms() + HEARD_MS;; g_usleep((gulong)LOOK_MS * 1000)) {
+        BeginFacts facts = { .is_migration = receiver->is_migration,
+                             .is_expected = receiver->is_migration && receive_is_expected(receiver),
+                             .owns_vm = receiver->arrived,
+                             .has_replica = receiver->replica->state == REPLICA_IDLE };
+        BeginAction action = begin_decide(&receiver->begin, &facts);
+
+        if ((action != BEGIN_WAIT_FOR_MIGRATION && action != BEGIN_WAIT_FOR_MIGRATION_END)
+            || q_clock_mono_ms() > end_ms) {
+            return action;
+        }
+    }
+}
+
+/* The VM may arrive during the wait, so the source is checked again before any change. */
+static bool
+handle_request(Receiver *receiver, bool *continues, GError **error)
+{
+    BeginAction action = wait_for_decision(receiver);
+    uint32_t vmid = receiver->vmid;
+
+    receiver->request = receiver->begin.json;
+    switch (action) {
+    case BEGIN_DO_RECEIVE:
+        return receive_check_source(receiver, false, error) && begin(receiver, continues, error);
+    case BEGIN_DO_CONFIRM:
+        return confirm(receiver, error);
+    case BEGIN_DO_FORGET:
+    case BEGIN_DO_DISPOSE:
+        return receive_check_source(receiver, false, error)
+               && end_job(receiver, action == BEGIN_DO_FORGET, error);
+    case BEGIN_WAIT_FOR_MIGRATION:
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "guest %u has no recorded migration to this node", vmid);
+    case BEGIN_WAIT_FOR_MIGRATION_END:
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "guest %u is migrating here again: keeping its disks", vmid);
+    case BEGIN_REFUSE_VM_IS_HERE:
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "cannot receive a replica of VM %u: the VM is on this node", vmid);
+    case BEGIN_REFUSE_VM_IS_ELSEWHERE:
+        return q_set_error(error, Q_ERROR_CONFLICT, "VM %u has not arrived on the target", vmid);
+    }
+    g_assert_not_reached();
 }
 
 static bool
@@ -524,7 +529,7 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
     if (image == NULL) {
         return false;
     }
-    if (message->kind == REPLICATION_DATA && volume->known && receive_is_mirrored(receiver)) {
+    if (message->kind == REPLICATION_DATA && volume->known && receiver->mode == RECEIVE_SESSION) {
         return replica_writer_write(receiver->writer, message, error);
     }
     volume->is_written = !volume->known;
@@ -544,10 +549,13 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
 static bool
 receive(Receiver *receiver, GError **error)
 {
-    if (!begin(receiver, error)) {
+    bool continues = false;
+
+    if (!read_request(receiver, error) || !receive_work_long(receiver, receive_settle, error)
+        || !handle_request(receiver, &continues, error)) {
         return false;
     }
-    if (receiver->over) {
+    if (!continues) {
         return true;
     }
     for (;;) {
@@ -750,7 +758,7 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
     }
     replication_stream_free(receiver.stream);
     replica_context_clear(&receiver.context);
-    g_free(receiver.session);
+    begin_request_clear(&receiver.begin);
     data_history_free(receiver.history);
     return done ? 0 : 1;
 }

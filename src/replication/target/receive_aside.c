@@ -60,7 +60,7 @@ check_is_another(const Receiver *receiver, const Volume *volume, GError **error)
     g_autofree char *found = q_file_read(path, SIGN_MAX, NULL, NULL);
     int length = (int)strcspn(volume->volid, ":");
 
-    return found == NULL || g_strcmp0(found, receiver->sign) != 0
+    return found == NULL || g_strcmp0(found, receiver->begin.sign) != 0
            || q_set_error(error, Q_ERROR_CONFLICT,
                           "storage '%.*s' is the same directory on both nodes, so nothing needs to "
                           "be copied: mark it with 'pvesm set %.*s --shared 1'",

@@ -10,8 +10,8 @@
 bool
 receive_settle(Receiver *receiver, GError **error)
 {
-    bool vm_waits =
-        receiver->session != NULL || (receiver->history != NULL && guest_running(receiver->vmid));
+    bool vm_waits = receiver->mode == RECEIVE_SESSION
+                    || (receiver->history != NULL && guest_running(receiver->vmid));
 
     return (vm_waits ? replica_settle_unlabelled : replica_settle)(receiver->replica, receiver->set,
                                                                    error);
@@ -24,7 +24,7 @@ close_images(Receiver *receiver, GError **error)
         return false;
     }
     /* The guest's writes wait until a session has its images. */
-    for (guint i = 0; !receive_is_mirrored(receiver) && i < receiver->volumes->len; i++) {
+    for (guint i = 0; receiver->mode != RECEIVE_SESSION && i < receiver->volumes->len; i++) {
         g_clear_pointer(&((Volume *)receiver->volumes->pdata[i])->image, replication_image_close);
     }
     return true;
@@ -54,7 +54,7 @@ shed(Receiver *receiver)
 bool
 receive_shed_before_session(Receiver *receiver, GError **error)
 {
-    bool is_complete = receive_is_mirrored(receiver);
+    bool is_complete = receiver->mode == RECEIVE_SESSION;
 
     for (guint i = 0; is_complete && i < receiver->volumes->len; i++) {
         is_complete = ((const Volume *)receiver->volumes->pdata[i])->known;
@@ -106,7 +106,7 @@ receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **e
 {
     g_autoptr(JsonObject) request = replication_payload_json(message, error);
     g_autoptr(JsonObject) answer = json_object_new();
-    bool is_mirrored = receive_is_mirrored(receiver);
+    bool is_mirrored = receiver->mode == RECEIVE_SESSION;
 
     receiver->request = request;
     if (request == NULL || !receive_work_long(receiver, close_images, error)
@@ -121,12 +121,12 @@ receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **e
                      q_json_string(request, "generation", ""), q_json_int(request, "time", 0));
     receiver->replica->next.position =
         data_position_parse(q_json_string(request, "position", NULL));
-    if (receiver->in_place || is_mirrored) {
+    if (receiver->mode == RECEIVE_IN_PLACE || is_mirrored) {
         replica_applied(receiver->replica); /* there is nothing beside it */
         replica_mark(receiver->replica, receiver->set);
     }
     if (is_mirrored) {
-        replica_begin_session(receiver->replica, receiver->session);
+        replica_begin_session(receiver->replica, receiver->begin.session);
     }
     if (!replica_write(receiver->replica, error)) {
         /* Either record may be on disk, so nothing is changed until it is read again. */

@@ -181,8 +181,9 @@ make_overlay(const Volume *volume, const char *path, GError **error)
 bool
 receive_is_staged(const Receiver *receiver, const Volume *volume)
 {
-    return volume->known && !receiver->in_place
-           && (!receiver->resync || (volume->has_shrunk && receiver->session == NULL));
+    return volume->known
+           && (receiver->mode == RECEIVE_STAGED
+               || (receiver->mode == RECEIVE_RESYNC && volume->has_shrunk));
 }
 
 ReplicationImage *

@@ -23,13 +23,13 @@ enum { HISTORY_WAIT_MS = 2000, POLL_MS = 10 };
 static bool
 has_position(const Receiver *receiver)
 {
-    return json_object_has_member(receiver->request, "position");
+    return receiver->begin.position != NULL;
 }
 
 static DataPosition
 source_position(const Receiver *receiver)
 {
-    return data_position_parse(q_json_string(receiver->request, "position", NULL));
+    return data_position_parse(receiver->begin.position);
 }
 
 /* The source may have committed a branch that is not visible on this node yet. */
@@ -63,15 +63,13 @@ check_has_position(const Receiver *receiver, GError **error)
 static GPtrArray *
 sent_volumes(const Receiver *receiver)
 {
-    JsonArray *rows = q_json_array(receiver->request, "volumes");
+    JsonArray *rows = receiver->begin.volumes;
     GPtrArray *volids = g_ptr_array_new();
 
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonNode *row = json_array_get_element(rows, i);
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
 
-        if (JSON_NODE_HOLDS_OBJECT(row)) {
-            g_ptr_array_add(volids, (char *)q_json_string(json_node_get_object(row), "volid", ""));
-        }
+        g_ptr_array_add(volids, (char *)q_json_string(row, "volid", ""));
     }
     return volids;
 }
@@ -234,20 +232,19 @@ static bool
 is_known_ancestor(const Receiver *receiver)
 {
     const Replica *replica = receiver->replica;
-    JsonObject *request = receiver->request;
 
     if (replica->now.id == NULL) {
         return false;
     }
-    if (strcmp(replica->now.id, q_json_string(request, "last-sent", "")) == 0
-        || strcmp(replica->now.id, q_json_string(request, "last-received", "")) == 0) {
+    if (strcmp(replica->now.id, receiver->begin.last_sent) == 0
+        || strcmp(replica->now.id, receiver->begin.last_received) == 0) {
         return replica->session == NULL || strcmp(replica->source, receiver->source) == 0;
     }
-    const char *from = q_json_string(request, "received-from", "");
+    const char *from = receiver->begin.received_from;
     return replica->now.position.branch == 0 && replica->session == NULL
            && (strcmp(from, replica->source) == 0
                || strcmp(from, cfs_client_node(receiver->cfs)) == 0)
-           && replica->now.time_s <= q_json_int(request, "received-at", 0);
+           && replica->now.time_s <= receiver->begin.received_at_s;
 }
 
 static bool
@@ -358,7 +355,7 @@ receive_owns(const Receiver *receiver, const Volume *volume)
 bool
 receive_keep_absent(Receiver *receiver, bool *kept, GError **error)
 {
-    JsonArray *absent = q_json_array(receiver->request, "absent");
+    JsonArray *absent = receiver->begin.absent;
     g_autoptr(GPtrArray) volids = g_ptr_array_new();
     g_autofree char *name = diverged_name(receiver->vmid, q_clock_wall_s());
 

@@ -1,6 +1,7 @@
 #pragma once
 #include <sys/stat.h>
 #include "base/data_history.h"
+#include "replication/core/begin.h"
 #include "replication/core/validity.h"
 #include "block/image.h"
 #include "replication/target/receive_first.h"
@@ -57,11 +58,11 @@ typedef struct {
     int64_t serial; /* position in the VM's disk history that this run replicates */
     GPtrArray *volumes;
     const char *job, *source;
-    char *aside;         /* name of what was set aside for this run, or NULL */
-    bool aside_is_more;  /* it holds what no comparison of blocks sees */
-    const char *sign;    /* that the source has left beside its disks, while we begin */
-    char *session;       /* (nullable): of a synchronous job, whose writes follow the run */
-    JsonObject *request; /* the first message, while we begin */
+    char *aside;        /* name of what was set aside for this run, or NULL */
+    bool aside_is_more; /* it holds what no comparison of blocks sees */
+    BeginRequest begin;
+    ReceiveMode mode;
+    JsonObject *request; /* the message that is being handled */
     struct Scan *scan;   /* (nullable): for the changes that a TWIN has asked for */
     GQueue batch;        /* ReplicationMessage: read ahead */
 
@@ -75,12 +76,8 @@ typedef struct {
     uint32_t vmid;
     bool is_migration; /* without a job */
     bool arrived;      /* the guest is on this node already */
-    bool over;         /* nothing comes after the first word */
-    bool in_place;     /* a guest moves here: nobody needs the copy as it was before */
-    bool
-        resync; /* of a synchronous job, or with twins: blocks are written in place, with an undo */
-    bool is_other;    /* the complete copy is not as it was left: no record of changes fits it */
-    bool asks_repeat; /* the run has failed for a reason that the next attempt avoids */
+    bool is_other;     /* the complete copy is not as it was left: no record of changes fits it */
+    bool asks_repeat;  /* the run has failed for a reason that the next attempt avoids */
     struct Arrival *arrival; /* the snapshot that comes right now */
 } Receiver;
 
@@ -195,8 +192,6 @@ bool receive_memory_end_step(Receiver *receiver, Replica *record, JsonObject *re
                              JsonObject *answer, GError **error);
 
 /* receive_sync.c */
-/** receive_is_mirrored: the guest's writes come among those of the copy, and follow it at once. */
-bool receive_is_mirrored(const Receiver *receiver);
 void receive_sync_note_images(Receiver *receiver);
 /** receive_sync_check_images: G9: they are still the files that were noted. */
 bool receive_sync_check_images(Receiver *receiver, GError **error);

@@ -18,7 +18,7 @@
 static char *
 find_repair(const Receiver *receiver, GError **error)
 {
-    const char *requested = q_json_string(receiver->request, "keep-for-repair", NULL);
+    const char *requested = receiver->begin.repair;
 
     if (requested != NULL || receiver->is_migration) {
         return requested != NULL && *requested != '\0' ? g_strdup(requested) : NULL;
@@ -110,7 +110,7 @@ keep_once(Receiver *receiver, GError **error)
 JsonObject *
 receive_keep_for_repair(Receiver *receiver, GError **error)
 {
-    const char *repair = q_json_string(receiver->request, "keep-for-repair", NULL);
+    const char *repair = receiver->begin.repair;
     g_autoptr(GError) cause = NULL;
 
     if (g_strcmp0(repair, "") == 0 || receive_work_long(receiver, keep_once, &cause)) {

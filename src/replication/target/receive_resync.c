@@ -44,7 +44,8 @@ receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GE
         return false;
     }
     volume->has_shrunk =
-        (receiver->resync || json_object_has_member(row, "twins")) && has_shrunk(receiver, volume);
+        (receive_mode_has_undo(receiver->mode) || json_object_has_member(row, "twins"))
+        && has_shrunk(receiver, volume);
     if (!json_object_has_member(row, "twins")
         || !storage_streams(receiver->set, volume->volid, NULL)) {
         return true;
@@ -60,7 +61,7 @@ receive_read_twins(const Receiver *receiver, Volume *volume, JsonObject *row, GE
         return !there;
     }
     int base = chain_twin_base(volume->twins, ours);
-    if (!receiver->resync && base == chain_base(volume->twins, ours)) {
+    if (!receive_mode_has_undo(receiver->mode) && base == chain_base(volume->twins, ours)) {
         volume->spare_twins = g_steal_pointer(&volume->twins); /* a stream serves as well */
         return true;
     }
@@ -135,7 +136,7 @@ receive_choose_twins(Receiver *receiver)
         }
         if (volume->base != NULL) {
             g_clear_pointer(&volume->offered, g_ptr_array_unref);
-            receiver->resync = true;
+            receiver->mode = receiver->mode == RECEIVE_STAGED ? RECEIVE_RESYNC : receiver->mode;
         }
     }
 }
@@ -165,7 +166,7 @@ keep_previous(Receiver *receiver, Volume *volume, GError **error)
     g_autofree char *file = undo_path(receiver->set, volume->volid, error);
 
     undo_discard(receiver->set, receiver->job, volume->volid);
-    if (volume->twins != NULL && receive_is_mirrored(receiver)) {
+    if (volume->twins != NULL && receiver->mode == RECEIVE_SESSION) {
         prune_unlisted(receiver, volume, NULL);
     }
     if (file == NULL || !replication_image_sync(volume->path, error)) {
@@ -195,7 +196,7 @@ receive_keep_previous(Receiver *receiver, GError **error)
     Replica *replica = receiver->replica;
     g_autoptr(GPtrArray) volids = g_ptr_array_new();
 
-    for (guint i = 0; receiver->resync && i < receiver->volumes->len; i++) {
+    for (guint i = 0; receive_mode_has_undo(receiver->mode) && i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
         if (!volume->known && volume->base != NULL && !snapshot_partial(receiver, volume, error)) {
@@ -395,12 +396,12 @@ read_batch(Receiver *receiver, GError **error)
 bool
 receive_next(Receiver *receiver, ReplicationMessage *message, GError **error)
 {
-    if (!receiver->resync) {
+    if (!receive_mode_has_undo(receiver->mode)) {
         return replication_receive(receiver->stream, message, error);
     }
     /* Little must be left to flush at the end of the copy, when the guest's writes wait. */
     if (g_queue_is_empty(&receiver->batch)
-        && ((receive_is_mirrored(receiver)
+        && ((receiver->mode == RECEIVE_SESSION
              && !receive_work_long(receiver, receive_flush_images, error))
             || !attend_scan(receiver, error) || !read_batch(receiver, error))) {
         return false;
@@ -478,7 +479,7 @@ receive_prune_twins(Receiver *receiver, const Volume *volume, const char *const 
 void
 receive_end_resync(Receiver *receiver, const char *point)
 {
-    for (guint i = 0; receiver->resync && i < receiver->volumes->len; i++) {
+    for (guint i = 0; receive_mode_has_undo(receiver->mode) && i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
         g_clear_pointer(&volume->undo, undo_file_close);

@@ -42,16 +42,10 @@ typedef struct {
     JsonObject *request; /* (nullable): a TWIN. With neither, the worker ends */
 } Task;
 
-bool
-receive_is_mirrored(const Receiver *receiver)
-{
-    return receiver->session != NULL;
-}
-
 void
 receive_sync_note_images(Receiver *receiver)
 {
-    for (guint i = 0; receiver->session != NULL && i < receiver->volumes->len; i++) {
+    for (guint i = 0; receiver->mode == RECEIVE_SESSION && i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
         stat(volume->path, &volume->noted);
