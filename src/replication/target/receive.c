@@ -29,7 +29,6 @@
 
 enum {
     LOCK_MS = 5000,
-    WAIT_EACH_MS = 3000,
     SECTOR_BYTES = 512,
     HEARD_MS = 5000, /* until this node, too, has heard what the source has committed */
     LOOK_MS = 5,
@@ -37,117 +36,6 @@ enum {
     ALIVE_S = 1,
     GIVEN_UP_MS = 3000, /* from the end of a stream to that of its migration */
 };
-
-void
-receive_volume_free(Volume *volume)
-{
-    replication_image_close(volume->image);
-    undo_file_close(volume->undo);
-    g_clear_pointer(&volume->twins, g_ptr_array_unref);
-    g_free(volume->volid);
-    g_free(volume->path);
-    g_free(volume->changes);
-    g_free(volume->format);
-    g_free(volume->aside_base);
-    g_clear_pointer(&volume->aside_changes, g_array_unref);
-    g_clear_pointer(&volume->offered, g_ptr_array_unref);
-    g_clear_pointer(&volume->had, g_ptr_array_unref);
-    g_clear_pointer(&volume->on_source, g_ptr_array_unref);
-    g_clear_pointer(&volume->spare_twins, g_ptr_array_unref);
-    g_clear_pointer(&volume->arrived, g_ptr_array_unref);
-    g_clear_pointer(&volume->first, first_transfer_free);
-    g_free(volume);
-}
-
-/* ------------------------------------------------------------------ long work */
-
-typedef struct {
-    Receiver *receiver;
-    ReceiveWork work;
-    GError *error;
-    bool ok;
-    GAsyncQueue *done; /* gets the worker itself */
-} Worker;
-
-static gpointer
-work_in_thread(gpointer data)
-{
-    Worker *worker = data;
-
-    worker->ok = worker->work(worker->receiver, &worker->error);
-    g_async_queue_push(worker->done, worker);
-    return NULL;
-}
-
-bool
-receive_work_long(Receiver *receiver, ReceiveWork work, GError **error)
-{
-    Worker worker = { .receiver = receiver, .work = work, .done = g_async_queue_new() };
-    GThread *thread = g_thread_new("work", work_in_thread, &worker);
-
-    while (g_async_queue_timeout_pop(worker.done, WAIT_EACH_MS * G_TIME_SPAN_MILLISECOND) == NULL) {
-        replication_send(receiver->stream, REPLICATION_WAIT, 0, 0, 0, NULL, NULL);
-    }
-    g_thread_join(thread);
-    g_async_queue_unref(worker.done);
-    if (worker.error != NULL) {
-        g_propagate_error(error, worker.error);
-    }
-    return worker.ok;
-}
-
-/* ------------------------------------------------------------------ may it? */
-
-/* A migration to this node is on record. */
-bool
-receive_is_expected(const Receiver *receiver)
-{
-    g_autoptr(GPtrArray) migs = cfs_migs(receiver->cfs, receiver->vmid, NULL, NULL);
-    const CfsMig *mig = migs != NULL && migs->len > 0 ? migs->pdata[0] : NULL;
-
-    return mig != NULL && strcmp(mig->target, cfs_client_node(receiver->cfs)) == 0;
-}
-
-/* Only the node that has the guest, by committed state, may change its copies (S51). @arrived: or
- * it is here already: then nothing is changed. */
-bool
-receive_check_source(Receiver *receiver, bool arrived, GError **error)
-{
-    g_autofree char *why = NULL;
-    g_autoptr(GError) unknown = NULL;
-    bool quorate = cfs_quorate(receiver->cfs, &why);
-    g_autofree char *owner =
-        quorate ? guest_find_node(receiver->cfs, receiver->vmid, &unknown) : NULL;
-
-    if (unknown != NULL) {
-        g_propagate_error(error, g_steal_pointer(&unknown));
-        return false;
-    }
-    bool runs_here = guest_running(receiver->vmid);
-    ReplicaAdmission admission =
-        replica_admit(&(ReplicaRequest){ .here = cfs_client_node(receiver->cfs),
-                                         .sender = receiver->source,
-                                         .quorate = quorate,
-                                         .owner = owner,
-                                         .runs_here = runs_here,
-                                         .expected = runs_here && receive_is_expected(receiver) });
-
-    receiver->arrived = admission == REPLICA_ARRIVED;
-    switch (admission) {
-    case REPLICA_ADMITTED:
-        return true;
-    case REPLICA_NO_QUORUM:
-        return q_set_error(error, Q_ERROR_NO_QUORUM, "the target has no quorum");
-    case REPLICA_RUNS_HERE:
-        return q_set_error(error, Q_ERROR_CONFLICT, "VM %u runs on the target", receiver->vmid);
-    case REPLICA_ARRIVED:
-    case REPLICA_NOT_OWNER:
-        break;
-    }
-    return (receiver->arrived && arrived)
-           || q_set_error(error, Q_ERROR_DENIED, "VM %u is on node '%s', not on '%s'",
-                          receiver->vmid, owner != NULL ? owner : "none", receiver->source);
-}
 
 static bool
 check_job(Receiver *receiver, GError **error)
@@ -503,7 +391,7 @@ zero_range(Receiver *receiver, ReplicationImage *image, const ReplicationMessage
                                     message->offset + done, error)) {
             return false;
         }
-        if (q_clock_mono_ms() - receiver->waited_ms >= WAIT_EACH_MS) {
+        if (q_clock_mono_ms() - receiver->waited_ms >= RECEIVE_WAIT_EACH_MS) {
             receiver->waited_ms = q_clock_mono_ms();
             replication_send(receiver->stream, REPLICATION_WAIT, 0, 0, 0, NULL, NULL);
         }

@@ -81,6 +81,8 @@ typedef struct {
     struct Arrival *arrival; /* the snapshot that comes right now */
 } Receiver;
 
+enum { RECEIVE_WAIT_EACH_MS = 3000 }; /* between WAIT messages to the source */
+
 /** receive_work_long: tells the source meanwhile that we are still at it. */
 typedef bool (*ReceiveWork)(Receiver *receiver, GError **error);
 bool receive_work_long(Receiver *receiver, ReceiveWork work, GError **error);
