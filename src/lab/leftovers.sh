@@ -119,6 +119,9 @@ judge_snapshot() {
         [[ $jobs == *": $job"$'\n'* || -e $state/replica/$1/$job.json || $3 == *-diverged-* ]] ||
             echo "maybe $1 snapshot $3"
         ;;
+    __deleted_* | __fork_*) # hidden, and needed as long as they have a clone
+        zfs list -H -o origin < /dev/null | grep -qF "@$2" || echo "maybe $1 snapshot $3"
+        ;;
     __*) echo "left $1 snapshot $3" ;;
     *) ! is_here "$1" || [[ ${config[$1]} == *"[$2]"* || $3 == *-diverged-* ]] || echo "left $1 snapshot $3" ;;
     esac
