@@ -3,6 +3,7 @@ foreach name : ['apid', 'cfsd', 'crmd', 'guests', 'lrmd', 'netd', 'proxyd', 'sch
   install_data('systemd' / 'quorate-' + name + '.service', install_dir: units)
 endforeach
 install_data('systemd/corosync.service.d/quorate.conf', install_dir: units / 'corosync.service.d')
+install_data('systemd/wait-for-lrm', install_dir: get_option('libexecdir') / 'quorate', install_mode: 'rwxr-xr-x')
 install_data('sysusers.conf', rename: 'quorate.conf', install_dir: 'lib/sysusers.d')
 install_data('sysusers-witness.conf', rename: 'quorate-witness.conf', install_dir: 'lib/sysusers.d')
 install_data('tmpfiles.conf', rename: 'quorate.conf', install_dir: 'lib/tmpfiles.d')
