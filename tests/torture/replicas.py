@@ -8,6 +8,7 @@ import time
 from cluster import Refused, Unknown
 from copies import census
 from model import SCHEDULE, SCHEDULE_S
+from plan import LOCAL_STORAGES
 from setup import until_done
 
 JOBS_S = 10 * SCHEDULE_S  # the retry after three failed runs, and the run
@@ -30,6 +31,11 @@ def newest_record(world, vmid, before):
     return (report.boot, report.newest) if is_current and world.observers.alive(vmid) else None
 
 
+def has_local_disk(world, job):
+    config = world.cluster.get(f"/nodes/{job['node']}/qemu/{job['guest']}/config", job["node"])
+    return any(str(value).partition(":")[0] in (*LOCAL_STORAGES, "large") for value in config.values())
+
+
 def job_problems(world, healed, requested):
     jobs = [job | {"node": node} for node in world.online() for job in world.cluster.get(f"/nodes/{node}/replication", node)
             if is_active(job) and job["target"] not in world.lost]
@@ -40,7 +46,9 @@ def job_problems(world, healed, requested):
                 job.get("sync") and not job.get("in-sync") and world.observers.alive(job["guest"])):
             why = job.get("error") or job.get("replica-problem") or job.get("sync-reason")
             problems.append(f"job {job['id']} is not OK: {job['state']}, {why}")
-            if not is_frequent and job["id"] not in requested:  # its retry is minutes away
+            if f"pvesr delete {job['id']}" in job.get("error", "") and not has_local_disk(world, job):
+                world.cluster.change(job["node"], "DELETE", f"/cluster/replication/{job['id']}")
+            elif not is_frequent and job["id"] not in requested:  # its retry is minutes away
                 requested.add(job["id"])
                 world.cluster.change(job["node"], "POST", f"/nodes/{job['node']}/replication/{job['id']}/schedule_now")
         elif is_frequent and (record := newest_record(world, job["guest"], healed)):

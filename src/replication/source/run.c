@@ -217,6 +217,12 @@ run_find_volumes(Run *run, GError **error)
         g_ptr_array_add(run->paths, path);
         g_ptr_array_add(run->formats, format);
     }
+    if (run->volumes->len == 0 && !run_migrates(run)) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "No replicatable volumes found: VM %u has no local disk to replicate. "
+                           "To remove the job, run: pvesr delete %s",
+                           run->job->vmid, run->job->id);
+    }
     return run->volumes->len > 0
            || q_set_error(error, Q_ERROR_INVALID, "No replicatable volumes found");
 }
