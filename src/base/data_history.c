@@ -1,6 +1,6 @@
 #include "base/data_history.h"
 #include <string.h>
-#include "base/json.h"
+#include "base/shared_record.h"
 
 static DataBranch *
 branch_at(const DataHistory *history, guint index)
@@ -69,13 +69,12 @@ read_branch(DataHistory *history, JsonNode *node)
 DataHistory *
 data_history_parse(const char *text)
 {
-    g_autoptr(JsonObject) object =
-        text != NULL && *text != '\0' ? q_json_parse_object(text, -1, NULL) : NULL;
     DataHistory *history = g_new0(DataHistory, 1);
+    g_autoptr(JsonObject) object = shared_record_parse(text, "branches", &history->is_damaged);
 
     history->branches = g_array_new(FALSE, FALSE, sizeof(DataBranch));
     g_array_set_clear_func(history->branches, branch_clear);
-    if (object == NULL) {
+    if (text == NULL) {
         return history;
     }
     JsonArray *rows = q_json_array(object, "branches");
@@ -83,6 +82,8 @@ data_history_parse(const char *text)
     for (guint i = count - MIN(count, DATA_HISTORY_BRANCHES_MAX); i < count; i++) {
         read_branch(history, json_array_get_element(rows, i));
     }
+    history->is_damaged |=
+        rows == NULL || history->branches->len < MIN(count, DATA_HISTORY_BRANCHES_MAX);
     history->writer = g_strdup(q_json_string(object, "writer", NULL));
     history->owner = g_strdup(q_json_string(object, "owner", NULL));
     history->shutdown = q_json_bool(object, "shutdown", false);

@@ -27,8 +27,9 @@ typedef struct {
     /* (nullable): the last node that had the VM and recorded its writes here. A node of an older
      * release records none, so no copy is known to be current while the VM is on another node. */
     char *owner;
-    bool shutdown; /* G7: the VM is, or is being, stopped for the shutdown of its node */
-    bool replaced; /* A8: the owner has found the VM's disks replaced by ones of unknown origin */
+    bool shutdown;   /* G7: the VM is, or is being, stopped for the shutdown of its node */
+    bool replaced;   /* A8: the owner has found the VM's disks replaced by ones of unknown origin */
+    bool is_damaged; /* the file is, so the members above may be incomplete. An update ends that. */
     /* HA's decision to continue from a copy. It ends with the next branch. */
     char *approved_node; /* (nullable) */
     DataPosition approved;
@@ -37,8 +38,8 @@ typedef struct {
 
 char *data_history_path(uint32_t vmid); /* (transfer full) */
 
-/** data_history_parse: (transfer full): never NULL. A missing or damaged @text has no branches, so
- *  that positions on different branches compare as unknown. */
+/** data_history_parse: (transfer full): never NULL. @text: NULL if the file is missing.
+ *  Positions on branches that are lost compare as unknown. */
 DataHistory *data_history_parse(const char *text);
 char *data_history_text(const DataHistory *history); /* (transfer full) */
 void data_history_free(DataHistory *history);

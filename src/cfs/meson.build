@@ -2,7 +2,7 @@
 # of, so that only that program loads FUSE and SQLite.
 cfs = static_library('cfs',
   'author.c', 'cluster_version.c', 'corosync_test.c',
-  'changes.c', 'client.c', 'client_calls.c', 'client_link.c', 'client_wait.c', 'conditions.c', 'datacenter.c', 'datacenter_merge.c', 'frame.c', 'join_record.c', 'queries.c', 'read_cache.c', 'snapshot.c', 'txn.c',
+  'changes.c', 'client.c', 'client_calls.c', 'client_link.c', 'client_wait.c', 'conditions.c', 'datacenter.c', 'datacenter_merge.c', 'frame.c', 'join_record.c', 'queries.c', 'read_cache.c', 'read_optional.c', 'snapshot.c', 'txn.c',
   dependencies: [sys_dep])
 cfs_dep = declare_dependency(link_with: cfs, dependencies: [sys_dep, ha_core_dep, cluster_conf_dep])
 

@@ -1,6 +1,7 @@
 #include "guest/branches.h"
 #include <string.h>
 #include "cfs/queries.h"
+#include "cfs/read_optional.h"
 
 enum { UPDATE_TRIES = 5 };
 
@@ -8,9 +9,9 @@ DataHistory *
 guest_branches_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError **error)
 {
     g_autofree char *path = data_history_path(vmid);
-    g_autofree char *text = cfs_read_or_empty(cfs, path, version, error);
+    g_autofree char *text = NULL;
 
-    return text != NULL ? data_history_parse(text) : NULL;
+    return cfs_read_optional(cfs, path, &text, version, error) ? data_history_parse(text) : NULL;
 }
 
 static void

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 #include "cfs/queries.h"
+#include "cfs/read_optional.h"
 #include "guest/lifecycle_priv.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -127,9 +128,9 @@ SyncRecord *
 guest_sync_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError **error)
 {
     g_autofree char *path = sync_record_path(vmid);
-    g_autofree char *text = cfs_read_or_empty(cfs, path, version, error);
+    g_autofree char *text = NULL;
 
-    return text != NULL ? sync_record_parse(text) : NULL;
+    return cfs_read_optional(cfs, path, &text, version, error) ? sync_record_parse(text) : NULL;
 }
 
 /* A record that is not in sync is written too: its new version fails an update that was about to

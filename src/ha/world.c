@@ -629,6 +629,16 @@ add_last_write(HaConfig *config, const HaWorld *world, const HaMirror *mirror,
     }
 }
 
+/* G7: a damaged history may have recorded that the VM was stopped for a shutdown. */
+static void
+assume_shutdown_if_damaged(HaConfig *config, const DataHistory *history)
+{
+    if (history->is_damaged && config->run == NULL) {
+        config->disks.shutdown = true;
+        config->disks.owner = HA_OWNER_OTHER; /* so that the LRM does not clear the flag */
+    }
+}
+
 /* @needs: (nullable) unless @config has copies. The LRM needs the history of unmanaged VMs too. */
 static void
 add_replication(HaConfig *config, const GuestNeeds *needs, const HaMirror *mirror,
@@ -651,6 +661,7 @@ add_replication(HaConfig *config, const GuestNeeds *needs, const HaMirror *mirro
     config->disks.replicated = replication.job_nodes != NULL || file != NULL;
     if (config->copies == NULL) {
         ha_disks_apply(config, replication.history, replication.history_version, NULL);
+        assume_shutdown_if_damaged(config, replication.history);
         return;
     }
     g_autofree char *record_path = sync_record_path(vmid);
@@ -659,6 +670,7 @@ add_replication(HaConfig *config, const GuestNeeds *needs, const HaMirror *mirro
     replication.record = record;
     replication.record_version = file != NULL ? file->version : CFS_ABSENT;
     ha_fitness_apply_replication(config, needs, &replication, nodes);
+    assume_shutdown_if_damaged(config, replication.history);
 }
 
 static void

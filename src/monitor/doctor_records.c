@@ -1,9 +1,14 @@
 #include "monitor/doctor_records.h"
 #include <fnmatch.h>
+#include <string.h>
+#include "base/data_history.h"
+#include "base/shared_record.h"
 #include "base/sorted.h"
 #include "cfs/join_record.h"
 #include "cfs/snapshot.h"
 #include "cluster/cluster_paths.h"
+#include "guest/operation/core/effect_damage.h"
+#include "replication/core/verification.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/record.h"
@@ -11,14 +16,51 @@
 
 #define JOIN_PATH Q_STATE_DIR "/" JOIN_STATE_FILE
 
-/* JSON files that the daemons write in /etc/pve. The cluster version keeps newer ones away. */
-/* clang-format off */
-static const struct {
+static bool
+history_is_damaged(const char *text)
+{
+    g_autoptr(DataHistory) history = data_history_parse(text);
+
+    return history->is_damaged;
+}
+
+static bool
+sync_is_damaged(const char *text)
+{
+    bool is_damaged = false;
+
+    json_object_unref(shared_record_parse(text, "in-sync", &is_damaged));
+    return is_damaged;
+}
+
+static bool
+verification_is_damaged(const char *text)
+{
+    g_autoptr(Verification) record = verification_parse(text, NULL);
+
+    return record->is_lost;
+}
+
+static bool
+json_is_damaged(const char *text)
+{
+    g_autoptr(JsonNode) record = *text != '\0' ? q_json_parse(text, -1, NULL) : NULL;
+
+    return *text != '\0' && record == NULL;
+}
+
+typedef struct {
     const char *pattern, *remedy;
-} shared_records[] = {
-    { "ha/branches/*",              "Remove the file, and run that VM's replication jobs. Until then, its copies cannot be compared" },
-    { "ha/sync/*",                  "Remove the file. That VM's synchronous job then resynchronizes" },
-    { "replica-verification/*",     "Verify that job again, which rewrites the file: pvesr verify JOB" },
+    bool (*is_damaged)(const char *text); /* NULL: json_is_damaged() */
+} SharedRecord;
+
+/* Files that the daemons write in /etc/pve. The cluster version keeps newer ones away. */
+/* clang-format off */
+static const SharedRecord shared_records[] = {
+    { "ha/branches/*",              "Run that VM's replication jobs, which rewrites the file: pvesr run JOB", history_is_damaged },
+    { "ha/sync/*",                  "Remove the file. That VM's synchronous job then resynchronizes", sync_is_damaged },
+    { "replica-verification/*",     "Verify that job again, which rewrites the file: pvesr verify JOB", verification_is_damaged },
+    { "priv/operations/*",          "Remove the damaged lines, and look for volumes that were left behind: qm disk rescan", effects_are_damaged },
     { "priv/disk-history/*.json",   "Remove the file, and verify that VM's replicas: pvesr verify JOB" },
     { "priv/cluster-shutdown.json", "Remove the file. If 'ha-manager status' shows HA as disarmed, arm it" },
     { "priv/rolling-update.json",   "Remove the file, and check with 'ha-manager status' that no node is left in maintenance" },
@@ -28,12 +70,12 @@ static const struct {
 };
 /* clang-format on */
 
-static const char *
-shared_remedy(const char *path)
+static const SharedRecord *
+find_shared_record(const char *path)
 {
     for (size_t i = 0; i < G_N_ELEMENTS(shared_records); i++) {
         if (fnmatch(shared_records[i].pattern, path, FNM_PATHNAME) == 0) {
-            return shared_records[i].remedy;
+            return &shared_records[i];
         }
     }
     return NULL;
@@ -42,7 +84,7 @@ shared_remedy(const char *path)
 static bool
 is_shared_record(const char *path)
 {
-    return shared_remedy(path) != NULL;
+    return find_shared_record(path) != NULL;
 }
 
 /* doctor_check_files() reports if /etc/pve cannot be read. */
@@ -55,12 +97,14 @@ check_shared_records(Doctor *doctor)
     for (guint i = 0; paths != NULL && i < paths->len; i++) {
         const char *path = paths->pdata[i];
         gsize size = 0;
-        const char *text = g_bytes_get_data(g_hash_table_lookup(files, path), &size);
-        g_autoptr(JsonNode) record = size > 0 ? q_json_parse(text, (gssize)size, NULL) : NULL;
+        const char *data = g_bytes_get_data(g_hash_table_lookup(files, path), &size);
+        g_autofree char *text = g_strndup(size > 0 ? data : "", size);
+        const SharedRecord *record = find_shared_record(path);
 
-        if (size > 0 && record == NULL) {
-            finding_add(doctor, FAULT, "damaged-record", shared_remedy(path),
-                        Q_PVE_DIR "/%s is damaged", path);
+        if (strlen(text) < size
+            || (record->is_damaged != NULL ? record->is_damaged(text) : json_is_damaged(text))) {
+            finding_add(doctor, FAULT, "damaged-record", record->remedy, Q_PVE_DIR "/%s is damaged",
+                        path);
         }
     }
 }

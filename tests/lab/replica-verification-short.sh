@@ -22,3 +22,9 @@ same "$(on node2 cksum $image)" "$(on node1 cksum $image)" "the next run repairs
 is "$(on node2 sh -c 'tail -c +4194405 "${0%/*}"/*diverged* | head -c 1' $image)" "!" "what it has overwritten is kept"
 on node2 sh -c 'pvesr diverged list | grep -o "diverged-100-[0-9]*" | sort -u | xargs -n1 pvesr diverged discard'
 is "$(verify)" "*matches its source*exit 0" "and it matches again"
+
+on node1 sh -c 'cd /etc/pve && mkdir -p priv/operations && : > ha/branches/100 && echo {} | tee replica-verification/100-0 > priv/operations/999'
+is "$(on node1 pvecm doctor 2>&1)" "*branches/100 is damaged*operations/999 is damaged*100-0 is damaged*" "damaged records are reported"
+on node1 rm /etc/pve/priv/operations/999 && within 120 on node1 pvesr run 100-0 && job_has node1 100-0 '."verify-state" == "failed"' &&
+    verify > /dev/null && job_has node1 100-0 '."verify-state" == "ok"' && on node1 test -s /etc/pve/ha/branches/100
+ok "a run and a verification rewrite them"

@@ -55,6 +55,9 @@ newest_judge(const DataHistory *history, const OwnDisks *own, const OtherCopy *o
     if (own->lost) {
         return OWN_LOST;
     }
+    if (!has_position && !own->is_replica && history->is_damaged) {
+        return OWN_REPLACED;
+    }
     /* Without a position, they were written by an older release, or they have lost it. */
     if (!has_position && !own->is_replica) {
         return g_strcmp0(history->owner, own->node) == 0 ? OWN_REPLACED : OWN_USABLE;
@@ -70,6 +73,9 @@ newest_judge(const DataHistory *history, const OwnDisks *own, const OtherCopy *o
 bool
 newest_may_start(const DataHistory *history, OwnVerdict verdict, bool by_ha)
 {
+    if (history->is_damaged) { /* G7: it may have recorded a shutdown */
+        return verdict == OWN_USABLE;
+    }
     return verdict == OWN_USABLE || (verdict == OWN_BEHIND && !by_ha && !history->shutdown);
 }
 

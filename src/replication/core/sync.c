@@ -1,4 +1,5 @@
 #include "replication/core/sync.h"
+#include "base/shared_record.h"
 
 enum { RETRY_DOUBLINGS = 5 };
 
@@ -28,11 +29,12 @@ sync_record_path(uint32_t vmid)
 SyncRecord *
 sync_record_parse(const char *text)
 {
-    g_autoptr(JsonObject) object =
-        text != NULL && *text != '\0' ? q_json_parse_object(text, -1, NULL) : NULL;
+    bool is_damaged = false;
+    g_autoptr(JsonObject) object = shared_record_parse(text, "in-sync", &is_damaged);
     SyncRecord *record = g_new0(SyncRecord, 1);
 
-    if (object == NULL) {
+    if (is_damaged) {
+        record->reason = g_strdup("its record in /etc/pve/" SYNC_RECORD_DIR " was damaged");
         return record;
     }
     record->job = g_strdup(q_json_string(object, "job", NULL));

@@ -1,6 +1,6 @@
 #include "replication/core/verification.h"
 #include <string.h>
-#include "base/json.h"
+#include "base/shared_record.h"
 #include "replication/core/calendar.h"
 
 static void
@@ -159,9 +159,8 @@ parse_volumes(JsonObject *object, const char *name)
 static Verification *
 parse_stored(const char *text)
 {
-    g_autoptr(JsonObject) parsed =
-        text != NULL && *text != '\0' ? q_json_parse_object(text, -1, NULL) : NULL;
-    g_autoptr(JsonObject) object = parsed != NULL ? json_object_ref(parsed) : json_object_new();
+    bool is_damaged = false;
+    g_autoptr(JsonObject) object = shared_record_parse(text, "target", &is_damaged);
     Verification *record = g_new0(Verification, 1);
 
     record->target = g_strdup(q_json_string(object, "target", ""));
@@ -172,6 +171,7 @@ parse_stored(const char *text)
     record->error = g_strdup(q_json_string(object, "error", NULL));
     record->damaged = parse_volumes(object, "damaged");
     record->source_damaged = parse_volumes(object, "source-damaged");
+    record->is_lost = is_damaged || q_json_bool(object, "lost", false);
     /* Release 0.4.0 drops the members below, which can only make a repair more careful. */
     record->disputed = verification_needs_repair(record) && q_json_bool(object, "disputed", true);
     record->replica_unreadable = q_json_bool(object, "replica-unreadable", false);
@@ -188,6 +188,7 @@ without_result(const Verification *stored, const char *target)
     g_free(record->target);
     record->target = g_strdup(target);
     record->scheduled_s = stored->scheduled_s;
+    record->is_lost = stored->is_lost;
     return record;
 }
 
@@ -285,6 +286,7 @@ verification_text(const Verification *record)
     json_object_set_int_member(object, "replica-unreadable", record->replica_unreadable);
     q_json_set_optional(object, "waits", record->waits);
     json_object_set_int_member(object, "forced", record->forced);
+    json_object_set_int_member(object, "lost", record->is_lost);
     return q_json_object_text(object, Q_JSON_COMPACT);
 }
 
@@ -317,6 +319,9 @@ verification_suspects(const Verification *record, const char *node)
 bool
 verification_protects_replica(const Verification *record)
 {
+    if (record->is_lost) {
+        return !record->forced;
+    }
     return !record->forced && (record->disputed || verification_source_is_damaged(record));
 }
 
@@ -359,6 +364,11 @@ verification_remedy(const Verification *record, const ReplicationJob *job)
                        "its repair waits: %s; to overwrite it: pvesr repair %s --force 1",
                        record->waits, job->id);
     }
+    if (record->is_lost) {
+        return g_strdup_printf(
+            "the record of the last verification was damaged; to repeat it: pvesr verify %s",
+            job->id);
+    }
     if (!verification_source_is_damaged(record)) {
         return NULL;
     }
@@ -371,7 +381,8 @@ verification_remedy(const Verification *record, const ReplicationJob *job)
 const char *
 verification_state(const Verification *record)
 {
-    bool has_failed = record->error != NULL || verification_source_is_damaged(record);
+    bool has_failed =
+        record->is_lost || record->error != NULL || verification_source_is_damaged(record);
 
     return verification_needs_repair(record) ? "differs"
            : has_failed                      ? "failed"

@@ -35,9 +35,10 @@ typedef struct {
     GPtrArray *source_damaged; /* DamagedVolume: where the source cannot be read */
     char *waits;               /* (nullable): why the last run could not repair the replica */
     bool forced;               /* the administrator allows a repair that keeps no copy */
+    bool is_lost;              /* the record was damaged, and no verification has completed since */
 } Verification;
 
-/** verification_parse: (transfer full): without a result if @text (nullable) is damaged, or is
+/** verification_parse: (transfer full): without a result if @text is NULL or damaged, or is
  *  about the replica on another node than @target (nullable: any). */
 Verification *verification_parse(const char *text, const char *target);
 

@@ -161,6 +161,11 @@ verdict_text(const OwnCopy *own, OwnVerdict verdict, const OtherCopy *best)
     if (verdict == OWN_OUTRANKED && best != NULL) {
         return g_strdup_printf("node '%s' has a newer copy of its disks", best->node);
     }
+    if (own->history->is_damaged) {
+        return g_strdup_printf("its disks may lack later writes, and /etc/pve/" DATA_HISTORY_DIR
+                               "/%u is damaged",
+                               own->file->vmid);
+    }
     return g_strdup(own->history->shutdown
                         ? "its disks lack the last writes before the shutdown of its previous node"
                         : "its disks are older than the last that it has written to");
@@ -315,7 +320,7 @@ static PublishedCopies *
 wait_for_copies(CfsClient *cfs, uint32_t vmid)
 {
     g_autoptr(DataHistory) history = guest_branches_read(cfs, vmid, NULL, NULL);
-    bool waits = history != NULL && data_history_head(history) != 0
+    bool waits = history != NULL && (history->is_damaged || data_history_head(history) != 0)
                  && g_strcmp0(history->writer, cfs_client_boot(cfs)) != 0
                  && g_strcmp0(history->approved_node, cfs_client_node(cfs)) != 0;
     int64_t end_ms = q_clock_mono_ms() + PUBLISH_WAIT_MS;

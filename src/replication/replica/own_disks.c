@@ -111,7 +111,8 @@ own_disks_are_tracked(CfsClient *cfs, uint32_t vmid)
 {
     g_autoptr(DataHistory) history = guest_branches_read(cfs, vmid, NULL, NULL);
 
-    return history == NULL || history->branches->len > 0 || replication_has_jobs(cfs, vmid);
+    return history == NULL || history->is_damaged || history->branches->len > 0
+           || replication_has_jobs(cfs, vmid);
 }
 
 void

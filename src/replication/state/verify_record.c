@@ -1,5 +1,6 @@
 #include "replication/state/verify_record.h"
 #include "cfs/queries.h"
+#include "cfs/read_optional.h"
 #include "replication/state/files.h"
 
 enum { MARKER_MAX_BYTES = 64 };
@@ -14,9 +15,10 @@ Verification *
 verify_record_read(CfsClient *cfs, const ReplicationJob *job, GError **error)
 {
     g_autofree char *path = record_path(job->id);
-    g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, error);
+    g_autofree char *text = NULL;
 
-    return text != NULL ? verification_parse_for(text, job) : NULL;
+    return cfs_read_optional(cfs, path, &text, NULL, error) ? verification_parse_for(text, job)
+                                                            : NULL;
 }
 
 bool
@@ -46,10 +48,11 @@ bool
 verify_record_protects(CfsClient *cfs, const char *job)
 {
     g_autofree char *path = record_path(job);
-    g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, NULL);
+    g_autofree char *text = NULL;
+    bool is_read = cfs_read_optional(cfs, path, &text, NULL, NULL);
     g_autoptr(Verification) record = verification_parse(text, NULL);
 
-    return text == NULL || verification_protects_replica(record);
+    return !is_read || verification_protects_replica(record);
 }
 
 bool
@@ -70,13 +73,15 @@ typedef struct {
     const ReplicationJob *job;
     VerifyEdit edit;
     gpointer data;
+    bool exists; /* cfs_modify() passes "" for a missing file too */
 } Update;
 
 static char *
 apply_update(const char *text, gpointer data, GError **error)
 {
     const Update *update = data;
-    g_autoptr(Verification) record = verification_parse_for(text, update->job);
+    g_autoptr(Verification) record =
+        verification_parse_for(update->exists || *text != '\0' ? text : NULL, update->job);
 
     update->edit(record, update->data);
     return verification_text(record);
@@ -87,9 +92,12 @@ verify_record_update(CfsClient *cfs, const ReplicationJob *job, VerifyEdit edit,
                      GError **error)
 {
     g_autofree char *path = record_path(job->id);
+    g_autofree char *before = NULL;
 
     cfs_try_mkdir(cfs, VERIFY_RECORD_DIR);
-    return cfs_modify(cfs, path, apply_update, &(Update){ job, edit, data }, error);
+    return cfs_read_optional(cfs, path, &before, NULL, error)
+           && cfs_modify(cfs, path, apply_update, &(Update){ job, edit, data, before != NULL },
+                         error);
 }
 
 void

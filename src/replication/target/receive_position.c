@@ -194,7 +194,7 @@ new_source_is_damaged(const Receiver *receiver)
                                             ? verify_record_read(receiver->cfs, job, NULL)
                                             : NULL;
 
-        if ((record != NULL && verification_needs_repair(record))
+        if ((record != NULL && (record->is_lost || verification_needs_repair(record)))
             || (other != NULL && other->disputed)) {
             return true;
         }

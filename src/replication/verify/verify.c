@@ -49,6 +49,13 @@ record_error(Verification *record, gpointer message)
 }
 
 static void
+record_completion(Verification *record, gpointer data)
+{
+    record->is_lost = false;
+    record_error(record, NULL);
+}
+
+static void
 record_start(Verification *record, gpointer data)
 {
     record->started_s = q_clock_wall_s();
@@ -123,7 +130,7 @@ record_end(Verifier *verifier, GError **error)
     return record != NULL
            && (!verification_source_is_damaged(record)
                || update_all_jobs(verifier, record_source_result, error))
-           && verify_record_update(request->cfs, request->job, record_error, NULL, error);
+           && verify_record_update(request->cfs, request->job, record_completion, NULL, error);
 }
 
 /* ------------------------------------------------------------------ one pass */

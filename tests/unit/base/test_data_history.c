@@ -122,13 +122,19 @@ test_failed_starts_keep_the_head(void)
 static void
 test_damaged(void)
 {
-    static const char *const cases[] = { "{", "[]", "{\"branches\":7}", "{\"branches\":[1,{}]}",
+    static const char *const cases[] = { "",
+                                         "{}",
+                                         "{",
+                                         "[]",
+                                         "{\"branches\":7}",
+                                         "{\"branches\":[1,{}]}",
                                          "{\"branches\":[{\"id\":5,\"from\":\"5.0.0.f\"}]}" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_autoptr(DataHistory) history = data_history_parse(cases[i]);
 
         g_test_message("%s", cases[i]);
+        g_assert_true(history->is_damaged);
         g_assert_cmpint(data_history_head(history), ==, 0);
         g_assert_cmpint(data_compare(history, AT("4.0.0.f"), AT("5.0.0.w")), ==, DATA_UNKNOWN);
     }

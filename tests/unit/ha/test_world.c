@@ -38,6 +38,9 @@ static const File files[] = {
       9 },
     { "nodes/n2/qemu-server/102.conf", "memory: 512\n", 10 },
     { "nodes/n2/qemu-server/README", "no guest\n", 11 },
+    { "ha/branches/100", "{", 12 },
+    { "ha/branches/102", "{", 13 },
+    { "replication.cfg", "local: 100-0\n\ttarget n2\n\nlocal: 102-0\n\ttarget n1\n", 14 },
 };
 
 static bool gone; /* the storage "nas", for long */
@@ -459,6 +462,17 @@ test_parsed_in_slices(Bench *bench, gconstpointer data)
     test_world(bench, data);
 }
 
+/* G7: it may have recorded a planned stop, but not of a VM that runs. */
+static void
+test_damaged_history(Bench *bench, gconstpointer data)
+{
+    g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(HaWorld) world = ha_world_build(bench->mirror, "n1", "b-1", warnings);
+
+    g_assert_false(ha_world_config(world, "vm:100")->disks.shutdown);
+    g_assert_true(ha_world_config(world, "vm:102")->disks.shutdown);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -468,6 +482,7 @@ main(int argc, char **argv)
     ADD("parsed-in-slices", test_parsed_in_slices);
     ADD("recovery", test_recovery);
     ADD("approval", test_approval);
+    ADD("damaged-history", test_damaged_history);
     ADD("leftover-lock", test_leftover_lock);
     ADD("stale", test_stale_is_refused);
     ADD("several", test_several_in_one_file);

@@ -1,6 +1,7 @@
 #include "guest/operation/core/effect.h"
 #include <string.h>
 #include "base/json.h"
+#include "guest/operation/core/effect_damage.h"
 #include "base/property_string.h"
 
 /* clang-format off */
@@ -142,6 +143,21 @@ effects_parse(const char *text)
         }
     }
     return effects;
+}
+
+bool
+effects_are_damaged(const char *text)
+{
+    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
+
+    for (int n = 0; lines[n] != NULL; n++) {
+        g_autoptr(Effect) effect = parse_line(lines[n]);
+
+        if (effect == NULL && *lines[n] != '\0') {
+            return true;
+        }
+    }
+    return false;
 }
 
 char *

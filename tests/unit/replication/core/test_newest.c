@@ -151,6 +151,18 @@ test_combine(void)
     }
 }
 
+static void
+test_damaged_history(void)
+{
+    g_autoptr(DataHistory) missing = data_history_parse(NULL), damaged = data_history_parse("{");
+
+    g_assert_true(newest_may_start(missing, OWN_BEHIND, false));
+    g_assert_false(newest_may_start(damaged, OWN_BEHIND, false));
+    g_assert_cmpint(judge(missing, "a", "", NULL), ==, OWN_USABLE);
+    g_assert_cmpint(judge(damaged, "a", "", NULL), ==, OWN_REPLACED);
+    g_assert_true(newest_may_start(damaged, judge(damaged, "a", "20.2.0.w", "20.2.0.p"), true));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -162,5 +174,6 @@ main(int argc, char **argv)
     g_test_add_func("/newest/source", test_source);
     g_test_add_func("/newest/target", test_target);
     g_test_add_func("/newest/combine", test_combine);
+    g_test_add_func("/newest/damaged-history", test_damaged_history);
     return g_test_run();
 }

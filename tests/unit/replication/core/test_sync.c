@@ -38,6 +38,9 @@ test_damaged_record(void)
 
         g_assert_false(record->in_sync);
     }
+    g_autoptr(SyncRecord) missing = sync_record_parse(NULL), damaged = sync_record_parse("");
+    g_assert_null(missing->reason);
+    g_assert_true(g_str_has_suffix(damaged->reason, "was damaged"));
 }
 
 static void

@@ -37,7 +37,7 @@ static void
 test_states(void)
 {
     static const char *const cases[][2] = {
-        { "damaged", NULL },
+        { "damaged", "failed" },
         { "{'target':'b','damaged':{'v':[1,{'offset':-1,'length':1}],'w':3}}", NULL },
         { "{'target':'c','started':1,'damaged':{'v':[{'offset':0,'length':1}]}}", NULL },
         { "{'target':'b','started':1}", "ok" },
@@ -141,6 +141,22 @@ test_option(void)
     g_assert_cmpuint(warnings->len, ==, 1);
 }
 
+/* The lost result may have said that the replica is the intact side. */
+static void
+test_lost(void)
+{
+    ReplicationJob job = { .id = (char *)"100-0", .source = (char *)"a", .target = (char *)"b" };
+    g_autoptr(Verification) missing = verification_parse_for(NULL, &job);
+    g_autoptr(Verification) damaged = verification_parse_for("{", &job);
+    g_autofree char *text = verification_text(damaged);
+    g_autoptr(Verification) rewritten = verification_parse_for(text, &job);
+    g_autofree char *remedy = verification_remedy(rewritten, &job);
+
+    g_assert_false(verification_protects_replica(missing));
+    g_assert_true(verification_protects_replica(rewritten));
+    g_assert_true(g_str_has_suffix(remedy, "pvesr verify 100-0"));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -150,5 +166,6 @@ main(int argc, char **argv)
     g_test_add_func("/verification/repair-steps", test_repair_steps);
     g_test_add_func("/verification/due", test_due);
     g_test_add_func("/verification/option", test_option);
+    g_test_add_func("/verification/lost", test_lost);
     return g_test_run();
 }
