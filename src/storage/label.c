@@ -8,7 +8,7 @@
 
 #define ATTRIBUTE "user.quorate.position"
 
-enum { LABEL_MAX_BYTES = 512 };
+enum { LABEL_MAX_BYTES = 4096 };
 
 /* Returns: (transfer full): the volume's ZFS dataset, or the absolute path of its file */
 static char *

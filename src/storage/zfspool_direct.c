@@ -11,6 +11,7 @@
 #include "sys/file.h" // NOLINT(readability-duplicate-include): ours, not the system's
 #include "sys/log.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 
 /*
  * The usual replica is a zvol that equals the snapshot of the last run. A stream that builds on
@@ -19,6 +20,7 @@
  * other tools do.
  *
  * An undo file, written first, names the base and then each snapshot that may have arrived.
+ * One that this release would misread begins with "@" and its format version.
  * `zfs receive` inherits a lock, so that a drop can wait for one that outlives its parent (S51).
  */
 
@@ -104,8 +106,21 @@ static char *
 read_undo(const char *what, GError **error)
 {
     g_autofree char *path = file_of(UNDO_DIR, what);
+    g_autofree char *text = q_file_read(path, UNDO_MAX_BYTES, NULL, error);
 
-    return q_file_read(path, UNDO_MAX_BYTES, NULL, error);
+    if (text == NULL
+        || (*text == '@'
+            && !q_record_check_format(path, g_ascii_strtoll(text + 1, NULL, 10), error))) {
+        return NULL;
+    }
+    if (*text == '\0') {
+        q_set_error(error, Q_ERROR_IO,
+                    "'%s' is damaged, so an interrupted run cannot be undone; remove the file, and "
+                    "run the job",
+                    path);
+        return NULL;
+    }
+    return g_steal_pointer(&text);
 }
 
 bool
@@ -276,6 +291,6 @@ zfs_direct_drop(const QSection *section, const char *name, GError **error)
         return false;
     }
     g_auto(GStrv) undo = g_strsplit(text, "\n", -1);
-    return (undo[0] == NULL || roll_back(section, name, (const char *const *)undo, error))
+    return roll_back(section, name, (const char *const *)undo, error)
            && zfs_direct_commit(what, error);
 }

@@ -202,6 +202,11 @@ undo_effect(const GuestCall *call, const Effect *effect, bool is_own, GError **e
         return q_set_error(error, Q_ERROR_BUSY, "the VM is suspended by HA");
     }
     switch (effect->kind) {
+    case EFFECT_UNKNOWN:
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "a newer release has written its journal; install that release again, "
+                           "or stop the VM: qm stop %u",
+                           call->vmid);
     case EFFECT_STARTED:
         done = undo_start(call, error);
         break;

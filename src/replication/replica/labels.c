@@ -9,8 +9,10 @@
 #include "storage/label.h"
 #include "storage/volume.h"
 #include "sys/log.h"
+#include "sys/record.h"
 
-/* A label is "VMID,POSITION,TIME,SERIAL,MARK,POINT". Later releases may append fields. */
+/* A label is "VMID,POSITION,TIME,SERIAL,MARK,POINT". Later releases may append fields.
+ * One that this release would misread begins with its format version instead, as in "v6,". */
 enum { FIELD_VMID, FIELD_POSITION, FIELD_TIME, FIELD_SERIAL, FIELD_MARK, FIELD_POINT, FIELDS };
 
 void
@@ -21,20 +23,28 @@ copy_label_clear(CopyLabel *label)
     *label = (CopyLabel){ 0 };
 }
 
-static void
-parse(const char *text, uint32_t vmid, CopyLabel *label)
+static bool
+parse(const char *text, uint32_t vmid, const char *volid, CopyLabel *label, GError **error)
 {
     g_auto(GStrv) fields = g_strsplit(text, ",", -1);
 
-    if (!g_str_is_ascii(text) || g_strv_length(fields) < FIELDS
-        || g_ascii_strtoull(fields[FIELD_VMID], NULL, 10) != vmid) {
-        return;
+    if (*text == 'v' && !q_record_check_format(volid, g_ascii_strtoll(text + 1, NULL, 10), error)) {
+        return q_prefix_error(error, "the label of ");
+    }
+    if (!g_str_is_ascii(text) || !g_ascii_isdigit(*text) || g_strv_length(fields) < FIELDS) {
+        label->damaged = *text != '\0';
+        return true;
+    }
+    if (g_ascii_strtoull(fields[FIELD_VMID], NULL, 10) != vmid) {
+        return true;
     }
     label->position = data_position_parse(fields[FIELD_POSITION]);
+    label->damaged = label->position.branch == 0 && *fields[FIELD_POSITION] != '\0';
     label->time_s = g_ascii_strtoll(fields[FIELD_TIME], NULL, 10);
     label->serial = g_ascii_strtoll(fields[FIELD_SERIAL], NULL, 10);
     label->mark = *fields[FIELD_MARK] != '\0' ? g_strdup(fields[FIELD_MARK]) : NULL;
     label->point = *fields[FIELD_POINT] != '\0' ? g_strdup(fields[FIELD_POINT]) : NULL;
+    return true;
 }
 
 bool
@@ -58,8 +68,7 @@ copy_label_read(StorageSet *set, uint32_t vmid, const char *volid, CopyLabel *la
                || q_propagate_error(error, &unavailable);
     }
     label->present = label->supported = true;
-    parse(text, vmid, label);
-    return true;
+    return parse(text, vmid, volid, label, error);
 }
 
 bool

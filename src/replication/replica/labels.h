@@ -8,6 +8,7 @@
 typedef struct {
     bool present;   /* the volume exists */
     bool supported; /* by its storage */
+    bool damaged;   /* it has a label that cannot be parsed, and so no position */
     DataPosition position;
     int64_t time_s, serial; /* as in ReplicaGeneration */
     char *mark;             /* (nullable): of an image file that must not change at this position */
@@ -17,7 +18,8 @@ typedef struct {
 void copy_label_clear(CopyLabel *label);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(CopyLabel, copy_label_clear)
 
-/** copy_label_read: the label of another VM counts as none. Errors: the storage does not respond */
+/** copy_label_read: the label of another VM counts as none.
+ *  Errors: the storage does not respond; Q_ERROR_UNSUPPORTED: a newer release has written it */
 bool copy_label_read(StorageSet *set, uint32_t vmid, const char *volid, CopyLabel *label,
                      GError **error);
 

@@ -272,7 +272,7 @@ static bool
 label_overrides(OwnCopy *own, const char *volid, const CopyLabel *label)
 {
     if (!own->is_recorded) {
-        return label->position.branch != 0;
+        return label->position.branch != 0 || label->damaged;
     }
     if (!copy_label_is_listed(own->record, volid) || was_exchanged(own, volid)) {
         own->disks.modified = own->disks.modified || !replica_has(own->record, volid);
@@ -294,7 +294,9 @@ add_volume(OwnCopy *own, const char *volid, const CopyLabel *label, GArray *posi
     }
     if (label_overrides(own, volid, label)) {
         if (label->position.branch == 0) {
-            note_replaced(own, volid, "replaced by a volume of unknown origin");
+            note_replaced(own, volid,
+                          label->damaged ? "found with a damaged label"
+                                         : "replaced by a volume of unknown origin");
             return;
         }
         g_array_append_val(positions, label->position);

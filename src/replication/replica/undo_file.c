@@ -5,6 +5,7 @@
 #include "replication/wire/stream.h"
 #include "storage/lvm_undo.h"
 #include "sys/fd.h"
+#include "sys/record.h"
 #include "sys/space.h"
 
 /*
@@ -14,6 +15,8 @@
  */
 
 #define MAGIC UINT64_C(0x31304f444e555251) /* "QRUNDO01" */
+/* "QRUNDOFV": a log that this release would misread. Its format version follows the Header. */
+#define MAGIC_VERSIONED UINT64_C(0x56464f444e555251)
 
 enum { BLOCK = REPLICATION_BLOCK_BYTES, PIECE_BLOCKS = 32, PIECE_BYTES = PIECE_BLOCKS * BLOCK };
 enum { HEADER_BYTES = 4096, GROWTH_MIN_BYTES = 8 << 20, GROWTH_MAX_BYTES = 1 << 30 };
@@ -225,7 +228,9 @@ undo_file_flush(UndoFile *file, GError **error)
 static bool
 report_damage(const UndoFile *file, GError **error)
 {
-    return q_set_error(error, Q_ERROR_IO, "'%s' is damaged", file->path);
+    return q_set_error(error, Q_ERROR_IO,
+                       "'%s' is damaged; remove it, and the next run rebuilds the replica",
+                       file->path);
 }
 
 static bool
@@ -235,6 +240,19 @@ read_at(const UndoFile *file, void *bytes, size_t length, uint64_t at, GError **
 
     return got < 0 ? q_set_error_errno(error, errno, "cannot read '%s'", file->path)
                    : got == (ssize_t)length || report_damage(file, error);
+}
+
+static bool
+read_header(const UndoFile *file, Header *header, GError **error)
+{
+    int64_t format = 0;
+
+    if (!read_at(file, header, sizeof *header, 0, error)) {
+        return false;
+    }
+    return GUINT64_FROM_LE(header->magic) != MAGIC_VERSIONED
+           || (read_at(file, &format, sizeof format, sizeof *header, error)
+               && q_record_check_format(file->path, GINT64_FROM_LE(format), error));
 }
 
 static bool
@@ -273,8 +291,7 @@ undo_file_apply(const char *path, ReplicationImage *image, GError **error)
     Header header = { 0 };
 
     /* A process that was killed may not have flushed the header. */
-    if (file == NULL || !sync_log(file, error)
-        || !read_at(file, &header, sizeof header, 0, error)) {
+    if (file == NULL || !sync_log(file, error) || !read_header(file, &header, error)) {
         return false;
     }
     file->end = file->committed_end = GUINT64_FROM_LE(header.end);

@@ -346,6 +346,7 @@ receive_owns(const Receiver *receiver, const Volume *volume)
     }
     /* A file system that was mounted late may have put a whole disk in the place of a part. */
     return copy_label_read(receiver->set, receiver->vmid, volume->volid, &label, NULL)
+           && !label.damaged
            && (label.position.branch == 0
                || (copy_label_is_listed(replica, volume->volid)
                    && copy_label_is_expected(replica, volume->volid, &label))

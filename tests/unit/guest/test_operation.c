@@ -167,6 +167,19 @@ test_entrance(void)
     g_assert_false(operation_recovery_is_due());
 }
 
+static void
+test_newer_entry(void)
+{
+    const char *text = "{\"effect\":\"frozen\",\"id\":\"a\",\"format-version\":99}\n";
+    g_autoptr(GPtrArray) effects = effects_parse(text);
+    g_autofree char *written = effects_text(effects);
+    const Effect *effect = effects->pdata[0];
+
+    g_assert_cmpint(effect->kind, ==, EFFECT_UNKNOWN);
+    g_assert_cmpstr(written, ==, text);
+    g_assert_true(effect_blocks(effect, operation_row(OPERATION_DISK_MOVE)));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -177,5 +190,6 @@ main(int argc, char **argv)
     g_test_add_func("/operation/volumes", test_volumes);
     g_test_add_func("/operation/run-state", test_run_state);
     g_test_add_func("/operation/entrance", test_entrance);
+    g_test_add_func("/operation/newer-entry", test_newer_entry);
     return g_test_run();
 }

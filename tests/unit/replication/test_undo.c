@@ -60,7 +60,13 @@ test_restores(gconstpointer format)
     g_assert_true(undo_file_apply(file, image, NULL));
     g_assert_true(undo_file_apply(file, image, NULL));
     g_assert_true(g_file_set_contents(file, "this is not an undo log", -1, NULL));
-    g_assert_false(undo_file_apply(file, image, NULL));
+    g_autoptr(GError) damaged = NULL, newer = NULL;
+    g_assert_false(undo_file_apply(file, image, &damaged));
+    g_assert_error(damaged, Q_ERROR, Q_ERROR_IO);
+    static const char version_99[24] = "QRUNDOFV--------\x63";
+    g_assert_true(g_file_set_contents(file, version_99, sizeof version_99, NULL));
+    g_assert_false(undo_file_apply(file, image, &newer));
+    g_assert_error(newer, Q_ERROR, Q_ERROR_UNSUPPORTED);
     g_assert_true(replication_image_read(image, after, SIZE, 0, NULL));
     g_assert_true(memcmp(before, after, SIZE) == 0);
     replication_image_close(image);

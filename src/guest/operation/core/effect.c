@@ -1,5 +1,6 @@
 #include "guest/operation/core/effect.h"
 #include <string.h>
+#include "base/format_version.h"
 #include "base/json.h"
 #include "guest/operation/core/effect_damage.h"
 #include "base/property_string.h"
@@ -108,6 +109,11 @@ parse_line(const char *line)
             effect.kind = kind;
         }
     }
+    /* A later release marks the entries that this one would misread. It keeps "id" and "run", and
+     * the header of a journal. */
+    if (effect.kind != EFFECT_BEGIN && q_json_int(object, "format-version", 0) > FORMAT_VERSION) {
+        effect.kind = EFFECT_UNKNOWN;
+    }
     bool is_stored = effect.kind >= EFFECT_VM_CREATED;
     bool needs_subject = effect.kind == EFFECT_LOCKED || effect.kind == EFFECT_PLUGGED
                          || effect.kind == EFFECT_VOLUME_CONVERTED
@@ -190,6 +196,7 @@ effect_blocks(const Effect *effect, const OperationRow *row)
     case EFFECT_MIRROR:
     case EFFECT_PLUGGED:
         return operation_ends_sync(row) || captures;
+    case EFFECT_UNKNOWN:
     case EFFECT_STARTED:
     case EFFECT_PAUSED:
     case EFFECT_STREAMED:
