@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/xattr.h>
+#include "storage/command.h"
 #include "storage/core/volume_id.h"
 #include "storage/zfspool_priv.h"
 #include "sys/fd.h"
@@ -81,4 +82,42 @@ storage_label_write(StorageSet *set, const char *volid, const char *text, GError
     }
     g_autofree char *assignment = g_strconcat(ZFS_LABEL_PROPERTY "=", text, NULL);
     return ZFS(error, "set", assignment, place);
+}
+
+static char *
+read_lv_uuid(const QSection *section, const char *name, GError **error)
+{
+    g_autofree char *volume = g_strconcat(q_section_get(section, "vgname", ""), "/", name, NULL);
+    g_autoptr(JsonArray) rows = storage_lvm_report("lvs", "lv", "lv_uuid", volume, error);
+
+    if (rows == NULL || json_array_get_length(rows) == 0) {
+        return NULL;
+    }
+    return g_strdup(q_json_string(json_array_get_object_element(rows, 0), "lv_uuid", NULL));
+}
+
+char *
+storage_volume_uuid(StorageSet *set, const char *volid, GError **error)
+{
+    g_autoptr(VolumeId) id = volume_id_parse(volid, error);
+    Storage *storage = id != NULL ? storage_get(set, volume_id_storage(id), error) : NULL;
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *uuid = NULL;
+
+    if (storage == NULL) {
+        return NULL;
+    }
+    const StoragePlugin *plugin = storage_plugin(storage);
+    if (plugin == &storage_lvm || plugin == &storage_lvmthin) {
+        uuid = read_lv_uuid(storage_section(storage), volume_id_name(id), &cause);
+    } else if (plugin == &storage_zfspool) {
+        g_autofree char *dataset = zfs_dataset(storage_section(storage), volume_id_name(id));
+
+        uuid = zfs_get_one(dataset, "guid", &cause);
+    }
+    if (cause != NULL) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
+    return g_strdup(uuid != NULL ? uuid : "");
 }

@@ -109,8 +109,17 @@ elif [ "$storage" = zfs ]; then
     is "$(content_of node2 101 diverged)" "*99*" "after zfs rollback on the source, the replica is set aside"
 
     vm_create node1 106 && edit node1 106 11 && on node1 pvesr create-local-job 106-0 node2 --schedule yearly && run_job node1 106-0
-    edit node1 106 22 && within 20 on node1 zfs rename tank/vm-106-disk-0 tank/before &&
-        on node1 sh -c 'zfs snapshot tank/before@copy && zfs send tank/before@copy | zfs receive tank/vm-106-disk-0'
+    edit node1 106 22 && on node1 sh -c 'zfs snapshot tank/vm-106-disk-0@copy && zfs send tank/vm-106-disk-0@copy > /run/stream' &&
+        within 20 on node1 zfs destroy -r tank/vm-106-disk-0 && on node1 sh -c 'zfs receive tank/vm-106-disk-0 < /run/stream'
     is "$(on node1 qm start 106 2>&1 && run_job node1 106-0)" "*WARN*unknown origin*" "a requested start uses a received volume, with a warning"
     same "$(content_of node2 106 disk)/$(content_of node2 106 diverged)" 22/11 "and its replica is kept as diverged data"
+
+    vm_create node1 107 && edit node1 107 11 && on node1 qm start 107 > /dev/null && on node1 zfs snapshot tank/vm-107-disk-0@old &&
+        vm_write node1 107 22 && on node1 pvesr create-local-job 107-0 node2 --schedule yearly && run_job node1 107-0 && on node1 qm stop 107 > /dev/null
+    on node1 sh -c 'zfs send -p tank/vm-107-disk-0@old > /run/stream' && within 20 on node1 zfs destroy -r tank/vm-107-disk-0 &&
+        on node1 sh -c 'zfs receive tank/vm-107-disk-0 < /run/stream'
+    is "$(on node1 qm start 107 --automatic 1 2>&1)" "*cannot use*unknown origin*" "old data that was received with the present label is noticed"
+    on node1 qm start 107 > /dev/null 2>&1; run_job node1 107-0
+    same "$(content_of node2 107 disk)/$(content_of node2 107 diverged)" 11/22 "after a requested start, its replica is kept"
+    on node1 sh -c 'zfs destroy tank/vm-106-disk-0@copy; zfs destroy tank/vm-107-disk-0@old' # or the lab counts them as left behind
 fi

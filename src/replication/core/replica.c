@@ -128,6 +128,7 @@ replica_record_new(const char *job, uint32_t vmid)
     replica->job = g_strdup(job);
     replica->vmid = vmid;
     replica->labels = json_object_new();
+    replica->uuids = json_object_new();
     replica->faults = json_object_new();
     replica->partial = g_ptr_array_new_with_free_func(g_free);
     return replica;
@@ -145,6 +146,7 @@ replica_record_free(Replica *replica)
         g_ptr_array_unref(replica->partial);
         g_clear_pointer(&replica->undo, g_ptr_array_unref);
         json_object_unref(replica->labels);
+        json_object_unref(replica->uuids);
         json_object_unref(replica->faults);
         g_clear_pointer(&replica->marks, json_object_unref);
         g_free(replica);
@@ -177,6 +179,7 @@ replica_parse(const char *text, GError **error)
     replica->in_session = q_json_bool(object, "in-session", false);
     replica->found = q_json_bool(object, "found", false);
     set_table(&replica->labels, q_json_object(object, "labels"));
+    set_table(&replica->uuids, q_json_object(object, "uuids"));
     set_table(&replica->faults, q_json_object(object, "faults"));
     replica->accepted = q_json_bool(object, "accepted", false);
     if (q_json_object(object, "marks") != NULL) {
@@ -238,6 +241,7 @@ replica_text(const Replica *replica)
         json_object_set_boolean_member(object, "in-session", TRUE);
     }
     put_table(object, "labels", replica->labels);
+    put_table(object, "uuids", replica->uuids);
     put_table(object, "faults", replica->faults);
     if (replica->found) {
         json_object_set_boolean_member(object, "found", TRUE);
@@ -383,6 +387,7 @@ replica_inherit(Replica *replica, const Replica *old)
         replica->in_session = old->in_session;
         replica->found = old->found;
         set_table(&replica->labels, old->labels);
+        set_table(&replica->uuids, old->uuids);
         set_table(&replica->faults, old->faults);
         replica->state = REPLICA_IDLE;
     }
@@ -478,6 +483,7 @@ replica_applied(Replica *replica)
     g_clear_pointer(&replica->marks, json_object_unref);
     replica->accepted = replica->in_session = replica->found = false;
     set_table(&replica->faults, NULL);
+    set_table(&replica->uuids, NULL); /* a stream may have replaced the volumes */
     g_clear_pointer(&replica->session, g_free);
     g_clear_pointer(&replica->next.staged, json_object_unref);
     replica->now = replica->next;

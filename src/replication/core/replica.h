@@ -57,6 +57,7 @@ typedef struct {
     GPtrArray *undo; /* (nullable): in receive: the volumes that are being written in place */
     /* G2 */
     JsonObject *labels; /* volume ID -> the position that is stored with that volume */
+    JsonObject *uuids;  /* volume ID -> its storage_volume_uuid(), if that is known */
     JsonObject *faults; /* volume ID -> REPLICA_FAULT_…, as the last check has found */
     bool found;         /* no run has made the images: they were the VM's disks, or had no record */
 } Replica;

@@ -497,6 +497,8 @@ keep_as_copy(ReplicationMove *move)
         replica->now.position = own->now.position;
         json_object_unref(replica->labels);
         replica->labels = json_object_ref(own->labels);
+        json_object_unref(replica->uuids);
+        replica->uuids = json_object_ref(own->uuids);
     }
     if (!replica_write(replica, &error)) {
         move->run.say(error->message, move->run.data);

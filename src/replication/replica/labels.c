@@ -20,6 +20,7 @@ copy_label_clear(CopyLabel *label)
 {
     g_free(label->mark);
     g_free(label->point);
+    g_free(label->uuid);
     *label = (CopyLabel){ 0 };
 }
 
@@ -47,8 +48,8 @@ parse(const char *text, uint32_t vmid, const char *volid, CopyLabel *label, GErr
     return true;
 }
 
-bool
-copy_label_read(StorageSet *set, uint32_t vmid, const char *volid, CopyLabel *label, GError **error)
+static bool
+read_position(StorageSet *set, uint32_t vmid, const char *volid, CopyLabel *label, GError **error)
 {
     g_autoptr(GError) cause = NULL, unavailable = NULL;
     g_autofree char *text = storage_label_read(set, volid, &cause);
@@ -69,6 +70,31 @@ copy_label_read(StorageSet *set, uint32_t vmid, const char *volid, CopyLabel *la
     }
     label->present = label->supported = true;
     return parse(text, vmid, volid, label, error);
+}
+
+bool
+copy_label_read(StorageSet *set, uint32_t vmid, const char *volid, CopyLabel *label, GError **error)
+{
+    if (!read_position(set, vmid, volid, label, error)) {
+        return false;
+    }
+    label->uuid = label->present ? storage_volume_uuid(set, volid, error) : NULL;
+    return !label->present || label->uuid != NULL;
+}
+
+bool
+copy_label_is_of_other_volume(const Replica *record, const char *volid, const CopyLabel *label)
+{
+    return g_strcmp0(q_json_string(record->uuids, volid, label->uuid), label->uuid) != 0;
+}
+
+void
+copy_label_expect_uuid(Replica *record, const char *volid, const char *uuid)
+{
+    json_object_remove_member(record->uuids, volid);
+    if (uuid != NULL && *uuid != '\0') {
+        json_object_set_string_member(record->uuids, volid, uuid);
+    }
 }
 
 bool
@@ -161,7 +187,10 @@ copy_labels_write(Replica *record, StorageSet *set, GPtrArray *volids, JsonObjec
     for (guint i = 0; i < volids->len; i++) {
         const char *volid = volids->pdata[i];
         const char *point = points != NULL ? q_json_string(points, volid, NULL) : NULL;
+        g_autofree char *uuid =
+            record->now.position.branch != 0 ? storage_volume_uuid(set, volid, NULL) : NULL;
 
+        copy_label_expect_uuid(record, volid, uuid);
         all = write_one(record, set, volid, point) && all;
     }
     return all;
@@ -182,6 +211,9 @@ has_left_point(StorageSet *set, const char *volid, const char *point)
 static bool
 is_foreign(const Replica *replica, StorageSet *set, const char *volid, const CopyLabel *label)
 {
+    if (copy_label_is_of_other_volume(replica, volid, label)) {
+        return true;
+    }
     if (!copy_label_is_listed(replica, volid)) {
         return false;
     }
@@ -209,6 +241,7 @@ follow_newer_labels(Replica *replica, const CopyLabel *labels)
         replica->serial = replica->now.serial = labels[i].serial;
         replica->found = true;
         copy_label_expect(replica, volids->pdata[i], labels[i].position);
+        copy_label_expect_uuid(replica, volids->pdata[i], labels[i].uuid);
         replica_set_mark(replica, volids->pdata[i], labels[i].mark);
     }
 }

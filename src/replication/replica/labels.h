@@ -13,6 +13,7 @@ typedef struct {
     int64_t time_s, serial; /* as in ReplicaGeneration */
     char *mark;             /* (nullable): of an image file that must not change at this position */
     char *point;            /* (nullable): the snapshot that a zvol must equal */
+    char *uuid;             /* (nullable): storage_volume_uuid(), also without a label */
 } CopyLabel;
 
 void copy_label_clear(CopyLabel *label);
@@ -26,6 +27,11 @@ bool copy_label_read(StorageSet *set, uint32_t vmid, const char *volid, CopyLabe
 bool copy_label_is_listed(const Replica *record, const char *volid);
 bool copy_label_is_expected(const Replica *record, const char *volid, const CopyLabel *label);
 void copy_label_expect(Replica *record, const char *volid, DataPosition position);
+
+/** copy_label_is_of_other_volume: the volume is not the one that had its name in @record. */
+bool copy_label_is_of_other_volume(const Replica *record, const char *volid,
+                                   const CopyLabel *label);
+void copy_label_expect_uuid(Replica *record, const char *volid, const char *uuid); /* (nullable) */
 
 /** copy_labels_write: labels @volids (element-type utf8) with the position and the marks of
  * @record, which the caller writes afterwards. @points: (nullable): volume ID -> the snapshot just

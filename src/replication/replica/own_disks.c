@@ -303,9 +303,12 @@ add_volume(OwnCopy *own, const char *volid, const CopyLabel *label, GArray *posi
         record->now.time_s = label->time_s;
         record->now.serial = label->serial;
         replica_set_mark(record, volid, label->mark);
+    } else if (copy_label_is_of_other_volume(record, volid, label) && !was_exchanged(own, volid)) {
+        note_replaced(own, volid, "replaced by a volume of unknown origin");
     } else if (copy_label_is_listed(record, volid)) {
         g_array_append_val(positions, record->now.position);
     }
+    copy_label_expect_uuid(record, volid, label->uuid);
     if (label->supported) {
         copy_label_expect(record, volid, label->position);
     }

@@ -54,6 +54,59 @@ test_read(void)
     }
 }
 
+/* The stored record of a complete replica of the time 1000. */
+static Replica *
+replica_of(StorageSet *set, const char *volid)
+{
+    g_autoptr(Replica) replica = replica_record_new("100-0", 100);
+    g_autoptr(GPtrArray) volids = g_ptr_array_new();
+
+    g_ptr_array_add(volids, (gpointer)volid);
+    replica_begin(replica, "node2", volids);
+    replica_complete(replica, 1, "one", 1000);
+    replica_applied(replica);
+    replica->now.position = data_position_parse("7.1.0.p");
+    copy_labels_write(replica, set, volids, NULL);
+    g_autofree char *text = replica_text(replica);
+    return replica_parse(text, NULL);
+}
+
+static const char *
+find_fault(StorageSet *set, Replica *replica)
+{
+    g_autoptr(GError) error = NULL;
+
+    copy_labels_check(replica, set, replica->now.volumes, &error);
+    g_assert_no_error(error);
+    return q_json_string(replica->faults, replica->now.volumes->pdata[0], NULL);
+}
+
+static void
+put_lv(const char *uuid)
+{
+    g_autofree char *text = g_strdup_printf(
+        "{'report':[{'lv':[{'lv_name':'vm-100-disk-0','pool_lv':'data','lv_uuid':'%s'}]}]}", uuid);
+
+    g_assert_true(g_file_set_contents("/run/lvs.out", g_strdelimit(text, "'", '"'), -1, NULL));
+}
+
+static void
+test_replaced_lv(void)
+{
+    static const char *const volids[] = { "thick:vm-100-disk-0", "thin:vm-100-disk-0" };
+    g_autoptr(StorageSet) set = storages();
+
+    for (size_t i = 0; i < G_N_ELEMENTS(volids); i++) {
+        put_lv("first");
+        g_autoptr(Replica) replica = replica_of(set, volids[i]);
+        g_assert_null(find_fault(set, replica));
+        put_lv("second");
+        g_assert_cmpstr(find_fault(set, replica), ==, REPLICA_FAULT_FOREIGN);
+        copy_label_expect_uuid(replica, volids[i], NULL); /* as in a record of release 0.4.0 */
+        g_assert_null(find_fault(set, replica));
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -65,5 +118,6 @@ main(int argc, char **argv)
                     ==, 0);
     g_setenv("PATH", "/run/bin:/usr/bin:/bin", TRUE);
     g_test_add_func("/labels/read", test_read);
+    g_test_add_func("/labels/replaced-lv", test_replaced_lv);
     return g_test_run();
 }

@@ -7,6 +7,7 @@
 #include "place.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/orphan.h"
+#include "replication/replica/own_disks.h"
 #include "replication/target/receive.h"
 #include "replication/target/repair_backup.h"
 #include "replication/replica/store.h"
@@ -374,7 +375,9 @@ make_tree(void)
         cfs_txn_mkdir(txn, folders[i]);
         cfs_txn_commit(cfs, txn, NULL, NULL); /* cfsd may have made it */
     }
-    write_file(cfs, "storage.cfg", "dir: files\n\tpath /var/lib/files\n\tcontent images\n");
+    write_file(cfs, "storage.cfg",
+               "dir: files\n\tpath /var/lib/files\n\tcontent images\n\n"
+               "lvm: group\n\tvgname vg\n");
 }
 
 /* It is no child of ours, and lives as long as we do. */
@@ -393,6 +396,42 @@ start_cfsd(void)
     g_assert_true(g_spawn_async_with_pipes(NULL, argv, NULL, G_SPAWN_CLOEXEC_PIPES, NULL, NULL,
                                            NULL, &to, &from, NULL, NULL));
     g_assert_cmpint(read(from, &serves, 1), ==, 1);
+}
+
+/* The LVM tools are a script that reports one volume. */
+static OwnCopy *
+read_own_lv(CfsClient *cfs, const char *uuid)
+{
+    g_autofree char *script =
+        g_strdup_printf("#!/bin/sh\necho '{\"report\":[{\"lv\":[{\"lv_name\":\"vm-900-disk-0\","
+                        "\"lv_uuid\":\"%s\"}]}]}'",
+                        uuid);
+    g_autoptr(GError) error = NULL;
+
+    g_assert_true(g_file_set_contents("/run/lvs", script, -1, NULL));
+    g_assert_cmpint(place_sh("cd /run && chmod +x lvs && cp lvs vgs && cp lvs lvchange"), ==, 0);
+    OwnCopy *own = own_copy_read(cfs, NULL, 900, &error);
+    g_assert_no_error(error);
+    return own;
+}
+
+/* A8 */
+static void
+test_replaced_lv(void)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect("test", NULL);
+
+    g_setenv("PATH", "/run:/usr/bin:/bin", TRUE);
+    write_file(cfs, "nodes/node1/qemu-server/900.conf", "virtio0: group:vm-900-disk-0\n");
+    g_autoptr(OwnCopy) started = read_own_lv(cfs, "first");
+    g_assert_true(own_copy_branch(started, NULL, true, NULL));
+    g_autoptr(OwnCopy) same = read_own_lv(cfs, "first");
+    g_assert_false(same->disks.lost);
+    g_autoptr(OwnCopy) other = read_own_lv(cfs, "second");
+    g_assert_true(other->disks.replaced);
+    g_assert_true(own_disks_replace(cfs, 900, (DataPosition){ 0 }, NULL));
+    g_autoptr(OwnCopy) accepted = read_own_lv(cfs, "second");
+    g_assert_false(accepted->disks.lost);
 }
 
 int
@@ -417,5 +456,6 @@ main(int argc, char **argv)
     g_test_add_data_func("/receive/orphan/without-vm", NULL, test_orphan);
     g_test_add_data_func("/receive/orphan/with-vm", GINT_TO_POINTER(1), test_orphan);
     g_test_add_func("/receive/repair-backup", test_repair_backup);
+    g_test_add_func("/own-disks/replaced-lv", test_replaced_lv);
     return g_test_run();
 }
