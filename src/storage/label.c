@@ -121,3 +121,14 @@ storage_volume_uuid(StorageSet *set, const char *volid, GError **error)
     }
     return g_strdup(uuid != NULL ? uuid : "");
 }
+
+bool
+storage_is_written_since(StorageSet *set, const char *volid, const char *snapshot)
+{
+    g_autofree char *place = locate(set, volid, NULL);
+    g_autofree char *property = g_strconcat("written@", snapshot, NULL);
+    g_autofree char *bytes =
+        place != NULL && place[0] != '/' ? zfs_get_one(place, property, NULL) : NULL;
+
+    return bytes != NULL && g_ascii_strtoull(bytes, NULL, 10) > 0;
+}

@@ -18,3 +18,6 @@ bool storage_label_write(StorageSet *set, const char *volid, const char *text, G
  *  logical volume, or the GUID of a ZFS dataset. A copy has another, even if it has the label.
  *  Returns: (transfer full): "" on other storages */
 char *storage_volume_uuid(StorageSet *set, const char *volid, GError **error);
+
+/** storage_is_written_since: whether ZFS reports that the volume differs from its @snapshot. */
+bool storage_is_written_since(StorageSet *set, const char *volid, const char *snapshot);

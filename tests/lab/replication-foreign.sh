@@ -67,6 +67,26 @@ part_target() {
     is "$(snapshots node1)" "*back*same*" "the tool's snapshots on the old source stay"
 }
 
+prune_points() { jobs_rest node1 && quiet "$1" sh -c "zfs list -H -t snapshot -o name | grep '^$disk@__replicate' | xargs -n1 zfs destroy"; }
+
+part_pruned() {
+    create 110 8; protect && is_protected
+    prune_points node2
+    sends_changes node1 "a run sends the changes after its snapshot was pruned on the target"
+    quiet node2 zfs snapshot "$disk@tool"; prune_points node1; quiet node1 qm snapshot "$id" own
+    sends_changes node1 "or on the source"
+    sends_changes node1 "and so does the next"
+    isnt "$(log node1)" "*shares no snapshot*" "which has a base again"
+    same "$(snapshots node2)" "own tool" "the replica keeps the tool's snapshot, and gets the VM's"
+
+    create 111 1; quiet node1 qm snapshot "$id" own; scribble node1 8
+    quiet node1 qm set "$id" "${guest_idle[@]}"; quiet node1 qm start "$id"; protect && is_protected
+    quiet node2 zfs snapshot "$disk@tool"; prune_points node1
+    sends_changes node1 "a running VM does not resend all since its own snapshot"
+    same "$(snapshots node2) $(on node2 zfs list | grep -c "11[01]-diverged")" "own tool 0" "and no replica is set aside"
+    quiet node1 qm stop "$id"
+}
+
 part_during() {
     create 103 8; protect && is_protected
     scribble node1 4; quiet node1 pvesr update "$id-0" --rate 1; jobs_rest node1
@@ -140,7 +160,7 @@ part_template() {
 }
 
 [ "$storage" = zfs ] || parts=${parts:-resume template}
-for part in ${parts:-source target during rotation resume template}; do "part_$part"; done
+for part in ${parts:-source target pruned during rotation resume template}; do "part_$part"; done
 
 # The lab counts the tool's snapshots as left behind.
 [ "$storage" != zfs ] || for node in node1 node2; do

@@ -198,14 +198,36 @@ copy_labels_write(Replica *record, StorageSet *set, GPtrArray *volids, JsonObjec
 
 /* ------------------------------------------------------------------ checking a replica */
 
+/* A rollback destroys the point too, but leaves the zvol equal to an earlier snapshot. */
+static bool
+was_point_pruned(const Replica *replica, StorageSet *set, const char *volid, const GPtrArray *chain)
+{
+    if (strcmp(q_json_string(replica->faults, volid, ""), REPLICA_FAULT_FOREIGN) == 0) {
+        return false; /* the evidence of an earlier check may have been pruned */
+    }
+    for (guint i = chain->len; i-- > 0;) {
+        const StorageSnapshot *snapshot = chain->pdata[i];
+
+        /* One that was taken during the run, on this node, still has the previous data. */
+        if (snapshot->created_s <= MAX(replica->now.time_s, replica->changed_s)) {
+            return storage_is_written_since(set, volid, snapshot->name);
+        }
+    }
+    return true;
+}
+
 /* A later snapshot of the administrator hides whether the zvol was written before it. */
 static bool
-has_left_point(StorageSet *set, const char *volid, const char *point)
+has_left_point(const Replica *replica, StorageSet *set, const char *volid, const char *point)
 {
     g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, volid, NULL);
 
-    return chain != NULL
-           && (storage_snapshots_find(chain, point) == NULL || !storage_is_unwritten(set, volid));
+    if (chain == NULL) {
+        return false;
+    }
+    return storage_snapshots_find(chain, point) != NULL
+               ? !storage_is_unwritten(set, volid)
+               : !was_point_pruned(replica, set, volid, chain);
 }
 
 static bool
@@ -220,7 +242,7 @@ is_foreign(const Replica *replica, StorageSet *set, const char *volid, const Cop
     return !copy_label_is_expected(replica, volid, label)
            || (label->point != NULL && replica->session == NULL
                && data_position_order(label->position, replica->now.position) == 0
-               && has_left_point(set, volid, label->point));
+               && has_left_point(replica, set, volid, label->point));
 }
 
 static void
@@ -276,16 +298,17 @@ copy_labels_check(Replica *replica, StorageSet *set, GPtrArray *required, GError
         return false;
     }
     follow_newer_labels(replica, labels);
-    json_object_unref(replica->faults);
-    replica->faults = json_object_new();
+    JsonObject *faults = json_object_new();
     for (guint i = 0; i < volids->len; i++) {
         const char *volid = volids->pdata[i];
 
         if (!labels[i].present) {
-            json_object_set_string_member(replica->faults, volid, REPLICA_FAULT_MISSING);
+            json_object_set_string_member(faults, volid, REPLICA_FAULT_MISSING);
         } else if (is_foreign(replica, set, volid, &labels[i])) {
-            json_object_set_string_member(replica->faults, volid, REPLICA_FAULT_FOREIGN);
+            json_object_set_string_member(faults, volid, REPLICA_FAULT_FOREIGN);
         }
     }
+    json_object_unref(replica->faults);
+    replica->faults = faults;
     return true;
 }

@@ -10,6 +10,10 @@
  * taken while the VM ran may differ in the ranges that were written meanwhile; the record has them.
  */
 
+/* In the place of a base, if the two volumes share none: all blocks are compared. No snapshot can
+ * have this name. */
+#define TWINS_NO_BASE "@"
+
 enum { TWINS_RANGES_MAX = 250000 }; /* so many fit into a message */
 
 /* The names of two snapshots that exist only during a resynchronization. (transfer full) */

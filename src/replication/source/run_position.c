@@ -125,6 +125,7 @@ run_offer_position(Run *run, JsonObject *request, GError **error)
     }
     run_put_position(run->position, request);
     put_ancestors(run, request);
+    json_object_set_boolean_member(request, "running", guest_running(run->job->vmid));
     return true;
 }
 

@@ -111,6 +111,9 @@ find_candidates(Run *run, guint n, const char *snapshot, JsonObject **theirs, GE
     if (g_strcmp0(tpm, run->volumes->pdata[n]) == 0) {
         return everything(run, n, NULL); /* it is small, and no mirror keeps its twins equal */
     }
+    if (strcmp(run_twin_base(run, run->volumes->pdata[n]), TWINS_NO_BASE) == 0) {
+        return everything(run, n, "it shares no snapshot with its replica");
+    }
     Scan scan = { run, run->volumes->pdata[n], snapshot };
     GThread *thread = g_thread_new("scan", scan_in_thread, &scan);
 
@@ -181,9 +184,11 @@ run_send_twins(Run *run, guint n, GError **error)
         twins_chain(run->set, run->job->vmid, volid, run->file->config, error);
     g_autoptr(JsonObject) theirs = NULL;
     g_autoptr(GArray) candidates = q_ranges_new();
-    bool is_behind_base = false;
+    bool is_behind_base = strcmp(base, TWINS_NO_BASE) == 0;
 
-    run_sayf(run, "incremental sync '%s' (%s => %s)", volid, base, run->point);
+    if (!is_behind_base) {
+        run_sayf(run, "incremental sync '%s' (%s => %s)", volid, base, run->point);
+    }
     for (guint i = 0; chain != NULL && i < chain->len; i++) {
         const StorageSnapshot *snapshot = chain->pdata[i];
         bool is_last = strcmp(snapshot->name, run->point) == 0;

@@ -7,7 +7,8 @@
 /*
  * Which snapshots of a replica are ours. Runs remove only their points, the VM's deleted snapshots,
  * and those that they have brought from the source. All others belong to a tool on this node, such
- * as sanoid. Where a stream would destroy one of these, the volume comes as blocks and twins.
+ * as sanoid. Where a stream would destroy one of these, or where a tool has pruned the base of the
+ * stream, the volume comes as blocks and twins.
  */
 
 static bool
@@ -77,20 +78,42 @@ stream_would_harm(const Receiver *receiver, const Volume *volume, GPtrArray *our
     return mode == STORAGE_STAGE_REPLACES || (mode == STORAGE_STAGE_IN_PLACE && is_last);
 }
 
+/* Whether a tool has pruned the last run's point on either node, so that a stream would resend the
+ * whole volume, or all changes since a snapshot of the VM. Only ZFS tools see our snapshots. */
+static bool
+stream_would_resend(const Receiver *receiver, const Volume *volume, GPtrArray *ours)
+{
+    const DiskEvent *rollback =
+        disk_history_find(receiver->context.history, DISK_EVENT_ROLLBACK, NULL);
+    g_autofree char *kind = points_kind(receiver->set, volume->volid, volume->path);
+    int place = chain_base(volume->offered, ours);
+    const StorageSnapshot *base = place >= 0 ? volume->offered->pdata[place] : NULL;
+
+    if (!g_str_has_prefix(kind, "zfspool")
+        || g_strcmp0(receiver->replica->source, receiver->source) != 0
+        || (rollback != NULL && rollback->serial > receiver->replica->now.serial)) {
+        return false;
+    }
+    return base == NULL || (!storage_is_point(base->name) && !base->is_foreign);
+}
+
 void
 receive_keep_foreign(const Receiver *receiver, Volume *volume)
 {
-    g_autoptr(GPtrArray) ours = volume->spare_twins != NULL && volume->offered != NULL
-                                    ? list_snapshots(receiver, volume)
-                                    : NULL;
-    int base =
-        ours != NULL && !volume->has_shrunk ? chain_twin_base(volume->spare_twins, ours) : -1;
+    GPtrArray *twins = volume->twins != NULL ? volume->twins : volume->spare_twins;
+    bool has_choice =
+        twins != NULL && volume->offered != NULL && volume->base == NULL && !volume->has_shrunk;
+    g_autoptr(GPtrArray) ours = has_choice ? list_snapshots(receiver, volume) : NULL;
+    int base = ours != NULL ? chain_twin_base(twins, ours) : -1;
 
-    if (base < 0) {
+    /* A source that counts no attempts does not know TWINS_NO_BASE either. */
+    if (ours == NULL || (base < 0 && volume->attempt < 0)) {
         g_clear_pointer(&volume->spare_twins, g_ptr_array_unref);
-    } else if (stream_would_harm(receiver, volume, ours)) {
-        volume->twins = g_steal_pointer(&volume->spare_twins);
-        volume->base = ((StorageSnapshot *)volume->twins->pdata[base])->name;
+    } else if (stream_would_harm(receiver, volume, ours)
+               || stream_would_resend(receiver, volume, ours)) {
+        volume->twins = twins;
+        volume->spare_twins = NULL;
+        volume->base = base >= 0 ? ((StorageSnapshot *)twins->pdata[base])->name : TWINS_NO_BASE;
     }
 }
 

@@ -149,15 +149,19 @@ is_of_local_tool(const StorageSnapshot *snapshot, GPtrArray *offered)
 }
 
 /* `zfs rollback -r` leaves the source's label as it is, but destroys the snapshot of the last run.
- */
+ * So does a tool that prunes, which is certain only if the VM has had the disk open since. */
 static bool
 source_was_rolled_back(const Receiver *receiver, const Volume *volume)
 {
     const DiskEvent *rollback =
         disk_history_find(receiver->context.history, DISK_EVENT_ROLLBACK, NULL);
     GPtrArray *offered = volume->twins != NULL ? volume->twins : volume->offered;
+    bool has_stayed_open =
+        q_json_bool(receiver->request, "running", false)
+        && source_position(receiver).branch == receiver->replica->now.position.branch;
 
-    if (offered == NULL || strcmp(receiver->replica->source, receiver->source) != 0
+    if (offered == NULL || has_stayed_open
+        || strcmp(receiver->replica->source, receiver->source) != 0
         || (rollback != NULL && rollback->serial > receiver->replica->now.serial)) {
         return false;
     }

@@ -107,6 +107,25 @@ test_replaced_lv(void)
     }
 }
 
+#define LABEL "100,7.1.0.p,1000,1,,__replicate_100-0_1000__"
+#define WRITTEN_SINCE_OLD DATASET "@old\tcreation\t900\n" DATASET "\twritten@old\t"
+
+static void
+test_pruned_point(void)
+{
+    g_autoptr(StorageSet) set = storages();
+
+    put_zvol(LABEL, "");
+    g_autoptr(Replica) replica = replica_of(set, ZVOL);
+    g_assert_null(find_fault(set, replica));
+    put_zvol(LABEL, WRITTEN_SINCE_OLD "4096\n");
+    g_assert_null(find_fault(set, replica));
+    put_zvol(LABEL, WRITTEN_SINCE_OLD "0\n"); /* a rollback */
+    g_assert_cmpstr(find_fault(set, replica), ==, REPLICA_FAULT_FOREIGN);
+    put_zvol(LABEL, "");
+    g_assert_cmpstr(find_fault(set, replica), ==, REPLICA_FAULT_FOREIGN);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -119,5 +138,6 @@ main(int argc, char **argv)
     g_setenv("PATH", "/run/bin:/usr/bin:/bin", TRUE);
     g_test_add_func("/labels/read", test_read);
     g_test_add_func("/labels/replaced-lv", test_replaced_lv);
+    g_test_add_func("/labels/pruned-point", test_pruned_point);
     return g_test_run();
 }
