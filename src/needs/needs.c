@@ -354,6 +354,7 @@ list_new(const GuestSection *section, uint32_t vmid)
             add_host_of_key(list->all, section, keys->pdata[i]);
         }
     }
+    list->is_hibernated = g_strcmp0(guest_get(section, "lock"), "suspended") == 0;
     add_cloudinit(list->all, section);
     add_machine(list, section);
     add_memory(list->all, section);

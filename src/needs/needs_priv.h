@@ -36,6 +36,7 @@ typedef struct {
     int64_t cpus;   /* sockets x cores */
     int machine_major, machine_minor; /* 0: whatever the node's QEMU has */
     bool wants_kvm;
+    bool is_hibernated;
     char **exclusive; /* guest_needs_exclusive(), but never NULL */
 } NeedList;
 

@@ -405,6 +405,50 @@ check_volumes(Check *check)
     }
 }
 
+/* A replica from before the hibernation boots without the memory, which does not match it. */
+static void
+check_saved_memory(const Check *check, const Need *need)
+{
+    const GuestNodeStorage *storage = g_hash_table_lookup(check->node->storages, need->storage);
+    g_autofree char *tag = guest_replica_tag(need->volume);
+    GuestReplica replica = { 0 };
+    bool has_replica = guest_node_replica(check->node, check->needs->vmid, &replica);
+    bool is_there =
+        storage == NULL || storage->shared || (has_replica && guest_replica_has(&replica, tag));
+
+    if (check->uses_replica
+        && (!is_there || (replica.position.branch != 0 && replica.position.extent < DATA_WRITER))) {
+        obstacles_add(check->obstacles, GUEST_OBSTACLE_NOTICE, need->key,
+                      "the replica on node '%s' is older than the hibernation, so the VM boots "
+                      "without its saved memory",
+                      check->node->name);
+        return;
+    }
+    /* Blocking would leave the VM on a dead node, where `qm set` fails. */
+    g_autoptr(GPtrArray) causes = obstacles_new();
+    if (!is_there
+        || obstacles_check_storage(causes, check->node, need->key, need->storage, false) != NULL) {
+        obstacles_add(check->obstacles, GUEST_OBSTACLE_NOTICE, need->key,
+                      "the start fails, because the saved memory '%s' is not available on node "
+                      "'%s'; to boot without it: qm set %u --delete vmstate",
+                      need->volume, check->node->name, check->needs->vmid);
+    }
+}
+
+static void
+check_hibernation(const Check *check)
+{
+    const NeedList *list = check->needs->next;
+
+    for (guint i = 0; list->is_hibernated && i < list->all->len; i++) {
+        const Need *need = list->all->pdata[i];
+
+        if (need->storage != NULL && strcmp(need->key, "vmstate") == 0) {
+            check_saved_memory(check, need);
+        }
+    }
+}
+
 static void
 check_verification(const Check *check)
 {
@@ -437,6 +481,7 @@ guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_
     }
     check_host(check.obstacles, needs->next, node, true);
     if (!is_home) {
+        check_hibernation(&check);
         check_firewall(check.obstacles, needs->next, node);
         check_conditions(check.obstacles, needs->next, node);
     }

@@ -97,6 +97,15 @@ if [ "$storage" = local ]; then
     within 90 on node1 pvesr delete 105-0 > /dev/null 2>&1 # refused until node1 has reported its disks again
     soon 60 11 "the removal of a job keeps the replica of a lost disk that was detached" content_of node2 105 diverged
 
+    for place in 107:local 108:shared; do
+        vmid=${place%:*}
+        vm_create node1 "$vmid" && on node1 qm start "$vmid" > /dev/null && on node1 pvesr create-local-job "$vmid-0" node2 --schedule yearly &&
+            run_job node1 "$vmid-0" && on node1 pvesr disable "$vmid-0" && on node1 qm suspend "$vmid" --todisk 1 --statestorage "${place#*:}" > /dev/null
+        vm_move "$vmid" node1 node2 && on node2 pvesr accept-copy "$vmid"
+        is "$(on node2 qm start "$vmid" 2>&1; on node2 qm status "$vmid")" "*older than the hibernation*running" \
+            "a replica from before a hibernation to ${place#*:} storage boots without that memory"
+    done
+
     on node1 pvesm add dir same --path /mnt/shared/same --content images > /dev/null && storage=same vm_create node1 104 &&
         on node1 pvesr create-local-job 104-0 node2 --schedule yearly && on node1 qm start 104 > /dev/null && vm_write node1 104 11
     soon 30 "*same directory*" "a labelled disk in a directory that both nodes see is not taken for a replica" on node1 pvesr run 104-0

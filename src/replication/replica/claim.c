@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/branches.h"
+#include "guest/core/snapshot.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
@@ -195,6 +197,7 @@ static GPtrArray *
 find_own(const GuestConfig *config, uint32_t vmid, StorageSet *set, GError **error)
 {
     g_autoptr(GPtrArray) volumes = replication_needed_volumes(set, config, vmid, true);
+    guint disks = volumes->len;
 
     add_saved_memory(config, vmid, set, volumes);
     for (guint i = 0; i < volumes->len; i++) {
@@ -202,7 +205,9 @@ find_own(const GuestConfig *config, uint32_t vmid, StorageSet *set, GError **err
         if (!replica_find(set, volumes->pdata[i], &there, error)) {
             return NULL;
         }
-        if (!there) {
+        if (!there && i == disks) { /* the start boots without the memory, or reports it */
+            g_ptr_array_remove_index(volumes, i);
+        } else if (!there) {
             q_set_error(error, Q_ERROR_NOT_FOUND,
                         "disk '%s' of VM %u is not on this node: is its file system mounted?",
                         (char *)volumes->pdata[i], vmid);
@@ -342,6 +347,40 @@ delete_later(CfsClient *cfs, uint32_t vmid, const char *volid)
     operation_store(&call, &(Effect){ EFFECT_VOLUME_CREATED, .owner = "", .volume = volid }, NULL);
 }
 
+/* Saved memory fits only the disks as the VM has left them, wherever it is stored. */
+static bool
+predates_hibernation(const GuestFile *file, const Replica *replica, const ReplicaContext *context,
+                     const DataHistory *history, StorageSet *set)
+{
+    g_autoptr(GPtrArray) local = g_ptr_array_new_with_free_func(g_free);
+
+    add_saved_memory(file->config, file->vmid, set, local);
+    if (local->len > 0) {
+        return !replica_has(replica, local->pdata[0])
+               || replica_is_stale(replica, context, local->pdata[0]);
+    }
+    return replica->now.position.branch != 0 && !data_is_current(history, replica->now.position);
+}
+
+/* The volume of the memory stays, as do the disks that it belongs to. @forgotten: gets its ID */
+static bool
+forget_later_memory(CfsClient *cfs, GuestFile *file, const Replica *replica,
+                    const ReplicaContext *context, StorageSet *set, GPtrArray *forgotten,
+                    GError **error)
+{
+    GuestSection *section = guest_config_main(file->config);
+
+    if (g_strcmp0(guest_get(section, "lock"), "suspended") != 0) {
+        return true;
+    }
+    g_autoptr(DataHistory) history = guest_branches_read(cfs, file->vmid, NULL, error);
+    if (history != NULL && predates_hibernation(file, replica, context, history, set)) {
+        guest_forget_state(section, forgotten);
+        guest_set(section, "lock", NULL);
+    }
+    return history != NULL;
+}
+
 /* An unfinished or stale image of a volume that the VM does not need must neither block the start
  * nor be attached later. */
 static bool
@@ -362,6 +401,17 @@ forget_unusable(CfsClient *cfs, GuestFile *file, Replica *replica, const Replica
     g_autoptr(GPtrArray) needed = replication_needed_volumes(set, file->config, file->vmid, true);
     if (!replica_usable(replica, needed, NULL)) {
         return true; /* the start fails, and changes nothing */
+    }
+    g_autoptr(GPtrArray) later = g_ptr_array_new_with_free_func(g_free);
+    if (needed->len > 0 && !forget_later_memory(cfs, file, replica, context, set, later, error)) {
+        return false;
+    }
+    if (later->len > 0) {
+        g_autofree char *line = g_strdup_printf(
+            "WARN: the replica is older than the hibernation: booting without the memory in '%s'",
+            (char *)later->pdata[0]);
+        say(line, data);
+        changed = true;
     }
     g_autofree char *memory = unfinished_memory(file->config, replica);
     for (guint i = 0; i < owned->len; i++) {

@@ -103,6 +103,12 @@ test_start(Fixture *fixture, gconstpointer data)
         { "tpmstate0: far:100/vm-100-disk-1.raw\n", "tpmstate0: no swtpm" },
         { "scsi0: tank:9/vm-9-disk-0.raw\n", "VM 100 does not own it" },
         { "scsi0: far:9/vm-9-disk-0.raw\n", NULL },
+        { "lock: suspended\nvmstate: " DISK1 "\nscsi0: " DISK "\n", NULL,
+          "boots without its saved" },
+        { "lock: suspended\nvmstate: " DISK1 "\n", NULL, "qm set 100 --delete vmstate" },
+        { "lock: suspended\nvmstate: dead:100/vm-100-state.raw\n", NULL, "the start fails" },
+        { "lock: suspended\nvmstate: far:100/vm-100-state.raw\n", NULL },
+        { "lock: suspended\nvmstate: " DISK "\n", NULL },
         /* Not needed in order to run. */
         { "unused0: " DISK1 "\nvmstate: mine:100/vm-100-state.raw\n[s]\nscsi0: " DISK1 "\n", NULL },
         { "cicustom: user=local:snippets/u\n", NULL },
