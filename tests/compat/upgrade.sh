@@ -95,6 +95,14 @@ claim_release node1 "0.4.0 unknown" && within 30 lab_says "*node1 (release 0.4.0
 on node2 qm migrate 101 node1 --online > /dev/null && guest_runs_on 101 node1; ok "a VM migrates live to an old node"
 within 120 on node1 pvesr run 503-0; ok "an old node replicates to a new one"
 
+replica=/var/lib/vz/images/102/vm-102-disk-0.raw
+on node2 qm create 102 --virtio0 local:0.01,format=raw > /dev/null && on node2 pvesr create-local-job 102-0 node1 --schedule yearly &&
+    within 120 job_copied_since node2 102-0 0 &&
+    on node1 sh -ec "touch -r $replica /run/mtime; printf ! | dd of=$replica conv=notrunc,fsync status=none; touch -r /run/mtime $replica"
+on node2 sh -c 'pvesr verify 102-0; pvesr run 102-0' > /dev/null 2>&1
+soon 60 "*repair waits*upgraded*--force 1*" "a repair towards an old node waits" on node2 pvesr log 102-0
+same "$(on node1 head -c 1 $replica)" "!" "and overwrites nothing"
+
 marks=0
 fails_over node1 node2 node3 "an old master, and a new node fails"
 fails_over node2 node3 node2 "a new master, and an old node fails"
@@ -112,6 +120,8 @@ same "$(processes 100 101 500)" "$before" "no VM was restarted"
 on node1 qm migrate 101 node3 --online > /dev/null && guest_runs_on 101 node3; ok "a VM that the release has started migrates live"
 within 120 on node1 pvesr run 503-0; ok "the job replicates between new nodes"
 isnt "$(on node1 pvesr log 503-0)" "*full sync*" "without a full transfer"
+within 120 on node2 pvesr run 102-0
+same "$(on node1 cksum $replica) $(on node1 sh -c "head -c 1 ${replica%/*}/*diverged*")" "$(on node2 cksum $replica) !" "the repair now keeps a copy"
 fails_over node2 node2 node3 "all are upgraded, and the master fails"
 
 before=$(processes 100 500)

@@ -1,5 +1,6 @@
-#include "replication/state/report.h"
+#include "cfs/cluster_version.h"
 #include "replication/source/run_priv.h"
+#include "replication/state/report.h"
 #include "replication/state/verify_record.h"
 #include "storage/volume.h"
 
@@ -7,6 +8,7 @@
  * they change the record's differences. */
 
 enum { PIECE_BYTES = 2 * 1024 * 1024 };
+enum { KEEP_VERSION = 5 }; /* the cluster version from which every target knows "keep-for-repair" */
 
 /* ------------------------------------------------------------------ whether it repairs */
 
@@ -27,7 +29,9 @@ run_repair_offer(Run *run, JsonObject *request, GError **error)
     RepairStep step = verification_repair_step(run->verification);
     /* The snapshots of a damaged source cannot be sent again in full. */
     bool can_resend = step != REPAIR_NONE || !verification_source_is_damaged(run->verification);
-    run->repairs = may_repair(run) && step != REPAIR_WAIT && can_resend;
+    bool can_keep =
+        step != REPAIR_KEEP_FIRST || cluster_version_at_least(run->run->cfs, KEEP_VERSION);
+    run->repairs = may_repair(run) && step != REPAIR_WAIT && can_resend && can_keep;
     g_autofree char *name = run->repairs && step == REPAIR_KEEP_FIRST
                                 ? verification_repair_name(run->verification, run->job->id)
                                 : g_strdup("");
@@ -83,7 +87,10 @@ run_repair_agree(Run *run, GError **error)
         run_sayf(run, "node '%s' keeps the replica from before the repair as %s", run->job->target,
                  kept);
     }
-    if (may_repair(run) && verification_repair_step(run->verification) == REPAIR_WAIT) {
+    RepairStep step = may_repair(run) ? verification_repair_step(run->verification) : REPAIR_NONE;
+    if (step == REPAIR_KEEP_FIRST && !run->repairs) {
+        why = "a copy of it can be kept only when all nodes are upgraded";
+    } else if (step == REPAIR_WAIT) {
         why = verification_source_is_damaged(run->verification)
                   ? "the source has unreadable blocks"
                   : "it has unreadable blocks too, so no copy of it can be kept";
