@@ -192,15 +192,21 @@ remove_points(const Volume *volume, const char *since, GError **error)
     return snapshots != NULL;
 }
 
+/* Returns: (transfer full): the snapshots of @volume, which is opened to change them */
+static GPtrArray *
+open_snapshots(StorageSet *set, const char *volid, Volume *volume, GError **error)
+{
+    return open_for(set, volid, STORAGE_CAN_SNAPSHOT, NULL, "snapshotted", volume, error)
+               ? list_snapshots(volume, error)
+               : NULL;
+}
+
 bool
 storage_snapshot(StorageSet *set, const char *volid, const char *name, GError **error)
 {
     g_auto(Volume) volume = { 0 };
+    g_autoptr(GPtrArray) snapshots = open_snapshots(set, volid, &volume, error);
 
-    if (!open_for(set, volid, STORAGE_CAN_SNAPSHOT, NULL, "snapshotted", &volume, error)) {
-        return false;
-    }
-    g_autoptr(GPtrArray) snapshots = list_snapshots(&volume, error);
     if (snapshots == NULL) {
         return false;
     }
@@ -215,11 +221,8 @@ bool
 storage_snapshot_remove(StorageSet *set, const char *volid, const char *name, GError **error)
 {
     g_auto(Volume) volume = { 0 };
+    g_autoptr(GPtrArray) snapshots = open_snapshots(set, volid, &volume, error);
 
-    if (!open_for(set, volid, STORAGE_CAN_SNAPSHOT, NULL, "snapshotted", &volume, error)) {
-        return false;
-    }
-    g_autoptr(GPtrArray) snapshots = list_snapshots(&volume, error);
     return snapshots != NULL
            && (storage_snapshots_find(snapshots, name) == NULL
                || volume.plugin->snapshot_remove(volume.section, volume.name, name, error)
@@ -230,11 +233,8 @@ bool
 storage_snapshot_discard(StorageSet *set, const char *volid, const char *name, GError **error)
 {
     g_auto(Volume) volume = { 0 };
+    g_autoptr(GPtrArray) snapshots = open_snapshots(set, volid, &volume, error);
 
-    if (!open_for(set, volid, STORAGE_CAN_SNAPSHOT, NULL, "snapshotted", &volume, error)) {
-        return false;
-    }
-    g_autoptr(GPtrArray) snapshots = list_snapshots(&volume, error);
     if (snapshots == NULL) {
         return false;
     }
