@@ -3,7 +3,7 @@
 #include "guest/frozen.h"
 #include "guest/poweroff.h"
 #include "guest/record.h"
-#include "replication/replica/own_check.h"
+#include "replication/replica/own_start.h"
 #include "sys/clock.h"
 
 /* Start, stop, shutdown, reboot, reset. A guest under HA is not touched here: its requested state

@@ -1,6 +1,6 @@
 #include "api/replication/methods.h"
 #include "replication/replica/copy_list.h"
-#include "replication/replica/own_check.h"
+#include "replication/replica/own_start.h"
 #include "replication/replica/store.h"
 #include "sys/clock.h"
 

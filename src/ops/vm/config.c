@@ -11,7 +11,7 @@
 #include "guest/firmware.h"
 #include "guest/hook.h"
 #include "replication/replica/claim.h"
-#include "replication/replica/own_check.h"
+#include "replication/replica/own_start.h"
 #include "replication/sync/sync_start.h"
 #include "replication/replica/store.h"
 

@@ -11,6 +11,14 @@ PublishedCopies *published_copies_read(CfsClient *cfs);
 void published_copies_free(PublishedCopies *published);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(PublishedCopies, published_copies_free)
 
+bool published_copies_are_pending(const PublishedCopies *published); /* of some online node */
+
+/** published_rows_read: (transfer full): the status @key of @node; empty if it has none. */
+JsonObject *published_rows_read(CfsClient *cfs, const char *node, const char *key);
+
+/** own_copy_probe: calls own_copy_lose() if a needed volume is missing or unreadable. */
+void own_copy_probe(OwnCopy *own);
+
 typedef enum { OWN_USE_RUN, OWN_USE_MANUAL_START, OWN_USE_HA_START } OwnUse;
 
 /** own_use_of_task: a task makes the disks the head, which for an HA VM would bypass max-loss. */
@@ -35,16 +43,3 @@ bool own_disks_check_source(CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** own_disks_warn: for a task that only reads the disks, if that check fails. */
 void own_disks_warn(const GuestCall *call);
-
-/* The callbacks of a GuestCall. */
-bool own_disks_check_start(const GuestCall *call, GError **error);
-bool own_disks_begin_writes(const GuestCall *call, const char *start_id, GError **error);
-
-/** own_disks_accept_replaced: A8: a user's request to start the stopped VM on this node is consent
- *  to disks of unknown origin. Does nothing for any other disks, and if the VM is busy.
- *  @warning: (out) (transfer full): NULL unless they were accepted */
-bool own_disks_accept_replaced(CfsClient *cfs, uint32_t vmid, char **warning, GError **error);
-
-/** own_disks_accept: the administrator's consent to continue from the disks on this node, whether
- *  they are a replica or the VM's own. Newer copies elsewhere become diverged data. */
-bool own_disks_accept(CfsClient *cfs, uint32_t vmid, GError **error);
