@@ -10,6 +10,7 @@ HOOK = "shared:snippets/hook"
 SCHEDULE_S = 15
 SCHEDULE = f"*:*:0/{SCHEDULE_S}"
 FILE_STORAGES = ("shared", "local", "nfs", "large")
+LOCAL_STORAGES = ("local", "btrfs", "zfs")
 LARGE_MIB = 3 << 20  # of a disk on the storage "large"
 FAR_DATA = "-P 57 2049G 64k"  # its data beyond 2 TiB, as arguments of qemu-io's read and write
 

@@ -4,13 +4,12 @@ import random
 
 from damage import DAMAGE, FAULTS
 from event_list import EVENTS
-from model import CLONE_VMIDS, FILE_STORAGES, FIRST_VMID
+from model import LOCAL_STORAGES, CLONE_VMIDS, FILE_STORAGES, FIRST_VMID
 from operations import OPERATIONS
 
 OPERATIONS_WITHIN_S = 10
 CYCLE = ("operations", "event", "operations", "predicted", "event")  # of the rounds
 LIMITED_SHARE = {"take_foreign_data": 1, "browse": 0.7}
-LOCAL_STORAGES = ("local", "btrfs", "zfs")
 MAKES_VM = ("clone", "create", "restore_as_new")
 
 

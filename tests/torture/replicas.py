@@ -7,8 +7,7 @@ import time
 
 from cluster import Refused, Unknown
 from copies import census
-from model import SCHEDULE, SCHEDULE_S
-from plan import LOCAL_STORAGES
+from model import LOCAL_STORAGES, SCHEDULE, SCHEDULE_S
 from setup import until_done
 
 JOBS_S = 10 * SCHEDULE_S  # the retry after three failed runs, and the run
