@@ -31,6 +31,7 @@
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/version.h"
+#include "validate/new_options.h"
 #include "view/samples.h"
 
 enum { CRM_WAIT_MS = 3000, NAMED_MAX = 10 };
@@ -554,39 +555,22 @@ check_release(Doctor *doctor, const ClusterVersion *versions, const char *node)
     return true;
 }
 
-static void
-warn_of_new_option(Doctor *doctor, const ClusterVersion *versions, int since, const char *name)
-{
-    g_autofree char *what = g_strdup_printf("'%s' in " DATACENTER_FILE, name);
-    g_autoptr(GError) error = NULL;
-
-    if (!cluster_version_check(versions, since, what, &error)) {
-        finding_add(doctor, WARNING, "version", "Until then, remove it: older nodes ignore it.",
-                    "%s", error->message);
-    }
-}
-
 /* Commands refuse such options, but an edit of the file is not refused. */
 static void
 check_new_options(Doctor *doctor, const ClusterVersion *versions)
 {
-    g_autofree char *text = datacenter_text(doctor->cluster->cfs);
-    const DatacenterOption *option;
+    for (const char *const *path = new_options_files; *path != NULL; path++) {
+        g_autofree char *text = cfs_read(doctor->cluster->cfs, *path, NULL, NULL, NULL);
+        g_autoptr(GPtrArray) options = new_options_find(*path, text);
 
-    for (size_t n = 0; (option = datacenter_option_at(n)) != NULL; n++) {
-        g_autofree char *value = datacenter_value(text, option->name);
+        for (guint i = 0; i < options->len; i++) {
+            const NewOption *option = options->pdata[i];
+            g_autoptr(GError) error = NULL;
 
-        if (value == NULL) {
-            continue;
-        }
-        if (option->new_values == NULL || q_is_word_of(option->new_values, value)) {
-            warn_of_new_option(doctor, versions, option->since, option->name);
-        }
-        g_autoptr(QPropertyString) parts =
-            option->rows != NULL ? datacenter_parts(text, option->name) : NULL;
-        for (const QPropertyRow *row = option->rows; parts != NULL && row->name != NULL; row++) {
-            if (q_property_get(parts, row->name, NULL) != NULL) {
-                warn_of_new_option(doctor, versions, row->since, row->name);
+            if (!cluster_version_check(versions, option->since, option->what, &error)) {
+                finding_add(doctor, WARNING, "version",
+                            "Until then, undo that edit: older nodes ignore the option.", "%s",
+                            error->message);
             }
         }
     }

@@ -58,6 +58,7 @@ for request in {"op": "hello", "program": "test", "version": 1}, {"id": 1, "op":
     assert "ok" in json.loads(cfsd.recv(65536))' "$2"
 }
 restart_cfsd() { unit "$1" stop quorate-cfsd && unit "$1" start quorate-cfsd; }
+revert_latest() { on "$1" pvecm revert "$(on "$1" pvecm history "$2" --output-format json | jq 'map(.revision) | max')" "$2" --dry-run 1; } # NODE FILE
 disk_mark() { on "$1" od -An -tu1 -j 1048576 -N 1 /mnt/shared/images/100/vm-100-disk-0.raw | tr -d ' '; }
 
 # fails_over MASTER FROM TO TEXT: VM 100 runs on FROM, and may run only there and on TO.
@@ -87,6 +88,12 @@ same "$(processes 100 101 500)" "$before" "no VM was restarted"
 is "$(on node2 pvecm status)" "*Cluster version:  4*5 waits for: node1 (release 0.4.0), node3 (release 0.4.0)*" "pvecm status names the older nodes"
 same "$(new_options node2 | grep -c 'needs cluster version 5.*node1 (release 0.4.0), node3 (release 0.4.0)')" 4 "new options are refused with their names"
 same "$(configuration node2)" "$stored" "the configuration is unchanged"
+on node2 sh -ec 'cd /etc/pve; cp datacenter.cfg ha/resources.cfg /run
+    sed -i "s/^ha: .*/&,reboot_wait=9/" datacenter.cfg; sed -i "s/^vm: 100$/&\n\ton-poweroff stop/" ha/resources.cfg'
+is "$(on node2 pvecm doctor)" "*'reboot_wait' in datacenter.cfg needs*'on-poweroff' of vm:100*needs*" "the doctor finds new options that were written by hand"
+on node2 ha-manager set vm:100 --delete on-poweroff
+soon 30 "*cannot revert: 'on-poweroff'*needs cluster version 5*" "a revert does not bring one back" revert_latest node2 ha/resources.cfg
+on node2 sh -ec 'cp /run/datacenter.cfg /etc/pve; cp /run/resources.cfg /etc/pve/ha'
 claim_release node1 "0.3.0 unknown"
 soon 30 "*node 'node1' runs release 0.3.0*Upgrade it to 0.4.0*" "a node that reports 0.3.0 is named, with the steps" on node2 pvecm status
 is "$(on node2 pvecm doctor)" "*node 'node1' runs release 0.3.0*" "also by the doctor"

@@ -4,11 +4,13 @@
 #include "api/firewall/firewall_priv.h"
 #include "api/replication/removal.h"
 #include "api/storage/reserved.h"
+#include "cfs/cluster_version.h"
 #include "firewall/budget.h"
 #include "guest/core/references.h"
 #include "ha/core/rules.h"
 #include "history/core/secrets.h"
 #include "storage/core/storage_cfg.h"
+#include "validate/new_options.h"
 #include "validate/validate.h"
 
 /* ------------------------------------------------------------------ syntax and references */
@@ -115,6 +117,38 @@ check_no_new_problem(Revert *revert, GError **error)
                 && !g_ptr_array_find_with_equal_func(known, problem, is_same_problem, NULL)
                 && !report_problem(revert, paths->pdata[i], problem, error)) {
                 return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ the cluster version */
+
+static gboolean
+is_same_option(gconstpointer a, gconstpointer b)
+{
+    return strcmp(((const NewOption *)a)->what, ((const NewOption *)b)->what) == 0;
+}
+
+static bool
+check_new_options(const Revert *revert, GError **error)
+{
+    for (const char *const *path = new_options_files; *path != NULL; path++) {
+        const HistoryWrite *write = history_plan_find(revert->plan, *path);
+
+        if (write == NULL || write->restores) {
+            continue;
+        }
+        g_autofree char *old = history_text(write->current), *new = history_text(write->result);
+        g_autoptr(GPtrArray) present = new_options_find(*path, old);
+        g_autoptr(GPtrArray) options = new_options_find(*path, new);
+        for (guint i = 0; i < options->len; i++) {
+            const NewOption *option = options->pdata[i];
+
+            if (!g_ptr_array_find_with_equal_func(present, option, is_same_option, NULL)
+                && !cluster_version_require(revert->cfs, option->since, option->what, error)) {
+                return q_prefix_error(error, "cannot revert: ");
             }
         }
     }
@@ -288,7 +322,8 @@ check_sdn_lock(const Revert *revert, GError **error)
 bool
 revert_check_files(Revert *revert, GError **error)
 {
-    return check_no_new_problem(revert, error) && check_rules(revert, error)
-           && check_sdn_lock(revert, error) && check_copies(revert, error)
-           && check_mappings(revert, error) && check_firewall(revert, error);
+    return check_no_new_problem(revert, error) && check_new_options(revert, error)
+           && check_rules(revert, error) && check_sdn_lock(revert, error)
+           && check_copies(revert, error) && check_mappings(revert, error)
+           && check_firewall(revert, error);
 }

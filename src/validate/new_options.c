@@ -1,0 +1,87 @@
+#include "validate/new_options.h"
+#include <string.h>
+#include "base/datacenter_cfg.h"
+#include "base/section_config.h"
+
+#define RESOURCES_FILE "ha/resources.cfg"
+
+enum { ON_POWEROFF_SINCE = 5 };
+
+const char *const new_options_files[] = { DATACENTER_FILE, RESOURCES_FILE, NULL };
+
+static void
+option_free(gpointer option)
+{
+    g_free(((NewOption *)option)->what);
+    g_free(option);
+}
+
+/* @what: (transfer full) */
+static void
+add_option(GPtrArray *found, int since, char *what)
+{
+    NewOption *option = g_new(NewOption, 1);
+
+    option->since = since;
+    option->what = what;
+    g_ptr_array_add(found, option);
+}
+
+static void
+find_in_datacenter(GPtrArray *found, const char *text)
+{
+    const DatacenterOption *option;
+
+    for (size_t n = 0; (option = datacenter_option_at(n)) != NULL; n++) {
+        g_autofree char *value = datacenter_value(text, option->name);
+
+        if (value == NULL) {
+            continue;
+        }
+        if (option->since != 0 && option->new_values == NULL) {
+            add_option(found, option->since,
+                       g_strdup_printf("'%s' in " DATACENTER_FILE, option->name));
+        } else if (option->since != 0 && q_is_word_of(option->new_values, value)) {
+            add_option(found, option->since,
+                       g_strdup_printf("'%s: %s' in " DATACENTER_FILE, option->name, value));
+        }
+        g_autoptr(QPropertyString) parts =
+            option->rows != NULL ? datacenter_parts(text, option->name) : NULL;
+        for (const QPropertyRow *row = option->rows; parts != NULL && row->name != NULL; row++) {
+            if (row->since != 0 && q_property_get(parts, row->name, NULL) != NULL) {
+                add_option(found, row->since,
+                           g_strdup_printf("'%s' in " DATACENTER_FILE, row->name));
+            }
+        }
+    }
+}
+
+static void
+find_in_resources(GPtrArray *found, const char *text)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    const GPtrArray *sections = q_section_config_sections(config);
+
+    for (guint i = 0; i < sections->len; i++) {
+        const QSection *section = sections->pdata[i];
+
+        if (q_section_get(section, "on-poweroff", NULL) != NULL) {
+            add_option(found, ON_POWEROFF_SINCE,
+                       g_strdup_printf("'on-poweroff' of %s:%s in " RESOURCES_FILE,
+                                       q_section_type(section), q_section_id(section)));
+        }
+    }
+}
+
+GPtrArray *
+new_options_find(const char *path, const char *text)
+{
+    GPtrArray *found = g_ptr_array_new_with_free_func(option_free);
+
+    if (strcmp(path, DATACENTER_FILE) == 0) {
+        find_in_datacenter(found, text);
+    } else if (strcmp(path, RESOURCES_FILE) == 0) {
+        find_in_resources(found, text);
+    }
+    return found;
+}
