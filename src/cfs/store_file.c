@@ -124,6 +124,16 @@ set_sql_error(StoreFile *file, GError **error, const char *what)
 
 /* ------------------------------------------------------------------ the format version */
 
+/* The header has no checksum. A number that no release can have written is damage, and is ignored:
+ * the core also refuses a newer database, by its record of the cluster version. */
+static int64_t
+plausible_format(int64_t format)
+{
+    enum { PLAUSIBLE_MAX = 255 };
+
+    return format <= PLAUSIBLE_MAX ? format : 0;
+}
+
 /* Source: SQLite's documentation, "Database File Format", 1.3. */
 static int64_t
 format_in_header(const char *path)
@@ -142,7 +152,7 @@ format_in_header(const char *path)
         memcpy(&format, header + USER_VERSION_AT, sizeof format);
     }
     close(fd);
-    return GINT32_FROM_BE(format);
+    return plausible_format(GINT32_FROM_BE(format));
 }
 
 /* Even a read-only connection creates a missing log, and deletes that of an empty file. */
@@ -163,7 +173,7 @@ format_in_log(const char *path)
     }
     sqlite3_finalize(row);
     sqlite3_close(db);
-    return format;
+    return plausible_format(format);
 }
 
 bool

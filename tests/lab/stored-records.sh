@@ -67,6 +67,8 @@ same "$(files)" "$stored" "which is unchanged"
 [ "$format" -ge 5 ]; ok "the database had the cluster version in its header"
 set_format "$format" > /dev/null && unit node1 start quorate-cfsd && caught_up node1
 same "$(cluster) $(on node1 cat /run/qemu-server/100.pid)" "$before $qemu" "with a release that reads it, the cluster and its VM are back"
+unit node1 stop quorate-cfsd && set_format $((format | 1 << 30)) > /dev/null && unit node1 start quorate-cfsd && caught_up node1
+same "$(cluster)" "$before" "a damaged number in the header is not taken for a newer release"
 
 # --- a later cluster with the same name
 name=$(on node1 sed -n 's/^ *cluster_name: //p' /etc/pve/corosync.conf)
