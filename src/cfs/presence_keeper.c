@@ -8,12 +8,12 @@
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
+#include "sys/record.h"
 
 #define RECORD_PATH Q_STATE_DIR "/presence.json"
 
 enum {
     TICK_MS = 1000,
-    RECORD_MAX_BYTES = 256 * 1024,
     UNKNOWN_TICKS_MAX = 5, /* for which a member may be there without having named its boot */
     FIRST_VERSION = 5,     /* an older release would let the record go out of date */
 };
@@ -35,6 +35,9 @@ write_record(gpointer text, gpointer unused)
     g_autofree char *content = text;
     g_autoptr(GError) error = NULL;
 
+    if (!q_record_check_not_newer(Q_RECORD_PRESENCE, RECORD_PATH, NULL)) {
+        return; /* logged at the start */
+    }
     if (*content != '\0'
         && q_file_write_atomic(RECORD_PATH, content, strlen(content), 0600, &error)) {
         return;
@@ -164,8 +167,13 @@ CfsPresenceKeeper *
 cfs_presence_keeper_new(CfsDaemon *daemon)
 {
     CfsPresenceKeeper *keeper = g_new0(CfsPresenceKeeper, 1);
-    g_autofree char *text = q_file_read(RECORD_PATH, RECORD_MAX_BYTES, NULL, NULL);
+    g_autofree char *text = NULL;
+    g_autoptr(GError) error = NULL;
+    QRecordResult result = q_record_read_text(Q_RECORD_PRESENCE, RECORD_PATH, &text, &error);
 
+    if (result == Q_RECORD_DAMAGED || result == Q_RECORD_NEWER) {
+        q_warn("continuing without the record of earlier members: %s", error->message);
+    }
     keeper->daemon = daemon;
     keeper->writer = g_thread_pool_new(write_record, NULL, 1, FALSE, NULL);
     keeper->presence = presence_parse(text);

@@ -55,6 +55,8 @@ static const struct {
         REMOVE "; the next resynchronization of that VM then takes longer" },
     [Q_RECORD_DIVERGED]     = { "diverged/*.json",        "volumes", NULL,  false, Q_JSON_PRETTY,
         "Rebuild the file from the volumes: pvesr diverged list" },
+    [Q_RECORD_PRESENCE]     = { "presence.json",          NULL,      NULL,  false, Q_JSON_COMPACT,
+        REMOVE "; an earlier blackout then counts towards max-loss" },
 };
 /* clang-format on */
 

@@ -22,6 +22,7 @@ typedef enum {
     Q_RECORD_OWN_DISKS,
     Q_RECORD_TWINS,
     Q_RECORD_DIVERGED,
+    Q_RECORD_PRESENCE,
     Q_RECORD_KINDS,
 } QRecordKind;
 

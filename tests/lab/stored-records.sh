@@ -47,6 +47,10 @@ same "$(on node1 cat $state/join.json)" "$newer" "and stays"
 put /etc/pve/priv/cluster-shutdown.json '{"st'
 is "$(doctor)" "*/etc/pve/priv/cluster-shutdown.json is damaged*Remove the file*" "the doctor also checks the records in /etc/pve"
 on node1 rm $state/join.json $state/twins/100.json /etc/pve/priv/cluster-shutdown.json
+put $state/presence.json "$newer" && put /etc/pve/replication.cfg '# with this file, quorate-cfsd records the members'
+during 3 on node1 grep -qF "$newer" $state/presence.json; ok "a newer record of the members stays"
+is "$(doctor)" "*presence.json on node 'node1' was written by a newer release*" "and is reported"
+on node1 rm $state/presence.json /etc/pve/replication.cfg
 
 # --- a newer database
 set_format() { # NUMBER: prints the one before

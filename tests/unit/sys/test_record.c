@@ -25,6 +25,7 @@ static const Case cases[] = {
     { Q_RECORD_OWN_DISKS,    "disks/100.json",               "{\"state\":\"idle\"}", false },
     { Q_RECORD_TWINS,        "twins/100.json",               "{}",                   false },
     { Q_RECORD_DIVERGED,     "diverged/diverged-100-1.json", "{\"volumes\":[]}",     false },
+    { Q_RECORD_PRESENCE,     "presence.json",                "{}",                   false },
 };
 /* clang-format on */
 G_STATIC_ASSERT(G_N_ELEMENTS(cases) == Q_RECORD_KINDS);
