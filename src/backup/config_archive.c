@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/format_version.h"
 #include "base/sorted.h"
 #include "sys/fd.h"
 #include "sys/file.h"
@@ -199,7 +200,8 @@ read_members(const char *top, JsonObject *manifest, GError **error)
     JsonObject *sums = q_json_object(manifest, "sha256");
     g_autoptr(GHashTable) files = config_archive_new();
 
-    if (q_json_int(manifest, "format", 0) > FORMAT) {
+    if (q_json_int(manifest, "format", 0) > FORMAT
+        || q_json_int(manifest, "cluster-version", 0) > FORMAT_VERSION) {
         q_set_error(error, Q_ERROR_UNSUPPORTED,
                     "its format is unknown to this version of Quorate: use a newer release");
         return NULL;

@@ -3,6 +3,7 @@
 #include "backup/config_archive.h"
 #include "backup/config_job.h"
 #include "backup/jobs.h"
+#include "cfs/cluster_version.h"
 #include "cfs/snapshot.h"
 #include "ops/ha/files.h"
 #include "sys/clock.h"
@@ -67,12 +68,18 @@ config_backup(Ops *ops, const char *path, GError **error)
     if (tree == NULL) {
         return false;
     }
+    /* After the snapshot, so that the version covers all its files. */
+    g_autoptr(ClusterVersion) cluster = cluster_version_read(cfs, error);
+    if (cluster == NULL) {
+        return false;
+    }
     if (!cfs_quorate(cfs, NULL)) {
         ops_warn(ops, "this node has no quorum, so its /etc/pve may be out of date");
     }
     json_object_set_string_member(manifest, "cluster", cfs_client_cluster(cfs));
     json_object_set_string_member(manifest, "node", ops->node);
     json_object_set_string_member(manifest, "version", q_version());
+    json_object_set_int_member(manifest, "cluster-version", cluster->version);
     for (g_hash_table_iter_init(&iter, tree); g_hash_table_iter_next(&iter, &name, &content);) {
         g_hash_table_insert(files, g_strconcat(CONFIG_ARCHIVE_PVE, name, NULL),
                             g_bytes_ref(content));

@@ -19,6 +19,8 @@ ok "a disk moves to a storage that the archive lacks"
 
 lab power off node1 && lab reinstall node1 && lab power on node1 && within 120 on node1 test -e /etc/pve/nodes/node1/pve-ssl.pem
 isnt "$(stored)" "*ada@pve*" "a new installation has lost everything"
+on node1 sh -ec "mkdir /run/newer; cd /run/newer; tar -xf $archive; sed -i 's/cluster-version\":/&9/' manifest.json; tar -cf ../newer.tar *"
+is "$(on node1 pvecm import /run/newer.tar 2>&1)" "*use a newer release*" "the archive of a newer cluster is refused"
 on node1 pvecm import $archive > /dev/null && on node1 pvecm create home > /dev/null && caught_up node1; ok "the archive is imported"
 same "$(stored)" "$before" "with the users, storages and VMs"
 soon 60 "*VM 101*virtio0 was moved*to 'later:101/*--force*" "the old image of that disk holds the import" on node1 pvecm import --confirm
