@@ -513,6 +513,11 @@ forward(ApiCall *call, const char *node, JsonObject *raw, GError **error)
     call->priv->total = extra.total;
     call->priv->changes = extra.changes;
     call->priv->caution = extra.caution;
+    g_auto(GStrv) warnings =
+        g_strsplit(call->is_cli && extra.caution != NULL ? extra.caution : "", "\n", -1);
+    for (char **warning = warnings; *warning != NULL; warning++) {
+        api_warn(call, "%s", *warning);
+    }
     return answer;
 }
 

@@ -76,6 +76,8 @@ same "$(get /cluster/ha/rules/apart .resources)" vm:101 "a destroyed VM leaves i
 on node1 qm set 101 --cipassword hush > /dev/null 2>&1
 is "$(on node1 qm set 101 --cipassword "" 2>&1)" "*WARN*cipassword*deleted*" "an empty value that deletes the password warns"
 isnt "$(on node1 qm set 101 --cipassword "" 2>&1)" "*deleted*" "unless there is none"
+on node1 qm set 101 --cipassword hush > /dev/null 2>&1
+is "$(on node2 pvesh set /nodes/node1/qemu/101/config --cipassword "" 2>&1)" "*WARN*cipassword*deleted*" "a command on another node warns too"
 
 add_storage() { # PRIVSEP: in a system directory, with a new token of root
     local secret
