@@ -62,6 +62,8 @@ same "$(commands_replace)" "null null vm:101 /var/lib/vz/config q35" "and nothin
 prepare
 on node1 sh -ec 'ha-manager remove vm:100 --purge 0; ha-manager add vm:100 --state ignored --inherit 1' 2> /dev/null
 same "$(get $resource '."max-loss"')" unlimited "a command inherits on request"
+on node1 pvesh create /nodes/node1/qemu/100/config --machine q35 > /dev/null
+same "$(get /nodes/node1/qemu/100/config .machine)" "$pinned" "a task of pvesh keeps the machine's version"
 call PUT /nodes/node1/qemu/100/config -d machine=pc > /dev/null
 same "$(get /nodes/node1/qemu/100/config .machine)" pc "another machine type takes no version"
 { call DELETE /cluster/backup/config; call POST /cluster/backup -d id=other -d schedule=yearly -d vmid=100; } > /dev/null

@@ -332,7 +332,11 @@ unset_key(Setting *setting, const char *name, GError **error)
 static void
 keep_machine_version(const Setting *setting, char **machine)
 {
-    if (setting->call->caller == API_CALLER_COMMAND || api_compat_level(setting->call) < 2) {
+    /* A task of pvesh counts as a command, but `qm set` never runs as a task. */
+    bool is_qm = setting->call->caller == API_CALLER_COMMAND
+                 && setting->call->method != &api_qemu_config_async;
+
+    if (is_qm || api_compat_level(setting->call) < 2) {
         return;
     }
     g_autoptr(GuestConfig) effective = guest_config_effective(setting->file->config);
