@@ -59,9 +59,12 @@ api_compat_keeps_replaced(ApiCall *call)
 static bool
 lists_objects(const ApiMethod *method)
 {
-    if (method->verb != API_GET || method->path == NULL
-        || (method->returns != API_ROWS && method->returns != API_LIST)) {
+    if (method->verb != API_GET || method->path == NULL) {
         return false;
+    }
+    if (method->returns != API_ROWS && method->returns != API_LIST) {
+        /* These objects list their members. */
+        return q_is_word_of("/pools/{poolid} /access/groups/{groupid}", method->path);
     }
     if (g_str_has_prefix(method->path, "/nodes")) {
         return q_matches("/nodes/[^/]+/(qemu|storage|replication|sdn/.+|qemu/[^/]+/snapshot"
@@ -69,7 +72,7 @@ lists_objects(const ApiMethod *method)
                          method->path);
     }
     return !q_matches("/(access(/domains)?|cluster(/(status|links|log|tasks|history|firewall/status"
-                      "|ha/(status.*|history|timeline)))?)?",
+                      "|config/nodes|ha/(status.*|history|timeline)))?)?",
                       method->path);
 }
 

@@ -96,12 +96,13 @@ on node1 pvesh set /cluster/options --migration_unsecure 1 --replication insecur
 same "$(unencrypted)" '["Migration","Replication"]' "it reports migration_unsecure and type=insecure"
 
 # --- lists without quorum
+on node1 sh -ec 'pveum pool add web; pveum group add staff'
 lab power off node2
 soon 90 "*no quorum*HTTP 500" "at level 2, a node without quorum refuses the list of VMs" call GET '/cluster/resources?type=vm'
-for list in /cluster/ha/resources /cluster/backup /pools /storage /access/users /nodes/node1/qemu /nodes/node1/firewall/rules; do
+for list in /cluster/ha/resources /cluster/backup /pools /pools/web /access/groups/staff /storage /access/users /nodes/node1/qemu /nodes/node1/firewall/rules; do
     is "$(call GET $list)" "*no quorum*HTTP 500" "and $list"
 done
-for path in /cluster/status /access/domains /nodes /nodes/node1/tasks /nodes/node1/qemu/101/config; do
+for path in /cluster/status /cluster/config/nodes /access/domains /nodes /nodes/node1/tasks /nodes/node1/qemu/101/config; do
     is "$(call GET $path)" "*HTTP 200" "but not $path"
 done
 same "$(get /cluster/resources '[.[].vmid // empty]')" '[101]' "commands still list what the node knows"
