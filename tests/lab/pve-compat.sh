@@ -71,6 +71,8 @@ same "$(get /cluster/backup/other '[.id, ."config-dir"]')" '["other",null]' "ano
 on node1 pvesh delete $resource
 same "$(get /cluster/ha/rules/apart .resources)" vm:100,vm:101 "pvesh leaves a resource in its rules too"
 is "$(call PUT /cluster/ha/rules/apart -d type=resource-affinity -d comment=text)" "*HTTP 200" "such a rule can be edited"
+is "$(call PUT /cluster/ha/rules/apart -d type=resource-affinity -d resources=vm:100,vm:101)" "*HTTP 200" "also by a client that resends its resources"
+is "$(call PUT /cluster/ha/rules/apart -d type=resource-affinity -d resources=vm:100,vm:102)" "*vm:102' is not managed*" "but it takes no further VM without HA"
 on node1 qm destroy 100 > /dev/null
 same "$(get /cluster/ha/rules/apart .resources)" vm:101 "a destroyed VM leaves it"
 

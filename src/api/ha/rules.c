@@ -119,9 +119,12 @@ check_nodes(ApiCall *call, CfsClient *cfs, const HaRule *rule, GError **error)
     return true;
 }
 
+/* @kept: the list of those that need not be HA resources */
 static bool
-check_resources(CfsClient *cfs, const HaRule *rule, GError **error)
+check_resources(CfsClient *cfs, const HaRule *rule, const char *kept, GError **error)
 {
+    g_autofree char *full = ha_full_sids(kept, NULL);
+    g_auto(GStrv) kept_sids = q_split_list(full != NULL ? full : "");
     g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, error);
 
     if (resources == NULL) {
@@ -130,6 +133,9 @@ check_resources(CfsClient *cfs, const HaRule *rule, GError **error)
     for (guint i = 0; i < rule->resources->len; i++) {
         const char *sid = rule->resources->pdata[i];
 
+        if (g_strv_contains((const char *const *)kept_sids, sid)) {
+            continue;
+        }
         if (strchr(sid, ':') == NULL || ha_find_resource(resources, sid, NULL) == NULL) {
             return api_blame(error, "resources",
                              "'%s' is not managed by HA; first: ha-manager add %s", sid, sid);
@@ -138,10 +144,11 @@ check_resources(CfsClient *cfs, const HaRule *rule, GError **error)
     return true;
 }
 
-/* The rule alone, and with the others. A new conflict always includes the rule that was changed. */
+/* The rule alone, and with the others. A new conflict always includes the rule that was changed.
+ * @previous: its resources before the change; with pve-compat 2, deleted ones may stay */
 static bool
 check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSection *section,
-           GError **error)
+           const char *previous, GError **error)
 {
     g_autoptr(GError) cause = NULL;
     HaRule *rule = ha_rule_parse(section, &cause);
@@ -150,8 +157,7 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
         return api_blame(error, "rule", "%s", cause->message);
     }
     bool ok = check_nodes(call, cfs, rule, error)
-              && ((!api_given(call, "resources") && api_compat_level(call) >= 2)
-                  || check_resources(cfs, rule, error));
+              && check_resources(cfs, rule, api_compat_level(call) >= 2 ? previous : "", error);
     ha_rule_free(rule);
     g_autoptr(GPtrArray) nodes = ok ? ha_cluster_nodes(cfs, NULL, error) : NULL;
     if (nodes == NULL) {
@@ -383,7 +389,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     }
     QSection *section = q_section_config_add(rules->config, args->type, args->rule, error);
     if (section == NULL || !apply_settings(call, args, section, error)
-        || !check_rule(call, cfs, rules, section, error)) {
+        || !check_rule(call, cfs, rules, section, "", error)) {
         return NULL;
     }
     return write_or_preview(call, rules, cfs, args->dry_run, error);
@@ -430,9 +436,10 @@ update_run(ApiCall *call, const void *data, GError **error)
         api_blame(error, "type", "rule '%s' is of type '%s'", args->rule, q_section_type(section));
         return NULL;
     }
+    g_autofree char *previous = g_strdup(q_section_get(section, "resources", ""));
     if (!ha_delete_keys(call, section, args->delete, optional_keys, error)
         || !apply_settings(call, args, section, error)
-        || !check_rule(call, cfs, rules, section, error)) {
+        || !check_rule(call, cfs, rules, section, previous, error)) {
         return NULL;
     }
     return write_or_preview(call, rules, cfs, args->dry_run, error);
