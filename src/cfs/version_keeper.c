@@ -1,4 +1,5 @@
 #include "cfs/version_keeper.h"
+#include "cfs/change_counter.h"
 #include "sys/log.h"
 #include "sys/version.h"
 
@@ -129,6 +130,10 @@ on_status_complete(gpointer data)
     g_autoptr(GPtrArray) refusals = cluster_version_refusals(cluster);
     for (guint i = 0; i < refusals->len; i++) {
         q_err("%s", (char *)refusals->pdata[i]);
+    }
+    if (refusals->len > 0) {
+        /* A refusal changes the list of members, but need not change the quorum. */
+        cfs_change_counter_state(keeper->daemon->counter);
     }
     cfs_version_keeper_check(keeper);
     return G_SOURCE_REMOVE;

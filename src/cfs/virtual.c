@@ -273,6 +273,14 @@ node_addresses(const CorosyncNode *node, const char *known, unsigned unusable)
     return all;
 }
 
+static bool
+is_too_old(const Replica *replica, uint32_t node_id)
+{
+    int format = replica_member_format(replica, node_id);
+
+    return format != 0 && format < replica_cluster_version(replica);
+}
+
 JsonObject *
 cfs_virtual_members_json(CfsVirtual *virtual)
 {
@@ -303,6 +311,9 @@ cfs_virtual_members_json(CfsVirtual *virtual)
         }
         if (cfs_status_is_restarting(virtual->status, node->id)) {
             json_object_set_int_member(row, "restarting", 1);
+        }
+        if (is_too_old(cfs_host_replica(virtual->host), node->id)) {
+            json_object_set_int_member(row, "too_old", 1);
         }
         const char *address = node_address(virtual, node);
         q_json_set_optional(row, "ip", address);

@@ -409,8 +409,10 @@ add_nodes(HaWorld *world, const HaMirror *mirror, const char *self)
         HaNode *node = value;
         JsonObject *row = list != NULL ? q_json_object(list, node->name) : NULL;
 
-        node->online =
-            world->quorate && (row != NULL ? q_json_bool(row, "online", false) : conf == NULL);
+        /* A node below the cluster version has no quorum, as if it were partitioned. */
+        bool is_too_old = row != NULL && q_json_bool(row, "too_old", false);
+        node->online = world->quorate && !is_too_old
+                       && (row != NULL ? q_json_bool(row, "online", false) : conf == NULL);
         node->restarting = row != NULL && q_json_bool(row, "restarting", false);
         node->readiness.commit_ms = ha_mirror_commit_ms(mirror, node->name);
         node->in_grace = ha_mirror_awaits(mirror, node->name);

@@ -1,4 +1,5 @@
 #include "ops/ha/recover.h"
+#include "cfs/cluster_version.h"
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/request.h"
@@ -18,7 +19,9 @@ check_frozen(CfsClient *cfs, const HaService *service, GError **error)
 {
     g_autofree char *requested = ha_requested_state(cfs, service->sid);
 
-    if (node_down_is_online(cfs, service->node)) {
+    /* For HA, a node below the cluster version is offline. */
+    if (node_down_is_online(cfs, service->node)
+        && cluster_version_check_peer(cfs, service->node, NULL)) {
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "cannot recover %s: its node '%s' is online. If quorate-lrmd is stopped "
                            "there, start it",
