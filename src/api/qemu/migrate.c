@@ -2,6 +2,7 @@
 #include "api/bandwidth.h"
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
+#include "cfs/cluster_version.h"
 #include "cfs/datacenter.h"
 #include "ops/ha/failback.h"
 #include "ops/ha/migrate.h"
@@ -146,7 +147,8 @@ migrate_prepare(ApiCall *call, const void *data, GError **error)
     if (strcmp(args->target, call->node) == 0) {
         return api_blame(error, "target", "target is local node.");
     }
-    if (!qemu_check_target(call, args->target, true, error)) {
+    if (!qemu_check_target(call, args->target, true, error)
+        || !cluster_version_check_peer(cfs, args->target, error)) {
         return false;
     }
     if (!ha.managed && guest_running(args->vmid) && !args->online) {
