@@ -64,13 +64,26 @@ lock_request(Replica *r, uint64_t client, uint64_t id, const Update *update)
     return true;
 }
 
+/* A member outside the plan, such as one below the cluster version, cannot send an update. */
+static bool
+is_first_in_plan(const Replica *r)
+{
+    for (guint i = 0; i < r->members->len; i++) {
+        const Member *member = &g_array_index(r->members, Member, i);
+
+        if (member->in_plan && member->node_id < r->node_id)
+            return false;
+    }
+    return true;
+}
+
 void
 lock_message(Replica *r, const MessageHeader *header, QReader *reader)
 {
     g_autofree char *name = q_get_text(reader, TREE_NAME_MAX);
     uint64_t version = q_get_var(reader);
 
-    if (!q_reader_done(reader) || !replica_is_ready(r) || replica_rank(r) != 0)
+    if (!q_reader_done(reader) || !replica_is_ready(r) || !is_first_in_plan(r))
         return;
     const TreeEntry *entry = find_lock(r->visible, name);
     if (entry == NULL || entry->version != version)

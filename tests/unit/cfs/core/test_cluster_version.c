@@ -156,6 +156,30 @@ test_reinstalled_node_leaves_it_out_too(void)
 }
 
 static void
+test_lock_expires_without_first_node(void)
+{
+    static const char lock[] = "priv/lock/stale";
+    SimWorld *world = start_cluster(1, 3, NEW);
+    SimNode *node = &world->nodes[2];
+    Update *take = update_new(), *expire = update_new();
+
+    g_assert_cmpint(raise_to(node, NEW), ==, NEW);
+    install(&world->nodes[0], OLD);
+    update_mkdir(take, "priv");
+    update_mkdir(take, "priv/lock");
+    update_mkdir(take, lock);
+    sim_request(node, 2, take);
+    run(world, (UNLOCK_AGE_MS / 1000) + 10);
+    g_assert_nonnull(tree_lookup(node->replica->visible->tree, lock));
+
+    update_mtime(expire, lock, 0);
+    sim_request(node, 3, expire);
+    run(world, 2);
+    g_assert_null(tree_lookup(node->replica->visible->tree, lock));
+    sim_world_free(world);
+}
+
+static void
 test_newer_database_is_refused(void)
 {
     SimWorld *world = start_cluster(1, 3, NEW + 1);
@@ -176,5 +200,6 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/core/cluster-version/reinstalled",
                     test_reinstalled_node_leaves_it_out_too);
     g_test_add_func("/cfs/core/cluster-version/newer-database", test_newer_database_is_refused);
+    g_test_add_func("/cfs/core/cluster-version/lock", test_lock_expires_without_first_node);
     return g_test_run();
 }
