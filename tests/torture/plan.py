@@ -4,7 +4,7 @@ import random
 
 from damage import DAMAGE, FAULTS
 from event_list import EVENTS
-from model import LOCAL_STORAGES, CLONE_VMIDS, FILE_STORAGES, FIRST_VMID
+from model import CLONE_VMIDS, FILE_STORAGES, FIRST_VMID, LOCAL_STORAGES
 from operations import OPERATIONS
 
 OPERATIONS_WITHIN_S = 10
