@@ -5,9 +5,9 @@
 #include "sys/paths.h"
 
 /*
- * What operations on a VM must know of synchronous replication (replication/sync/sync_session.h). Its
- * mirrors in QEMU block resizes, qcow2 snapshots and other block jobs, and its record is true only
- * while all writes pass through them.
+ * What operations on a VM must know of synchronous replication (replication/sync/sync_session.h).
+ * Its mirrors in QEMU block resizes, qcow2 snapshots and other block jobs, and its record is true
+ * only while all writes pass through them.
  */
 
 #define GUEST_SYNC_DIR Q_RUN_DIR "/sync"

@@ -3,9 +3,9 @@
 
 /*
  * Copies of two guests' disks on every host, and receivers that write to them by the steps of
- * replication/target/receive.c. Who may send, and what a record becomes, is replication/core's to say.
- * Senders are whoever believes to have the guest, and any step may come many seconds late. Nothing
- * else in the world depends on any of it: it has dice of its own.
+ * replication/target/receive.c. Who may send, and what a record becomes, is replication/core's to
+ * say. Senders are whoever believes to have the guest, and any step may come many seconds late.
+ * Nothing else in the world depends on any of it: it has dice of its own.
  */
 
 static const char *const copied[] = { "vm:100", "vm:101" };
