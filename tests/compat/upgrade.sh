@@ -136,7 +136,7 @@ on node2 rm /var/lib/quorate/upgraded && restart_cfsd node2
 soon 60 "*node 'node2' runs release 0.4.0, which cannot take part*Upgrade it*" "a downgraded node is refused, with the remedy" on node1 pvecm status
 within 60 on node1 touch /etc/pve/by-node1 && ! on node2 touch /etc/pve/by-node2 2> /dev/null; ok "only the other nodes can write"
 within 60 on node1 jq -e '.node_status.node2 != "online"' /etc/pve/ha/manager_status; ok "HA does not count it as online"
-is "$(on node1 sh -c 'qm create 102 && qm migrate 102 node2' 2>&1)" "*node 'node2' runs release 0.4.0*" "not even a stopped VM migrates to it"
+is "$(on node1 sh -c 'qm create 110 && qm migrate 110 node2' 2>&1)" "*node 'node2' runs release 0.4.0*" "not even a stopped VM migrates to it"
 on node2 touch /var/lib/quorate/upgraded && restart_cfsd node2 && agree_on_writes; ok "it returns when it is upgraded again"
 same "$(cluster_version node2) $(processes 100 500)" "5 $before" "the version has stayed, and no VM was restarted"
 same "$(lab history --overlaps)" "" "no VM ran twice"
