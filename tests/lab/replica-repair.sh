@@ -31,7 +31,7 @@ damage() { # NODE
 corrupt() { # NODE
     on "$1" sync -f /mnt/btrfs && python3 - "$vmid" "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/$1/disk/btrfs.img" << 'END'
 import sys
-mark = bytes([int(sys.argv[1])]) * 4096
+mark = bytes([int(sys.argv[1])]) * (256 << 10)  # longer than the data in a record of the saved, deleted first stream
 with open(sys.argv[2], "r+b", 0) as file:
     chunk = next(chunk for chunk in iter(lambda: file.read(1 << 20), b"") if mark in chunk)
     file.seek(chunk.index(mark) - len(chunk) + 65636, 1)
