@@ -26,8 +26,7 @@ COMMAND_SECONDS = 300
 EVENTS_MIN = 5
 EVENT_LISTS = r"GET .*/(history|timeline|record|doctor|log|syslog|journal|rrddata|revisions|revisions/\{revision\})(\?.*)?"
 HA_REQUEST_ID = r"\d+\.\d+-\d+"
-GENERATED_IDS = [(r"UPID:[^/]+", "{upid}"), (r"(?<=/revisions/)\d+", "{revision}"), (r"vzdump-qemu-[^/]+", "{archive}"),
-                 (r"(vm|base)-502-disk", "{template-disk}")]
+GENERATED_IDS = [(r"UPID:[^/]+", "{upid}"), (r"(?<=/revisions/)\d+", "{revision}"), (r"vzdump-qemu-[^/]+", "{archive}")]
 
 
 def facts_of(place, value):

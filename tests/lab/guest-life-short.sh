@@ -26,8 +26,5 @@ qm shutdown 100 --timeout 120 > /dev/null && guest_is_nowhere 100; ok "the guest
 
 qm clone 100 101 --full 1 --name copy > /dev/null
 on node1 sh -c 'qemu-img compare -q /mnt/shared/images/100/vm-100-disk-0.* /mnt/shared/images/101/vm-101-disk-0.*'; ok "a clone has its data"
-qm create 102 --template 1 --virtio0 shared:0.01,format=qcow2 > /dev/null && qm clone 102 103 > /dev/null
-is "$(qm config 103)" "*base-102-disk-0*vm-103-disk-0*" "a VM that is created as a template has linked clones"
-qm destroy 103 > /dev/null; qm destroy 102 > /dev/null
 qm destroy 100 > /dev/null && qm destroy 101 > /dev/null; ok "both are destroyed"
 same "$(on node1 find /mnt/shared/images /etc/pve/nodes/node1/qemu-server -type f)" "" "with their disks and saved memory"

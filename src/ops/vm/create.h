@@ -1,5 +1,4 @@
 #pragma once
-#include "guest/lifecycle.h"
 #include "ops/ops.h"
 
 /* The configuration file that reserves the ID of a new VM. */
@@ -26,7 +25,3 @@ bool vm_check_vacant(Ops *ops, uint32_t vmid, GError **error);
 /** vm_create: reserves the id, allocates the disks and writes the configuration. A failure rolls
  *  back, unless it is Q_ERROR_UNKNOWN. Must run in a task. */
 bool vm_create(Ops *ops, const VmCreate *args, GError **error);
-
-/** vm_make_base_images: converts the disks of a new template. A failure is only a warning: storages
- *  without base images keep a template's disks as they are. */
-void vm_make_base_images(Ops *ops, const GuestCall *guest);
