@@ -439,6 +439,20 @@ is_disarming(Fast *fast)
     return !g_str_equal(status->disarm_state, "disarmed");
 }
 
+/* A disarm waits for a recovered VM, whose attempts to start are spread over a minute (A3). */
+static bool
+awaits_retry(Fast *fast)
+{
+    g_autofree const HaService **services =
+        q_sorted_values(fast->committed->world.status->services);
+
+    for (guint i = 0; services[i] != NULL; i++) {
+        if (services[i]->awaited && fast->now_ms < check_retry_due_ms(fast, services[i]->sid))
+            return true;
+    }
+    return false;
+}
+
 /* S59: until then a voter waits for missing hosts. */
 static int64_t
 wait_end_ms(const Fast *fast)
@@ -493,7 +507,8 @@ has_started_service(Fast *fast, const char *node)
 }
 
 /* The master is the only node without power, no fence run for it is recorded, and a node that is
- * not in its grace period (S59) and still sees its lease as held could begin one. */
+ * not in its grace period (S59), expects no restart and still sees its lease as held could begin
+ * one. */
 static bool
 master_awaits_fencing(Fast *fast)
 {
@@ -511,9 +526,10 @@ master_awaits_fencing(Fast *fast)
         if (g_str_equal(host->name, lease->node)
             && (host->power || !g_str_equal(host->seen_boot, lease->boot)))
             return false;
+        const HaNode *master = g_hash_table_lookup(host->nodes, lease->node);
         candidates +=
-            can_work(fast, i) && fast->now_ms >= host->grace_ms
-            && grace_wait_left_ms(host, lease->node) == 0
+            can_work(fast, i) && master != NULL && !master->restarting
+            && fast->now_ms >= host->grace_ms && grace_wait_left_ms(host, lease->node) == 0
             && lease_left_for(host, lease_memory(fast, HA_MANAGER_LEASE), lease->generation) > 0;
     }
     return absent == 1 && candidates > 0 && net_members(fast->committed) > 2;
@@ -560,7 +576,7 @@ check_recovery(Fast *fast)
     int64_t since_ms = late_since(fast, "master", master_awaits_fencing(fast));
     if (since_ms > 0 && fast->now_ms - since_ms > 2000 + injected_ms(fast))
         fast_violate(fast, 31, "no node begins to fence the lost master");
-    since_ms = late_since(fast, "disarm", is_disarming(fast));
+    since_ms = late_since(fast, "disarm", is_disarming(fast) && !awaits_retry(fast));
     if (since_ms > 0 && fast->now_ms - since_ms > bound_ms)
         fast_violate(fast, 31,
                      "HA should be disarmed and is not, though nothing has happened "

@@ -108,6 +108,7 @@ go_down(Fast *fast, Host *host, uint64_t number, gpointer data)
     host->waits_for_lrm = false;
     if (!host->going_down)
         return;
+    fast->fault_events++; /* other faults may have begun since this one was drawn */
     host->is_lost = plan->kind == FAULT_NO_RETURN;
     if (fault_bit(plan->what, BIT_POWER_CUT) && host->is_lost)
         fast_at(fast, fast->now_ms + fault_mix(plan->what, 1, 17) % 1000, host, -1, cut_power,

@@ -62,7 +62,7 @@ interruption(const Qemu *qemu)
                : NULL;
 }
 
-/* 45 (A4): in a cluster without other faults, no VM notices a restart of daemons. */
+/* 46 (A4): in a cluster without other faults, no VM notices a restart of daemons. */
 static void
 check_unnoticed(Fast *fast, Host *host, uint64_t number, gpointer data)
 {
@@ -81,6 +81,21 @@ check_unnoticed(Fast *fast, Host *host, uint64_t number, gpointer data)
     }
 }
 
+/* As cfsd reports when a node that has announced a restart is overdue. */
+static void
+end_restarting(Fast *fast, Host *host, uint64_t number, gpointer data)
+{
+    for (guint i = 0; i < fast->count; i++) {
+        Host *other = fast->hosts[i];
+        const HaNode *node = other->visible ? g_hash_table_lookup(other->nodes, host->name) : NULL;
+
+        if (node != NULL && node->restarting) {
+            host_reset_nodes(other);
+            host_step_soon(other, PROC_CRMD);
+        }
+    }
+}
+
 static void
 start_next(Fast *fast, Host *host, uint64_t index, gpointer data)
 {
@@ -90,6 +105,7 @@ start_next(Fast *fast, Host *host, uint64_t index, gpointer data)
         host->restarts--;
         host->restarted_ms = fast->now_ms;
         fast_at(fast, fast->now_ms + CHECK_MS, host, -1, check_unnoticed, 0, data, NULL);
+        fast_at(fast, fast->now_ms + CHECK_MS, host, -1, end_restarting, 0, NULL, NULL);
         return;
     }
     ProcKind proc = restart->procs[index];
