@@ -1,5 +1,6 @@
 #include "ha/core/escalation.h"
 #include "ha/core/crm_priv.h"
+#include "ha/core/proof.h"
 
 const HaLrmWait *
 ha_lrm_wait(const HaWorld *world, const char *node, const char *sid, HaLrmWaitKind kind)
@@ -27,7 +28,11 @@ ha_unkillable(const HaWorld *world, const HaConfig *config)
             ? ha_lrm_wait(world, config->run->node, config->sid, HA_LRM_WAIT_KILL)
             : NULL;
 
-    return wait != NULL && is_recorded_on(world, config, config->run->node) ? wait : NULL;
+    /* A blocked LRM cannot withdraw its report, but its lease ends all the same. */
+    return wait != NULL && is_recorded_on(world, config, config->run->node)
+                   && ha_run_is_kept(config->run, ha_world_agent_lease(world, config->run->node))
+               ? wait
+               : NULL;
 }
 
 /* ------------------------------------------------------------------ the cost of a reset */
