@@ -276,6 +276,8 @@ bool round_is_lost(const HaRound *round,
 double round_memory_needed(HaRound *round, const HaService *service, guint node);
 /** round_lacks_memory: `overcommit=0` forbids HA to recover or move @service to @node (nullable) */
 bool round_lacks_memory(HaRound *round, const HaService *service, const char *node);
+/** round_would_stop_on: @service runs, and would be stopped after a migration: @node shuts down */
+bool round_would_stop_on(HaRound *round, const HaService *service, const char *node);
 /** round_can_host: @service can run on the online @node, leaving rules aside */
 bool round_can_host(HaRound *round, const HaService *service, const char *node);
 

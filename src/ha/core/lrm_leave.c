@@ -264,9 +264,11 @@ may_still_migrate(const HaWorld *world, const HaService *service, bool awaits_lo
     if (config == NULL || config->run == NULL
         || failed >= (by_policy ? MIGRATION_TRIES_BY_POLICY : MIGRATION_TRIES))
         return false;
+    /* The record of a failure also stays when no target is left for a retry. */
+    bool awaits_retry = failed > 0 && world->wall_s <= service->own_move->again_s;
     return service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE
            || (service->state == HA_STATE_STARTED
-               && (failed > 0 || (awaits_locks && ha_config_is_locked(config))));
+               && (awaits_retry || ((failed > 0 || awaits_locks) && ha_config_is_locked(config))));
 }
 
 static bool

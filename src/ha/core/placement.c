@@ -107,6 +107,15 @@ disk_excludes(const HaRound *round, const HaService *service, const HaConfig *co
     return service->state == HA_STATE_STARTED && config != NULL && config->run == NULL;
 }
 
+bool
+round_would_stop_on(HaRound *round, const HaService *service, const char *node)
+{
+    if (service->state != HA_STATE_STARTED || g_strcmp0(service->node, node) == 0
+        || !ha_world_host_goes_down(round->world, node))
+        return false;
+    return round_is_there(round, service);
+}
+
 /* A node that is on record as switched off is refused by all (S35); one that takes no lease starts
  * nothing. @service: NULL if it is not managed yet */
 static bool
@@ -121,7 +130,7 @@ can_host(HaRound *round, const HaService *service, const HaConfig *config, const
     if (config == NULL || service == NULL)
         return true;
     if ((round_seeks_uplink(round, service) && ha_config_lacks_uplink(config, node))
-        || round_lacks_memory(round, service, node))
+        || round_would_stop_on(round, service, node) || round_lacks_memory(round, service, node))
         return false;
     const char *home =
         service->state == HA_STATE_RECOVERY ? ha_disks_home(config, service->node) : service->node;

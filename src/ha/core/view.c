@@ -258,6 +258,8 @@ by_refusal(const Judged *judged, HaVerdict *verdict)
     if (node != NULL && node->cannot_write != NULL)
         return rejects(verdict, HA_VERDICT_OUT,
                        g_strdup_printf("cannot write: %s", node->cannot_write));
+    if (round_would_stop_on(judged->view->round, judged->service, verdict->node))
+        return rejects(verdict, HA_VERDICT_OUT, g_strdup("is shutting down"));
     if (why == NULL && node != NULL)
         why = node->readiness.lrm_fault;
     return why != NULL
