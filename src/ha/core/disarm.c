@@ -1,4 +1,5 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/escalation.h"
 #include "ha/core/shutdown_mode.h"
 
 /*
@@ -22,7 +23,8 @@ holds_up(HaRound *round, const HaService *service)
 
     return is_in_transit(service)
            || (service->awaited
-               && (config == NULL || ha_config_lacks(config, service->node) == NULL));
+               && (config == NULL || ha_config_lacks(config, service->node) == NULL)
+               && !ha_lrm_wait(round->world, service->node, service->sid, HA_LRM_WAIT_OBSTACLE));
 }
 
 static void

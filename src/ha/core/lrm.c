@@ -26,6 +26,7 @@ lrm_new(HaEnv *env, LeaseLoop *loop)
 
     lrm->workers = g_ptr_array_new_with_free_func(worker_free);
     lrm->attempts = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, lrm_attempts_free);
+    lrm->failed_turns = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     lrm->failed_stops = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     lrm->killed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     lrm->known_down = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
@@ -50,6 +51,7 @@ lrm_free(Lrm *lrm)
     ha_status_free(lrm->view);
     g_ptr_array_unref(lrm->workers);
     g_hash_table_unref(lrm->attempts);
+    g_hash_table_unref(lrm->failed_turns);
     g_hash_table_unref(lrm->failed_stops);
     g_hash_table_unref(lrm->killed);
     g_hash_table_unref(lrm->known_down);

@@ -139,6 +139,19 @@ repeats_turn(const Lrm *lrm, HaEnv *env, const Worker *worker)
            && !g_hash_table_contains(lrm->status->results, worker->uid);
 }
 
+/* The time since the last turn counts: a migration that failed in between may have taken long. */
+static Attempts *
+repeat_turn(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker, int max_restart)
+{
+    const int64_t *failed_ms = g_hash_table_lookup(lrm->failed_turns, worker->sid);
+    Attempts *attempts = new_attempts(lrm, worker);
+
+    attempts->is_timed = true;
+    attempts->began_ms = failed_ms != NULL ? *failed_ms : env->now(env).boot_ms;
+    set_due(attempts, env, world, attempts->began_ms + spread_ms(1, (int64_t)max_restart + 1));
+    return attempts;
+}
+
 LrmAttempt
 lrm_next_attempt(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker,
                  const HaConfig *config)
@@ -162,10 +175,7 @@ lrm_next_attempt(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worke
     } else if (attempts != NULL && attempts->is_blocked) {
         attempts = new_attempts(lrm, worker);
     } else if (attempts == NULL && is_last_turn(lrm, config) && repeats_turn(lrm, env, worker)) {
-        attempts = new_attempts(lrm, worker);
-        attempts->is_timed = true;
-        attempts->began_ms = now_ms;
-        set_due(attempts, env, world, now_ms + spread_ms(1, (int64_t)config->max_restart + 1));
+        attempts = repeat_turn(lrm, env, world, worker, config->max_restart);
     }
     if (attempts != NULL && now_ms < attempts->due_ms) {
         lrm->wake_ms = MIN(lrm->wake_ms, attempts->due_ms);
@@ -177,7 +187,7 @@ lrm_next_attempt(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worke
 
 /* Returns: whether the failure is put down to an obstacle */
 static bool
-is_excused(Lrm *lrm, HaEnv *env, const Worker *worker, const HaConfig *config)
+is_excused(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker, const HaConfig *config)
 {
     Attempts *attempts = find_attempts(lrm, worker);
     /* Until the last turn, the hook gets its chance on other nodes. */
@@ -185,7 +195,7 @@ is_excused(Lrm *lrm, HaEnv *env, const Worker *worker, const HaConfig *config)
     const char *obstacle = ha_config_lacks(config, env->node);
 
     /* A storage that is late at boot is found lost while the start waits for it. */
-    if (!ha_config_fits(config, env->node) || config->disks.fault != NULL) {
+    if (!world->quorate || !ha_config_fits(config, env->node) || config->disks.fault != NULL) {
         return true;
     }
     if (obstacle == NULL && left_to_hook == NULL) {
@@ -221,7 +231,7 @@ lrm_start_failed(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worke
     const HaConfig *config = ha_world_config(world, worker->sid);
     int64_t now_ms = env->now(env).boot_ms;
 
-    if (config == NULL || is_excused(lrm, env, worker, config)) {
+    if (config == NULL || is_excused(lrm, env, world, worker, config)) {
         return config != NULL;
     }
     Attempts *attempts = find_attempts(lrm, worker);
@@ -247,6 +257,8 @@ lrm_start_failed(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worke
                                config->max_restart, HA_F_END));
     g_free(*why);
     *why = g_steal_pointer(&attempts->why);
+    g_hash_table_replace(lrm->failed_turns, g_strdup(worker->sid),
+                         g_memdup2(&now_ms, sizeof now_ms));
     g_hash_table_remove(lrm->attempts, worker->sid);
     return false;
 }
@@ -270,6 +282,8 @@ lrm_list_attempts(Lrm *lrm, HaEnv *env, const HaWorld *world, GHashTable **waits
                            >= (config->copies != NULL ? COPY_MS : LEAVE_MS);
 
             ha_lrm_waits_add(waits, sid, &(HaLrmWait){ HA_LRM_WAIT_OBSTACLE, .overdue = overdue });
+        } else if (attempts->hook_has_failed && listed++ < LISTED_MAX) {
+            ha_lrm_waits_add(waits, sid, &(HaLrmWait){ HA_LRM_WAIT_OBSTACLE });
         } else if (attempts->due_s != 0 && listed++ < LISTED_MAX) {
             HaLrmWaitKind kind =
                 attempts->failures > config->max_restart ? HA_LRM_WAIT_VERDICT : HA_LRM_WAIT_RETRY;

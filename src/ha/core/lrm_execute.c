@@ -159,6 +159,7 @@ finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const
         bool again = false;
         if (worker->command == HA_STATE_STARTED && rc == HA_RC_OK) {
             g_hash_table_remove(lrm->attempts, worker->sid);
+            g_hash_table_remove(lrm->failed_turns, worker->sid);
             g_hash_table_remove(lrm->known_down, worker->sid);
         } else if (worker->command == HA_STATE_STARTED && rc == HA_RC_ERROR) {
             again = lrm_start_failed(lrm, env, world, worker, &reason);
@@ -289,6 +290,8 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
         return NOT_YET;
     /* In maintenance the lease may just have been given up, or taken: S26. */
     if (!(lrm->has_lease && lrm->kept))
+        return NOT_YET;
+    if (!world->quorate) /* it could not commit its run record */
         return NOT_YET;
     /* It would fail, and count as failed: the master moves it, or the storage comes back; a backup
      * comes to its end. */

@@ -62,6 +62,7 @@ struct Lrm {
     GPtrArray *workers; /* Worker */
     int under_way[LRM_QUEUES];
     GHashTable *attempts;     /* sid -> its failed starts, or its obstacle (lrm_attempts.c) */
+    GHashTable *failed_turns; /* sid -> int64_t *: when its last turn of attempts here failed */
     GHashTable *failed_stops; /* sids whose last stop has failed (a set) */
     GHashTable *killed;       /* sid -> HaTime *: since when it is known to be unkillable */
     GHashTable *known_down;   /* sids whose end is counted already, or was our doing (a set) */

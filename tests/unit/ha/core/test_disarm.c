@@ -119,6 +119,22 @@ test_waits_until_it_runs(void)
     }
 }
 
+/* Only the LRM knows that a pre-start hook has failed to create what the VM lacks. */
+static void
+test_does_not_wait_for_an_obstacle(void)
+{
+    Fixture f;
+
+    set_up(&f, "freeze");
+    cluster_service(f.world, "vm:100")->awaited = true;
+    HaLrmStatus *lrm = g_hash_table_lookup(f.world->lrm, "node1");
+    g_hash_table_remove_all(lrm->results);
+    g_assert_cmpstr(after_round(&f), ==, "deferred");
+    ha_lrm_waits_add(&lrm->waits, "vm:100", &(HaLrmWait){ HA_LRM_WAIT_OBSTACLE });
+    g_assert_cmpstr(after_round(&f), ==, "disarming");
+    tear_down(&f);
+}
+
 /* What a node means to do does not keep its watchdog from resetting it. */
 static void
 test_is_over_with_the_last_lease(void)
@@ -290,6 +306,7 @@ main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ha/disarm/waits-until-it-runs", test_waits_until_it_runs);
+    g_test_add_func("/ha/disarm/does-not-wait-for-an-obstacle", test_does_not_wait_for_an_obstacle);
     g_test_add_func("/ha/disarm/is-over-with-the-last-lease", test_is_over_with_the_last_lease);
     g_test_add_func("/ha/disarm/counts-maintenance", test_counts_maintenance);
     g_test_add_func("/ha/disarm/brings-back-what-it-has-ended", test_brings_back_what_it_has_ended);

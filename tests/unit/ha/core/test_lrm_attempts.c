@@ -167,10 +167,29 @@ test_left_to_hook(Fixture *f, gconstpointer data)
     config->left_to_hook = g_strdup("no bridge");
     f->starts_fail = true;
     g_assert_cmpint(work_until(f, 99), ==, -1);
+    g_autoptr(GHashTable) waits = NULL;
+    lrm_list_attempts(f->lrm, &f->env, f->world, &waits);
+    g_assert_nonnull(ha_lrm_waits_find(waits, "vm:100", HA_LRM_WAIT_OBSTACLE));
     g_clear_pointer(&config->left_to_hook, g_free);
     f->starts_fail = false;
     g_assert_cmpint(work_until(f, 200), ==, 100);
     g_assert_cmpstr(f->starts->str, ==, "0 100 ");
+}
+
+static void
+test_no_quorum(Fixture *f, gconstpointer data)
+{
+    HaConfig *config = cluster_config(f->world, "vm:100");
+    g_autofree char *why = g_strdup("no quorum");
+
+    config->max_restart = 0;
+    f->world->quorate = false;
+    work_until(f, 9);
+    g_assert_true(
+        lrm_start_failed(f->lrm, &f->env, f->world, lrm_find_worker(f->lrm, "vm:100"), &why));
+    f->world->quorate = true;
+    g_assert_cmpint(work_until(f, 20), ==, 10);
+    g_assert_cmpstr(f->starts->str, ==, "10 ");
 }
 
 /* Else the LRM could not exit for a restart. */
@@ -241,6 +260,7 @@ main(int argc, char **argv)
     g_test_add_func("/lrm-attempts/spread", test_spread);
     g_test_add("/lrm-attempts/obstacle", Fixture, NULL, set_up, test_obstacle, tear_down);
     g_test_add("/lrm-attempts/left-to-hook", Fixture, NULL, set_up, test_left_to_hook, tear_down);
+    g_test_add("/lrm-attempts/no-quorum", Fixture, NULL, set_up, test_no_quorum, tear_down);
     g_test_add("/lrm-attempts/withdrawn", Fixture, NULL, set_up, test_withdrawn, tear_down);
     g_test_add("/lrm-attempts/recovery-passes-migrations", Fixture, NULL, set_up,
                test_recovery_passes_migrations, tear_down);
