@@ -46,11 +46,18 @@ status_cpu_ms() {
 
 lrm_cpu_ms() { on node3 awk '{ print ($14 + $15) * 10 }' "/proc/$(daemon_pid node3 quorate-lrmd)/stat"; }
 
-lrm_share() { # TEXT COMMAND: runs it 50 times on node1, five times a second; $i counts
-    local before
+# One process writes: with so many resources, `ha-manager set` cannot run five times a second.
+lrm_share() { # TEXT FILE OLD NEW: replaces the first OLD in the file, 50 times; {} in NEW counts
+    local before began=$SECONDS
     before=$(lrm_cpu_ms)
-    must on node1 bash -ec "for i in \$(seq 50); do sleep 0.2 & $2; wait; done"
-    ratio $(($(lrm_cpu_ms) - before)) 10000 9 "ms of CPU of an LRM for 50 $1, against their 10 s"
+    must on node1 python3 -c 'import pathlib, sys, time
+file, old, new = pathlib.Path(sys.argv[1]), *sys.argv[2:]
+text, began = file.read_text(), time.monotonic()
+assert old in text
+for i in range(1, 51):
+    file.write_text(text.replace(old, new.format(i), 1))
+    time.sleep(max(0, began + i / 5 - time.monotonic()))' "${@:2}"
+    ratio $(($(lrm_cpu_ms) - before)) 10000 9 "ms of CPU of an LRM for 50 $1 in $((SECONDS - began)) s, against 10 s"
 }
 
 row_ha-costs() {
@@ -58,8 +65,8 @@ row_ha-costs() {
     resources_cluster 10000
     ms=$(status_cpu_ms)
     [ "$ms" -lt 1000 ]; ok "ha-manager status takes $ms ms of CPU with 10,000 HA resources (limit 1000)"
-    lrm_share "writes of a VM's configuration" 'echo "memory: $((32 + i))" > /etc/pve/nodes/node1/qemu-server/10002.conf'
-    lrm_share "changes of a resource" 'ha-manager set vm:$((10000 + i * 100)) --max_restart 3'
+    lrm_share "writes of a VM's configuration" /etc/pve/nodes/node1/qemu-server/10002.conf "memory: 32" "memory: 1{}"
+    lrm_share "changes of a resource" /etc/pve/ha/resources.cfg "customer 15002" "customer {}"
     before=$(node_sent node1 bytes)
     must on node3 qm stop 999
     must within 60 resources_are_stopped 10000 node1 node2 node3
