@@ -206,28 +206,41 @@ new_source_is_damaged(const Receiver *receiver)
     return false;
 }
 
-/* @extras: a greater size, snapshots and a damaged source count too, although they leave the
- * position true */
-static bool
-is_doubtful(const Receiver *receiver, bool extras)
+static const char *
+volume_doubt(const Receiver *receiver, const Volume *volume, bool extras)
 {
     const Replica *replica = receiver->replica;
+    ReplicaImage image = replica_image_now(replica, volume->volid, volume->path);
+    const char *fault = q_json_string(replica->faults, volume->volid, "");
 
+    if (volume->known && (image == REPLICA_IMAGE_OLDER || image == REPLICA_IMAGE_CHANGED)) {
+        return "an image has another size or modification time than was recorded";
+    }
+    if (volume->known && strcmp(fault, REPLICA_FAULT_FOREIGN) == 0) {
+        return "a volume was replaced or modified";
+    }
+    if (volume->known && source_was_rolled_back(receiver, volume)) {
+        return "the source lacks the snapshot of the last run, and may have been rolled back";
+    }
+    return replica->found && (extras || !volume->known) && has_more_than_position(receiver, volume)
+               ? "it has volumes, blocks or snapshots that are not replicated"
+               : NULL;
+}
+
+/* @extras: a greater size, snapshots and a damaged source count too, although they leave the
+ * position true
+ * Returns: (nullable): why the position does not tell all about the copy */
+static const char *
+find_doubt(const Receiver *receiver, bool extras)
+{
     for (guint i = 0; i < receiver->volumes->len; i++) {
-        const Volume *volume = receiver->volumes->pdata[i];
-        ReplicaImage image = replica_image_now(replica, volume->volid, volume->path);
-        const char *fault = q_json_string(replica->faults, volume->volid, "");
+        const char *doubt = volume_doubt(receiver, receiver->volumes->pdata[i], extras);
 
-        if ((volume->known
-             && (image == REPLICA_IMAGE_OLDER || image == REPLICA_IMAGE_CHANGED
-                 || strcmp(fault, REPLICA_FAULT_FOREIGN) == 0
-                 || source_was_rolled_back(receiver, volume)))
-            || (replica->found && (extras || !volume->known)
-                && has_more_than_position(receiver, volume))) {
-            return true;
+        if (doubt != NULL) {
+            return doubt;
         }
     }
-    return extras && new_source_is_damaged(receiver);
+    return extras && new_source_is_damaged(receiver) ? "the source may be damaged" : NULL;
 }
 
 /* G3, where an older release has left one side without a position. Only times of the same node's
@@ -268,7 +281,7 @@ bool
 receive_may_overwrite(const Receiver *receiver)
 {
     return receiver->replica->state == REPLICA_IDLE
-           && may_overwrite(receiver, is_doubtful(receiver, true));
+           && may_overwrite(receiver, find_doubt(receiver, true) != NULL);
 }
 
 /* Adds the memory of unfinished and deleted snapshots. A run frees it unless the VM names it. */
@@ -296,6 +309,18 @@ add_deleted_memory(const Receiver *receiver, const GPtrArray *from, GPtrArray *v
     }
 }
 
+/* @doubt: (nullable) */
+static void
+log_not_overwritten(const Receiver *receiver, const char *doubt)
+{
+    g_autofree char *ours = data_position_text(receiver->replica->now.position);
+
+    q_notice("VM %u: its copy on this node is not overwritten: %s; its position is '%s', and that "
+             "of node '%s' is '%s'",
+             receiver->vmid, doubt != NULL ? doubt : "it may have writes that the source lacks",
+             ours, receiver->source, has_position(receiver) ? receiver->begin.position : "");
+}
+
 GPtrArray *
 receive_weigh_copy(Receiver *receiver)
 {
@@ -305,8 +330,9 @@ receive_weigh_copy(Receiver *receiver)
     if (replica->state != REPLICA_IDLE) {
         return NULL;
     }
-    bool doubtful = is_doubtful(receiver, true), overwrites = may_overwrite(receiver, doubtful);
-    bool keeps_position = !doubtful || !is_doubtful(receiver, false);
+    const char *doubt = find_doubt(receiver, true);
+    bool doubtful = doubt != NULL, overwrites = may_overwrite(receiver, doubtful);
+    bool keeps_position = !doubtful || find_doubt(receiver, false) == NULL;
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
         guint index = 0;
@@ -326,6 +352,7 @@ receive_weigh_copy(Receiver *receiver)
         }
         return NULL;
     }
+    log_not_overwritten(receiver, doubt);
     receiver->aside_position = keeps_position ? replica->now.position : (DataPosition){ 0 };
     receiver->aside_time_s = replica->now.time_s;
     receiver->aside_has_diverged =
