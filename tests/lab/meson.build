@@ -69,7 +69,7 @@ more_lab_tests = [
   'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
   'replication-resync-faults', 'storage-writeback',
-  'discards-during-copy', 'replication-discards', 'replication-durability',
+  'discards-during-copy', 'replication-discards', 'replication-durability', 'replication-zfs-replay',
   'rolling-update-guards', 'migrate-firmware',
   'cluster-shutdown', 'cluster-shutdown-faults', 'cluster-shutdown-small', 'cluster-shutdown-update',
   'cluster-shutdown-order', 'cluster-shutdown-overlap',

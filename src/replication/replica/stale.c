@@ -1,4 +1,5 @@
 #include "replication/replica/stale.h"
+#include "block/image_seal.h"
 #include "guest/branches.h"
 #include "guest/file.h"
 #include "guest/history.h"
@@ -111,6 +112,7 @@ remove_snapshot(Replica *replica, StorageSet *set, const char *volid, const char
                               volid);
     }
     if (was_unchanged) {
+        replication_image_seal(path, NULL); /* else a power cut may only put the replica in doubt */
         replica_mark_image(replica, volid, path);
     }
     return true;

@@ -14,6 +14,7 @@
 #include "replication/core/mode.h"
 #include "replication/replica/durability.h"
 #include "block/image.h"
+#include "block/image_seal.h"
 #include "replication/replica/labels.h"
 #include "replication/replica/own_disks.h"
 #include "replication/replica/points.h"
@@ -299,7 +300,7 @@ apply_volume(const Replica *replica, StorageSet *set, const char *volid, bool *t
     if (*there && !*old
         && ((access(changes, F_OK) == 0
              && (!q_run_ok(argv, NULL, NULL, error) || !cut_to(path, format, changes, error)))
-            || !replication_image_sync(path, error))) {
+            || !replication_image_seal(path, error))) {
         return q_prefix_error(error, "applying the new replica of '%s': ", volid);
     }
     unlink(changes);

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
+#include "block/image_seal.h"
 #include "replication/replica/points.h"
 #include "replication/replica/store.h"
 #include "replication/replica/twins.h"
@@ -63,6 +64,16 @@ roll_back(StorageSet *set, const Replica *replica, const char *volid, bool *rest
     return storage_restore(set, volid, name, error);
 }
 
+static bool
+write_back(const char *file, const char *path, const char *format, GError **error)
+{
+    ReplicationImage *disk = replication_image_open(path, format, true, error);
+    bool done = disk != NULL && undo_file_apply(file, disk, error);
+
+    replication_image_close(disk);
+    return done && replication_image_seal(path, error);
+}
+
 bool
 undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *restored,
            GError **error)
@@ -96,9 +107,7 @@ undo_apply(const Replica *replica, StorageSet *set, const char *volid, bool *res
         return q_set_error(error, Q_ERROR_TIMEOUT, "the storage of '%s' does not respond", volid);
     }
     *restored = has_file && image == REPLICA_IMAGE_AS_LEFT;
-    g_autoptr(ReplicationImage) disk =
-        *restored ? replication_image_open(path, format, true, error) : NULL;
-    return !*restored || (disk != NULL && undo_file_apply(file, disk, error))
+    return !*restored || write_back(file, path, format, error)
            || q_prefix_error(error, "restoring the previous replica of '%s': ", volid);
 }
 

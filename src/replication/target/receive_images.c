@@ -1,6 +1,7 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
+#include "block/image_seal.h"
 #include "guest/release.h"
 #include "replication/target/receive_priv.h"
 #include "replication/target/repair_backup.h"
@@ -39,7 +40,8 @@ grow_copy(Receiver *receiver, const Volume *volume, GError **error)
     if (there == NULL || there->size_bytes >= volume->size) {
         return there != NULL;
     }
-    if (!storage_resize(receiver->set, receiver->cfs, volume->volid, volume->size, error)) {
+    if (!storage_resize(receiver->set, receiver->cfs, volume->volid, volume->size, error)
+        || !replication_image_seal(volume->path, error)) {
         return false;
     }
     if (as_left) {

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "block/image_seal.h"
 #include "replication/replica/labels.h"
 #include "replication/replica/points.h"
 #include "replication/target/receive_priv.h"
@@ -296,7 +297,7 @@ end_session(Receiver *receiver, JsonObject *handover, GError **error)
         Volume *volume = receiver->volumes->pdata[i];
 
         g_clear_pointer(&volume->image, replication_image_close);
-        synced = replication_image_sync(volume->path, synced ? error : NULL) && synced;
+        synced = replication_image_seal(volume->path, synced ? error : NULL) && synced;
     }
     if (!synced) {
         return false;
