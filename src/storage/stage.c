@@ -1,6 +1,7 @@
 #include "storage/stage.h"
 #include "storage/core/volume_id.h"
 #include "storage/plugin.h"
+#include "storage/zfspool_priv.h"
 
 typedef struct {
     VolumeId *id;
@@ -53,6 +54,21 @@ storage_stage_sweep(StorageSet *set, const char *volid)
 
     if (find_stage(set, volid, &staged, NULL) && staged.stage->sweep != NULL) {
         staged.stage->sweep(staged.section, staged.name);
+    }
+}
+
+void
+storage_stage_sweep_all(StorageSet *set)
+{
+    g_autoptr(GPtrArray) ids = storage_set_ids(set);
+
+    for (guint i = 0; i < ids->len; i++) {
+        const Storage *storage = storage_get(set, ids->pdata[i], NULL);
+
+        if (storage != NULL && storage_plugin(storage) == &storage_zfspool
+            && !storage_is_lost(storage)) {
+            zfs_sweep(storage_section(storage));
+        }
     }
 }
 

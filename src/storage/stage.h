@@ -17,6 +17,10 @@ StorageStageMode storage_stage_mode(StorageSet *set, const char *volid, const ch
 /** storage_stage_sweep: removes earlier stages that a hold or a clone no longer keeps. */
 void storage_stage_sweep(StorageSet *set, const char *volid);
 
+/** storage_stage_sweep_all: the same on all storages of this node that respond, also for volumes
+ *  that get no more runs or no longer exist. */
+void storage_stage_sweep_all(StorageSet *set);
+
 /*
  * A first transfer creates the volume. Its stage needs no storage_stage_begin(), and may be left
  * after an interruption for a later process to continue. It ends with a commit, a drop or

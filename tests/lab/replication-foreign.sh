@@ -109,6 +109,21 @@ part_during() {
     quiet node2 qm stop "$id"
 }
 
+is_staged() { on node2 zfs list -H -t all -o name | grep "quorate-stage/.*-$id-"; }
+is_swept() { ! is_staged; }
+
+part_held_stage() {
+    create 112 8
+    before=$(sent_kib node1); protect --rate 1
+    within 60 has_sent 2048 && interrupt; jobs_rest node1
+    quiet node2 sh -c "zfs create -p tank/quorate-stage/next-vm-$id-disk-0; zfs snapshot -r tank@last && zfs hold -r tool tank@last"
+    quiet node1 pvesr delete "$id-0"
+    soon 60 "*/held/*" "a stage that is held outlives its job" is_staged
+    quiet node2 zfs release -r tool tank@last
+    lab daemon kill node2 schedd # which sweeps at its start, and then every 10 minutes
+    within 60 is_swept; ok "and is removed without a run when it is released"
+}
+
 part_rotation() {
     create 104 6
     for name in r0 r1; do quiet node1 zfs snapshot "$disk@$name"; done
@@ -160,7 +175,7 @@ part_template() {
 }
 
 [ "$storage" = zfs ] || parts=${parts:-resume template}
-for part in ${parts:-source target pruned during rotation resume template}; do "part_$part"; done
+for part in ${parts:-source target pruned during held_stage rotation resume template}; do "part_$part"; done
 
 # The lab counts the tool's snapshots as left behind.
 [ "$storage" != zfs ] || for node in node1 node2; do

@@ -26,6 +26,7 @@
 #include "replication/state/sync_record.h"
 #include "replication/sync/sync_schedule.h"
 #include "replication/verify/verify_schedule.h"
+#include "storage/stage.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -49,6 +50,7 @@ struct ReplicationSchedule {
     int64_t house_ms; /* monotonic: of the last look for what nobody wants any more; likewise */
     int64_t save_ms;  /* monotonic: of the last copy_reports_save(); likewise */
     int64_t sweep_ms; /* monotonic: of the last check for replicas of destroyed VMs; likewise */
+    int64_t stages_due_ms; /* monotonic: of the next sweep_stages(); likewise */
     VerifySchedule verify;
 };
 
@@ -267,6 +269,19 @@ count_look(const Replica *seen, bool wanted)
     }
 }
 
+/* Another tool can release its hold at any time, also after the last run of a job. */
+static void
+sweep_stages(ReplicationSchedule *schedule, CfsClient *cfs)
+{
+    g_autoptr(StorageSet) set =
+        q_clock_mono_ms() >= schedule->stages_due_ms ? storage_set_read(cfs, NULL) : NULL;
+
+    if (set != NULL) {
+        storage_stage_sweep_all(set);
+        schedule->stages_due_ms = q_clock_mono_ms() + REPLICA_LOOK_S * (int64_t)1000;
+    }
+}
+
 static void
 keep_house(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
 {
@@ -440,6 +455,7 @@ watch_in_thread(GTask *task, gpointer source, gpointer schedule, GCancellable *c
         replication_status_publish(cfs, jobs, ((ReplicationSchedule *)schedule)->inspection);
         keep_house(schedule, cfs, jobs);
         diverged_watch_report(cfs);
+        sweep_stages(schedule, cfs);
     }
     if (cfs != NULL) {
         save_reports(schedule, cfs);
