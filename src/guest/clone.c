@@ -50,6 +50,15 @@ source_section(const Cloning *cloning)
 
 /* ------------------------------------------------------------------ what can be cloned */
 
+/* Of a VM that has become a template by its option, and not by `qm template`. */
+static bool
+lacks_base_image(const Cloning *cloning, const GuestImage *image)
+{
+    return cloning->clone->snapshot == NULL
+           && guest_get_bool(source_section(cloning), "template", false)
+           && storage_can(cloning->set, image->volume, STORAGE_CAN_TEMPLATE, NULL);
+}
+
 static bool
 check_image(const Cloning *cloning, const GuestImage *image, GError **error)
 {
@@ -62,6 +71,12 @@ check_image(const Cloning *cloning, const GuestImage *image, GError **error)
     }
     if (!storage_can(cloning->set, image->volume, linked ? STORAGE_CAN_CLONE : STORAGE_CAN_COPY,
                      clone->snapshot)) {
+        if (linked && lacks_base_image(cloning, image)) {
+            return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                               "%s: '%s' cannot be cloned as a linked clone: use --full 1, or "
+                               "first convert it to a base image with: qm template %u",
+                               image->key, image->volume, cloning->file->vmid);
+        }
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "%s: '%s' cannot be %s%s", image->key,
                            image->volume,
                            linked ? "cloned as a linked clone: use --full 1" : "copied",

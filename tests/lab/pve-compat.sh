@@ -76,6 +76,17 @@ is "$(call PUT /cluster/ha/rules/apart -d type=resource-affinity -d resources=vm
 on node1 qm destroy 100 > /dev/null
 same "$(get /cluster/ha/rules/apart .resources)" vm:101 "a destroyed VM leaves it"
 
+# --- a VM that is created as a template
+create_template() { on node1 qm create 110 --template 1 --virtio0 local:0.01,format=qcow2 > /dev/null; }
+linked_clone() { on node1 sh -c 'qm clone 110 111 > /dev/null && qm config 111 && qm destroy 111 && qm destroy 110' 2>&1; }
+level 1; create_template
+is "$(get /nodes/node1/qemu/110/config .virtio0)" "local:110/vm-110-disk-0.qcow2*" "at level 1, a new template keeps the names of its disks"
+is "$(linked_clone)" "*use --full 1*qm template 110*" "and a linked clone names the remedy"
+on node1 qm template 110 > /dev/null
+is "$(linked_clone)" "*base-110-disk-0*vm-111-disk-0*" "which works"
+level 2; create_template
+is "$(linked_clone)" "*base-110-disk-0*vm-111-disk-0*" "at level 2, it has linked clones at once"
+
 # --- an empty password, root's tokens, and unencrypted traffic
 on node1 qm set 101 --cipassword hush > /dev/null 2>&1
 is "$(on node1 qm set 101 --cipassword "" 2>&1)" "*WARN*cipassword*deleted*" "an empty value that deletes the password warns"

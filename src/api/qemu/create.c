@@ -1,5 +1,6 @@
 #include "api/backup/restore.h"
 #include "api/call.h"
+#include "api/compat.h"
 #include "api/files.h"
 #include "api/ha/protect.h"
 #include "api/qemu/qemu_priv.h"
@@ -200,7 +201,8 @@ create_run(ApiCall *call, const void *data, GError **error)
     /* A job's first run begins at once, and would fail during a later start by the LRM. */
     bool start_here =
         args->start && (!args->ha_managed || args->replicate_to != NULL || args->ha_protect);
-    VmCreate create = { args->vmid, args->keys, args->pool, start_here };
+    VmCreate create = { args->vmid, args->keys, args->pool, start_here,
+                        .base_images = api_compat_level(call) >= 2 };
     ApiRestore restore = restore_of(args);
 
     restore.start = create.start;

@@ -3,6 +3,7 @@
 #include "base/sorted.h"
 #include "guest/addresses.h"
 #include "guest/attach.h"
+#include "guest/clone.h"
 #include "guest/core/drive.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/machine.h"
@@ -46,6 +47,7 @@ typedef struct {
     GPtrArray *made;
     char *path;
     uint64_t version; /* of the reservation */
+    bool is_template; /* by its keys */
 } Creating;
 
 /* The node's folder is quorate-apid's to make; who is here before it makes it himself. */
@@ -177,6 +179,7 @@ fill(Creating *creating, GError **error)
         || !qemu_check_section(creating->ops, section, creating->args->keys, error)) {
         return false;
     }
+    creating->is_template = guest_get_bool(section, "template", false);
     g_autofree char *text = guest_config_checked_text(config, error);
     g_autoptr(GuestAttach) attach =
         text != NULL
@@ -203,6 +206,17 @@ create(Creating *creating, const GuestCall *guest, GError **error)
     return (hold != NULL || !needs_hold) && fill(creating, error);
 }
 
+void
+vm_make_base_images(Ops *ops, const GuestCall *guest)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (!guest_make_template(guest, NULL, &error) && error->code != Q_ERROR_CONFLICT) {
+        ops_warn(ops, "the disks of template %u are not base images: %s", guest->vmid,
+                 error->message);
+    }
+}
+
 bool
 vm_create(Ops *ops, const VmCreate *args, GError **error)
 {
@@ -223,6 +237,9 @@ vm_create(Ops *ops, const VmCreate *args, GError **error)
     }
     if (args->pool != NULL) {
         qemu_set_pool(ops, args->vmid, args->pool);
+    }
+    if (creating.is_template && args->base_images) {
+        vm_make_base_images(ops, &guest);
     }
     if (args->start) {
         g_autoptr(GError) failed = NULL;

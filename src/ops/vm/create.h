@@ -1,4 +1,5 @@
 #pragma once
+#include "guest/lifecycle.h"
 #include "ops/ops.h"
 
 /* The configuration file that reserves the ID of a new VM. */
@@ -13,6 +14,7 @@ typedef struct {
     GHashTable *keys; /* configuration key to value; "STORAGE:SIZE" allocates a disk */
     const char *pool; /* (nullable) */
     bool start;
+    bool base_images; /* if @keys make the VM a template, its disks are converted */
     /** fill: (nullable): makes the disks and writes the configuration, instead of @keys. It is
      *  called in the VM's gate (guest/hold.h). */
     bool (*fill)(const VmReservation *reservation, gpointer data, GError **error);
@@ -25,3 +27,7 @@ bool vm_check_vacant(Ops *ops, uint32_t vmid, GError **error);
 /** vm_create: reserves the id, allocates the disks and writes the configuration. A failure rolls
  *  back, unless it is Q_ERROR_UNKNOWN. Must run in a task. */
 bool vm_create(Ops *ops, const VmCreate *args, GError **error);
+
+/** vm_make_base_images: converts the disks of a new template. A failure is only a warning: storages
+ *  without base images keep a template's disks as they are. */
+void vm_make_base_images(Ops *ops, const GuestCall *guest);

@@ -415,18 +415,6 @@ log_archive(Ops *ops, const char *verb, const char *name, const BackupArchive *a
             backup_is_stream_path(name) ? "standard input" : name, header->devices->len, size);
 }
 
-/* Storages without base images keep a template's disks as they are. */
-static void
-make_template(const Restore *restore)
-{
-    g_autoptr(GError) error = NULL;
-
-    if (!guest_make_template(&restore->guest, NULL, &error) && error->code != Q_ERROR_CONFLICT) {
-        ops_warn(restore->ops, "the disks of template %u are not base images: %s",
-                 restore->guest.vmid, error->message);
-    }
-}
-
 bool
 vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
 {
@@ -449,7 +437,7 @@ vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
         qemu_set_pool(ops, plan->args.vmid, plan->args.pool);
     }
     if (guest_get_bool(plan->section, "template", false)) {
-        make_template(&restore);
+        vm_make_base_images(ops, &restore.guest);
     }
     ops_log(ops, "restored VM %u", plan->args.vmid);
     return true;
