@@ -1,5 +1,6 @@
 #include "stats/archive.h"
 #include <errno.h>
+#include <glob.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -17,11 +18,16 @@
 #define WAITING WAITING_DIR "/waiting"       /* a line each: KEY TIME:VALUE:… */
 #define TAKEN WAITING_DIR "/waiting.writing" /* the same, while it goes into the files */
 #define VM_PREFIX "pve-vm-"
+#define NODE_PREFIX "pve-node-"
+#define STORAGE_PREFIX "pve-storage-"
 #define TIMELINE WAITING_DIR "/timeline"
 #define STORED_TIMELINE FILES_DIR "/timeline" /* as of the last write, for the next boot */
+#define CLUSTER_ID WAITING_DIR "/cluster-id"
+#define STORED_CLUSTER_ID FILES_DIR "/cluster-id" /* likewise */
 
 enum {
     TIMELINE_MAX_BYTES = 1024,
+    CLUSTER_ID_MAX_BYTES = 256,
     WAITING_MAX_BYTES = 256 * 1024 * 1024,
     HEARTBEAT_S = 150,
     FRESH_S = 90, /* of lines that come once a minute none is missed; one that is kept twice counts
@@ -35,7 +41,7 @@ static const struct {
     int live_fields;
     const char *columns;
 } kinds[] = {
-    { "pve-node-", 2,
+    { NODE_PREFIX, 2,
       "loadavg maxcpu cpu iowait memtotal memused swaptotal swapused roottotal rootused +netin "
       "+netout memavailable arcsize pressurecpusome pressureiosome pressureiofull "
       "pressurememorysome pressurememoryfull" },
@@ -43,7 +49,7 @@ static const struct {
       "maxcpu cpu maxmem mem maxdisk disk +netin +netout +diskread +diskwrite memhost "
       "pressurecpusome pressurecpufull pressureiosome pressureiofull pressurememorysome "
       "pressurememoryfull" },
-    { "pve-storage-", 0, "total used" },
+    { STORAGE_PREFIX, 0, "total used" },
 };
 
 static const char *const archives[] = {
@@ -126,7 +132,7 @@ waiting_line(const char *line, int64_t now_s, int64_t shift_s)
 
 /* @line: begins with a key */
 static bool
-is_of_destroyed_vm(const char *line, JsonObject *vms)
+is_of_destroyed_vm(const char *line, gpointer vms)
 {
     const char *slash = g_str_has_prefix(line, VM_PREFIX) ? strchr(line, '/') : NULL;
     g_autofree char *vmid = slash != NULL ? g_strndup(slash + 1, strcspn(slash + 1, ": ")) : NULL;
@@ -265,6 +271,14 @@ write_all(const Rrd *rrd, GHashTable *all)
     }
 }
 
+static bool
+store_cluster_id(GError **error)
+{
+    g_autofree char *id = q_file_read(CLUSTER_ID, CLUSTER_ID_MAX_BYTES, NULL, NULL);
+
+    return id == NULL || q_file_write_atomic(STORED_CLUSTER_ID, id, strlen(id), 0644, error);
+}
+
 bool
 stats_archive_write(GError **error)
 {
@@ -276,7 +290,7 @@ stats_archive_write(GError **error)
     StatsTimeline timeline = read_timeline();
     g_autoptr(GError) unstored = NULL;
     timeline.boot_s = 0;
-    if (!q_file_make_dir(FILES_DIR, 0755, &unstored)
+    if (!q_file_make_dir(FILES_DIR, 0755, &unstored) || !store_cluster_id(&unstored)
         || !write_timeline(STORED_TIMELINE, &timeline, &unstored)) {
         q_warn("statistics: %s", unstored->message);
     }
@@ -296,7 +310,8 @@ stats_archive_write(GError **error)
 /* ------------------------------------------------------------------ destroyed VMs */
 
 static bool
-prune_waiting(const char *path, JsonObject *vms, GError **error)
+prune_waiting(const char *path, bool (*is_obsolete)(const char *line, gpointer data), gpointer data,
+              GError **error)
 {
     size_t length = 0;
     g_autofree char *text = q_file_read(path, WAITING_MAX_BYTES, &length, NULL);
@@ -304,7 +319,7 @@ prune_waiting(const char *path, JsonObject *vms, GError **error)
 
     for (const char *line = text, *end; line != NULL && (end = strchr(line, '\n')) != NULL;
          line = end + 1) {
-        if (!is_of_destroyed_vm(line, vms)) {
+        if (!is_obsolete(line, data)) {
             g_string_append_len(kept, line, end + 1 - line);
         }
     }
@@ -328,7 +343,69 @@ stats_archive_prune(JsonObject *vms, GError **error)
             }
         }
     }
-    return prune_waiting(TAKEN, vms, error) && prune_waiting(WAITING, vms, error);
+    return prune_waiting(TAKEN, is_of_destroyed_vm, vms, error)
+           && prune_waiting(WAITING, is_of_destroyed_vm, vms, error);
+}
+
+/* ------------------------------------------------------------------ an earlier cluster */
+
+/* @line: begins with a key */
+static bool
+is_not_of_host(const char *line, gpointer node)
+{
+    const char *slash = g_str_has_prefix(line, NODE_PREFIX) ? strchr(line, '/') : NULL;
+    g_autofree char *name = slash != NULL ? g_strndup(slash + 1, strcspn(slash + 1, " ")) : NULL;
+
+    return g_strcmp0(name, node) != 0;
+}
+
+/* @pattern: a glob below FILES_DIR */
+static bool
+remove_files(const char *pattern, char *node, GError **error)
+{
+    g_autofree char *path = g_build_filename(FILES_DIR, pattern, NULL);
+    glob_t found = { 0 };
+    size_t count = glob(path, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < count; i++) {
+        const char *file = found.gl_pathv[i];
+
+        ok = !is_not_of_host(file + strlen(FILES_DIR "/"), node) || unlink(file) == 0
+             || q_set_error_errno(error, errno, "cannot remove %s", file);
+    }
+    globfree(&found);
+    return ok;
+}
+
+/* VM IDs and the names of nodes and storages have a meaning only within one cluster. */
+static bool
+remove_earlier_cluster(const char *node, GError **error)
+{
+    g_autofree char *host = g_strdup(node);
+
+    return remove_files(VM_PREFIX "*/*", host, error)
+           && remove_files(NODE_PREFIX "*/*", host, error)
+           && remove_files(STORAGE_PREFIX "*/*/*", host, error)
+           && prune_waiting(TAKEN, is_not_of_host, host, error)
+           && prune_waiting(WAITING, is_not_of_host, host, error);
+}
+
+bool
+stats_archive_bind(const char *cluster_id, const char *node, GError **error)
+{
+    g_autofree char *known = q_file_read(CLUSTER_ID, CLUSTER_ID_MAX_BYTES, NULL, NULL);
+
+    if (known == NULL) {
+        known = q_file_read(STORED_CLUSTER_ID, CLUSTER_ID_MAX_BYTES, NULL, NULL);
+    }
+    if (g_strcmp0(known, cluster_id) == 0) {
+        return true;
+    }
+    /* Releases up to 0.4.0 stored no id, and an upgrade keeps their statistics. */
+    return (known == NULL || remove_earlier_cluster(node, error))
+           && q_file_make_dir(WAITING_DIR, 0700, error)
+           && q_file_write_atomic(CLUSTER_ID, cluster_id, strlen(cluster_id), 0644, error);
 }
 
 /* ------------------------------------------------------------------ reading */

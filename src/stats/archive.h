@@ -17,6 +17,10 @@ bool stats_archive_note(const char *text, JsonObject *vms, int64_t now_s, GError
  *  thread that notes and writes. */
 bool stats_archive_prune(JsonObject *vms, GError **error);
 
+/** stats_archive_bind: if the statistics were recorded in a cluster other than @cluster_id, deletes
+ *  all except those of this host, @node. In the thread that notes and writes. */
+bool stats_archive_bind(const char *cluster_id, const char *node, GError **error);
+
 /** stats_archive_write: puts what waits into the files. A file that cannot be written is said in
  * the log and left out. Not from two threads at once. */
 bool stats_archive_write(GError **error);

@@ -68,6 +68,22 @@ prune(StatsRecorder *recorder, CfsClient *cfs, JsonObject *vms)
     recorder->pruned = json_object_ref(vms);
 }
 
+/* The id is that of the database: `pvecm create` keeps it, and a join or a leave changes it. */
+static void
+bind_to_cluster(CfsClient *cfs)
+{
+    g_autoptr(JsonObject) quorum = cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonObject *witness = quorum != NULL ? q_json_object(quorum, "witness") : NULL;
+    const char *id = witness != NULL ? q_json_string(witness, "cluster", "") : "";
+    g_autoptr(GError) error = NULL;
+
+    if (*id != '\0' && q_json_bool(quorum, "quorate", false)
+        && !stats_archive_bind(id, cfs_client_node(cfs), &error)) {
+        q_warn("cannot check the statistics for those of an earlier cluster, will retry: %s",
+               error->message);
+    }
+}
+
 static void
 note(StatsRecorder *recorder, char **complaint)
 {
@@ -78,6 +94,7 @@ note(StatsRecorder *recorder, char **complaint)
     g_autoptr(JsonObject) vms = cfs != NULL ? read_vms(cfs) : NULL;
 
     if (vms != NULL) {
+        bind_to_cluster(cfs);
         prune(recorder, cfs, vms);
         recorder->pruned_s = began_s;
     } else {

@@ -78,9 +78,21 @@ same "$(cluster)" "$before" "a damaged number in the header is not taken for a n
 name=$(on node1 sed -n 's/^ *cluster_name: //p' /etc/pve/corosync.conf)
 on node1 qm stop 100 && on node1 qm destroy 100 > /dev/null
 id=$(on node1 head -n 1 $state/cluster-id)
+# An orderly stop of quorate-schedd records and writes the statistics.
+write_statistics() { unit node1 stop quorate-schedd && unit node1 start quorate-schedd && on node1 test -s "$own_statistics"; }
+earlier_statistics() { on node1 grep -rlx earlier $state/rrd | wc -l; }
+own_statistics=$state/rrd/pve-node-9.0/node1
+within 60 write_statistics && on node1 ln $own_statistics $state/own-statistics
+put $state/rrd/pve-node-9.0/node2 earlier && put $state/rrd/pve-storage-9.0/node2/local earlier && write_statistics
+same "$(earlier_statistics)" 2 "statistics are kept within one cluster"
+unit node1 stop quorate-schedd && put $state/rrd/pve-vm-9.0/100 earlier && on node1 rm -r /run/quorate/stats
 on node1 pvecm leave --force 1 > /dev/null && on node1 pvecm create "$name" > /dev/null && caught_up node1
 ok "the node leaves, and creates a cluster with the same name"
 on node1 qm create 100 --memory 32 --lock backup
+unit node1 start quorate-schedd
+has_no_earlier_statistics() { write_statistics && [ "$(earlier_statistics)" = 0 ]; }
+within 60 has_no_earlier_statistics; ok "a VM, a node and a storage inherit no statistics from the earlier cluster"
+on node1 test $own_statistics -ef $state/own-statistics && on node1 rm $state/own-statistics; ok "the host keeps its own"
 put $state/backup/100 "1 1 boot" && on node1 touch -d yesterday $state/backup/100
 put $state/cluster-shutdown.json '{"cluster-id":"'"$id"'","boot":"earlier","vms":[{"vmid":100}]}'
 is "$(on node1 pvesh get /cluster/shutdown --output-format json)" '*"state":"none"*' "the earlier cluster's shutdown starts no VM"
