@@ -111,8 +111,11 @@ remove_snapshot(Replica *replica, StorageSet *set, const char *volid, const char
         return q_prefix_error(error, "cannot remove the deleted snapshot '%s' from '%s': ", name,
                               volid);
     }
-    if (was_unchanged) {
+    /* Other snapshots leave the image as it is, and a flush would count as a write to a zvol. */
+    if (was_unchanged && storage_snapshot_by_qemu(set, volid)) {
         replication_image_seal(path, NULL); /* else a power cut may only put the replica in doubt */
+    }
+    if (was_unchanged) {
         replica_mark_image(replica, volid, path);
     }
     return true;
