@@ -3,6 +3,7 @@
 #include "guest/file.h"
 #include "guest/operation/filter.h"
 #include "replication/target/receive_priv.h"
+#include "replication/target/receive_repair.h"
 #include "sys/log.h"
 
 /* The target's end of a run: the new generation is put into place. */
@@ -44,7 +45,7 @@ shed(Receiver *receiver)
     g_autoptr(GPtrArray) named =
         file != NULL ? guest_disks_owned(file->config, receiver->vmid) : NULL;
 
-    if (named == NULL
+    if (named == NULL || !receive_add_protected(receiver, named, &cause)
         || !replica_shed(receiver->replica, receiver->set, receiver->cfs, named, &cause)) {
         q_notice("VM %u: cannot remove the replicas of deleted disks: %s", receiver->vmid,
                  cause->message);

@@ -3,6 +3,7 @@
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_keep.h"
 #include "replication/state/verify_record.h"
+#include "replication/state/volumes.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -14,6 +15,15 @@
  * The set's record names the repair in `repair`. It gets a position when all volumes are copied.
  */
 
+static Verification *
+read_verification(const Receiver *receiver, GError **error)
+{
+    ReplicationJob to_here = { .id = (char *)receiver->job,
+                               .target = (char *)cfs_client_node(receiver->cfs) };
+
+    return verify_record_read(receiver->cfs, &to_here, error);
+}
+
 /* (transfer full) (nullable). A source of release 0.4.0 repairs without asking. */
 static char *
 find_repair(const Receiver *receiver, GError **error)
@@ -23,9 +33,7 @@ find_repair(const Receiver *receiver, GError **error)
     if (requested != NULL || receiver->is_migration) {
         return requested != NULL && *requested != '\0' ? g_strdup(requested) : NULL;
     }
-    ReplicationJob to_here = { .id = (char *)receiver->job,
-                               .target = (char *)cfs_client_node(receiver->cfs) };
-    g_autoptr(Verification) record = verify_record_read(receiver->cfs, &to_here, error);
+    g_autoptr(Verification) record = read_verification(receiver, error);
     return record != NULL && verification_repair_step(record) == REPAIR_KEEP_FIRST
                ? verification_repair_name(record, receiver->job)
                : NULL;
@@ -48,6 +56,42 @@ find_set(const char *repair, bool complete)
     return NULL;
 }
 
+static bool
+is_sent(const Receiver *receiver, const char *volid)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        if (strcmp(((const Volume *)receiver->volumes->pdata[i])->volid, volid) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A disk may have been moved off the suspect storage since, and then has another volume ID. */
+static bool
+add_unsent(const Receiver *receiver, GPtrArray *volids, GError **error)
+{
+    g_autoptr(Verification) record = read_verification(receiver, error);
+    g_autoptr(GPtrArray) here = g_ptr_array_copy(receiver->replica->now.volumes, NULL, NULL);
+
+    g_ptr_array_set_free_func(here, NULL);
+    g_ptr_array_extend(here, receiver->replica->partial, NULL, NULL);
+    for (guint i = 0; record != NULL && i < here->len; i++) {
+        const char *volid = here->pdata[i];
+        bool exists = false;
+
+        if (verification_find(record, volid) != NULL && !is_sent(receiver, volid)
+            && !replication_storage_is_removed(receiver->set, volid)
+            && !replica_find(receiver->set, volid, &exists, error)) {
+            return false;
+        }
+        if (exists) {
+            g_ptr_array_add(volids, here->pdata[i]);
+        }
+    }
+    return record != NULL;
+}
+
 /* All of them, because only a whole VM can be restored. A volume that is not known has been set
  * aside by this run, or was never complete. */
 static GPtrArray *
@@ -66,7 +110,7 @@ volumes_to_keep(const Receiver *receiver, GError **error)
             g_ptr_array_add(volids, volume->volid);
         }
     }
-    return g_steal_pointer(&volids);
+    return add_unsent(receiver, volids, error) ? g_steal_pointer(&volids) : NULL;
 }
 
 /* No notification is due for a set that is still being copied. */
@@ -128,4 +172,23 @@ receive_keep_for_repair(Receiver *receiver, GError **error)
         return NULL;
     }
     return q_json_with_string("waits", why);
+}
+
+bool
+receive_add_protected(const Receiver *receiver, GPtrArray *volids, GError **error)
+{
+    if (receiver->is_migration) {
+        return true;
+    }
+    g_autoptr(Verification) record = read_verification(receiver, error);
+    if (record == NULL || !verification_protects_replica(record)) {
+        return record != NULL;
+    }
+    g_autofree char *repair = verification_repair_name(record, receiver->job);
+    g_autofree char *kept = find_set(repair, true);
+    for (guint i = 0; kept == NULL && i < record->damaged->len; i++) {
+        g_ptr_array_add(volids,
+                        g_strdup(((const DamagedVolume *)record->damaged->pdata[i])->volid));
+    }
+    return true;
 }

@@ -11,3 +11,7 @@
  *   none; or neither if no copy is needed
  */
 JsonObject *receive_keep_for_repair(Receiver *receiver, GError **error);
+
+/** receive_add_protected: adds to @volids (element-type utf8) copies of the IDs of the volumes that
+ *  may have the only intact data, and that no set keeps yet. They must not be deleted. */
+bool receive_add_protected(const Receiver *receiver, GPtrArray *volids, GError **error);
