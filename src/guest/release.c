@@ -10,6 +10,7 @@
 #include "storage/identity.h"
 #include "storage/lock.h"
 #include "storage/reserve.h"
+#include "storage/stage.h"
 #include "storage/volume.h"
 
 /* A volume that is to be freed or renamed. */
@@ -375,7 +376,9 @@ volume_release_free(const VolumeRelease *release, const char *volid, GError **er
 {
     g_autoptr(StorageLock) lock = release_volume(release, volid, error);
 
-    return lock != NULL && storage_free(release->set, release->cfs, volid, error);
+    return lock != NULL
+           && (release->is_replica ? storage_free_replica
+                                   : storage_free)(release->set, release->cfs, volid, error);
 }
 
 char *

@@ -21,6 +21,7 @@ typedef struct {
     bool others_only; /* the references of @vmid do not count: a check before it is destroyed, or
                        * before its changed configuration is written */
     bool keeps_replicas; /* another copy of the same disk takes the name: replicas stay valid */
+    bool is_replica;     /* see storage_free_replica() */
     bool takes_back;     /* undoes a reassignment */
 } VolumeRelease;
 

@@ -74,6 +74,8 @@ typedef struct {
     /** wipe: before free(), without the lock; NULL: nothing to do */
     bool (*wipe)(const QSection *section, const char *name, GError **error);
     bool (*free)(const QSection *section, const char *name, GError **error);
+    /** free_replica: see storage_free_replica(); NULL: free() does that too */
+    bool (*free_replica)(const QSection *section, const char *name, GError **error);
     bool frees_unlocked; /* free() may take long, and the server keeps the name taken meanwhile */
     /** check_unused: as storage_has_no_clones(), for a template; NULL: list() finds its clones. */
     bool (*check_unused)(const QSection *section, const char *name, GError **error);

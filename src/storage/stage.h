@@ -21,6 +21,10 @@ void storage_stage_sweep(StorageSet *set, const char *volid);
  *  that get no more runs or no longer exist. */
 void storage_stage_sweep_all(StorageSet *set);
 
+/** storage_free_replica: as storage_free(). A ZFS volume with a snapshot that another tool holds or
+ *  has cloned is renamed instead, and is removed by a later sweep. */
+bool storage_free_replica(StorageSet *set, CfsClient *cfs, const char *volid, GError **error);
+
 /*
  * A first transfer creates the volume. Its stage needs no storage_stage_begin(), and may be left
  * after an interruption for a later process to continue. It ends with a commit, a drop or

@@ -11,6 +11,7 @@
 #include "storage/plugin.h"
 #include "storage/probe.h"
 #include "storage/reserve.h"
+#include "storage/stage.h"
 #include "storage/state.h"
 #include "storage/types.h"
 
@@ -660,8 +661,8 @@ storage_alloc_replica(StorageSet *set, CfsClient *cfs, const char *id, uint32_t 
     return allocate(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
 }
 
-bool
-storage_free(StorageSet *set, CfsClient *cfs, const char *volid, GError **error)
+static bool
+free_volume(StorageSet *set, CfsClient *cfs, const char *volid, bool is_replica, GError **error)
 {
     g_autoptr(VolumeId) id = NULL;
     Storage *storage = open_volume(set, volid, &id, error);
@@ -686,5 +687,20 @@ storage_free(StorageSet *set, CfsClient *cfs, const char *volid, GError **error)
         g_clear_pointer(&lock, storage_unlock); /* it has shown that this node has quorum */
     }
     storage_move_note_forget(set, volid);
+    if (is_replica && storage->plugin->free_replica != NULL) {
+        return storage->plugin->free_replica(storage->section, volume_id_name(id), error);
+    }
     return storage->plugin->free(storage->section, volume_id_name(id), error);
+}
+
+bool
+storage_free(StorageSet *set, CfsClient *cfs, const char *volid, GError **error)
+{
+    return free_volume(set, cfs, volid, false, error);
+}
+
+bool
+storage_free_replica(StorageSet *set, CfsClient *cfs, const char *volid, GError **error)
+{
+    return free_volume(set, cfs, volid, true, error);
 }

@@ -399,7 +399,7 @@ zfs_clone_dataset(const char *snapshot, const char *to, bool is_file, GError **e
 }
 
 static bool
-zfs_free(const QSection *section, const char *name, GError **error)
+free_dataset(const QSection *section, const char *name, bool is_replica, GError **error)
 {
     g_autofree char *what = zfs_dataset(section, name);
 
@@ -415,7 +415,19 @@ zfs_free(const QSection *section, const char *name, GError **error)
                            q_section_id(section), name);
     }
     return storage_has_no_clones(section, zfs_list, name, error)
-           && zfs_fork_free(section, what, error);
+           && zfs_fork_free(section, what, is_replica, error);
+}
+
+static bool
+zfs_free(const QSection *section, const char *name, GError **error)
+{
+    return free_dataset(section, name, false, error);
+}
+
+static bool
+zfs_free_replica(const QSection *section, const char *name, GError **error)
+{
+    return free_dataset(section, name, true, error);
 }
 
 static bool
@@ -737,6 +749,7 @@ const StoragePlugin storage_zfspool = {
     .open = zfs_open,
     .reserve = zfs_reserve,
     .free = zfs_free,
+    .free_replica = zfs_free_replica,
     .unreserve = zfs_unreserve,
     .resize = zfs_resize,
     .snapshots = zfs_snapshots,

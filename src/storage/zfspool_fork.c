@@ -257,9 +257,9 @@ zfs_fork_detach(const char *what, GError **error)
 }
 
 bool
-zfs_fork_free(const QSection *section, const char *dataset, GError **error)
+zfs_fork_free(const QSection *section, const char *dataset, bool is_replica, GError **error)
 {
-    if (!is_set_aside(dataset)) {
+    if (!is_replica && !is_set_aside(dataset)) {
         return zfs_destroy(dataset, error);
     }
     return (!zfs_fork_depends_on(dataset) || zfs_fork_detach(dataset, error))

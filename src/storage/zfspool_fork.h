@@ -22,9 +22,9 @@ bool zfs_fork_detach(const char *what, GError **error);
  *  is mounted, so the forks of one that @is_file are unmounted meanwhile. */
 bool zfs_fork_rename(const char *from, const char *to, bool is_file, GError **error);
 
-/** zfs_fork_free: destroys the volume @dataset. One that is set aside, and has a snapshot which
- *  another tool holds or has cloned, is only renamed until that ends (zfs_discard()). */
-bool zfs_fork_free(const QSection *section, const char *dataset, GError **error);
+/** zfs_fork_free: destroys the volume @dataset. A replica or a volume that is set aside is only
+ *  renamed while another tool holds or has cloned one of its snapshots (zfs_discard()). */
+bool zfs_fork_free(const QSection *section, const char *dataset, bool is_replica, GError **error);
 
 /** zfs_fork_blocks_rollback: whether any snapshot is newer than @snapshot of @dataset. */
 bool zfs_fork_blocks_rollback(const char *dataset, const char *snapshot);

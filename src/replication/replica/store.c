@@ -523,8 +523,8 @@ free_copy(const Replica *replica, const char *volid, StorageSet *set, CfsClient 
     if (!undo_uses_snapshot(set, volid)) {
         undo_discard(set, replica->job, volid); /* of a receiver that died just after its copy */
     }
-    if (is_guests_own(replica, volid, set, cfs)
-        || guest_free_volume(set, cfs, replica->vmid, volid, &cause)
+    VolumeRelease release = { .set = set, .cfs = cfs, .vmid = replica->vmid, .is_replica = true };
+    if (is_guests_own(replica, volid, set, cfs) || volume_release_free(&release, volid, &cause)
         || cause->code == Q_ERROR_NOT_FOUND) {
         return true;
     }
