@@ -124,6 +124,18 @@ part_held_stage() {
     within 60 is_swept; ok "and is removed without a run when it is released"
 }
 
+part_held_replica() {
+    create 113 1; protect && is_protected
+    quiet node2 sh -c "zfs snapshot $disk@held && zfs hold tool $disk@held"
+    quiet node1 pvesr delete "$id-0"
+    within 60 on node1 sh -c "! grep -q '$id-0' /etc/pve/replication.cfg"; ok "a hold on the replica does not block the removal of its job"
+    held=$(on node2 zfs list -H -t snapshot -o name | grep -- "-$id-.*@held")
+    is "$held" "*/held/*" "the held snapshot stays"
+    quiet node2 zfs release tool "$held"
+    lab daemon kill node2 schedd
+    within 60 is_swept; ok "until it is released"
+}
+
 part_rotation() {
     create 104 6
     for name in r0 r1; do quiet node1 zfs snapshot "$disk@$name"; done
@@ -172,10 +184,16 @@ part_template() {
     quiet node2 qm clone "$id" 109; id=109
     base=$([ "$storage" != zfs ] || echo base-108-)
     is "$(on node2 qm config "$id") $(sum node2)" "*$base*vm-109-* $good *" "it has linked clones there"
+
+    id=108
+    quiet node2 qm migrate "$id" node1 && within 90 job_copied_since node1 "$id-0" 0 && quiet node1 pvesr delete "$id-0" &&
+        within 60 on node1 sh -c "! grep -q '$id-0' /etc/pve/replication.cfg"
+    ok "linked clones of its replica do not block the removal of the job"
+    protect && is_protected; ok "nor a new job"
 }
 
 [ "$storage" = zfs ] || parts=${parts:-resume template}
-for part in ${parts:-source target pruned during held_stage rotation resume template}; do "part_$part"; done
+for part in ${parts:-source target pruned during held_stage held_replica rotation resume template}; do "part_$part"; done
 
 # The lab counts the tool's snapshots as left behind.
 [ "$storage" != zfs ] || for node in node1 node2; do

@@ -30,7 +30,7 @@ replication_next(const ReplicationJob *job, const ReplicationState *state, bool 
                  GTimeZone *zone)
 {
     if (job->remove_job != NULL) {
-        return 1;
+        return sync_retry_s(state->last_try_s, state->fail_count);
     }
     if (job->sync) {
         return target_online ? sync_retry_s(state->last_try_s, state->fail_count) : 0;

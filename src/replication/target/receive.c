@@ -185,6 +185,23 @@ succeed(Receiver *receiver, GError **error)
 }
 
 static bool
+has_linked_clones(const Receiver *receiver)
+{
+    const GPtrArray *volids = receiver->replica->now.volumes;
+
+    for (guint i = 0; i < volids->len; i++) {
+        g_autoptr(GError) cause = NULL;
+
+        if (!storage_check_unused(receiver->set, volids->pdata[i], &cause)
+            && cause->code == Q_ERROR_BUSY) {
+            q_notice("job %s: its replica is kept: %s", receiver->job, cause->message);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
 end_job(Receiver *receiver, bool keeps, GError **error)
 {
     g_autoptr(JsonObject) answer = json_object_new();
@@ -193,6 +210,9 @@ end_job(Receiver *receiver, bool keeps, GError **error)
     if (keeps) {
         points_forget(receiver->set, receiver->replica->now.volumes, receiver->job);
         replica_forget(receiver->vmid, receiver->job);
+    } else if (has_linked_clones(receiver)) {
+        kept =
+            true; /* with its record: a new job takes it over, or else it goes after the clones */
     } else if (!receive_keep_absent(receiver, &kept, error)
                || !orphan_dispose(receiver->cfs, receiver->set, receiver->replica,
                                   receiver->begin.position, &kept, error)) {

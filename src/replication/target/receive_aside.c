@@ -392,13 +392,30 @@ begin_set(Receiver *receiver, GError **error)
                           receiver->context.created_s, error);
 }
 
+/* A refused rename would leave a set without its volume. */
+static bool
+check_unused(const Receiver *receiver, const Plan *plan, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    return storage_check_unused(receiver->set, plan->from, &cause) || cause->code != Q_ERROR_BUSY
+           || q_set_error(
+               error, Q_ERROR_BUSY,
+               "node '%s' has a disk of VM %u that is not its replica, and cannot set it "
+               "aside: %s; make those clones independent with 'qm disk move', or "
+               "migrate them away",
+               cfs_client_node(receiver->cfs), receiver->vmid, cause->message);
+}
+
 /* @unsent: (nullable): disks that the VM has moved, replaced or removed since the copies diverged
  */
 static bool
 set_all_aside(Receiver *receiver, GArray *plans, GPtrArray *unsent, GError **error)
 {
     for (guint i = 0; i < plans->len; i++) {
-        if (!choose_start(receiver, &g_array_index(plans, Plan, i), error)) {
+        Plan *plan = &g_array_index(plans, Plan, i);
+
+        if (!check_unused(receiver, plan, error) || !choose_start(receiver, plan, error)) {
             return false;
         }
     }

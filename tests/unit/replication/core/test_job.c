@@ -128,6 +128,8 @@ test_next(void)
     ReplicationJob gone = { .schedule = (char *)"*/15", .remove_job = (char *)"full" };
     g_assert_cmpint(replication_next(&gone, &(ReplicationState){ .last_try_s = 9 }, false, utc), ==,
                     1);
+    ReplicationState failed = { .last_try_s = 9, .fail_count = 100 };
+    g_assert_cmpint(replication_next(&gone, &failed, true, utc), ==, 9 + 32);
 }
 
 /* However often it runs, and through the state's file. */
