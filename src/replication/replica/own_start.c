@@ -215,6 +215,23 @@ check_readable(CfsClient *cfs, uint32_t vmid, DataPosition *position, GError **e
                           own->fault);
 }
 
+/* The consent would last until the next run, and cover all that the VM writes meanwhile. */
+static bool
+check_not_running_elsewhere(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+    g_auto(GuestRecord) run = { 0 };
+
+    if (!guest_record_read(cfs, vmid, &run, error)) {
+        return false;
+    }
+    return run.kind != GUEST_RECORD_OTHERS || !g_hash_table_contains(online, run.node)
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "VM %u is running on node '%s', so its replica on this node is outdated: "
+                          "to use the VM here, migrate it",
+                          vmid, run.node);
+}
+
 bool
 own_disks_accept(CfsClient *cfs, uint32_t vmid, GError **error)
 {
@@ -224,7 +241,8 @@ own_disks_accept(CfsClient *cfs, uint32_t vmid, GError **error)
 
     if (replica_is_unclaimed(vmid) || g_strcmp0(node, cfs_client_node(cfs)) != 0
         || !own_disks_are_tracked(cfs, vmid) || (replicas->len > 0 && guest_running(vmid))) {
-        return replica_accept_images(cfs, vmid, error);
+        return check_not_running_elsewhere(cfs, vmid, error)
+               && replica_accept_images(cfs, vmid, error);
     }
     GuestCall call = replication_call(cfs, vmid);
     g_autoptr(Operation) lock =
