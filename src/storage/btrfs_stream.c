@@ -319,8 +319,11 @@ pass_on(const QSection *section, const char *from, const char *base, const char 
     }
     g_autofree char *old = btrfs_snapshot_path(&source, snapshot);
     g_autofree char *new = btrfs_snapshot_path(&target, snapshot);
+    /* Streams need the snapshot itself, for its UUID. A copy serves for a rollback of @from. */
     return btrfs_adopt(&target, old, error)
-           && (rename(old, new) == 0 || q_set_error_errno(error, errno, "cannot rename '%s'", old));
+           && (rename(old, new) == 0 || q_set_error_errno(error, errno, "cannot rename '%s'", old))
+           && (storage_is_point(snapshot)
+               || btrfs_run(error, "subvolume", "snapshot", "-r", new, old));
 }
 
 /* ------------------------------------------------------------------ first transfers */
