@@ -89,6 +89,20 @@ case_removed() {
     ok "the replica of a removed job is kept if it differs"
 }
 
+move_disk() { on node1 qm disk move "$vmid" virtio0 btrfs --format raw --delete 1 > /dev/null; }
+
+case_disk_moved() {
+    start_vm local && damage node1 && move_disk || return
+    within 60 on node1 pvesr run "$job" && has_intact_set node2; ok "the replica of a disk that was moved after the verification is kept"
+}
+
+case_disk_moved_waits() {
+    start_vm small && fill_small && damage node1 && move_disk || return
+    within 60 on node1 pvesr run "$job" && is_intact node2; ok "it stays while there is no space for a copy"
+    on node2 rm "$small/other" && within 60 on node1 pvesr run "$job" && has_intact_set node2 && on node2 test ! -e "$disk"
+    ok "and is deleted when it has been kept"
+}
+
 case_moved_on() {
     start_vm local && on node1 qm stop "$vmid" && within 60 on node1 pvesr run "$job" && damage node2 && on node1 pvesr disable "$job" &&
         on node2 mv "/etc/pve/nodes/node1/qemu-server/$vmid.conf" /etc/pve/nodes/node2/qemu-server/ &&
@@ -96,6 +110,35 @@ case_moved_on() {
         on node2 qm migrate "$vmid" node3 --online --with-local-disks 1 --force 1 > /dev/null && on node3 pvesr enable "$job" || return
     within 60 on node3 pvesr run "$job" && has_intact_set node1
     ok "the intact disk is kept after the VM has started from a damaged replica and migrated on"
+}
+
+case_early_consent() {
+    start_vm local || return
+    is "$(run node2 pvesr accept-copy "$vmid")" "*is running on node 'node1'*exit [!0]*" "a replica cannot be accepted while its VM runs"
+}
+
+diverge() { # the VM continues from its replica, and node1 keeps a later write
+    within 60 on node1 pvesr run "$job" && on node1 pvesr disable "$job" && write '-P 1 1M 64k' && on node1 qm stop "$vmid" &&
+        on node2 mv "/etc/pve/nodes/node1/qemu-server/$vmid.conf" /etc/pve/nodes/node2/qemu-server/ &&
+        within 30 on node2 pvesr accept-copy "$vmid" && on node2 qm start "$vmid" && on node2 qm stop "$vmid" &&
+        within 30 on node2 pvesr enable "$job" && within 60 on node2 pvesr run "$job"
+}
+
+case_export_linked() {
+    guest_create_idle node1 900 --virtio0 local:0.015625,format=qcow2 > /dev/null &&
+        on node1 qemu-io -c 'write -q -P 9 0 8M' "$(on node1 pvesm path local:900/vm-900-disk-0.qcow2)" &&
+        on node1 sh -c "qm template 900 && qm clone 900 $vmid && qm start $vmid" > /dev/null &&
+        on node1 pvesr create-local-job "$job" node2 --schedule yearly && diverge || return
+    on node1 pvesr diverged export "$(sets node1 .name)" /run/out &&
+        on node1 qemu-io -r -c 'read -q -P 9 0 1M' -c 'read -q -P 1 1M 64k' "/run/out/vm-$vmid-disk-0.qcow2"
+    ok "the export of a linked clone is complete without its template"
+}
+
+case_btrfs_snapshot() {
+    start_vm btrfs && on node1 qm snapshot "$vmid" early > /dev/null && diverge &&
+        on node1 pvesr diverged restore "$(sets node1 .name)" > /dev/null && reads node1 "1 1M 64k" || return
+    within 60 on node1 pvesr run "$job" && on node1 qm rollback "$vmid" early > /dev/null && is_intact node1
+    ok "diverged data on btrfs keeps the VM's snapshots"
 }
 
 case_replica_checksum() {
@@ -136,7 +179,8 @@ small=/var/lib/vz/small
 for node in node1 node2; do on $node sh -c 'mkdir "$0" && mount -t tmpfs -o size=64m small "$0"' $small || exit; done
 on node1 pvesm add dir small --path $small --content images --nodes node1,node2
 vmid=100 cases=${*:2}
-for name in ${cases:-kept kept_sync kept_btrfs kept_zfs consent space removed moved_on replica_checksum source_checksum own_disk failover}; do
+for name in ${cases:-kept kept_sync kept_btrfs kept_zfs consent space removed disk_moved disk_moved_waits moved_on \
+    early_consent export_linked btrfs_snapshot replica_checksum source_checksum own_disk failover}; do
     job=$((++vmid))-0
     "case_$name" || { lab_result 1 "the case '$name'"; on node1 pvesr log "$job" | sed 's/^/# /'; }
 done

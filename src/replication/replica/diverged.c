@@ -322,6 +322,18 @@ diverged_status_text(JsonArray *records)
 }
 
 /* @names: (inout): of the files so far. Disks on two storages can have the same name. */
+/* A linked clone is merged with its base, which may not exist when the export is needed. */
+static bool
+export_image(const StorageVolume *volume, const char *from, const char *to, GError **error)
+{
+    const char *const argv[] = { "qemu-img", "convert", "-f", "qcow2", "-O",
+                                 "qcow2",    "--",      from, to,      NULL };
+
+    return volume->parent != NULL && strcmp(volume->format, "qcow2") == 0
+               ? q_space_run(argv, NULL, to, 0, error)
+               : diverged_copy_file(from, to, error);
+}
+
 static bool
 export_volume(StorageSet *set, JsonObject *row, const char *folder, GHashTable *names,
               GError **error)
@@ -332,12 +344,14 @@ export_volume(StorageSet *set, JsonObject *row, const char *folder, GHashTable *
     g_autofree char *to = g_build_filename(folder, is_unique ? name : volume_own_name(kept), NULL);
     g_autofree char *from =
         storage_open(set, kept, error) ? storage_path(set, kept, NULL, NULL, NULL, error) : NULL;
+    g_autoptr(StorageVolume) volume = from != NULL ? storage_volume_stat(set, kept, error) : NULL;
 
-    if (from == NULL) {
+    if (volume == NULL) {
         return false;
     }
-    return access(to, F_OK) == 0 ? q_set_error(error, Q_ERROR_EXISTS, "'%s' already exists", to)
-                                 : diverged_copy_file(from, to, error) && q_sync_path(to, 0, error);
+    return access(to, F_OK) == 0
+               ? q_set_error(error, Q_ERROR_EXISTS, "'%s' already exists", to)
+               : export_image(volume, from, to, error) && q_sync_path(to, 0, error);
 }
 
 bool
