@@ -2,12 +2,9 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/xattr.h>
-#include <unistd.h>
 #include "storage/command.h"
 #include "storage/core/volume_id.h"
-#include "storage/zfspool_bookmark.h"
 #include "storage/zfspool_priv.h"
-#include "storage/zvol.h"
 #include "sys/fd.h"
 
 #define ATTRIBUTE "user.quorate.position"
@@ -123,38 +120,6 @@ storage_volume_uuid(StorageSet *set, const char *volid, GError **error)
         return NULL;
     }
     return g_strdup(uuid != NULL ? uuid : "");
-}
-
-/* Returns: (transfer full) (nullable): the dataset of @volid, if that is a zvol with a device */
-static char *
-locate_zvol(StorageSet *set, const char *volid)
-{
-    g_autofree char *place = locate(set, volid, NULL);
-    g_autofree char *device = place != NULL && place[0] != '/' ? zvol_path(place) : NULL;
-
-    return device != NULL && access(device, F_OK) == 0 ? g_steal_pointer(&place) : NULL;
-}
-
-bool
-storage_bookmark(StorageSet *set, const char *volid, const char *point, GError **error)
-{
-    g_autofree char *dataset = locate_zvol(set, volid);
-
-    return dataset == NULL || zfs_bookmark_replace(dataset, point, error);
-}
-
-bool
-storage_bookmark_check(StorageSet *set, const char *volid, const char *point, bool *is_written)
-{
-    g_autofree char *dataset = locate_zvol(set, volid);
-    g_autofree char *property = g_strconcat("written#", point, NULL);
-    g_autofree char *bytes = dataset != NULL ? zfs_get_one(dataset, property, NULL) : NULL;
-
-    if (bytes == NULL || !g_ascii_isdigit(*bytes)) {
-        return false;
-    }
-    *is_written = g_ascii_strtoull(bytes, NULL, 10) > 0;
-    return true;
 }
 
 bool

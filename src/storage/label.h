@@ -19,20 +19,5 @@ bool storage_label_write(StorageSet *set, const char *volid, const char *text, G
  *  Returns: (transfer full): "" on other storages */
 char *storage_volume_uuid(StorageSet *set, const char *volid, GError **error);
 
-/**
- * storage_bookmark:
- * @point: (nullable): a replication snapshot of the volume; NULL only removes the bookmark
- *
- * Gives a zvol its one bookmark, which outlives the pruning of @point and keeps no data. ZFS
- * refuses a plain rollback across it. Does nothing for other volumes, or if the pool has no
- * bookmarks.
- */
-bool storage_bookmark(StorageSet *set, const char *volid, const char *point, GError **error);
-
-/** storage_bookmark_check: @is_written: (out): the volume was written after @point.
- *  Returns: false if it has no such bookmark, or ZFS cannot tell */
-bool storage_bookmark_check(StorageSet *set, const char *volid, const char *point,
-                            bool *is_written);
-
 /** storage_is_written_since: whether ZFS reports that the volume differs from its @snapshot. */
 bool storage_is_written_since(StorageSet *set, const char *volid, const char *snapshot);

@@ -5,7 +5,6 @@
 #include <unistd.h>
 #include "storage/command.h"
 #include "storage/core/zfs_undo.h"
-#include "storage/zfspool_bookmark.h"
 #include "storage/zfspool_fork.h"
 #include "storage/zfspool_priv.h"
 #include "storage/zvol.h"
@@ -226,9 +225,8 @@ keep_writes(const char *what, GError **error)
     return true;
 }
 
-/* The new point makes `written` 0 again, by which a replica without a bookmark is known to be
- * unmodified. The snapshots that have arrived go last: while one is left, a repeated call writes
- * back again. */
+/* The new point makes `written` 0 again, by which a replica is known to be unmodified. The
+ * snapshots that have arrived go last: while one is left, a repeated call writes back again. */
 static bool
 write_back(const QSection *section, const char *name, const char *const *undo, GError **error)
 {
@@ -236,9 +234,7 @@ write_back(const QSection *section, const char *name, const char *const *undo, G
     g_autofree char *point = storage_point_name("0-0", g_get_real_time());
     g_autofree char *restored = g_strconcat(what, "@", point, NULL);
 
-    if (!zfs_bookmark_replace(what, NULL, error)
-        || !zfs_fork_roll_back(section, name, undo[0], error)
-        || !ZFS(error, "snapshot", restored)) {
+    if (!zfs_fork_roll_back(section, name, undo[0], error) || !ZFS(error, "snapshot", restored)) {
         return false;
     }
     for (int i = 1; undo[i] != NULL; i++) {

@@ -6,11 +6,10 @@
 #   failovers   FAILOVERS (default 10) power cuts back and forth, with a thin zvol. Only this part needs a third node.
 #   encrypted   a thick, encrypted zvol; also a hold, a rollback, a restore, and the removal of the replica and the sets
 #   twins       the zvol of a synchronous job
-#   edited      a replica zvol that is edited by hand, after which a tool prunes the run's snapshot or takes one of its own
 #   lvmthin     a thin logical volume
 # shellcheck source=tests/host/lib.sh
 . "$(dirname "$0")/lib.sh"
-parts=${PARTS:-failovers encrypted twins edited lvmthin}
+parts=${PARTS:-failovers encrypted twins lvmthin}
 sanoid=$("$(dirname "$0")/mkimage" "${DEBIAN_RELEASE:-12}" sanoid) || exit 2
 if [[ $parts == *failovers* ]]; then bed_up 3 --storage zfs; else bed_up 2 --storage zfs; fi
 
@@ -125,26 +124,6 @@ part_twins() {
     within 1200 job_has node2 "$id-0" '."in-sync" == 1'; ok "the synchronous job gets in sync"
     same "$(sum node1) $(on node1 zfs list -H -o name "tank/mirror/vm-$id-disk-0@twin" | wc -l)" "$(sum node2) 1" "with the VM's snapshot"
     quiet node2 qm stop "$id"
-}
-
-edit_replica() { quiet node2 sh -c "printf '\\$1' | dd of=$disk bs=1M seek=$1 conv=notrunc,fsync"; } # NUMBER below 8, at that MiB
-prune_points() { quiet node2 sh -c "zfs list -H -t snapshot -o name ${disk#/dev/zvol/} | grep @__replicate | xargs -n 1 zfs destroy"; }
-keeps_edit() { run_job node1; same "$? $(byte_at node2 "$(last_kept node2)" "$1") $(sum node2)" "0 $1 $(sum node1)" "$2"; } # NUMBER TEXT
-
-part_edited() {
-    id=104
-    add_zfs edit 1 64M && create 8 || return
-    edit_replica 1 && quiet node2 zfs snapshot "${disk#/dev/zvol/}@tool"
-    keeps_edit 1 "an edit before another tool's snapshot is kept as diverged data"
-    id=105 disk=${disk/104/105}
-    create 8 || return
-    edit_replica 2 && prune_points
-    keeps_edit 2 "and so is an edit before the run's snapshot is pruned"
-    id=106 disk=${disk/105/106}
-    create 8 || return
-    prune_points && write node1 3 3 && run_job node1
-    same "$? $(sets node2) $(sum node2)" "0  $(sum node1)" "pruning alone sets nothing aside"
-    for id in 104 105 106; do quiet node1 qm stop "$id"; done
 }
 
 part_lvmthin() {

@@ -165,10 +165,6 @@ write_one(Replica *record, StorageSet *set, const char *volid, const char *point
     g_auto(CopyLabel) label = { 0 };
 
     if (write_keeping_bitmaps(set, record->vmid, volid, text, &error)) {
-        if (!storage_bookmark(set, volid, has_point ? point : NULL, &error)) {
-            q_warn("VM %u: cannot remove an old bookmark of '%s', continuing: %s", record->vmid,
-                   volid, error->message);
-        }
         copy_label_expect(record, volid, now->position);
         return true;
     }
@@ -220,17 +216,12 @@ was_point_pruned(const Replica *replica, StorageSet *set, const char *volid, con
     return true;
 }
 
-/* Without a bookmark, a later snapshot hides whether the zvol was written before it, and so does
- * the pruning of @point. */
+/* A later snapshot of the administrator hides whether the zvol was written before it. */
 static bool
 has_left_point(const Replica *replica, StorageSet *set, const char *volid, const char *point)
 {
-    bool is_written = false;
-
-    if (storage_bookmark_check(set, volid, point, &is_written)) {
-        return is_written;
-    }
     g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, volid, NULL);
+
     if (chain == NULL) {
         return false;
     }

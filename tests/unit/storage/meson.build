@@ -6,7 +6,7 @@ foreach name : ['btrfs', 'dir', 'identity', 'image', 'state', 'transfer', 'uploa
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
-foreach name : ['bookmark', 'changes', 'fork']
+foreach name : ['changes', 'fork']
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: storage_dep),
     suite: 'unit', env: test_env, protocol: 'tap', timeout: 180)
 endforeach
