@@ -155,8 +155,10 @@ within 30 on node1 touch /etc/pve/written; ok "and the other node keeps quorum"
 on node1 sh -c 'pvecm leave --force 1 && pvecm create lab --votes 2 --link0 10.77.0.1 --link1 10.77.1.1' > /dev/null 2>&1
 add > /dev/null && clear_by_hand corosync.conf authkey && on node2 touch /etc/pve/own && within 60 kill_at database --replace 1
 ok "a replacement is killed"
+# The end of the entry raises config_version, and a Corosync that starts with an older file exits.
 on node1 curl -sfk --noproxy '*' https://127.0.0.1:8006/api2/json/cluster/config/join-undo -d node=node2 \
     --data-urlencode "join-secret=$(on node2 cat /var/lib/quorate/join.json | jq -r .secret)" > /dev/null &&
+    on node1 cat /etc/pve/corosync.conf | lab exec node2 -- tee /etc/corosync/corosync.conf > /dev/null &&
     on node2 sh -c 'rm /var/lib/pve-cluster/config.db*' && unit node2 start corosync && unit node2 start quorate-cfsd &&
     within 60 on node2 test -e /etc/pve/corosync.conf
 ok "its pending entry ends, and it gets the cluster's files"
