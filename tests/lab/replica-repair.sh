@@ -11,7 +11,7 @@ reads() { on "$1" qemu-io -r -U -f raw -c "read -q -P $2" "${3:-$disk}" > /dev/n
 is_intact() { reads "$1" "$vmid 0 8M" "${2:-$disk}"; }
 state_is() { job_has "$1" "$job" ".\"verify-state\" == \"$2\""; }
 sets() { on "$1" pvesr diverged list --output-format json | jq -r ".[] | select(.vmid == $vmid) | $2"; }
-has_intact_set() { is_intact "$1" "$(on "$1" pvesm path "$(sets "$1" '.volumes[0].kept' | head -1)")"; }
+has_intact_set() { is_intact "$1" "$(on "$1" pvesm path "$(sets "$1" '.volumes[-1].kept' | head -1)")"; }
 says_in_doctor() { lab_says "$1" on node3 pvecm doctor; }
 
 start_vm() { # STORAGE [options of the job]: the first 8 MiB have the byte VMID
