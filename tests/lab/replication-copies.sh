@@ -86,7 +86,13 @@ fail_at "vm-100-diverged-${name##*-}-1.raw"
 is "$(on node1 pvesr diverged discard "$name" 2>&1)" "*is being restored*" "the rest of the set is not discarded"
 soon 60 "*vm:100 (node1, stopped)*" "HA leaves the locked VM alone" on node2 ha-manager status
 quiet node1 qm unlock 100
-soon 180 "*vm:100 (node2, stopped)*" "and returns the unlocked one to its previous disks" on node2 ha-manager status
+during 10 ha_says node2 'vm:100 (node1, stopped)'
+ok "and the unlocked one, while it is to stay stopped"
+quiet node1 ha-manager set vm:100 --state started
+within 180 ha_has_started node2 100
+same "$(labels node2)" twotwo "a start returns it to its previous disks"
+quiet node2 qm stop 100
+soon 90 "*vm:100 (node2, stopped)*" "the VM stops there" on node2 ha-manager status
 within 60 on node2 pvesr run 100-0
 same "$(on node1 head -qc 3 "$images/vm-100-diverged-${name##*-}"-{0,1}.raw)" oneone "the next run completes the set again"
 fail_at "vm-100-diverged-${name##*-}-1.raw"
