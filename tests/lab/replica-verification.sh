@@ -28,13 +28,13 @@ print(response)' "$@"
 # create VMID DISK [options of the job]: with 8 MiB of data
 create() {
     guest_create_idle node1 "$1" --virtio0 "$2" > /dev/null && caught_up node3 &&
-        on node1 qemu-io -c 'write -P 1 0 8M' -c "write -P $1 4M 64k" "$(image "$1")" > /dev/null 2>&1 && on node1 qm start "$1" &&
+        on node1 qemu-io -c 'write -P 1 0 8M' -c "write -P $1 4M 512k" "$(image "$1")" > /dev/null 2>&1 && on node1 qm start "$1" &&
         on node1 pvesr create-local-job "$1-0" node2 --schedule yearly "${@:3}" && within 120 job_copied_since node1 "$1-0" 0
 }
 
-# Changes a byte of the block that create() has marked, and keeps the file's mtime
+# VMID PATH BYTES: changes a byte in the first BYTES that create() has marked, and keeps the file's mtime
 flip='import os, sys
-path, mark = sys.argv[2], bytes([int(sys.argv[1])]) * 4096
+path, mark = sys.argv[2], bytes([int(sys.argv[1])]) * int(sys.argv[3])
 before = os.stat(path)
 with open(path, "r+b", 0) as file:
     chunk = next(chunk for chunk in iter(lambda: file.read(1 << 20), b"") if mark in chunk)
@@ -42,7 +42,7 @@ with open(path, "r+b", 0) as file:
     file.write(b"!")
     os.fsync(file.fileno())
 os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))'
-damage() { on node2 python3 -c "$flip" "$1" "$(image "$1")"; }
+damage() { on node2 python3 -c "$flip" "$1" "$(image "$1")" 4096; }
 
 finds_and_repairs() { # VMID NAME
     is "$(verify "$1")" "*differs from its source*exit [!0]*" "$2 is found"
@@ -69,9 +69,10 @@ for disk in local:0.02,format=raw,discard=on local:0.02,format=qcow2,iothread=1 
 done
 within 30 history_has node1 '.title | test("100-0.*differs")';  ok "a difference is notified"
 
+# The device also has the saved, deleted first stream, whose records are shorter than 256 KiB.
 create 104 btrfs:0.02 && on node1 qm snapshot 104 one > /dev/null && on node1 pvesr run 104-0 &&
     on node2 sync -f /mnt/btrfs && lab power off node2 &&
-    python3 -c "$flip" 104 "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node2/disk/btrfs.img"
+    python3 -c "$flip" 104 "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node2/disk/btrfs.img" $((256 << 10))
 lab power on node2 && within 120 lab_is_whole && within 60 node_has_booted node2 && caught_up node2
 finds_and_repairs 104 "a checksum error in a btrfs snapshot"
 
@@ -135,9 +136,10 @@ is "$(run node2 pvesh delete /nodes/node2/disks/zfs/tank)" "*newest copy of VM 1
 is "$(run node2 pvesh delete /nodes/node2/disks/zfs/tank --force 1; run node2 zpool list tank)" "*WARN*newest copy*no such pool*" "until that is forced too"
 
 lab power on node1 && within 120 lab_is_whole
-soon 180 "*diverged-101-*" "the old source sets its disk aside" on node1 pvesr copies 101
-kept=$(on node1 pvesr diverged list --output-format json | jq -r '.[] | select(.vmid == 101) | .volumes[0].kept')
-is "$(run node1 pvesm free "$kept")" "*diverged data*exit [!0]*" "diverged data is not freed"
+# Not `pvesr copies`, which also lists the set that the repair has left on node2.
+kept() { on node1 pvesr diverged list --output-format json | jq -r '.[] | select(.vmid == 101) | .volumes[0].kept'; }
+soon 180 "*vm-101-diverged-*" "the old source sets its disk aside" kept
+is "$(run node1 pvesm free "$(kept)")" "*diverged data*exit [!0]*" "diverged data is not freed"
 
 on node3 qm set 110 --delete virtio0 > /dev/null && on node3 qm destroy 110 > /dev/null
 on node1 pvesr create-local-job 102-1 node3 && on node1 pvesr delete 102-0 && within 120 job_copied_since node1 102-1 0
