@@ -102,6 +102,7 @@ part_twins() {
     create 103
     quiet node1 qm start "$id" && quiet node1 pvesr create-local-job "$id-0" node2 --sync 1 && within 120 job_in_sync node1 "$id-0" &&
         vm_write node1 "$id" 11 && quiet node1 qm snapshot "$id" twin && quiet node1 qm stop "$id" && run_job node1 "$id-0"
+    ok "a synchronous job replicates a snapshot" || { on node1 pvesr log "$id-0" | sed 's/^/# /'; return; }
     isnt "$(on node1 zfs get -Hr -o value guid "tank/s$id/vm-$id-disk-0" | tail -n 1)" \
         "$(on node2 zfs get -Hr -o value guid "tank/s$id/vm-$id-disk-0" | tail -n 1)" "the newest snapshots of a synchronous job are twins"
     diverge node1 node2 22 && reverse node2
