@@ -49,12 +49,3 @@ guest_startup_is_held(uint32_t vmid)
 
     return strstr(text, word) != NULL && q_clock_boot_ms() < g_ascii_strtoll(text, NULL, 10);
 }
-
-bool
-guest_starts_ahead_of_ha(CfsClient *cfs, uint32_t vmid)
-{
-    g_auto(GuestHa) ha = { 0 };
-
-    return g_file_test(SHUTDOWN_STARTING_FILE, G_FILE_TEST_EXISTS)
-           && guest_ha_read(cfs, vmid, &ha, NULL) && ha.managed;
-}

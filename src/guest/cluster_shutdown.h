@@ -29,7 +29,3 @@ bool guest_cluster_shutdown_is_pending(void);
  */
 bool guest_startup_hold(const GArray *vmids, GError **error);
 bool guest_startup_is_held(uint32_t vmid);
-
-/** guest_starts_ahead_of_ha: after a cluster shutdown, an HA VM starts before HA is armed. Its QEMU
- *  needs the same options as if HA had started it. */
-bool guest_starts_ahead_of_ha(CfsClient *cfs, uint32_t vmid);

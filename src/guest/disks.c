@@ -13,6 +13,7 @@
 #include "guest/import.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/stored.h"
+#include "guest/record.h"
 #include "guest/release.h"
 #include "storage/activation.h"
 #include "storage/core/type.h"
@@ -225,25 +226,33 @@ guest_disks_describe(StorageSet *set, const GuestSection *section, GError **erro
 }
 
 bool
-guest_disks_fit_ha(StorageSet *set, const GuestSection *section, GError **error)
+guest_disks_fit_ha(CfsClient *cfs, StorageSet *set, uint32_t vmid, const GuestSection *section,
+                   GError **error)
 {
     g_autoptr(GPtrArray) drives = guest_drives(section, error);
+    g_auto(GuestRecord) record = { 0 };
 
-    for (guint i = 0; drives != NULL && i < drives->len; i++) {
+    if (drives == NULL || !guest_record_read(cfs, vmid, &record, error)) {
+        return false;
+    }
+    if (record.kind == GUEST_RECORD_NONE || record.kind == GUEST_RECORD_DEAD) {
+        return true;
+    }
+    for (guint i = 0; i < drives->len; i++) {
         const GuestDrive *drive = drives->pdata[i];
-        const char *cache = q_property_get(drive->options, "cache", "none");
         g_autoptr(GuestVolume) volume = !drive->cdrom && !guest_drive_is_empty(drive)
                                             ? open_volume(set, drive, OPEN_NONE, NULL)
                                             : NULL;
+        const char *safe = volume != NULL ? guest_ha_cache(drive, volume) : NULL;
 
-        if (volume != NULL && volume->shared && !q_is_word_of("none directsync", cache)) {
-            return q_set_error(
-                error, Q_ERROR_INVALID,
-                "%s: cache=%s on shared storage is not safe under HA: use none or directsync",
-                drive->id, cache);
+        if (safe != NULL) {
+            return q_set_error(error, Q_ERROR_INVALID,
+                               "%s: cache=%s on shared storage is not safe under HA: shut VM %u "
+                               "down first, and HA starts it with cache=%s",
+                               drive->id, q_property_get(drive->options, "cache", ""), vmid, safe);
         }
     }
-    return drives != NULL;
+    return true;
 }
 
 /* ------------------------------------------------------------------ making */

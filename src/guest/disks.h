@@ -29,9 +29,11 @@ char *guest_disk_prepare(StorageSet *set, const GuestCall *call, const char *id,
 
 /**
  * guest_disks_fit_ha: whether a guest may be put under HA as its disks are (S30): what goes through
- * a node's page cache to a shared disk is written after the guest's death. Errors: names the drive.
+ * a node's page cache to a shared disk is written after the guest's death. A stopped VM always may,
+ * because HA starts it with a safe mode. Errors: names the drive.
  */
-bool guest_disks_fit_ha(StorageSet *set, const GuestSection *section, GError **error);
+bool guest_disks_fit_ha(CfsClient *cfs, StorageSet *set, uint32_t vmid, const GuestSection *section,
+                        GError **error);
 
 /** guest_disk_check: what guest_disk_prepare() would refuse, without making anything. */
 bool guest_disk_check(StorageSet *set, const char *id, const char *value, GError **error);

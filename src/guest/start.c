@@ -201,6 +201,16 @@ guest_build_clear(GuestBuild *build)
     g_clear_pointer(&build->command, guest_command_free);
 }
 
+/* HA also guards a VM that starts before HA is armed after a cluster shutdown, and the disks that a
+ * running VM gets later. */
+static bool
+is_managed(const GuestCall *call)
+{
+    g_auto(GuestHa) ha = { 0 };
+
+    return guest_ha_read(call->cfs, call->vmid, &ha, NULL) && ha.managed;
+}
+
 bool
 guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *build, GError **error)
 {
@@ -233,7 +243,7 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     build->host.pci = build->pci;
     build->host.machine = build->machine;
     build->host.nets_mtu = build->nets_mtu;
-    build->host.guarded = guest_is_guarded(call) || guest_starts_ahead_of_ha(call->cfs, call->vmid);
+    build->host.guarded = guest_is_guarded(call) || is_managed(call);
     build->host.volumes = build->volumes;
     build->host.bridge_mtu = build->mtus;
     build->host.keyboard = guest_default_keyboard(call->cfs);

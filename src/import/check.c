@@ -75,7 +75,7 @@ static void
 check_ha(const ImportCheck *check)
 {
     g_autofree char *rules_text = import_source_text(check->source, HA_RULES_FILE);
-    g_autoptr(QSectionConfig) resources = import_sections(check, HA_RESOURCES_FILE);
+    QSectionConfig *resources = check->resources;
     g_autoptr(QSectionConfig) groups = import_sections(check, HA_GROUPS_FILE);
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
     guint count = q_section_config_sections(resources)->len;
@@ -277,8 +277,10 @@ import_check(const ImportSource *source, const char *node, ImportReport *report)
     g_autoptr(UserCfg) users = user_cfg_parse(users_text != NULL ? users_text : "");
     g_autoptr(GHashTable) containers = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     g_autoptr(GHashTable) vms = g_hash_table_new_full(NULL, NULL, NULL, g_free);
-    ImportCheck check = { source, node, report, storages, users, containers, vms };
+    ImportCheck check = { source, node, report, storages, users, NULL, containers, vms };
+    g_autoptr(QSectionConfig) resources = import_sections(&check, HA_RESOURCES_FILE);
 
+    check.resources = resources;
     import_check_guests(&check);
     import_check_storages(&check);
     check_users(&check);

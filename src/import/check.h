@@ -19,6 +19,7 @@ typedef struct {
     ImportReport *report;
     StorageConfig *storages;
     UserCfg *users;
+    QSectionConfig *resources;    /* of HA */
     GHashTable *containers, *vms; /* ID, as a pointer -> node */
 } ImportCheck;
 

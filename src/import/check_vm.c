@@ -30,18 +30,25 @@ read_mapping_file(const char *file, gpointer data, GError **error)
 }
 
 static void
-add_placeholder(GHashTable *volumes, const char *key, const char *volume)
+add_placeholder(const Vm *vm, GHashTable *volumes, const char *key, const char *volume,
+                bool is_marked_shared)
 {
+    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+    const QSection *storage = storage_config_find(vm->check->storages, id, NULL);
+    bool uses_librbd = storage != NULL && strcmp(q_section_type(storage), "rbd") == 0
+                       && !q_section_get_bool(storage, "krbd", false);
     GuestVolume *placeholder = g_new0(GuestVolume, 1);
 
-    placeholder->path = g_strdup_printf("/dev/%s", volume);
+    placeholder->path =
+        uses_librbd ? g_strdup("rbd:pool/image") : g_strdup_printf("/dev/%s", volume);
     placeholder->format = g_strdup("raw");
+    placeholder->shared = storage != NULL ? storage_section_is_shared(storage) : is_marked_shared;
     g_hash_table_insert(volumes, g_strdup(key), placeholder);
 }
 
 /* Returns: (transfer full): GuestHost.volumes, without activating a storage */
 static GHashTable *
-placeholder_volumes(const GuestSection *section)
+placeholder_volumes(const Vm *vm, const GuestSection *section)
 {
     GHashTable *volumes =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_volume_free);
@@ -52,15 +59,25 @@ placeholder_volumes(const GuestSection *section)
         const GuestDrive *drive = drives->pdata[i];
 
         if (!guest_drive_is_empty(drive)) {
-            add_placeholder(volumes, drive->id, guest_drive_file(drive));
+            add_placeholder(vm, volumes, drive->id, guest_drive_file(drive),
+                            q_property_bool(drive->options, "shared", false));
         }
     }
     for (guint i = 0; i < images->len; i++) {
         const GuestImage *image = images->pdata[i];
 
-        add_placeholder(volumes, image->key, image->volume);
+        add_placeholder(vm, volumes, image->key, image->volume, false);
     }
     return volumes;
+}
+
+static bool
+is_managed(const Vm *vm)
+{
+    g_autofree char *id = g_strdup_printf("%u", vm->guest->vmid);
+    const QSection *resource = q_section_config_find(vm->check->resources, id);
+
+    return resource != NULL && strcmp(q_section_get(resource, "state", ""), "ignored") != 0;
 }
 
 /* Builds QEMU's command line as a start does, with the source's CPU models and mappings. */
@@ -70,7 +87,7 @@ check_command(const Vm *vm, GError **error)
     g_autoptr(GuestConfig) next = guest_config_effective(vm->config);
     const GuestSection *section = guest_config_main(next);
     g_autoptr(QSectionConfig) models = import_sections(vm->check, "virtual-guest/cpu-models.conf");
-    g_autoptr(GHashTable) volumes = placeholder_volumes(section);
+    g_autoptr(GHashTable) volumes = placeholder_volumes(vm, section);
     g_autoptr(GHashTable) mapped = guest_mappings_find(section, vm->guest->node, read_mapping_file,
                                                        (gpointer)vm->check->source, error);
     GuestHost host = *vm->host;
@@ -78,12 +95,21 @@ check_command(const Vm *vm, GError **error)
     host.cpu_models = models;
     host.volumes = volumes;
     host.mapped = mapped;
+    host.guarded = is_managed(vm);
     if (strcmp(vm->guest->node, vm->check->node) != 0) {
         host.cpus = G_MAXINT16; /* its node's CPUs are not known */
         host.address_bits = 0;
     }
     g_autoptr(GuestCommand) command =
         mapped != NULL ? guest_qemu_command(vm->guest->vmid, section, &host, error) : NULL;
+    for (guint i = 0; command != NULL && i < command->notes->len; i++) {
+        const char *note = command->notes->pdata[i];
+
+        if (g_str_has_prefix(note, GUEST_WARNING)) {
+            import_report_add(vm->check->report, IMPORT_CHANGES, vm->subject, "%s",
+                              note + strlen(GUEST_WARNING));
+        }
+    }
     return command != NULL;
 }
 
@@ -107,10 +133,29 @@ check_machine(const Vm *vm)
     }
 }
 
+/* The check that precedes every start, on the VM's node with the source's storages. What that node
+ * has outside /etc/pve is not known here. */
 static void
+check_start(const Vm *vm, const GuestNeeds *needs)
+{
+    g_autoptr(GuestNode) node = guest_node_new(vm->guest->node, vm->check->storages, NULL, NULL);
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, true);
+
+    for (guint i = 0; i < obstacles->len; i++) {
+        const GuestObstacle *obstacle = obstacles->pdata[i];
+
+        import_report_add(vm->check->report,
+                          guest_obstacle_blocks(obstacle) ? IMPORT_STOPS : IMPORT_CHANGES,
+                          vm->subject, "%s", obstacle->text);
+    }
+}
+
+/* Returns: all are defined and supported */
+static bool
 check_storages(const Vm *vm, const GuestNeeds *needs, bool media)
 {
     g_autoptr(GPtrArray) ids = guest_needs_storages(needs, media);
+    bool are_usable = true;
 
     for (guint i = 0; i < ids->len; i++) {
         g_autofree char *fault = import_storage_fault(vm->check, ids->pdata[i]);
@@ -128,8 +173,10 @@ check_storages(const Vm *vm, const GuestNeeds *needs, bool media)
             import_report_add(
                 vm->check->report, media ? IMPORT_CHANGES : IMPORT_STOPS, vm->subject, "%s; %s",
                 fault, media ? "eject the CD-ROM image" : "move the disks before the import");
+            are_usable = false;
         }
     }
+    return are_usable;
 }
 
 static void
@@ -265,7 +312,9 @@ check_vm(const ImportCheck *check, const GuestHost *host, const ImportGuest *gue
     if (host != NULL) {
         check_machine(&vm);
     }
-    check_storages(&vm, needs, false);
+    if (check_storages(&vm, needs, false)) {
+        check_start(&vm, needs);
+    }
     check_storages(&vm, needs, true);
     check_unused_disks(&vm);
     check_host_resources(&vm, needs);

@@ -20,7 +20,6 @@ need_free(gpointer data)
     g_free(need->resource);
     g_free(need->tag);
     g_free(need->snapshot);
-    g_free(need->unsafe_cache);
     g_free(need->bridge);
     g_free(need);
 }
@@ -69,7 +68,6 @@ static void
 add_drive(GPtrArray *all, uint32_t vmid, const GuestDrive *drive)
 {
     const char *file = guest_drive_file(drive);
-    const char *cache = q_property_get(drive->options, "cache", "none");
     Need *need = NULL;
 
     if (guest_drive_is_empty(drive)) {
@@ -91,7 +89,6 @@ add_drive(GPtrArray *all, uint32_t vmid, const GuestDrive *drive)
             need->is_written = false;
         }
         need->replicate = q_property_bool(drive->options, "replicate", true);
-        need->unsafe_cache = q_is_word_of("none directsync", cache) ? NULL : g_strdup(cache);
     }
     need->shared = q_property_bool(drive->options, "shared", false);
 }

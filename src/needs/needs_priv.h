@@ -15,15 +15,14 @@ typedef enum {
 typedef struct {
     NeedKind kind;
     char *key;
-    char *volume;       /* (nullable): a volume ID or an absolute path */
-    char *storage;      /* (nullable): of the volume ID */
-    char *resource;     /* (nullable) */
-    char *tag;          /* NEED_DISK on a storage: guest_replica_tag() */
-    char *snapshot;     /* (nullable): the snapshot that names it */
-    char *unsafe_cache; /* (nullable): a cache mode that HA refuses on shared storage */
-    char *bridge;       /* (nullable): of a NIC that is connected */
-    bool owned;         /* its name says that it belongs to this VM */
-    bool shared;        /* shared=1 */
+    char *volume;   /* (nullable): a volume ID or an absolute path */
+    char *storage;  /* (nullable): of the volume ID */
+    char *resource; /* (nullable) */
+    char *tag;      /* NEED_DISK on a storage: guest_replica_tag() */
+    char *snapshot; /* (nullable): the snapshot that names it */
+    char *bridge;   /* (nullable): of a NIC that is connected */
+    bool owned;     /* its name says that it belongs to this VM */
+    bool shared;    /* shared=1 */
     bool replicate;
     bool is_written;      /* a disk without ro=1, or a cloud-init drive */
     bool hook_may_create; /* the resource, before the VM starts */

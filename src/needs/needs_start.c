@@ -330,21 +330,6 @@ check_disk(Check *check, const Need *need)
     return check->is_home ? NULL : check_replica(check, need);
 }
 
-/* Only HA starts a VM on another node, and it refuses such a disk. */
-static void
-check_cache(const Check *check, const Need *need)
-{
-    const GuestNodeStorage *storage =
-        need->storage != NULL ? g_hash_table_lookup(check->node->storages, need->storage) : NULL;
-
-    if (need->unsafe_cache != NULL && !check->is_home
-        && (storage != NULL ? storage->shared : need->shared)) {
-        obstacles_add(check->obstacles, GUEST_OBSTACLE_OTHER, need->key,
-                      "%s: cache=%s on shared storage is not safe under HA: use none or directsync",
-                      need->key, need->unsafe_cache);
-    }
-}
-
 /* The image is created wherever the VM starts. */
 static void
 check_cloudinit(const Check *check, const Need *need)
@@ -394,8 +379,6 @@ check_volumes(Check *check)
 
             if (obstacle != NULL) {
                 obstacle->is_disk = true;
-            } else {
-                check_cache(check, need);
             }
         } else if (need->kind == NEED_CLOUDINIT) {
             check_cloudinit(check, need);

@@ -31,7 +31,8 @@ host_value(const char *text, const char *name, int fallback)
     return strtol(digits, NULL, 10);
 }
 
-/* `local` and `shared` are folders, `lvm` and `krbd` devices; anything absolute is itself. */
+/* `local` and `shared` are folders, `lvm` and `krbd` devices, and `ceph` uses librbd; anything
+ * absolute is itself. */
 static GuestVolume *
 resolve(const char *file, bool cached)
 {
@@ -40,6 +41,12 @@ resolve(const char *file, bool cached)
     g_auto(FileVolume) volume = { 0 };
     GuestVolume *found = g_new0(GuestVolume, 1);
 
+    if (strcmp(storage, "ceph") == 0) {
+        found->path = g_strconcat("rbd:pool/", volume_id_name(id), NULL);
+        found->format = g_strdup("raw");
+        found->shared = true;
+        return found;
+    }
     if (q_is_word_of("lvm krbd", storage)) {
         found->path = g_build_filename("/dev", storage, volume_id_name(id), NULL);
         found->format = g_strdup("raw");

@@ -13,6 +13,16 @@ ok "the database of an old cluster" || exit
 report=$(import $old/config.db --dry-run)
 is "$(sed -n '/^Stops working:/,/^$/p' <<< "$report")" "*container 200: Quorate does not run*" "a dry run reports what stops working"
 has_no_vms; ok "and imports nothing"
+on node1 sh -ec 'mkdir -p $0/nodes/node1/qemu-server $0/ha; cd $0
+    printf "dir: shared\n\tpath /mnt/shared\n\tshared 1\n\ndir: far\n\tpath /mnt/shared\n\tnodes node2\n\n" > storage.cfg
+    printf "rbd: ceph\n\tmonhost 127.0.0.1\n" >> storage.cfg
+    printf "vm: 100\n\nvm: 102\n" > ha/resources.cfg
+    for vm in 100:shared:100/a.raw 101:shared:101/a.raw 102:ceph:vm-102-disk-0 103:far:103/a.raw; do
+        echo "virtio0: ${vm#*:},cache=writeback" > nodes/node1/qemu-server/${vm%%:*}.conf
+    done' /tmp/cached
+report=$(import /tmp/cached --dry-run)
+is "$(grep cache= <<< "$report")" "  VM 100: virtio0: cache=writeback*uses cache=none" "the report names the one disk whose cache mode HA changes"
+is "$report" "*VM 103: virtio0: storage 'far' is not available on node 'node1'*Changes:*" "and what the check of a start refuses"
 is "$(import $old/config.db)" "*Imported * files*" "an import"
 import --abort > /dev/null && has_no_vms; ok "is undone by --abort"
 

@@ -16,7 +16,7 @@ endforeach
 shared_labs = {
   'one-node': ['1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'],
   'one-node-life': ['1', 'storage-read-only', 'guest-life-short', 'node-disks-short', 'config-backup-short', 'stored-records'],
-  'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'pve-compat', 'firewall-api'],
+  'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'firewall-api'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
   'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'notify-short',

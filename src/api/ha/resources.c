@@ -364,7 +364,7 @@ disks_fit(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
     if (storages == NULL) {
         return false;
     }
-    return guest_disks_fit_ha(storages, guest_config_main(file->config), &cause)
+    return guest_disks_fit_ha(cfs, storages, vmid, guest_config_main(file->config), &cause)
            || api_blame(error, "sid", "%s", cause->message);
 }
 

@@ -25,6 +25,11 @@ typedef struct {
 void guest_volume_free(GuestVolume *volume);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestVolume, guest_volume_free)
 
+/** guest_ha_cache: (nullable): the cache mode that replaces that of @drive under HA, if any */
+const char *guest_ha_cache(const GuestDrive *drive, const GuestVolume *volume);
+
+#define GUEST_WARNING "WARN: " /* begins those of GuestCommand.notes that are warnings */
+
 typedef struct {
     const char *node;
     const char *run_dir;            /* /var/run/qemu-server */

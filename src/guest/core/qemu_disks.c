@@ -9,12 +9,45 @@ typedef struct {
     bool direct, no_flush, write_cache;
 } CacheMode;
 
+/* What a dead node still holds in its page cache reaches a shared disk after the recovered VM has
+ * begun to write (S30). The cache of librbd ends with QEMU. The guest sees the same write cache in
+ * both modes, so it migrates between them. */
+const char *
+guest_ha_cache(const GuestDrive *drive, const GuestVolume *volume)
+{
+    const char *cache = q_property_get(drive->options, "cache", "none");
+
+    if (drive->cdrom || !volume->shared || q_is_word_of("none directsync", cache)) {
+        return NULL;
+    }
+    if (g_str_has_prefix(volume->path, "rbd:")) {
+        return strcmp(cache, "unsafe") == 0 ? "writeback" : NULL;
+    }
+    return strcmp(cache, "writethrough") == 0 ? "directsync" : "none";
+}
+
+static const char *
+cache_name(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume)
+{
+    const char *given =
+        q_property_get(drive->options, "cache", drive->cdrom ? "writeback" : "none");
+    const char *safe = build->host->guarded ? guest_ha_cache(drive, volume) : NULL;
+
+    if (safe == NULL) {
+        return given;
+    }
+    qemu_note(build,
+              GUEST_WARNING "%s: cache=%s on shared storage is not safe under HA, so the disk uses "
+                            "cache=%s",
+              drive->id, given, safe);
+    return safe;
+}
+
 static bool
 cache_mode(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume, CacheMode *mode,
            GError **error)
 {
-    const char *cache =
-        q_property_get(drive->options, "cache", drive->cdrom ? "writeback" : "none");
+    const char *cache = cache_name(build, drive, volume);
     bool none = strcmp(cache, "none") == 0;
     bool directsync = strcmp(cache, "directsync") == 0;
 
@@ -23,14 +56,6 @@ cache_mode(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume,
     mode->write_cache = !directsync && strcmp(cache, "writethrough") != 0;
     if (drive->cdrom) {
         return true;
-    }
-    /* What a dead node still holds in its page cache reaches a shared disk after the recovered
-     * guest has begun to write (S30). */
-    if (build->host->guarded && volume->shared && !(none || directsync)) {
-        return q_set_error(
-            error, Q_ERROR_INVALID,
-            "%s: cache=%s on shared storage is not safe under HA: use none or directsync",
-            drive->id, cache);
     }
     if (build->host->guarded && volume->shared && volume->cached) {
         return q_set_error(

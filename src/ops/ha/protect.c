@@ -120,7 +120,8 @@ plan_vm(Ops *ops, StorageSet *set, const GuestFile *file, const ProtectQuery *qu
     survey->replicated = disks->len > 0;
     if (guest_get_bool(section, "template", false)) {
         q_set_error(&refusal, Q_ERROR_INVALID, "it is a template, which never runs");
-    } else if (guest_disks_fit_ha(set, section, &refusal) && survey->replicated) {
+    } else if (guest_disks_fit_ha(ops_cfs(ops, NULL), set, file->vmid, section, &refusal)
+               && survey->replicated) {
         protect_room_check(ops, set, file, query, &refusal);
     }
     survey->plan = protect_plan_new(query);

@@ -134,7 +134,7 @@ test_start(Fixture *fixture, gconstpointer data)
         { "scsi0: shelf:100/vm-100-disk-0.raw,ro=1\nide2: shelf:iso/b.iso,media=cdrom\n", NULL },
         { "hookscript: shelf:snippets/h\n", NULL },
         { "scsi0: near:100/gone.raw\n", "scsi0: no image" },
-        { "scsi0: far:100/vm-100-disk-0.raw,cache=writeback\n", "not safe under HA" },
+        { "scsi0: far:100/vm-100-disk-0.raw,cache=writeback\n", NULL },
         { "scsi0: /srv/a.raw\n", "scsi0: no file" },
         { "scsi0: /dev/disk/by-id/wwn-1\n", NULL },
         { "scsi0: /dev/sdb\n", "may be a different disk" },
