@@ -1,6 +1,6 @@
 """Events that test availability. Each has a round to itself, and creates the VMs that it needs for that round.
 
-node_events.py, guest_events.py and disk_events.py have the events, and event_list.py collects them.
+The files *_events.py have the events, and event_list.py collects them.
 """
 import contextlib
 import random
