@@ -40,6 +40,21 @@ storage_fork(StorageSet *set, CfsClient *cfs, const char *from, const char *snap
            || q_prefix_error(error, "cannot create '%s' as a clone of '%s': ", to, from);
 }
 
+bool
+storage_fork_shrink(StorageSet *set, const char *volid, uint64_t size_bytes, GError **error)
+{
+    g_autoptr(VolumeId) id = NULL;
+    const Storage *storage = find_storage(set, volid, &id, error);
+
+    if (storage == NULL) {
+        return false;
+    }
+    const StoragePlugin *plugin = storage_plugin(storage);
+    return plugin->shrink != NULL
+               ? plugin->shrink(storage_section(storage), volume_id_name(id), size_bytes, error)
+               : q_set_error(error, Q_ERROR_UNSUPPORTED, "'%s' cannot be shrunk", volid);
+}
+
 uint64_t
 storage_referenced_bytes(StorageSet *set, const char *volid)
 {

@@ -21,6 +21,10 @@ bool storage_can_fork(StorageSet *set, const char *volid);
 bool storage_fork(StorageSet *set, CfsClient *cfs, const char *from, const char *snapshot,
                   const char *to, GError **error);
 
+/** storage_fork_shrink: discards all of @volid beyond @size_bytes, so it must not be a VM's disk.
+ *  Errors: Q_ERROR_UNSUPPORTED on a storage without forks */
+bool storage_fork_shrink(StorageSet *set, const char *volid, uint64_t size_bytes, GError **error);
+
 /** storage_referenced_bytes: the data of a ZFS volume, including what it shares with its origin and
  *  what therefore is not in its used_bytes. 0 on other storages, and if it is unknown. */
 uint64_t storage_referenced_bytes(StorageSet *set, const char *volid);

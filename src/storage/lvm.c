@@ -333,6 +333,15 @@ lvm_resize(const QSection *section, const char *name, uint64_t size_bytes, GErro
     return storage_command(NULL, error, "lvextend", "-L", size, volume, NULL);
 }
 
+static bool
+lvm_shrink(const QSection *section, const char *name, uint64_t size_bytes, GError **error)
+{
+    g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT "k", (size_bytes + 1023) / 1024);
+    g_autofree char *volume = lv(section, name);
+
+    return storage_command(NULL, error, "lvreduce", "-f", "-L", size, volume, NULL);
+}
+
 static char *
 lvm_rename(const QSection *section, const char *name, uint32_t vmid, const char *wanted,
            GError **error)
@@ -530,6 +539,7 @@ const StoragePlugin storage_lvmthin = {
     .make_template = lvm_make_template,
     .clone = lvm_clone,
     .fork = lvm_fork,
+    .shrink = lvm_shrink,
     .open_snapshot = lvm_open_snapshot,
     .close_snapshot = lvm_close_snapshot,
 };

@@ -114,10 +114,12 @@ typedef struct {
     char *(*rename)(const QSection *section, const char *name, uint32_t vmid, const char *wanted,
                     GError **error);
 
-    /* (nullable): as storage_fork(), under the storage's lock, and storage_fork_reclaim() */
+    /* (nullable): as storage_fork(), under the storage's lock, storage_fork_reclaim() and
+     * storage_fork_shrink() */
     bool (*fork)(const QSection *section, const char *from, const char *snapshot, const char *to,
                  GError **error);
     bool (*reclaim)(const QSection *section, const char *name, GError **error);
+    bool (*shrink)(const QSection *section, const char *name, uint64_t size_bytes, GError **error);
 
     /** open_snapshot: makes a snapshot readable. @inside (out) (transfer full): its name in the
      *  image, if it is one of the image's own. Returns: (transfer full): as path() */

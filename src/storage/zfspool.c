@@ -766,6 +766,7 @@ const StoragePlugin storage_zfspool = {
     .clone = zfs_clone,
     .rename = zfs_rename,
     .fork = zfs_fork,
+    .shrink = zfs_resize,
     .reclaim = zfs_fork_reclaim,
     .open_snapshot = zfs_open_snapshot,
     .close_snapshot = zfs_close_snapshot,

@@ -124,6 +124,30 @@ part_no_base() {
     same "$? $(sums node1)" "0 $(sums node2)" "the replica outlives the set"
 }
 
+# The set that is restored is smaller than the other copy, and shares no snapshot with it.
+part_restored() {
+    local first second
+    old_part() { on "$1" sh -c 'head -c 10739712 "$0" | cksum' "$(image 0)"; }
+    create 107
+    protect && quiet node1 pvesr disable "$id-0" && within 60 jobs_rest node1 && quiet node1 qm snapshot "$id" first
+    first=$(old_part node1)
+    on node1 dd if=/dev/urandom "of=$(image 0)" bs=64k seek=32 count=1 conv=notrunc,fsync status=none
+    quiet node1 qm resize "$id" virtio0 +1M && quiet node1 qm snapshot "$id" second && second=$(sums node1) &&
+        diverge node1 node2 22 && reverse node2 &&
+        quiet node2 qm resize "$id" virtio0 +3M &&
+        on node2 dd if=/dev/urandom "of=$(image 0)" bs=64k seek=168 count=24 conv=notrunc,fsync status=none &&
+        quiet node1 pvesr diverged restore "$(sets node1)" && run_job node1 "$id-0"
+    same "$? $(sums node2)" "0 $(sums node1)" "after the restore of a set from before a resize, the VM gets a replica"
+    is "$(exported node2 "$(sets node2)")" "99 *" "and its previous disks are kept"
+    on node1 dd if=/dev/urandom "of=$(image 0)" bs=64k seek=48 count=1 conv=notrunc,fsync status=none && run_job node1 "$id-0"
+    same "$? $(sums node2)" "0 $(sums node1)" "the next run continues"
+    isnt "$(on node1 pvesr log "$id-0")" "*@(full sync|comparing)*" "with the changes only"
+    quiet node1 qm migrate "$id" node2 && quiet node2 qm rollback "$id" second
+    same "$? $(sums node2)" "0 $second" "the replica has the VM's last snapshot"
+    quiet node2 qm delsnapshot "$id" second && quiet node2 qm rollback "$id" first
+    same "$? $(old_part node2)" "0 $first" "and the data of the one from before it grew"
+}
+
 part_linked() {
     id=106
     add_storage
@@ -138,4 +162,4 @@ part_linked() {
     isnt "$(on node1 pvesm list "$storage")" "*diverged*" "the previous replica is discarded"
 }
 
-for part in ${parts:-life equal interrupted twins no_base linked}; do "part_$part"; done
+for part in ${parts:-life equal interrupted twins no_base restored linked}; do "part_$part"; done

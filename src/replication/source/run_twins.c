@@ -80,7 +80,7 @@ everything(Run *run, guint n, const char *reason)
 
 typedef struct {
     const Run *run;
-    const char *volid, *snapshot;
+    const char *volid, *base, *snapshot;
     JsonObject *changes;
     GError *error;
     int is_done; /* atomic */
@@ -95,8 +95,8 @@ scan_in_thread(gpointer data)
         run->run->cancel != NULL ? g_object_ref(run->run->cancel) : g_cancellable_new();
 
     g_cancellable_push_current(cancel);
-    scan->changes = twins_changes(run->set, run->job->vmid, scan->volid,
-                                  run_twin_base(run, scan->volid), scan->snapshot, &scan->error);
+    scan->changes = twins_changes(run->set, run->job->vmid, scan->volid, scan->base, scan->snapshot,
+                                  &scan->error);
     g_cancellable_pop_current(cancel);
     g_atomic_int_set(&scan->is_done, 1);
     return NULL;
@@ -104,17 +104,18 @@ scan_in_thread(gpointer data)
 
 /* Either node may take hours for its changes. @theirs: (inout): asked for if it is NULL */
 static GArray *
-find_candidates(Run *run, guint n, const char *snapshot, JsonObject **theirs, GError **error)
+find_candidates(Run *run, guint n, const char *base, const char *snapshot, JsonObject **theirs,
+                GError **error)
 {
     g_autofree char *tpm = guest_volume_of(guest_config_main(run->file->config), "tpmstate0");
 
     if (g_strcmp0(tpm, run->volumes->pdata[n]) == 0) {
         return everything(run, n, NULL); /* it is small, and no mirror keeps its twins equal */
     }
-    if (strcmp(run_twin_base(run, run->volumes->pdata[n]), TWINS_NO_BASE) == 0) {
+    if (strcmp(base, TWINS_NO_BASE) == 0) {
         return everything(run, n, "it shares no snapshot with its replica");
     }
-    Scan scan = { run, run->volumes->pdata[n], snapshot };
+    Scan scan = { run, run->volumes->pdata[n], base, snapshot };
     GThread *thread = g_thread_new("scan", scan_in_thread, &scan);
 
     if (*theirs == NULL && ask(run, n, NULL, error)) {
@@ -147,14 +148,31 @@ run_scan_twins(Run *run, guint n, GError **error)
         || !storage_snapshot(run->set, volid, name, error)) {
         return NULL;
     }
-    GArray *candidates = find_candidates(run, n, name, &theirs, error);
+    GArray *candidates = find_candidates(run, n, run_twin_base(run, volid), name, &theirs, error);
     points_remove(run->set, volid, name);
     return candidates;
 }
 
+/* The replica equals @previous up to that one's end, so the disk is compared in full only once. */
+static GArray *
+changes_since(Run *run, guint n, const char *previous, uint64_t previous_bytes,
+              const char *snapshot, GError **error)
+{
+    g_autoptr(JsonObject) unchanged = json_object_new();
+    g_autoptr(GArray) none = q_ranges_new(), beyond = q_ranges_new();
+    uint64_t end = previous_bytes / REPLICATION_BLOCK_BYTES * REPLICATION_BLOCK_BYTES;
+
+    q_ranges_put(unchanged, "written", none);
+    q_ranges_put(unchanged, "holes", none);
+    q_ranges_add(beyond, end, G_MAXUINT64);
+    g_autoptr(GArray) changes = find_candidates(run, n, previous, snapshot, &unchanged, error);
+    return changes != NULL ? q_ranges_union(changes, beyond) : NULL;
+}
+
+/* @size_bytes: (out): of the disk in @snapshot, if there are @candidates */
 static bool
 send_snapshot(Run *run, guint n, const StorageSnapshot *snapshot, const GArray *candidates,
-              GError **error)
+              uint64_t *size_bytes, GError **error)
 {
     const char *volid = run->volumes->pdata[n];
     g_autofree char *path =
@@ -167,6 +185,7 @@ send_snapshot(Run *run, guint n, const StorageSnapshot *snapshot, const GArray *
                     && replication_transfer(run->stream, n, image, REPLICATION_COMPARE, &hints,
                                             &run->figures, error));
 
+    *size_bytes = image != NULL ? replication_image_size(image) : 0;
     replication_image_close(image);
     if (path != NULL) {
         storage_snapshot_close(run->set, volid, snapshot->name);
@@ -184,7 +203,9 @@ run_send_twins(Run *run, guint n, GError **error)
         twins_chain(run->set, run->job->vmid, volid, run->file->config, error);
     g_autoptr(JsonObject) theirs = NULL;
     g_autoptr(GArray) candidates = q_ranges_new();
-    bool is_behind_base = strcmp(base, TWINS_NO_BASE) == 0;
+    bool has_no_base = strcmp(base, TWINS_NO_BASE) == 0, is_behind_base = has_no_base;
+    const char *previous = NULL;
+    uint64_t previous_bytes = 0;
 
     if (!is_behind_base) {
         run_sayf(run, "incremental sync '%s' (%s => %s)", volid, base, run->point);
@@ -201,11 +222,18 @@ run_send_twins(Run *run, guint n, GError **error)
             is_behind_base = is_behind_base || strcmp(snapshot->name, base) == 0;
             continue;
         }
-        /* What was sent for an earlier snapshot is a change on the target too. */
         g_autoptr(GArray) earlier = g_steal_pointer(&candidates);
-        g_autoptr(GArray) own = find_candidates(run, n, snapshot->name, &theirs, error);
-        candidates = own != NULL ? q_ranges_union(earlier, own) : NULL;
-        if (candidates == NULL || !send_snapshot(run, n, snapshot, candidates, error)) {
+        if (has_no_base && previous != NULL) {
+            candidates = changes_since(run, n, previous, previous_bytes, snapshot->name, error);
+        } else {
+            /* What was sent for an earlier snapshot is a change on the target too. */
+            g_autoptr(GArray) own = find_candidates(run, n, base, snapshot->name, &theirs, error);
+
+            candidates = own != NULL ? q_ranges_union(earlier, own) : NULL;
+        }
+        previous = snapshot->name;
+        if (candidates == NULL
+            || !send_snapshot(run, n, snapshot, candidates, &previous_bytes, error)) {
             return q_prefix_error(error, "snapshot '%s' of '%s': ", snapshot->name, volid);
         }
         if (is_last) {

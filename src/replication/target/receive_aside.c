@@ -217,24 +217,25 @@ choose_start(const Receiver *receiver, Plan *plan, GError **error)
     }
     if (volume->aside_base != NULL) {
         plan->start = forks ? START_FORK_BASE : START_COPY;
-    } else if (found->size_bytes > volume->size) {
-        plan->start = START_EMPTY;
     } else if (forks) {
         plan->start = START_FORK_HEAD;
     } else {
-        plan->start = volume->offered != NULL ? START_EMPTY : START_COPY;
+        bool is_useful = volume->offered == NULL && found->size_bytes <= volume->size;
+
+        plan->start = is_useful ? START_COPY : START_EMPTY;
     }
     return true;
 }
 
 static bool
-prefers_stream(const Plan *plan)
+prefers_stream(const Receiver *receiver, const Plan *plan)
 {
-    return plan->start == START_FORK_HEAD && plan->volume->offered != NULL;
+    return plan->start == START_FORK_HEAD && plan->volume->offered != NULL
+           && !receive_can_begin_twins(receiver, plan->volume);
 }
 
-/* Without a common snapshot, only a full stream brings the VM's snapshots. It is used if it fits.
- */
+/* Without a common snapshot or twins, only a full stream brings the VM's snapshots. It is used if
+ * it fits. */
 static bool
 check_room(const Receiver *receiver, GArray *plans, GError **error)
 {
@@ -247,7 +248,7 @@ check_room(const Receiver *receiver, GArray *plans, GError **error)
         if (needs_room) {
             g_ptr_array_add(needed, plan->from);
         }
-        if (needs_room || prefers_stream(plan)) {
+        if (needs_room || prefers_stream(receiver, plan)) {
             g_ptr_array_add(wanted, plan->from);
         }
     }
@@ -257,7 +258,7 @@ check_room(const Receiver *receiver, GArray *plans, GError **error)
     for (guint i = 0; i < plans->len; i++) {
         Plan *plan = &g_array_index(plans, Plan, i);
 
-        plan->start = prefers_stream(plan) ? START_EMPTY : plan->start;
+        plan->start = prefers_stream(receiver, plan) ? START_EMPTY : plan->start;
     }
     return true;
 }
@@ -323,7 +324,7 @@ start_replica(const Receiver *receiver, const Plan *plan, const char *kept, GErr
                    : storage_fork(set, receiver->cfs, kept, volume->aside_base, volume->volid,
                                   error);
     }
-    if (volume->offered != NULL) {
+    if (volume->offered != NULL && !receive_can_begin_twins(receiver, volume)) {
         volume->declined = "it has no space for a full new replica beside its diverged data";
         g_clear_pointer(&volume->offered, g_ptr_array_unref);
     }

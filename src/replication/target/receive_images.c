@@ -5,6 +5,7 @@
 #include "guest/release.h"
 #include "replication/target/receive_priv.h"
 #include "replication/target/repair_backup.h"
+#include "storage/fork.h"
 #include "storage/volume.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -60,8 +61,11 @@ fit_image(Receiver *receiver, Volume *volume, GError **error)
         return false;
     }
     if (there->size_bytes > volume->size) {
-        return guest_free_volume(receiver->set, receiver->cfs, receiver->vmid, volume->volid, error)
-               && receive_make_image(receiver, volume, error);
+        /* A fork of diverged data saves the space and the traffic of a new image. */
+        return storage_fork_shrink(receiver->set, volume->volid, volume->size, NULL)
+               || (guest_free_volume(receiver->set, receiver->cfs, receiver->vmid, volume->volid,
+                                     error)
+                   && receive_make_image(receiver, volume, error));
     }
     return there->size_bytes == volume->size
            || storage_resize(receiver->set, receiver->cfs, volume->volid, volume->size, error);

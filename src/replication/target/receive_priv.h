@@ -171,6 +171,8 @@ bool receive_needs_run(const Receiver *receiver);
  *  stream could begin there. Borrowed from @volume. */
 const char *receive_twin_base(const Volume *volume, GPtrArray *ours);
 void receive_choose_twins(Receiver *receiver); /* volumes with a base come as blocks */
+/* Whether @volume can come as blocks and twins, although it shares no snapshot with the source. */
+bool receive_can_begin_twins(const Receiver *receiver, const Volume *volume);
 bool receive_keep_previous(Receiver *receiver, GError **error);
 /** receive_answer_twins: (transfer full): by volume, the name of its base, or "" */
 JsonObject *receive_answer_twins(const Receiver *receiver);

@@ -107,19 +107,38 @@ receive_twin_base(const Volume *volume, GPtrArray *ours)
                : NULL;
 }
 
-/* An incomplete replica has twins if it began from diverged data. */
-static const char *
-base_of_partial(const Receiver *receiver, const Volume *volume)
+bool
+receive_can_begin_twins(const Receiver *receiver, const Volume *volume)
 {
-    g_autoptr(StorageVolume) found = volume->twins != NULL && volume->offered != NULL
+    /* A source that counts no attempts does not know TWINS_NO_BASE. */
+    return (volume->twins != NULL || volume->spare_twins != NULL) && volume->offered != NULL
+           && volume->attempt >= 0 && !receiver->is_migration;
+}
+
+/* An incomplete replica that began from diverged data has twins, or gets them if it shares no
+ * snapshot with the source. */
+static const char *
+base_of_partial(const Receiver *receiver, Volume *volume)
+{
+    bool can_begin = receiver->aside != NULL && receive_can_begin_twins(receiver, volume);
+    g_autoptr(StorageVolume) found = can_begin || (volume->twins != NULL && volume->offered != NULL)
                                          ? storage_volume_stat(receiver->set, volume->volid, NULL)
                                          : NULL;
     g_autoptr(GPtrArray) ours =
-        found != NULL && found->size_bytes <= volume->size
-            ? twins_chain(receiver->set, receiver->vmid, volume->volid, NULL, NULL)
-            : NULL;
+        found != NULL ? twins_chain(receiver->set, receiver->vmid, volume->volid, NULL, NULL)
+                      : NULL;
 
-    return ours != NULL ? receive_twin_base(volume, ours) : NULL;
+    if (ours == NULL) {
+        return NULL;
+    }
+    const char *base = found->size_bytes <= volume->size ? receive_twin_base(volume, ours) : NULL;
+    if (base != NULL || !can_begin || chain_base(volume->offered, ours) >= 0) {
+        return base;
+    }
+    if (volume->twins == NULL) {
+        volume->twins = g_steal_pointer(&volume->spare_twins);
+    }
+    return TWINS_NO_BASE;
 }
 
 void
