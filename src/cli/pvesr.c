@@ -103,12 +103,16 @@ tell_diverged(const CliCall *call)
     g_autofree char *here = q_node_name();
     g_autoptr(JsonArray) sets =
         strcmp(q_json_string(call->given, "node", here), here) == 0 ? diverged_list() : NULL;
+    const char *guest = q_json_string(call->given, "guest", NULL);
 
     fflush(stdout);
     for (guint i = 0; sets != NULL && i < json_array_get_length(sets); i++) {
         JsonObject *set = json_array_get_object_element(sets, i);
         g_autofree char *time = time_text(q_json_int(set, "time", 0));
 
+        if (guest != NULL && g_ascii_strtoll(guest, NULL, 10) != q_json_int(set, "vmid", 0)) {
+            continue;
+        }
         fprintf(stderr,
                 "WARN: data of VM %" G_GINT64_FORMAT " that only this node had was set aside at %s "
                 "as %s: pvesr diverged list|export|restore|discard\n",

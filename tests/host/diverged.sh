@@ -24,6 +24,7 @@ last_kept() { on "$1" sh -c 'lvchange -ay -K "vg/${0#*:}" 2> /dev/null; pvesm pa
 space() { on "$1" pvesh get "/nodes/$1/storage/$storage/status" --output-format json | jq "$2"; } # NODE FILTER
 status() { on "$1" pvesh get "/nodes/$1/replication/$id-0/status" --output-format json | jq -r "$2"; }
 is_protected() { job_has "$1" "$id-0" ".state == \"ok\" and .last_sync > $2"; } # NODE SINCE
+is_full() { [ "$(space "$1" '.used * 100 / .total | floor')" -ge 70 ]; } # NODE
 node_time() { on "$1" date +%s; }
 run_job() { within 600 on "$1" pvesr run "$id-0"; }
 rotate() { [ "$storage" = thin ] || on_both 'sanoid --cron --force-update'; }
@@ -71,8 +72,8 @@ takes_over() {
 part_failovers() {
     local from=node1 to=node2 used since n
     id=100
-    add_zfs full 1 128M && create 88 || return
-    [ "$(space node2 '.used * 100 / .total | round')" -ge 69 ]; ok "the target's storage is as full"
+    add_zfs full 1 128M && create 90 || return
+    within 120 is_full node2; ok "the target's storage is as full"
     quiet node1 ha-manager add "vm:$id" --max-loss unlimited
     for ((n = 1; n <= ${FAILOVERS:-10}; n++)); do
         within 900 ha_has_started "$from" "$id" && rotate && run_job "$from" && rotate
