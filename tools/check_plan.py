@@ -19,6 +19,7 @@ class Test:
     scripts: frozenset[str]  # the file names of the programs that it runs
     alone: bool  # no other test runs beside it
     quiet: bool  # only other tests about timing do
+    priority: int = 0
 
 
 def read_list(path: pathlib.Path) -> list[list[str]]:
@@ -41,12 +42,19 @@ def read_tests(build: pathlib.Path) -> list[Test]:
     for row in json.loads(text):
         suites = frozenset(suite.partition(":")[2] for suite in row["suite"])
         scripts, alone = scripts_of(row["cmd"]), not row["is_parallel"]
-        tests.append(Test(row["name"], suites, scripts, alone, alone or bool(scripts & timing)))
+        tests.append(Test(row["name"], suites, scripts, alone, alone or bool(scripts & timing), row["priority"]))
     return tests
 
 
 def of_make_check(tests: list[Test]) -> list[Test]:
     return [test for test in tests if not test.suites & {"lint", "lab-more", "soak"}]
+
+
+def names_in_order(tests: list[Test]) -> list[str]:
+    """Meson starts tests in the order of their names on its command line, and waits for all before one that runs alone."""
+    durations = read_durations()
+    ordered = sorted(tests, key=lambda test: (test.alone, -test.priority, -durations.get(test.name, 0), test.name))
+    return list(dict.fromkeys(test.name for test in ordered))
 
 
 def read_durations() -> dict[str, int]:
