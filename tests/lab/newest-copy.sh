@@ -55,7 +55,9 @@ on node2 qm start 100 > /dev/null && vm_write node2 100 55 && run_job node2 100-
 same "$(content_of node1 100 disk)/$(content_of node1 100 diverged)" 55/44 "volumes keep their positions without the system disk's records"
 
 on node2 qm migrate 100 node3 --online --with-local-disks --force > /dev/null && vm_write node3 100 66 && run_job node3 100-0 &&
-    on node3 qm migrate 100 node1 --online --with-local-disks > /dev/null && vm_write node1 100 77 && run_job node1 100-0
+    since=$(now_s) && on node3 qm migrate 100 node1 --online --with-local-disks > /dev/null && within 60 job_copied_since node1 100-0 "$since"
+ok "a job runs at once on a node to which its VM returns"
+vm_write node1 100 77 && run_job node1 100-0
 same "$(content_of node3 100 disk)/$(content_of node3 100 diverged)/$(content_of node1 100 diverged)" 77//44 "migrations leave no diverged data"
 
 on node1 pvesr update 100-0 --sync 1 && within 60 job_in_sync node1 100-0 && on node1 qm stop 100 > /dev/null

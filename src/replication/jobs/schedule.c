@@ -423,7 +423,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         g_autoptr(GPtrArray) ours = local_jobs(jobs, &turn);
         replication_forget_gone(jobs);
         if (job_source_is_outdated(jobs, &turn)) {
-            job_source_take_jobs(cfs, &turn, NULL);
+            job_source_take_jobs(cfs, jobs, &turn, NULL);
         } else if (!replication_shutdown_is_flushing()) {
             g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
             welcome_back(look->schedule, jobs, &turn, online);

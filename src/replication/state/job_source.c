@@ -40,12 +40,38 @@ turn_round(const char *text, gpointer data, GError **error)
     return q_section_config_text(config);
 }
 
+static bool
+has_arrived(const ReplicationJob *job, const JobSource *local)
+{
+    return job_source_has_vm(local->here, job->vmid) && g_strcmp0(job->source, local->node) != 0;
+}
+
+/* A7: the last run from an earlier stay of the VM on this node says nothing about its replica. */
+static void
+request_runs(GPtrArray *jobs, const JobSource *local)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        g_auto(ReplicationState) state = { 0 };
+        g_autoptr(GError) error = NULL;
+
+        if (has_arrived(job, local)) {
+            replication_read_state(job->id, &state);
+        }
+        if (state.last_try_s != 0 && !replication_is_running(&state)
+            && !replication_request_now(job->id, &error)) {
+            q_warn("job %s: cannot request a run, so it follows its schedule: %s", job->id,
+                   error->message);
+        }
+    }
+}
+
 bool
 job_source_is_outdated(GPtrArray *jobs, const JobSource *local)
 {
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
-        if (job_source_has_vm(local->here, job->vmid) && g_strcmp0(job->source, local->node) != 0) {
+        if (has_arrived(job, local)) {
             q_notice("job %s: VM %u is now on this node, which becomes the source", job->id,
                      job->vmid);
             return true;
@@ -55,8 +81,9 @@ job_source_is_outdated(GPtrArray *jobs, const JobSource *local)
 }
 
 bool
-job_source_take_jobs(CfsClient *cfs, const JobSource *local, GError **error)
+job_source_take_jobs(CfsClient *cfs, GPtrArray *jobs, const JobSource *local, GError **error)
 {
+    request_runs(jobs, local); /* first, so that an interruption repeats it */
     return cfs_modify(cfs, REPLICATION_CFG, turn_round, (gpointer)local, error);
 }
 
@@ -68,5 +95,6 @@ replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error)
     JobSource local = { cfs_client_node(cfs), g_array_append_val(here, vmid) };
 
     return jobs != NULL
-           && (!job_source_is_outdated(jobs, &local) || job_source_take_jobs(cfs, &local, error));
+           && (!job_source_is_outdated(jobs, &local)
+               || job_source_take_jobs(cfs, jobs, &local, error));
 }

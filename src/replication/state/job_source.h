@@ -12,8 +12,9 @@ bool job_source_has_vm(GArray *here, uint32_t vmid);
 /** job_source_is_outdated: whether a job of a local VM names another source. Logs that job. */
 bool job_source_is_outdated(GPtrArray *jobs, const JobSource *local);
 
-/** job_source_take_jobs: corrects those jobs, and reverses one whose target is this node. */
-bool job_source_take_jobs(CfsClient *cfs, const JobSource *local, GError **error);
+/** job_source_take_jobs: corrects those jobs, and reverses one whose target is this node. They
+ *  are due at once. */
+bool job_source_take_jobs(CfsClient *cfs, GPtrArray *jobs, const JobSource *local, GError **error);
 
 /** replication_turn_jobs: VM @vmid is on this node: its jobs get this node as their source. */
 bool replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error);
