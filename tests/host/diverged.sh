@@ -69,6 +69,15 @@ takes_over() {
     quiet "$2" pvesr enable "$id-0" && recovers "$1" "$2" "$3" "$used" $((since - 1))
 }
 
+# restores_smaller NODE OTHER: the stopped VM on NODE grows, and then returns to its oldest set there
+restores_smaller() {
+    local used
+    quiet "$1" qm resize "$id" virtio0 +4M && run_job "$1" && used=$(space "$2" .used) &&
+        quiet "$1" pvesr diverged restore "$(sets "$1" | head -n 1)" && run_job "$1"
+    same "$? $(sum "$2")" "0 $(sum "$1")" "$storage: a set from before a resize is restored, and replicated"
+    [ $(($(space "$2" .used) - used)) -le $((16 * MIB)) ]; ok "for the space of the changes"
+}
+
 part_failovers() {
     local from=node1 to=node2 used since n
     id=100
@@ -87,7 +96,7 @@ part_failovers() {
     is "$(on "$from" zfs list -H -t snapshot -o name) $(on "$to" zfs list -H -t snapshot -o name)" "*disk-0@autosnap*disk-0@autosnap*" \
         "sanoid has taken snapshots"
     same "$(lab history --overlaps)" "" "the VM never ran twice"
-    quiet "$from" qm stop "$id"
+    quiet "$from" ha-manager remove "vm:$id" && within 600 quiet "$from" qm stop "$id" && restores_smaller "$from" "$to"
 }
 
 part_encrypted() {
@@ -134,7 +143,7 @@ part_lvmthin() {
         takes_over node1 node2 1 && takes_over node2 node1 2 || return
     quiet node2 pvesr diverged discard "$(sets node2)"
     same "$? $(sum node2)" "0 $(sum node1)" "the replica outlives the set"
-    quiet node1 qm stop "$id"
+    quiet node1 qm stop "$id" && restores_smaller node1 node2
 }
 
 for node in node1 node2; do lab exec $node -- tar -x -m --keep-directory-symlink -C / < "$sanoid"; done
