@@ -6,15 +6,10 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <string.h>
-#include "cfs/datacenter.h"
-#include "cfs/queries.h"
-#include "cluster/corosync_conf.h"
-#include "firewall/core/names.h"
 #include "firewall/facts.h"
-#include "firewall/nodes.h"
+#include "firewall/load_flows.h"
 #include "netdev/link.h"
 #include "sys/clock.h"
-#include "witness/client.h"
 
 QIp
 fw_address_from_socket(const struct sockaddr *socket)
@@ -69,23 +64,17 @@ source_for(const QIp *remote)
 }
 
 FwRoute
-fw_route_to(const QIp *remote)
+fw_route_to(const GArray *own, const QIp *remote)
 {
     FwRoute route = { source_for(remote) };
-    struct ifaddrs *list = NULL;
 
-    if (route.source.family == 0 || getifaddrs(&list) != 0) {
-        return route;
-    }
-    for (const struct ifaddrs *each = list; each != NULL; each = each->ifa_next) {
-        QIp address = fw_address_from_socket(each->ifa_addr);
+    for (guint i = 0; own != NULL && i < own->len; i++) {
+        const FwOwnAddress *each = &g_array_index(own, FwOwnAddress, i);
 
-        if (q_ip_compare(&address, &route.source) == 0) {
-            g_strlcpy(route.interface, each->ifa_name, sizeof route.interface);
-            route.interface[strcspn(route.interface, ":")] = '\0'; /* the label "eth0:1" */
+        if (q_ip_compare(&each->cidr.address, &route.source) == 0) {
+            g_strlcpy(route.interface, each->interface, sizeof route.interface);
         }
     }
-    freeifaddrs(list);
     return route;
 }
 
@@ -172,145 +161,38 @@ load_own_address(FwInputs *inputs, const char *known)
     }
 }
 
-static void
-load_members(FwInputs *inputs, JsonObject *nodes)
+static const char *
+known_address(const FlowSources *sources)
 {
-    g_autoptr(GList) names = nodes != NULL ? json_object_get_members(nodes) : NULL;
-    JsonObject *own = nodes != NULL ? q_json_object(nodes, inputs->node) : NULL;
+    for (guint i = 0; i < sources->nodes->len; i++) {
+        const FlowNode *node = sources->nodes->pdata[i];
 
-    load_own_address(inputs, own != NULL ? q_json_string(own, "ip", NULL) : NULL);
-    for (const GList *name = names; name != NULL; name = name->next) {
-        JsonArray *addresses = q_json_array(q_json_object(nodes, name->data), "addresses");
-
-        for (guint i = 0; addresses != NULL && i < json_array_get_length(addresses); i++) {
-            fw_resolve_host(json_array_get_string_element(addresses, i), inputs->cluster_addresses);
+        if (strcmp(node->name, sources->local_node) == 0) {
+            return node->address;
         }
     }
-}
-
-static void
-load_corosync_ports(FwInputs *inputs, const char *text)
-{
-    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
-    bool standard = true;
-
-    for (int link = 0; conf != NULL && link < COROSYNC_LINKS; link++) {
-        uint16_t port = corosync_conf_link_port(conf, link);
-        /* The nodes ping each other on the port below that of link 0. */
-        FwPorts ports = { true, link == 0 ? port - 1 : port, port };
-
-        standard = standard && port == COROSYNC_PORT + link;
-        if (link == 0 || corosync_conf_interface(conf, link, &(int){ 0 })) {
-            g_array_append_val(inputs->corosync_ports, ports);
-        }
-    }
-    if (standard) {
-        g_array_set_size(inputs->corosync_ports, 0);
-    }
-}
-
-static void
-load_witness(FwInputs *inputs, const char *text)
-{
-    g_auto(WitnessConf) conf = { 0 };
-
-    if (!witness_conf_parse(text, &conf)) {
-        return;
-    }
-    g_autoptr(GSocketConnectable) witness =
-        g_network_address_parse(conf.address, WITNESS_PORT, NULL);
-    if (witness != NULL) {
-        fw_resolve_host(g_network_address_get_hostname(G_NETWORK_ADDRESS(witness)),
-                        inputs->witness_addresses);
-        inputs->witness_port = g_network_address_get_port(G_NETWORK_ADDRESS(witness));
-    }
-}
-
-static void
-load_qdevice(FwInputs *inputs, const char *text)
-{
-    enum { QNETD_PORT = 5403 };
-    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
-    const char *given = conf != NULL ? corosync_conf_get(conf, "quorum.device.net", "port") : NULL;
-    guint64 port = QNETD_PORT;
-
-    if (conf != NULL
-        && (given == NULL || g_ascii_string_to_unsigned(given, 10, 1, UINT16_MAX, &port, NULL))) {
-        fw_resolve_host(corosync_conf_get(conf, "quorum.device.net", "host"),
-                        inputs->qdevice_addresses);
-        inputs->qdevice_port = (uint16_t)port;
-    }
-}
-
-static void
-add_node_addresses(FwInputs *inputs, const GArray *addresses, const QCidr *network)
-{
-    for (guint i = 0; i < addresses->len; i++) {
-        QCidr address = q_cidr_of(&g_array_index(addresses, QCidr, i).address);
-
-        if (q_cidr_contains(network, &address.address)) {
-            g_array_append_val(inputs->cluster_addresses, address);
-        }
-    }
-}
-
-/* The nodes' addresses in the network of @key in datacenter.cfg. @nodes: (nullable) */
-static void
-load_network(FwInputs *inputs, CfsClient *cfs, JsonObject *nodes, const char *key)
-{
-    g_autofree char *text = nodes != NULL ? datacenter_network(cfs, key) : NULL;
-    QCidr network;
-
-    if (text == NULL || !q_cidr_parse(text, &network)) {
-        return;
-    }
-    g_autoptr(GList) names = json_object_get_members(nodes);
-    bool has_unknown = false;
-
-    add_node_addresses(inputs, inputs->interfaces, &network);
-    for (const GList *name = names; name != NULL; name = name->next) {
-        g_autoptr(GArray) addresses = fw_node_addresses(cfs, name->data);
-
-        if (addresses != NULL) {
-            add_node_addresses(inputs, addresses, &network);
-        } else if (strcmp(name->data, inputs->node) != 0) {
-            has_unknown |= q_json_bool(q_json_object(nodes, name->data), "online", false);
-        }
-    }
-    if (has_unknown) {
-        g_array_append_val(inputs->old_node_networks, network);
-    }
+    return NULL;
 }
 
 bool
 fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error)
 {
+    g_autoptr(FlowSources) sources = flow_sources_new(inputs->node);
+
     inputs->now_s = q_clock_wall_s();
     load_interfaces(inputs);
-    if (cfs == NULL) {
-        load_own_address(inputs, NULL);
-        return true;
+    if (cfs != NULL && !fw_flow_sources_read_cluster(sources, cfs, error)) {
+        return false;
     }
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, error);
-    g_autofree char *corosync =
-        members != NULL ? cfs_read_or_empty(cfs, "corosync.conf", NULL, error) : NULL;
-    g_autofree char *witness =
-        corosync != NULL ? cfs_read_or_empty(cfs, WITNESS_FILE, NULL, error) : NULL;
-    if (witness == NULL) {
-        return q_prefix_error(error, "cannot read the addresses of the cluster: ");
-    }
-    g_array_set_size(inputs->cluster_addresses, 0);
-    g_array_set_size(inputs->corosync_ports, 0);
-    g_array_set_size(inputs->witness_addresses, 0);
-    g_array_set_size(inputs->qdevice_addresses, 0);
-    g_array_set_size(inputs->old_node_networks, 0);
+    load_own_address(inputs, known_address(sources));
 
-    JsonObject *nodes = q_json_object(members, "nodelist");
-    load_members(inputs, nodes);
-    load_network(inputs, cfs, nodes, "migration");
-    load_network(inputs, cfs, nodes, "replication");
-    load_qdevice(inputs, corosync);
-    load_corosync_ports(inputs, corosync);
-    load_witness(inputs, witness);
+    /* Without a time limit: a node whose name is left unresolved would be cut off. */
+    g_autoptr(GPtrArray) flows = flows_required(sources, inputs->node);
+    for (guint i = 0; i < flows->len; i++) {
+        Flow *flow = flows->pdata[i];
+
+        fw_resolve_host(flow_has_name(flow) ? flow->host : NULL, flow->addresses);
+    }
+    flows_replace(inputs->flows, FLOW_BETWEEN_NODES | FLOW_KIND(FLOW_ARBITER), flows);
     return true;
 }

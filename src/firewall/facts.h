@@ -22,8 +22,9 @@ typedef struct {
     char interface[16]; /* that has the address `source`, or "" */
 } FwRoute;
 
-/** fw_route_to: how this host would reach @remote. Sends nothing. */
-FwRoute fw_route_to(const QIp *remote);
+/** fw_route_to: how this host would reach @remote. Sends nothing.
+ *  @own: (nullable): from fw_own_addresses() */
+FwRoute fw_route_to(const GArray *own, const QIp *remote);
 
 /** fw_resolve_host: appends the addresses of @name (nullable), a host name or an address, to
  *  @prefixes. Appends nothing if it does not resolve. */

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/text_lines.h"
 #include "firewall/core/names.h"
+#include "firewall/load_flows.h"
 #include "firewall/load_sdn.h"
 #include "guest/core/config.h"
 #include "sys/file.h"
@@ -343,12 +344,26 @@ inputs_new(const char *node)
     return fw_inputs_new(node, protocols, services);
 }
 
+static bool
+load_probes(FwInputs *inputs, CfsClient *cfs, bool *changed, GError **error)
+{
+    g_autoptr(FlowSources) sources = flow_sources_new(inputs->node);
+
+    if (!fw_flow_sources_read_probes(sources, cfs, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) flows = flows_required(sources, inputs->node);
+    *changed |= flows_replace(inputs->flows, FLOW_KIND(FLOW_PROBE), flows);
+    return true;
+}
+
 FwInputs *
 fw_load_base(CfsClient *cfs, GError **error)
 {
     g_autoptr(FwInputs) inputs = inputs_new(cfs_client_node(cfs));
 
     return fw_load_facts(inputs, cfs, error) && fw_load_sdn(inputs, cfs, error)
+                   && load_probes(inputs, cfs, &(bool){ false }, error)
                ? g_steal_pointer(&inputs)
                : NULL;
 }
@@ -365,7 +380,8 @@ fw_load(CfsClient *cfs, GError **error)
 }
 
 const char *const fw_load_prefixes[] = {
-    "firewall", "nodes", "sdn", "corosync.conf", "datacenter.cfg", WITNESS_FILE, NULL,
+    "firewall",   "nodes",           "sdn", "corosync.conf", "datacenter.cfg",
+    WITNESS_FILE, FW_RESOURCES_PATH, NULL,
 };
 
 static bool
@@ -392,6 +408,9 @@ fw_load_path(FwInputs *inputs, CfsClient *cfs, const char *path, bool *changed, 
     if (q_is_word_of("corosync.conf datacenter.cfg " WITNESS_FILE, path)) {
         *changed = true;
         return fw_load_facts(inputs, cfs, error);
+    }
+    if (strcmp(path, FW_RESOURCES_PATH) == 0) {
+        return load_probes(inputs, cfs, changed, error);
     }
     if (fw_load_sdn_reads(path)) {
         *changed = true;

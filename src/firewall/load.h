@@ -31,8 +31,8 @@ extern const char *const fw_load_prefixes[]; /* the paths to watch; ends with NU
 bool fw_load_path(FwInputs *inputs, CfsClient *cfs, const char *path, bool *changed,
                   GError **error);
 
-/** fw_load_facts: the time, and the addresses of this host, the nodes and the witness. Without
- *  @cfs (nullable), those of this host alone. */
+/** fw_load_facts: the time, the addresses of this host, and the flows to the nodes and the
+ *  witness. Without @cfs (nullable), only what this host knows by itself. */
 bool fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error);
 
 /** fw_load_guest_nics: replaces the NICs of a VM by those in its configuration (nullable) */

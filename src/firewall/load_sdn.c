@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "firewall/core/devices.h"
+#include "firewall/load_flows.h"
 #include "netdev/name.h"
 #include "sdn/core/filter.h"
 #include "sdn/core/plan.h"
@@ -20,28 +21,16 @@ add_set(gpointer name, gpointer texts, gpointer sets)
     g_hash_table_insert(sets, g_strdup(name), prefixes);
 }
 
+/* @running: (transfer full) */
 static void
-add_accepts(FwInputs *inputs, const SdnConfig *running)
+set_flows(FwInputs *inputs, SdnConfig *running)
 {
-    g_autoptr(GArray) accepts = sdn_filter_accepts(running, inputs->node);
+    g_autoptr(FlowSources) sources = flow_sources_new(inputs->node);
 
-    for (guint i = 0; i < accepts->len; i++) {
-        const SdnAccept *from = &g_array_index(accepts, SdnAccept, i);
-        QIp peer = from->peer;
-        FwSdnAccept accept = { .outgoing = from->outgoing,
-                               .family = from->family,
-                               .protocol = from->protocol,
-                               .dport = { from->port != 0, from->port, from->port },
-                               .icmp = { .has_type = from->icmp_type != 0,
-                                         .type = from->icmp_type } };
-
-        if (peer.family != 0) {
-            accept.peer = q_cidr_of(&peer);
-        }
-        g_strlcpy(accept.interface, from->interface != NULL ? from->interface : "",
-                  sizeof accept.interface);
-        g_array_append_val(inputs->sdn_accepts, accept);
-    }
+    sources->sdn = running;
+    fw_flow_sources_read_resolver(sources);
+    g_autoptr(GPtrArray) flows = flows_required(sources, inputs->node);
+    flows_replace(inputs->flows, FLOW_KIND(FLOW_SDN), flows);
 }
 
 static void
@@ -149,13 +138,12 @@ fw_load_sdn_texts(FwInputs *inputs, const char *running_text, const char *ipam_t
     ipam = ipam != NULL ? ipam : sdn_ipam_parse(NULL, NULL);
     g_autoptr(GHashTable) sets = sdn_filter_sets(running, ipam);
     g_hash_table_remove_all(inputs->sdn_sets);
-    g_array_set_size(inputs->sdn_accepts, 0);
     g_array_set_size(inputs->sdn_addresses, 0);
     g_hash_table_foreach(sets, add_set, inputs->sdn_sets);
-    add_accepts(inputs, running);
     for (guint i = 0; i < running->items[SDN_SUBNET]->len; i++) {
         add_addresses(inputs, sdn_ipam_addresses(ipam, running->items[SDN_SUBNET]->pdata[i]));
     }
+    set_flows(inputs, g_steal_pointer(&running));
 }
 
 bool

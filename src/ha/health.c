@@ -3,9 +3,11 @@
 #include <netdb.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/flow.h"
 #include "guest/agent.h"
 #include "guest/operation/operation.h"
 #include "guest/qmp.h"
+#include "netd/firewall_client.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -44,6 +46,8 @@ typedef struct {
     bool no_route;   /* this host could not send the request */
     bool http_error; /* the service has responded, with an error */
     bool fs_frozen;
+    /* A packet filter on this node blocks the probe now, or did so at the previous check. */
+    bool is_blocked, was_blocked;
     Activity before, now; /* at the last two failed looks; the thread of a look sets the second */
 } Patient;
 
@@ -175,6 +179,22 @@ host_has_route(const HaProbe *probe)
 }
 
 static void
+check_firewall(Patient *patient)
+{
+    const HaProbe *probe = patient->probe;
+    g_autofree char *obstacle =
+        patient->no_route || patient->http_error
+            ? NULL
+            : netd_firewall_probe_obstacle(patient->vmid, probe->address, (uint16_t)probe->port);
+
+    patient->was_blocked = patient->is_blocked;
+    patient->is_blocked = obstacle != NULL;
+    if (patient->is_blocked && !patient->was_blocked) {
+        q_warn("VM %u: the health probe does not count, because it is %s", patient->vmid, obstacle);
+    }
+}
+
+static void
 read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
 {
     Patient *patient = data;
@@ -192,6 +212,7 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
             q_warn("VM %u: this node has no route to %s, so the health probe does not count",
                    patient->vmid, patient->probe->address);
         }
+        check_firewall(patient);
     }
     g_task_return_boolean(task, true);
 }
@@ -205,7 +226,9 @@ classify_failure(const Patient *patient)
     /* Activity is read only after a failure, so the first of a series has nothing to compare. */
     bool writes = patient->failed_before && now->written_bytes != before->written_bytes;
 
-    if (patient->fs_frozen || patient->no_route || (patient->probe->quiet && moves)) {
+    /* A rule that was removed a moment ago may still have blocked this check. */
+    if (patient->fs_frozen || patient->no_route || patient->is_blocked || patient->was_blocked
+        || (patient->probe->quiet && moves)) {
         return HA_CHECK_IGNORED;
     }
     return !patient->http_error && (patient->port_closed || writes) ? HA_CHECK_SERVICE_DOWN
@@ -228,7 +251,7 @@ static void
 look_is_over(Patient *patient, char *why)
 {
     if (why == NULL) {
-        patient->failed_before = false;
+        patient->failed_before = patient->is_blocked = false;
         looked(patient, HA_CHECK_PASSED, NULL);
         patient_unref(patient);
         return;
@@ -363,6 +386,17 @@ on_network_connected(GObject *source, GAsyncResult *result, gpointer data)
         strlen(question->request), G_PRIORITY_DEFAULT, NULL, on_asked, question);
 }
 
+/* The firewall recognizes a probe by this mark. */
+static void
+mark_socket(GSocketClient *client, GSocketClientEvent event, GSocketConnectable *target,
+            GIOStream *connection, gpointer data)
+{
+    if (event == G_SOCKET_CLIENT_CONNECTING) {
+        g_socket_set_option(g_socket_connection_get_socket(G_SOCKET_CONNECTION(connection)),
+                            SOL_SOCKET, SO_MARK, FLOW_PROBE_MARK, NULL);
+    }
+}
+
 static void
 ask_network(Patient *patient)
 {
@@ -372,6 +406,7 @@ ask_network(Patient *patient)
     question->patient = patient;
     g_socket_client_set_timeout(client, (guint)patient->probe->timeout_s); /* of each step */
     g_socket_client_set_enable_proxy(client, FALSE);
+    g_signal_connect(client, "event", G_CALLBACK(mark_socket), NULL);
     g_socket_client_connect_to_host_async(client, patient->probe->address,
                                           (guint16)patient->probe->port, NULL, on_network_connected,
                                           question);

@@ -17,6 +17,7 @@
 #include "monitor/checks.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
+#include "monitor/doctor_network.h"
 #include "monitor/doctor_records.h"
 #include "monitor/doctor_shutdown.h"
 #include "monitor/doctor_waits.h"
@@ -651,6 +652,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_conditions(&doctor);
     doctor_check_waits(&doctor);
     doctor_check_files(&doctor);
+    doctor_check_network(&doctor);
     check_fencing(&doctor);
     doctor_check_planned_work(&doctor);
     if (doctor.uses_ha) {

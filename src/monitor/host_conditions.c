@@ -4,6 +4,7 @@
 #include <sys/statvfs.h>
 #include "base/section_config.h"
 #include "cfs/conditions.h"
+#include "firewall/foreign_rules.h"
 #include "needs/node.h"
 #include "storage/state.h"
 #include "sys/file.h"
@@ -150,6 +151,19 @@ check_kvm(Host *host)
     }
 }
 
+/* They are not conditions, because each has its own command as the remedy. */
+static void
+publish_foreign_rules(Host *host)
+{
+    g_autoptr(GPtrArray) rules = fw_foreign_rules_find();
+    g_autofree char *text = fw_foreign_rules_text(rules);
+    g_autofree char *published = cfs_status_get(host->cfs, NULL, FW_FOREIGN_KEY, NULL);
+
+    if (strcmp(text, published != NULL ? published : "[]") != 0) {
+        cfs_status_set(host->cfs, FW_FOREIGN_KEY, text, NULL);
+    }
+}
+
 static gpointer
 run(gpointer data)
 {
@@ -165,6 +179,7 @@ run(gpointer data)
         check_storages(host);
         check_pools(host);
         check_kvm(host);
+        publish_foreign_rules(host);
         /* Also when nothing has changed: quorate-cfsd may have been restarted. */
         if (!cfs_conditions_publish(host->cfs, "host", host->now, NULL)) {
             g_clear_pointer(&host->cfs, cfs_client_free);

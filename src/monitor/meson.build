@@ -7,6 +7,7 @@ monitor = static_library('monitor',
   'upgrade_checks.c',
   'doctor_encryption.c',
   'doctor_files.c',
+  'doctor_network.c',
   'doctor_records.c',
   'doctor_waits.c',
   dependencies: monitor_deps)

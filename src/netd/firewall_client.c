@@ -1,11 +1,16 @@
 #include "netd/firewall_client.h"
 #include <string.h>
+#include <unistd.h>
 #include "base/sorted.h"
 #include "cfs/queries.h"
 #include "firewall/core/inputs.h"
+#include "firewall/facts.h"
+#include "firewall/foreign_rules.h"
+#include "netd/client.h"
 #include "sys/clock.h"
+#include "sys/file.h"
 
-enum { POLL_MS = 5 };
+enum { POLL_MS = 5, PROBE_REQUEST_MS = 2000 };
 
 JsonObject *
 netd_firewall_row(CfsClient *cfs, const char *node)
@@ -43,6 +48,60 @@ netd_firewall_wait(CfsClient *cfs, uint64_t sequence, int timeout_ms)
         }
     }
     return true;
+}
+
+/* While quorate-netd hangs, the rules may be outdated, or the guard of a NIC may drop everything.
+ */
+static char *
+own_obstacle(uint32_t vmid, const QIp *address, uint16_t port)
+{
+    if (access(NETD_FIREWALL_SAVED, F_OK) != 0 && !fw_has_own_tables()) {
+        return NULL;
+    }
+    JsonObject *arguments = q_json_with_int("vmid", vmid);
+    json_object_set_string_member(arguments, "address", Q_IP_TEXT(address));
+    json_object_set_int_member(arguments, "port", port);
+
+    g_autoptr(JsonObject) response = netd_call("firewall.probe", arguments, PROBE_REQUEST_MS, NULL);
+    return g_strdup(response != NULL ? q_json_string(response, "obstacle", NULL)
+                                     : "judged by unknown rules: quorate-netd does not respond");
+}
+
+/* Only on a firewall bridge does a packet of the host pass the forward hook. */
+static char *
+foreign_obstacle(uint32_t vmid, const QIp *address)
+{
+    g_autofree char *pattern = g_strdup_printf("fwbr%ui*", vmid);
+    g_autoptr(GPtrArray) bridges = q_dir_names("/sys/class/net", pattern);
+    g_autoptr(GPtrArray) rules = bridges->len > 0 ? fw_foreign_rules_find() : NULL;
+
+    for (guint i = 0; rules != NULL && i < rules->len; i++) {
+        const FwForeignRule *rule = rules->pdata[i];
+
+        if (rule->hits_filtered_nics
+            && (address->family == 4 ? rule->drops_ipv4 : rule->drops_ipv6)) {
+            return g_strconcat("dropped: ", rule->text, NULL);
+        }
+    }
+    return NULL;
+}
+
+char *
+netd_firewall_probe_obstacle(uint32_t vmid, const char *host, uint16_t port)
+{
+    g_autoptr(GArray) addresses = fw_prefixes_new();
+    char *obstacle = NULL;
+
+    fw_resolve_host(host, addresses);
+    for (guint i = 0; obstacle == NULL && i < addresses->len; i++) {
+        const QIp *address = &g_array_index(addresses, QCidr, i).address;
+
+        if (!fw_address_is_loopback(address)) {
+            obstacle = own_obstacle(vmid, address, port);
+            obstacle = obstacle != NULL ? obstacle : foreign_obstacle(vmid, address);
+        }
+    }
+    return obstacle;
 }
 
 bool

@@ -268,6 +268,29 @@ def probe(sender, receiver, protocol, *ports):
     print(*[port for port, packet in zip(ports, packets, strict=True) if wire.has(receiver, packet)])
 
 
+def serve(vm, address):
+    """Responds as the VM's system would, to ARP for address and to every SYN, whose port it appends to /run/responses."""
+    listener, own, packed = sniffer(), mac_of(vm), socket.inet_aton(address)
+    qemu = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    qemu.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    qemu.bind(("127.0.0.1", 8000 + vmid_of(vm)))
+    while not os.path.exists("/run/serve.stop"):
+        data, origin = listener.recvfrom(200)
+        if origin[0] != f"tap{vmid_of(vm)}i0" or origin[2] != socket.PACKET_OUTGOING or os.path.exists("/run/hang"):
+            continue
+        found = transport_of(data)
+        if data[12:14] == b"\x08\x06" and data[21] == 1 and data[38:42] == packed:
+            reply = data[6:12] + own + data[12:21] + b"\x02" + own + packed + data[22:32]
+        elif found is not None and found[3] == SYN and data[30:34] == packed:
+            packet = Packet(address, socket.inet_ntoa(data[26:30]), TCP, found[2], found[1], SYN | ACK)
+            reply = frame(own, data[6:12], ip_packet(packet, ack=(int.from_bytes(data[38:42], "big") + 1) % 2**32))
+            with open("/run/responses", "a") as file:
+                print(found[2], file=file)
+        else:
+            continue
+        qemu.sendto(struct.pack("!I", len(reply)) + reply, ("127.0.0.1", 7000 + vmid_of(vm)))
+
+
 def reset(sender, *receivers):
     """Prints the receivers whose SYN is answered with a reset."""
     wire = Wire()
@@ -589,5 +612,5 @@ def compare(seed, count):
 
 
 if __name__ == "__main__":
-    commands = (probe, reset, spoof, connect, poke, stream, watch, current, compare)
+    commands = (probe, serve, reset, spoof, connect, poke, stream, watch, current, compare)
     {command.__name__: command for command in commands}[sys.argv[1]](*sys.argv[2:])

@@ -16,7 +16,7 @@ endforeach
 shared_labs = {
   'one-node': ['1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'],
   'one-node-life': ['1', 'storage-read-only', 'guest-life-short', 'node-disks-short', 'config-backup-short', 'stored-records'],
-  'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'firewall-api'],
+  'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'firewall-api', 'firewall-flows short'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
   'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'notify-short',
@@ -52,7 +52,7 @@ endforeach
 more_lab_tests = [
   'setup',
   'private-build',
-  'host-names',
+  'host-names', 'firewall-flows',
   'ha-freeze', 'pvecm-kill', 'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',

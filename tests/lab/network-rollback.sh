@@ -1,6 +1,6 @@
 #!/bin/bash
 # A network change that fails, loses a connection or is interrupted is rolled back: node1 has ifupdown, node2 ifupdown2.
-# node3 is their gateway. PARTS selects from: ifupdown ifupdown2 ha mtu streams slow.
+# node3 is their gateway. PARTS selects from: ifupdown ifupdown2 ha mtu streams flows slow.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/network-lib.sh"
 . "$(dirname "$0")/link-lib.sh"
@@ -123,6 +123,29 @@ check_streams() {
     on "$node" pvesh set /cluster/options --delete replication
 }
 
+check_flows() {
+    on node1 ip address add 10.66.0.1/24 dev eth1
+    edit '$a auto eth1:2\niface eth1:2 inet static\n address 10.66.0.3/24'
+    applies "a network is added"
+    before=$(state)
+    printf 'device bmc fence_ipmilan ip=10.66.0.1\nconnect bmc node=node2\n' | lab exec node3 -- tee /etc/pve/ha/fence.cfg > /dev/null
+    edit 's,10.66.0.3/24,10.66.0.3/32,'
+    rolls_back "the node lost fence device 'bmc*' at 10.66.0.1;*" "a lost fence device"
+    on node3 rm /etc/pve/ha/fence.cfg
+
+    on node3 sh -ec 'pvesh create /cluster/sdn/zones --zone east --type vxlan --peers 10.66.0.1,10.66.0.3 --nodes node1,node3
+        pvesh create /cluster/sdn/vnets --vnet web --zone east --tag 100; pvesh set /cluster/sdn' > /dev/null
+    before=$(state)
+    edit 's,10.66.0.3/24,10.66.0.3/32,'
+    rolls_back "the node lost VXLAN of zone 'east' at 10.66.0.1;*" "a lost peer of a zone"
+    edit '/^iface eth1 /a \ mtu 1400'
+    rolls_back "the node lost zone 'east' (an MTU of 1450 does not fit*" "an MTU that is too small for a zone"
+    edit 's,10.66.0.3/,10.66.0.4/,'
+    is "$(apply)" "*removes 10.66.0.3, which VXLAN of zone 'east' needs*" "the removal of the node's address in a zone is refused"
+    is_restored "nothing has changed"
+    on node3 sh -ec 'pvesh delete /cluster/sdn/vnets/web; pvesh delete /cluster/sdn/zones/east; pvesh set /cluster/sdn' > /dev/null
+}
+
 check_ha() {
     local pid
     guest_create_idle node3 103 > /dev/null && with_master node1 on node3 ha-manager add vm:103
@@ -135,10 +158,10 @@ check_ha() {
     is_restored "the network is as before"
 }
 
-for part in ${PARTS:-ifupdown ifupdown2 ha mtu streams slow}; do
+for part in ${PARTS:-ifupdown ifupdown2 ha mtu streams flows slow}; do
     case $part in
     ifupdown) check_tool 1 ;;
     ifupdown2) check_tool 2 ;;
-    ha | mtu | streams | slow) node=node3; "check_$part" ;;
+    ha | mtu | streams | flows | slow) node=node3; "check_$part" ;;
     esac
 done

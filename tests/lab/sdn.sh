@@ -34,6 +34,15 @@ within 30 probe_reaches node1 11 -M "do" -s 1402 10.1.0.12; ok "a full-size pack
 on node2 ip link del vxlan_web
 within 30 probe_reaches node1 11 10.1.0.12;     ok "a device that was removed is repaired"
 
+# --- the firewall
+firewall() { on node1 pvesh "$1" "/cluster/firewall/$2" "${@:3}" 2>&1; }
+firewall set options --enable 1 --policy_out DROP --confirm 1
+is "$(firewall create rules --type in --action DROP --proto udp --enable 1)" "*would cut off VXLAN of zone 'east'*port 4789*" \
+    "a rule that blocks the tunnels is refused"
+sdn set /vnets/inner/firewall/options --enable 1 --policy_forward DROP; ok "a vnet may drop everything by its policy"
+is "$(sdn create /vnets/inner/firewall/rules --type forward --action DROP --enable 1)" "*would cut off DHCP of vnet 'inner'*" \
+    "but not its DHCP by a rule"
+
 # --- an objection, and a failure in spite of the check
 version=$(sdn_version)
 on node2 ip link add taken type bridge
@@ -58,7 +67,9 @@ is "$(nic 102 23)" "*vnet 'inner' has no free IPv4 address*" "a NIC without a fr
 probe_add node2 22 inner
 lease() { probe node2 "$1" busybox udhcpc -i eth0 -n -q -t 5 -T 1 -s /bin/true 2>&1; }
 soon 30 "*lease of 10.20.0.51 obtained*" "another node's dnsmasq serves the address" lease 22
-on node1 qm destroy 101 && nic 102 23
+on node1 qm destroy 101
+firewall set options --enable 0
+nic 102 23
 probe_add node2 23 inner
 soon 30 "*lease of 10.20.0.51 obtained*" "a destroyed VM's address goes to the next" lease 23
 probe node2 23 sh -ec 'ip address add 10.20.0.51/24 dev eth0; ip route add default via 10.20.0.1'

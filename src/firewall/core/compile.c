@@ -66,6 +66,17 @@ set_enabled(FwRuleset *ruleset, int64_t enable, int64_t now_s)
     ruleset->expires_at_s = ruleset->enabled && enable > 1 ? enable + TRIAL_S : 0;
 }
 
+bool
+fw_inputs_enabled(FwInputs *inputs)
+{
+    g_autoptr(FwSelection) selection = fw_select(inputs);
+    FwRuleset ruleset = { 0 };
+
+    set_enabled(&ruleset, fw_option_int(selection->cluster, FW_FILE_CLUSTER, "enable"),
+                inputs->now_s);
+    return ruleset.enabled;
+}
+
 static void
 add_nics(FwCompiler *compiler, const FwSelection *selection, GHashTable *left_out)
 {
@@ -96,6 +107,7 @@ fw_compile(FwInputs *inputs)
     g_autofree char *host_path = fw_host_path(inputs->node);
     g_autoptr(GHashTable) sets = g_hash_table_new(g_str_hash, g_str_equal);
     g_autoptr(GHashTable) named_chains = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GHashTable) probes = fw_compile_probe_index(inputs);
     g_autoptr(GString) scratch = g_string_new(NULL);
     FwRuleset *ruleset = ruleset_new();
     FwCompiler compiler = {
@@ -106,6 +118,7 @@ fw_compile(FwInputs *inputs)
         .ruleset = ruleset,
         .sets = sets,
         .named_chains = named_chains,
+        .probes = probes,
         .scratch = scratch,
     };
 

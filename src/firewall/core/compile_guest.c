@@ -172,6 +172,9 @@ add_enabled_steps(FwCompiler *compiler, const FwTarget *target, FwNic *nic, cons
                     .ndp = !filters && is_on(file, "ndp") };
 
     add_steps(compiler, target->chain, steps);
+    if (incoming) {
+        fw_add_vm_probe(compiler, target->chain, nic->vmid);
+    }
     if (filters) { /* it applies to neighbor discovery too */
         add_ip_filter(compiler, target, nic, file);
     }

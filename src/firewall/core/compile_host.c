@@ -3,110 +3,9 @@
 #include "firewall/core/names.h"
 #include "firewall/core/options.h"
 
-#define CLUSTER "builtin:cluster"
+#define CLUSTER FW_ORIGIN_CLUSTER
 #define API_PORT FW_PORT(8006)
 #define MIGRATION_PORTS FW_PORTS(60000, 60050)
-
-static const FwSet *
-nodes_set(FwCompiler *compiler, uint8_t family)
-{
-    const FwInputs *inputs = compiler->inputs;
-    g_autoptr(GArray) entries = fw_set_entries_new();
-    QCidr own = q_cidr_of(&inputs->address);
-
-    fw_set_entries_add(entries, &own, FW_INCLUDE);
-    for (guint i = 0; i < inputs->cluster_addresses->len; i++) {
-        fw_set_entries_add(entries, &g_array_index(inputs->cluster_addresses, QCidr, i),
-                           FW_INCLUDE);
-    }
-    return fw_compile_set(compiler, "builtin.nodes", NULL, entries, family);
-}
-
-static void
-add_between_nodes(FwCompiler *compiler, FwChain *chain, uint8_t family, FwRule rule)
-{
-    rule.family = family;
-    rule.source = rule.dest = fw_match_set(nodes_set(compiler, family));
-    rule.origin = CLUSTER;
-    fw_chain_add(chain, &rule);
-}
-
-static void
-add_corosync(FwCompiler *compiler, FwChain *chain, uint8_t family, FwVerdict verdict)
-{
-    const GArray *ports = compiler->inputs->corosync_ports;
-
-    for (guint i = 0; i < MAX(ports->len, 1); i++) {
-        FwPorts dport = ports->len > 0 ? g_array_index(ports, FwPorts, i) : FW_PORTS(5404, 5412);
-        add_between_nodes(compiler, chain, family,
-                          (FwRule){ .protocol = FW_PROTO_UDP, .dport = dport, .verdict = verdict });
-    }
-}
-
-/* Both directions of connections to @rule's TCP port. The replies must not depend on conntrack,
- * which does not know the connections that are older than the rules. */
-static void
-add_connection(FwChain *chain, FwRule rule, bool requests, bool replies)
-{
-    FwRule reply = { .family = rule.family,
-                     .protocol = FW_PROTO_TCP,
-                     .source = rule.dest,
-                     .dest = rule.source,
-                     .sport = rule.dport,
-                     .tcp_flags = { FW_TCP_ACK, FW_TCP_ACK },
-                     .origin = CLUSTER };
-
-    rule.protocol = FW_PROTO_TCP;
-    rule.origin = CLUSTER;
-    if (requests) {
-        fw_chain_add(chain, &rule);
-    }
-    if (replies) {
-        fw_chain_add(chain, &reply);
-    }
-}
-
-/* The witness or the QDevice. */
-static void
-add_arbiter(FwCompiler *compiler, FwChain *chain, FwDirection direction, const GArray *addresses,
-            uint16_t port)
-{
-    for (guint i = 0; i < addresses->len; i++) {
-        const QCidr *address = &g_array_index(addresses, QCidr, i);
-        FwRule rule = { .family = address->address.family,
-                        .dest = fw_match_prefix(address),
-                        .dport = FW_PORT(port) };
-
-        if (direction == FW_FORWARD) {
-            rule.source = fw_match_set(nodes_set(compiler, rule.family));
-        }
-        add_connection(chain, rule, direction != FW_IN, direction != FW_OUT);
-    }
-}
-
-/* No rule of the administrator can cut the nodes from each other, so a change can be undone. */
-static const FwChain *
-cluster_chain(FwCompiler *compiler, FwDirection direction)
-{
-    const FwInputs *inputs = compiler->inputs;
-    FwChain *chain = fw_chain_begin(
-        fw_compiler_printf(compiler, "builtin.cluster.%s", fw_direction_name(direction)));
-
-    for (uint8_t family = 4; family <= 6; family += 2) {
-        FwAddressMatch nodes = fw_match_set(nodes_set(compiler, family));
-        FwRule rule = { .family = family, .source = nodes, .dest = nodes, .dport = API_PORT };
-
-        add_corosync(compiler, chain, family, FW_ACCEPT);
-        add_connection(chain, rule, true, true);
-        rule.dport = MIGRATION_PORTS;
-        add_connection(chain, rule, true, true);
-        add_between_nodes(compiler, chain, family,
-                          fw_icmp_rule(family, family == 4 ? 8 : 128, FW_ACCEPT, CLUSTER));
-    }
-    add_arbiter(compiler, chain, direction, inputs->witness_addresses, inputs->witness_port);
-    add_arbiter(compiler, chain, direction, inputs->qdevice_addresses, inputs->qdevice_port);
-    return fw_chain_end(compiler, chain);
-}
 
 static void
 add_cluster_traffic(FwChain *chain, const FwChain *cluster)
@@ -124,25 +23,6 @@ add_forward_steps(FwCompiler *compiler, FwChain *chain)
         fw_chain_add(chain, &(FwRule){ .state = FW_STATE_INVALID,
                                        .verdict = FW_DROP,
                                        .origin = "builtin:invalid" });
-    }
-}
-
-/* Any host in these networks may be a node, so the administrator's rules come first. */
-static void
-add_old_nodes(FwCompiler *compiler, FwChain *chain)
-{
-    const GArray *networks = compiler->inputs->old_node_networks;
-
-    for (guint i = 0; i < networks->len; i++) {
-        const QCidr *network = &g_array_index(networks, QCidr, i);
-        FwRule rule = { .family = network->address.family,
-                        .source = fw_match_prefix(network),
-                        .dest = fw_match_prefix(network),
-                        .dport = API_PORT };
-
-        add_connection(chain, rule, true, false);
-        rule.dport = MIGRATION_PORTS;
-        add_connection(chain, rule, true, false);
     }
 }
 
@@ -185,36 +65,6 @@ add_management(FwCompiler *compiler, const FwTarget *target)
 }
 
 static void
-add_sdn(FwCompiler *compiler, const FwTarget *target)
-{
-    const GArray *accepts = compiler->inputs->sdn_accepts;
-    bool outgoing = target->direction == FW_OUT;
-
-    for (guint i = 0; i < accepts->len; i++) {
-        const FwSdnAccept *accept = &g_array_index(accepts, FwSdnAccept, i);
-        FwRule rule = { .family =
-                            accept->family ? accept->family : fw_protocol_family(accept->protocol),
-                        .protocol = accept->protocol,
-                        .dport = accept->dport,
-                        .icmp = accept->icmp,
-                        .origin = "builtin:sdn" };
-
-        if (accept->outgoing != outgoing) {
-            continue;
-        }
-        if (accept->peer.address.family != 0) {
-            rule.family = accept->peer.address.family;
-            *(outgoing ? &rule.dest : &rule.source) = fw_match_prefix(&accept->peer);
-        }
-        if (accept->interface[0] != '\0') {
-            *(outgoing ? &rule.out_interface : &rule.in_interface) =
-                g_string_chunk_insert(compiler->ruleset->strings, accept->interface);
-        }
-        fw_chain_add(target->chain, &rule);
-    }
-}
-
-static void
 add_host_rules(FwCompiler *compiler, const FwTarget *target)
 {
     g_autofree char *path = fw_host_path(compiler->inputs->node);
@@ -244,8 +94,7 @@ add_local_steps(FwCompiler *compiler, const FwTarget *target)
     fw_chain_add(chain, &(FwRule){ .protocol = FW_PROTO_IGMP, .origin = "builtin:igmp" });
     add_host_rules(compiler, target);
     add_management(compiler, target);
-    add_old_nodes(compiler, chain);
-    add_sdn(compiler, target);
+    fw_add_host_flows(compiler, chain, target->direction);
     if (!incoming) { /* a member probes the links of a joining node */
         fw_chain_add(chain, &(FwRule){ .protocol = FW_PROTO_UDP,
                                        .dport = FW_PORTS(5405, 5412),
@@ -290,14 +139,11 @@ void
 fw_compile_host(FwCompiler *compiler)
 {
     FwRuleset *ruleset = compiler->ruleset;
-    FwChain *notrack = fw_chain_begin("builtin.untracked");
 
-    add_corosync(compiler, notrack, 4, FW_NOTRACK);
-    add_corosync(compiler, notrack, 6, FW_NOTRACK);
-    ruleset->notrack = fw_chain_end(compiler, notrack);
-    ruleset->cluster_in = cluster_chain(compiler, FW_IN);
-    ruleset->cluster_out = cluster_chain(compiler, FW_OUT);
-    ruleset->cluster_forward = cluster_chain(compiler, FW_FORWARD);
+    ruleset->notrack = fw_compile_untracked(compiler);
+    ruleset->cluster_in = fw_compile_cluster(compiler, FW_IN);
+    ruleset->cluster_out = fw_compile_cluster(compiler, FW_OUT);
+    ruleset->cluster_forward = fw_compile_cluster(compiler, FW_FORWARD);
     ruleset->host_in = host_chain(compiler, FW_IN);
     ruleset->host_out = host_chain(compiler, FW_OUT);
     ruleset->host_forward = host_chain(compiler, FW_FORWARD);
@@ -321,6 +167,7 @@ fw_compile_vnet(FwCompiler *compiler, const char *path, const FwFile *file, bool
     fw_add_ndp(target.chain, true);
     if (fits) {
         fw_compile_rules(compiler, &target, path, file);
+        fw_add_vnet_flows(compiler, target.chain, name);
         fw_add_policy(compiler, &target, fw_option_policy(file, FW_FILE_VNET, "policy_forward"),
                       fw_option_log_level(file, FW_FILE_VNET, "log_level_forward"));
     } else {

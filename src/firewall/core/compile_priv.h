@@ -10,6 +10,7 @@ typedef struct {
     FwRuleset *ruleset;
     GHashTable *sets;         /* name -> FwSet */
     GHashTable *named_chains; /* name -> FwChain: the finished chains */
+    GHashTable *probes;       /* VMID -> Flow */
     GString *scratch;
 } FwCompiler;
 
@@ -58,6 +59,20 @@ void fw_add_ndp(FwChain *chain, bool router_advertisements);
 void fw_add_screening(FwCompiler *compiler, FwChain *chain);
 void fw_add_policy(FwCompiler *compiler, const FwTarget *target, FwVerdict policy, int log_level);
 bool fw_drops_invalid(const FwCompiler *compiler); /* of forwarded and VM traffic */
+
+/* compile_flows.c */
+#define FW_ORIGIN_CLUSTER "builtin:cluster"
+
+GHashTable *fw_compile_probe_index(const FwInputs *inputs); /* (transfer full): for `probes` */
+const FwChain *fw_compile_untracked(FwCompiler *compiler);
+/** fw_compile_cluster: comes before the administrator's rules. No rule can cut the nodes from each
+ *  other, so every change can be undone. */
+const FwChain *fw_compile_cluster(FwCompiler *compiler, FwDirection direction);
+/* These two come after the administrator's rules, and before the policy. */
+void fw_add_host_flows(FwCompiler *compiler, FwChain *chain, FwDirection direction);
+void fw_add_vnet_flows(FwCompiler *compiler, FwChain *chain, const char *vnet);
+/** fw_add_vm_probe: accepts the health probe of @vmid, and not those of other VMs */
+void fw_add_vm_probe(FwCompiler *compiler, FwChain *chain, uint32_t vmid);
 
 /* compile_budget.c */
 #define FW_ORIGIN_BUDGET "builtin:budget"

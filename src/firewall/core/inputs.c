@@ -3,6 +3,8 @@
 #include "firewall/core/file.h"
 #include "firewall/core/names.h"
 
+enum { VNET_NAME_MAX = 15 }; /* as for any interface */
+
 enum { VMID_MIN = 100, VMID_MAX = 999999999, OWNER_MAX = 63 };
 
 /* A path is BEFORE OWNER AFTER; that of the good version is FW_GOOD_DIR "/" GOOD OWNER ".fw". */
@@ -53,7 +55,7 @@ is_owner(FwFileKind kind, const char *name)
     case FW_FILE_GUEST:
         return name[0] != '0' && fw_number_parse(name, VMID_MAX, &vmid) && vmid >= VMID_MIN;
     case FW_FILE_VNET:
-        return fw_name_is_valid(name, sizeof((FwSdnAccept){ 0 }.interface) - 1);
+        return fw_name_is_valid(name, VNET_NAME_MAX);
     default:
         return length > 0 && length <= OWNER_MAX && name[length] == '\0';
     }
@@ -146,16 +148,11 @@ fw_inputs_new(const char *node, const char *protocols, const char *services)
 
     inputs->node = g_strdup(node);
     inputs->interfaces = fw_prefixes_new();
-    inputs->cluster_addresses = fw_prefixes_new();
-    inputs->corosync_ports = g_array_new(FALSE, FALSE, sizeof(FwPorts));
-    inputs->witness_addresses = fw_prefixes_new();
-    inputs->qdevice_addresses = fw_prefixes_new();
-    inputs->old_node_networks = fw_prefixes_new();
+    inputs->flows = flows_new();
     inputs->alt_names = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     inputs->vnets = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, vnet_free);
     inputs->sdn_sets =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_array_unref);
-    inputs->sdn_accepts = g_array_new(FALSE, FALSE, sizeof(FwSdnAccept));
     inputs->sdn_addresses = g_array_new(FALSE, FALSE, sizeof(FwSdnAddress));
     inputs->nics = g_array_new(FALSE, FALSE, sizeof(FwNicConfig));
     inputs->sources = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, source_free);
@@ -171,16 +168,11 @@ fw_inputs_free(FwInputs *inputs)
     }
     g_free(inputs->node);
     g_array_unref(inputs->interfaces);
-    g_array_unref(inputs->cluster_addresses);
-    g_array_unref(inputs->corosync_ports);
-    g_array_unref(inputs->witness_addresses);
-    g_array_unref(inputs->qdevice_addresses);
-    g_array_unref(inputs->old_node_networks);
+    g_ptr_array_unref(inputs->flows);
     g_hash_table_unref(inputs->alt_names);
     g_hash_table_unref(inputs->vnets);
     g_clear_pointer(&inputs->running, g_hash_table_unref);
     g_hash_table_unref(inputs->sdn_sets);
-    g_array_unref(inputs->sdn_accepts);
     g_array_unref(inputs->sdn_addresses);
     g_array_unref(inputs->nics);
     g_hash_table_unref(inputs->sources);

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/flow.h"
 #include "firewall/core/ruleset.h"
 
 /*
@@ -46,17 +47,6 @@ typedef struct {
     bool firewall;
 } FwNicConfig;
 
-/* A packet that the host accepts after the administrator's rules. Zeroed members match all. */
-typedef struct {
-    bool outgoing;
-    uint8_t family;
-    uint8_t protocol;
-    FwPorts dport;
-    FwIcmp icmp;
-    char interface[16];
-    QCidr peer; /* the source if incoming, the destination if outgoing */
-} FwSdnAccept;
-
 typedef struct {
     uint32_t vmid;
     uint8_t mac[6];
@@ -78,20 +68,14 @@ typedef struct {
 
     GHashTable *alt_names; /* an alternative name of an interface -> its name */
 
-    GArray *cluster_addresses; /* QCidr: of the nodes: links, API, migration and replication */
-    /* QCidr: migration and replication networks in which the address of an online node is unknown,
-     * because it runs an older version */
-    GArray *old_node_networks;
-    GArray *corosync_ports;    /* FwPorts; empty: 5404 to 5412 */
-    GArray *witness_addresses; /* QCidr */
-    GArray *qdevice_addresses; /* QCidr */
-    uint16_t witness_port, qdevice_port;
+    /* Flow: the node's required flows that have built-in rules. Names of nodes and arbiters are
+     * resolved. */
+    GPtrArray *flows;
     int64_t now_s; /* Unix time */
 
     GHashTable *vnets;      /* name -> FwVnetConfig; the file of any other vnet has no effect */
     bool has_name_conflict; /* a vnet is left out because an interface has its name */
     GHashTable *sdn_sets;   /* lower-case name -> GArray of QCidr, in any order */
-    GArray *sdn_accepts;    /* FwSdnAccept */
     GArray *sdn_addresses;  /* FwSdnAddress: the IPAM */
 
     GArray *nics; /* FwNicConfig; those with `firewall` get chains */
@@ -129,6 +113,9 @@ const char *fw_inputs_interface(const FwInputs *inputs, const char *name);
 /** fw_inputs_connected_network: the network of this host that holds the node's address. Its family
  *  is 0 if the address is unknown. */
 QCidr fw_inputs_connected_network(const FwInputs *inputs);
+
+/** fw_inputs_enabled: FwRuleset.enabled, without compiling */
+bool fw_inputs_enabled(FwInputs *inputs);
 
 /**
  * fw_compile:

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/flow.h"
 #include "firewall/core/devices.h"
 #include "firewall/core/nft_priv.h"
 
@@ -13,6 +14,7 @@
 
 /* No frame has all three bits before it leaves: it is either from the VM or from outside. */
 G_STATIC_ASSERT(FW_NFT_MARK_PASSED == ~MARK_OTHERS);
+G_STATIC_ASSERT((FLOW_PROBE_MARK & ~MARK_OTHERS) == 0);
 
 #define VERDICT_MAP "type ifname : verdict;"
 #define IS_SYN "tcp flags & 0x17 == 0x2"
@@ -318,6 +320,24 @@ add_reject(FwNft *nft)
     }
 }
 
+/* A probe that reaches its VM through a router has lost its mark. So the host remembers the
+ * connection of each marked packet for a moment, and the rules match that. */
+static void
+remember_probes(FwNft *nft, NftChain *output)
+{
+    for (int family = 4; family <= 6; family += 2) {
+        g_autofree char *name = g_strdup_printf(NFT_PROBES ".v%d", family);
+        g_autofree char *declaration = g_strdup_printf(
+            "type ipv%d_addr . inet_service . ipv%d_addr . inet_service; size 8192; "
+            "flags dynamic,timeout; timeout 3s;",
+            family, family);
+
+        nft_add_object(nft, FW_NFT_INET, "set", name, declaration);
+        nft_add_rule(nft, output, "meta mark 0x%x update @%s { %s }", FLOW_PROBE_MARK, name,
+                     family == 4 ? NFT_PROBE_KEY_4 : NFT_PROBE_KEY_6);
+    }
+}
+
 void
 nft_add_hooks(NftBuilder *builder, const FwNftOptions *options)
 {
@@ -333,6 +353,7 @@ nft_add_hooks(NftBuilder *builder, const FwNftOptions *options)
     nft_add_rule(nft, zone, "ct zone set iifname map @" NFT_ZONES);
     add_reject(nft);
     nft_add_rule(nft, input, "goto %s", nft_use_chain(builder, ruleset->host_in));
+    remember_probes(nft, output);
     nft_add_rule(nft, output, "goto %s", nft_use_chain(builder, ruleset->host_out));
     add_raw_hooks(builder);
     add_helpers(builder, options);

@@ -48,6 +48,9 @@ typedef struct {
     FwCount count;
 } NftCounter;
 
+#define NFT_PROBES "base.probes" /* the connections of this node's health probes */
+#define NFT_PROBE_KEY_4 "ip saddr . tcp sport . ip daddr . tcp dport"
+#define NFT_PROBE_KEY_6 "ip6 saddr . tcp sport . ip6 daddr . tcp dport"
 #define NFT_ZONES "base.zones"
 #define NFT_REJECT "base.reject"
 

@@ -160,6 +160,9 @@ append_match(GString *text, const FwRule *rule, const NftSetPart *source, const 
     if (rule->out_interface != NULL) {
         g_string_append_printf(text, "oifname \"%s\" ", rule->out_interface);
     }
+    if (rule->from_host || rule->to_host) {
+        g_string_append(text, rule->from_host ? "meta iif 0 " : "meta oif 0 ");
+    }
     if (rule->link_broadcast) {
         g_string_append(text, "meta pkttype 1-2 "); /* broadcast and multicast */
     }
@@ -174,6 +177,10 @@ append_match(GString *text, const FwRule *rule, const NftSetPart *source, const 
     append_address(text, rule->family, "saddr", &rule->source, source);
     append_address(text, rule->family, "daddr", &rule->dest, dest);
     append_transport(text, rule);
+    if (rule->is_probe) {
+        g_string_append(text, rule->family == 4 ? NFT_PROBE_KEY_4 " @" NFT_PROBES ".v4 "
+                                                : NFT_PROBE_KEY_6 " @" NFT_PROBES ".v6 ");
+    }
 }
 
 /* ------------------------------------------------------------------ rules */

@@ -88,6 +88,8 @@ typedef struct {
     FwState state;
     const char *in_interface, *out_interface;
     bool in_vrf; /* in_interface is a member of a VRF, whose device the hooks see instead */
+    bool from_host, to_host; /* the host itself sends or receives the packet */
+    bool is_probe;           /* the packet belongs to a health probe of this node; needs a family */
     FwAddressMatch source, dest;
     FwPorts sport, dport;
     FwIcmp icmp;

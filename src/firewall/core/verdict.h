@@ -13,6 +13,7 @@ typedef struct {
     uint16_t sport, dport;
     uint8_t icmp_type, icmp_code;
     const char *in_interface, *out_interface; /* NULL matches no rule that names an interface */
+    bool is_probe;                            /* this node's LRM has sent it */
 } FwPacket;
 
 typedef struct {

@@ -2,13 +2,14 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/corosync_conf.h"
+#include "netd/firewall_client.h"
 #include "netdev/link.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 
-#define SAVED_FILE Q_STATE_DIR "/firewall.nft"
+#define SAVED_FILE NETD_FIREWALL_SAVED
 #define LOCAL_COROSYNC_CONF "/etc/corosync/corosync.conf"
 #define BRIDGE_SETTINGS "/proc/sys/net/bridge"
 

@@ -9,10 +9,12 @@
 #include "firewall/daemon/good.h"
 #include "firewall/daemon/host.h"
 #include "firewall/daemon/lockout.h"
+#include "firewall/daemon/resolver_watch.h"
 #include "firewall/daemon/status.h"
 #include "firewall/load.h"
 #include "firewall/load_sdn.h"
 #include "firewall/nodes.h"
+#include "firewall/reach.h"
 #include "netd/firewall_client.h"
 #include "netd/firewall_revert.h"
 #include "sys/clock.h"
@@ -37,12 +39,14 @@ typedef struct {
     FwEnforcer *enforcer;
     FwGood *good;
     FwLockout *lockout;
+    FwResolverWatch *resolver;
     FwStatus *status;
 
-    FwInputs *inputs; /* NULL until the files have been read */
-    bool stale;       /* a read has failed, so everything must be read again */
-    bool dirty;       /* the inputs have changed since the kernel got its rules */
-    bool old_facts;   /* addresses have changed */
+    FwInputs *inputs;      /* NULL until the files have been read */
+    FwRuleset *for_probes; /* (nullable): the rules in force, once a probe has failed */
+    bool stale;            /* a read has failed, so everything must be read again */
+    bool dirty;            /* the inputs have changed since the kernel got its rules */
+    bool old_facts;        /* addresses have changed */
     bool replace;
     bool quorate, enabled, stopped, watches_status;
     uint64_t sequence, applied, applied_files;
@@ -168,6 +172,12 @@ on_event(FwEvent event, gpointer data)
     firewall->old_facts |= event == FW_EVENT_ADDRESSES
                            || (firewall->inputs != NULL && firewall->inputs->has_name_conflict);
     refresh_in(firewall, MIN(delay_ms, REPAIR_GAP_MS));
+}
+
+static void
+on_resolver_changed(gpointer firewall)
+{
+    on_event(FW_EVENT_ADDRESSES, firewall);
 }
 
 static void
@@ -434,6 +444,7 @@ apply(Firewall *firewall, GError **error)
     g_autoptr(FwRuleset) ruleset = compile(firewall);
     bool wanted = ruleset->enabled && !firewall->stopped, done = true;
 
+    g_clear_pointer(&firewall->for_probes, fw_ruleset_free);
     if (wanted && fw_enforcer_links(firewall->enforcer) == NULL) {
         done = switch_on(firewall, error);
         fw_ruleset_free(ruleset);
@@ -459,6 +470,7 @@ apply(Firewall *firewall, GError **error)
     }
     fw_status_note(firewall->status, ruleset, fw_enforcer_missing_helpers(firewall->enforcer));
     fw_lockout_check(firewall->lockout, firewall->inputs, ruleset);
+    fw_resolver_watch_update(firewall->resolver, wanted ? firewall->inputs : NULL);
     schedule_expiry(firewall, ruleset->expires_at_s);
     if (firewall->trim_source == 0) {
         firewall->trim_source = g_timeout_add(TRIM_DELAY_MS, on_trim, firewall);
@@ -635,6 +647,39 @@ op_zone(gpointer firewall, CfsRequest *request)
     cfs_request_ok(request, response);
 }
 
+/* Returns: (transfer full) (nullable) */
+static char *
+probe_obstacle(Firewall *firewall, uint32_t vmid, const QIp *address, uint16_t port)
+{
+    if (firewall->stopped) {
+        return NULL;
+    }
+    if (firewall->stale || firewall->inputs == NULL || firewall->failure != NULL
+        || fw_enforcer_is_loading(firewall->enforcer, vmid)) {
+        return g_strdup("judged by rules that are not up to date");
+    }
+    if (firewall->for_probes == NULL) {
+        firewall->for_probes = compile(firewall);
+    }
+    return fw_reach_probe_obstacle(firewall->inputs, firewall->for_probes, vmid, address, port);
+}
+
+static void
+op_probe(gpointer firewall, CfsRequest *request)
+{
+    JsonObject *arguments = cfs_request_arguments(request), *response = json_object_new();
+    QIp address;
+
+    if (q_ip_parse(q_json_string(arguments, "address", ""), &address)) {
+        g_autofree char *obstacle =
+            probe_obstacle(firewall, (uint32_t)q_json_int(arguments, "vmid", 0), &address,
+                           (uint16_t)q_json_int(arguments, "port", 0));
+
+        q_json_set_optional(response, "obstacle", obstacle);
+    }
+    cfs_request_ok(request, response);
+}
+
 static void
 op_status(gpointer data, CfsRequest *request)
 {
@@ -738,6 +783,7 @@ on_start(CfsClient *cfs)
     firewall->left_out = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     firewall->good = fw_good_new(cfs);
     firewall->lockout = fw_lockout_new(cfs);
+    firewall->resolver = fw_resolver_watch_new(on_resolver_changed, firewall);
     firewall->status = fw_status_new(cfs);
     firewall->stopped = access(STOPPED_FILE, F_OK) == 0;
     bring_kernel_up_to_date(firewall);
@@ -756,8 +802,10 @@ on_stop(gpointer data)
     fw_enforcer_free(firewall->enforcer);
     fw_good_free(firewall->good);
     fw_lockout_free(firewall->lockout);
+    fw_resolver_watch_free(firewall->resolver);
     fw_status_free(firewall->status);
     fw_inputs_free(firewall->inputs);
+    fw_ruleset_free(firewall->for_probes);
     g_hash_table_unref(firewall->left_out);
     g_free(firewall->off_by_error);
     g_free(firewall->failure);
@@ -768,6 +816,7 @@ on_stop(gpointer data)
 static const NetdOp ops[] = {
     { "firewall.attach", op_attach },
     { "firewall.zone", op_zone },
+    { "firewall.probe", op_probe },
     { "firewall.status", op_status },
     { "firewall.counters", op_counters },
     { "firewall.stop", op_stop, .immediate = true },

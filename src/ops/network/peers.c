@@ -1,22 +1,15 @@
 #include "ops/network/peers.h"
 #include <corosync/cmap.h>
-#include <gio/gio.h>
+#include <netinet/in.h>
 #include <string.h>
-#include "base/sorted.h"
-#include "cfs/datacenter.h"
-#include "cfs/queries.h"
-#include "cluster/cluster_paths.h"
 #include "cluster/connect.h"
-#include "cluster/corosync_conf.h"
 #include "firewall/facts.h"
+#include "firewall/load_flows.h"
+#include "guest/process.h"
 #include "ops/network/probe.h"
 #include "ops/stream_network.h"
-#include "storage/core/endpoints.h"
+#include "sdn/node.h"
 #include "sys/clock.h"
-#include "sys/file.h"
-#include "witness/client.h"
-
-#define ISCSI_DIR "/sys/class/iscsi_connection"
 
 enum {
     POLL_US = 50000,
@@ -24,9 +17,7 @@ enum {
     REPORT_MS = 3000,
     FIRST_TRIES = 2,
     FRESH_PONGS = 2, /* the first may have been on its way during the change */
-    NFS_PORT = 2049,
-    SMB_PORT = 445,
-    API_PORT = 8006,
+    RESOLVE_MS = 30000,
 };
 
 typedef struct {
@@ -35,10 +26,18 @@ typedef struct {
     uint64_t pongs, needed_pongs;
 } Link;
 
+typedef enum {
+    BY_CONNECTION,
+    BY_ECHO, /* UDP shows nothing, and a fence device may allow only one session */
+    AS_GATEWAY,
+} Method;
+
 /* A server or gateway. Each has its own thread, so that silent ones do not delay the others. */
 typedef struct {
     char *name, *address;
-    uint16_t port; /* 0: a gateway */
+    Method method;
+    uint16_t port;
+    uint32_t vmid; /* not 0: the health probe of this VM */
     int needed;    /* a level of probe.h */
     int level;     /* atomic: the best one in this round */
     int tries;     /* atomic: left in this round */
@@ -48,6 +47,9 @@ typedef struct {
 struct NetworkPeers {
     GPtrArray *links, *hosts;
     GPtrArray *networks; /* in which this node must keep an address */
+    FlowSources *sources;
+    GPtrArray *zones;    /* SdnItem: those in use that the node can run before the change */
+    GArray *other_nodes; /* (nullable): for sdn_node_read() */
     cmap_handle_t stats;
     bool has_stats;
     int isolation_ms;
@@ -91,52 +93,31 @@ count_pongs(NetworkPeers *peers)
     }
 }
 
+/* Also while the other nodes are offline: they could not return. */
 static bool
-check_address_stays(const NetworkChange *change, const char *host, int number, GError **error)
+check_address_stays(const NetworkChange *change, const Flow *link, GError **error)
 {
-    g_autoptr(GArray) addresses = fw_prefixes_new();
-
-    fw_resolve_host(host, addresses);
-    return addresses->len != 1
-           || !network_change_removes(change, &g_array_index(addresses, QCidr, 0).address)
+    return link->addresses->len != 1
+           || !network_change_removes(change, &g_array_index(link->addresses, QCidr, 0).address)
            || q_set_error(error, Q_ERROR_CONFLICT,
                           "cannot apply the network configuration: it removes %s, this node's "
                           "address on Corosync link %d; use --force 1 if that is intended",
-                          host, number);
+                          link->host, link->link);
 }
 
-static bool
-add_links(NetworkPeers *peers, const char *node, const NetworkChange *change, GError **error)
+static void
+add_link(NetworkPeers *peers, const Flow *flow)
 {
-    g_autofree char *text = q_file_read_or_empty(COROSYNC_CONF_FILE);
-    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
-    CorosyncNode self;
+    g_autofree char *prefix =
+        g_strdup_printf("stats.knet.node%u.link%d.", flow->node_id, flow->link);
 
-    if (conf == NULL || !corosync_conf_node(conf, node, &self)) {
-        return true;
-    }
-    peers->has_stats = CLUSTER_CONNECT(cmap_initialize_map(&peers->stats, CMAP_MAP_STATS)) == CS_OK;
-    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-    for (int number = 0; number < COROSYNC_LINKS; number++) {
-        for (guint i = 0; peers->has_stats && i < nodes->len; i++) {
-            const CorosyncNode *other = &g_array_index(nodes, CorosyncNode, i);
-            g_autofree char *prefix =
-                g_strdup_printf("stats.knet.node%u.link%d.", other->id, number);
+    if (peers->has_stats && is_connected(peers, prefix)) {
+        Link *link = g_new0(Link, 1);
 
-            if (other->id != self.id && is_connected(peers, prefix)) {
-                Link *link = g_new0(Link, 1);
-                link->name = g_strdup_printf("Corosync link %d to %s", number, other->name);
-                link->prefix = g_steal_pointer(&prefix);
-                g_ptr_array_add(peers->links, link);
-            }
-        }
-        /* Also while the other nodes are offline: they could not return. */
-        if (nodes->len > 1 && self.addr[number] != NULL
-            && !check_address_stays(change, self.addr[number], number, error)) {
-            return false;
-        }
+        link->name = g_strdup(flow->what);
+        link->prefix = g_steal_pointer(&prefix);
+        g_ptr_array_add(peers->links, link);
     }
-    return true;
 }
 
 void
@@ -157,14 +138,27 @@ network_peers_check_isolation(NetworkPeers *peers, GError **error)
 
 /* ------------------------------------------------------------------ servers and gateways */
 
+static int
+probe_once(const Host *host)
+{
+    switch (host->method) {
+    case BY_CONNECTION:
+        return (int)network_probe_server(host->address, host->port,
+                                         host->vmid != 0 ? FLOW_PROBE_MARK : 0);
+    case BY_ECHO:
+        return (int)network_probe_host(host->address);
+    default:
+        return (int)network_probe_gateway(host->address);
+    }
+}
+
 static gpointer
 host_probe(gpointer data)
 {
     Host *host = data;
 
     while (g_atomic_int_add(&host->tries, -1) > 0) {
-        int level = host->port != 0 ? (int)network_probe_server(host->address, host->port)
-                                    : (int)network_probe_gateway(host->address);
+        int level = probe_once(host);
 
         g_atomic_int_set(&host->level, MAX(level, host->level));
         if (level >= host->needed) {
@@ -204,160 +198,209 @@ host_free(gpointer data)
 }
 
 static void
-add_host(NetworkPeers *peers, const char *what, const char *address, uint16_t port)
+add_host(NetworkPeers *peers, const Flow *flow, const char *address)
 {
+    Method method = flow->kind == FLOW_GATEWAY                                  ? AS_GATEWAY
+                    : flow->protocol == IPPROTO_TCP && flow->kind != FLOW_FENCE ? BY_CONNECTION
+                                                                                : BY_ECHO;
+    uint16_t port = method == BY_CONNECTION ? flow->port : 0;
+
     for (guint i = 0; i < peers->hosts->len; i++) {
         const Host *known = peers->hosts->pdata[i];
 
-        if (known->port == port && strcmp(known->address, address) == 0) {
+        if (known->method == method && known->port == port
+            && strcmp(known->address, address) == 0) {
             return;
         }
     }
     Host *host = g_new0(Host, 1);
-    host->name = g_strdup_printf("%s %s", what, address);
+    host->name = g_strdup_printf("%s%s %s", flow->what, method == AS_GATEWAY ? "" : " at", address);
     host->address = g_strdup(address);
+    host->method = method;
     host->port = port;
-    host->needed = port != 0 ? (int)SERVER_ECHOES_FULL_SIZE : (int)GATEWAY_ECHOES;
+    host->vmid = flow->vmid;
+    host->needed = method == BY_CONNECTION ? (int)SERVER_ECHOES_FULL_SIZE : (int)GATEWAY_ECHOES;
     g_ptr_array_add(peers->hosts, host);
     host_start(host, FIRST_TRIES);
 }
 
-/* Names are resolved now, because the change may cut off the name server. */
-static void
-add_server(NetworkPeers *peers, const char *what, const char *name, uint16_t port)
+static bool
+runs_here(uint32_t vmid)
 {
-    g_autoptr(GArray) addresses = fw_prefixes_new();
+    return guest_process(vmid, &(GuestProcess){ 0 });
+}
 
-    fw_resolve_host(name, addresses);
-    for (guint i = 0; port != 0 && i < addresses->len; i++) {
-        add_host(peers, what, Q_IP_TEXT(&g_array_index(addresses, QCidr, i).address), port);
-    }
+/* ------------------------------------------------------------------ addresses and devices */
+
+static void
+add_stream_network(NetworkPeers *peers, Ops *ops, const Flow *own)
+{
+    g_autofree char *network = g_strdup(Q_CIDR_TEXT(&own->network));
+
+    ops_log(ops, "must keep: an address in the network %s, for migration or replication", network);
+    g_ptr_array_add(peers->networks, g_steal_pointer(&network));
+}
+
+/* Returns: (transfer full) (nullable): what SDN could make of the node's devices now */
+static SdnPlan *
+plan_sdn(const NetworkPeers *peers)
+{
+    const FlowSources *sources = peers->sources;
+    g_autoptr(SdnHost) host =
+        sdn_node_read(sources->sdn, sources->local_node, "", peers->other_nodes, NULL);
+
+    return host != NULL ? sdn_plan_new(sources->sdn, host) : NULL;
 }
 
 static void
-add_storages(NetworkPeers *peers, CfsClient *cfs, const char *node)
+add_zones(NetworkPeers *peers, Ops *ops, const GPtrArray *flows)
 {
-    g_autofree char *text = cfs_read(cfs, "storage.cfg", NULL, NULL, NULL);
-    g_autofree char *ceph_conf = cfs_read(cfs, "ceph.conf", NULL, NULL, NULL);
-    g_autoptr(StorageConfig) config = storage_config_parse(text);
-    g_autoptr(GPtrArray) ids = storage_config_ids(config);
+    g_autoptr(SdnPlan) plan = NULL;
 
-    for (guint i = 0; i < ids->len; i++) {
-        const QSection *storage = storage_config_find(config, ids->pdata[i], NULL);
+    for (guint i = 0; i < flows->len; i++) {
+        const Flow *flow = flows->pdata[i];
 
-        if (storage_section_is_disabled(storage) || !storage_section_is_on(storage, node)) {
+        if (flow->kind != FLOW_ZONE || flow->is_optional) {
             continue;
         }
-        g_autofree char *what = g_strdup_printf("storage '%s' at", (char *)ids->pdata[i]);
-        g_autoptr(GArray) servers = storage_endpoints(storage, ceph_conf);
-        for (guint n = 0; n < servers->len; n++) {
-            const StorageEndpoint *server = &g_array_index(servers, StorageEndpoint, n);
-
-            add_server(peers, what, server->host, server->port);
+        if (plan == NULL) {
+            g_clear_pointer(&peers->other_nodes, g_array_unref);
+            peers->other_nodes = sdn_node_others(ops->cfs);
+            plan = plan_sdn(peers);
+        }
+        const SdnItem *zone = sdn_config_find(peers->sources->sdn, SDN_ZONE, flow->zone);
+        if (plan != NULL && !g_hash_table_contains(plan->faults, zone->subject)) {
+            g_ptr_array_add(peers->zones, (gpointer)zone);
+            ops_log(ops, "must keep: the devices of %s", flow->what);
         }
     }
 }
 
 static void
-add_witness(NetworkPeers *peers, CfsClient *cfs)
+list_lost_zones(const NetworkPeers *peers, GString *names)
 {
-    g_autofree char *text = cfs_read(cfs, WITNESS_FILE, NULL, NULL, NULL);
-    g_auto(WitnessConf) conf = { 0 };
-    g_autoptr(GSocketConnectable) witness =
-        witness_conf_parse(text, &conf) ? g_network_address_parse(conf.address, WITNESS_PORT, NULL)
-                                        : NULL;
+    g_autoptr(SdnPlan) plan = peers->zones->len > 0 ? plan_sdn(peers) : NULL;
 
-    if (witness != NULL) {
-        add_server(peers, "the witness at",
-                   g_network_address_get_hostname(G_NETWORK_ADDRESS(witness)),
-                   g_network_address_get_port(G_NETWORK_ADDRESS(witness)));
-    }
-}
+    for (guint i = 0; plan != NULL && i < peers->zones->len; i++) {
+        const SdnItem *zone = peers->zones->pdata[i];
+        const char *why = g_hash_table_lookup(plan->faults, zone->subject);
 
-/* @key: "migration" or "replication" */
-static void
-add_stream_network(NetworkPeers *peers, Ops *ops, const char *key)
-{
-    g_autofree char *network = datacenter_network(ops->cfs, key);
-    g_autofree char *own = network != NULL ? stream_address_here(network, NULL) : NULL;
+        if (why != NULL) {
+            const char *cause = strstr(why, ": "); /* it follows the zone's name */
 
-    if (own == NULL
-        || g_ptr_array_find_with_equal_func(peers->networks, network, g_str_equal, NULL)) {
-        return;
-    }
-    g_ptr_array_add(peers->networks, g_strdup(network));
-    ops_log(ops, "must keep: an address in the %s network %s", key, network);
-    g_autoptr(GHashTable) online = cfs_online_nodes(ops->cfs);
-    g_hash_table_remove(online, ops->node);
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(online);
-    for (guint i = 0; i < nodes->len; i++) {
-        const char *node = nodes->pdata[i];
-        g_autofree char *what = g_strdup_printf("the %s network to %s at", key, node);
-        g_autofree char *address = stream_address_there(ops, node, network, NULL);
-
-        if (address != NULL) {
-            add_server(peers, what, address, API_PORT);
-        } else {
-            ops_log(ops, "already unreachable: the %s network to %s", key, node);
+            g_string_append_printf(names, "%szone '%s' (%s)", names->len > 0 ? ", " : "", zone->id,
+                                   cause != NULL ? cause + strlen(": ") : why);
         }
-    }
-}
-
-/* A directory or volume group may be on a server that storage.cfg does not name. */
-static void
-add_kernel_clients(NetworkPeers *peers)
-{
-    g_autofree char *mounts = q_file_read_or_empty("/proc/self/mounts");
-    g_autoptr(GRegex) remote =
-        g_regex_new(" (nfs4?|cifs|smb3) \\S*,addr=([^, ]+)", G_REGEX_RAW, 0, NULL);
-    g_autoptr(GPtrArray) sessions = q_dir_names(ISCSI_DIR, "connection*");
-    g_autoptr(GMatchInfo) match = NULL;
-
-    for (g_regex_match(remote, mounts, 0, &match); g_match_info_matches(match);
-         g_match_info_next(match, NULL)) {
-        g_auto(GStrv) parts = g_match_info_fetch_all(match);
-
-        add_server(peers, "file server", parts[2],
-                   g_str_has_prefix(parts[1], "nfs") ? NFS_PORT : SMB_PORT);
-    }
-    for (guint i = 0; i < sessions->len; i++) {
-        g_autofree char *address_path =
-            g_build_filename(ISCSI_DIR, sessions->pdata[i], "persistent_address", NULL);
-        g_autofree char *port_path =
-            g_build_filename(ISCSI_DIR, sessions->pdata[i], "persistent_port", NULL);
-        g_autofree char *address = q_file_read_or_empty(address_path);
-        g_autofree char *port = q_file_read_or_empty(port_path);
-
-        add_server(peers, "iSCSI portal", g_strchomp(address),
-                   (uint16_t)g_ascii_strtoull(port, NULL, 10));
     }
 }
 
 /* ------------------------------------------------------------------ all of them */
 
+static bool
+is_own_address(const QIp *address)
+{
+    FwRoute route = fw_route_to(NULL, address);
+
+    return q_ip_compare(&route.source, address) == 0;
+}
+
+/* A rollback would come only after the zone's VMs have been cut off for the whole timeout. */
+static bool
+check_zone_keeps(const NetworkChange *change, const Flow *flow, GError **error)
+{
+    const char *lost = NULL;
+
+    if (flow->kind == FLOW_ZONE && flow->device != NULL
+        && interfaces_has(change->before, flow->device)
+        && !interfaces_has(change->after, flow->device)) {
+        lost = flow->device;
+    }
+    if (flow->kind == FLOW_SDN && flow->addresses->len == 1
+        && network_change_removes(change, &g_array_index(flow->addresses, QCidr, 0).address)) {
+        lost = flow->host;
+    }
+    return lost == NULL
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "cannot apply the network configuration: it removes %s, which %s needs; "
+                          "use --force 1 if that is intended",
+                          lost, flow->what);
+}
+
+static bool
+add_flow(NetworkPeers *peers, Ops *ops, const NetworkChange *change, const Flow *flow,
+         GError **error)
+{
+    bool is_own = g_strcmp0(flow->node, ops->node) == 0;
+
+    if (!flow->is_optional && !check_zone_keeps(change, flow, error)) {
+        return false;
+    }
+    if (flow->is_optional || flow->host == NULL || flow->incoming
+        || (flow->kind == FLOW_PROBE && !runs_here(flow->vmid))) {
+        return true;
+    }
+    if (flow->kind == FLOW_COROSYNC) {
+        if (!is_own) {
+            add_link(peers, flow);
+        }
+        return !is_own || check_address_stays(change, flow, error);
+    }
+    if (flow->kind == FLOW_STREAM && is_own) {
+        add_stream_network(peers, ops, flow);
+    }
+    for (guint i = 0; !is_own && i < flow->addresses->len; i++) {
+        const QIp *address = &g_array_index(flow->addresses, QCidr, i).address;
+
+        /* The peers of a zone include the node itself. list_lost_zones() checks that address. */
+        if (flow->kind != FLOW_SDN || !is_own_address(address)) {
+            add_host(peers, flow, Q_IP_TEXT(address));
+        }
+    }
+    return true;
+}
+
+/* Names are resolved now, because the change may cut off the name server. */
+static GPtrArray *
+read_flows(NetworkPeers *peers, Ops *ops, const NetworkChange *change)
+{
+    g_autoptr(GPtrArray) gateways = network_probe_gateways(change->state);
+    g_autoptr(GError) error = NULL;
+
+    peers->sources = fw_flow_sources_read(ops_cfs(ops, NULL), ops->node, &error);
+    if (peers->sources == NULL) {
+        ops_warn(ops, "only Corosync, mounts and gateways will be checked: %s", error->message);
+        peers->sources = fw_flow_sources_read(NULL, ops->node, NULL);
+    }
+    for (guint i = 0; i < gateways->len; i++) {
+        flows_add(peers->sources->local_flows,
+                  &(Flow){ FLOW_GATEWAY, "gateway",
+                           .host = q_json_string(gateways->pdata[i], "gateway", "") });
+    }
+    GPtrArray *flows = flows_required(peers->sources, ops->node);
+    fw_flows_resolve(flows, RESOLVE_MS);
+    return flows;
+}
+
 NetworkPeers *
 network_peers_find(Ops *ops, const NetworkChange *change, GError **error)
 {
     g_autoptr(NetworkPeers) peers = g_new0(NetworkPeers, 1);
-    g_autoptr(GPtrArray) gateways = network_probe_gateways(change->state);
-    CfsClient *cfs = ops_cfs(ops, NULL);
+    g_autoptr(GPtrArray) flows = read_flows(peers, ops, change);
+    const CorosyncConf *corosync = peers->sources->corosync;
 
     peers->links = g_ptr_array_new_with_free_func(link_free);
     peers->hosts = g_ptr_array_new_with_free_func(host_free);
     peers->networks = g_ptr_array_new_with_free_func(g_free);
-    if (!add_links(peers, ops->node, change, error)) {
-        return NULL;
+    peers->zones = g_ptr_array_new();
+    peers->has_stats =
+        corosync != NULL && corosync_conf_node(corosync, ops->node, NULL)
+        && CLUSTER_CONNECT(cmap_initialize_map(&peers->stats, CMAP_MAP_STATS)) == CS_OK;
+    for (guint i = 0; i < flows->len; i++) {
+        if (!add_flow(peers, ops, change, flows->pdata[i], error)) {
+            return NULL;
+        }
     }
-    if (cfs != NULL) {
-        add_storages(peers, cfs, ops->node);
-        add_witness(peers, cfs);
-        add_stream_network(peers, ops, "migration");
-        add_stream_network(peers, ops, "replication");
-    }
-    add_kernel_clients(peers);
-    for (guint i = 0; i < gateways->len; i++) {
-        add_host(peers, "gateway", q_json_string(gateways->pdata[i], "gateway", ""), 0);
-    }
+    add_zones(peers, ops, flows);
     for (guint i = 0; i < peers->links->len; i++) {
         ops_log(ops, "must keep: %s", ((Link *)peers->links->pdata[i])->name);
     }
@@ -381,6 +424,9 @@ network_peers_free(NetworkPeers *peers)
         g_ptr_array_unref(peers->links);
         g_ptr_array_unref(peers->hosts);
         g_ptr_array_unref(peers->networks);
+        g_ptr_array_unref(peers->zones);
+        g_clear_pointer(&peers->other_nodes, g_array_unref);
+        flow_sources_free(peers->sources);
         g_free(peers);
     }
 }
@@ -402,9 +448,9 @@ list_missing(const NetworkPeers *peers)
         Host *host = peers->hosts->pdata[i];
         int level = g_atomic_int_get(&host->level);
 
-        if (level < host->needed) {
+        if (level < host->needed && (host->vmid == 0 || runs_here(host->vmid))) {
             g_string_append_printf(names, "%s%s%s", names->len > 0 ? ", " : "", host->name,
-                                   host->port != 0 && level == SERVER_CONNECTS
+                                   host->method == BY_CONNECTION && level == SERVER_CONNECTS
                                        ? " (large packets only: check the MTU)"
                                        : "");
         }
@@ -418,6 +464,7 @@ list_missing(const NetworkPeers *peers)
                                    network);
         }
     }
+    list_lost_zones(peers, names);
     return g_string_free(names, names->len == 0);
 }
 

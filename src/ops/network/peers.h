@@ -2,7 +2,7 @@
 #include "network/core/change.h"
 #include "ops/ops.h"
 
-/* The Corosync links, storage servers and gateways that a node must keep across a network change.
+/* The required flows and devices (flows/required.h) that a node must keep across a network change.
  */
 typedef struct NetworkPeers NetworkPeers;
 

@@ -55,7 +55,7 @@ network_probe_gateways(JsonObject *state)
 
 /* Returns: (nullable): a non-blocking socket */
 static GSocket *
-connect_to(const char *address, uint16_t port, int type, int protocol)
+connect_to(const char *address, uint16_t port, int type, int protocol, uint32_t mark)
 {
     g_autoptr(GSocketAddress) to = g_inet_socket_address_new_from_string(address, port);
     int fd = to != NULL
@@ -66,6 +66,9 @@ connect_to(const char *address, uint16_t port, int type, int protocol)
 
     if (connection == NULL) {
         return NULL;
+    }
+    if (mark != 0) {
+        g_socket_set_option(connection, SOL_SOCKET, SO_MARK, (int)mark, NULL);
     }
     g_socket_set_blocking(connection, FALSE);
     bool connected =
@@ -81,7 +84,8 @@ static bool
 echoes(const char *address, size_t size_bytes)
 {
     bool six = strchr(address, ':') != NULL;
-    g_autoptr(GSocket) raw = connect_to(address, 0, SOCK_RAW, six ? IPPROTO_ICMPV6 : IPPROTO_ICMP);
+    g_autoptr(GSocket) raw =
+        connect_to(address, 0, SOCK_RAW, six ? IPPROTO_ICMPV6 : IPPROTO_ICMP, 0);
     g_autofree struct icmphdr *request = g_malloc0(size_bytes);
     uint16_t id = (uint16_t)g_random_int_range(1, INT16_MAX); /* the checksum needs no carry */
     int64_t deadline_us = g_get_monotonic_time() + RESPONSE_US, left_us;
@@ -111,9 +115,9 @@ echoes(const char *address, size_t size_bytes)
 /* With an MTU that the switch does not carry, a connection opens and then hangs. An echo of the
  * size that both ends have agreed on shows that. */
 NetworkServerLevel
-network_probe_server(const char *address, uint16_t port)
+network_probe_server(const char *address, uint16_t port, uint32_t mark)
 {
-    g_autoptr(GSocket) connection = connect_to(address, port, SOCK_STREAM, 0);
+    g_autoptr(GSocket) connection = connect_to(address, port, SOCK_STREAM, 0, mark);
     int segment_bytes = 0;
 
     if (connection == NULL) {
@@ -159,4 +163,25 @@ network_probe_gateway(const char *address)
         return resolves(address, scoped) ? GATEWAY_RESOLVES : GATEWAY_ROUTED;
     }
     return GATEWAY_UNUSED;
+}
+
+NetworkGatewayLevel
+network_probe_host(const char *address)
+{
+    g_autofree char *arguments = g_strconcat("route get ", address, NULL);
+    g_autoptr(JsonObject) state = json_object_new();
+
+    if (echoes(address, ECHO_MIN_BYTES)) {
+        return GATEWAY_ECHOES;
+    }
+    network_probe_ip(state, "routes", arguments, NULL);
+    g_autoptr(GPtrArray) routes = network_state_rows(state, "routes");
+    if (routes->len == 0) {
+        return GATEWAY_UNUSED;
+    }
+    if (json_object_has_member(routes->pdata[0], "gateway")
+        || json_object_has_member(routes->pdata[0], "via")) {
+        return GATEWAY_ROUTED;
+    }
+    return resolves(address, address) ? GATEWAY_RESOLVES : GATEWAY_UNUSED;
 }

@@ -23,5 +23,10 @@ typedef enum {
 } NetworkGatewayLevel;
 
 /* @address: numeric */
-NetworkServerLevel network_probe_server(const char *address, uint16_t port);
+NetworkServerLevel network_probe_server(const char *address, uint16_t port,
+                                        uint32_t mark); /* SO_MARK, or 0 */
 NetworkGatewayLevel network_probe_gateway(const char *address);
+
+/** network_probe_host: for a host without a TCP port. GATEWAY_UNUSED: there is no route, or the
+ *  host is on the node's own network and does not respond to ARP or NDP. */
+NetworkGatewayLevel network_probe_host(const char *address);

@@ -112,92 +112,126 @@ sdn_filter_sets(const SdnConfig *running, const SdnIpam *ipam)
 
 /* ------------------------------------------------------------------ the host's traffic */
 
-#define ACCEPT(accepts, ...) g_array_append_vals((accepts), &(SdnAccept){ __VA_ARGS__ }, 1)
-
 /* Echo requests test the path's MTU after an apply. @with_peers: (nullable) */
 static void
-accept_peers(GArray *accepts, const SdnItem *with_peers, uint8_t protocol, int64_t port)
+add_peers(GPtrArray *flows, const SdnItem *with_peers, Flow flow)
 {
     g_autoptr(GArray) peers = with_peers != NULL ? sdn_get_ips(with_peers, "peers") : NULL;
 
     for (guint i = 0; peers != NULL && i < 2 * peers->len; i++) {
-        QIp peer = g_array_index(peers, QIp, i / 2);
-        bool outgoing = i % 2 == 1, is_ipv6 = peer.family == 6;
+        const QIp *peer = &g_array_index(peers, QIp, i / 2);
+        char host[Q_IP_TEXT_MAX];
+        Flow each = flow;
 
-        ACCEPT(accepts, outgoing, peer.family, protocol, (uint16_t)port, .peer = peer);
-        if (protocol == IPPROTO_UDP) {
-            ACCEPT(accepts, outgoing, peer.family, is_ipv6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP,
-                   .icmp_type = is_ipv6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO, .peer = peer);
+        each.host = q_ip_text(peer, host);
+        each.family = peer->family;
+        each.incoming = i % 2 == 0;
+        flows_add(flows, &each);
+        if (each.protocol == IPPROTO_UDP) {
+            each.is_optional = true;
+            each.protocol = peer->family == 6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP;
+            each.icmp_type = peer->family == 6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO;
+            each.port = 0;
+            flows_add(flows, &each);
         }
     }
 }
 
-static bool
-serves_family(const SdnItem *vnet, int family)
+/* Returns: (nullable) */
+static const SdnItem *
+first_served_subnet(const SdnItem *vnet, int family)
 {
     for (guint i = 0; i < vnet->children->len; i++) {
         const SdnItem *subnet = vnet->children->pdata[i];
 
         if (subnet->network.address.family == family && sdn_dhcp_serves(subnet)) {
-            return true;
+            return subnet;
         }
     }
-    return false;
+    return NULL;
 }
 
 static void
-accept_dnsmasq(GArray *accepts, const SdnItem *vnet, uint8_t family)
+add_dnsmasq(GPtrArray *flows, const SdnItem *subnet)
 {
-    const char *name = vnet->id;
+    /* clang-format off */
+    static const struct {
+        const char *service;
+        Flow flow;
+    } rows[] = {
+        { "DHCP", { .family = 4, .incoming = true, .protocol = IPPROTO_UDP, .source_port = DHCP_CLIENT,  .port = DHCP_SERVER } },
+        { "DHCP", { .family = 4,                   .protocol = IPPROTO_UDP, .source_port = DHCP_SERVER,  .port = DHCP_CLIENT } },
+        { "DHCP", { .family = 6, .incoming = true, .protocol = IPPROTO_UDP, .source_port = DHCP6_CLIENT, .port = DHCP6_SERVER } },
+        { "DHCP", { .family = 6,                   .protocol = IPPROTO_UDP, .source_port = DHCP6_SERVER, .port = DHCP6_CLIENT } },
+        { "DNS",  {              .incoming = true, .protocol = IPPROTO_UDP, .port = DNS_PORT } },
+        { "DNS",  {              .incoming = true, .protocol = IPPROTO_TCP, .port = DNS_PORT, .is_optional = true } },
+        { "NDP",  { .family = 6, .incoming = true, .protocol = IPPROTO_ICMPV6, .icmp_type = ND_ROUTER_SOLICIT, .is_optional = true } },
+        { "NDP",  { .family = 6,                   .protocol = IPPROTO_ICMPV6, .icmp_type = ND_ROUTER_ADVERT,  .is_optional = true } },
+    };
+    /* clang-format on */
+    const SdnItem *vnet = subnet->parent;
 
-    ACCEPT(accepts, false, family, IPPROTO_UDP, family == 4 ? DHCP_SERVER : DHCP6_SERVER,
-           .interface = name);
-    ACCEPT(accepts, true, family, IPPROTO_UDP, family == 4 ? DHCP_CLIENT : DHCP6_CLIENT,
-           .interface = name);
-    ACCEPT(accepts, false, family, IPPROTO_UDP, DNS_PORT, .interface = name);
-    ACCEPT(accepts, false, family, IPPROTO_TCP, DNS_PORT, .interface = name);
-    if (family == 6) {
-        ACCEPT(accepts, false, 6, IPPROTO_ICMPV6, .icmp_type = ND_ROUTER_SOLICIT,
-               .interface = name);
-        ACCEPT(accepts, true, 6, IPPROTO_ICMPV6, .icmp_type = ND_ROUTER_ADVERT, .interface = name);
+    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
+        g_autofree char *what = g_strdup_printf("%s of vnet '%s'", rows[i].service, vnet->id);
+        Flow flow = rows[i].flow;
+
+        if (flow.family != 0 && flow.family != subnet->network.address.family) {
+            continue;
+        }
+        flow.kind = FLOW_SDN;
+        flow.what = what;
+        flow.family = subnet->network.address.family;
+        flow.network = subnet->network;
+        flow.device = vnet->id;
+        sdn_subnet_gateway(subnet, &flow.local);
+        flows_add(flows, &flow);
     }
 }
 
 static void
-accept_zone(GArray *accepts, const SdnConfig *running, const SdnItem *zone)
+add_zone(GPtrArray *flows, const SdnConfig *running, const SdnItem *zone)
 {
     const SdnItem *controller =
         sdn_config_find(running, SDN_CONTROLLER, sdn_get(zone, "controller"));
     int64_t port = sdn_get_int(zone, "vxlan-port", SDN_VXLAN_PORT);
+    g_autofree char *name = g_strdup_printf("zone '%s'", zone->id);
+    g_autofree char *vxlan = g_strconcat("VXLAN of ", name, NULL);
+    g_autofree char *bgp = g_strconcat("BGP of ", name, NULL);
+    bool is_unused = zone->children->len == 0;
 
+    flows_add(flows, &(Flow){ FLOW_ZONE, name, is_unused, .device = sdn_get(zone, "bridge"),
+                              .zone = zone->id });
     if (sdn_is(zone, "vxlan evpn") && port > 0 && port <= G_MAXUINT16) {
-        accept_peers(accepts, sdn_is(zone, "vxlan") ? zone : controller, IPPROTO_UDP, port);
+        add_peers(flows, sdn_is(zone, "vxlan") ? zone : controller,
+                  (Flow){ FLOW_SDN, vxlan, is_unused, .protocol = IPPROTO_UDP, .port = port });
     }
     if (sdn_is(zone, "evpn")) {
-        accept_peers(accepts, controller, IPPROTO_TCP, BGP_PORT);
+        add_peers(flows, controller,
+                  (Flow){ FLOW_SDN, bgp, is_unused, .protocol = IPPROTO_TCP, .port = BGP_PORT });
     }
     for (guint i = 0; i < zone->children->len; i++) {
         const SdnItem *vnet = zone->children->pdata[i];
         g_autofree char *invalid = sdn_id_complaint(SDN_VNET, vnet->id);
 
         for (uint8_t family = 4; invalid == NULL && family <= 6; family += 2) {
-            if (serves_family(vnet, family)) {
-                accept_dnsmasq(accepts, vnet, family);
+            const SdnItem *subnet = first_served_subnet(vnet, family);
+
+            if (subnet != NULL) {
+                add_dnsmasq(flows, subnet);
             }
         }
     }
 }
 
-GArray *
-sdn_filter_accepts(const SdnConfig *running, const char *node)
+void
+sdn_filter_add_flows(const SdnConfig *running, const char *node, GPtrArray *flows)
 {
-    GArray *accepts = g_array_new(FALSE, FALSE, sizeof(SdnAccept));
-
     for (guint i = 0; i < running->items[SDN_ZONE]->len; i++) {
         if (sdn_zone_is_on(running->items[SDN_ZONE]->pdata[i], node)) {
-            accept_zone(accepts, running, running->items[SDN_ZONE]->pdata[i]);
+            add_zone(flows, running, running->items[SDN_ZONE]->pdata[i]);
         }
     }
-    accept_peers(accepts, sdn_node_controller(running, node), IPPROTO_TCP, BGP_PORT);
-    return accepts;
+    add_peers(
+        flows, sdn_node_controller(running, node),
+        (Flow){ FLOW_SDN, "the node's BGP session", .protocol = IPPROTO_TCP, .port = BGP_PORT });
 }

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/flow.h"
 #include "sdn/core/ipam.h"
 
 /* What the firewall needs to know about the running configuration. */
@@ -10,15 +11,6 @@ GHashTable *sdn_filter_sets(const SdnConfig *running, const SdnIpam *ipam);
 /** sdn_filter_set_names: (transfer full): the names of the sets of @vnet */
 char **sdn_filter_set_names(const char *vnet);
 
-/* Packets that the host must accept. Zeroed members match all. */
-typedef struct {
-    bool outgoing;
-    uint8_t family, protocol;
-    uint16_t port; /* of the destination */
-    uint8_t icmp_type;
-    const char *interface; /* (nullable); borrowed from the configuration */
-    QIp peer;
-} SdnAccept;
-
-/** sdn_filter_accepts: Returns: (transfer full) (element-type SdnAccept) */
-GArray *sdn_filter_accepts(const SdnConfig *running, const char *node);
+/** sdn_filter_add_flows: appends what the zones and the controller of @node need to @flows. The
+ *  flows of a zone without vnets are optional. */
+void sdn_filter_add_flows(const SdnConfig *running, const char *node, GPtrArray *flows);

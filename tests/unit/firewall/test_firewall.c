@@ -17,10 +17,29 @@
 #include "firewall/core/size.h"
 #include "firewall/core/verdict.h"
 #include "firewall/load.h"
+#include "flows/required.h"
 
 #define HOST "nodes/node1/host.fw"
 #define GUEST "firewall/100.fw"
 #define ON "[OPTIONS]\nenable: 1\n"
+
+static FlowSources *
+sources_new(void)
+{
+    FlowSources *sources = flow_sources_new("node1");
+
+    flow_sources_add_node(sources, "node2", "10.0.0.2");
+    sources->witness = g_strdup("192.0.2.77");
+    sources->witness_port = 5407;
+    return sources;
+}
+
+static void
+set_flows(FwInputs *inputs, const FlowSources *sources)
+{
+    g_ptr_array_unref(inputs->flows);
+    inputs->flows = flows_required(sources, "node1");
+}
 
 /* node1 is 10.0.0.1/24 and node2 10.0.0.2. VMs 100 and 101 are on vmbr0, VM 102 is on vnet1. */
 static FwInputs *
@@ -28,15 +47,14 @@ inputs_new(const char *cluster, const char *guest)
 {
     FwInputs *inputs = fw_inputs_new("node1", "ospf 89 OSPFIGP # routing\n",
                                      "ssh 22/tcp\nhttp 80/tcp www\necho 4/ddp\n");
+    g_autoptr(FlowSources) sources = sources_new();
     QCidr own;
 
     q_cidr_parse("10.0.0.1/24", &own);
     inputs->address = own.address;
     inputs->now_s = 1000;
     g_array_append_val(inputs->interfaces, own);
-    fw_prefixes_add(inputs->cluster_addresses, "10.0.0.2");
-    fw_prefixes_add(inputs->witness_addresses, "192.0.2.77");
-    inputs->witness_port = 5407;
+    set_flows(inputs, sources);
     fw_load_guest_nics(inputs, 100,
                        "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1\n"
                        "net1: virtio=BC:24:11:00:00:02,bridge=vmbr0,firewall=1\n"
@@ -299,11 +317,13 @@ test_cluster_traffic(void)
     /* clang-format on */
     g_autoptr(FwInputs) inputs =
         inputs_new(ON "[RULES]\nIN DROP -source 10.9.0.99\nOUT DROP\nFORWARD DROP\n", NULL);
+    g_autoptr(FlowSources) sources = sources_new();
 
-    fw_prefixes_add(inputs->cluster_addresses, "10.0.0.3");
-    fw_prefixes_add(inputs->old_node_networks, "10.9.0.0/24");
-    fw_prefixes_add(inputs->qdevice_addresses, "192.0.2.78");
-    inputs->qdevice_port = 5403;
+    flow_sources_add_node(sources, "node3", "10.0.0.3")->online = true;
+    q_cidr_parse("10.9.0.0/24", &sources->migration);
+    sources->corosync =
+        corosync_conf_parse("quorum {\ndevice {\nnet {\nhost: 192.0.2.78\n}\n}\n}\n", NULL);
+    set_flows(inputs, sources);
     fw_inputs_add_vnet(inputs, "vnet1");
     fw_inputs_set_text(inputs, "sdn/firewall/vnet1.fw", ON "policy_forward: DROP\n");
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {

@@ -5,6 +5,7 @@
 #include "firewall/core/nft_parts.h"
 #include "firewall/daemon/log.h"
 #include "firewall/load.h"
+#include "flows/required.h"
 
 /* That the kernel takes these commands and judges as intended: tests/lab/firewall-*.sh. */
 
@@ -16,7 +17,10 @@ static FwNft *
 render(const char *cluster, const char *guest, bool host_only)
 {
     g_autoptr(FwInputs) inputs = fw_inputs_new("node1", NULL, NULL);
+    g_autoptr(FlowSources) sources = flow_sources_new("node1");
+    g_autoptr(GPtrArray) flows = flows_required(sources, "node1");
 
+    flows_replace(inputs->flows, FLOW_BETWEEN_NODES, flows);
     q_ip_parse("10.0.0.1", &inputs->address);
     fw_load_guest_nics(inputs, 100, guest != NULL ? NIC : NULL);
     fw_load_guest_nics(inputs, 101, NIC);

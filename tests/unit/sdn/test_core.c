@@ -407,7 +407,7 @@ test_services(void)
         config_of(SIMPLE SUBNET ";snat 1\n" EVPN ";exitnodes n1,n2;exitnodes-primary n2" ROUTED);
     g_autoptr(SdnHost) host = host_new(false);
     g_autoptr(SdnPlan) plan = sdn_plan_new(config, host);
-    g_autoptr(GArray) accepts = sdn_filter_accepts(config, "n1");
+    g_autoptr(GPtrArray) flows = flows_new();
 
     assert_has(plan->nat, "oifname @routed return\n");
     assert_has(plan->nat, "iifname \"inner\" ip saddr 10.20.0.0/24 masquerade");
@@ -421,7 +421,9 @@ test_services(void)
     assert_has(plan->frr, " match extcommunity zone_ev\n set metric 200\n");
     assert_has(plan->frr, "  default-originate ipv4\n");
     g_assert_cmpuint(plan->routes->len, ==, 0);
-    g_assert_cmpuint(accepts->len, ==, 4 + 2 * 2 * 3); /* dnsmasq; each peer and direction */
+    sdn_filter_add_flows(config, "n1", flows);
+    g_assert_cmpuint(flows->len, ==,
+                     2 + 4 + 2 * 2 * 3); /* zones; dnsmasq; each peer and direction */
 }
 
 static SdnPlan *

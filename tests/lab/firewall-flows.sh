@@ -1,0 +1,104 @@
+#!/bin/bash
+# HA's probes pass the firewalls of host and VM, and open nothing else. A probe that a packet filter blocks kills no VM, and the
+# doctor prints the command that ends it. firewall-flows.sh BUILD [short]
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/lab/firewall-lib.sh
+. "$(dirname "$0")/firewall-lib.sh"
+firewall_lab_up 2
+address=$(guest_address 100)
+
+set_probe() { on node1 ha-manager set vm:100 --probe "tcp,address=$1,port=$2,interval=1,timeout=3,failures=2,grace=0"; }
+responses() { on "$1" cat /run/responses 2> /dev/null | grep -c "^$2\$"; } # NODE PORT
+has_more() { [ "$(responses "$1" "$2")" -gt "$3" ]; }
+probe_passes() { within 60 has_more "$1" "$2" $(($(responses "$1" "$2") + 1)); } # NODE PORT
+host_connects() { on "$1" timeout 1 bash -c ": > /dev/tcp/$address/$2" 2> /dev/null; }
+lrm_log() { on "$1" cat /var/log/quorate/quorate-lrmd.log; }
+finding() { # CHECK FIELD
+    on node1 pvecm doctor --output-format json | jq -r --arg check "$1" ".findings[] | select(.check == \$check) | .$2"
+}
+run_remedy() { on "$1" sh -ec "$(finding "$2" remedy | sed 's/^.*[Rr]un: //')"; } # NODE CHECK
+keeps_running() { [ "$(guest_processes 100)" = "$process" ]; }
+# Two failed checks take 6 s.
+is_spared() { # NODE CAUSE NAME
+    soon 60 "*VM 100: the health probe does not count, because it is $2*" "$3" lrm_log "$1"
+    during 8 keeps_running; ok "the VM keeps running"
+}
+
+for node in node1 node2; do packets_in_background "$node" serve vm100 "$address"; done
+firewall_vm node1 100
+write node1 firewall/100.fw '[OPTIONS]' 'enable: 1' 'policy_out: DROP'
+change node1 set /cluster/firewall/options --enable 1 --policy_out DROP --confirm 1
+on node1 ha-manager add vm:100
+within 120 ha_has_started node1 100; ok "an HA VM runs behind firewalls that drop everything" || exit
+
+set_probe "$address" 80
+probe_passes node1 80;                          ok "a new probe passes both"
+! host_connects node1 80;                       ok "other programs of the host do not"
+set_probe "$address" 81
+probe_passes node1 81;                          ok "a changed probe passes"
+on node1 ha-manager migrate vm:100 node2 > /dev/null
+probe_passes node2 81;                          ok "it passes after a migration"
+same "$(finding firewall text)" "" "the doctor finds nothing"
+process=$(guest_processes 100)
+
+block=(create /cluster/firewall/rules --type out --action REJECT --dest "$address" --enable 1)
+is "$(change node1 "${block[@]}")" "*would cut off the health probe of VM 100*port 81*" "a rule that blocks the probe is refused"
+change node1 "${block[@]}" --confirm 1
+is_spared node2 "rejected by firewall/cluster.fw:" "once it is confirmed, the probe does not count"
+is "$(finding firewall text)" "*blocks the health probe of VM 100*node 'node2'*firewall/cluster.fw:*" "the doctor reports it"
+run_remedy node2 firewall && probe_passes node2 81; ok "its command lets the probe pass"
+same "$(finding firewall text)" "" "and ends the finding"
+
+# check_foreign PATTERN NAME: node2 has got a foreign rule
+check_foreign() {
+    soon 60 "*node 'node2': $1 drops the *packets of VMs with firewall=1*" "the doctor reports $2" finding foreign-firewall text
+    keeps_running;                              ok "the VM keeps running"
+    run_remedy node2 foreign-firewall && probe_passes node2 81; ok "its command lets packets pass"
+    soon 60 "" "and ends the finding" finding foreign-firewall text
+}
+
+if [ "${2:-}" != short ]; then
+    for tool in iptables-nft iptables-legacy; do
+        on node2 sh -ec "$tool -N DOCKER-USER; $tool -A FORWARD -j DOCKER-USER; $tool -A FORWARD -i docker0 -j ACCEPT; $tool -P FORWARD DROP"
+        check_foreign "the chain FORWARD of $tool" "Docker's policy in $tool"
+    done
+    on node2 nft 'add table inet other; add chain inet other pass { type filter hook forward priority 0; }; add rule inet other pass reject'
+    check_foreign "the chain pass of the nftables table 'inet other'" "a rule of nftables"
+
+    write node1 firewall/100.fw '[OPTIONS]' 'enable: 1' '[IPSET ipfilter-net0]' 10.77.0.99
+    enforced node2 && on node2 ip neighbor flush to "$address"
+    is_spared node2 "dropped by builtin:ipfilter" "a probe that the IP filter blocks does not count"
+    is "$(finding firewall remedy)" "Add $address to the IP set*" "the doctor names the remedy"
+    write node1 firewall/100.fw '[OPTIONS]' 'enable: 1'
+    probe_passes node2 81
+
+    netd_service node2 stop && on node2 nft flush ruleset
+    is_spared node2 "judged by unknown rules" "nor does one count while quorate-netd is down and the guard drops everything"
+    netd_service node2 start
+
+    # node1 routes between node2 and an address of the VM in another network.
+    change node1 set /cluster/firewall/options --policy_out ACCEPT
+    packets_in_background node2 serve vm100 203.0.113.5
+    on node1 sh -ec 'ip address add 203.0.113.1/24 dev vmbr0; cd /proc/sys/net/ipv4
+        echo 1 > ip_forward; echo 0 | tee conf/*/send_redirects > /dev/null'
+    on node2 ip route add 203.0.113.0/24 via 10.77.0.1
+    set_probe 203.0.113.5 82
+    probe_passes node2 82;                      ok "a probe passes after a detour through a router"
+    keeps_running;                              ok "the VM was never restarted"
+
+    on node2 touch /run/hang
+    soon 60 "*vm:100: *tcp probe*reset 1 within an hour*" "a guest that hangs behind the firewall is still reset" lrm_log node2
+fi
+on node1 ha-manager remove vm:100
+for node in node1 node2; do on "$node" touch /run/serve.stop; done
+change node1 set /cluster/firewall/options --enable 0
+
+if [ "${2:-}" != short ]; then
+    firewall_vm node1 101 firewall=0 && on node1 qm start 101 > /dev/null
+    on node1 sh -ec 'echo 1 > /proc/sys/net/bridge/bridge-nf-call-iptables; iptables-nft -P FORWARD DROP'
+    same "$(reaches node1 outside vm101 tcp 80)" "" "with br_netfilter, Docker's policy also cuts off a VM without a firewall"
+    soon 60 "*node 'node1': *IPv4 packets of VMs on vmbr0" "the doctor reports it" finding foreign-firewall text
+    run_remedy node1 foreign-firewall
+    same "$(reaches node1 outside vm101 tcp 80)" 80 "its command ends it"
+fi
