@@ -38,6 +38,8 @@ bool fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error);
 /** fw_load_guest_nics: replaces the NICs of a VM by those in its configuration (nullable) */
 void fw_load_guest_nics(FwInputs *inputs, uint32_t vmid, const char *config_text);
 
+#define FW_UNDO_SUFFIX ".undo" /* after fw_good_path(): see netd/firewall_revert.h */
+
 /*
  * A valid file is held back, and its good version stays in force, while the file at fw_held_path()
  * contains fw_held_text() of the file's present text.

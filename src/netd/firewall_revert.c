@@ -4,7 +4,7 @@
 #include "firewall/load.h"
 #include "sys/clock.h"
 
-#define UNDO ".undo"
+#define UNDO FW_UNDO_SUFFIX
 #define APPROVED ".approved"
 
 enum { CONFIRM_TRIES = 5 };

@@ -67,7 +67,9 @@ is "$(nic 102 23)" "*vnet 'inner' has no free IPv4 address*" "a NIC without a fr
 probe_add node2 22 inner
 lease() { probe node2 "$1" busybox udhcpc -i eth0 -n -q -t 5 -T 1 -s /bin/true 2>&1; }
 soon 30 "*lease of 10.20.0.51 obtained*" "another node's dnsmasq serves the address" lease 22
-on node1 qm destroy 101
+firewall create rules --type in --action ACCEPT --source +sdn/guest-ipam-101 --enable 1
+is "$(on node1 qm destroy 101 2>&1)" "*disabled the firewall rule firewall/cluster.fw:*" "destroying a VM disables the rules with its IP set"
+same "$(sdn_get /cluster/firewall/rules/0 '[.enable, .comment]')" '[0,"VM 101 was destroyed"]' "so they cannot admit the next VM with its ID"
 firewall set options --enable 0
 nic 102 23
 probe_add node2 23 inner

@@ -149,6 +149,39 @@ fw_references_rename(const FwScope *scope, const FwName *name, const char *new_n
     walk_file(&(Walk){ scope, renamed, &(Rename){ name, new_name }, edit });
 }
 
+static void
+disable_users(const FwScope *scope, const FwSection *rules, const FwName *name, const char *note,
+              FwEdit *edit, GArray *lines)
+{
+    for (guint i = 0; i < rules->items->len; i++) {
+        const FwItem *item = fw_section_item(rules, i);
+        g_autoptr(GPtrArray) users = g_ptr_array_new_with_free_func(g_free);
+
+        walk_rule(&(Walk){ scope, note_user, &(Search){ name, "", users } }, item);
+        if (users->len == 0 || item->negated) {
+            continue;
+        }
+        g_autofree char *comment = item->comment != NULL
+                                       ? g_strdup_printf("%s (%s)", item->comment, note)
+                                       : g_strdup(note);
+        g_autofree char *disabled = g_strconcat("|", item->name, NULL);
+        g_autofree char *line = fw_line_with_comment(disabled, comment);
+
+        fw_edit_replace(edit, item->line, line);
+        g_array_append_val(lines, item->line);
+    }
+}
+
+void
+fw_references_disable(const FwScope *scope, const FwName *name, const char *note, FwEdit *edit,
+                      GArray *lines)
+{
+    disable_users(scope, scope->file->rules, name, note, edit, lines);
+    for (guint i = 0; i < scope->file->groups->len; i++) {
+        disable_users(scope, scope->file->groups->pdata[i], name, note, edit, lines);
+    }
+}
+
 GPtrArray *
 fw_users_of(FwInputs *inputs, const FwName *name)
 {

@@ -24,6 +24,11 @@ void fw_references_find(const FwScope *scope, const char *path, const FwName *na
 void fw_references_rename(const FwScope *scope, const FwName *name, const char *new_name,
                           FwEdit *edit);
 
+/** fw_references_disable: disables each enabled rule of `scope->file` that uses @name, and adds
+ *  @note to its comment. @lines: (element-type int): gets their numbers */
+void fw_references_disable(const FwScope *scope, const FwName *name, const char *note, FwEdit *edit,
+                           GArray *lines);
+
 /**
  * fw_users_of:
  * @name: of the level FW_LEVEL_DC or FW_LEVEL_SDN

@@ -1,5 +1,6 @@
 #include "ops/vm/destroy.h"
 #include "cfs/datacenter.h"
+#include "firewall/retire_set.h"
 #include "firewall/store.h"
 #include "backup/jobs.h"
 #include "guest/disks.h"
@@ -164,7 +165,8 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
         && !ha_purge_rules(cfs, sid, error)) {
         return false;
     }
-    if (!replica_invalidate_all(cfs, vmid, error)
+    if (!fw_retire_vm_set(cfs, vmid, ops_say, ops, error)
+        || !replica_invalidate_all(cfs, vmid, error)
         || !backup_forget_vm(cfs, vmid, args->purge, error)) {
         return false;
     }

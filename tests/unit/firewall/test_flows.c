@@ -2,6 +2,7 @@
 #include "base/flow.h"
 #include "firewall/core/flow_verdict.h"
 #include "firewall/core/foreign.h"
+#include "firewall/core/references.h"
 #include "firewall/load.h"
 #include "flows/required.h"
 
@@ -203,6 +204,36 @@ test_foreign(void)
     }
 }
 
+/* ------------------------------------------------------------------ the set of a destroyed VM */
+
+static void
+test_disable_users(void)
+{
+    g_autoptr(FwInputs) inputs = fw_inputs_new("n1", NULL, NULL);
+    g_autoptr(FwFile) file =
+        fw_file_parse(FW_FILE_CLUSTER, "[RULES]\n"
+                                       "IN ACCEPT -source +Guest-IPAM-100 # db\n"
+                                       "IN ACCEPT -source +guest-ipam-1001\n"
+                                       "|IN ACCEPT -dest +sdn/guest-ipam-100\n"
+                                       "[group web]\n"
+                                       "OUT DROP -dest +sdn/guest-ipam-100\n");
+    g_autoptr(FwEdit) edit = fw_edit_new(file);
+    g_autoptr(GArray) lines = g_array_new(FALSE, FALSE, sizeof(int));
+    FwScope scope = fw_scope(inputs, file, NULL);
+
+    fw_references_disable(&scope, &(FwName){ FW_REF_SET, FW_LEVEL_SDN, "guest-ipam-100" }, "note",
+                          edit, lines);
+    g_autofree char *text = fw_edit_text(edit);
+    g_assert_cmpuint(lines->len, ==, 2);
+    g_assert_cmpstr(text, ==,
+                    "[RULES]\n"
+                    "|IN ACCEPT -source +Guest-IPAM-100 # db (note)\n"
+                    "IN ACCEPT -source +guest-ipam-1001\n"
+                    "|IN ACCEPT -dest +sdn/guest-ipam-100\n"
+                    "[group web]\n"
+                    "|OUT DROP -dest +sdn/guest-ipam-100 # note\n");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -210,5 +241,6 @@ main(int argc, char **argv)
     g_test_add_func("/flows/list", test_list);
     g_test_add_func("/flows/probes", test_probes);
     g_test_add_func("/flows/foreign", test_foreign);
+    g_test_add_func("/flows/disable-users", test_disable_users);
     return g_test_run();
 }
