@@ -195,8 +195,8 @@ part_template() {
 [ "$storage" = zfs ] || parts=${parts:-resume template}
 for part in ${parts:-source target pruned during held_stage held_replica rotation resume template}; do "part_$part"; done
 
-# The lab counts the tool's snapshots as left behind.
+# The lab counts the tool's snapshots as left behind. zfs-fuse releases a clone only a moment after its unmount.
 [ "$storage" != zfs ] || for node in node1 node2; do
     on $node sh -c 'zfs list -H -t snapshot -o name | grep -v "@\(__\|own$\)" | while read -r name; do
-        zfs release tool "$name"; zfs destroy -R "$name"; done' 2> /dev/null
+        zfs release tool "$name"; zfs destroy -R "$name" || { sleep 2; zfs destroy -R "$name"; }; done' 2> /dev/null
 done

@@ -31,6 +31,9 @@ soon 60 "*100-0*node2*100-0*node2*100-0: start replication job*" "also on anothe
     on node3 sh -c 'pvesr status --all && pvesr status --guest 100 && pvesr log 100-0'
 isnt "$(on node3 pvesr status)" "*100-0*" "whose plain status has only its own jobs"
 soon 60 "*replicated to node2*s old*" "the manager knows how old the copy is" on node1 ha-manager explain vm:100
+on node1 pvesr create-local-job 100-1 node3 --disable 1 && on node1 pvesr delete 100-1 > /dev/null &&
+    within 60 on node1 sh -c '! grep -q 100-1 /etc/pve/replication.cfg'
+ok "a job that has never run can be removed"
 
 lab power off node1
 within 60 guest_runs_on 100 node2

@@ -189,7 +189,7 @@ has_linked_clones(const Receiver *receiver)
 {
     const GPtrArray *volids = receiver->replica->now.volumes;
 
-    for (guint i = 0; i < volids->len; i++) {
+    for (guint i = 0; volids != NULL && i < volids->len; i++) {
         g_autoptr(GError) cause = NULL;
 
         if (!storage_check_unused(receiver->set, volids->pdata[i], &cause)
