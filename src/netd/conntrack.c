@@ -6,6 +6,9 @@
 #include <string.h>
 #include "firewall/core/address.h"
 #include "sys/clock.h"
+#include "sys/file.h"
+
+#define SYN_TIMEOUT_FILE "/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_syn_sent"
 
 /*
  * A line is "SOURCE DEST PROTOCOL SPORT DPORT STATE STATUS TIMEOUT", of the connection's first
@@ -14,6 +17,7 @@
  */
 enum { PROTOCOL, SPORT, DPORT, STATE, STATUS, TIMEOUT, NUMBERS, ADDRESSES = 2 };
 enum { KEPT_STATUS = IPS_SEEN_REPLY | IPS_ASSURED };
+enum { HANDSHAKE_S = 3 };
 
 typedef struct nfct_handle Handle;
 typedef struct nf_conntrack Entry;
@@ -211,11 +215,10 @@ set_tuple(Entry *entry, const QIp addresses[ADDRESSES], const uint32_t numbers[N
 
 /* The kernel has not seen the sequence numbers and window scales, so it must not check them. */
 static void
-set_tcp_state(Entry *entry, uint8_t state)
+skip_window_checks(Entry *entry)
 {
     const uint8_t flags = IP_CT_TCP_FLAG_BE_LIBERAL | IP_CT_TCP_FLAG_SACK_PERM;
 
-    nfct_set_attr_u8(entry, ATTR_TCP_STATE, state);
     nfct_set_attr_u8(entry, ATTR_TCP_FLAGS_ORIG, flags);
     nfct_set_attr_u8(entry, ATTR_TCP_MASK_ORIG, flags);
     nfct_set_attr_u8(entry, ATTR_TCP_FLAGS_REPL, flags);
@@ -242,7 +245,8 @@ import_line(Handle *handle, uint16_t zone, const char *line, GError **error)
     nfct_set_attr_u32(entry, ATTR_TIMEOUT, numbers[TIMEOUT]);
     nfct_set_attr_u32(entry, ATTR_STATUS, numbers[STATUS] & KEPT_STATUS);
     if (numbers[PROTOCOL] == IPPROTO_TCP) {
-        set_tcp_state(entry, (uint8_t)numbers[STATE]);
+        nfct_set_attr_u8(entry, ATTR_TCP_STATE, (uint8_t)numbers[STATE]);
+        skip_window_checks(entry);
     }
     /* EBUSY: the connection has got further here than on the other node. */
     return nfct_query(handle, NFCT_Q_CREATE_UPDATE, entry) == 0 || errno == EBUSY || errno == EEXIST
@@ -265,6 +269,82 @@ netd_conntrack_import(uint16_t zone, const char *text, GError **error)
         }
     }
     return complete;
+}
+
+/* ------------------------------------------------------------------ outdated entries */
+
+typedef struct {
+    Handle *handle;
+    uint16_t zone;
+    const GArray *prefixes;
+    int64_t syn_timeout_s;
+    int failure; /* an errno value */
+} Relax;
+
+static bool
+has_address_in(const Entry *entry, const GArray *prefixes)
+{
+    bool ipv4 = nfct_get_attr_u8(entry, ATTR_L3PROTO) == AF_INET;
+    /* The sources of both directions are the two ends, also with NAT. */
+    const void *ends[] = { nfct_get_attr(entry, ipv4 ? ATTR_IPV4_SRC : ATTR_IPV6_SRC),
+                           nfct_get_attr(entry, ipv4 ? ATTR_REPL_IPV4_SRC : ATTR_REPL_IPV6_SRC) };
+
+    for (size_t end = 0; end < G_N_ELEMENTS(ends) && ends[end] != NULL; end++) {
+        QIp address = { .family = ipv4 ? 4 : 6 };
+
+        memcpy(address.bytes, ends[end], (size_t)q_ip_bits(&address) / 8);
+        for (guint i = 0; i < prefixes->len; i++) {
+            if (q_cidr_contains(&g_array_index(prefixes, QCidr, i), &address)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static int
+on_relax(enum nf_conntrack_msg_type type, Entry *entry, void *data)
+{
+    Relax *relax = data;
+    uint16_t zone = nfct_get_attr_u16(entry, ATTR_ZONE);
+
+    if (nfct_get_attr_u8(entry, ATTR_L4PROTO) != IPPROTO_TCP
+        || !(zone != 0 ? zone == relax->zone : has_address_in(entry, relax->prefixes))) {
+        return NFCT_CB_CONTINUE;
+    }
+    /* The rest of the handshake may have passed another node. If not, the SYN is sent again. */
+    if (nfct_get_attr_u8(entry, ATTR_TCP_STATE) == TCP_CONNTRACK_SYN_SENT
+        && nfct_get_attr_u32(entry, ATTR_TIMEOUT) < relax->syn_timeout_s - HANDSHAKE_S) {
+        nfct_query(relax->handle, NFCT_Q_DESTROY, entry); /* it may have expired */
+    } else if ((nfct_get_attr_u8(entry, ATTR_TCP_FLAGS_ORIG)
+                & nfct_get_attr_u8(entry, ATTR_TCP_FLAGS_REPL) & IP_CT_TCP_FLAG_BE_LIBERAL)
+               == 0) {
+        /* Only the flags: the connection may have advanced since the dump. */
+        g_autoptr(Entry) change = nfct_new();
+
+        nfct_copy(change, entry, NFCT_CP_ORIG);
+        nfct_set_attr_u16(change, ATTR_ZONE, zone);
+        skip_window_checks(change);
+        if (nfct_query(relax->handle, NFCT_Q_UPDATE, change) != 0 && errno != ENOENT) {
+            relax->failure = errno;
+        }
+    }
+    return NFCT_CB_CONTINUE;
+}
+
+bool
+netd_conntrack_relax(uint16_t zone, const GArray *prefixes, GError **error)
+{
+    g_autofree char *timeout = q_file_read_or_empty(SYN_TIMEOUT_FILE);
+    g_autoptr(Handle) handle = nfct_open(CONNTRACK, 0);
+    Relax relax = { handle, zone, prefixes, g_ascii_strtoll(timeout, NULL, 10) };
+
+    if (handle == NULL) {
+        return q_set_error_errno(error, errno, "cannot open the conntrack table");
+    }
+    return dump(on_relax, &relax, error)
+           && (relax.failure == 0
+               || q_set_error_errno(error, relax.failure, "cannot update a conntrack entry"));
 }
 
 /* ------------------------------------------------------------------ flush */

@@ -23,3 +23,14 @@ bool netd_conntrack_import(uint16_t zone, const char *text, GError **error);
 
 /** netd_conntrack_flush: @zones: a set of GUINT_TO_POINTER(zone). May be called from any thread. */
 bool netd_conntrack_flush(GHashTable *zones, GError **error);
+
+/**
+ * netd_conntrack_relax:
+ * @zone: 0: none
+ * @prefixes: (element-type QCidr)
+ *
+ * For TCP connections of which this node may have missed packets: all in @zone, and those in the
+ * host's zone with an address in @prefixes. The kernel would take their next packets for invalid.
+ * It now stops checking their sequence numbers, and forgets handshakes that seem to be stuck.
+ */
+bool netd_conntrack_relax(uint16_t zone, const GArray *prefixes, GError **error);

@@ -583,8 +583,9 @@ zone_of(const Firewall *firewall, CfsRequest *request)
 {
     FwLinks *links = fw_enforcer_links(firewall->enforcer);
     FwDevices devices = devices_of(request);
+    const char *bridge = q_json_string(cfs_request_arguments(request), "vnet", devices.bridge);
 
-    return links != NULL ? fw_links_zone(links, devices.bridge) : 0;
+    return links != NULL ? fw_links_zone(links, bridge) : 0;
 }
 
 static bool

@@ -1,8 +1,13 @@
+#include <ifaddrs.h>
+#include <netinet/in.h>
 #include <string.h>
 #include "guest/migrate/source_priv.h"
+#include "guest/migrate/target_priv.h"
 #include "guest/port_filter.h"
+#include "netd/client.h"
 #include "netd/conntrack.h"
 #include "netd/firewall_client.h"
+#include "netdev/name.h"
 #include "sys/clock.h"
 
 /*
@@ -162,4 +167,78 @@ guest_incoming_connections(uint32_t vmid, int index, const char *lines, GError *
 
     return guest_filter_zone(vmid, index, &zone, error)
            && (zone == 0 || netd_conntrack_import(zone, lines, error));
+}
+
+/* ------------------------------------------------------------------ on the target */
+
+static const uint8_t *
+bytes_of(const struct sockaddr *address)
+{
+    return address->sa_family == AF_INET
+               ? (const uint8_t *)&((const struct sockaddr_in *)address)->sin_addr
+               : ((const struct sockaddr_in6 *)address)->sin6_addr.s6_addr;
+}
+
+/* Returns: (transfer full) (element-type QCidr): the subnets that this node routes for @vnet */
+static GArray *
+routed_subnets(const char *vnet)
+{
+    GArray *subnets = g_array_new(FALSE, FALSE, sizeof(QCidr));
+    struct ifaddrs *all = NULL;
+
+    if (getifaddrs(&all) != 0) {
+        return subnets;
+    }
+    for (const struct ifaddrs *each = all; each != NULL; each = each->ifa_next) {
+        int family = each->ifa_addr != NULL ? each->ifa_addr->sa_family : AF_UNSPEC;
+        QCidr subnet = { .address.family = family == AF_INET ? 4 : 6 };
+
+        if ((family != AF_INET && family != AF_INET6) || strcmp(each->ifa_name, vnet) != 0) {
+            continue;
+        }
+        for (int i = 0; i < q_ip_bits(&subnet.address) / 8; i++) {
+            subnet.address.bytes[i] = bytes_of(each->ifa_addr)[i];
+            subnet.length += (uint8_t)__builtin_popcount(bytes_of(each->ifa_netmask)[i]);
+        }
+        subnet = q_cidr_network(&subnet);
+        g_array_append_val(subnets, subnet);
+    }
+    freeifaddrs(all);
+    return subnets;
+}
+
+static bool
+relax_vnet(const char *vnet, GError **error)
+{
+    g_autoptr(JsonObject) response =
+        netd_call("firewall.zone", q_json_with_string("vnet", vnet), NETD_TIMEOUT_MS, error);
+
+    if (response == NULL) {
+        return false;
+    }
+    uint16_t zone = (uint16_t)q_json_int(response, "zone", 0);
+    g_autoptr(GArray) subnets = routed_subnets(vnet);
+    return (zone == 0 && subnets->len == 0) || netd_conntrack_relax(zone, subnets, error);
+}
+
+/* The zone of a NIC is new with each arrival. That of a vnet and the host's own still have the
+ * VM's connections as they were when it last left. Which entries are this VM's is unknown, and
+ * deleting them would cut off the other VMs' connections. */
+void
+target_expect_connections(const Target *target)
+{
+    const GuestCall *call = &target->job->call;
+    const GPtrArray *ports = target->build.command->ports;
+
+    for (guint i = 0; i < ports->len; i++) {
+        const GuestPort *port = ports->pdata[i];
+        g_autoptr(GError) error = NULL;
+        NetdevLink bridge;
+
+        if (netdev_link_get(port->bridge, &bridge) && netdev_is_vnet(&bridge)
+            && netd_firewall_may_be_on(call->cfs) && !relax_vnet(port->bridge, &error)) {
+            guest_say(call, "WARN: %s: connections that were opened on this node may hang: %s",
+                      port->id, error->message);
+        }
+    }
 }

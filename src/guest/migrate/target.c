@@ -560,6 +560,7 @@ let_run(Target *target, GError **error)
     if (whole) {
         /* Not before: the limit would hold for the stream, and for us while the guest waits. */
         guest_share_cpu(call, guest_config_main(target->config));
+        target_expect_connections(target); /* for packets that were flooded here meanwhile */
         guest_hook_arriving(call, target->job->source, "post-start", NULL, NULL);
     }
     return whole;
@@ -652,6 +653,7 @@ incoming(Target *target, GError **error)
         if (call->protect != NULL && !target->job->postcopy) {
             target->expected = call->protect->expect(call, true);
         }
+        target_expect_connections(target);
         target->began_ms = q_clock_mono_ms();
         target_tell_state(target, "listening", NULL);
         migrate_stamp(call, "waiting for VM %u at %s, port %d", call->vmid, target->job->address,

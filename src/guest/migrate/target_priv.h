@@ -49,3 +49,7 @@ void target_wait_a_little(Target *target);
 /** target_take_memory: the guest runs, and stands still wherever it needs memory that has not come
  *  yet. Returns: true when all is here, false when the rest is lost, and the guest with it */
 bool target_take_memory(Target *target, GError **error);
+
+/** target_expect_connections: makes this node's firewall accept the open connections of a VM that
+ *  has been here before. It scans the conntrack table, so do not call it during the downtime. */
+void target_expect_connections(const Target *target);
