@@ -31,6 +31,10 @@ static const NodeConditionType types[NODE_CONDITION_KINDS] = {
                       "Enable virtualization in the firmware, and load the module kvm_intel or "
                       "kvm_amd.",
                       false, 60 * 1000 },
+    [NODE_PORT] = { "port",
+                    "Bring the bridge up with ifup. quorate-netd then restores the port: see "
+                    "systemctl status quorate-netd.",
+                    true, 10 * 1000 },
 };
 
 const NodeConditionType *

@@ -22,6 +22,7 @@ typedef enum {
     NODE_UPLINK,        /* subject: a bridge */
     NODE_ZFS_DEGRADED,  /* subject: a pool */
     NODE_NO_KVM,        /* subject: none */
+    NODE_PORT,          /* subject: the tap of a running VM */
     NODE_CONDITION_KINDS,
 } NodeConditionKind;
 

@@ -222,7 +222,7 @@ change_port(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GE
     if (!set_link(plug, step->id, false, error)) {
         return false;
     }
-    bool changed = guest_port_change(plug->call, port, error);
+    bool changed = guest_port_change(plug->call, port, false, error);
     return (port->link_down || set_link(plug, step->id, true, changed ? error : NULL)) && changed;
 }
 

@@ -35,29 +35,32 @@ guest_filter_exists(const char *tap)
     return if_nametoindex(devices.bridge) != 0;
 }
 
-/* The bridge is created first and removed last, so it stands for all three. */
+/* Another program may have deleted the bridge and left the veth pair. */
 void
 guest_filter_remove(const char *tap)
 {
     FwDevices devices = guest_port_devices(tap);
     g_autoptr(GError) error = NULL;
+    NetdevLink link;
 
-    if (guest_filter_exists(tap)
+    if ((guest_filter_exists(tap) || netdev_link_get(devices.link, &link))
         && (!netdev_link_delete(devices.link, &error)
             || !netdev_link_delete(devices.bridge, &error))) {
         q_warn("%s", error->message); /* the next start tries again */
     }
 }
 
-static bool
-create_devices(const GuestPort *port, GError **error)
+bool
+guest_filter_complete(const GuestPort *port, GError **error)
 {
     static const uint32_t link_group = FW_GROUP_LINK;
     FwDevices devices = guest_port_devices(port->ifname);
     g_autofree char *rp_filter = g_strdup_printf("net/ipv4/conf/%s/rp_filter", devices.bridge);
 
-    if (!netdev_link_add_bridge(devices.bridge, FW_GROUP_BRIDGE, error)
-        || !netdev_link_add_veth(devices.link, devices.port, error)) {
+    if ((if_nametoindex(devices.bridge) == 0
+         && !netdev_link_add_bridge(devices.bridge, FW_GROUP_BRIDGE, error))
+        || (if_nametoindex(devices.link) == 0
+            && !netdev_link_add_veth(devices.link, devices.port, error))) {
         return false;
     }
     /* Also while no rules are loaded, the VM must not reach the host through this bridge. On a
@@ -82,7 +85,7 @@ bool
 guest_filter_create(const GuestPort *port, GError **error)
 {
     guest_filter_remove(port->ifname);
-    if (!create_devices(port, error)) {
+    if (!guest_filter_complete(port, error)) {
         guest_filter_remove(port->ifname);
         return q_prefix_error(error, "%s: firewall: ", port->id);
     }

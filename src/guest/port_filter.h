@@ -12,6 +12,10 @@
  *  Replaces any that are left over. */
 bool guest_filter_create(const GuestPort *port, GError **error);
 
+/** guest_filter_complete: creates those that are missing, and configures them for @port. A bridge
+ *  that exists keeps its tracked connections. */
+bool guest_filter_complete(const GuestPort *port, GError **error);
+
 /** guest_filter_confirm: waits until quorate-netd filters these devices by the files that the
  *  caller can see. @warn: errors in these files go to the task's log. */
 bool guest_filter_confirm(const GuestCall *call, const GuestPort *port, bool warn, GError **error);

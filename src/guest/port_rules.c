@@ -27,8 +27,12 @@ static bool
 add_vlan_card(const char *card, int tag, const char *bridge, GError **error)
 {
     g_autofree char *name = g_strdup_printf("%s.%d", card, tag);
+    g_autoptr(GError) cause = NULL;
 
-    if (if_nametoindex(name) == 0 && !netdev_link_add_vlan(name, card, tag, error)) {
+    /* Another process may be creating it too. */
+    if (if_nametoindex(name) == 0 && !netdev_link_add_vlan(name, card, tag, &cause)
+        && if_nametoindex(name) == 0) {
+        q_propagate_error(error, &cause);
         /* Asking for one has loaded the module, if there is any. */
         return access("/proc/net/vlan", F_OK) < 0
                && q_prefix_error(error, "this node's kernel has no VLANs (module 8021q): ");
@@ -40,6 +44,12 @@ add_vlan_card(const char *card, int tag, const char *bridge, GError **error)
 char *
 guest_port_bridge(const GuestPort *port, GError **error)
 {
+    if (port->tag == 0 && port->trunks != NULL && !filters_vlans(port->bridge)) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "%s: trunks need a bridge that is VLAN aware: set vlan_filtering on '%s'",
+                    port->id, port->bridge);
+        return NULL;
+    }
     if (port->tag == 0 || filters_vlans(port->bridge)) {
         return g_strdup(port->bridge);
     }
@@ -55,8 +65,11 @@ guest_port_bridge(const GuestPort *port, GError **error)
                     port->id, port->tag, name, port->bridge);
         return NULL;
     }
-    bool was_there = if_nametoindex(name) != 0;
-    if (!was_there && !netdev_link_add_plain_bridge(name, SDN_VLAN_BRIDGE_ALIAS, error)) {
+    g_autoptr(GError) cause = NULL;
+    bool was_there = if_nametoindex(name) != 0
+                     || !netdev_link_add_plain_bridge(name, SDN_VLAN_BRIDGE_ALIAS, &cause);
+    if (cause != NULL && if_nametoindex(name) == 0) {
+        q_propagate_error(error, &cause);
         return NULL;
     }
     for (guint i = 0; i < ports->len; i++) {
@@ -77,11 +90,11 @@ guest_port_bridge(const GuestPort *port, GError **error)
 }
 
 void
-guest_port_retire_bridge(const GuestPort *port, const char *bridge)
+guest_port_retire_bridge(const GuestPort *port)
 {
-    g_autofree char *made = g_strdup_printf("%sv%d", port->bridge, port->tag);
+    g_autofree char *bridge = g_strdup_printf("%sv%d", port->bridge, port->tag);
     g_autofree char *suffix = g_strdup_printf(".%d", port->tag);
-    g_autoptr(GArray) ports = strcmp(bridge, made) == 0 ? netdev_link_ports(bridge, NULL) : NULL;
+    g_autoptr(GArray) ports = netdev_link_ports(bridge, NULL);
 
     if (ports == NULL) {
         return;
@@ -97,35 +110,45 @@ guest_port_retire_bridge(const GuestPort *port, const char *bridge)
     netdev_link_delete(bridge, NULL);
 }
 
+GArray *
+guest_port_trunks(const GuestPort *port)
+{
+    const char *list = port->trunks != NULL ? port->trunks : port->tag == 0 ? "2-4094" : "";
+    g_auto(GStrv) words = g_strsplit(list, ";", -1);
+    GArray *trunks = g_array_new(FALSE, FALSE, sizeof(NetdevVlans));
+
+    for (char **word = words; *word != NULL; word++) {
+        char *rest = NULL;
+        NetdevVlans vlans = { (uint16_t)g_ascii_strtoull(*word, &rest, 10) };
+
+        vlans.last = *rest == '-' ? (uint16_t)g_ascii_strtoull(rest + 1, NULL, 10) : vlans.first;
+        if (**word != '\0') {
+            g_array_append_val(trunks, vlans);
+        }
+    }
+    return trunks;
+}
+
 /* Untagged frames are in the port's VLAN; tagged ones pass if they are in a trunk, or, without a
  * tag and trunks of its own, always. On a vnet the port also gets its isolation. */
 bool
 guest_port_set_vlan(const GuestPort *port, GError **error)
 {
     uint16_t own = (uint16_t)MAX(port->tag, 1);
-    const char *list = port->trunks != NULL ? port->trunks : port->tag == 0 ? "2-4094" : "";
-    g_auto(GStrv) trunks = g_strsplit(list, ";", -1);
+    g_autoptr(GArray) trunks = guest_port_trunks(port);
     g_autofree char *uplink = guest_port_uplink(port->ifname);
 
     if (!sdn_node_join(port->bridge, uplink, port->mac, error)) {
         return false;
     }
     if (!filters_vlans(port->bridge)) {
-        return port->trunks == NULL
-               || q_set_error(error, Q_ERROR_UNSUPPORTED,
-                              "%s: trunks need a bridge that is VLAN aware: set vlan_filtering on "
-                              "'%s'",
-                              port->id, port->bridge);
+        return true;
     }
     if (port->tag > 1) {
         netdev_link_set_vlans(uplink, (NetdevVlans){ 1, 1, .remove = true }, NULL);
     }
-    for (int i = 0; trunks[i] != NULL; i++) {
-        char *rest = NULL;
-        NetdevVlans vlans = { (uint16_t)g_ascii_strtoull(trunks[i], &rest, 10) };
-
-        vlans.last = *rest == '-' ? (uint16_t)g_ascii_strtoull(rest + 1, NULL, 10) : vlans.first;
-        if (trunks[i][0] != '\0' && !netdev_link_set_vlans(uplink, vlans, error)) {
+    for (guint i = 0; i < trunks->len; i++) {
+        if (!netdev_link_set_vlans(uplink, g_array_index(trunks, NetdevVlans, i), error)) {
             return false;
         }
     }
@@ -135,10 +158,16 @@ guest_port_set_vlan(const GuestPort *port, GError **error)
 
 /* ------------------------------------------------------------------ rate */
 
-static char *
-rate_table(const char *ifname)
+char *
+guest_port_rate_table(const char *ifname)
 {
     return g_strdup_printf("quorate_%s", ifname);
+}
+
+int64_t
+guest_port_rate_bytes(const GuestPort *port)
+{
+    return (int64_t)(port->rate_mbps * 1024 * 1024);
 }
 
 /* To the guest by a queue of the port; from the guest, which the host only receives, what is too
@@ -146,8 +175,8 @@ rate_table(const char *ifname)
 bool
 guest_port_set_rate(const GuestPort *port, GError **error)
 {
-    int64_t bytes = (int64_t)(port->rate_mbps * 1024 * 1024);
-    g_autofree char *table = rate_table(port->ifname);
+    int64_t bytes = guest_port_rate_bytes(port);
+    g_autofree char *table = guest_port_rate_table(port->ifname);
 
     if (bytes <= 0) {
         return true;
@@ -175,7 +204,7 @@ guest_port_has_rate(const char *ifname)
 void
 guest_port_forget_rate(const char *ifname)
 {
-    g_autofree char *table = rate_table(ifname);
+    g_autofree char *table = guest_port_rate_table(ifname);
     const char *const drop[] = { "nft", "delete", "table", "netdev", table, NULL };
     QRunOptions options = { .timeout_ms = TOOL_MS };
     g_autofree char *ignored = NULL;

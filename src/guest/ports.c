@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include "guest/host.h"
 #include "guest/port_filter.h"
+#include "guest/port_record.h"
 #include "guest/ports_priv.h"
 #include "netdev/link.h"
 #include "netdev/mark_filter.h"
@@ -50,6 +51,8 @@ guest_port_uplink(const char *tap)
     return g_strdup(guest_filter_exists(tap) ? devices.port : tap);
 }
 
+/* A new port of a bridge is in VLAN 1 and not isolated, so it must pass no frame before it has its
+ * settings. It is dormant rather than down, because HA may take the tap down meanwhile. */
 static bool
 join_bridge(const GuestPort *port, const char *uplink, const char *bridge, int mtu, GError **error)
 {
@@ -58,9 +61,20 @@ join_bridge(const GuestPort *port, const char *uplink, const char *bridge, int m
 
     make_high_address(port, UPLINK_FIRST_BYTE, mac);
     NetdevLinkChange join = { .mac = mac, .mtu = mtu, .group = &no_group, .master = bridge };
-    return netdev_link_set(uplink, &(NetdevLinkChange){ .master = "" }, error) /* drops its VLANs */
-           && netdev_link_set(uplink, &join, error)
-           && (strcmp(bridge, port->bridge) != 0 || guest_port_set_vlan(port, error));
+    NetdevLinkChange leave = { .master = "" }; /* drops its VLANs */
+    NetdevLink link;
+    bool is_up = netdev_link_get(uplink, &link) && link.is_up;
+
+    if (!netdev_link_set(uplink, &leave, error)
+        || (is_up && !netdev_link_set_dormant(uplink, true, error))
+        || !netdev_link_set(uplink, &join, error)) {
+        return false;
+    }
+    if (strcmp(bridge, port->bridge) == 0 && !guest_port_set_vlan(port, error)) {
+        netdev_link_set(uplink, &leave, NULL);
+        return false;
+    }
+    return !is_up || netdev_link_set_dormant(uplink, false, error);
 }
 
 /* The tap moves last and in one step, so a running VM keeps its network. */
@@ -81,6 +95,7 @@ join_through_filter(const GuestPort *port, const char *bridge, int mtu, GError *
            && join_bridge(port, devices.port, bridge, mtu, error)
            && netdev_link_set(devices.port, &(NetdevLinkChange){ .state = NETDEV_LINK_UP }, error)
            && netdev_link_set(devices.tap, &tap, error)
+           && netdev_link_set_dormant(devices.tap, false, error)
            && netdev_link_stop_learning(devices.tap, error);
 }
 
@@ -94,11 +109,29 @@ connect_to(const GuestPort *port, const char *bridge, GError **error)
 }
 
 bool
-guest_port_connect(const GuestPort *port, GError **error)
+guest_port_join(const GuestPort *port, GError **error)
 {
     g_autofree char *bridge = guest_port_bridge(port, error);
 
-    return bridge != NULL && connect_to(port, bridge, error);
+    if (bridge == NULL || !connect_to(port, bridge, error)) {
+        return false;
+    }
+    if (port->tag != 0 && strcmp(bridge, port->bridge) == 0) {
+        guest_port_retire_bridge(port);
+    }
+    return true;
+}
+
+bool
+guest_port_connect(const GuestPort *port, GError **error)
+{
+    g_autoptr(QFileLock) lock = guest_port_lock(port->ifname);
+
+    if (!guest_port_join(port, error)) {
+        return false;
+    }
+    guest_port_record_write(port);
+    return true;
 }
 
 /* Nothing is connected before quorate-netd has confirmed the rules. */
@@ -125,20 +158,29 @@ static bool
 make_port(const GuestCall *call, const GuestPort *port, bool warn, GError **error)
 {
     NetdevLinkChange up = { .state = NETDEV_LINK_UP, .add_flags = IFF_PROMISC };
+    g_autoptr(QFileLock) lock = guest_port_lock(port->ifname);
 
     if ((port->firewall && !add_filter(call, port, warn, error))
         || !netdev_tap_add(port->ifname, port->vnet_hdr, port->queues > 1, error)) {
         return false;
     }
     guest_port_disable_ipv6(port->ifname);
-    return guest_port_connect(port, error) && netdev_link_set(port->ifname, &up, error)
-           && guest_port_set_rate(port, error);
+
+    g_autofree char *bridge = guest_port_bridge(port, error);
+    if (bridge == NULL || !connect_to(port, bridge, error)
+        || !netdev_link_set(port->ifname, &up, error) || !guest_port_set_rate(port, error)) {
+        return false;
+    }
+    guest_port_record_write(port);
+    return true;
 }
 
 static void
 remove_port(const char *ifname)
 {
     g_autoptr(GError) error = NULL;
+    bool has_record = guest_port_record_exists(ifname);
+    g_autoptr(QFileLock) lock = has_record ? guest_port_lock(ifname) : NULL;
 
     guest_filter_remove(ifname);
     /* Asking the tools in vain would take longer than all the rest. */
@@ -147,6 +189,9 @@ remove_port(const char *ifname)
     }
     if (if_nametoindex(ifname) != 0 && !netdev_tap_release(ifname, &error)) {
         q_warn("%s", error->message); /* the next start takes it over */
+    }
+    if (has_record) {
+        guest_port_record_remove(ifname);
     }
 }
 
@@ -182,7 +227,7 @@ guest_ports_remove(uint32_t vmid)
 bool
 guest_ports_set_up(uint32_t vmid, bool up)
 {
-    NetdevLinkChange change = { .state = up ? NETDEV_LINK_UP : NETDEV_LINK_DOWN };
+    NetdevLinkChange change = { .state = up ? NETDEV_LINK_RELEASE : NETDEV_LINK_HOLD };
     bool done = true;
 
     for (int n = 0; n < NETS; n++) {
@@ -228,28 +273,44 @@ guest_port_master(const char *tap)
     return netdev_link_master(uplink);
 }
 
-bool
-guest_port_change(const GuestCall *call, const GuestPort *port, GError **error)
+static bool
+change_connection(const GuestCall *call, const GuestPort *port, GError **error)
 {
     g_autofree char *bridge =
         check_bridge_name(call, port, error) ? guest_port_bridge(port, error) : NULL;
 
     /* What is likely to fail comes first, and leaves the port as it is. */
     if (bridge == NULL
-        || (port->firewall && !guest_filter_exists(port->ifname)
-            && !add_filter(call, port, true, error))) {
+        || (port->firewall
+            && !(guest_filter_exists(port->ifname) ? guest_filter_complete(port, error)
+                                                   : add_filter(call, port, true, error)))) {
         return false;
     }
     if (!port->firewall) {
         guest_filter_remove(port->ifname);
     }
-    guest_port_forget_rate(port->ifname);
     /* The firewall's guard would drop all frames, and quorate-netd may not be there to remove it.
      */
     return connect_to(port, bridge, error)
            && (port->firewall
-               || netdev_mark_filter_detach((int)if_nametoindex(port->ifname), error))
-           && guest_port_set_rate(port, error);
+               || netdev_mark_filter_detach((int)if_nametoindex(port->ifname), error));
+}
+
+/* After a failure the record still has the previous settings, which quorate-netd restores. */
+bool
+guest_port_change(const GuestCall *call, const GuestPort *port, bool only_rate, GError **error)
+{
+    g_autoptr(QFileLock) lock = guest_port_lock(port->ifname);
+
+    if (!only_rate && !change_connection(call, port, error)) {
+        return false;
+    }
+    guest_port_forget_rate(port->ifname);
+    if (!guest_port_set_rate(port, error)) {
+        return false;
+    }
+    guest_port_record_write(port);
+    return true;
 }
 
 void

@@ -3,7 +3,8 @@
 #include "guest/lifecycle.h"
 
 /* Network ports of guests on this node: tap devices on bridges. They exist before QEMU opens them
- * and are removed after its end. With firewall=1, the devices of port_filter.h lie in between. */
+ * and are removed after its end. With firewall=1, the devices of port_filter.h lie in between.
+ * Each port has a record (port_record.h), by which quorate-netd keeps it attached. */
 
 /** guest_ports_make: all of @ports, up and on their bridges. Undoes what it did if one fails. */
 bool guest_ports_make(const GuestCall *call, GPtrArray *ports, GError **error);
@@ -17,13 +18,16 @@ void guest_ports_pull(uint32_t vmid);
 
 /* Single ones, for a guest that runs. @id: "net0". */
 bool guest_port_make(const GuestCall *call, const GuestPort *port, GError **error);
-/** guest_port_change: to another bridge, VLAN, rate or value of `firewall`. */
-bool guest_port_change(const GuestCall *call, const GuestPort *port, GError **error);
+/** guest_port_change: to another bridge, VLAN, MAC address, rate or value of `firewall`.
+ *  @only_rate: the port stays on its bridge */
+bool guest_port_change(const GuestCall *call, const GuestPort *port, bool only_rate,
+                       GError **error);
 void guest_port_remove(uint32_t vmid, const char *id);
 
 /** guest_port_connect: puts the existing tap of @port on its bridge and VLAN, through its firewall
  *  bridge if it has one. It does not raise the tap. */
 bool guest_port_connect(const GuestPort *port, GError **error);
 
-/** guest_ports_set_up: takes every tap device of @vmid down or up; it stays in its bridge. */
+/** guest_ports_set_up: takes every tap device of @vmid down or up; it stays in its bridge.
+ *  quorate-netd leaves a tap alone that was taken down like this. It takes no lock. */
 bool guest_ports_set_up(uint32_t vmid, bool up);

@@ -2,12 +2,14 @@
 #include <net/if.h>
 #include <string.h>
 #include "guest/file.h"
+#include "guest/port_filter.h"
+#include "guest/port_record.h"
 #include "guest/ports_priv.h"
 
 typedef struct {
     uint32_t vmid;
     GuestPort *port;
-    char *master; /* the bridge that it was a port of: port->bridge, or that of its VLAN */
+    unsigned master; /* the index of the bridge that it was a port of; 0: none */
 } Link;
 
 struct GuestLinks {
@@ -20,13 +22,12 @@ link_free(gpointer data)
     Link *link = data;
 
     guest_port_free(link->port);
-    g_free(link->master);
     g_free(link);
 }
 
 /* The configuration is still on the source node while a VM migrates here. */
-static GuestPort *
-read_port(CfsClient *cfs, uint32_t vmid, int index)
+GuestPort *
+guest_port_read(CfsClient *cfs, uint32_t vmid, int index)
 {
     g_autofree char *node = guest_find_node(cfs, vmid, NULL);
     g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
@@ -37,6 +38,14 @@ read_port(CfsClient *cfs, uint32_t vmid, int index)
     return net != NULL && q_property_get(net, "bridge", NULL) != NULL
                ? guest_port_new(vmid, index, net)
                : NULL;
+}
+
+static unsigned
+master_index(const char *tap)
+{
+    g_autofree char *master = guest_port_master(tap);
+
+    return master != NULL ? if_nametoindex(master) : 0;
 }
 
 GuestLinks *
@@ -54,8 +63,8 @@ guest_links_read(CfsClient *cfs)
         }
         Link *link = g_new0(Link, 1);
         link->vmid = g_ascii_strtoull(at->if_name + strlen("tap"), &rest, 10);
-        link->master = guest_port_master(at->if_name);
-        link->port = read_port(cfs, link->vmid, (int)g_ascii_strtoull(rest + 1, NULL, 10));
+        link->master = master_index(at->if_name);
+        link->port = guest_port_read(cfs, link->vmid, (int)g_ascii_strtoull(rest + 1, NULL, 10));
         if (link->port != NULL) {
             g_ptr_array_add(links->all, link);
         } else {
@@ -91,28 +100,30 @@ guest_links_users(const GuestLinks *links, const char *bridge)
     return g_string_free(users, users->len == 0);
 }
 
-/* Also recreates the bridge and the uplinks of a VLAN, which go when the interface below does. */
+/* Also recreates the bridge and the uplinks of a VLAN, which go when the interface below does.
+ * quorate-netd may have been first. */
 static bool
-restore(const Link *link, bool *moved, GError **error)
+restore(const Link *link, GError **error)
 {
-    const GuestPort *port = link->port;
-    g_autofree char *wanted = guest_port_bridge(port, error);
-    g_autofree char *master = guest_port_master(port->ifname);
+    const char *tap = link->port->ifname;
+    g_autoptr(QFileLock) lock = guest_port_lock(tap);
+    g_autoptr(GuestPortRecord) record = guest_port_record_read(tap);
+    const GuestPort *port = record != NULL ? record->port : link->port;
 
+    if (port == NULL || if_nametoindex(tap) == 0) {
+        return true; /* the VM has stopped meanwhile */
+    }
+    g_autofree char *wanted = guest_port_bridge(port, error);
+    g_autofree char *master = guest_port_master(tap);
     if (wanted == NULL) {
         return false;
     }
-    *moved = g_strcmp0(master, wanted) != 0;
-    if (!*moved) {
+    if (g_strcmp0(master, wanted) == 0) {
         return strcmp(wanted, port->bridge) != 0 || guest_port_set_vlan(port, error);
     }
-    if (!guest_port_connect(port, error)) {
-        return false;
-    }
-    if (link->master != NULL && strcmp(link->master, wanted) != 0) {
-        guest_port_retire_bridge(port, link->master);
-    }
-    return true;
+    /* Only quorate-netd restores a firewall bridge. */
+    return (record != NULL && port->firewall && !guest_filter_exists(tap))
+           || guest_port_join(port, error);
 }
 
 bool
@@ -124,15 +135,13 @@ guest_links_restore(const GuestLinks *links, void (*say)(const char *line, gpoin
     for (guint i = 0; i < links->all->len; i++) {
         const Link *link = links->all->pdata[i];
         g_autoptr(GError) cause = NULL;
-        bool moved = false;
+        bool restored = restore(link, &cause);
+        unsigned master = master_index(link->port->ifname);
 
-        if (if_nametoindex(link->port->ifname) == 0) {
-            continue; /* the VM has stopped meanwhile */
-        }
-        if (!restore(link, &moved, &cause)) {
+        if (!restored) {
             g_string_append_printf(failures, "%sVM %u %s: %s", failures->len > 0 ? "; " : "",
                                    link->vmid, link->port->id, cause->message);
-        } else if (moved) {
+        } else if (master != 0 && master != link->master) {
             g_autofree char *line = g_strdup_printf("reconnected VM %u %s to %s", link->vmid,
                                                     link->port->id, link->port->bridge);
             say(line, data);

@@ -18,6 +18,7 @@
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
 #include "monitor/doctor_network.h"
+#include "monitor/doctor_ports.h"
 #include "monitor/doctor_records.h"
 #include "monitor/doctor_shutdown.h"
 #include "monitor/doctor_waits.h"
@@ -650,6 +651,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     doctor_check_records(&doctor);
     doctor_check_shutdown(&doctor);
     check_conditions(&doctor);
+    doctor_check_ports(&doctor);
     doctor_check_waits(&doctor);
     doctor_check_files(&doctor);
     doctor_check_network(&doctor);

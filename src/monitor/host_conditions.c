@@ -5,11 +5,13 @@
 #include "base/section_config.h"
 #include "cfs/conditions.h"
 #include "firewall/foreign_rules.h"
+#include "guest/port_repair.h"
 #include "needs/node.h"
 #include "storage/state.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/service.h"
 
 #define ZFS_KSTAT_DIR "/proc/spl/kstat/zfs"
 
@@ -164,6 +166,17 @@ publish_foreign_rules(Host *host)
     }
 }
 
+/* quorate-netd reports these itself, and sooner. */
+static void
+check_ports(Host *host)
+{
+    g_autoptr(GPtrArray) faults = guest_ports_conditions();
+
+    if (faults->len > 0 && !q_service_running("quorate-netd")) {
+        g_ptr_array_extend_and_steal(host->now, g_steal_pointer(&faults));
+    }
+}
+
 static gpointer
 run(gpointer data)
 {
@@ -180,6 +193,7 @@ run(gpointer data)
         check_pools(host);
         check_kvm(host);
         publish_foreign_rules(host);
+        check_ports(host);
         /* Also when nothing has changed: quorate-cfsd may have been restarted. */
         if (!cfs_conditions_publish(host->cfs, "host", host->now, NULL)) {
             g_clear_pointer(&host->cfs, cfs_client_free);

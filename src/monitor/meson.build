@@ -8,6 +8,7 @@ monitor = static_library('monitor',
   'doctor_encryption.c',
   'doctor_files.c',
   'doctor_network.c',
+  'doctor_ports.c',
   'doctor_records.c',
   'doctor_waits.c',
   dependencies: monitor_deps)

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <net/if.h>
+#include <linux/if.h>
 #include <linux/if_bridge.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
@@ -11,6 +12,7 @@
 #include "sys/file.h"
 
 enum { DUMP_TRIES = 10, VALUE_BYTES = 64 };
+enum { HELD_FLAG = IFF_DYNAMIC }; /* the kernel only stores it */
 
 /* ------------------------------------------------------------------ requests */
 
@@ -145,13 +147,21 @@ netdev_link_delete(const char *name, GError **error)
 bool
 netdev_link_set(const char *name, const NetdevLinkChange *change, GError **error)
 {
+    static const struct {
+        unsigned flags, mask;
+    } states[] = {
+        [NETDEV_LINK_UP] = { IFF_UP, IFF_UP },
+        [NETDEV_LINK_DOWN] = { 0, IFF_UP },
+        [NETDEV_LINK_HOLD] = { HELD_FLAG, IFF_UP | HELD_FLAG },
+        [NETDEV_LINK_RELEASE] = { IFF_UP, IFF_UP | HELD_FLAG },
+    };
     g_auto(Request) request = begin_request(RTM_SETLINK, 0, name);
     struct ifinfomsg *link = request.link;
     bool joins = change->master != NULL && change->master[0] != '\0';
     unsigned master = joins ? if_nametoindex(change->master) : 0;
 
-    link->ifi_flags = change->add_flags | (change->state == NETDEV_LINK_UP ? IFF_UP : 0);
-    link->ifi_change = change->add_flags | (change->state != NETDEV_LINK_KEEP ? IFF_UP : 0);
+    link->ifi_flags = change->add_flags | states[change->state].flags;
+    link->ifi_change = change->add_flags | states[change->state].mask;
     if (change->mac != NULL) {
         mnl_attr_put(request.header, IFLA_ADDRESS, 6, change->mac);
     }
@@ -186,6 +196,15 @@ netdev_link_stop_learning(const char *port, GError **error)
     mnl_attr_put_u8(request.header, IFLA_BRPORT_LEARNING, 0);
     end_options(&request, options);
     return run_request(&request, "configure", port, error);
+}
+
+bool
+netdev_link_set_dormant(const char *name, bool dormant, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_SETLINK, 0, name);
+
+    mnl_attr_put_u8(request.header, IFLA_OPERSTATE, dormant ? IF_OPER_DORMANT : IF_OPER_UP);
+    return run_request(&request, "configure", name, error);
 }
 
 static void
@@ -294,6 +313,10 @@ netdev_link_parse(const struct nlmsghdr *message, NetdevLink *link)
     link->lower_index =
         all.at[IFLA_LINK_NETNSID] == NULL ? (int)netlink_number(all.at[IFLA_LINK]) : 0;
     link->has_carrier = (header->ifi_flags & IFF_RUNNING) != 0;
+    link->is_up = (header->ifi_flags & IFF_UP) != 0;
+    link->is_held = (header->ifi_flags & HELD_FLAG) != 0;
+    link->is_dormant = netlink_number(all.at[IFLA_OPERSTATE]) == IF_OPER_DORMANT;
+    link->is_shaped = strcmp(netlink_string(all.at[IFLA_QDISC]), "tbf") == 0;
     read_kind(all.at[IFLA_LINKINFO], link);
     return true;
 }

@@ -12,7 +12,13 @@ bool netdev_link_add_veth(const char *name, const char *peer, GError **error);
 bool netdev_link_add_vlan(const char *name, const char *parent, int id, GError **error);
 bool netdev_link_delete(const char *name, GError **error); /* fine if there is none */
 
-typedef enum { NETDEV_LINK_KEEP, NETDEV_LINK_UP, NETDEV_LINK_DOWN } NetdevLinkState;
+typedef enum {
+    NETDEV_LINK_KEEP,
+    NETDEV_LINK_UP,
+    NETDEV_LINK_DOWN,
+    NETDEV_LINK_HOLD,    /* down, and marked in the same step as down on purpose */
+    NETDEV_LINK_RELEASE, /* up, and no longer marked */
+} NetdevLinkState;
 
 /* Zeroed members leave the device as it is. The kernel applies them in this order. */
 typedef struct {
@@ -27,6 +33,10 @@ typedef struct {
 
 bool netdev_link_set(const char *name, const NetdevLinkChange *change, GError **error);
 bool netdev_link_stop_learning(const char *port, GError **error);
+
+/** netdev_link_set_dormant: a bridge forwards nothing to or from a dormant port. This does not
+ *  change whether the device is up, and has no effect on one without a carrier. */
+bool netdev_link_set_dormant(const char *name, bool dormant, GError **error);
 
 typedef struct {
     uint16_t first, last;
@@ -45,7 +55,9 @@ typedef struct {
     char name[NETDEV_LINK_NAME_MAX];
     char alias[NETDEV_LINK_ALIAS_MAX];
     int lower_index; /* the parent of a VLAN, or the peer of a veth; 0: none in this namespace */
-    bool is_veth, has_carrier;
+    bool is_veth, has_carrier, is_up, is_dormant;
+    bool is_held;   /* has the mark of NETDEV_LINK_HOLD */
+    bool is_shaped; /* by netdev_rate_set() */
     uint8_t mac[6];
     int index, mtu;
     int master;           /* the index of its bridge, or 0 */

@@ -8,6 +8,7 @@ enum { RESPONSE_BYTES = 65536, MONITOR_BUFFER_BYTES = 4 << 20 };
 
 struct Netlink {
     struct mnl_socket *socket;
+    int bus;
     uint32_t sequence;
     int wait_ms; /* 0: no limit */
     _Alignas(struct nlmsghdr) char request[NETLINK_REQUEST_BYTES];
@@ -20,6 +21,7 @@ netlink_new_timed(int wait_ms)
     Netlink *netlink = g_new(Netlink, 1);
 
     netlink->socket = NULL;
+    netlink->bus = NETLINK_ROUTE;
     netlink->sequence = 0;
     netlink->wait_ms = wait_ms;
     return netlink;
@@ -31,13 +33,22 @@ netlink_new(void)
     return netlink_new_timed(0);
 }
 
+Netlink *
+netlink_new_netfilter(void)
+{
+    Netlink *netlink = netlink_new();
+
+    netlink->bus = NETLINK_NETFILTER;
+    return netlink;
+}
+
 /* Returns: 0, or an errno value */
 static int
 open_socket(Netlink *netlink, GError **error)
 {
     int on = 1;
 
-    netlink->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+    netlink->socket = mnl_socket_open2(netlink->bus, SOCK_CLOEXEC);
     if (netlink->socket == NULL || mnl_socket_bind(netlink->socket, 0, MNL_SOCKET_AUTOPID) < 0) {
         int code = errno;
 

@@ -16,7 +16,8 @@ typedef struct Netlink Netlink;
 
 Netlink *netlink_new(void); /* the first request opens the socket */
 Netlink *
-netlink_new_timed(int wait_ms); /* a request fails with EAGAIN without a response by then */
+netlink_new_timed(int wait_ms);       /* a request fails with EAGAIN without a response by then */
+Netlink *netlink_new_netfilter(void); /* for nfnetlink instead of rtnetlink */
 Netlink *netlink_open(GError **error);
 void netlink_close(Netlink *netlink);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Netlink, netlink_close)

@@ -1,6 +1,7 @@
 /* quorate-netd: applies the firewall and the software-defined networks to this node's kernel. */
 #include <stdlib.h>
 #include "firewall/daemon/module.h"
+#include "guest/port_keeper.h"
 #include "netd/daemon.h"
 #include "netd/inventory.h"
 #include "netd/network_guard.h"
@@ -17,6 +18,7 @@ static const NetdModule *const modules[] = {
     &netd_uplinks_module,
     &sdn_module,
     &fw_netd_module,
+    &guest_port_keeper_module,
     NULL,
 };
 

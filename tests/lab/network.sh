@@ -30,6 +30,8 @@ api set /nodes/node1/network/vmbr7 --type bridge --cidr 10.9.9.2/24 > /dev/null
 api set /nodes/node1/network > /dev/null
 has vmbr7 10.9.9.2/24 && ! has vmbr7 10.9.9.1/24; ok "another address takes the place of the first"
 port_of vmbr7 tap100i1; ok "a NIC that is off its bridge is reconnected"
+on node1 sh -c 'ifdown vmbr7; ifup vmbr7'
+within 30 port_of vmbr7 tap100i1; ok "also after ifdown and ifup by hand"
 
 api delete /nodes/node1/network/vmbr7 > /dev/null
 is "$(api set /nodes/node1/network)" "*takes down bridge 'vmbr7', which running VMs use (VM 100 net1)*" "a bridge in use is not removed"

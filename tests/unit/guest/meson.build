@@ -2,7 +2,7 @@ foreach name : ['balloon', 'block_address', 'cloudinit', 'compat', 'config', 'cp
   test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: guest_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
-foreach name : ['disks', 'faults', 'migrate_check', 'operation', 'pci']
+foreach name : ['disks', 'faults', 'migrate_check', 'operation', 'pci', 'port_check']
   test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: guest_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
