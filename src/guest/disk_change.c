@@ -484,13 +484,13 @@ value_for_taker(const Disk *disk, const char *target_key, const char *volume)
 
 /* It may run: then the disk is plugged in, or waits for its next start. */
 static void
-put_into_taker(const GuestCall *call, uint32_t to)
+put_into_taker(const GuestCall *call, uint32_t to, const char *key)
 {
     GuestCall taker = *call;
     g_autoptr(GError) waits = NULL;
 
     taker.vmid = to;
-    if (guest_running(to) && !guest_plug(&taker, &waits)) {
+    if (guest_running(to) && !guest_plug(&taker, (const char *const[]){ key, NULL }, &waits)) {
         guest_say(call, "WARN: VM %u is running, and gets the disk at its next start: %s", to,
                   waits->message);
     }
@@ -569,7 +569,7 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
         return false;
     }
     guest_say(call, "'%s' of VM %u is now '%s' of VM %u", key, call->vmid, target_key, to);
-    put_into_taker(call, to);
+    put_into_taker(call, to, target_key);
     return true;
 }
 

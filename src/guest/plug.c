@@ -8,6 +8,7 @@
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/hardware.h"
+#include "guest/host.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/nfs_writes.h"
 #include "guest/operation/stored.h"
@@ -26,7 +27,8 @@ typedef struct {
     Qmp *qmp;
     GuestFile *file;
     GPtrArray *freed;
-    const char *interrupted; /* (nullable): only this key, of which QEMU may have parts already */
+    const char *const *named; /* the keys of the request */
+    const char *interrupted;  /* (nullable): only this key, of which QEMU may have parts already */
 } Plug;
 
 static void
@@ -213,21 +215,36 @@ set_link(Plug *plug, const char *id, bool up, GError **error)
     return qmp_do(plug->qmp, "set_link", arguments, QMP_COMMAND_MS, error);
 }
 
-/* With its cable out for a moment, so that the guest asks for an address in its new network. */
+/* In another network the link is down for a moment, so that the guest asks for an address. */
 static bool
-change_port(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GError **error)
+change_port(Plug *plug, const GuestPort *was, const GuestPort *port, GError **error)
 {
-    const GuestPort *port = port_of(after, step->id);
+    bool flaps =
+        !was->link_down && (strcmp(was->bridge, port->bridge) != 0 || was->tag != port->tag);
 
-    if (!set_link(plug, step->id, false, error)) {
+    if (flaps && !set_link(plug, port->id, false, error)) {
         return false;
     }
     bool changed = guest_port_change(plug->call, port, false, error);
-    return (port->link_down || set_link(plug, step->id, true, changed ? error : NULL)) && changed;
+    return (!flaps || (changed && port->link_down)
+            || set_link(plug, port->id, true, changed ? error : NULL))
+           && changed;
 }
 
 static bool
-take_step(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GError **error)
+set_boot_index(Plug *plug, const char *id, const char *index, GError **error)
+{
+    g_autofree char *path = g_strconcat("/machine/peripheral/", id, NULL);
+    JsonObject *arguments = q_json_with_string("path", path);
+
+    json_object_set_string_member(arguments, "property", "bootindex");
+    json_object_set_int_member(arguments, "value", g_ascii_strtoll(index, NULL, 10));
+    return qmp_do(plug->qmp, "qom-set", arguments, QMP_COMMAND_MS, error);
+}
+
+static bool
+take_step(Plug *plug, const GuestCommand *before, const GuestCommand *after,
+          const GuestPlugStep *step, GError **error)
 {
     switch (step->kind) {
     case GUEST_PLUG_REMOVE:
@@ -237,7 +254,13 @@ take_step(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GErr
     case GUEST_PLUG_LIMITS:
         return set_limits(plug, step, error);
     case GUEST_PLUG_PORT:
-        return change_port(plug, after, step, error);
+        return change_port(plug, port_of(before, step->id), port_of(after, step->id), error);
+    case GUEST_PLUG_RATE:
+        return guest_port_change(plug->call, port_of(after, step->id), true, error);
+    case GUEST_PLUG_FREE_BOOT_INDEX:
+        return set_boot_index(plug, step->id, "-1", error);
+    case GUEST_PLUG_BOOT_INDEX:
+        return set_boot_index(plug, step->id, step->value, error);
     case GUEST_PLUG_LINK:
         return set_link(plug, step->id, strcmp(step->value, "on") == 0, error);
     }
@@ -267,6 +290,10 @@ undo(Plug *plug, const GuestCommand *before, GPtrArray *steps, guint done)
 
         if (step->kind == GUEST_PLUG_ADD) {
             remove_part(plug, step, NULL);
+        } else if (step->kind == GUEST_PLUG_BOOT_INDEX) {
+            set_boot_index(plug, step->id, "-1", NULL);
+        } else if (step->kind == GUEST_PLUG_FREE_BOOT_INDEX) {
+            set_boot_index(plug, step->id, step->value, NULL);
         } else if (step->kind == GUEST_PLUG_REMOVE && q_matches("net\\d+", step->id)
                    && !put_back(plug, before, step, &failed)) {
             guest_say(plug->call, "WARN: '%s' is unplugged until the VM's next start: %s", step->id,
@@ -280,7 +307,7 @@ carry_out(Plug *plug, const GuestCommand *before, const GuestCommand *after, GPt
           GError **error)
 {
     for (guint i = 0; i < steps->len; i++) {
-        if (!take_step(plug, after, steps->pdata[i], error)) {
+        if (!take_step(plug, before, after, steps->pdata[i], error)) {
             undo(plug, before, steps, i);
             return false;
         }
@@ -398,6 +425,28 @@ record_drive(const Plug *plug, const char *key, GError **error)
                                error);
 }
 
+/* Returns: (transfer full) (nullable): GuestBuild.nets_mtu for the running virtio NIC @key.
+ * @stays: (out): whether that also holds for @wanted */
+static char *
+running_mtu(Plug *plug, const char *key, const GuestSection *wanted, bool *stays)
+{
+    const GuestSection *main = guest_config_main(plug->file->config);
+    g_autoptr(JsonNode) told = q_matches("net\\d+", key) && guest_get(main, key) != NULL
+                                   ? qmp_device_property(plug->qmp, key, "host_mtu", QMP_COMMAND_MS)
+                                   : NULL;
+
+    if (told == NULL || !JSON_NODE_HOLDS_VALUE(told)) {
+        return NULL;
+    }
+    g_autoptr(QPropertyString) before = guest_get_properties(main, key, NULL);
+    g_autoptr(QPropertyString) after = guest_get_properties(wanted, key, NULL);
+    const char *bridge = after != NULL ? q_property_get(after, "bridge", NULL) : NULL;
+    *stays = before != NULL && after != NULL
+             && guest_plug_keeps_mtu(before, after, json_node_get_int(told),
+                                     bridge != NULL ? guest_host_interface_mtu(bridge) : 0);
+    return g_strdup_printf("%s=%d", key, (int)json_node_get_int(told));
+}
+
 /* Returns: false with @error unset: it must wait; set: it should have worked */
 static bool
 plug_key(Plug *plug, const char *key, GError **error)
@@ -409,11 +458,15 @@ plug_key(Plug *plug, const char *key, GError **error)
     g_autoptr(GPtrArray) ignored = g_ptr_array_new_with_free_func(g_free);
     GuestChange change = { .vmid = plug->call->vmid, .freed = ignored };
     g_autofree char *why = NULL;
+    bool is_named = g_strv_contains(plug->named, key), mtu_stays = false;
 
     if (strcmp(key, "hotplug") == 0) {
         return false; /* it says how QEMU is started, or it would not wait */
     }
     guest_pending_apply_key(wanted, key, &change);
+    g_autofree char *mtu = running_mtu(plug, key, guest_config_main(wanted), &mtu_stays);
+    before.nets_mtu = mtu;
+    after.nets_mtu = mtu_stays ? mtu : NULL;
     /* A new vCPU is of the running model, even if a custom model has changed. For other keys the
      * configured CPU must show in the comparison. */
     g_auto(GuestHardware) hardware = { 0 };
@@ -425,14 +478,17 @@ plug_key(Plug *plug, const char *key, GError **error)
         return false;
     }
     if (is_medium_change(main, guest_config_main(wanted), key)) {
-        return record_drive(plug, key, error) && take_medium_out(plug, key, error)
+        return is_named && record_drive(plug, key, error) && take_medium_out(plug, key, error)
                && put_medium_in(plug, after.command, key, error);
     }
     if (!build_for(plug, guest_config_main(plug->file->config), hardware.cpu, &before, NULL)) {
         return false; /* what it was started with is gone, an ISO image perhaps */
     }
     g_autoptr(GPtrArray) steps =
-        guest_plug_plan(before.command, after.command, guest_get(main, "hotplug"), &why);
+        guest_plug_plan(before.command, after.command, key, guest_get(main, "hotplug"), &why);
+    if (!is_named && (steps == NULL || steps->len > 0)) {
+        return false;
+    }
     if (steps == NULL) {
         guest_say(plug->call, "%s waits for the next start: %s cannot be changed while it runs",
                   key, why);
@@ -560,12 +616,26 @@ kind_of_pending(const GuestCall *call)
     return found;
 }
 
+/* The boot order may have waited only for a device that has now been removed. */
+static void
+retry_boot_order(Plug *plug)
+{
+    static const char *const none[] = { NULL };
+    GuestChange change = { .vmid = plug->call->vmid, .freed = plug->freed };
+
+    plug->named = none;
+    if (guest_get(guest_config_pending(plug->file->config), "boot") != NULL
+        && plug_key(plug, "boot", NULL)) {
+        guest_pending_apply_key(plug->file->config, "boot", &change);
+    }
+}
+
 bool
-guest_plug(const GuestCall *call, GError **error)
+guest_plug(const GuestCall *call, const char *const *keys, GError **error)
 {
     GuestCall as_it_runs = *call;
     g_autoptr(Operation) operation = operation_begin(call, kind_of_pending(call), error);
-    g_auto(Plug) plug = { 0 };
+    g_auto(Plug) plug = { .named = keys };
     g_autoptr(GError) problems = NULL;
 
     if (operation == NULL || !plug_open(&plug, &as_it_runs, error)) {
@@ -573,6 +643,7 @@ guest_plug(const GuestCall *call, GError **error)
     }
     plug_some(&plug, false, &problems);
     plug_some(&plug, true, &problems);
+    retry_boot_order(&plug);
     if (!operation_write(call, plug.file, (OperationUpdate){ plug.freed }, error)) {
         return false;
     }
@@ -587,7 +658,8 @@ bool
 guest_plug_complete(const GuestCall *call, const char *key, GError **error)
 {
     GuestCall as_it_runs = *call;
-    g_auto(Plug) plug = { .interrupted = key };
+    const char *const keys[] = { key, NULL };
+    g_auto(Plug) plug = { .named = keys, .interrupted = key };
     g_autoptr(GError) refused = NULL;
 
     if (!plug_open(&plug, &as_it_runs, error)) {

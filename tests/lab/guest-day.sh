@@ -87,6 +87,8 @@ is "$(on node1 qm config 100)" "*virtio0:*size=2G*" "to 2 GiB"
 on node1 qm set 100 --scsi1 local:1 --net1 virtio,bridge=vmbr0; ok "a disk and a card are plugged in"
 same "$(waits)" ""                                  "and nothing waits"
 on node1 qm disk move 100 scsi1 shared --delete 1;  ok "the disk moves to another storage"
+for mac in 02:00:00:00:00:01 02:00:00:00:00:02; do on node1 qm set 100 --net1 "virtio=$mac,bridge=vmbr0,firewall=1"; done
+same "$(on node1 cat /sys/class/net/fwbr100i1/ifalias)" 02:00:00:00:00:02 "the filter of a NIC follows its new MAC address"
 card=$(on node1 qm config 100 | sed -n 's/^net1: \(virtio=[^,]*\).*/\1/p')
 on node1 qm set 100 --net1 "$card,link_down=1"
 is "$(on node1 qm monitor 100 'info network')" "*net1: index=0,type=nic*net1: index=0,type=user*" "the card moves to another kind of network"

@@ -607,6 +607,20 @@ blame_pending(const GuestConfig *config, const GError *cause)
     return problems;
 }
 
+/* Returns: (transfer full): the keys that the request sets or deletes */
+static GStrv
+named_keys(const SetArgs *args)
+{
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+    g_autofree const char **set = (const char **)g_hash_table_get_keys_as_array(args->keys, NULL);
+
+    g_strv_builder_addv(builder, set);
+    if (args->delete != NULL) {
+        g_strv_builder_addv(builder, (const char **)args->delete);
+    }
+    return g_strv_builder_end(builder);
+}
+
 /* What a running guest can take now, it gets now. */
 static bool
 plug_in(Setting *setting, GError **error)
@@ -615,7 +629,9 @@ plug_in(Setting *setting, GError **error)
     GError *problems = NULL;
 
     if (qemu_guest_call(setting->call, setting->args->vmid, &guest, &problems)) {
-        guest_plug(&guest, &problems);
+        g_auto(GStrv) keys = named_keys(setting->args);
+
+        guest_plug(&guest, (const char *const *)keys, &problems);
     }
     g_autoptr(GuestFile) file = guest_file_read(setting->cfs, NULL, setting->args->vmid, NULL);
     if (problems != NULL && q_error_blames(problems) == NULL

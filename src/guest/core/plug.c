@@ -3,6 +3,8 @@
 
 #define HOTPLUG_STANDARD "network,disk,usb"
 
+enum { ETHERNET_MTU = 1500 };
+
 /* ------------------------------------------------------------------ a command line taken apart */
 
 typedef struct {
@@ -80,7 +82,32 @@ find(GArray *items, const Item *wanted)
     return NULL;
 }
 
+static JsonObject *split_options(const char *text, const char *first);
+
 /* ------------------------------------------------------------------ what may be plugged */
+
+/* Whether @id is the device of @key, a part of it, or a controller that comes and goes with it. */
+static bool
+belongs_to(const char *id, const char *key)
+{
+    /* clang-format off */
+    static const struct { const char *key, *ids; } shared[] = {
+        { "scsi\\d+",   "(iothread-)?virtioscsi\\d+|scsihw\\d+|pci\\.\\d" },
+        { "virtio\\d+", "pci\\.\\d" },
+        { "usb\\d+",    "xhci" },
+        { "vcpus",      "cpu\\d+" },
+        { "memory",     "(mem-)?dimm\\d+" },
+    };
+    /* clang-format on */
+    const char *dash = strrchr(id, '-');
+
+    for (size_t i = 0; i < G_N_ELEMENTS(shared); i++) {
+        if (q_matches(shared[i].key, key) && q_matches(shared[i].ids, id)) {
+            return true;
+        }
+    }
+    return strcmp(dash != NULL ? dash + 1 : id, key) == 0;
+}
 
 /* The word of `hotplug` that allows it; NULL: never. */
 static const char *
@@ -119,7 +146,7 @@ may_plug(const char *id, const char *hotplug)
 
 typedef struct {
     GPtrArray *steps;
-    const char *hotplug;
+    const char *key, *hotplug;
     bool kvm;
     char *why;
 } Plan;
@@ -156,7 +183,8 @@ kills_qemu(const Plan *plan, GuestPlugKind kind, const Item *item)
 static void
 plug(Plan *plan, GuestPlugKind kind, const Item *item)
 {
-    if (may_plug(item->id, plan->hotplug) && !kills_qemu(plan, kind, item)) {
+    if (belongs_to(item->id, plan->key) && may_plug(item->id, plan->hotplug)
+        && !kills_qemu(plan, kind, item)) {
         add_step(plan, kind, item->option, item->id, item->value);
     } else if (plan->why == NULL) {
         plan->why = g_strdup(item->id);
@@ -171,17 +199,48 @@ is_card(const Item *item)
     return q_matches("net\\d+", item->id);
 }
 
+static bool
+is_nic_device(const Item *item)
+{
+    return is_card(item) && strcmp(item->option, "-device") == 0;
+}
+
+/* Returns: (transfer full): the options of a NIC that cannot change while it is plugged in */
+static char *
+nic_hardware(const Item *item)
+{
+    g_autoptr(JsonObject) options = split_options(item->value, "driver");
+    g_autofree char *mac = g_ascii_strdown(q_json_string(options, "mac", ""), -1);
+
+    json_object_set_string_member(options, "mac", mac);
+    json_object_remove_member(options, "bootindex");
+    if (g_ascii_strtoll(q_json_string(options, "host_mtu", ""), NULL, 10) == ETHERNET_MTU) {
+        json_object_remove_member(options, "host_mtu");
+    }
+    return q_json_object_text(options, Q_JSON_COMPACT);
+}
+
+static bool
+differs(const Item *was, const Item *is)
+{
+    if (!is_nic_device(was)) {
+        return strcmp(was->value, is->value) != 0;
+    }
+    g_autofree char *old = nic_hardware(was), *new = nic_hardware(is);
+    return strcmp(old, new) != 0;
+}
+
 /* Of an item that is there before and after. A card does not find a new backend: it is put in anew
  * with it. */
 static bool
 is_changed(GArray *before, GArray *after, const Item *item)
 {
     const Item backend = { pluggable_option("-netdev"), item->id, NULL };
-    bool has_backend = is_card(item) && strcmp(item->option, "-device") == 0;
+    bool has_backend = is_nic_device(item);
     const Item *was = has_backend ? find(before, &backend) : NULL;
     const Item *is = has_backend ? find(after, &backend) : NULL;
 
-    return strcmp(find(before, item)->value, find(after, item)->value) != 0
+    return differs(find(before, item), find(after, item))
            || (was != NULL && is != NULL && strcmp(was->value, is->value) != 0);
 }
 
@@ -195,10 +254,41 @@ plan_removals(Plan *plan, GArray *before, GArray *after)
 
         if (now == NULL || (changed && is_card(item))) {
             plug(plan, GUEST_PLUG_REMOVE, item);
-        } else if (changed && g_str_has_prefix(item->id, "throttle-")) {
+        } else if (changed && g_str_has_prefix(item->id, "throttle-")
+                   && belongs_to(item->id, plan->key)) {
             add_step(plan, GUEST_PLUG_LIMITS, item->option, item->id, now->value);
         } else if (changed && plan->why == NULL) {
             plan->why = g_strdup(item->id);
+        }
+    }
+}
+
+/* Returns: (transfer full): "-1" for none, as in QEMU */
+static char *
+boot_index_of(const Item *item)
+{
+    g_autoptr(JsonObject) options = split_options(item->value, "driver");
+
+    return g_strdup(q_json_string(options, "bootindex", "-1"));
+}
+
+/* The NICs that stay make room for a new one, or close the gap of a removed one. Any other change
+ * of the boot order waits. */
+static void
+plan_boot_indexes(Plan *plan, GArray *before, GArray *after, GuestPlugKind kind)
+{
+    for (guint i = 0; i < after->len; i++) {
+        const Item *item = &g_array_index(after, Item, i);
+        const Item *was = is_nic_device(item) ? find(before, item) : NULL;
+
+        if (was == NULL || is_changed(before, after, item)) {
+            continue;
+        }
+        g_autofree char *old = boot_index_of(was), *new = boot_index_of(item);
+        if (strcmp(old, new) != 0 && q_matches("net\\d+", plan->key)) {
+            add_step(plan, kind, NULL, item->id, kind == GUEST_PLUG_BOOT_INDEX ? new : old);
+        } else if (strcmp(old, new) != 0 && plan->why == NULL) {
+            plan->why = g_strdup("the boot order");
         }
     }
 }
@@ -236,11 +326,15 @@ plan_ports(Plan *plan, const GuestCommand *before, const GuestCommand *after)
         const GuestPort *port = after->ports->pdata[i];
         const GuestPort *was = find_port(before, port->id);
 
-        if (was != NULL
-            && (strcmp(port->bridge, was->bridge) != 0 || port->tag != was->tag
-                || port->rate_mbps != was->rate_mbps || port->firewall != was->firewall
-                || g_strcmp0(port->trunks, was->trunks) != 0)) {
+        if (was == NULL) {
+            continue;
+        }
+        if (strcmp(port->bridge, was->bridge) != 0 || port->tag != was->tag
+            || port->firewall != was->firewall || g_strcmp0(port->trunks, was->trunks) != 0
+            || g_ascii_strcasecmp(port->mac, was->mac) != 0) {
             add_step(plan, GUEST_PLUG_PORT, NULL, port->id, NULL);
+        } else if (port->rate_mbps != was->rate_mbps) {
+            add_step(plan, GUEST_PLUG_RATE, NULL, port->id, NULL);
         }
     }
 }
@@ -294,19 +388,21 @@ first_difference(const char *before, const char *after)
 }
 
 GPtrArray *
-guest_plug_plan(const GuestCommand *before, const GuestCommand *after, const char *hotplug,
-                char **why)
+guest_plug_plan(const GuestCommand *before, const GuestCommand *after, const char *key,
+                const char *hotplug, char **why)
 {
     g_autoptr(GString) fixed_before = g_string_new(NULL), fixed_after = g_string_new(NULL);
     g_autoptr(GArray) old = take_apart(before, fixed_before);
     g_autoptr(GArray) new = take_apart(after, fixed_after);
     g_autoptr(GPtrArray) steps = g_ptr_array_new_with_free_func(step_free);
-    Plan plan = { steps, hotplug, before->kvm, NULL };
+    Plan plan = { steps, key, hotplug, before->kvm, NULL };
 
     if (!g_string_equal(fixed_before, fixed_after)) {
         plan.why = first_difference(fixed_before->str, fixed_after->str);
     } else {
         plan_removals(&plan, old, new);
+        plan_boot_indexes(&plan, old, new, GUEST_PLUG_FREE_BOOT_INDEX);
+        plan_boot_indexes(&plan, old, new, GUEST_PLUG_BOOT_INDEX);
         plan_additions(&plan, old, new);
         plan_ports(&plan, before, after);
         plan_links(&plan, before, after);
@@ -316,6 +412,30 @@ guest_plug_plan(const GuestCommand *before, const GuestCommand *after, const cha
         return NULL;
     }
     return g_steal_pointer(&steps);
+}
+
+static bool
+has_same_word(const QPropertyString *a, const QPropertyString *b, const char *name)
+{
+    return g_ascii_strcasecmp(q_property_get(a, name, ""), q_property_get(b, name, "")) == 0;
+}
+
+bool
+guest_plug_keeps_mtu(const QPropertyString *before, const QPropertyString *after, int64_t told_mtu,
+                     int bridge_mtu)
+{
+    bool is_replugged =
+        !has_same_word(before, after, "model") || !has_same_word(before, after, "macaddr")
+        || MAX(q_property_int(before, "queues", 0), 1) != MAX(q_property_int(after, "queues", 0), 1)
+        || (q_property_get(before, "bridge", NULL) == NULL)
+               != (q_property_get(after, "bridge", NULL) == NULL);
+
+    if (is_replugged || q_property_int(before, "mtu", 1) != q_property_int(after, "mtu", 1)) {
+        return false;
+    }
+    return g_strcmp0(q_property_get(before, "bridge", NULL), q_property_get(after, "bridge", NULL))
+               == 0
+           || (told_mtu > 0 ? told_mtu : ETHERNET_MTU) <= bridge_mtu;
 }
 
 /* ------------------------------------------------------------------ for the machine protocol */
