@@ -371,6 +371,24 @@ def poke(vm, count):
     print(exchange(Wire(), "outside", vm, packets, 10, seq=2, ack=2))
 
 
+def converse(vm, sent):
+    """The VM is on the vnet, and has a bridged and a routed TCP connection. They are opened if it has sent 0 bytes.
+    Prints the peers that its next packet reaches."""
+    wire = Wire()
+    address, reached = "10.20.0.100", []
+    run(add_neighbour(address, vm, VNET).replace("neigh", "ip neigh", 1))
+    for peer, hop, peer_hop in (("left", "left", vm), ("outside", VNET, "host")):
+        packet = Packet(address, address_of(peer, 4), TCP, LAST_ID, 443)
+        handshake = [(vm, hop, peer, packet, 1, 0), (peer, peer_hop, vm, reply_to(packet, SYN | ACK), 1, 2)]
+        last = (vm, hop, peer, packet._replace(flags=ACK), 2 + int(sent), 2)
+        for sender, via, receiver, each, seq, ack in [*handshake, last] if sent == "0" else [last]:
+            wire.arrived.clear()
+            wire.send_frame(sender, frame(mac_of(sender), mac_of(via), ip_packet(each, seq=seq, ack=ack)))
+            wire.wait(2, lambda receiver=receiver, each=each: wire.has(receiver, each))
+        reached += [peer] if wire.has(peer, packet) else []
+    print(*reached)
+
+
 def stream(vm):
     """Floods the network with an allowed and a forbidden packet for the VM, until /run/stream.stop appears."""
     sender = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
@@ -612,5 +630,5 @@ def compare(seed, count):
 
 
 if __name__ == "__main__":
-    commands = (probe, serve, reset, spoof, connect, poke, stream, watch, current, compare)
+    commands = (probe, serve, reset, spoof, connect, poke, converse, stream, watch, current, compare)
     {command.__name__: command for command in commands}[sys.argv[1]](*sys.argv[2:])
