@@ -1,17 +1,13 @@
-#include "replication/sync/sync_relay.h"
+#include "replication/sync/sync_relay_priv.h"
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 #include "replication/sync/sync_nbd.h"
-#include "replication/state/sync_record.h"
 #include "sys/clock.h"
-#include "sys/log.h"
-#include "sys/process.h"
 
 enum {
-    TICK_MS = 50,
     BACKLOG = 64,
     /* Of the guest's writes during the copy. Beyond it they wait, and the copy gets a quarter. */
     QUEUE_BYTES = 16 * 1024 * 1024,
@@ -21,15 +17,6 @@ enum {
     ANSWER_MS = 60000,
     NOTED_RANGES_MAX = 32768, /* a write may have to move twice as many in memory */
 };
-
-/* A write or message that waits for the target. */
-typedef struct {
-    uint64_t number;
-    int64_t since_ms;
-    int fd; /* of the mirror that waits for it; -1: none */
-    uint64_t cookie;
-    bool is_urgent; /* QEMU does nothing else until it has completed, so it is never held */
-} Pending;
 
 /* A message that has not been sent yet. */
 typedef struct {
@@ -44,47 +31,15 @@ typedef struct {
     GThread *thread;
 } Connection;
 
-struct SyncRelay {
-    SyncRelayOptions options;
-    int listener;
-    GThread *acceptor, *guard, *sender, *reader;
-    GPtrArray *connections; /* of the acceptor */
-
-    GMutex mutex;  /* for all below */
-    GCond changed; /* not signalled for each write */
-    GCond moved;   /* the queue has, or its sender has become free */
-    SyncSource source;
-    int64_t hold_ms;
-    ReplicationStream *stream;
-    GQueue queue, pending;
-    uint64_t guest_bytes, copy_bytes; /* in the queue */
-    int64_t full_since_ms;            /* a write waits for room in it; or 0 */
-    int64_t sent_ms;
-    bool sending; /* a thread sends the head of the queue */
-    bool broken;  /* a message could not be sent, so no later one is */
-
-    GHashTable *written; /* volume -> ranges of the guest's writes, as far as they are noted */
-    uint32_t read_volume;
-    QRange read;   /* by the copy */
-    int notes_all; /* for so many snapshots */
-
-    JsonObject *answer;
-    guint unanswered;
-    uint64_t blocks;
-    bool committed, released, has_given_up, is_handed_over;
-    char *reason;
-    bool is_fault;
-};
-
-static void
-wait_for_change(SyncRelay *relay, int timeout_ms)
+void
+relay_wait_for_change(SyncRelay *relay, int timeout_ms)
 {
     g_cond_wait_until(&relay->changed, &relay->mutex,
                       g_get_monotonic_time() + timeout_ms * G_TIME_SPAN_MILLISECOND);
 }
 
-static void
-set_reason(SyncRelay *relay, const char *reason, bool is_fault)
+void
+relay_set_reason(SyncRelay *relay, const char *reason, bool is_fault)
 {
     if (relay->reason == NULL && !relay->released) {
         relay->reason = g_utf8_make_valid(reason, -1);
@@ -98,7 +53,7 @@ sync_relay_leave(SyncRelay *relay, const char *reason, bool is_fault)
 {
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
 
-    set_reason(relay, reason, is_fault);
+    relay_set_reason(relay, reason, is_fault);
 }
 
 /* ------------------------------------------------------------------ the queue */
@@ -183,8 +138,8 @@ note_write(SyncRelay *relay, const ReplicationMessage *write)
     }
 }
 
-static void
-complete_writes(SyncRelay *relay)
+void
+relay_complete_writes(SyncRelay *relay)
 {
     SyncSource unheld = relay->source;
 
@@ -218,7 +173,7 @@ forward(SyncRelay *relay, const ReplicationMessage *message, const void *payload
     pending.number = sync_source_send(&relay->source);
     pending.since_ms = q_clock_mono_ms();
     g_queue_push_tail(&relay->pending, g_memdup2(&pending, sizeof pending));
-    complete_writes(relay);
+    relay_complete_writes(relay);
     if (pending.number != 0 && can_send(relay) && !relay->sending && relay->queue.length == 0) {
         transmit(relay, message, payload); /* which saves a copy, and a switch of threads */
         if (relay->queue.length > 0) {
@@ -242,7 +197,7 @@ forward_write(SyncRelay *relay, const ReplicationMessage *write, const void *pay
     }
     relay->full_since_ms = 0;
     if (relay->is_handed_over) {
-        set_reason(relay, "the migration was aborted", false);
+        relay_set_reason(relay, "the migration was aborted", false);
     }
     note_write(relay, write);
     pending.is_urgent = (int)write->volume == relay->options.efi_disk;
@@ -354,7 +309,7 @@ read_acknowledgements(gpointer data)
         if (!sync_source_acknowledge(&relay->source, number)) {
             q_set_error(&error, Q_ERROR_INVALID, "it has acknowledged a write that was not sent");
         }
-        complete_writes(relay);
+        relay_complete_writes(relay);
     }
     g_autofree char *reason =
         g_strdup_printf("node '%s': %s", relay->options.record->target, error->message);
@@ -419,145 +374,6 @@ send_copy(const ReplicationMessage *head, const void *payload, gpointer data)
     return true;
 }
 
-/* ------------------------------------------------------------------ the record */
-
-static SyncView
-view_of(SyncRelay *relay)
-{
-    const Pending *oldest = g_queue_peek_head(&relay->pending);
-    const GuestProcess *qemu = &relay->options.qemu;
-    int64_t now_ms = q_clock_mono_ms();
-    int64_t since_ms = MIN(oldest != NULL ? oldest->since_ms : now_ms,
-                           relay->full_since_ms != 0 ? relay->full_since_ms : now_ms);
-    SyncView view = {
-        .waited_ms = now_ms - since_ms,
-        .timeout_ms = relay->options.timeout_ms,
-        .hold_ms = relay->hold_ms,
-        .must_leave = relay->reason != NULL,
-        .vm_exited = !q_process_alive(qemu->pid, qemu->start_ticks),
-    };
-
-    if (view.waited_ms >= view.timeout_ms && !view.vm_exited && !relay->source.holds) {
-        g_autofree char *reason =
-            g_strdup_printf("node '%s' did not respond within %d s", relay->options.record->target,
-                            (int)(view.timeout_ms / 1000));
-        set_reason(relay, reason, true);
-    }
-    return view;
-}
-
-static void
-commit_in_sync(SyncRelay *relay)
-{
-    const SyncRelayOptions *options = &relay->options;
-    g_autoptr(GError) error = NULL;
-
-    g_mutex_unlock(&relay->mutex);
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", &error);
-    bool done = cfs != NULL
-                && sync_record_begin(cfs, options->vmid, options->record, options->version, &error);
-    g_mutex_lock(&relay->mutex);
-    relay->committed = done;
-    if (done) {
-        sync_source_committed(&relay->source);
-        complete_writes(relay);
-    } else {
-        q_prefix_error(&error, "cannot record that the replica is in sync: ");
-        set_reason(relay, error->message, true);
-    }
-    g_cond_broadcast(&relay->changed);
-}
-
-/* @warned: (inout) */
-static void
-commit_alone(SyncRelay *relay, bool *warned)
-{
-    const SyncRelayOptions *options = &relay->options;
-    g_autoptr(GError) error = NULL;
-
-    g_mutex_unlock(&relay->mutex); /* the reason does not change once it is set */
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", &error);
-    bool done =
-        cfs != NULL
-        && sync_record_withdraw(cfs, options->vmid, options->record, relay->reason, NULL, &error);
-    if (!done && !*warned) {
-        q_warn("VM %u: writes that the replica lacks wait until the cluster has recorded that it "
-               "is out of sync: %s",
-               options->vmid, error->message);
-        *warned = true;
-    }
-    g_mutex_lock(&relay->mutex);
-    if (done) {
-        sync_source_left(&relay->source);
-    } else {
-        wait_for_change(relay, TICK_MS);
-    }
-}
-
-static void
-stop_holding(SyncRelay *relay)
-{
-    int64_t now_ms = q_clock_mono_ms();
-
-    relay->has_given_up = true;
-    relay->full_since_ms = relay->full_since_ms != 0 ? now_ms : 0;
-    for (GList *link = relay->pending.head; link != NULL; link = link->next) {
-        ((Pending *)link->data)->since_ms = now_ms;
-    }
-    complete_writes(relay);
-    g_cond_broadcast(&relay->changed);
-}
-
-static void
-yield_to_operation(SyncRelay *relay)
-{
-    g_autofree char *operation = NULL;
-
-    g_mutex_unlock(&relay->mutex);
-    q_file_unlock(guest_sync_lock(relay->options.vmid, &operation));
-    g_mutex_lock(&relay->mutex);
-    if (operation != NULL) {
-        set_reason(relay, operation, false);
-    }
-}
-
-static gpointer
-guard(gpointer data)
-{
-    SyncRelay *relay = data;
-    bool warned = false;
-
-    g_mutex_lock(&relay->mutex);
-    while (!relay->released) {
-        SyncView view = view_of(relay);
-
-        switch (sync_source_next(&relay->source, &view)) {
-        case SYNC_WAIT:
-            wait_for_change(relay, TICK_MS);
-            yield_to_operation(relay);
-            break;
-        case SYNC_STOP_HOLDING:
-            stop_holding(relay);
-            break;
-        case SYNC_COMMIT_IN_SYNC:
-            commit_in_sync(relay);
-            break;
-        case SYNC_COMMIT_ALONE:
-            commit_alone(relay, &warned);
-            break;
-        case SYNC_RELEASE:
-            complete_writes(relay);
-            relay->released = true;
-            break;
-        }
-    }
-    g_cond_broadcast(&relay->changed);
-    g_cond_broadcast(&relay->moved);
-    g_mutex_unlock(&relay->mutex);
-    g_cancellable_cancel(relay->options.cancel);
-    return NULL;
-}
-
 /* ------------------------------------------------------------------ the session's calls */
 
 char *
@@ -616,10 +432,10 @@ sync_relay_new(const SyncRelayOptions *options, GError **error)
     g_cond_init(&relay->changed);
     g_cond_init(&relay->moved);
     if (options->begin == SYNC_BEGIN_INHERITED) {
-        set_reason(relay, "the replication process on the source was killed", true);
+        relay_set_reason(relay, "the replication process on the source was killed", true);
     }
     relay->acceptor = g_thread_new("accept", accept_mirrors, relay);
-    relay->guard = g_thread_new("guard", guard, relay);
+    relay->guard = g_thread_new("guard", relay_guard, relay);
     return relay;
 }
 
@@ -691,7 +507,7 @@ sync_relay_ask(SyncRelay *relay, ReplicationKind kind, JsonObject *request, GErr
         forward(relay, &message, text, (Pending){ .fd = -1 });
     }
     while (relay->unanswered > 0 && !relay->released && q_clock_mono_ms() < end_ms) {
-        wait_for_change(relay, TICK_MS);
+        relay_wait_for_change(relay, RELAY_TICK_MS);
     }
     const char *failure =
         relay->unanswered > 0 ? "it does not respond" : q_json_string(relay->answer, "error", NULL);
@@ -742,7 +558,7 @@ sync_relay_wait(SyncRelay *relay, int timeout_ms)
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
 
     if (!relay->released) {
-        wait_for_change(relay, timeout_ms);
+        relay_wait_for_change(relay, timeout_ms);
     }
     return relay->released;
 }
