@@ -436,13 +436,7 @@ bool
 replication_image_seek(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *next,
                        GError **error)
 {
-    return replication_image_seek_before(image, offset, image->size, flag, next, error);
-}
-
-bool
-replication_image_seek_before(ReplicationImage *image, uint64_t offset, uint64_t end, uint8_t flag,
-                              uint64_t *next, GError **error)
-{
+    uint64_t end = image->size;
     bool changes = flag == REPLICATION_CHANGED;
     ReplicationImage *bitmap = image->changes != NULL ? image->changes : image->finder;
 

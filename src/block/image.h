@@ -89,11 +89,6 @@ bool replication_image_map(ReplicationImage *image, uint64_t offset, size_t coun
 bool replication_image_seek(ReplicationImage *image, uint64_t offset, uint8_t flag, uint64_t *next,
                             GError **error);
 
-/** replication_image_seek_before: likewise, up to @end: a multiple of the block size, or the
- * image's size. */
-bool replication_image_seek_before(ReplicationImage *image, uint64_t offset, uint64_t end,
-                                   uint8_t flag, uint64_t *next, GError **error);
-
 bool replication_image_read(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                             GError **error);
 bool replication_image_write(ReplicationImage *image, const void *buffer, size_t length,

@@ -19,7 +19,7 @@ shared_labs = {
   'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'firewall-api', 'firewall-flows short'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
   'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
-  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'notify-short',
+  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'migrate-pause short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
   'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'replace-short'],
 }
@@ -65,7 +65,7 @@ more_lab_tests = [
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness', 'ha-protect',
   'ha-replica-limits', 'witness-distant',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
-  'streams', 'migrate-throttle', 'migrate-catch-up',
+  'streams', 'migrate-throttle', 'migrate-catch-up', 'migrate-pause',
   'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
   'replication-resync-faults', 'storage-writeback',

@@ -22,12 +22,25 @@
  */
 typedef JsonObject *(*GuestAsk)(bool begin, JsonObject *parameters, gpointer data, GError **error);
 
-/* Disks on storages that the target does not share are copied in three steps. */
+/* The steps by which disks get to a target that does not share their storage. */
 typedef enum {
-    GUEST_COPY_ALL,     /* what there is, as long as it takes; of a stopped guest that is it */
-    GUEST_COPY_CHANGES, /* what the guest has written since; it runs. Again and again */
-    GUEST_COPY_REST,    /* the guest stands still, and waits for it */
+    GUEST_COPY_ALL,     /* what there is, as long as it takes; the only step for a stopped VM */
+    GUEST_COPY_MIRROR,  /* the changes since then; afterwards each write waits for the target */
+    GUEST_COPY_CHECK,   /* often, while the memory is sent: fails if the mirror has */
+    GUEST_COPY_REST,    /* the VM is paused: the target confirms that it has all writes */
+    GUEST_COPY_RELEASE, /* the VM stays: its writes no longer wait. Does not use the monitor */
+    GUEST_COPY_END,     /* the VM runs here again, or its QEMU has exited */
 } GuestCopyPhase;
+
+/* QEMU pauses the VM for the switchover, and then waits for the writes in flight without responding
+ * on its monitor. So any time without a response counts as a pause. */
+typedef struct {
+    int64_t paused_ms; /* 0: the VM runs */
+    int64_t limit_ms;  /* beyond it, the writes must be released, and the migration fails */
+    bool is_expected;  /* little memory was left to send */
+} GuestDowntime;
+
+enum { GUEST_CONFIRM_MS = 3000 }; /* the least that GUEST_COPY_REST may take: the target flushes */
 
 typedef struct {
     GuestCall call; /* generation: of this node's lease if the guest is under HA */
@@ -44,6 +57,8 @@ typedef struct {
     GuestAsk ask;
     gpointer ask_data;
     bool (*copy_disks)(GuestCopyPhase phase, gpointer data, GError **error); /* (nullable) */
+    /** limit_pause: with @copy_disks; called every few milliseconds, by another thread */
+    void (*limit_pause)(const GuestDowntime *pause, gpointer data);
     gpointer copy_data;
     const char *volumes;       /* (nullable): its disks that are copied: "OLD=NEW OLD=NEW" */
     const char *targetstorage; /* (nullable): as `qm migrate` takes it */

@@ -13,8 +13,7 @@
  * next is always migration_source_next()'s word on what is committed and what QEMU says.
  */
 
-#define INTERRUPT_MS 5  /* until a wish to end it reaches whoever copies */
-#define STANDS_MS 10000 /* a guest stands still for the last of its disks */
+#define INTERRUPT_MS 5 /* until a wish to end it reaches whoever copies */
 
 static void
 source_clear(Source *source)
@@ -88,9 +87,6 @@ migrate_copy_all(const Source *source, GError **error)
     for (guint i = 0; i + 1 < count; i += 2) {
         migrate_stamp(&job->call, "volume '%s' is '%s' on the target", names[i], names[i + 1]);
     }
-    if (source->start_id != NULL) {
-        migrate_stamp(&job->call, "all 'mirror' jobs are ready");
-    }
     return true;
 }
 
@@ -105,15 +101,27 @@ copy_ahead(Source *source, GError **error)
                && migrate_prepare(source, error));
 }
 
+static bool
+mirror_disks(const Source *source, GError **error)
+{
+    const GuestMigrate *job = source->job;
+
+    if (job->copy_disks == NULL) {
+        return true;
+    }
+    if (!job->copy_disks(GUEST_COPY_MIRROR, job->copy_data, error)) {
+        return false;
+    }
+    migrate_stamp(&job->call, "all 'mirror' jobs are ready");
+    return true;
+}
+
 /* All that comes before the stream: until then nobody but the records need be told that it ends. */
 static bool
 go_ahead(Source *source, GError **error)
 {
-    const GuestMigrate *job = source->job;
-
     return copy_ahead(source, error) && migrate_wait_for_target(source, error)
-           && (job->copy_disks == NULL
-               || job->copy_disks(GUEST_COPY_CHANGES, job->copy_data, error));
+           && mirror_disks(source, error);
 }
 
 /* Also while QEMU is told to send: that takes it a while if its guest is busy. */
@@ -146,7 +154,11 @@ move(Source *source, GError **error)
                             migrate_interrupted() ? "received interrupt" : failed->message);
         source->view.cancel = true; /* nothing flows: what follows aborts */
     }
-    return migrate_finish(source, migrate_follow(source), error);
+    bool moved = migrate_finish(source, migrate_follow(source), error);
+    if (source->job->copy_disks != NULL) {
+        source->job->copy_disks(GUEST_COPY_END, source->job->copy_data, NULL);
+    }
+    return moved;
 }
 
 static bool
@@ -225,19 +237,29 @@ abort_ahead(const Source *source)
     }
 }
 
+static void
+report_pause(const Source *source)
+{
+    int64_t since_ms = source->paused_since_ms;
+    GuestDowntime pause = { .paused_ms = since_ms != 0 ? q_clock_mono_ms() - since_ms : 0,
+                            .limit_ms = source->pause_limit_ms,
+                            .is_expected = source->expects_pause };
+
+    if (source->job->copy_disks != NULL) {
+        source->job->limit_pause(&pause, source->job->copy_data);
+    }
+}
+
 /* A signal cannot wake whoever waits for the network in the middle of a copy: a thread does. */
 static gpointer
 watch_interrupt(gpointer data)
 {
     Watch *watch = data;
     Source *source = watch->source;
-    int64_t ran_ms = q_clock_mono_ms();
 
     while (!g_atomic_int_get(&watch->over)) {
-        if (!g_atomic_int_get(&source->stands)) {
-            ran_ms = q_clock_mono_ms();
-        }
-        if (migrate_interrupted() || q_clock_mono_ms() - ran_ms > STANDS_MS) {
+        report_pause(source);
+        if (migrate_interrupted()) {
             g_cancellable_cancel(source->job->cancel);
             if (g_atomic_int_get(&source->ahead)) {
                 migrate_hang_up(source);

@@ -39,9 +39,11 @@ typedef struct {
     int64_t memory_bytes_s; /* what QEMU was last allowed */
     int refusals;
     bool copied;                     /* the disks are on the target as the guest leaves them */
-    int64_t followed_ms, follow_ms;  /* when changes of disks were last sent; how long that took */
+    bool released;                   /* the VM's writes no longer wait for the target */
     int ahead;                       /* the task is busy, long before the hand-over (atomic) */
-    int stands;                      /* the VM is paused while they are copied (atomic) */
+    _Atomic int64_t paused_since_ms; /* for GuestDowntime; 0: QEMU has responded */
+    _Atomic int64_t pause_limit_ms;
+    _Atomic bool expects_pause;
     bool interrupted;                /* the stream of a post-copy is broken */
     int64_t pressed_ms;              /* when it was last broken off, because it was silent */
     int offers;                      /* of the target to take a new stream: the last one taken */

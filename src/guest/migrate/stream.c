@@ -12,7 +12,6 @@
 
 #define SLICE_MS 400   /* of a conversation: others may want QEMU too */
 #define EVENT_MS 20    /* until a wish to end it is seen */
-#define FOLLOW_MS 1000 /* changes of disks do not wait longer for a good moment */
 #define RECORDS_MS 500 /* between looks at the records while the stream flows */
 #define REPORT_MS 1000
 #define REPORT_SLOW_MS 10000
@@ -24,6 +23,8 @@
 #define REFUSALS 3
 #define DOWNTIME_S 0.1
 #define DOWNTIME_DISKS_S 0.05 /* the guest stands still for the last of its disks, too */
+#define DRAIN_LEAST_MS 300    /* for the writes in flight, however low the limit is */
+#define SOON_MS 500
 
 /* ------------------------------------------------------------------ the stream */
 
@@ -387,22 +388,25 @@ must_copy_now(const Source *source, MigrationAction action)
     return gives && must_copy(source);
 }
 
-/* What the guest has written since the last time. Often, so that little is left when it stops. */
+/* The writes in flight get the part of the limit that the memory leaves. */
+static void
+begin_request(Source *source)
+{
+    const MigrationConvergence *limits = &source->convergence;
+
+    source->pause_limit_ms = MAX(limits->cap_ms - limits->downtime_ms, DRAIN_LEAST_MS);
+    source->expects_pause = migration_stops_soon(&source->progress, limits->downtime_ms + SOON_MS);
+    if (source->paused_since_ms == 0 && must_copy(source) && !source->view.cancel) {
+        source->paused_since_ms = q_clock_mono_ms();
+    }
+}
+
 static void
 copy_disks(Source *source, GuestCopyPhase phase)
 {
     g_autoptr(GError) error = NULL;
 
-    int64_t began_ms = q_clock_mono_ms();
-    source->copied = phase == GUEST_COPY_REST; /* tried once: if it fails, the guest stays */
-    g_atomic_int_set(&source->stands, source->copied);
-    g_atomic_int_set(&source->ahead, !source->copied);
-    bool done = source->job->copy_disks(phase, source->job->copy_data, &error);
-    g_atomic_int_set(&source->ahead, 0);
-    g_atomic_int_set(&source->stands, 0);
-    source->followed_ms = q_clock_mono_ms();
-    source->follow_ms = source->followed_ms - began_ms;
-    if (!done) {
+    if (!source->job->copy_disks(phase, source->job->copy_data, &error)) {
         if (migrate_interrupted()) {
             migrate_give_reason(source, "received interrupt");
         }
@@ -411,13 +415,32 @@ copy_disks(Source *source, GuestCopyPhase phase)
     }
 }
 
-/* A guest that stops in the middle of it stands still until this is done, and then for the rest. */
-static bool
-may_follow(const Source *source)
+static void
+hand_over_disks(Source *source)
 {
-    return source->view.qemu == MIGRATION_QEMU_ACTIVE && must_copy(source) && !source->view.cancel
-           && (!migration_stops_soon(&source->progress, 2 * source->follow_ms)
-               || q_clock_mono_ms() - source->followed_ms > FOLLOW_MS);
+    source->copied = true; /* tried once: if it fails, the guest stays */
+    source->pause_limit_ms = MAX(source->convergence.cap_ms, GUEST_CONFIRM_MS);
+    source->paused_since_ms = q_clock_mono_ms();
+    copy_disks(source, GUEST_COPY_REST);
+    source->paused_since_ms = 0;
+}
+
+static void
+check_disks(Source *source)
+{
+    g_atomic_int_set(&source->ahead, 1);
+    copy_disks(source, GUEST_COPY_CHECK);
+    g_atomic_int_set(&source->ahead, 0);
+}
+
+static void
+release_writes(Source *source)
+{
+    if (source->job->copy_disks != NULL && !source->released) {
+        source->released = true;
+        source->paused_since_ms = 0;
+        copy_disks(source, GUEST_COPY_RELEASE);
+    }
 }
 
 /* Somebody waits for it to end: by what was last seen, without another look. QEMU leaves its pause
@@ -443,8 +466,9 @@ static bool
 converse(Source *source, MigrationAction *action)
 {
     int64_t end_ms = q_clock_mono_ms() + SLICE_MS;
-    g_autoptr(Qmp) qmp = qmp_connect(source->job->call.vmid, QMP_CONNECT_MS, NULL);
 
+    begin_request(source);
+    g_autoptr(Qmp) qmp = qmp_connect(source->job->call.vmid, QMP_CONNECT_MS, NULL);
     qmp_wake_by_signals(qmp);
     do {
         if (migrate_interrupted() && !source->view.cancel) {
@@ -454,7 +478,11 @@ converse(Source *source, MigrationAction *action)
                 return true;
             }
         }
+        begin_request(source);
         look_at_qemu(source, qmp);
+        if (qmp != NULL) {
+            source->paused_since_ms = 0;
+        }
         look_at_records(source);
         if (source->view.fate == MIGRATION_TARGET
             && (source->view.continued || !source->view.early)) {
@@ -483,11 +511,14 @@ migrate_follow(Source *source)
 
     while (!converse(source, &action)) {
         if (must_copy_now(source, action)) {
-            copy_disks(source, GUEST_COPY_REST);
-        } else if (may_follow(source)) {
-            copy_disks(source, GUEST_COPY_CHANGES);
+            hand_over_disks(source);
+        } else if (source->view.cancel) {
+            release_writes(source);
+        } else if (source->view.qemu == MIGRATION_QEMU_ACTIVE && must_copy(source)) {
+            check_disks(source);
         }
         migrate_connections_refresh(source);
     }
+    release_writes(source);
     return action;
 }

@@ -17,6 +17,7 @@ mirror_start_job(Qmp *qmp, const char *target, const MirrorOptions *options, GEr
     json_object_set_string_member(job, "sync", options->sync != NULL ? options->sync : "none");
     json_object_set_string_member(job, "copy-mode", "write-blocking");
     json_object_set_boolean_member(job, "auto-dismiss", FALSE);
+    q_json_set_optional(job, "on-target-error", options->stops_on_error ? "stop" : NULL);
     json_object_set_int_member(job, "speed", options->bytes_s);
     json_object_set_int_member(job, "granularity", options->granule_bytes);
     json_object_set_int_member(job, "buf-size", options->buffer_bytes);
@@ -152,4 +153,58 @@ mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, GErro
         *failure = g_steal_pointer(&why);
     }
     return done;
+}
+
+/* query-yank lists the NBD nodes without asking any storage. */
+bool
+mirror_remove_targets(uint32_t vmid, const char *prefix, GError **error)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+    g_autoptr(JsonNode) instances =
+        qmp != NULL ? qmp_command(qmp, "query-yank", NULL, QMP_COMMAND_MS, error) : NULL;
+    JsonArray *rows = q_json_rows(instances);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        const char *name = q_json_string(json_array_get_object_element(rows, i), "node-name", "");
+
+        if (g_str_has_prefix(name, prefix)
+            && !qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", name), QMP_COMMAND_MS,
+                       error)) {
+            return false;
+        }
+    }
+    return instances != NULL;
+}
+
+/* "force" is safe while the VM is paused, because no write is in flight. */
+static bool
+cancel_by_force(uint32_t vmid, GPtrArray *jobs, GError **error)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+
+    for (guint i = 0; qmp != NULL && i < jobs->len; i++) {
+        JsonObject *arguments =
+            q_json_with_string("device", q_json_string(jobs->pdata[i], "device", ""));
+
+        json_object_set_boolean_member(arguments, "force", TRUE);
+        qmp_do(qmp, "block-job-cancel", arguments, QMP_COMMAND_MS, NULL); /* it may have ended */
+    }
+    return qmp != NULL;
+}
+
+bool
+mirror_abort(uint32_t vmid, const char *prefix, GError **error)
+{
+    g_autofree char *pattern = g_strconcat(prefix, ".*", NULL);
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+    g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, pattern, error) : NULL;
+    bool ended = jobs != NULL;
+
+    g_clear_pointer(&qmp, qmp_free);
+    if (ended && jobs->len > 0) {
+        ended = operation_pause(vmid, error) && cancel_by_force(vmid, jobs, error)
+                && mirror_end(vmid, pattern, false, NULL, error);
+        operation_resume(vmid, NULL);
+    }
+    return ended && mirror_remove_targets(vmid, prefix, error);
 }

@@ -13,6 +13,9 @@ typedef struct {
     const char *sync;     /* what is copied: "full" or "top"; NULL: only new writes */
     int64_t bytes_s;      /* 0: no limit */
     int64_t granule_bytes, buffer_bytes; /* 0: QEMU's default */
+    /* After an error of the target, the job pauses. A job that exits then would free its bitmap
+     * under the guest's writes in flight. Only mirror_abort() ends a job that has paused so. */
+    bool stops_on_error;
 } MirrorOptions;
 
 /** mirror_start: @target: (transfer full): the arguments of blockdev-add */
@@ -36,3 +39,13 @@ const char *mirror_failure(JsonObject *job); /* (nullable) */
  * connection to the monitor. Returns: false if one may still run
  */
 bool mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, GError **error);
+
+/** mirror_remove_targets: closes the NBD nodes whose names begin with @prefix. */
+bool mirror_remove_targets(uint32_t vmid, const char *prefix, GError **error);
+
+/** mirror_abort: ends the jobs whose IDs begin with @prefix in any state, and closes the NBD nodes
+ *  whose names do. Pauses the VM for that, if there is a job. */
+bool mirror_abort(uint32_t vmid, const char *prefix, GError **error);
+
+/* The subject of a live migration's EFFECT_FILTER, and the prefix of its jobs and nodes. */
+#define MIRROR_MIGRATION "migration"

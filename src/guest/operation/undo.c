@@ -7,6 +7,7 @@
 #include "guest/migrate/migrate_priv.h"
 #include "guest/onboot.h"
 #include "guest/operation/filter.h"
+#include "guest/operation/mirror.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/plug.h"
 #include "sys/clock.h"
@@ -181,6 +182,18 @@ undo_start(const GuestCall *call, GError **error)
            && restore_run_state(call, &(Effect){ EFFECT_PAUSED, .subject = "running" }, error);
 }
 
+static bool
+remove_filter(const GuestCall *call, const char *subject, GError **error)
+{
+    if (g_strcmp0(subject, MIRROR_MIGRATION) == 0) {
+        return mirror_abort(call->vmid, MIRROR_MIGRATION "-", error)
+               || q_prefix_error(error, "cannot remove the mirrors of a migration: ");
+    }
+    return live_release_all(
+               call, g_strcmp0(subject, "backup") == 0 ? LIVE_BACKUP : LIVE_REPLICATION, error)
+           || q_prefix_error(error, "cannot remove a copy-before-write filter: ");
+}
+
 static char *
 present_run(uint32_t vmid)
 {
@@ -223,10 +236,7 @@ undo_effect(const GuestCall *call, const Effect *effect, bool is_own, GError **e
         done = thaw(call, effect, is_own, error);
         break;
     case EFFECT_FILTER:
-        done = live_release_all(
-                   call, g_strcmp0(effect->subject, "backup") == 0 ? LIVE_BACKUP : LIVE_REPLICATION,
-                   error)
-               || q_prefix_error(error, "cannot remove a copy-before-write filter: ");
+        done = remove_filter(call, effect->subject, error);
         break;
     case EFFECT_MIRROR:
         done = guest_mirror_settle(call, effect, error)

@@ -157,6 +157,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         return q_propagate_error(error, &failed);
     }
     job.copy_disks = move != NULL ? replication_move_copy : NULL;
+    job.limit_pause = replication_move_limit_pause;
     job.copy_data = move;
     job.volumes = move != NULL ? replication_move_names(move) : NULL;
     bool moved = guest_migrate(&job, &failed);

@@ -1,3 +1,3 @@
 replication_layers += static_library('replication-migrate',
-  'follow.c', 'left.c', 'move.c',
+  'left.c', 'move.c', 'move_mirror.c',
   dependencies: replication_deps)

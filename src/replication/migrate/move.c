@@ -10,8 +10,8 @@
 #include "guest/release.h"
 #include "guest/sync.h"
 #include "replication/state/files.h"
-#include "replication/migrate/follow.h"
 #include "replication/migrate/left.h"
+#include "replication/migrate/move_mirror.h"
 #include "replication/replica/own_disks.h"
 #include "replication/replica/points.h"
 #include "replication/replica/stale.h"
@@ -25,9 +25,7 @@
 #define NO_RECORD "left" /* a generation with which no record of changes has begun */
 
 enum {
-    ROUNDS_MAX = 5,
-    REST_BYTES = 16 * 1024 * 1024, /* so much follows the guest while its memory moves */
-    SHORT_ROUND_MS = 5000,
+    ATTEMPTS = 5,
     REPLICA_MS = 10000,
     BEFORE_MS = 20000, /* an earlier move still cleans up */
 };
@@ -39,16 +37,17 @@ struct ReplicationMove {
     ReplicationJob *job;
     StorageSet *set;
     GPtrArray *volumes;
-    ReplicationFollow *follow; /* once there is a whole copy */
-    GHashTable *names;         /* volume id -> on the target, where it is another */
-    GHashTable *files;         /* volume ids: these go with the snapshots in them */
+    MoveMirror *_Atomic mirror; /* (nullable): once there is a whole copy */
+    _Atomic bool uses_session;  /* it has taken the place of the mirror */
+    QFileLock *interruption; /* (nullable): of that session, by the thread that limits the pause */
+    GHashTable *names;       /* volume id -> on the target, where it is another */
+    GHashTable *files;       /* volume ids: these go with the snapshots in them */
     char *names_text;
     char *compared; /* (nullable): the TPM's volume, if the way back always compares it */
     int64_t serial; /* position in the VM's disk history before the migration */
     bool own;       /* no job copies there: ours ends with the move */
     bool begun;
-    bool silent;            /* the target did not answer any more */
-    uint64_t changed_bytes; /* of the last round */
+    bool silent; /* the target did not answer any more */
 };
 
 static void
@@ -61,6 +60,7 @@ move_free(ReplicationMove *move)
     g_clear_pointer(&move->files, g_hash_table_unref);
     g_free(move->names_text);
     g_free(move->compared);
+    q_file_unlock(move->interruption);
     q_file_unlock(move->suspended);
     q_file_unlock(move->lock);
     g_free(move);
@@ -353,43 +353,30 @@ replication_move_obstacle(CfsClient *cfs, uint32_t vmid, const char *target,
     return error != NULL ? g_strdup(error->message) : NULL;
 }
 
-/* Whole generations, until so little changes during one that the rest can follow the guest. A guest
- * that does not run changes nothing. */
+/* One generation. A job's run fails if the VM writes its TPM state meanwhile. */
 static bool
 copy_all(ReplicationMove *move, GError **error)
 {
-    bool running = guest_running(move->job->vmid);
+    bool may_retry = !move->own && guest_running(move->job->vmid);
 
-    move->run.changed_bytes = &move->changed_bytes;
-    for (int round = 0; round < ROUNDS_MAX; round++) {
-        int64_t began_ms = q_clock_mono_ms();
+    for (int attempt = 1;; attempt++) {
         g_autoptr(GError) failure = NULL;
 
-        if (!replication_run(&move->run, &failure)) {
-            /* A job's run fails if the VM writes its TPM state meanwhile. */
-            if (running && !move->own && failure->code == Q_ERROR_CONFLICT
-                && round + 1 < ROUNDS_MAX) {
-                continue;
-            }
+        if (replication_run(&move->run, &failure)) {
+            return true;
+        }
+        if (!may_retry || failure->code != Q_ERROR_CONFLICT || attempt == ATTEMPTS) {
             return q_propagate_error(error, &failure);
         }
-        /* The VM may have written much during a slow round, however little that round has sent. */
-        bool was_short = round > 0 || q_clock_mono_ms() - began_ms < SHORT_ROUND_MS;
-        if (!running || (move->changed_bytes < REST_BYTES && was_short)) {
-            break;
-        }
     }
-    return true;
 }
 
+/* Before the memory is sent. Returns: false if the disks have to be copied instead */
 static bool
-copy_by_session(ReplicationMove *move, GuestCopyPhase phase)
+begin_by_session(ReplicationMove *move, GuestCopyPhase phase)
 {
-    static const char *const steps[] = { [GUEST_COPY_ALL] = "check",
-                                         [GUEST_COPY_CHANGES] = "reserve",
-                                         [GUEST_COPY_REST] = "hand-over" };
     g_autoptr(GError) error = NULL;
-    bool done = ask_session(move, steps[phase], &error);
+    bool done = ask_session(move, phase == GUEST_COPY_ALL ? "check" : "reserve", &error);
     g_autofree char *line =
         !done ? g_strconcat("disks: ", error->message, NULL)
               : g_strdup("disks: the replica is in sync, so nothing needs to be sent");
@@ -397,31 +384,44 @@ copy_by_session(ReplicationMove *move, GuestCopyPhase phase)
     if (!done || phase == GUEST_COPY_ALL) {
         move->run.say(line, move->run.data);
     }
+    move->uses_session = done && phase == GUEST_COPY_MIRROR;
     return done;
+}
+
+static bool
+begin_copy(ReplicationMove *move, GuestCopyPhase phase, GError **error)
+{
+    bool had_session = move->suspended == NULL;
+
+    if (had_session && begin_by_session(move, phase)) {
+        return true;
+    }
+    if ((had_session && !suspend_sync(move, error))
+        || ((had_session || phase == GUEST_COPY_ALL) && !copy_all(move, error))) {
+        return false;
+    }
+    if (phase == GUEST_COPY_ALL) {
+        return true;
+    }
+    move->mirror = move_mirror_new(&move->run);
+    return move_mirror_start(move->mirror, error);
 }
 
 static bool
 copy(ReplicationMove *move, GuestCopyPhase phase, GError **error)
 {
-    if (move->suspended == NULL && copy_by_session(move, phase)) {
-        return true;
+    bool is_paused = phase == GUEST_COPY_REST;
+
+    if (phase == GUEST_COPY_ALL || phase == GUEST_COPY_MIRROR) {
+        return begin_copy(move, phase, error);
     }
-    /* A paused VM does not wait for what an unknown number of changes may take. */
-    if (move->suspended == NULL && phase == GUEST_COPY_REST) {
-        return q_set_error(error, Q_ERROR_IO, "the replica has left sync during the switchover");
+    if (!move->uses_session) {
+        return (is_paused ? move_mirror_hand_over : move_mirror_check)(move->mirror, error);
     }
-    if (move->suspended == NULL && !suspend_sync(move, error)) {
-        return false;
-    }
-    if (phase == GUEST_COPY_ALL) {
-        return copy_all(move, error);
-    }
-    if (move->follow == NULL) {
-        move->follow = replication_follow_new(&move->run, error);
-    }
-    return move->follow != NULL
-           && (phase == GUEST_COPY_REST ? replication_follow_rest(move->follow, error)
-                                        : replication_follow_pass(move->follow, error));
+    /* No mirror can take over now: QEMU might pause the VM before that has caught up. */
+    return ask_session(move, is_paused ? "hand-over" : "reserve", error)
+           || q_prefix_error(error, "the replica has left sync during the %s: ",
+                             is_paused ? "switchover" : "memory transfer");
 }
 
 bool
@@ -430,6 +430,12 @@ replication_move_copy(GuestCopyPhase phase, gpointer data, GError **error)
     ReplicationMove *move = data;
     g_autoptr(GError) failed = NULL;
 
+    if (phase == GUEST_COPY_RELEASE || phase == GUEST_COPY_END) {
+        if (move->mirror != NULL) {
+            (phase == GUEST_COPY_END ? move_mirror_detach : move_mirror_release)(move->mirror);
+        }
+        return true;
+    }
     if (!move->begun && !left_note(move->run.cfs, move->job->vmid, move->volumes, error)) {
         return false;
     }
@@ -445,6 +451,22 @@ replication_move_copy(GuestCopyPhase phase, gpointer data, GError **error)
     move->silent = failed->code == Q_ERROR_TIMEOUT;
     g_propagate_error(error, g_steal_pointer(&failed));
     return false;
+}
+
+/* A session releases its writes once it has left sync. Nothing shows here whether any of them
+ * wait, so a QEMU that is only busy gets more time. */
+void
+replication_move_limit_pause(const GuestDowntime *pause, gpointer data)
+{
+    ReplicationMove *move = data;
+
+    if (move->mirror != NULL) {
+        move_mirror_limit_pause(move->mirror, pause);
+    } else if (move->uses_session && pause->paused_ms > MAX(pause->limit_ms, GUEST_CONFIRM_MS)
+               && move->interruption == NULL) {
+        move->interruption =
+            guest_sync_suspend(move->job->vmid, "a migration that paused the VM too long", NULL);
+    }
 }
 
 /* ------------------------------------------------------------------ afterwards */
@@ -539,7 +561,7 @@ replication_move_end(ReplicationMove *move, bool moved, bool unknown)
 {
     g_autoptr(GError) error = NULL;
 
-    replication_follow_free(move->follow);
+    move_mirror_free(move->mirror);
     move->run.cancel = NULL; /* what is left to do is done even if the task is to end */
     move->begun = move->begun && !unknown;
     if (move->begun && moved && !leave(move, &error)) {

@@ -5,7 +5,8 @@
 /*
  * Disks of a guest that moves to another node, where they are on no storage that both reach: the
  * same copies as replication makes, of a job that copies there anyway or of one for this alone.
- * Most goes while the guest runs; a little, at the very end, while it stands still.
+ * A running VM's disks are then kept equal by a mirror (move_mirror.h), or by the session of a
+ * synchronous job to the target.
  */
 typedef struct ReplicationMove ReplicationMove;
 
@@ -26,6 +27,9 @@ const char *replication_move_names(const ReplicationMove *move);
 
 /** replication_move_copy: a GuestMigrate's copy_disks, @move as its data. */
 bool replication_move_copy(GuestCopyPhase phase, gpointer move, GError **error);
+
+/** replication_move_limit_pause: a GuestMigrate's limit_pause, likewise. */
+void replication_move_limit_pause(const GuestDowntime *pause, gpointer move);
 
 /** replication_move_end: @moved: the guest is there: disks here go, or are its copy from now on;
  *  else the target's go. @unknown: it may be either: all stay */

@@ -29,12 +29,11 @@ enum {
 
 struct ReplicationCapture {
     ReplicationAsk ask;
-    GPtrArray *disks;          /* LiveDisk, of a running guest */
-    GPtrArray *served;         /* those of them that are read through its QEMU */
-    GPtrArray *bitmaps;        /* of each of these: its name, or NULL: nothing is known */
-    JsonObject *changed_bytes; /* by volume, where they were counted */
-    GPtrArray *marks;          /* char *: of each volume that no QEMU has open; else NULL */
-    JsonObject *were;          /* the marks of the base, by volume */
+    GPtrArray *disks;     /* LiveDisk, of a running guest */
+    GPtrArray *served;    /* those of them that are read through its QEMU */
+    GPtrArray *bitmaps;   /* of each of these: its name, or NULL: nothing is known */
+    GPtrArray *marks;     /* char *: of each volume that no QEMU has open; else NULL */
+    JsonObject *were;     /* the marks of the base, by volume */
     GPtrArray *pointed;   /* ids of the volumes that are captured by a snapshot of their storage */
     bool together;        /* one atomic snapshot covers all of these */
     GHashTable *firmware; /* volume ID -> FirmwareCopy */
@@ -176,15 +175,13 @@ hold(ReplicationCapture *capture, GError **error)
 
 /* Old records of this job that lead nowhere only cost memory. */
 static void
-drop_stale_bitmaps(Qmp *qmp, const LiveDisk *disk, const char *job, const char *keep,
-                   const char *other)
+drop_stale_bitmaps(Qmp *qmp, const LiveDisk *disk, const char *job, const char *keep)
 {
     g_autofree char *prefix = live_bitmap_name(job, "");
 
     for (guint i = 0; i < disk->bitmaps->len; i++) {
         const char *name = disk->bitmaps->pdata[i];
-        if (g_str_has_prefix(name, prefix) && g_strcmp0(name, keep) != 0
-            && g_strcmp0(name, other) != 0) {
+        if (g_str_has_prefix(name, prefix) && g_strcmp0(name, keep) != 0) {
             live_bitmap_remove(qmp, disk, name);
         }
     }
@@ -196,25 +193,17 @@ base_bitmap(const ReplicationCapture *capture)
     return capture->ask.base != NULL ? live_bitmap_name(capture->ask.job, capture->ask.base) : NULL;
 }
 
-/* Of the last complete generation, while this one only goes on from it. */
-static char *
-kept_bitmap(const ReplicationCapture *capture)
-{
-    return capture->ask.keep != NULL ? live_bitmap_name(capture->ask.job, capture->ask.keep) : NULL;
-}
-
 /* The new record begins before the instant, the old one goes on behind it: a block may be in both,
  * none is in neither. So the two need not change over at once. */
 static bool
 begin_records(ReplicationCapture *capture, Qmp *qmp, GError **error)
 {
     g_autofree char *base = base_bitmap(capture);
-    g_autofree char *kept = kept_bitmap(capture);
     g_autofree char *next = live_bitmap_name(capture->ask.job, capture->ask.generation);
 
     for (guint i = 0; i < capture->disks->len; i++) {
         const LiveDisk *disk = capture->disks->pdata[i];
-        drop_stale_bitmaps(qmp, disk, capture->ask.job, base, kept);
+        drop_stale_bitmaps(qmp, disk, capture->ask.job, base);
         live_bitmap_remove(qmp, disk, SENT);
         if (!live_bitmap_add(qmp, disk, next, true, error)
             || (!capture->ask.live && !is_by_point(capture, disk->volid)
@@ -225,37 +214,6 @@ begin_records(ReplicationCapture *capture, Qmp *qmp, GError **error)
     return true;
 }
 
-/* Copying a bitmap takes time by the size of the disk. A pass over live disks needs no copy of the
- * bitmap of the pass before, which it removes anyway. */
-static bool
-uses_up_base(const ReplicationCapture *capture)
-{
-    return capture->ask.live && g_strcmp0(capture->ask.base, capture->ask.keep) != 0;
-}
-
-static bool
-disable_bitmap(ReplicationCapture *capture, Qmp *qmp, const LiveDisk *disk, const char *name,
-               GError **error)
-{
-    JsonObject *arguments = q_json_with_string("node", disk->format);
-    uint64_t bytes = 0;
-
-    json_object_set_string_member(arguments, "name", name);
-    if (!qmp_do(qmp, "block-dirty-bitmap-disable", arguments, QMP_COMMAND_MS, error)) {
-        return false;
-    }
-    if (live_bitmap_count(qmp, disk, name, &bytes)) {
-        json_object_set_int_member(capture->changed_bytes, disk->volid, (int64_t)bytes);
-    }
-    return true;
-}
-
-int64_t
-replication_capture_changed_bytes(const ReplicationCapture *capture, guint n)
-{
-    return q_json_int(capture->changed_bytes, capture->ask.volumes->pdata[n], -1);
-}
-
 static bool
 collect_changes(ReplicationCapture *capture, Qmp *qmp, GError **error)
 {
@@ -263,16 +221,9 @@ collect_changes(ReplicationCapture *capture, Qmp *qmp, GError **error)
 
     for (guint i = 0; i < capture->served->len; i++) {
         const LiveDisk *disk = capture->served->pdata[i];
-        guint place = 0;
         bool known = base != NULL
-                     && g_ptr_array_find_with_equal_func(disk->bitmaps, base, g_str_equal, &place);
-        if (known && uses_up_base(capture)) {
-            g_ptr_array_add(capture->bitmaps, disk->bitmaps->pdata[place]);
-            if (!disable_bitmap(capture, qmp, disk, base, error)) {
-                return false;
-            }
-            continue;
-        }
+                     && g_ptr_array_find_with_equal_func(disk->bitmaps, base, g_str_equal, NULL);
+
         if (known
             && (!live_bitmap_add(qmp, disk, SENT, false, error)
                 || !live_bitmap_merge(qmp, disk, base, SENT, error))) {
@@ -424,6 +375,15 @@ replication_capture_marks(ReplicationCapture *capture)
     return json_object_get_size(object) > 0 ? q_json_object_text(object, Q_JSON_COMPACT) : NULL;
 }
 
+bool
+replication_capture_renew_mark(ReplicationCapture *capture, guint n)
+{
+    g_autofree char *before = capture->marks->pdata[n];
+
+    capture->marks->pdata[n] = mark_of(capture->ask.paths->pdata[n]);
+    return before == NULL || g_strcmp0(before, capture->marks->pdata[n]) != 0;
+}
+
 /* @by_point: of those volumes, or of the others */
 static bool
 check_untouched(const ReplicationCapture *capture, bool by_point, GError **error)
@@ -456,8 +416,8 @@ check_untouched(const ReplicationCapture *capture, bool by_point, GError **error
 bool
 replication_capture_check(ReplicationCapture *capture, GError **error)
 {
-    /* A running VM may write its TPM state. The later pass finds that by the marks. */
-    return (capture->running && capture->ask.is_first_pass)
+    /* A running VM may write its TPM state. The mirror finds that by the marks. */
+    return (capture->running && capture->ask.precedes_mirror)
            || check_untouched(capture, false, error);
 }
 
@@ -492,7 +452,6 @@ capture_free(ReplicationCapture *capture)
     g_clear_pointer(&capture->disks, g_ptr_array_unref);
     g_ptr_array_unref(capture->served);
     g_ptr_array_unref(capture->bitmaps);
-    json_object_unref(capture->changed_bytes);
     g_ptr_array_unref(capture->marks);
     g_ptr_array_unref(capture->pointed);
     g_clear_pointer(&capture->were, json_object_unref);
@@ -511,7 +470,6 @@ replication_capture(const ReplicationAsk *ask, GError **error)
     capture->ask = *ask;
     capture->served = g_ptr_array_new();
     capture->bitmaps = g_ptr_array_new();
-    capture->changed_bytes = json_object_new();
     capture->marks = g_ptr_array_new_with_free_func(g_free);
     capture->were = ask->unchanged != NULL ? q_json_parse_object(ask->unchanged, -1, NULL) : NULL;
     capture->firmware =
@@ -623,7 +581,6 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
 {
     g_autofree char *base = base_bitmap(capture);
     g_autofree char *next = live_bitmap_name(capture->ask.job, capture->ask.generation);
-    g_autofree char *kept = kept_bitmap(capture);
     g_autofree char *prefix = live_bitmap_name(capture->ask.job, "");
     g_autoptr(GError) error = NULL;
 
@@ -639,7 +596,7 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
             live_bitmap_remove(qmp, capture->disks->pdata[i], SENT);
             if (!complete && !capture->counts) {
                 live_bitmap_remove(qmp, capture->disks->pdata[i], next);
-            } else if (complete && base != NULL && g_strcmp0(base, kept) != 0) {
+            } else if (complete && base != NULL && !capture->ask.live) {
                 live_bitmap_remove(qmp, capture->disks->pdata[i], base);
             }
         }
@@ -668,7 +625,7 @@ replication_capture_forget(uint32_t vmid, StorageSet *set, const GuestSection *c
 
     guest_changes_forget(vmid, prefix, NULL);
     for (guint i = 0; disks != NULL && i < disks->len; i++) {
-        drop_stale_bitmaps(qmp, disks->pdata[i], job, NULL, NULL);
+        drop_stale_bitmaps(qmp, disks->pdata[i], job, NULL);
     }
 }
 

@@ -31,10 +31,9 @@ typedef struct {
     const char *base;  /* (nullable): generation that the target has */
     const char *generation; /* that this will be */
     const char *unchanged;  /* (nullable): replication_capture_marks() of the base */
-    const char *keep; /* (nullable): generation whose record stays, also if this is complete */
-    bool live; /* the disks themselves, as they change: the next one has the changes. Even if it
-                * fails, changes are no longer recorded for @base, unless that is @keep */
-    bool is_first_pass;   /* if the VM runs, the copy is used only after a later pass */
+    bool live; /* the disks themselves, as they change: a mirror sends the changes. The dirty
+                * bitmap of @base stays, also if this is complete */
+    bool precedes_mirror; /* if the VM runs, the copy is used only after a migration's mirror */
     bool copies_firmware; /* see firmware_copy.h */
     bool starting;        /* the VM's start waits for this */
     bool freeze;          /* ask the guest's agent to write out what it holds */
@@ -51,9 +50,6 @@ ReplicationCapture *replication_capture(const ReplicationAsk *ask, GError **erro
 ReplicationImage *replication_capture_open(ReplicationCapture *capture, guint n, bool has_base,
                                            ReplicationMethod *method, GError **error);
 
-/** replication_capture_changed_bytes: what the dirty bitmap of volume @n has; -1: not counted */
-int64_t replication_capture_changed_bytes(const ReplicationCapture *capture, guint n);
-
 int64_t replication_capture_time_s(const ReplicationCapture *capture);
 int64_t replication_capture_paused_ms(const ReplicationCapture *capture);
 bool replication_capture_was_frozen(const ReplicationCapture *capture); /* by the guest's agent */
@@ -65,6 +61,10 @@ bool replication_capture_check(ReplicationCapture *capture, GError **error);
 /** replication_capture_marks: (transfer full) (nullable): what the images of a stopped guest look
  *  like, to tell next time whether anything has changed. */
 char *replication_capture_marks(ReplicationCapture *capture);
+
+/** replication_capture_renew_mark: before volume @n, which is not read through QEMU, is sent again.
+ *  Returns: whether it may have been written since its last mark */
+bool replication_capture_renew_mark(ReplicationCapture *capture, guint n);
 
 /** replication_capture_count_from: before the target is told that this is all. Changes are counted
  *  from here on, beside those since the base, even if its answer is lost; also when the guest stops

@@ -37,7 +37,8 @@ Run
 run_init(const ReplicationRun *request, RunPhase phase)
 {
     g_assert(phase == RUN_PHASE_GENERATION || replication_mode_migrates(request->mode));
-    g_assert((request->mode == REPLICATION_MODE_SESSION) == (request->session != NULL));
+    g_assert((request->mode == REPLICATION_MODE_SESSION || phase == RUN_PHASE_MIRROR)
+             == (request->session != NULL));
     return (Run){ .run = request,
                   .phase = phase,
                   .job = request->job,
@@ -56,14 +57,6 @@ bool
 run_resyncs(const Run *run)
 {
     return run->job->sync && run->phase == RUN_PHASE_GENERATION;
-}
-
-/* Without a job, no failover needs the generation that the passes overwrite. */
-static bool
-writes_in_place(const Run *run)
-{
-    return run->run->mode == REPLICATION_MODE_MIGRATE_AND_FREE
-           && run->phase != RUN_PHASE_GENERATION;
 }
 
 void
@@ -352,10 +345,10 @@ run_ask_target(Run *run, bool may_need_run, GError **error)
     say_transmission(run, stream);
     run->stream = replication_stream_of(stream);
     replication_stream_cancel_by(run->stream, run->run->cancel);
-    json_object_set_boolean_member(request, "in-place", writes_in_place(run));
     json_object_set_int_member(request, "serial", run->serial);
     q_json_set_optional(request, "session", run->run->session);
-    json_object_set_boolean_member(request, "resync", run_resyncs(run));
+    json_object_set_boolean_member(request, "resync",
+                                   run_resyncs(run) || run->phase == RUN_PHASE_MIRROR);
     json_object_set_boolean_member(request, "may-need-run", may_need_run);
     run->begun = ask_with_sign(run, request, error);
     if (run->begun == NULL || json_object_has_member(run->begun, "needs-run")) {
@@ -385,9 +378,9 @@ agree_on(const Run *run, guint n, ReplicationMethod proposed)
 {
     const char *there = json_array_get_string_element(q_json_array(run->begun, "volumes"), n);
 
-    return run->phase == RUN_PHASE_LATER_PASS || strcmp(there, "known") == 0 ? proposed
-           : q_is_word_of("new file", there)                                 ? REPLICATION_FULL
-                                                                             : REPLICATION_COMPARE;
+    return strcmp(there, "known") == 0       ? proposed
+           : q_is_word_of("new file", there) ? REPLICATION_FULL
+                                             : REPLICATION_COMPARE;
 }
 
 static const char *
@@ -457,32 +450,22 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
     }
     bool scans = method == REPLICATION_COMPARE && run->run->mode == REPLICATION_MODE_SESSION
                  && run_twin_base(run, volid) != NULL;
-    bool logs = !writes_in_place(run) && run->phase != RUN_PHASE_LATER_PASS;
-    if (logs) {
-        run_sayf(run, "%s '%s' (%s%s%s)",
-                 method == REPLICATION_INCREMENT ? "incremental sync"
-                 : scans                         ? "checking the changes of"
-                 : method == REPLICATION_COMPARE ? "comparing"
-                                                 : "full sync",
-                 volid, method == REPLICATION_INCREMENT ? run->base : "",
-                 method == REPLICATION_INCREMENT ? " => " : "", run->generation);
-    }
-    g_autoptr(ReplicationProgress) progress =
-        logs ? replication_progress_new(run->file->config, volid,
-                                        run_migrates(run) ? run_say : run_tell, run)
-             : NULL;
+    run_sayf(run, "%s '%s' (%s%s%s)",
+             method == REPLICATION_INCREMENT ? "incremental sync"
+             : scans                         ? "checking the changes of"
+             : method == REPLICATION_COMPARE ? "comparing"
+                                             : "full sync",
+             volid, method == REPLICATION_INCREMENT ? run->base : "",
+             method == REPLICATION_INCREMENT ? " => " : "", run->generation);
+    g_autoptr(ReplicationProgress) progress = replication_progress_new(
+        run->file->config, volid, run_migrates(run) ? run_say : run_tell, run);
     run->reads_all = method != REPLICATION_INCREMENT && run_twin_base(run, volid) == NULL;
     figures.progress = progress;
-    if (run->changed_regions == NULL) {
-        run->changed_regions = g_hash_table_new(NULL, NULL);
-    }
     g_autoptr(GArray) only = scans ? run_scan_twins(run, n, error) : NULL;
     if (scans && only == NULL) {
         return false;
     }
-    ReplicationHints hints = { replication_capture_changed_bytes(capture, n), run->changed_regions,
-                               only };
-    if (!replication_transfer(run->stream, n, image, method, &hints, &figures, error)) {
+    if (!replication_transfer(run->stream, n, image, method, only, &figures, error)) {
         return q_prefix_error(error, "volume '%s': ", volid);
     }
     run->figures.changed_bytes += figures.changed_bytes;
@@ -568,8 +551,8 @@ copy(Run *run, GError **error)
     ask.unchanged = same ? run->state.unchanged : NULL;
     ask.freeze = !run_migrates(run) && !run->job->sync && guest_agent_may_freeze(ask.config)
                  && replication_should_freeze(&run->state, run->started_s);
-    ask.is_first_pass = run->run->mode == REPLICATION_MODE_MIGRATE_AND_FREE;
-    ask.copies_firmware = !ask.is_first_pass;
+    ask.precedes_mirror = run->run->mode == REPLICATION_MODE_MIGRATE_AND_FREE;
+    ask.copies_firmware = !ask.precedes_mirror;
     run->freeze = ask.freeze ? RUN_FREEZE_REQUESTED : RUN_FREEZE_NONE;
     bool shares = run_share_point(run, false);
     ReplicationCapture *capture = replication_capture(&ask, error);
@@ -654,9 +637,6 @@ work(Run *run, GError **error)
         g_format_size_full(replication_stream_sent(run->stream), G_FORMAT_SIZE_IEC_UNITS);
     g_autofree char *changed =
         g_format_size_full(run->figures.changed_bytes, G_FORMAT_SIZE_IEC_UNITS);
-    if (run->run->changed_bytes != NULL) {
-        *run->run->changed_bytes = run->figures.changed_bytes;
-    }
     run_sayf(run, "sent %s for %s that had changed", sent, changed);
     return true;
 }
@@ -679,7 +659,6 @@ run_clear(Run *run)
     g_free(run->marks);
     verification_free(run->verification);
     g_clear_pointer(&run->chains, g_hash_table_unref);
-    g_clear_pointer(&run->changed_regions, g_hash_table_unref);
     g_free(run->point);
     if (run->log != NULL) {
         fclose(run->log);

@@ -20,16 +20,15 @@ typedef struct {
     const char *network; /* (nullable) */
     gpointer data;
     void (*say)(const char *line, gpointer data); /* lines of the log, without time */
-    GHashTable *names;       /* (nullable): volume id -> what it is called on the target */
-    GHashTable *files;       /* (nullable): of volume ids: the image file itself goes, with the
-                              * snapshots in it; nobody writes it meanwhile */
-    GuestPace *pace;         /* (nullable): of a migration, whose memory has the same limit */
-    GCancellable *cancel;    /* (nullable) */
-    uint64_t *changed_bytes; /* (out) (optional) */
-    bool unlimited;          /* ignores the job's rate limit, and does not give way to a shutdown */
+    GHashTable *names;    /* (nullable): volume id -> what it is called on the target */
+    GHashTable *files;    /* (nullable): of volume ids: the image file itself goes, with the
+                           * snapshots in it; nobody writes it meanwhile */
+    GuestPace *pace;      /* (nullable): of a migration, whose memory has the same limit */
+    GCancellable *cancel; /* (nullable) */
+    bool unlimited;       /* ignores the job's rate limit, and does not give way to a shutdown */
     /* Of a synchronous job. */
     bool continues;                 /* the job's log is appended to */
-    const char *session;            /* its ID, with REPLICATION_MODE_SESSION */
+    const char *session;            /* its ID; a migration's mirror has one too */
     _Atomic uint64_t *rate_bytes_s; /* (nullable): the job's current rate; the run updates it */
 } ReplicationRun;
 

@@ -192,10 +192,7 @@ run_follow_position(Run *run, GError **error)
     if (run->disks == RUN_DISKS_WRITTEN) {
         run->position.extent = DATA_MIRROR;
     }
-    if (run->disks != RUN_DISKS_WRITTEN || !run_migrates(run)) {
-        return true;
-    }
-    return replication_reserve_position(run->run->cfs, run->job->vmid, &run->position, error);
+    return true;
 }
 
 bool

@@ -9,13 +9,12 @@
 #include "storage/core/snapshot.h"
 #include "storage/storage.h"
 
-/* The pieces of a run: run.c puts them together for one generation, follow.c for a guest that
- * moves, and changes its disks all the time. */
+/* The pieces of a run: run.c puts them together for one generation, move_mirror.c for the
+ * mirror of a live migration. */
 
 typedef enum {
     RUN_PHASE_GENERATION, /* one capture makes a whole generation */
-    RUN_PHASE_FIRST_PASS, /* of a live migration: the changes since its last generation */
-    RUN_PHASE_LATER_PASS, /* the target has the earlier passes, so only changes are sent */
+    RUN_PHASE_MIRROR, /* of a live migration: the changes since its generation, then each write */
 } RunPhase;
 
 /* The generation from which the capture counts changes. */
@@ -61,9 +60,8 @@ typedef struct {
     GHashTable *chains; /* volumes that go as snapshots → those that the target has. NULL: all go as
                          * blocks, and the target's snapshots stay as they are */
     char *point;        /* the snapshot that this run makes of them */
-    GHashTable *changed_regions; /* (nullable): see ReplicationHints */
-    Verification *verification;  /* (nullable): the job's record */
-    bool repairs;                /* it repairs what that record lists */
+    Verification *verification; /* (nullable): the job's record */
+    bool repairs;               /* it repairs what that record lists */
     FILE *log;
     int64_t told_ms;  /* monotonic: when its progress was noted last; 0: never */
     bool reads_all;   /* of the volume that goes now */
@@ -112,7 +110,7 @@ bool run_offer_position(Run *run, JsonObject *request, GError **error);
 bool run_prepare_position(Run *run, GError **error); /* when the target has accepted */
 bool run_advance_position(Run *run, GError **error); /* after the capture */
 bool run_confirm_position(Run *run, GError **error); /* when all is sent */
-bool run_follow_position(Run *run, GError **error);  /* follow.c: in place of the last two */
+bool run_follow_position(Run *run, GError **error);  /* a mirror: in place of the last two */
 void run_put_position(DataPosition position, JsonObject *request);
 /** run_describe_source: for the removal of a job: its position, and the volumes that it lacks. */
 void run_describe_source(const Run *run, JsonObject *request);

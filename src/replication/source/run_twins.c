@@ -179,10 +179,9 @@ send_snapshot(Run *run, guint n, const StorageSnapshot *snapshot, const GArray *
         candidates->len > 0 ? storage_snapshot_open(run->set, volid, snapshot->name, error) : NULL;
     ReplicationImage *image =
         path != NULL ? replication_image_open(path, "raw", false, error) : NULL;
-    ReplicationHints hints = { .changed_bytes = -1, .only = candidates };
     bool sent = candidates->len == 0
                 || (image != NULL
-                    && replication_transfer(run->stream, n, image, REPLICATION_COMPARE, &hints,
+                    && replication_transfer(run->stream, n, image, REPLICATION_COMPARE, candidates,
                                             &run->figures, error));
 
     *size_bytes = image != NULL ? replication_image_size(image) : 0;

@@ -191,7 +191,7 @@ sync_copy_capture(SyncCopy *copy, const char *base, GError **error)
 
     copy->base = g_strdup(run->begun != NULL ? run->base : base);
     copy->tpm_mark = tpm_mark(copy);
-    ask.base = ask.keep = copy->base;
+    ask.base = copy->base;
     ask.unchanged = g_strcmp0(copy->base, run->state.generation) == 0 ? run->state.unchanged : NULL;
     ask.live = true;
     ask.starting = copy->starting;
@@ -214,8 +214,8 @@ send_tpm_again(SyncCopy *copy, GError **error)
         g_autoptr(ReplicationImage) image = replication_image_open(
             run->paths->pdata[copy->tpm], run->formats->pdata[copy->tpm], false, error);
         if (image == NULL
-            || !replication_transfer(run->stream, copy->tpm, image, REPLICATION_COMPARE,
-                                     &(ReplicationHints){ -1 }, &run->figures, error)) {
+            || !replication_transfer(run->stream, copy->tpm, image, REPLICATION_COMPARE, NULL,
+                                     &run->figures, error)) {
             return false;
         }
     }

@@ -2,12 +2,17 @@
 #include <string.h>
 #include "guest/core/volumes.h"
 #include "guest/operation/mirror.h"
+#include "guest/sync.h"
 #include "replication/sync/sync_nbd.h"
-#include "replication/sync/sync_relay.h"
 #include "sys/clock.h"
 
-#define JOB_PREFIX "replica-sync-"
-#define NODE_PREFIX "sync-"
+static const struct {
+    const char *job_prefix, *jobs, *node_prefix, *socket_suffix;
+} names[] = {
+    [SYNC_MIRROR_SESSION] = { "replica-sync-", "replica-sync-.*", "sync-", ".sock" },
+    [SYNC_MIRROR_MIGRATION] = { MIRROR_MIGRATION "-", MIRROR_MIGRATION "-.*", MIRROR_MIGRATION "-",
+                                ".migration" },
+};
 
 enum {
     POLL_MS = 2,
@@ -16,6 +21,12 @@ enum {
     GRANULE_BYTES = 16 * 1024,
     BUFFER_BYTES = 64 * 1024, /* for background copies, of which there are none */
 };
+
+char *
+sync_mirror_socket(uint32_t vmid, SyncMirrorOwner owner)
+{
+    return guest_sync_path(vmid, names[owner].socket_suffix);
+}
 
 static bool
 find_volume(GPtrArray *volumes, const char *volid, guint *index)
@@ -62,11 +73,12 @@ sync_mirror_disks(Qmp *qmp, const GuestSection *config, GPtrArray *volumes, GErr
 }
 
 static bool
-attach(Qmp *qmp, uint32_t vmid, const LiveDisk *disk, guint volume, GError **error)
+attach(Qmp *qmp, uint32_t vmid, SyncMirrorOwner owner, const LiveDisk *disk, guint volume,
+       GError **error)
 {
-    g_autofree char *name = g_strconcat(NODE_PREFIX, disk->drive->id, NULL);
-    g_autofree char *id = g_strconcat(JOB_PREFIX, disk->drive->id, NULL);
-    g_autofree char *socket = sync_relay_socket(vmid);
+    g_autofree char *name = g_strconcat(names[owner].node_prefix, disk->drive->id, NULL);
+    g_autofree char *id = g_strconcat(names[owner].job_prefix, disk->drive->id, NULL);
+    g_autofree char *socket = sync_mirror_socket(vmid, owner);
     g_autofree char *export = sync_nbd_export(volume, disk->size);
     JsonObject *node = q_json_with_string("driver", "nbd");
     JsonObject *server = q_json_with_string("type", "unix");
@@ -76,20 +88,22 @@ attach(Qmp *qmp, uint32_t vmid, const LiveDisk *disk, guint volume, GError **err
     json_object_set_string_member(node, "node-name", name);
     json_object_set_string_member(node, "export", export);
     /* Y2: when this expires, QEMU completes the guest's write without the target. */
-    json_object_set_int_member(node, "reconnect-delay", G_MAXINT32);
+    json_object_set_int_member(node, "reconnect-delay",
+                               owner == SYNC_MIRROR_SESSION ? G_MAXINT32 : 0);
     /* The mirror drops discards, so written zeroes are the way to free space on both nodes. */
     if (strcmp(q_property_get(disk->drive->options, "discard", "ignore"), "on") == 0) {
         json_object_set_string_member(node, "detect-zeroes", "on");
     }
     MirrorOptions options = { id, disk->drive->id, .granule_bytes = GRANULE_BYTES,
-                              .buffer_bytes = BUFFER_BYTES };
+                              .buffer_bytes = BUFFER_BYTES,
+                              .stops_on_error = owner == SYNC_MIRROR_MIGRATION };
     return mirror_start(qmp, node, &options, error);
 }
 
 int
-sync_mirror_count(Qmp *qmp, GError **error)
+sync_mirror_count(Qmp *qmp, SyncMirrorOwner owner, GError **error)
 {
-    g_autoptr(GPtrArray) jobs = mirror_list(qmp, JOB_PREFIX ".*", error);
+    g_autoptr(GPtrArray) jobs = mirror_list(qmp, names[owner].jobs, error);
     int count = 0;
 
     for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
@@ -99,12 +113,12 @@ sync_mirror_count(Qmp *qmp, GError **error)
 }
 
 static bool
-wait_for_jobs(Qmp *qmp, guint count, GError **error)
+wait_for_jobs(Qmp *qmp, SyncMirrorOwner owner, guint count, GError **error)
 {
     int64_t end_ms = q_clock_mono_ms() + QMP_COMMAND_MS;
 
     do {
-        int ready = sync_mirror_count(qmp, error);
+        int ready = sync_mirror_count(qmp, owner, error);
 
         if (ready < 0 || ready == (int)count) {
             return ready >= 0;
@@ -115,7 +129,8 @@ wait_for_jobs(Qmp *qmp, guint count, GError **error)
 }
 
 bool
-sync_mirror_attach(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GPtrArray *volumes, GError **error)
+sync_mirror_attach(Qmp *qmp, uint32_t vmid, SyncMirrorOwner owner, GPtrArray *disks,
+                   GPtrArray *volumes, GError **error)
 {
     g_autofree char *status = qmp_status(qmp, QMP_COMMAND_MS, error);
 
@@ -127,11 +142,11 @@ sync_mirror_attach(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GPtrArray *volumes
         guint volume = 0;
 
         find_volume(volumes, disk->volid, &volume);
-        if (!attach(qmp, vmid, disk, volume, error)) {
+        if (!attach(qmp, vmid, owner, disk, volume, error)) {
             return q_prefix_error(error, "cannot mirror %s: ", disk->drive->id);
         }
     }
-    return wait_for_jobs(qmp, disks->len, error);
+    return wait_for_jobs(qmp, owner, disks->len, error);
 }
 
 /* Before version 10, only an export does that. */
@@ -140,7 +155,7 @@ sync_mirror_activate(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GError **error)
 {
     g_autofree char *socket = live_socket_path(vmid), *directory = g_path_get_dirname(socket);
     g_autoptr(GPtrArray) drives = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new_with_free_func(g_free);
 
     for (guint i = 0; i < disks->len; i++) {
         LiveDisk *drive = g_memdup2(disks->pdata[i], sizeof *drive);
@@ -148,7 +163,7 @@ sync_mirror_activate(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GError **error)
         drive->owner = LIVE_REPLICATION;
         drive->thread = NULL;
         drive->format = g_strconcat("drive-", drive->drive->id, NULL);
-        g_ptr_array_add(names, drive->format);
+        g_ptr_array_add(nodes, drive->format);
         g_ptr_array_add(drives, drive);
     }
     bool done = q_file_make_dir(directory, 0700, error)
@@ -167,31 +182,9 @@ sync_mirror_drain(Qmp *qmp, GError **error)
     return qmp_do(qmp, "transaction", arguments, QMP_COMMAND_MS, error);
 }
 
-/* query-yank lists the NBD nodes without asking any storage. */
-static bool
-remove_nodes(Qmp *qmp, GError **error)
-{
-    g_autoptr(JsonNode) instances = qmp_command(qmp, "query-yank", NULL, QMP_COMMAND_MS, error);
-    JsonArray *rows = q_json_rows(instances);
-
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        const char *name = q_json_string(json_array_get_object_element(rows, i), "node-name", "");
-
-        if (g_str_has_prefix(name, NODE_PREFIX)
-            && !qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", name), QMP_COMMAND_MS,
-                       error)) {
-            return false;
-        }
-    }
-    return instances != NULL;
-}
-
 bool
-sync_mirror_detach(uint32_t vmid, GError **error)
+sync_mirror_detach(uint32_t vmid, SyncMirrorOwner owner, GError **error)
 {
-    g_autoptr(Qmp) qmp = mirror_end(vmid, JOB_PREFIX ".*", false, NULL, error)
-                             ? qmp_connect(vmid, QMP_CONNECT_MS, error)
-                             : NULL;
-
-    return qmp != NULL && remove_nodes(qmp, error);
+    return mirror_end(vmid, names[owner].jobs, false, NULL, error)
+           && mirror_remove_targets(vmid, names[owner].node_prefix, error);
 }

@@ -11,6 +11,7 @@ enum {
     BACKLOG = 64,
     /* Of the guest's writes during the copy. Beyond it they wait, and the copy gets a quarter. */
     QUEUE_BYTES = 16 * 1024 * 1024,
+    MIGRATION_QUEUE_BYTES = 2 * 1024 * 1024, /* there the guest is meant to be slowed */
     COPY_SHARE = 3,
     HEAD_BYTES = 64, /* what a message counts for without its payload */
     KEEP_ALIVE_MS = 5000,
@@ -101,6 +102,9 @@ transmit(SyncRelay *relay, const ReplicationMessage *head, const void *payload)
     relay->sending = false;
     relay->broken = relay->broken || !sent;
     relay->sent_ms = q_clock_mono_ms();
+    if (relay->source.phase <= SYNC_FINISHING && head->kind != REPLICATION_MARK) {
+        relay->progress_ms = relay->sent_ms;
+    }
 }
 
 /* ------------------------------------------------------------------ writes */
@@ -190,8 +194,9 @@ forward_write(SyncRelay *relay, const ReplicationMessage *write, const void *pay
               Pending pending)
 {
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
+    uint64_t room_bytes = relay->options.record != NULL ? QUEUE_BYTES : MIGRATION_QUEUE_BYTES;
 
-    while (relay->guest_bytes >= QUEUE_BYTES && !relay->released && !relay->broken) {
+    while (relay->guest_bytes >= room_bytes && !relay->released && !relay->broken) {
         relay->full_since_ms = relay->full_since_ms != 0 ? relay->full_since_ms : q_clock_mono_ms();
         g_cond_wait(&relay->moved, &relay->mutex);
     }
@@ -247,6 +252,7 @@ static gpointer
 serve_mirror(gpointer data)
 {
     const Connection *connection = data;
+    const SyncRelayOptions *options = &connection->relay->options;
     g_autofree uint8_t *buffer = g_malloc(REPLICATION_PAYLOAD_MAX);
     uint32_t volume = 0;
     SyncNbdWrite write;
@@ -258,6 +264,9 @@ serve_mirror(gpointer data)
                                        .offset = write.offset,
                                        .length = write.length };
 
+        if (options->throttle != NULL) {
+            options->throttle(weight_of(&message), options->throttle_data);
+        }
         forward_write(connection->relay, &message, buffer,
                       (Pending){ .fd = connection->fd, .cookie = write.cookie });
     }
@@ -297,6 +306,7 @@ read_acknowledgements(gpointer data)
          error == NULL && replication_acknowledgement(relay->stream, &number, &answer, &error);) {
         g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
 
+        relay->progress_ms = q_clock_mono_ms();
         if (answer != NULL) {
             g_clear_pointer(&relay->answer, json_object_unref);
             relay->answer = g_steal_pointer(&answer);
@@ -312,7 +322,7 @@ read_acknowledgements(gpointer data)
         relay_complete_writes(relay);
     }
     g_autofree char *reason =
-        g_strdup_printf("node '%s': %s", relay->options.record->target, error->message);
+        g_strdup_printf("node '%s': %s", relay->options.target, error->message);
     sync_relay_leave(relay, reason, true);
     return NULL;
 }
@@ -376,12 +386,6 @@ send_copy(const ReplicationMessage *head, const void *payload, gpointer data)
 
 /* ------------------------------------------------------------------ the session's calls */
 
-char *
-sync_relay_socket(uint32_t vmid)
-{
-    return guest_sync_path(vmid, ".sock");
-}
-
 static int
 listen_at(const char *path, GError **error)
 {
@@ -415,14 +419,14 @@ connection_free(gpointer data)
 SyncRelay *
 sync_relay_new(const SyncRelayOptions *options, GError **error)
 {
-    g_autofree char *path = sync_relay_socket(options->vmid);
-    int listener = listen_at(path, error);
+    int listener = listen_at(options->socket, error);
 
     if (listener < 0) {
         return NULL;
     }
     SyncRelay *relay = g_new0(SyncRelay, 1);
     relay->options = *options;
+    relay->options.socket = relay->socket = g_strdup(options->socket);
     relay->listener = listener;
     relay->connections = g_ptr_array_new_with_free_func(connection_free);
     relay->source = sync_source_new(options->begin);
@@ -493,7 +497,7 @@ sync_relay_ask(SyncRelay *relay, ReplicationKind kind, JsonObject *request, GErr
     g_autofree char *text = q_json_object_text(request, Q_JSON_COMPACT);
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&relay->mutex);
     int64_t end_ms = q_clock_mono_ms() + ANSWER_MS;
-    const char *target = relay->options.record->target;
+    const char *target = relay->options.target;
     ReplicationMessage message = { .kind = kind, .length = strlen(text) };
 
     relay->unanswered++;
@@ -578,17 +582,17 @@ sync_relay_status(SyncRelay *relay)
 
     return (SyncRelayStatus){ .in_sync = relay->committed && relay->source.phase == SYNC_IN_SYNC,
                               .holds = relay->source.holds && !relay->released,
+                              .waits = relay->pending.length > 0,
                               .has_given_up = relay->has_given_up,
                               .blocks = relay->blocks,
                               .reason = relay->reason,
+                              .has_timed_out = relay->has_timed_out,
                               .is_fault = relay->is_fault };
 }
 
 void
 sync_relay_free(SyncRelay *relay)
 {
-    g_autofree char *path = sync_relay_socket(relay->options.vmid);
-
     g_thread_join(relay->guard);
     shutdown(relay->listener, SHUT_RDWR);
     g_thread_join(relay->acceptor);
@@ -599,7 +603,8 @@ sync_relay_free(SyncRelay *relay)
     if (relay->reader != NULL) {
         g_thread_join(relay->reader);
     }
-    unlink(path);
+    unlink(relay->socket);
+    g_free(relay->socket);
     close(relay->listener);
     g_queue_clear_full(&relay->queue, g_free);
     g_hash_table_unref(relay->written);

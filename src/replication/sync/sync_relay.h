@@ -9,13 +9,18 @@
  *
  * It has its own threads and never uses QEMU's monitor, which blocks while QEMU drains a disk with
  * a waiting write. If the process dies, QEMU reconnects without a limit, and writes wait (Y2).
+ *
+ * A live migration uses a relay without a record. It releases the writes without asking the
+ * cluster, and its timeout counts from the target's last progress, however long a write has waited.
  */
 typedef struct SyncRelay SyncRelay;
 
 typedef struct {
     uint32_t vmid;
     GuestProcess qemu;
-    const SyncRecord *record; /* what is committed when the target has caught up */
+    const char *socket;       /* for QEMU's mirrors */
+    const char *target;       /* (nullable) if no stream will be connected */
+    const SyncRecord *record; /* (nullable): what is committed when the target has caught up */
     uint64_t version;         /* of the record that it replaces */
     int64_t timeout_ms;
     GCancellable *cancel; /* (nullable): is cancelled when the writes are released */
@@ -23,11 +28,12 @@ typedef struct {
     /* Its place among the volumes, or -1. QEMU writes it in its main loop, also within the `cont`
      * after a migration, and the copy reads its file instead of asking QEMU. */
     int efi_disk;
+    /** throttle: (nullable): may delay a write of the guest. From one thread for each disk. */
+    void (*throttle)(uint64_t bytes, gpointer data);
+    gpointer throttle_data;
 } SyncRelayOptions;
 
-char *sync_relay_socket(uint32_t vmid); /* (transfer full) */
-
-/** sync_relay_new: what @options point to must outlive the relay. */
+/** sync_relay_new: what @options point to, except the socket, must outlive the relay. */
 SyncRelay *sync_relay_new(const SyncRelayOptions *options, GError **error);
 
 /** sync_relay_connect: writes go to @stream (borrowed) from now on. Returns: (transfer full): the
@@ -66,10 +72,12 @@ void sync_relay_set_hold(SyncRelay *relay, int64_t hold_ms); /* at first, the ti
 typedef struct {
     bool in_sync; /* the record was committed, and the relay is not leaving */
     bool holds;
+    bool waits;         /* for the target, with a write or a request */
     bool has_given_up;  /* it has stopped holding before the record was committed */
     uint64_t blocks;    /* written so far; at least as many as a dirty bitmap counts */
     const char *reason; /* (nullable): why it leaves; valid as long as the relay */
     bool is_fault;
+    bool has_timed_out; /* the target has not responded */
 } SyncRelayStatus;
 SyncRelayStatus sync_relay_status(SyncRelay *relay);
 

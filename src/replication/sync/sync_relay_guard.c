@@ -14,6 +14,9 @@ view_of(SyncRelay *relay)
     int64_t now_ms = q_clock_mono_ms();
     int64_t since_ms = MIN(oldest != NULL ? oldest->since_ms : now_ms,
                            relay->full_since_ms != 0 ? relay->full_since_ms : now_ms);
+    if (relay->options.record == NULL) {
+        since_ms = MAX(since_ms, relay->progress_ms);
+    }
     SyncView view = {
         .waited_ms = now_ms - since_ms,
         .timeout_ms = relay->options.timeout_ms,
@@ -24,11 +27,30 @@ view_of(SyncRelay *relay)
 
     if (view.waited_ms >= view.timeout_ms && !view.vm_exited && !relay->source.holds) {
         g_autofree char *reason =
-            g_strdup_printf("node '%s' did not respond within %d s", relay->options.record->target,
+            g_strdup_printf("node '%s' did not respond within %d s", relay->options.target,
                             (int)(view.timeout_ms / 1000));
+        relay->has_timed_out = true;
         relay_set_reason(relay, reason, true);
     }
     return view;
+}
+
+static bool
+begin_record(const SyncRelayOptions *options, GError **error)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", error);
+
+    return cfs != NULL
+           && sync_record_begin(cfs, options->vmid, options->record, options->version, error);
+}
+
+static bool
+withdraw_record(const SyncRelayOptions *options, const char *reason, GError **error)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", error);
+
+    return cfs != NULL
+           && sync_record_withdraw(cfs, options->vmid, options->record, reason, NULL, error);
 }
 
 static void
@@ -38,9 +60,7 @@ commit_in_sync(SyncRelay *relay)
     g_autoptr(GError) error = NULL;
 
     g_mutex_unlock(&relay->mutex);
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", &error);
-    bool done = cfs != NULL
-                && sync_record_begin(cfs, options->vmid, options->record, options->version, &error);
+    bool done = options->record == NULL || begin_record(options, &error);
     g_mutex_lock(&relay->mutex);
     relay->committed = done;
     if (done) {
@@ -61,10 +81,7 @@ commit_alone(SyncRelay *relay, bool *warned)
     g_autoptr(GError) error = NULL;
 
     g_mutex_unlock(&relay->mutex); /* the reason does not change once it is set */
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", &error);
-    bool done =
-        cfs != NULL
-        && sync_record_withdraw(cfs, options->vmid, options->record, relay->reason, NULL, &error);
+    bool done = options->record == NULL || withdraw_record(options, relay->reason, &error);
     if (!done && !*warned) {
         q_warn("VM %u: writes that the replica lacks wait until the cluster has recorded that it "
                "is out of sync: %s",
@@ -119,7 +136,9 @@ relay_guard(gpointer data)
         switch (sync_source_next(&relay->source, &view)) {
         case SYNC_WAIT:
             relay_wait_for_change(relay, RELAY_TICK_MS);
-            yield_to_operation(relay);
+            if (relay->options.record != NULL) {
+                yield_to_operation(relay);
+            }
             break;
         case SYNC_STOP_HOLDING:
             stop_holding(relay);

@@ -16,6 +16,7 @@ typedef struct {
 
 struct SyncRelay {
     SyncRelayOptions options;
+    char *socket;
     int listener;
     GThread *acceptor, *guard, *sender, *reader;
     GPtrArray *connections; /* of the acceptor */
@@ -30,8 +31,9 @@ struct SyncRelay {
     uint64_t guest_bytes, copy_bytes; /* in the queue */
     int64_t full_since_ms;            /* a write waits for room in it; or 0 */
     int64_t sent_ms;
-    bool sending; /* a thread sends the head of the queue */
-    bool broken;  /* a message could not be sent, so no later one is */
+    int64_t progress_ms; /* when the target last took a part of the copy, or acknowledged */
+    bool sending;        /* a thread sends the head of the queue */
+    bool broken;         /* a message could not be sent, so no later one is */
 
     GHashTable *written; /* volume -> ranges of the guest's writes, as far as they are noted */
     uint32_t read_volume;
@@ -43,7 +45,7 @@ struct SyncRelay {
     uint64_t blocks;
     bool committed, released, has_given_up, is_handed_over;
     char *reason;
-    bool is_fault;
+    bool is_fault, has_timed_out;
 };
 
 /* With the mutex. */

@@ -120,7 +120,7 @@ detach(SyncSession *session, GError **error)
     for (bool warned = false; vm_lives(session); warned = true) {
         g_autoptr(GError) cause = NULL;
 
-        if (sync_mirror_detach(session->vmid, &cause)) {
+        if (sync_mirror_detach(session->vmid, SYNC_MIRROR_SESSION, &cause)) {
             break;
         }
         if (!warned) {
@@ -144,8 +144,11 @@ static bool
 start_relay(SyncSession *session, SyncBegin begin, GError **error)
 {
     bool inherited = begin == SYNC_BEGIN_INHERITED;
+    g_autofree char *socket = sync_mirror_socket(session->vmid, SYNC_MIRROR_SESSION);
     SyncRelayOptions options = {
         .vmid = session->vmid,
+        .socket = socket,
+        .target = session->record->target,
         .qemu = session->qemu,
         .record = session->record,
         .version = session->version,
@@ -227,7 +230,8 @@ add_mirrors(SyncSession *session, const Start *start, const char *base, GError *
     if (qmp == NULL
         || !(vm_lives(session) || q_set_error(error, Q_ERROR_BUSY, "the VM was restarted"))
         || (incoming && !sync_mirror_activate(qmp, session->vmid, session->disks, error))
-        || !sync_mirror_attach(qmp, session->vmid, session->disks, volumes, error)) {
+        || !sync_mirror_attach(qmp, session->vmid, SYNC_MIRROR_SESSION, session->disks, volumes,
+                               error)) {
         return false;
     }
     if (incoming && base != NULL) {

@@ -217,7 +217,9 @@ note_checkpoint(ReplicationState *state, gpointer data)
 static bool
 drain(const SyncSession *session, Qmp *qmp)
 {
-    int count = qmp != NULL && sync_mirror_drain(qmp, NULL) ? sync_mirror_count(qmp, NULL) : -1;
+    int count = qmp != NULL && sync_mirror_drain(qmp, NULL)
+                    ? sync_mirror_count(qmp, SYNC_MIRROR_SESSION, NULL)
+                    : -1;
 
     if (count >= 0 && count != (int)session->disks->len) {
         sync_relay_leave(session->relay, "a mirror job in QEMU has exited", true);

@@ -136,8 +136,8 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     return answer;
 }
 
-/* The source may have seen an event that is not visible on this node yet. The passes of a live
- * migration send no serial number. */
+/* The source may have seen an event that is not visible on this node yet. The mirror of a live
+ * migration sends no serial number. */
 static bool
 read_context(Receiver *receiver, GError **error)
 {
@@ -294,7 +294,7 @@ begin(Receiver *receiver, bool *continues, GError **error)
     }
     g_autofree char *generation = g_strdup(receiver->replica->now.id);
     int64_t seq = receiver->replica->now.seq;
-    if (receiver->mode == RECEIVE_IN_PLACE) {
+    if (receiver->mode == RECEIVE_IN_PLACE || receive_mirrors_move(receiver)) {
         replica_open(receiver->replica);
     }
     replica_begin(receiver->replica, receiver->source, volids);

@@ -55,7 +55,7 @@ shed(Receiver *receiver)
 bool
 receive_shed_before_session(Receiver *receiver, GError **error)
 {
-    bool is_complete = receiver->mode == RECEIVE_SESSION;
+    bool is_complete = receiver->mode == RECEIVE_SESSION && !receive_mirrors_move(receiver);
 
     for (guint i = 0; is_complete && i < receiver->volumes->len; i++) {
         is_complete = ((const Volume *)receiver->volumes->pdata[i])->known;

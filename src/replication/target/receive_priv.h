@@ -103,6 +103,9 @@ bool receive_is_staged(const Receiver *receiver, const Volume *volume);
  *  Returns: (transfer none) */
 ReplicationImage *receive_open_image(const Receiver *receiver, Volume *volume, GError **error);
 
+/** receive_mirrors_move: it is the mirror of a migration without a job. No failover needs the
+ *  generation that this overwrites, so it has no undo. */
+bool receive_mirrors_move(const Receiver *receiver);
 bool receive_is_expected(const Receiver *receiver); /* a migration to this node is recorded */
 bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
 

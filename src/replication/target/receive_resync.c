@@ -214,8 +214,9 @@ receive_keep_previous(Receiver *receiver, GError **error)
 {
     Replica *replica = receiver->replica;
     g_autoptr(GPtrArray) volids = g_ptr_array_new();
+    bool has_undo = receive_mode_has_undo(receiver->mode) && !receive_mirrors_move(receiver);
 
-    for (guint i = 0; receive_mode_has_undo(receiver->mode) && i < receiver->volumes->len; i++) {
+    for (guint i = 0; has_undo && i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
         if (!volume->known && volume->base != NULL && !snapshot_partial(receiver, volume, error)) {

@@ -9,9 +9,9 @@
 #include "sys/clock.h"
 
 /*
- * The target of a synchronous session. It writes to the replica in place, and acknowledges a write
- * only when that is durable (Y5). Unacknowledged writes are in flight for the guest, so any subset
- * of them leaves a state that a power cut could have left.
+ * The target of a synchronous session, and of a live migration's mirror. It writes to the replica
+ * in place, and acknowledges a write only when that is durable (Y5). Unacknowledged writes are in
+ * flight for the guest, so any subset of them leaves a state that a power cut could have left.
  *
  * Whatever may take longer than a write can wait is left to a second thread: the record, labels and
  * snapshots. The source's TWIN asks for a "step", and is answered when that is done:
@@ -141,9 +141,11 @@ work(gpointer data)
     Receiver *receiver = target->receiver;
     g_autofree Task *first = g_async_queue_pop(target->tasks);
 
-    copy_labels_write(first->record, receiver->set, first->record->now.volumes, NULL);
+    if (!receive_mirrors_move(receiver)) {
+        copy_labels_write(first->record, receiver->set, first->record->now.volumes, NULL);
+        receive_end_resync(receiver, NULL);
+    }
     replica_record_free(first->record);
-    receive_end_resync(receiver, NULL);
     receive_drop_equal_aside(receiver);
     for (;;) {
         g_autofree Task *task = g_async_queue_pop(target->tasks);
@@ -336,12 +338,15 @@ receive_sync_serve(Receiver *receiver, GError **error)
     g_autoptr(JsonObject) handover = target.handover;
     if (cause != NULL) {
         end_session(receiver, NULL, NULL);
-        /* The source ends a session by closing the stream. */
-        return cause->code == Q_ERROR_UNREACHABLE || q_propagate_error(error, &cause);
+        /* The source ends a session by closing the stream. A migration has failed then. */
+        return (cause->code == Q_ERROR_UNREACHABLE && !receive_mirrors_move(receiver))
+               || q_propagate_error(error, &cause);
     }
     if (!end_session(receiver, handover, error)) {
         return false;
     }
-    receive_count_changes(receiver);
+    if (!receive_mirrors_move(receiver)) {
+        receive_count_changes(receiver);
+    }
     return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }

@@ -27,6 +27,12 @@ receive_volume_free(Volume *volume)
     g_free(volume);
 }
 
+bool
+receive_mirrors_move(const Receiver *receiver)
+{
+    return receiver->is_migration && receiver->mode == RECEIVE_SESSION;
+}
+
 /* ------------------------------------------------------------------ long work */
 
 typedef struct {

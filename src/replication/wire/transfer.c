@@ -15,10 +15,7 @@ enum {
     EMPTY_WINDOWS_MIN = 16,
     UNCONFIRMED_ZERO_BYTES = WINDOW_BLOCKS * BLOCK,
     SILENCE_MS = 10000,
-    VOLUMES_MAX = 256,
 };
-
-#define REGION_BYTES ((uint64_t)2 << 30) /* of ReplicationHints; one request searches it */
 
 static const uint8_t zero_hash[HASH];
 
@@ -106,9 +103,7 @@ typedef struct {
     bool is_new;           /* all of the target reads as zero */
     uint8_t *buffer;       /* a piece */
     QProgress silence;
-    const ReplicationHints *hints; /* (nullable) */
-    const GArray *only;            /* (nullable) */
-    int64_t found_blocks;
+    const GArray *only; /* (nullable) */
     Holes holes;
     int empty_windows;
     uint64_t zero_bytes; /* sent since the target last responded */
@@ -226,31 +221,6 @@ send_window(Window *window, GError **error)
     return true;
 }
 
-static gpointer
-region_key(const Window *window, uint64_t offset)
-{
-    return GSIZE_TO_POINTER(offset / REGION_BYTES * VOLUMES_MAX + window->volume);
-}
-
-static void
-count_changes(Window *window)
-{
-    for (size_t i = 0; i < window->count; i++) {
-        if ((window->flags[i] & REPLICATION_CHANGED) != 0) {
-            window->found_blocks++;
-            g_hash_table_add(window->hints->regions,
-                             region_key(window, window->offset + i * (uint64_t)BLOCK));
-        }
-    }
-}
-
-static bool
-has_all_changes(const Window *window)
-{
-    return window->hints != NULL && window->hints->changed_bytes >= 0
-           && window->found_blocks == (window->hints->changed_bytes + BLOCK - 1) / BLOCK;
-}
-
 /* A discard, as by fstrim, marks all free space as changed. What is a hole on both nodes needs
  * nothing. @next: (out): behind that hole, or the window's offset if the window has to be sent */
 static bool
@@ -282,11 +252,12 @@ keep_in_step(Window *window, GError **error)
 }
 
 static bool
-send_flagged(Window *window, uint8_t flag, uint64_t offset, uint64_t end, GError **error)
+send_flagged(Window *window, uint8_t flag, GError **error)
 {
-    while (offset < end && !has_all_changes(window)) {
-        if (!replication_image_seek_before(window->image, offset, end, flag, &window->offset,
-                                           error)) {
+    uint64_t offset = 0, end = replication_image_size(window->image);
+
+    while (offset < end) {
+        if (!replication_image_seek(window->image, offset, flag, &window->offset, error)) {
             return false;
         }
         window->count = (size_t)MIN((end - window->offset + BLOCK - 1) / BLOCK, WINDOW_BLOCKS);
@@ -302,46 +273,12 @@ send_flagged(Window *window, uint8_t flag, uint64_t offset, uint64_t end, GError
             if (!send_window(window, error)) {
                 return false;
             }
-            if (window->hints != NULL) {
-                count_changes(window);
-            }
         }
         if (!keep_in_step(window, error)) {
             return false;
         }
     }
     return true;
-}
-
-/* Of the regions that have had changes before, or of the others. */
-static bool
-send_regions(Window *window, bool hinted, GError **error)
-{
-    uint64_t size = replication_image_size(window->image);
-
-    window->holes = (Holes){ window->stream, window->volume, window->image };
-    for (uint64_t from = 0, to = 0; from < size; from = to += REGION_BYTES) {
-        while (to < size
-               && (bool)g_hash_table_contains(window->hints->regions, region_key(window, to))
-                      == hinted) {
-            to += REGION_BYTES;
-        }
-        if (!send_flagged(window, REPLICATION_CHANGED, from, MIN(to, size), error)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static bool
-send_changes(Window *window, const ReplicationHints *hints, GError **error)
-{
-    window->hints = hints;
-    if (hints->changed_bytes < 0) {
-        return send_flagged(window, REPLICATION_CHANGED, 0, replication_image_size(window->image),
-                            error);
-    }
-    return send_regions(window, true, error) && send_regions(window, false, error);
 }
 
 typedef struct {
@@ -430,8 +367,8 @@ send_different(Window *window, GError **error)
 
 bool
 replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImage *image,
-                     ReplicationMethod method, const ReplicationHints *hints,
-                     ReplicationFigures *figures, GError **error)
+                     ReplicationMethod method, const GArray *only, ReplicationFigures *figures,
+                     GError **error)
 {
     g_autofree uint8_t *buffer = g_malloc(PIECE_BLOCKS * BLOCK);
     g_autofree Window *window = g_new0(Window, 1);
@@ -443,13 +380,12 @@ replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImag
                         .volume = volume,
                         .is_new = method == REPLICATION_FULL,
                         .buffer = buffer,
-                        .only = hints->only,
+                        .only = only,
                         .holes = { stream, volume, image },
                         .silence = q_progress_start(SILENCE_MS) };
+    uint8_t flag = method == REPLICATION_FULL ? REPLICATION_HAS_DATA : REPLICATION_CHANGED;
     bool sent = method == REPLICATION_COMPARE ? send_different(window, error)
-                : method == REPLICATION_FULL
-                    ? send_flagged(window, REPLICATION_HAS_DATA, 0, size, error)
-                    : send_changes(window, hints, error);
+                                              : send_flagged(window, flag, error);
     if (!sent) {
         return false;
     }

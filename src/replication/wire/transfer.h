@@ -17,20 +17,11 @@ typedef struct {
     ReplicationProgress *progress; /* (nullable): is told on the way */
 } ReplicationFigures;
 
-/*
- * Searching a dirty bitmap takes a request for every 4 GiB of a disk. If the amount of changes is
- * known, the search begins where earlier transfers have found some, and ends when it has all.
- */
-typedef struct {
-    int64_t changed_bytes; /* in the bitmap; -1: unknown */
-    GHashTable *regions;   /* a set for all volumes, to which each transfer adds */
-    const GArray *only; /* (nullable): ranges of whole blocks; a comparison leaves out the rest */
-} ReplicationHints;
-
-/** replication_transfer: @volume: its place in the list. @figures: added to. */
+/** replication_transfer: @volume: its place in the list. @figures: added to.
+ *  @only: (nullable): ranges of whole blocks; a comparison leaves out the rest */
 bool replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImage *image,
-                          ReplicationMethod method, const ReplicationHints *hints,
-                          ReplicationFigures *figures, GError **error);
+                          ReplicationMethod method, const GArray *only, ReplicationFigures *figures,
+                          GError **error);
 
 /** replication_hash_blocks: of @image from @offset on; @hashes: REPLICATION_HASH_BYTES each. */
 bool replication_hash_blocks(ReplicationImage *image, uint64_t offset, size_t count,

@@ -58,12 +58,12 @@ static void
 detach_ready(Qmp *qmp)
 {
     start_mirror(qmp, "replica-sync-scsi0", "none");
-    while (sync_mirror_count(qmp, NULL) == 0) {
+    while (sync_mirror_count(qmp, SYNC_MIRROR_SESSION, NULL) == 0) {
         g_usleep((gulong)LOOK_MS * 1000);
     }
     start_write(qmp);
     qmp_free(qmp);
-    g_assert_true(sync_mirror_detach(100, NULL));
+    g_assert_true(sync_mirror_detach(100, SYNC_MIRROR_SESSION, NULL));
 }
 
 static void

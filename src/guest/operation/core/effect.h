@@ -17,7 +17,7 @@ typedef enum {
     EFFECT_RESET,
     EFFECT_FROZEN,
     EFFECT_REBOOT,  /* number: the shutdown's deadline on the monotonic clock */
-    EFFECT_FILTER,  /* subject: "replica" or "backup" */
+    EFFECT_FILTER,  /* subject: "replica", "backup" or "migration" */
     EFFECT_MIRROR,  /* subject: the drive; from volume to target */
     EFFECT_PLUGGED, /* subject: the drive whose pending change QEMU gets */
     /* These are kept in /etc/pve. */
