@@ -187,7 +187,7 @@ succeed(Receiver *receiver, GError **error)
 static bool
 has_linked_clones(const Receiver *receiver)
 {
-    const GPtrArray *volids = receiver->replica->now.volumes;
+    const GPtrArray *volids = receiver->replica->now.volumes; /* NULL without a generation */
 
     for (guint i = 0; volids != NULL && i < volids->len; i++) {
         g_autoptr(GError) cause = NULL;
