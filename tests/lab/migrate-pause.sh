@@ -58,6 +58,8 @@ case_backlog() {
     ok "with more writes in flight than the pause allows, the VM stays" || log | sed 's/^/# /'
     fast_link "$here"
     is "$(log)" "*did not confirm the VM's writes within * ms of downtime*" "the log names the limit"
+    isnt "$(log)" "*WARN*" "and has no warning"
+    same "$(on "$there" find /var/lib/vz/images -name 'vm-100-*')" "" "the target keeps no disk"
     on "$here" qemu-io -r -U -f raw -c 'read -q -P 9 64M 60M' "$(on "$here" pvesm path "$(volume virtio0)")"
     ok "the writes have completed on the source"
     guest io virtio0 'discard -q 64M 60M'

@@ -401,6 +401,15 @@ begin_request(Source *source)
     }
 }
 
+/* @qmp: NULL: QEMU has not accepted the connection */
+static void
+end_request(Source *source, const Qmp *qmp)
+{
+    if (qmp != NULL) {
+        source->paused_since_ms = 0;
+    }
+}
+
 static void
 copy_disks(Source *source, GuestCopyPhase phase)
 {
@@ -470,6 +479,7 @@ converse(Source *source, MigrationAction *action)
     begin_request(source);
     g_autoptr(Qmp) qmp = qmp_connect(source->job->call.vmid, QMP_CONNECT_MS, NULL);
     qmp_wake_by_signals(qmp);
+    end_request(source, qmp);
     do {
         if (migrate_interrupted() && !source->view.cancel) {
             end_at_once(source, qmp);
@@ -480,9 +490,7 @@ converse(Source *source, MigrationAction *action)
         }
         begin_request(source);
         look_at_qemu(source, qmp);
-        if (qmp != NULL) {
-            source->paused_since_ms = 0;
-        }
+        end_request(source, qmp);
         look_at_records(source);
         if (source->view.fate == MIGRATION_TARGET
             && (source->view.continued || !source->view.early)) {
