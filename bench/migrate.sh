@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
 # Live migration beside libvirt's `virsh migrate` (packages libvirt-daemon-driver-qemu, libvirt-clients):
 # the same QEMU, guest and hosts, both encrypted, in turns.
-# Repeat: bench/migrate.sh BUILD [ROUNDS]     (default 5: ten moves each)
-exec "$(dirname "$0")/migrate.py" "${1:-build}" "${2:-5}"
+# Repeat: bench/migrate.sh BUILD [ROUNDS] [writes]     (default 5: ten moves each; writes: only the guest that writes fast)
+exec "$(dirname "$0")/migrate.py" "${1:-build}" "${2:-5}" "${@:3}"
