@@ -41,7 +41,7 @@ begin() { # [OPTION…]
 hurry() { guest qmp migrate-set-parameters '{"max-bandwidth": 1000000000}' > /dev/null; }
 arrives() {
     hurry
-    wait "$migration" && guest_runs_on 100 "$there" || { log | sed 's/^/# /'; return 1; }
+    { wait "$migration" && guest_runs_on 100 "$there"; } || { log | sed 's/^/# /'; return 1; }
     said=$(log)
     echo "# $(grep -o 'disks: .*\|- downtime.*' <<< "$said" | xargs -d '\n')"
     read -r here there <<< "$there $here"
