@@ -12,6 +12,7 @@ a replica on the target, against libvirt's `--copy-storage-all --copy-storage-sy
 is longer than libvirt's or 1.5 times that with a quiet disk, or if more than the changes is sent to a replica.
 """
 import os
+import re
 import shutil
 import statistics
 import subprocess
@@ -27,7 +28,7 @@ OURS, THEIRS, LOCAL = 100, 101, 102
 MEMORY = 128 * 1024 * 1024 + 8192
 LIMIT_KIB_S = 8000
 QUIET, WRITER, THEIR_WRITER = 103, 104, 105
-LINK_MBIT_S, WRITE_MIB_S = 80, 21  # the guest rounds this to 64 KiB every 3 ms
+LINK_MBIT_S, WRITE_MIB_S = 80, 21  # QEMU limits the writing guests to this
 DISK_MIB, CHANGING_MIB = 96, 36  # the guest writes to the first 4 MiB, and behind 64 MiB
 lab = Lab(sys.argv[1], "migrate")
 on, start, within = lab.on, lab.start, lab.within
@@ -61,7 +62,7 @@ def address(vmid):
 
 
 def kernel_line(vmid):
-    return f"console=ttyS0 quiet hb=/dev/vda ip={address(vmid)}/24" + f" wr={WRITE_MIB_S}" * (vmid in (WRITER, THEIR_WRITER))
+    return f"console=ttyS0 quiet hb=/dev/vda ip={address(vmid)}/24" + " sh=1" * (vmid >= QUIET)
 
 
 def create(vmid, image, storage, size="1"):
@@ -72,6 +73,7 @@ def create(vmid, image, storage, size="1"):
 
 def domain(vmid, image, disk):
     """Our guest once more, in libvirt's words."""
+    limit = f"<iotune><write_bytes_sec>{WRITE_MIB_S << 20}</write_bytes_sec></iotune>" * (vmid == THEIR_WRITER)
     return f"""<domain type='qemu'>
   <name>theirs{vmid}</name><memory unit='MiB'>128</memory><vcpu>1</vcpu>
   <cpu mode='custom'><model fallback='forbid'>Nehalem</model></cpu>
@@ -79,7 +81,7 @@ def domain(vmid, image, disk):
     <initrd>{image}/initrd.img</initrd><cmdline>{kernel_line(vmid)}</cmdline></os>
   <devices><emulator>{HERE}/qemu-uneven</emulator>
     <disk type='file' device='disk'><driver name='qemu' type='raw' cache='none' io='io_uring'/>
-      <source file='{disk}'/><target dev='vda' bus='virtio'/></disk>
+      <source file='{disk}'/><target dev='vda' bus='virtio'/>{limit}</disk>
     <interface type='bridge'><source bridge='vmbr0'/><model type='virtio'/></interface>
     <serial type='pty'/><video><model type='vga'/></video><graphics type='vnc' autoport='yes'/>
     <input type='tablet' bus='usb'/><memballoon model='virtio'/></devices>
@@ -212,10 +214,28 @@ def fill(disk):
 
 
 def start_local(vmid, image):
-    create(vmid, image, "local", f"{DISK_MIB / 1024},format=raw")
+    create(vmid, image, "local", f"{DISK_MIB / 1024},format=raw,mbps_wr={WRITE_MIB_S}")
     fill(f"/var/lib/vz/images/{vmid}/vm-{vmid}-disk-0.raw")
     on("node1", "qm", "start", str(vmid))
     wait_for(vmid)
+
+
+def start_writing(vmid):
+    """The guest copies 32 MiB of its disk to the end of it, for ever."""
+    loop = ("while :; do /bin/busybox dd if=/dev/vda of=/dev/vda bs=256k skip=32 seek=256 count=128 iflag=direct oflag=direct "
+            "conv=notrunc; done < /dev/null > /dev/null 2>&1 & echo started")
+    on("node3", "timeout", "30", "bash", "-c", f'exec 3<> /dev/tcp/{address(vmid)}/7002 && echo "$0" >&3 && head -n 1 <&3', loop)
+
+
+def write_rate(vmid):
+    """Bytes a second, before a migration slows the guest."""
+    def written():
+        said = on("node1", "pvesh", "create", f"/nodes/node1/qemu/{vmid}/monitor", "--command", "info blockstats")
+        return time.monotonic(), sum(map(int, re.findall(r"wr_bytes=(\d+)", said)))
+    begun, before = written()
+    time.sleep(4)
+    ended, after = written()
+    return (after - before) / (ended - begun)
 
 
 def move_slowly(name, vmid):
@@ -236,6 +256,7 @@ def move_their_writer(image):
     fill(disk)
     start_theirs(THEIR_WRITER, image, disk)
     wait_for(THEIR_WRITER)
+    start_writing(THEIR_WRITER)
     for source, target in ways():
         on(target, "qemu-img", "create", "-q", "-f", "raw", disk, f"{DISK_MIB}M")
         moves.append(move(THEIR_WRITER, source, "virsh", "-q", "-c", "qemu:///system", "migrate", "--live", "--tls",
@@ -255,11 +276,14 @@ def measure_writes(image):
     on("node1", "qm", "stop", str(QUIET))
     theirs = move_their_writer(image) if PEER else None
     start_local(WRITER, image)
+    start_writing(WRITER)
+    pace = write_rate(WRITER) / (LINK_MBIT_S * 1e6 / 8)
+    print(f"the guest writes at {pace:.2f} times the link's rate (at least 2)", flush=True)
     whole, whole_mib = move_slowly("qm migrate, writing", WRITER)
     on("node1", "pvesr", "create-local-job", f"{WRITER}-0", "node2", "--schedule", "2100-01-01")
     within(120, "the replica", lambda: start("node1", "pvesr", "run", "--id", f"{WRITER}-0", stderr=subprocess.DEVNULL).wait() == 0)
     replica, replica_mib = move_slowly("qm migrate, writing, to a replica", WRITER)
-    broken = []
+    broken = ["the guest does not write at twice the link's rate"] * (pace < 2)
     for name, downtime in ("writing", whole), ("writing, to a replica", replica):
         print(f"{name}: downtime {downtime / quiet:.2f} times that with a quiet disk (limit 1.5)"
               + (f", {downtime / theirs:.2f} times libvirt's (limit 1)" if theirs else ""))
