@@ -388,14 +388,17 @@ must_copy_now(const Source *source, MigrationAction action)
     return gives && must_copy(source);
 }
 
-/* The writes in flight get the part of the limit that the memory leaves. */
+/* The writes in flight get the part of the limit that the memory leaves. While much of the first
+ * pass is left, a QEMU that does not respond is more likely busy, and gets more time. */
 static void
 begin_request(Source *source)
 {
     const MigrationConvergence *limits = &source->convergence;
 
-    source->pause_limit_ms = MAX(limits->cap_ms - limits->downtime_ms, DRAIN_LEAST_MS);
     source->expects_pause = migration_stops_soon(&source->progress, limits->downtime_ms + SOON_MS);
+    bool is_early = source->progress.passes < 2 && !source->expects_pause;
+    source->pause_limit_ms =
+        MAX(limits->cap_ms - limits->downtime_ms, is_early ? GUEST_CONFIRM_MS : DRAIN_LEAST_MS);
     if (source->paused_since_ms == 0 && must_copy(source) && !source->view.cancel) {
         source->paused_since_ms = q_clock_mono_ms();
     }
