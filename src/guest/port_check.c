@@ -108,7 +108,11 @@ guest_port_check(const GuestPort *port, const NetdevSnapshot *snapshot)
     bool is_filtered = port->firewall || netdev_snapshot_link(snapshot, devices.bridge) != NULL;
     const NetdevLink *uplink = is_filtered ? netdev_snapshot_link(snapshot, devices.port) : tap;
     g_autofree char *table = guest_port_rate_table(port->ifname);
-    unsigned faults = check_bridge(port, uplink, snapshot) | (tap->is_up ? 0 : GUEST_PORT_DOWN);
+    /* A hook script may have chosen another bridge, other VLANs or another MTU. */
+    bool is_left_alone =
+        port->has_hook && uplink != NULL && uplink->master != 0 && !uplink->is_dormant;
+    unsigned faults = (is_left_alone ? 0 : check_bridge(port, uplink, snapshot))
+                      | (tap->is_up ? 0 : GUEST_PORT_DOWN);
 
     if (is_filtered) {
         faults |= check_filter(port, &devices, snapshot);

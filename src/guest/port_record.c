@@ -29,6 +29,7 @@ parse_port(GKeyFile *file, const char *tap)
     port->tag = g_key_file_get_integer(file, GROUP, "tag", NULL);
     port->rate_mbps = g_key_file_get_double(file, GROUP, "rate", NULL);
     port->firewall = g_key_file_get_boolean(file, GROUP, "firewall", NULL);
+    port->has_hook = g_key_file_get_boolean(file, GROUP, "hook", NULL);
     if (port->id == NULL || port->bridge == NULL || port->mac == NULL) {
         g_clear_pointer(&port, guest_port_free);
     }
@@ -108,6 +109,7 @@ guest_port_record_write(const GuestPort *port)
     g_key_file_set_integer(file, GROUP, "tag", port->tag);
     g_key_file_set_double(file, GROUP, "rate", port->rate_mbps);
     g_key_file_set_boolean(file, GROUP, "firewall", port->firewall);
+    g_key_file_set_boolean(file, GROUP, "hook", port->has_hook);
     save(port->ifname, file);
 }
 

@@ -35,9 +35,12 @@ guest_port_read(CfsClient *cfs, uint32_t vmid, int index)
     g_autoptr(QPropertyString) net =
         file != NULL ? guest_get_properties(guest_config_main(file->config), id, NULL) : NULL;
 
-    return net != NULL && q_property_get(net, "bridge", NULL) != NULL
-               ? guest_port_new(vmid, index, net)
-               : NULL;
+    if (net == NULL || q_property_get(net, "bridge", NULL) == NULL) {
+        return NULL;
+    }
+    GuestPort *port = guest_port_new(vmid, index, net);
+    port->has_hook = guest_get(guest_config_main(file->config), "hookscript") != NULL;
+    return port;
 }
 
 static unsigned

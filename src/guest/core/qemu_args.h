@@ -64,6 +64,7 @@ typedef struct {
     double rate_mbps; /* MiB/s in each direction; 0: no limit */
     bool link_down;
     bool firewall;
+    bool has_hook; /* the VM's hook script may change the port */
     bool vnet_hdr; /* virtio */
     int queues;    /* 0, 1: a single one */
 } GuestPort;

@@ -100,6 +100,7 @@ add_backend(QemuBuild *build, const char *id, int index, const QPropertyString *
         return;
     }
     GuestPort *port = guest_port_new(build->vmid, index, net);
+    port->has_hook = guest_get(build->section, "hookscript") != NULL;
     g_ptr_array_add(build->command->ports, port);
     g_autofree char *many =
         queues > 1 ? g_strdup_printf(",queues=%" G_GINT64_FORMAT, queues) : g_strdup("");

@@ -84,11 +84,37 @@ test_bridge_of_vlan(void)
     g_assert_cmpuint(check(",tag=5", whole), ==, GUEST_PORT_DETACHED);
 }
 
+static void
+test_hook_script(void)
+{
+    static const NetdevLink links[] = {
+        { "vmbr0", .index = BRIDGE, .filters_vlans = true },
+        { "tap100i0", .index = TAP, .master = BRIDGE },
+        { "other", .index = VLAN_BRIDGE },
+    };
+    g_autoptr(NetdevSnapshot) snapshot = snapshot_of(links, G_N_ELEMENTS(links));
+    NetdevLink *tap = &g_array_index(snapshot->links, NetdevLink, 1);
+    char id[] = "net0", ifname[] = "tap100i0", bridge[] = "vmbr0";
+    GuestPort port = { .id = id, .ifname = ifname, .bridge = bridge, .tag = 5 };
+
+    g_assert_cmpuint(guest_port_check(&port, snapshot), ==, GUEST_PORT_NO_VLANS);
+    port.has_hook = true;
+    g_assert_cmpuint(guest_port_check(&port, snapshot), ==, 0);
+    tap->master = VLAN_BRIDGE;
+    g_assert_cmpuint(guest_port_check(&port, snapshot), ==, 0);
+    port.firewall = true;
+    g_assert_cmpuint(guest_port_check(&port, snapshot) & GUEST_PORT_NO_FILTER, !=, 0);
+    port.firewall = false;
+    tap->master = 0;
+    g_assert_cmpuint(guest_port_check(&port, snapshot), ==, GUEST_PORT_DETACHED);
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/guest/port-check/vlan-aware", test_vlan_aware);
     g_test_add_func("/guest/port-check/bridge-of-vlan", test_bridge_of_vlan);
+    g_test_add_func("/guest/port-check/hook-script", test_hook_script);
     return g_test_run();
 }
