@@ -21,7 +21,11 @@ byte_at() { on "$1" dd "if=$2" iflag=direct bs=4k "skip=$(($3 * 256))" count=1 s
 sum() { on "$1" cksum "$disk"; }
 sets() { on "$1" pvesr diverged list --output-format json | jq -r "map(select(.vmid == $id)) | sort_by(.time) | .[] | ${2:-.name}"; }
 last_kept() { on "$1" sh -c 'lvchange -ay -K "vg/${0#*:}" 2> /dev/null; pvesm path "$0"' "$(sets "$1" '.volumes[0].kept' | tail -n 1)"; }
-space() { on "$1" pvesh get "/nodes/$1/storage/$storage/status" --output-format json | jq "$2"; } # NODE FILTER
+space() { # NODE FILTER: of the bytes that are used and in total. The product's status of a storage may be some seconds old.
+    # shellcheck disable=SC2016 # for the host
+    on "$1" sh -c 'if [ "$0" = thin ]; then lvs --noheadings --nosuffix --units b -o data_percent,lv_size vg/data | awk "{ print int(\$1 * \$2 / 100), \$2 }"
+        else zpool sync tank; zfs get -Hp -o value used,quota "tank/$0"; fi' "$storage" | jq -s "{used: .[0], total: .[1]} | $2"
+}
 status() { on "$1" pvesh get "/nodes/$1/replication/$id-0/status" --output-format json | jq -r "$2"; }
 is_protected() { job_has "$1" "$id-0" ".state == \"ok\" and .last_sync > $2"; } # NODE SINCE
 is_full() { [ "$(space "$1" '.used * 100 / .total | floor')" -ge 70 ]; } # NODE
