@@ -37,7 +37,9 @@ probe_passes node1 80;                          ok "a new probe passes both"
 ! host_connects node1 80;                       ok "other programs of the host do not"
 set_probe "$address" 81
 probe_passes node1 81;                          ok "a changed probe passes"
-on node1 ha-manager migrate vm:100 node2 > /dev/null
+# If an earlier test on this lab has cut node2's power, its old lease has to expire first.
+migrate() { on node1 ha-manager migrate vm:100 node2 > /dev/null && within 40 ha_has_started node2 100; }
+migrate || migrate
 probe_passes node2 81;                          ok "it passes after a migration"
 same "$(finding firewall text)" "" "the doctor finds nothing"
 process=$(guest_processes 100)
