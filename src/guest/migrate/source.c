@@ -13,7 +13,7 @@
  * next is always migration_source_next()'s word on what is committed and what QEMU says.
  */
 
-#define INTERRUPT_MS 5 /* until a wish to end it reaches whoever copies */
+#define INTERRUPT_MS 5 /* longest delay until the disk copy sees a cancellation */
 
 static void
 source_clear(Source *source)
