@@ -1,4 +1,5 @@
 #pragma once
+#include "base/cfs_generation.h"
 #include "base/json.h"
 
 /*
@@ -70,15 +71,6 @@ typedef struct CfsTxn CfsTxn;
 CfsTxn *cfs_txn_new(void);
 void cfs_txn_free(CfsTxn *txn);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(CfsTxn, cfs_txn_free)
-
-typedef struct {
-    uint64_t epoch;
-    uint64_t sequence;
-} CfsGeneration; /* of a lease; never repeats. {0, 0}: none */
-
-char *cfs_generation_text(CfsGeneration generation); /* "E.S" */
-bool cfs_generation_parse(const char *text, CfsGeneration *generation);
-int cfs_generation_compare(CfsGeneration a, CfsGeneration b);
 
 #define CFS_ABSENT 0 /* as a version: the path must not exist */
 

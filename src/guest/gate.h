@@ -1,6 +1,7 @@
 #pragma once
 #include <sys/types.h>
-#include "cfs/client.h"
+#include "base/cfs_generation.h"
+#include "base/error.h"
 
 /*
  * The gate of safety rule S41: a cgroup (v2) named by the lease generation under which a guest may
