@@ -25,5 +25,6 @@ guest = static_library('guest',
   'migrate/stream.c', 'migrate/target.c', 'migrate/channels_drain.c', 'migrate/channels_receive.c', 'migrate/channels_send.c', 'migrate/transport.c',
   'operation/bitmap.c', 'operation/filter.c', 'operation/journal.c', 'operation/legacy.c', 'operation/locks.c', 'operation/mirror.c',
   'operation/operation.c', 'operation/recovery.c', 'operation/stored.c', 'operation/undo.c', 'operation/undo_stored.c',
+  'graph_permit.c',
   guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

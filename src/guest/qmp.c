@@ -6,7 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "guest/frozen.h"
-#include "guest/operation/operation.h"
+#include "guest/graph_permit.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/progress.h"
@@ -286,7 +286,7 @@ read_answer(Qmp *qmp, const char *command, int timeout_ms, GError **error)
 JsonNode *
 qmp_command(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms, GError **error)
 {
-    if (!is_open(qmp, error) || !operation_check_command(qmp->vmid, command, error)) {
+    if (!is_open(qmp, error) || !graph_permit_check(qmp->vmid, command, error)) {
         g_clear_pointer(&arguments, json_object_unref);
         return NULL;
     }

@@ -1,5 +1,6 @@
 #include <string.h>
 #include <unistd.h>
+#include "guest/graph_permit.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/snapshot.h"
@@ -19,6 +20,7 @@ struct Operation {
     GThread *thread;
     Operation *parent, *root;
     char *owner;
+    GraphPermit *permit; /* if its row declares the block graph */
     OperationCheck check;
     gconstpointer check_data;
     bool has_taken[LOCKS]; /* no outer operation holds that lock */
@@ -61,23 +63,6 @@ need_own(uint32_t vmid, GError **error)
         q_set_error(error, Q_ERROR_INTERNAL, "VM %u is changed outside an operation", vmid);
     }
     return operation;
-}
-
-bool
-operation_check_command(uint32_t vmid, const char *command, GError **error)
-{
-    bool changes = g_str_has_prefix(command, "blockdev-") || g_str_has_prefix(command, "block-job-")
-                   || g_str_has_prefix(command, "block-export-")
-                   || q_is_word_of("block_resize transaction x-blockdev-set-iothread", command);
-    const Operation *operation = changes ? find_own(vmid) : NULL;
-
-    while (operation != NULL && operation->row->graph == OPERATION_NONE) {
-        operation = operation->parent;
-    }
-    return !changes || operation != NULL
-           || q_set_error(error, Q_ERROR_INTERNAL,
-                          "VM %u: %s outside an operation that declares the block graph", vmid,
-                          command);
 }
 
 /* ------------------------------------------------------------------ the journal */
@@ -243,6 +228,9 @@ push(const GuestCall *call, OperationKind kind)
     operation->thread = g_thread_self();
     operation->parent = find_own(call->vmid);
     operation->root = operation->parent != NULL ? operation->parent->root : operation;
+    if (operation->row->graph != OPERATION_NONE) {
+        operation->permit = graph_permit_new(call->vmid);
+    }
     G_LOCK(running);
     running = g_list_prepend(running, operation);
     G_UNLOCK(running);
@@ -503,6 +491,7 @@ operation_end(Operation *operation)
     G_LOCK(running);
     running = g_list_remove(running, operation);
     G_UNLOCK(running);
+    graph_permit_free(operation->permit);
     g_free(operation->owner);
     g_free(operation);
 }

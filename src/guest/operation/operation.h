@@ -97,10 +97,6 @@ void operation_cancel_reboot(uint32_t vmid); /* the VM is not started again */
 /** operation_wait_for_start: until a start that has launched QEMU lets the VM run, or fails. */
 void operation_wait_for_start(uint32_t vmid, int timeout_ms);
 
-/** operation_check_command: Errors: Q_ERROR_INTERNAL if the QMP @command changes the block graph,
- *  and this process has no operation that declares that. */
-bool operation_check_command(uint32_t vmid, const char *command, GError **error);
-
 /* ------------------------------------------------------------------ recovery */
 
 #define OPERATION_STATUS_KEY "unfinished" /* [{vmid, text}]: what a node could not clean up */

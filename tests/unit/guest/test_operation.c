@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/graph_permit.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/core/effect.h"
 #include "guest/operation/core/table.h"
@@ -147,20 +148,21 @@ test_entrance(void)
         g_test_skip("a mount namespace needs root");
         return;
     }
-    g_assert_false(operation_check_command(100, "blockdev-add", NULL));
+    g_assert_false(graph_permit_check(100, "blockdev-add", NULL));
     Operation *import = operation_begin(&call, OPERATION_DISK_IMPORT, NULL);
-    g_assert_false(operation_check_command(100, "blockdev-add", NULL));
-    g_assert_true(operation_check_command(100, "query-block", NULL));
+    g_assert_false(graph_permit_check(100, "blockdev-add", NULL));
+    g_assert_true(graph_permit_check(100, "query-block", NULL));
     g_autoptr(GError) refusal = try_beside(OPERATION_START);
     g_assert_nonnull(strstr(refusal->message, "got timeout: VM 100 is busy with a disk import"));
     g_assert_null(try_beside(OPERATION_REPLICATE));
 
     Operation *move = operation_begin(&call, OPERATION_DISK_MOVE, NULL);
-    g_assert_true(operation_check_command(100, "blockdev-add", NULL));
-    g_assert_false(operation_check_command(101, "blockdev-add", NULL));
+    g_assert_true(graph_permit_check(100, "blockdev-add", NULL));
+    g_assert_false(graph_permit_check(101, "blockdev-add", NULL));
     g_autoptr(GError) busy = try_beside(OPERATION_REPLICATE);
     g_assert_error(busy, Q_ERROR, Q_ERROR_BUSY);
     operation_end(move);
+    g_assert_false(graph_permit_check(100, "blockdev-add", NULL));
     g_assert_null(try_beside(OPERATION_REPLICATE));
     operation_end(import);
     g_assert_null(try_beside(OPERATION_START));
