@@ -10,6 +10,7 @@
 #include "base/text_lines.h"
 #include "cfs/queries.h"
 #include "guest/operation/stored.h"
+#include "guest/operation/write.h"
 #include "storage/core/prune.h"
 #include "storage/files.h"
 #include "storage/plugin.h"

@@ -3,7 +3,6 @@
 #include "firewall/budget.h"
 #include "guest/file.h"
 #include "guest/host.h"
-#include "guest/lifecycle_priv.h"
 #include "netdev/name.h"
 #include "sdn/store.h"
 #include "sys/clock.h"

@@ -1,9 +1,10 @@
 #include "guest/agent.h"
 #include <string.h>
 #include "guest/file.h"
-#include "guest/lifecycle_priv.h"
 #include "guest/operation/operation.h"
+#include "guest/process.h"
 #include "guest/qmp.h"
+#include "guest/record.h"
 
 #define MONITOR_MS 500 /* whoever copies a disk keeps the monitor to himself until it is done */
 

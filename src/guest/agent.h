@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/call.h"
 #include "guest/core/config.h"
 #include "base/json.h"
 

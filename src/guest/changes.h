@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/process.h"
 #include "guest/qmp.h"
 
 /*

@@ -1,10 +1,14 @@
+#include "guest/claim.h"
 #include <string.h>
 #include <unistd.h>
+#include "guest/core/drive.h"
 #include "guest/frozen.h"
 #include "guest/gate.h"
 #include "guest/gate_notes.h"
-#include "guest/lifecycle_priv.h"
+#include "guest/hold.h"
 #include "guest/nfs_writes.h"
+#include "guest/operation/stored.h"
+#include "guest/process.h"
 #include "guest/sync.h"
 #include "guest/writes.h"
 #include "sys/clock.h"
@@ -20,12 +24,6 @@
 #define LEFT_POLL_MS 10
 #define JOIN_TRIES 5
 #define CGROUP_MAX_BYTES 65536
-
-bool
-guest_is_guarded(const GuestCall *call)
-{
-    return call->generation.epoch != 0 || call->generation.sequence != 0;
-}
 
 /* Any process in the guest's gate but this one; 0: there is none. */
 static pid_t
@@ -97,6 +95,27 @@ guest_end_orphans(const GuestCall *call, GError **error)
     }
     guest_say(call, "VM %u has stopped: killing the processes that it has left", call->vmid);
     return gate_kill_guest(call->vmid, GUEST_PROOF_MS, error);
+}
+
+bool
+guest_enter_gate(const GuestCall *call, bool beside, char **outside, GError **error)
+{
+    g_autoptr(GError) no_gate = NULL;
+
+    if (!guest_check_not_frozen(call->vmid, error)) {
+        return false;
+    }
+    *outside = gate_here(&no_gate);
+    if (*outside != NULL) {
+        return gate_notes_begin_task(call->vmid, beside ? GATE_TASK_BESIDE : GATE_TASK_OWNS, error)
+               && gate_enter(call->generation, call->vmid, error);
+    }
+    if (guest_is_guarded(call)) {
+        return q_propagate_error(error, &no_gate);
+    }
+    guest_say(call, "WARN: this node has no cgroup2 (%s): the VM cannot be under HA",
+              no_gate->message);
+    return true;
 }
 
 /* A record of this node and boot whose QEMU is gone (it crashed, or powered off) is ours to clear.

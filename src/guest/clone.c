@@ -385,21 +385,6 @@ guest_clone(const GuestCall *call, const GuestClone *clone, GError **error)
 
 /* ------------------------------------------------------------------ templates */
 
-char *
-guest_find_base(StorageSet *set, const char *volume)
-{
-    const char *name = strrchr(volume, '/') != NULL ? strrchr(volume, '/') : strchr(volume, ':');
-    g_autofree char *base =
-        g_str_has_prefix(name + 1, "vm-")
-            ? g_strdup_printf("%.*sbase-%s", (int)(name + 1 - volume), volume, name + 4)
-            : NULL;
-    g_autoptr(StorageVolume) old = storage_volume_stat(set, volume, NULL);
-    g_autoptr(StorageVolume) made =
-        old == NULL && base != NULL ? storage_volume_stat(set, base, NULL) : NULL;
-
-    return made != NULL ? g_steal_pointer(&base) : NULL;
-}
-
 static bool
 make_base(const GuestCall *call, StorageSet *set, GuestFile *file, const GuestImage *image,
           GError **error)

@@ -22,10 +22,6 @@ bool guest_clone(const GuestCall *call, const GuestClone *clone, GError **error)
  *  this disk. */
 bool guest_make_template(const GuestCall *call, const char *key, GError **error);
 
-/** guest_find_base: (transfer full) (nullable): the base volume that an interrupted conversion has
- *  made of @volume. */
-char *guest_find_base(StorageSet *set, const char *volume);
-
 /** guest_template_settle: the configuration comes to name a disk that has become a base volume. */
 bool guest_template_settle(const GuestCall *call, StorageSet *set, GuestFile *file,
                            const Effect *effect, GError **error);

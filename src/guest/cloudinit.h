@@ -1,6 +1,6 @@
 #pragma once
+#include "guest/call.h"
 #include "guest/core/cloudinit.h"
-#include "guest/lifecycle.h"
 #include "storage/storage.h"
 
 /** guest_cloudinit_write: makes the image of every cloud-init drive of @section anew; the volume
@@ -19,9 +19,6 @@ void guest_cloudinit_leave(const GuestCall *call, const GuestConfig *config);
 /** guest_cloudinit_show: (transfer full): one of its texts, see guest_cloudinit_text() */
 char *guest_cloudinit_show(const GuestCall *call, StorageSet *set, const GuestSection *section,
                            const char *type, GError **error);
-
-/** guest_cloudinit_update: now, with a new medium in the drive of a running guest. */
-bool guest_cloudinit_update(const GuestCall *call, GError **error);
 
 /** guest_cloudinit_restore: for a start from saved memory, which must not change the drive: creates
  *  it only if this node lacks it, as after a failover. */

@@ -6,6 +6,8 @@
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disk_change.h"
+#include "guest/disks.h"
+#include "guest/graph_cleanup.h"
 #include "guest/nfs_writes.h"
 #include "guest/operation/filter.h"
 #include "guest/operation/mirror.h"
@@ -30,27 +32,6 @@ guest_copy_stopped(const GuestCopy *copy, const char *from, const char *snapshot
 }
 
 /* ------------------------------------------------------------------ QEMU's images */
-
-bool
-guest_disks_answer(StorageSet *set, const GuestSection *section, GError **error)
-{
-    g_autoptr(GPtrArray) keys = guest_section_keys(section);
-
-    for (guint i = 0; i < keys->len; i++) {
-        const char *key = keys->pdata[i];
-        g_autofree char *volume = guest_volume_of(section, key);
-
-        if (volume == NULL || g_str_has_prefix(key, "unused")) {
-            continue;
-        }
-        g_autofree char *name = g_strndup(volume, strcspn(volume, ":"));
-        Storage *storage = storage_get(set, name, NULL);
-        if (storage != NULL && !storage_is_readable(storage) && !storage_activate(storage, error)) {
-            return q_prefix_error(error, "%s: ", key);
-        }
-    }
-    return true;
-}
 
 /* A conversation of one command: others need the monitor while a disk is copied. */
 static JsonNode *

@@ -38,10 +38,6 @@ void guest_close_moved(Qmp *qmp, const char *key);
  *  that, and else cancels it. */
 bool guest_mirror_settle(const GuestCall *call, const Effect *effect, GError **error);
 
-/** guest_disks_answer: QEMU asks the servers of all its disks and CDs before it tells of one, and
- * the guest stands still until they answer. Errors: one of them is known not to */
-bool guest_disks_answer(StorageSet *set, const GuestSection *section, GError **error);
-
 /** guest_image_size: virtual size in bytes, as the guest sees it: of the running QEMU's image, or
  *  the storage's word. 0 with an error */
 uint64_t guest_image_size(const GuestCopy *copy, const char *key, const char *volume,

@@ -11,7 +11,6 @@
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
 #include "guest/import.h"
-#include "guest/lifecycle_priv.h"
 #include "guest/operation/stored.h"
 #include "guest/record.h"
 #include "guest/release.h"
@@ -491,49 +490,6 @@ guest_disks_check_drop(StorageSet *set, CfsClient *cfs, uint32_t vmid, const Gue
     return volume_release_check(&release, volumes, error);
 }
 
-static void
-collect(const GuestSection *section, uint32_t vmid, GHashTable *found)
-{
-    g_autoptr(GPtrArray) keys = guest_section_keys(section);
-
-    for (guint i = 0; i < keys->len; i++) {
-        const GuestKey *key = guest_key_find(keys->pdata[i], NULL);
-        g_autoptr(QPropertyString) string = NULL;
-        const char *file = NULL;
-
-        if (key != NULL && key->properties != NULL
-            && (guest_key_is_disk(key) || key->properties == guest_unused_rows
-                || key->properties == guest_efidisk_rows || key->properties == guest_tpm_rows)) {
-            string = guest_get_properties(section, keys->pdata[i], NULL);
-            file = string != NULL ? q_property_get(string, "file", NULL) : NULL;
-        } else if (key != NULL && strcmp(key->name, "vmstate") == 0) {
-            file = guest_get(section, "vmstate");
-        }
-        if (file != NULL && guest_volume_is_owned(file, vmid)) {
-            g_hash_table_add(found, g_strdup(file));
-        }
-    }
-}
-
-GPtrArray *
-guest_disks_owned(const GuestConfig *config, uint32_t vmid)
-{
-    g_autoptr(GHashTable) found = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autoptr(GPtrArray) snapshots = guest_config_snapshots(config);
-    GPtrArray *list = g_ptr_array_new_with_free_func(g_free);
-
-    collect(guest_config_main(config), vmid, found);
-    collect(guest_config_pending(config), vmid, found);
-    for (guint i = 0; i < snapshots->len; i++) {
-        collect(guest_config_snapshot(config, snapshots->pdata[i]), vmid, found);
-    }
-    g_autoptr(GPtrArray) names = q_sorted_keys(found);
-    for (guint i = 0; i < names->len; i++) {
-        g_ptr_array_add(list, g_strdup(names->pdata[i]));
-    }
-    return list;
-}
-
 char *
 guest_disk_named(StorageSet *set, const GuestConfig *config, const char *volid, bool unused)
 {
@@ -551,4 +507,40 @@ guest_disk_named(StorageSet *set, const GuestConfig *config, const char *volid, 
         }
     }
     return NULL;
+}
+
+char *
+guest_find_base(StorageSet *set, const char *volume)
+{
+    const char *name = strrchr(volume, '/') != NULL ? strrchr(volume, '/') : strchr(volume, ':');
+    g_autofree char *base =
+        g_str_has_prefix(name + 1, "vm-")
+            ? g_strdup_printf("%.*sbase-%s", (int)(name + 1 - volume), volume, name + 4)
+            : NULL;
+    g_autoptr(StorageVolume) old = storage_volume_stat(set, volume, NULL);
+    g_autoptr(StorageVolume) made =
+        old == NULL && base != NULL ? storage_volume_stat(set, base, NULL) : NULL;
+
+    return made != NULL ? g_steal_pointer(&base) : NULL;
+}
+
+bool
+guest_disks_answer(StorageSet *set, const GuestSection *section, GError **error)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        g_autofree char *volume = guest_volume_of(section, key);
+
+        if (volume == NULL || g_str_has_prefix(key, "unused")) {
+            continue;
+        }
+        g_autofree char *name = g_strndup(volume, strcspn(volume, ":"));
+        Storage *storage = storage_get(set, name, NULL);
+        if (storage != NULL && !storage_is_readable(storage) && !storage_activate(storage, error)) {
+            return q_prefix_error(error, "%s: ", key);
+        }
+    }
+    return true;
 }

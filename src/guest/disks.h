@@ -1,7 +1,8 @@
 #pragma once
+#include "guest/call.h"
 #include "guest/core/qemu_args.h"
+#include "guest/core/volumes.h"
 #include "guest/file.h"
-#include "guest/lifecycle.h"
 #include "storage/storage.h"
 
 /* Volumes of guests: found for a start, made for a configuration, freed with it. */
@@ -49,10 +50,6 @@ int guest_disks_free(StorageSet *set, CfsClient *cfs, GPtrArray *volumes,
 bool guest_disks_check_drop(StorageSet *set, CfsClient *cfs, uint32_t vmid,
                             const GuestConfig *config, GPtrArray *volumes, GError **error);
 
-/** guest_disks_owned: (transfer full) (element-type utf8): every volume in all sections of @config
- *  that belongs to @vmid, each once */
-GPtrArray *guest_disks_owned(const GuestConfig *config, uint32_t vmid);
-
 /**
  * guest_disk_named:
  * @unused: also as an unused disk
@@ -67,3 +64,11 @@ char *guest_disk_named(StorageSet *set, const GuestConfig *config, const char *v
 /** guest_cloudinit_volume: (transfer full): the ID of a VM's cloud-init image on @storage.
  *  @format: ignored on block storages */
 char *guest_cloudinit_volume(const Storage *storage, uint32_t vmid, const char *format);
+
+/** guest_find_base: (transfer full) (nullable): the base volume that an interrupted conversion has
+ *  made of @volume. */
+char *guest_find_base(StorageSet *set, const char *volume);
+
+/** guest_disks_answer: QEMU asks the servers of all its disks and CDs before it tells of one, and
+ * the guest stands still until they answer. Errors: one of them is known not to */
+bool guest_disks_answer(StorageSet *set, const GuestSection *section, GError **error);

@@ -4,7 +4,7 @@
 #include "guest/core/efi_vars.h"
 #include "guest/core/qemu_args.h"
 #include "guest/hold.h"
-#include "guest/lifecycle_priv.h"
+#include "guest/operation/write.h"
 #include "guest/qmp.h"
 #include "storage/activation.h"
 #include "sys/file.h"

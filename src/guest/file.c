@@ -2,9 +2,6 @@
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/section_config.h"
-#include "guest/addresses.h"
-#include "guest/core/round_trip.h"
-#include "guest/operation/stored.h"
 
 #define HA_RESOURCES "ha/resources.cfg"
 
@@ -72,57 +69,12 @@ guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
     return g_steal_pointer(&file);
 }
 
-static bool
-write_text(CfsClient *cfs, const GuestFile *file, const char *text, OperationUpdate update,
-           GError **error)
-{
-    g_autoptr(GuestConfig) before = guest_config_parse(file->text);
-    /* A VM that is marked as destroyed does not start again, so its addresses are free. */
-    const GuestConfig *after =
-        g_strcmp0(guest_get(guest_config_main(file->config), "lock"), "destroyed") != 0
-            ? file->config
-            : NULL;
-
-    return guest_addresses_write(cfs, (GuestUpdate){ file->vmid, before, after, update },
-                                 file->path, file->version, text, error);
-}
-
-bool
-operation_write(const GuestCall *call, GuestFile *file, OperationUpdate update, GError **error)
-{
-    g_autofree char *text = guest_config_checked_text(file->config, error);
-    bool is_needed = text != NULL
-                     && (strcmp(text, file->text) != 0 || update.begun != NULL
-                         || (update.dropped != NULL && update.dropped->len > 0));
-
-    return is_needed ? write_text(call->cfs, file, text, update, error) : text != NULL;
-}
-
-bool
-guest_file_write(CfsClient *cfs, GuestFile *file, GError **error)
-{
-    return operation_write(&(GuestCall){ .cfs = cfs }, file, (OperationUpdate){ 0 }, error);
-}
-
 bool
 guest_file_check_digest(const GuestFile *file, const char *digest, const char *changed,
                         GError **error)
 {
     return digest == NULL || strcmp(digest, file->digest) == 0
            || q_set_error(error, Q_ERROR_CONFLICT, "%s", changed);
-}
-
-bool
-guest_file_check_lock(const GuestFile *file, bool skiplock, GError **error)
-{
-    const char *lock = guest_get(guest_config_main(file->config), "lock");
-
-    if (lock == NULL || skiplock) {
-        return true;
-    }
-    g_autofree char *holder = operation_with_lock(file->vmid, lock);
-    return q_set_error(error, Q_ERROR_BUSY, "VM is locked (%s)%s%s", lock,
-                       holder != NULL ? " by " : "", holder != NULL ? holder : "");
 }
 
 /* ------------------------------------------------------------------ who has what */

@@ -29,10 +29,6 @@ char *guest_moved_path(const char *node, uint32_t vmid);
  *  "Configuration file 'nodes/n1/qemu-server/100.conf' does not exist" */
 GuestFile *guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error);
 
-/** guest_file_write: the configuration as it is now, on condition that the file is as it was read.
- */
-bool guest_file_write(CfsClient *cfs, GuestFile *file, GError **error);
-
 /* Clients know a lost race by these words: of who changes keys or sizes, and of who moves a disk.
  */
 #define GUEST_FILE_CHANGED "checksum mismatch (file change by other user?)"
@@ -43,9 +39,6 @@ bool guest_file_write(CfsClient *cfs, GuestFile *file, GError **error);
  *  Q_ERROR_CONFLICT with @changed, one of the above */
 bool guest_file_check_digest(const GuestFile *file, const char *digest, const char *changed,
                              GError **error);
-
-/** guest_file_check_lock: Errors: Q_ERROR_BUSY "VM is locked (backup)" */
-bool guest_file_check_lock(const GuestFile *file, bool skiplock, GError **error);
 
 /** guest_find_node: (transfer full): the node that has @vmid, of whatever guest type; NULL if none
  * (no error), or with an error */

@@ -1,6 +1,6 @@
 #pragma once
+#include "guest/call.h"
 #include "guest/core/qemu_args.h"
-#include "guest/lifecycle.h"
 #include "storage/storage.h"
 
 /** guest_firmware_start: what QEMU needs beside it before it runs: a TPM (swtpm, in the guest's

@@ -1,6 +1,29 @@
 #include "guest/hardware.h"
+#include <string.h>
 #include "guest/cpu.h"
-#include "guest/lifecycle_priv.h"
+
+char *
+guest_running_machine(uint32_t vmid, GError **error)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+    JsonObject *arguments;
+
+    if (qmp == NULL) {
+        return NULL;
+    }
+    arguments = json_object_new();
+    json_object_set_string_member(arguments, "path", "/machine");
+    json_object_set_string_member(arguments, "property", "type");
+    g_autoptr(JsonNode) type = qmp_command(qmp, "qom-get", arguments, QMP_COMMAND_MS, error);
+    if (type == NULL) {
+        return NULL;
+    }
+    char *name = json_node_dup_string(type);
+    if (name != NULL && g_str_has_suffix(name, "-machine")) {
+        name[strlen(name) - strlen("-machine")] = '\0';
+    }
+    return name;
+}
 
 void
 guest_hardware_clear(GuestHardware *hardware)

@@ -21,3 +21,6 @@ bool guest_hardware_read(uint32_t vmid, const GuestSection *section, GuestHardwa
 /** guest_hardware_ask: the same but for the machine, for a caller that holds the monitor. */
 bool guest_hardware_ask(uint32_t vmid, Qmp *qmp, const GuestSection *section,
                         GuestHardware *hardware, GError **error);
+
+/** guest_running_machine: (transfer full): "pc-i440fx-7.2", as the running QEMU says */
+char *guest_running_machine(uint32_t vmid, GError **error);

@@ -3,8 +3,10 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "guest/core/pending.h"
-#include "guest/lifecycle_priv.h"
+#include "guest/hold.h"
 #include "guest/operation/stored.h"
+#include "guest/operation/write.h"
+#include "guest/process.h"
 #include "storage/activation.h"
 #include "storage/image.h"
 #include "storage/volume.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/call.h"
 #include "storage/storage.h"
 
 /**

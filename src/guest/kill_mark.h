@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/process.h"
 
 /* Marks the processes that Quorate kills, so that the LRM can tell that from a crash. */
 

@@ -1,6 +1,5 @@
 #include "guest/lifecycle.h"
 #include <signal.h>
-#include <stdio.h>
 #include <unistd.h>
 #include "guest/agent.h"
 #include "guest/changes.h"
@@ -29,27 +28,6 @@
 #define AGENT_MS 3000
 #define STATUS_MS 3000
 #define KILL_MS 3000
-
-void
-guest_say(const GuestCall *call, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    g_autofree char *line = g_strdup_vprintf(format, args);
-    va_end(args);
-    if (call->say != NULL) {
-        call->say(line, call->data);
-    } else {
-        printf("%s\n", line);
-        fflush(stdout);
-    }
-}
-
-void
-guest_say_nothing(const char *line, gpointer data)
-{
-}
 
 /* ------------------------------------------------------------------ after the end */
 
@@ -264,16 +242,6 @@ guest_kill(const GuestCall *call, GError **error)
 
 /* ------------------------------------------------------------------ shutdown */
 
-char *
-guest_qmp_status(uint32_t vmid, GError **error)
-{
-    if (!guest_running(vmid)) {
-        return g_strdup("stopped");
-    }
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, STATUS_MS, error);
-    return qmp != NULL ? qmp_status(qmp, STATUS_MS, error) : NULL;
-}
-
 static bool
 press_power_button(const GuestCall *call, GError **error)
 {
@@ -436,32 +404,6 @@ guest_reboot(const GuestCall *call, GError **error)
 }
 
 /* ------------------------------------------------------------------ reset, pause, resume */
-
-bool
-guest_check_recorded(CfsClient *cfs, uint32_t vmid, GError **error)
-{
-    g_auto(GuestRecord) record = { 0 };
-    GuestProcess process;
-
-    if (!guest_process(vmid, &process)) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "VM %u not running", vmid);
-    }
-    g_autofree char *start_id = guest_process_start_id(process.pid);
-    if (!guest_record_read(cfs, vmid, &record, error)) {
-        return false;
-    }
-    bool is_recorded = record.kind == GUEST_RECORD_OURS && !record.is_void
-                       && g_strcmp0(record.start_id, start_id) == 0;
-    if (is_recorded && record.migrating) {
-        return q_set_error(error, Q_ERROR_CONFLICT,
-                           "VM %u is being migrated: try again when that has ended", vmid);
-    }
-    return is_recorded
-           || q_set_error(error, Q_ERROR_CONFLICT,
-                          "VM %u: the QEMU process on this node is not the recorded one: it can "
-                          "only be stopped",
-                          vmid);
-}
 
 static bool
 tell_qemu(const GuestCall *call, const char *command, GError **error)

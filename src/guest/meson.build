@@ -26,5 +26,6 @@ guest = static_library('guest',
   'operation/bitmap.c', 'operation/filter.c', 'operation/journal.c', 'operation/legacy.c', 'operation/locks.c', 'operation/mirror.c',
   'operation/operation.c', 'operation/recovery.c', 'operation/stored.c', 'operation/undo.c', 'operation/undo_stored.c',
   'graph_permit.c',
+  'call.c', 'cloudinit_update.c', 'graph_cleanup.c', 'migration.c', 'operation/write.c',
   guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "guest/gate.h"
-#include "guest/lifecycle.h"
+#include "guest/process.h"
 #include "guest/sockets_priv.h"
 #include "sys/clock.h"
 #include "sys/file.h"

@@ -2,8 +2,8 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
-#include "guest/lifecycle.h"
 #include "guest/pci_device.h"
+#include "guest/process.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"

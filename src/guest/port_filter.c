@@ -1,6 +1,5 @@
 #include "guest/port_filter.h"
 #include <net/if.h>
-#include "guest/lifecycle_priv.h"
 #include "guest/ports_priv.h"
 #include "netd/client.h"
 #include "netd/firewall_client.h"

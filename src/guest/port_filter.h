@@ -1,6 +1,6 @@
 #pragma once
+#include "guest/call.h"
 #include "guest/core/qemu_args.h"
-#include "guest/lifecycle.h"
 
 /*
  * The firewall bridge and the veth pair of a NIC with firewall=1 (firewall/core/devices.h). They

@@ -7,6 +7,7 @@
 #include "guest/operation/operation.h"
 #include "guest/port_filter.h"
 #include "guest/ports_priv.h"
+#include "guest/process.h"
 
 static uint32_t
 vmid_of(const char *tap)

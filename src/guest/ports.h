@@ -1,6 +1,6 @@
 #pragma once
+#include "guest/call.h"
 #include "guest/core/qemu_args.h"
-#include "guest/lifecycle.h"
 
 /* Network ports of guests on this node: tap devices on bridges. They exist before QEMU opens them
  * and are removed after its end. With firewall=1, the devices of port_filter.h lie in between.

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/process.h"
 
 /*
  * Records why a guest has powered off. The records are in /run, so they outlive QEMU and the LRM.

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/copy_job.h"
+#include "guest/graph_cleanup.h"
 #include "guest/nfs_writes.h"
 #include "guest/operation/mirror.h"
 #include "guest/operation/operation.h"

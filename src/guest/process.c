@@ -3,11 +3,11 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "guest/core/schema.h"
 #include "guest/kill_mark.h"
-#include "guest/tpm.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -194,6 +194,17 @@ guest_process_signal(const GuestProcess *process, int number)
     }
 }
 
+static void
+remove_tpm_files(uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.tpmstate", vmid);
+    g_autofree char *socket = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.qmp-tpm", vmid);
+
+    umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW); /* a killed daemon leaves its mount */
+    unlink(path);
+    unlink(socket);
+}
+
 void
 guest_remove_run_files(uint32_t vmid)
 {
@@ -207,7 +218,7 @@ guest_remove_run_files(uint32_t vmid)
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.%s", vmid, kinds[i]);
         unlink(path);
     }
-    guest_tpm_remove_files(vmid);
+    remove_tpm_files(vmid);
     for (int n = 0; n < guest_key_find("virtiofs0", NULL)->count; n++) {
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.virtiofs%d", vmid, n);
         unlink(path);

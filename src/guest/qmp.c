@@ -7,12 +7,14 @@
 #include <unistd.h>
 #include "guest/frozen.h"
 #include "guest/graph_permit.h"
+#include "guest/process.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/progress.h"
 
 #define MESSAGE_MAX (4 << 20)
 #define EVENTS_MAX 256
+#define STATUS_MS 3000
 #define FINISH_POLL_MS 5
 #define PROGRESS_POLL_MS 1000
 
@@ -383,6 +385,16 @@ qmp_status(Qmp *qmp, int timeout_ms, GError **error)
     return JSON_NODE_HOLDS_OBJECT(answer)
                ? g_strdup(q_json_string(json_node_get_object(answer), "status", "unknown"))
                : g_strdup("unknown");
+}
+
+char *
+guest_qmp_status(uint32_t vmid, GError **error)
+{
+    if (!guest_running(vmid)) {
+        return g_strdup("stopped");
+    }
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, STATUS_MS, error);
+    return qmp != NULL ? qmp_status(qmp, STATUS_MS, error) : NULL;
 }
 
 JsonNode *

@@ -56,6 +56,10 @@ uint64_t qmp_progress(const Qmp *qmp); /* q_progress_of_process() of its QEMU */
 /** qmp_status: (transfer full): "running", "paused", … */
 char *qmp_status(Qmp *qmp, int timeout_ms, GError **error);
 
+/** guest_qmp_status: (transfer full): "running", "paused", "shutdown", …; "stopped" without
+ *  process; NULL with an error if QEMU does not answer within 3 s. */
+char *guest_qmp_status(uint32_t vmid, GError **error);
+
 /** qmp_device_property: (transfer full): of the device @id; NULL if QEMU does not tell */
 JsonNode *qmp_device_property(Qmp *qmp, const char *id, const char *property, int timeout_ms);
 

@@ -1,3 +1,4 @@
+#include "guest/reconcile.h"
 #include <string.h>
 #include "cfs/queries.h"
 #include "guest/gate.h"

@@ -1,6 +1,7 @@
 #include "guest/record.h"
 #include <string.h>
 #include "guest/frozen.h"
+#include "guest/process.h"
 #include "guest/writes.h"
 
 #define WRITES_WAIT_MS 3000
@@ -85,4 +86,30 @@ guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id, GError 
     }
     g_propagate_prefixed_error(error, g_steal_pointer(&failed), "run record of VM %u: ", vmid);
     return false;
+}
+
+bool
+guest_check_recorded(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_auto(GuestRecord) record = { 0 };
+    GuestProcess process;
+
+    if (!guest_process(vmid, &process)) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "VM %u not running", vmid);
+    }
+    g_autofree char *start_id = guest_process_start_id(process.pid);
+    if (!guest_record_read(cfs, vmid, &record, error)) {
+        return false;
+    }
+    bool is_recorded = record.kind == GUEST_RECORD_OURS && !record.is_void
+                       && g_strcmp0(record.start_id, start_id) == 0;
+    if (is_recorded && record.migrating) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "VM %u is being migrated: try again when that has ended", vmid);
+    }
+    return is_recorded
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "VM %u: the QEMU process on this node is not the recorded one: it can "
+                          "only be stopped",
+                          vmid);
 }

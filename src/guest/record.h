@@ -30,3 +30,7 @@ bool guest_record_void(CfsClient *cfs, uint32_t vmid, GError **error);
 /** guest_record_remove: the node's own clearing, after proof of death; on condition that it is
  * still that start. A record that is gone is fine. */
 bool guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id, GError **error);
+
+/** guest_check_recorded: Errors: Q_ERROR_CONFLICT if the running QEMU is not the one on record,
+ *  or there is none: "VM N not running" */
+bool guest_check_recorded(CfsClient *cfs, uint32_t vmid, GError **error);

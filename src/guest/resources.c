@@ -4,9 +4,9 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 #include "base/sorted.h"
-#include "guest/clone.h"
 #include "guest/cpu.h"
 #include "guest/devices.h"
+#include "guest/disks.h"
 #include "guest/folders.h"
 #include "guest/hook.h"
 #include "guest/host.h"

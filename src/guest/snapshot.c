@@ -551,21 +551,6 @@ guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GErro
     return operation != NULL && delete_snapshot(call, name, force, error);
 }
 
-const char *
-guest_snapshot_partial(const GuestConfig *config)
-{
-    g_autoptr(GPtrArray) names = guest_config_snapshots(config);
-    const char *lock = guest_get(guest_config_main(config), "lock");
-
-    for (guint i = 0;
-         (lock == NULL || q_is_word_of("snapshot snapshot-delete", lock)) && i < names->len; i++) {
-        if (guest_get(guest_config_snapshot(config, names->pdata[i]), "snapstate") != NULL) {
-            return names->pdata[i];
-        }
-    }
-    return NULL;
-}
-
 void
 guest_snapshot_unlock(const GuestCall *call)
 {

@@ -18,11 +18,10 @@ bool guest_snapshot(const GuestCall *call, const char *name, const char *descrip
 /** guest_snapshot_delete: @force: out of the configuration also if a disk's snapshot stays. */
 bool guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GError **error);
 
-/* A section with `snapstate` is the journal entry of a snapshot: the node removes its remains. */
-const char *guest_snapshot_partial(const GuestConfig *config); /* (nullable): its name */
-void guest_snapshot_unlock(const GuestCall *call); /* the lock that its dead task has left */
+/** guest_snapshot_unlock: removes the lock that the dead task of a partial snapshot has left. */
+void guest_snapshot_unlock(const GuestCall *call);
 
-/** guest_snapshot_delete_later: commits such a section for the snapshot @name in @volume. */
+/** guest_snapshot_delete_later: commits a partial snapshot for the snapshot @name in @volume. */
 bool guest_snapshot_delete_later(const GuestCall *call, GuestFile *file, const char *name,
                                  const char *volume, GError **error);
 

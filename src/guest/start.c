@@ -81,27 +81,6 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Start, start_clear)
 
 /* ------------------------------------------------------------------ before the commit */
 
-bool
-guest_enter_gate(const GuestCall *call, bool beside, char **outside, GError **error)
-{
-    g_autoptr(GError) no_gate = NULL;
-
-    if (!guest_check_not_frozen(call->vmid, error)) {
-        return false;
-    }
-    *outside = gate_here(&no_gate);
-    if (*outside != NULL) {
-        return gate_notes_begin_task(call->vmid, beside ? GATE_TASK_BESIDE : GATE_TASK_OWNS, error)
-               && gate_enter(call->generation, call->vmid, error);
-    }
-    if (guest_is_guarded(call)) {
-        return q_propagate_error(error, &no_gate);
-    }
-    guest_say(call, "WARN: this node has no cgroup2 (%s): the VM cannot be under HA",
-              no_gate->message);
-    return true;
-}
-
 /* A QEMU that has powered off, but that nobody told to quit, is not running for its user. */
 static bool
 check_not_running(const GuestCall *call, GError **error)

@@ -4,7 +4,7 @@
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/hardware.h"
-#include "guest/migrate/migrate_priv.h"
+#include "guest/migration.h"
 #include "guest/release.h"
 #include "guest/volume_file.h"
 #include "storage/core/type.h"
@@ -157,29 +157,6 @@ guest_state_load(const GuestCall *call, Qmp *qmp, const char *path, GError **err
     json_object_set_string_member(arguments, "uri", "fd:" FD_NAME);
     return qmp_do_long(qmp, "migrate-incoming", arguments, STALL_MS, error)
            && wait_for(call, qmp, false, NULL, error);
-}
-
-char *
-guest_running_machine(uint32_t vmid, GError **error)
-{
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
-    JsonObject *arguments;
-
-    if (qmp == NULL) {
-        return NULL;
-    }
-    arguments = json_object_new();
-    json_object_set_string_member(arguments, "path", "/machine");
-    json_object_set_string_member(arguments, "property", "type");
-    g_autoptr(JsonNode) type = qmp_command(qmp, "qom-get", arguments, QMP_COMMAND_MS, error);
-    if (type == NULL) {
-        return NULL;
-    }
-    char *name = json_node_dup_string(type);
-    if (name != NULL && g_str_has_suffix(name, "-machine")) {
-        name[strlen(name) - strlen("-machine")] = '\0';
-    }
-    return name;
 }
 
 /* QEMU would refuse, too, but only when a volume has been made, and by an address. */

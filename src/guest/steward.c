@@ -9,6 +9,7 @@
 #include "guest/onboot.h"
 #include "guest/operation/operation.h"
 #include "guest/paused.h"
+#include "guest/reconcile.h"
 #include "sys/log.h"
 
 #define ROUND_S 60

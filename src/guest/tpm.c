@@ -3,12 +3,11 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/mount.h>
 #include <unistd.h>
 #include "guest/core/block_address.h"
 #include "guest/core/volumes.h"
 #include "guest/launch.h"
-#include "guest/lifecycle_priv.h"
+#include "storage/storage.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
@@ -241,15 +240,4 @@ guest_tpm_prepare_migration(CfsClient *cfs, const GuestFile *file, GError **erro
 
     return set != NULL
            && ((storage != NULL && !storage_is_shared(storage)) || rewrite_export(path, error));
-}
-
-void
-guest_tpm_remove_files(uint32_t vmid)
-{
-    g_autofree char *path = qmp_socket_path(vmid, "tpmstate");
-    g_autofree char *socket = qmp_socket_path(vmid, "qmp-tpm");
-
-    umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW); /* a killed daemon leaves its mount */
-    unlink(path);
-    unlink(socket);
 }

@@ -1,7 +1,7 @@
 #pragma once
+#include "guest/call.h"
 #include "guest/file.h"
 #include "guest/core/qemu_args.h"
-#include "guest/lifecycle.h"
 #include "guest/qmp.h"
 
 /*
@@ -25,5 +25,3 @@ Qmp *guest_tpm_connect(uint32_t vmid, GError **error);
  * the migration's lock, which excludes snapshots, and before the target starts.
  */
 bool guest_tpm_prepare_migration(CfsClient *cfs, const GuestFile *file, GError **error);
-
-void guest_tpm_remove_files(uint32_t vmid); /* after the programs have exited */

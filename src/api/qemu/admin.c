@@ -1,6 +1,7 @@
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/operation/operation.h"
+#include "guest/operation/write.h"
 #include "guest/qmp.h"
 #include "guest/record.h"
 #include "ops/vm/recover.h"

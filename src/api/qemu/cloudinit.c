@@ -5,6 +5,7 @@
 #include "base/property_string.h"
 #include "base/sorted.h"
 #include "guest/cloudinit.h"
+#include "guest/cloudinit_update.h"
 
 #define UPDATE_MS 120000
 #define CLOUDINIT "/nodes/{node}/qemu/{vmid}/cloudinit"

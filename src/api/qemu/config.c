@@ -17,6 +17,7 @@
 #include "guest/disks.h"
 #include "guest/host.h"
 #include "guest/operation/stored.h"
+#include "guest/operation/write.h"
 #include "guest/pci.h"
 #include "guest/plug.h"
 #include "replication/state/files.h"

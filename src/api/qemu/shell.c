@@ -8,6 +8,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "guest/agent.h"
 #include "guest/qmp.h"
+#include "guest/record.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 

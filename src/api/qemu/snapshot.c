@@ -3,6 +3,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "guest/core/snapshot.h"
 #include "guest/operation/operation.h"
+#include "guest/operation/write.h"
 #include "guest/snapshot.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"

@@ -173,3 +173,18 @@ guest_forget_state(GuestSection *main, GPtrArray *freed)
         guest_set(main, keys[i], NULL);
     }
 }
+
+const char *
+guest_snapshot_partial(const GuestConfig *config)
+{
+    g_autoptr(GPtrArray) names = guest_config_snapshots(config);
+    const char *lock = guest_get(guest_config_main(config), "lock");
+
+    for (guint i = 0;
+         (lock == NULL || q_is_word_of("snapshot snapshot-delete", lock)) && i < names->len; i++) {
+        if (guest_get(guest_config_snapshot(config, names->pdata[i]), "snapstate") != NULL) {
+            return names->pdata[i];
+        }
+    }
+    return NULL;
+}

@@ -41,3 +41,6 @@ void guest_forget_state(GuestSection *main, GPtrArray *freed);
 /** guest_snapshot_is_newer: the snapshot @section was begun after @created_s (0: unknown), so a
  *  volume's snapshot of that time is not part of it. */
 bool guest_snapshot_is_newer(const GuestSection *section, int64_t created_s);
+
+/* A section with `snapstate` is the journal entry of a snapshot: the node removes its remains. */
+const char *guest_snapshot_partial(const GuestConfig *config); /* (nullable): its name */

@@ -1,5 +1,7 @@
 #include "guest/core/volumes.h"
 #include <string.h>
+#include "base/sorted.h"
+#include "guest/core/pending.h"
 
 char *
 guest_volume_of(const GuestSection *section, const char *key)
@@ -226,4 +228,47 @@ guest_volume_is_exclusive(const GuestSection *section, const char *key, uint32_t
     return !guest_key_is_disk(guest_key_find(key, NULL))
            || (!q_property_bool(options, "shared", false)
                && !q_property_bool(options, "ro", false));
+}
+
+static void
+collect_owned(const GuestSection *section, uint32_t vmid, GHashTable *found)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const GuestKey *key = guest_key_find(keys->pdata[i], NULL);
+        g_autoptr(QPropertyString) string = NULL;
+        const char *file = NULL;
+
+        if (key != NULL && key->properties != NULL
+            && (guest_key_is_disk(key) || key->properties == guest_unused_rows
+                || key->properties == guest_efidisk_rows || key->properties == guest_tpm_rows)) {
+            string = guest_get_properties(section, keys->pdata[i], NULL);
+            file = string != NULL ? q_property_get(string, "file", NULL) : NULL;
+        } else if (key != NULL && strcmp(key->name, "vmstate") == 0) {
+            file = guest_get(section, "vmstate");
+        }
+        if (file != NULL && guest_volume_is_owned(file, vmid)) {
+            g_hash_table_add(found, g_strdup(file));
+        }
+    }
+}
+
+GPtrArray *
+guest_disks_owned(const GuestConfig *config, uint32_t vmid)
+{
+    g_autoptr(GHashTable) found = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GPtrArray) snapshots = guest_config_snapshots(config);
+    GPtrArray *list = g_ptr_array_new_with_free_func(g_free);
+
+    collect_owned(guest_config_main(config), vmid, found);
+    collect_owned(guest_config_pending(config), vmid, found);
+    for (guint i = 0; i < snapshots->len; i++) {
+        collect_owned(guest_config_snapshot(config, snapshots->pdata[i]), vmid, found);
+    }
+    g_autoptr(GPtrArray) names = q_sorted_keys(found);
+    for (guint i = 0; i < names->len; i++) {
+        g_ptr_array_add(list, g_strdup(names->pdata[i]));
+    }
+    return list;
 }

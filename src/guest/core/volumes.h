@@ -46,3 +46,7 @@ bool guest_volume_is_internal(const char *volume);
 /** guest_volume_is_exclusive: whether nobody but guest @vmid has any business writing the volume of
  *  @key: it is its own, it writes it, and it is not said to be shared with others. */
 bool guest_volume_is_exclusive(const GuestSection *section, const char *key, uint32_t vmid);
+
+/** guest_disks_owned: (transfer full) (element-type utf8): every volume in all sections of @config
+ *  that belongs to @vmid, each once */
+GPtrArray *guest_disks_owned(const GuestConfig *config, uint32_t vmid);

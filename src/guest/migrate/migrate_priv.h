@@ -1,9 +1,9 @@
 #pragma once
 #include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate.h"
+#include "guest/migration.h"
 
 #define MIGRATE_OBJECT "migration-tls"
-#define MIGRATE_UNLIMITED_BYTES_S ((int64_t)10 << 30)
 
 /* Who moves from where to where. */
 typedef struct {
@@ -45,11 +45,9 @@ void migrate_tls_remove(Qmp *qmp, uint32_t vmid); /* @qmp (nullable) */
  *  QEMU's own. */
 bool migrate_tls_stop(Qmp *qmp, GError **error);
 
-bool migrate_set_capabilities(Qmp *qmp, const char *const *names, bool on, GError **error);
 /** migrate_set_channels: switches multifd on, or with 0 off. QEMU remembers it from its last
  *  migration. */
 bool migrate_set_channels(Qmp *qmp, int channels, GError **error);
-bool migrate_query(Qmp *qmp, MigrationProgress *progress, GError **error);
 
 /** migrate_query_source: as migrate_query(), where the guest goes from. A guest that once came by a
  *  migration says "completed" of that until it leaves: here that is MIGRATION_QEMU_NONE. */

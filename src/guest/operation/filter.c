@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "guest/copy.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -273,8 +272,8 @@ add_efi_disk(GPtrArray *drives, const GuestSection *config)
     }
 }
 
-static GPtrArray *
-find_disks(Qmp *qmp, const GuestSection *config, LiveOwner owner, GError **error)
+GPtrArray *
+live_disks_of(Qmp *qmp, const GuestSection *config, LiveOwner owner, GError **error)
 {
     g_autoptr(GPtrArray) drives = guest_drives(config, error);
     g_autoptr(GHashTable) threads = drives != NULL ? find_threads(qmp, error) : NULL;
@@ -305,13 +304,13 @@ find_disks(Qmp *qmp, const GuestSection *config, LiveOwner owner, GError **error
 GPtrArray *
 live_disks(Qmp *qmp, const GuestSection *config, GError **error)
 {
-    return find_disks(qmp, config, LIVE_REPLICATION, error);
+    return live_disks_of(qmp, config, LIVE_REPLICATION, error);
 }
 
 GPtrArray *
 live_backup_disks(Qmp *qmp, const GuestSection *config, GError **error)
 {
-    return find_disks(qmp, config, LIVE_BACKUP, error);
+    return live_disks_of(qmp, config, LIVE_BACKUP, error);
 }
 
 /* ------------------------------------------------------------------ bitmaps */
@@ -767,18 +766,4 @@ live_release(Qmp *qmp, GPtrArray *disks, bool held, GError **error)
         out = release_disk(qmp, disks->pdata[i], out ? error : NULL) && out;
     }
     return out;
-}
-
-bool
-live_release_all(const GuestCall *call, LiveOwner owner, GError **error)
-{
-    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
-    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(call->cfs, error) : NULL;
-    const GuestSection *config = file != NULL ? guest_config_main(file->config) : NULL;
-    g_autoptr(Qmp) qmp = set != NULL && guest_disks_answer(set, config, error)
-                             ? qmp_connect(call->vmid, QMP_CONNECT_MS, error)
-                             : NULL;
-    g_autoptr(GPtrArray) disks = qmp != NULL ? find_disks(qmp, config, owner, error) : NULL;
-
-    return disks != NULL && (disks->len == 0 || live_release(qmp, disks, true, error));
 }

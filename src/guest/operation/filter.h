@@ -1,6 +1,5 @@
 #pragma once
 #include "guest/core/drive.h"
-#include "guest/lifecycle.h"
 #include "guest/qmp.h"
 
 /*
@@ -35,6 +34,9 @@ GPtrArray *live_disks(Qmp *qmp, const GuestSection *config, GError **error);
 
 /** live_backup_disks: the same for a backup, with the EFI disk. */
 GPtrArray *live_backup_disks(Qmp *qmp, const GuestSection *config, GError **error);
+
+/** live_disks_of: one of those two, by @owner. */
+GPtrArray *live_disks_of(Qmp *qmp, const GuestSection *config, LiveOwner owner, GError **error);
 
 bool live_has_discards(const LiveDisk *disk); /* its option discard=on */
 
@@ -78,6 +80,3 @@ char *live_export_name(const LiveDisk *disk, bool is_saved);
  *  fine. @held: live_hold() was called, or may have been. Returns: false if the filter could not be
  * taken out (it does no harm) */
 bool live_release(Qmp *qmp, GPtrArray *disks, bool held, GError **error);
-
-/** live_release_all: the same for all disks of the running VM, with its own connection. */
-bool live_release_all(const GuestCall *call, LiveOwner owner, GError **error);

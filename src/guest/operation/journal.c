@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/operation/operation_priv.h"
+#include "guest/process.h"
 #include "sys/clock.h"
 
 /*

@@ -1,6 +1,6 @@
 #include <string.h>
 #include <unistd.h>
-#include "guest/disks.h"
+#include "guest/core/volumes.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/process.h"
 #include "sys/clock.h"

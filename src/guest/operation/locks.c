@@ -1,4 +1,3 @@
-#include "guest/lifecycle_priv.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/sync.h"
 #include "sys/file_shared.h"
@@ -148,4 +147,17 @@ lock_take(const GuestCall *call, const OperationRow *row, LockKind kind, Operati
                     vmid, other);
     }
     return NULL;
+}
+
+bool
+guest_file_check_lock(const GuestFile *file, bool skiplock, GError **error)
+{
+    const char *lock = guest_get(guest_config_main(file->config), "lock");
+
+    if (lock == NULL || skiplock) {
+        return true;
+    }
+    g_autofree char *holder = operation_with_lock(file->vmid, lock);
+    return q_set_error(error, Q_ERROR_BUSY, "VM is locked (%s)%s%s", lock,
+                       holder != NULL ? " by " : "", holder != NULL ? holder : "");
 }

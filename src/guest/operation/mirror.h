@@ -4,7 +4,8 @@
 /*
  * QEMU's mirror jobs, for disk copies and for synchronous replication. They are write-blocking: a
  * write that the guest sees completed is on both sides. A job stays in QEMU until mirror_end(), so
- * its result does not depend on a connection to the monitor.
+ * its result does not depend on a connection to the monitor. That function may have to pause the
+ * VM, so it is in guest/graph_cleanup.h.
  */
 typedef struct {
     const char *id;
@@ -27,25 +28,12 @@ bool mirror_start_job(Qmp *qmp, const char *target, const MirrorOptions *options
 /** mirror_list: (transfer full) (element-type JsonObject): the rows of query-block-jobs whose ID
  *  matches the regular expression @pattern. */
 GPtrArray *mirror_list(Qmp *qmp, const char *pattern, GError **error);
+bool mirror_has_status(JsonObject *job, const char *words); /* one of them: "ready standby" */
 bool mirror_is_ready(JsonObject *job);
 const char *mirror_failure(JsonObject *job); /* (nullable) */
 
-/**
- * mirror_end:
- * @pivot: the drive continues on the target of a job that is ready
- * @failure: (out) (optional) (transfer full): why a target is not complete
- *
- * Ends the jobs that match @pattern, if there are any. Their targets stay open. Call it without a
- * connection to the monitor. Returns: false if one may still run
- */
-bool mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, GError **error);
-
 /** mirror_remove_targets: closes the NBD nodes whose names begin with @prefix. */
 bool mirror_remove_targets(uint32_t vmid, const char *prefix, GError **error);
-
-/** mirror_abort: ends the jobs whose IDs begin with @prefix in any state, and closes the NBD nodes
- *  whose names do. Pauses the VM for that, if there is a job. */
-bool mirror_abort(uint32_t vmid, const char *prefix, GError **error);
 
 /* The subject of a live migration's EFFECT_FILTER, and the prefix of its jobs and nodes. */
 #define MIRROR_MIGRATION "migration"

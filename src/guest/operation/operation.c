@@ -3,6 +3,7 @@
 #include "guest/graph_permit.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation_priv.h"
+#include "guest/process.h"
 #include "guest/snapshot.h"
 #include "sys/clock.h"
 #include "sys/process.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include <signal.h>
+#include "guest/call.h"
 #include "guest/file.h"
-#include "guest/lifecycle.h"
 #include "guest/operation/core/effect.h"
 
 /*
@@ -91,6 +91,9 @@ bool operation_is_interrupted(uint32_t vmid); /* and has waited long enough */
 /** operation_with_lock: (transfer full) (nullable): "a backup (task UPID)", if an operation with
  *  `lock: @word` is running. */
 char *operation_with_lock(uint32_t vmid, const char *word);
+
+/** guest_file_check_lock: Errors: Q_ERROR_BUSY "VM is locked (backup)" */
+bool guest_file_check_lock(const GuestFile *file, bool skiplock, GError **error);
 
 void operation_cancel_reboot(uint32_t vmid); /* the VM is not started again */
 

@@ -3,9 +3,7 @@
 #include <sys/stat.h>
 #include "cfs/queries.h"
 #include "guest/core/volumes.h"
-#include "guest/disks.h"
 #include "guest/history.h"
-#include "guest/lifecycle_priv.h"
 #include "guest/operation/operation_priv.h"
 #include "storage/reserve.h"
 #include "storage/volume.h"

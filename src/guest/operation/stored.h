@@ -31,10 +31,6 @@ bool operation_amend(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const char *tex
                      OperationUpdate update, uint64_t *version, GError **error);
 bool operation_journal_has_changed(CfsClient *cfs, uint32_t vmid, uint64_t version);
 
-/** operation_write: guest_file_write() with @update. */
-bool operation_write(const GuestCall *call, GuestFile *file, OperationUpdate update,
-                     GError **error);
-
 /** operation_reserve_vm: creates the VM's configuration with only `lock: @word`. The VM is removed
  *  unless that lock is removed. */
 bool operation_reserve_vm(const GuestCall *call, const char *word, GError **error);

@@ -8,6 +8,7 @@
 #include "guest/disks.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation_priv.h"
+#include "guest/operation/write.h"
 #include "guest/release.h"
 #include "guest/snapshot.h"
 #include "storage/core/storage_cfg.h"

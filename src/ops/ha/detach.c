@@ -3,6 +3,7 @@
 #include <syslog.h>
 #include "guest/core/pending.h"
 #include "guest/core/volumes.h"
+#include "guest/operation/write.h"
 #include "guest/resources.h"
 #include "ha/core/explain.h"
 #include "ha/core/view.h"

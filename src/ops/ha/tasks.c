@@ -4,6 +4,7 @@
 #include "cfs/conditions.h"
 #include "guest/frozen.h"
 #include "guest/migrate/migrate.h"
+#include "guest/operation/operation.h"
 #include "guest/resources.h"
 #include "ha/commit.h"
 #include "ha/core/planned_move.h"

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "guest/file.h"
+#include "guest/operation/operation.h"
 #include "ha/core/probe.h"
 #include "ops/ha/files.h"
 #include "ops/update/request.h"

@@ -6,6 +6,7 @@
 #include "guest/disks.h"
 #include "guest/gate.h"
 #include "guest/operation/stored.h"
+#include "guest/operation/write.h"
 #include "guest/record.h"
 #include "guest/release.h"
 #include "ops/ha/files.h"

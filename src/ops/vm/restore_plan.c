@@ -4,6 +4,7 @@
 #include "guest/core/qemu_args.h"
 #include "guest/core/volumes.h"
 #include "guest/lifecycle.h"
+#include "guest/operation/operation.h"
 #include "ops/vm/create.h"
 #include "ops/vm/restore.h"
 #include "storage/core/storage_key.h"

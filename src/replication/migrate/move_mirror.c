@@ -2,6 +2,7 @@
 #include <string.h>
 #include "guest/copy.h"
 #include "guest/core/volumes.h"
+#include "guest/disks.h"
 #include "guest/operation/mirror.h"
 #include "replication/source/run_priv.h"
 #include "replication/sync/sync_mirror.h"

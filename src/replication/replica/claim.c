@@ -9,6 +9,7 @@
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/operation/stored.h"
+#include "guest/operation/write.h"
 #include "guest/snapshot.h"
 #include "guest/sync.h"
 #include "replication/state/call.h"

@@ -7,6 +7,7 @@
 #include "guest/history.h"
 #include "guest/hold.h"
 #include "guest/operation/operation.h"
+#include "guest/operation/write.h"
 #include "guest/release.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/diverged.h"

@@ -1,3 +1,4 @@
+#include "guest/graph_cleanup.h"
 #include "replication/source/run_priv.h"
 #include "guest/history.h"
 #include "guest/operation/filter.h"

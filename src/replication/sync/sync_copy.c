@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "guest/changes.h"
 #include "guest/core/volumes.h"
+#include "guest/graph_cleanup.h"
 #include "guest/history.h"
 #include "replication/replica/claim.h"
 #include "replication/wire/holes.h"

@@ -1,6 +1,7 @@
 #include "replication/sync/sync_mirror.h"
 #include <string.h>
 #include "guest/core/volumes.h"
+#include "guest/graph_cleanup.h"
 #include "guest/operation/mirror.h"
 #include "guest/sync.h"
 #include "replication/sync/sync_nbd.h"

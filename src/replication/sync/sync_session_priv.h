@@ -1,4 +1,5 @@
 #pragma once
+#include "guest/process.h"
 #include "replication/sync/sync_copy.h"
 #include "storage/storage.h"
 

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "guest/branches.h"
+#include "guest/core/snapshot.h"
 #include "guest/snapshot.h"
 #include "replication/replica/diverged.h"
 #include "replication/state/files.h"

@@ -7,6 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "guest/copy.h"
+#include "guest/graph_cleanup.h"
 #include "guest/host.h"
 #include "guest/operation/mirror.h"
 #include "guest/process.h"

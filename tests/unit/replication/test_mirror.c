@@ -1,6 +1,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include "guest/graph_cleanup.h"
 #include "guest/operation/mirror.h"
 #include "guest/operation/operation.h"
 #include "replication/sync/sync_mirror.h"
