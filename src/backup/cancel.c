@@ -1,5 +1,6 @@
 #include "backup/cancel.h"
 #include <string.h>
+#include "guest/effects.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation.h"
 #include "ha/core/planned_move.h"
@@ -127,7 +128,7 @@ backup_cancel(CfsClient *cfs, uint32_t vmid, GError **error)
 {
     signal_worker(vmid, OPERATION_CANCEL_SIGNAL, CANCEL_WAIT_MS);
     signal_worker(vmid, SIGKILL, KILL_WAIT_MS);
-    GuestCall call = { .cfs = cfs, .vmid = vmid, .say = guest_say_nothing };
+    GuestCall call = { .cfs = cfs, .vmid = vmid, .undo = &guest_effects, .say = guest_say_nothing };
     g_autoptr(Operation) cleanup = operation_begin(&call, OPERATION_CLEANUP, error);
     return cleanup != NULL;
 }

@@ -23,6 +23,8 @@ struct GuestCall {
     bool requested;      /* by a user, which is consent to disks of unknown origin (A8) */
     bool replaces_disks; /* a hold skips both: its caller begins the branch once the new disks are
                             in place */
+    /** undo: &guest_effects (guest/effects.h); no operation begins without it */
+    const struct UndoTable *undo;
     void (*say)(const char *line,
                 gpointer data); /* a line for the task log; NULL: standard output */
     gpointer data;

@@ -11,7 +11,6 @@
 #include "guest/nfs_writes.h"
 #include "guest/operation/filter.h"
 #include "guest/operation/mirror.h"
-#include "guest/operation/operation_priv.h"
 #include "guest/precopy.h"
 #include "storage/volume.h"
 #include "sys/clock.h"

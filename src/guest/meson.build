@@ -27,5 +27,6 @@ guest = static_library('guest',
   'operation/operation.c', 'operation/recovery.c', 'operation/stored.c', 'operation/undo.c', 'operation/undo_stored.c',
   'graph_permit.c',
   'call.c', 'cloudinit_update.c', 'graph_cleanup.c', 'migration.c', 'operation/write.c',
+  'effects.c', 'start_task.c', 'operation/run_state.c',
   guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

@@ -5,17 +5,18 @@
 #include "guest/cluster_shutdown.h"
 #include "guest/core/drive.h"
 #include "guest/core/node_config.h"
+#include "guest/effects.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation.h"
 #include "guest/resources.h"
+#include "guest/start_task.h"
 #include "storage/core/type.h"
 #include "storage/state.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
-#include "task/task.h"
 
 /* Whom this boot has started, a line each, then DONE; gone with the power. Whoever is restarted in
  * the middle goes on there. */
@@ -25,7 +26,6 @@
 #define MARK_MAX (1 << 20)
 #define DELAY_S 3
 #define DOWN_S 180
-#define START_METHOD "POST /nodes/{node}/qemu/{vmid}/status/start"
 
 /* How long a start at boot waits. After that it is tried, so that its task log has the reason. */
 enum {
@@ -81,32 +81,6 @@ wants_start(CfsClient *cfs, uint32_t vmid, Entry *entry)
     }
     *entry = read_entry(vmid, section, "up", DELAY_S);
     return true;
-}
-
-void
-guest_start_by_task(CfsClient *cfs, uint32_t vmid)
-{
-    g_autofree char *id = g_strdup_printf("%u", vmid);
-    g_autoptr(JsonObject) arguments = json_object_new();
-    g_autoptr(GError) error = NULL;
-    TaskSpec spec = { .type = "qmstart",
-                      .id = id,
-                      .user = "root@pam",
-                      .method = START_METHOD,
-                      .arguments = arguments };
-
-    json_object_set_string_member(arguments, "node", cfs_client_node(cfs));
-    json_object_set_string_member(arguments, "vmid", id);
-    json_object_set_int_member(arguments, "automatic", 1);
-    /* A power cut, or a killed backup in stop mode, leaves the VM locked. */
-    operation_end(operation_begin_within(&(GuestCall){ cfs, vmid, .say = guest_say_nothing },
-                                         OPERATION_CLEANUP, 0, NULL));
-    g_autofree char *upid = task_start(&spec, &error);
-    if (upid == NULL) {
-        q_warn("VM %u: cannot be started: %s", vmid, error->message);
-    } else {
-        q_info("VM %u: started at boot: %s", vmid, upid);
-    }
 }
 
 /* (transfer full): its lines; NULL: everybody has been started */
@@ -365,7 +339,7 @@ guest_onboot(CfsClient *cfs)
             return;
         }
         if (wants_start(cfs, entry.vmid, &entry)) { /* that may have changed while it waited */
-            guest_start_by_task(cfs, entry.vmid);
+            guest_start_by_task(&(GuestCall){ cfs, entry.vmid, .undo = &guest_effects });
             sleep(entries->len > 0 ? entry.delay_s : 0);
         }
     }
@@ -414,6 +388,7 @@ end_one(gpointer data)
         .vmid = entry->vmid,
         .skiplock = true,
         .timeout_s = (int)entry->delay_s,
+        .undo = &guest_effects,
         .say = print_line,
     };
 

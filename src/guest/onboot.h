@@ -16,9 +16,6 @@ void guest_onboot(CfsClient *cfs);
 /** guest_storage_is_ready: whether a start at boot that has waited @waited_s should be tried. */
 bool guest_storage_is_ready(CfsClient *cfs, uint32_t vmid, int64_t waited_s);
 
-/** guest_start_by_task: for a daemon, which cannot start a guest itself. What fails is logged. */
-void guest_start_by_task(CfsClient *cfs, uint32_t vmid);
-
 /**
  * guest_end_with_host:
  *

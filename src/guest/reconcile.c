@@ -1,6 +1,7 @@
 #include "guest/reconcile.h"
 #include <string.h>
 #include "cfs/queries.h"
+#include "guest/effects.h"
 #include "guest/gate.h"
 #include "guest/frozen.h"
 #include "guest/hook.h"
@@ -77,7 +78,7 @@ static void
 end_unrecorded(CfsClient *cfs, uint32_t vmid, bool *later, GError **error)
 {
     g_autoptr(Operation) lock = operation_try(vmid);
-    GuestCall call = { .cfs = cfs, .vmid = vmid, .say = say_log };
+    GuestCall call = { .cfs = cfs, .vmid = vmid, .undo = &guest_effects, .say = say_log };
     g_auto(GuestRecord) record = { 0 };
     GuestProcess process;
 
@@ -103,7 +104,7 @@ static void
 clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
 {
     g_autoptr(Operation) lock = operation_try(run->vmid);
-    GuestCall call = { .cfs = cfs, .vmid = run->vmid, .say = say_log };
+    GuestCall call = { .cfs = cfs, .vmid = run->vmid, .undo = &guest_effects, .say = say_log };
 
     /* Under the lock nobody starts it; empty gate and no process: it is dead, we know it. */
     if (lock == NULL || !guest_end_orphans(&call, error) || guest_running(run->vmid)
@@ -149,7 +150,9 @@ clear_traces(CfsClient *cfs, GHashTable *pid_files, GHashTable *local, GPtrArray
 
     g_hash_table_iter_init(&iter, pid_files);
     while (g_hash_table_iter_next(&iter, &key, NULL)) {
-        GuestCall call = { .cfs = cfs, .vmid = GPOINTER_TO_UINT(key), .say = say_log };
+        GuestCall call = {
+            .cfs = cfs, .vmid = GPOINTER_TO_UINT(key), .undo = &guest_effects, .say = say_log
+        };
         const CfsRun *run = cfs_runs_find(runs, call.vmid);
 
         if (g_hash_table_contains(local, key)

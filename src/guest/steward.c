@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include "cfs/conditions.h"
 #include "guest/ballooning.h"
+#include "guest/effects.h"
 #include "guest/frozen.h"
 #include "guest/import_hold.h"
 #include "guest/lifecycle_priv.h"
@@ -51,7 +52,9 @@ retry_storage_errors(CfsClient *cfs)
 
     for (guint i = 0; pauses != NULL && i < pauses->len; i++) {
         const GuestPause *pause = pauses->pdata[i];
-        GuestCall call = { .cfs = cfs, .vmid = pause->vmid, .say = guest_say_nothing };
+        GuestCall call = {
+            .cfs = cfs, .vmid = pause->vmid, .undo = &guest_effects, .say = guest_say_nothing
+        };
         g_autoptr(Operation) idle =
             g_str_equal(pause->state, "io-error") && !guest_is_frozen(call.vmid)
                 ? operation_try(call.vmid)
@@ -79,7 +82,7 @@ reconcile(GTask *task, gpointer source, gpointer program, GCancellable *cancella
     }
     if (cfs != NULL && guest_migrate_settle(cfs, &unsettled, &error)
         && guest_reconcile(cfs, &unsettled, &error)) {
-        operation_recover_all(cfs);
+        operation_recover_all(cfs, &guest_effects);
         retry_storage_errors(cfs);
         g_task_return_int(task, unsettled);
     } else {
@@ -127,7 +130,7 @@ delete_leftovers(GTask *task, gpointer source, gpointer program, GCancellable *c
     g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
 
     if (cfs != NULL) {
-        operation_delete_leftovers(cfs);
+        operation_delete_leftovers(cfs, &guest_effects);
     }
     g_task_return_boolean(task, TRUE);
 }

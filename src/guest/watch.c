@@ -10,6 +10,7 @@
 #include "base/property_string.h"
 #include "guest/changes.h"
 #include "guest/crash.h"
+#include "guest/effects.h"
 #include "guest/frozen.h"
 #include "guest/kill_mark.h"
 #include "guest/operation/operation.h"
@@ -116,7 +117,8 @@ keep_and_quit(gpointer data)
 {
     g_autofree Ending *ending = data;
     const GuestProcess *process = &ending->process;
-    g_autoptr(Operation) operation = operation_begin_recovery(&(GuestCall){ .vmid = ending->vmid });
+    GuestCall call = { .vmid = ending->vmid, .undo = &guest_effects };
+    g_autoptr(Operation) operation = operation_begin_recovery(&call);
     g_autoptr(Qmp) qmp = qmp_connect(ending->vmid, QMP_CONNECT_MS, NULL);
     /* Else the monitor is that of the next start. */
     bool heard = qmp != NULL && q_process_alive(process->pid, process->start_ticks);

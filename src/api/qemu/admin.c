@@ -1,5 +1,6 @@
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
+#include "guest/effects.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
 #include "guest/qmp.h"
@@ -22,7 +23,9 @@ unlock_run(ApiCall *call, const void *data, GError **error)
 {
     const AdminArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
-    GuestCall guest = { .cfs = cfs, .vmid = args->vmid, .say = api_say, .data = call };
+    GuestCall guest = {
+        .cfs = cfs, .vmid = args->vmid, .undo = &guest_effects, .say = api_say, .data = call
+    };
     g_autoptr(Operation) operation = NULL;
     g_autoptr(GuestFile) file =
         cfs != NULL ? operation_begin_read(&guest, OPERATION_CLEANUP, &operation, error) : NULL;

@@ -15,6 +15,7 @@
 #include "guest/core/qemu_args.h"
 #include "guest/devices.h"
 #include "guest/disks.h"
+#include "guest/effects.h"
 #include "guest/host.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
@@ -438,9 +439,11 @@ gives_state_up(const Setting *setting)
 static GuestCall
 guest_of(const Setting *setting)
 {
-    return (GuestCall){
-        .cfs = setting->cfs, .vmid = setting->args->vmid, .say = api_say, .data = setting->call
-    };
+    return (GuestCall){ .cfs = setting->cfs,
+                        .vmid = setting->args->vmid,
+                        .undo = &guest_effects,
+                        .say = api_say,
+                        .data = setting->call };
 }
 
 static bool
@@ -678,7 +681,9 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     if (g_hash_table_size(args->keys) == 0 && args->delete == NULL && args->revert == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "no options specified");
     }
-    GuestCall guest = { .cfs = cfs, .vmid = args->vmid, .say = api_say, .data = call };
+    GuestCall guest = {
+        .cfs = cfs, .vmid = args->vmid, .undo = &guest_effects, .say = api_say, .data = call
+    };
     g_autoptr(Operation) operation = NULL;
     g_autoptr(GuestFile) file =
         operation_begin_read(&guest, OPERATION_CONFIGURE, &operation, error);

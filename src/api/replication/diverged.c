@@ -1,5 +1,6 @@
 #include "api/replication/methods.h"
 #include "api/files.h"
+#include "guest/effects.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_restore.h"
 #include "storage/core/volume_id.h"
@@ -221,8 +222,8 @@ static JsonNode *
 restore_run(ApiCall *call, const void *data, GError **error)
 {
     const DivergedArgs *args = data;
-    GuestCall guest = { api_cfs(call, error), diverged_vmid(args->name), .say = api_say,
-                        .data = call };
+    GuestCall guest = { api_cfs(call, error), diverged_vmid(args->name), .undo = &guest_effects,
+                        .say = api_say, .data = call };
     g_autofree char *path = g_strdup_printf("/vms/%u", guest.vmid);
     DivergedRestore options = { args->name, api_may(call, path, "VM.Migrate"), args->force };
 

@@ -4,6 +4,7 @@
 #include "api/files.h"
 #include "api/replication/removal.h"
 #include "api/storage/storage_priv.h"
+#include "guest/effects.h"
 #include "guest/file.h"
 #include "guest/operation/stored.h"
 #include "storage/durability.h"
@@ -684,7 +685,8 @@ lock_owner(ApiCall *call, StorageSet *set, const char *volid, Operation **lock, 
     if (path == NULL || vmid == 0 || g_strcmp0(content, "images") != 0) {
         return path != NULL;
     }
-    GuestCall guest = { api_cfs(call, NULL), vmid, .say = ops_say, .data = api_ops(call) };
+    GuestCall guest = { api_cfs(call, NULL), vmid, .undo = &guest_effects, .say = ops_say,
+                        .data = api_ops(call) };
     *lock = operation_begin_within(&guest, OPERATION_CLEANUP, OWNER_LOCK_MS, error);
     return (*lock != NULL && operation_check_unreserved(guest.cfs, set, vmid, volid, error))
            || q_prefix_error(error, "cannot delete '%s' while a task of VM %u runs: ", volid, vmid);

@@ -1,10 +1,8 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/graph_permit.h"
-#include "guest/lifecycle_priv.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/process.h"
-#include "guest/snapshot.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "task/task.h"
@@ -293,7 +291,7 @@ settle(Operation *operation, GError **error)
     }
     if (is_first) {
         undo_stored(call, NULL, !is_urgent, NULL); /* the node reports what stays */
-        guest_snapshot_unlock(call);
+        call->undo->unlock_snapshot(call);
     }
     return true;
 }
@@ -304,7 +302,8 @@ enter(Operation *pushed, int wait_ms, GError **error)
 {
     g_autoptr(Operation) operation = pushed;
 
-    if (!take_locks(operation, wait_ms, error) || !settle(operation, error)
+    if (!undo_check_table(&operation->call, error) || !take_locks(operation, wait_ms, error)
+        || !settle(operation, error)
         || (operation->row->run_state == OPERATION_EXCLUSIVE
             && !take_run_state(operation, wait_ms, error))) {
         return NULL;

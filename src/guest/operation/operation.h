@@ -3,6 +3,7 @@
 #include "guest/call.h"
 #include "guest/file.h"
 #include "guest/operation/core/effect.h"
+#include "guest/operation/undo.h"
 
 /*
  * The one way to work on a VM: docs/internals/operations.md.
@@ -85,6 +86,7 @@ bool operation_has_paused(uint32_t vmid); /* an operation has paused the VM, and
 bool operation_has_journal(uint32_t vmid, OperationKind kind); /* running, or not cleaned up yet */
 pid_t operation_worker(uint32_t vmid, OperationKind kind);     /* 0: none is running */
 GArray *operation_vmids(void); /* (transfer full) (element-type uint32_t): VMs with a journal */
+bool journal_mirrors_volume(const char *volume); /* QEMU may still write to it */
 bool operation_is_awaited(uint32_t vmid);     /* another operation waits for background work */
 bool operation_is_interrupted(uint32_t vmid); /* and has waited long enough */
 
@@ -108,7 +110,7 @@ bool operation_recovery_is_due(void); /* cheap: an operation has died */
 
 /** operation_recover_all: cleans up after all dead operations, but deletes no volume. One
  * thread at a time may call it. */
-void operation_recover_all(CfsClient *cfs);
+void operation_recover_all(CfsClient *cfs, const UndoTable *undo);
 
 /** operation_delete_leftovers: the part of that which may take long. */
-void operation_delete_leftovers(CfsClient *cfs);
+void operation_delete_leftovers(CfsClient *cfs, const UndoTable *undo);

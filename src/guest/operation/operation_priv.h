@@ -28,7 +28,6 @@ bool journal_add(Journal *journal, const Effect *effect, GError **error);
 void journal_remove(Journal *journal, const Effect *effect); /* by its ID */
 const Effect *journal_find(const Journal *journal, EffectKind kind);
 char *journal_describe(const Journal *journal); /* (transfer full): "a clone (task UPID)" */
-bool journal_mirrors_volume(const char *volume);
 
 /* ------------------------------------------------------------------ locks.c */
 
@@ -48,25 +47,10 @@ Effect *operation_stamp(uint32_t vmid, const Effect *effect, GError **error);
 const char *operation_owner(uint32_t vmid); /* (nullable): of this thread's operation */
 bool operation_lock_run_state(uint32_t vmid, GError **error); /* until its last such entry ends */
 
-/* ------------------------------------------------------------------ stored.c */
-
-/** stored_read: (transfer full) (element-type Effect): the VM's entries in /etc/pve */
-GPtrArray *stored_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError **error);
-
-/** stored_replace: commits @with (nullable) in place of the entry @id, or with a NULL @id adds it.
- *  Errors: Q_ERROR_NOT_FOUND: there is no such entry any more */
-bool stored_replace(CfsClient *cfs, uint32_t vmid, const char *id, const Effect *with,
-                    GError **error);
-
-/** stored_abandon: no update can name the new @volume from now on. Fine if it has no entry. */
-bool stored_abandon(CfsClient *cfs, uint32_t vmid, const char *volume, GError **error);
-
-/** stored_identify: sets what tells @volume from a later one with its name. */
-bool stored_identify(StorageSet *set, const char *volume, int64_t *size_bytes, int64_t *created,
-                     GError **error);
-
 /* ------------------------------------------------------------------ undo.c, undo_stored.c,
  * legacy.c */
+
+bool undo_check_table(const GuestCall *call, GError **error); /* Errors: Q_ERROR_INTERNAL: none */
 
 /** undo_effect: repeatable. @is_own: its operation is alive, and has its locks */
 bool undo_effect(const GuestCall *call, const Effect *effect, bool is_own, GError **error);

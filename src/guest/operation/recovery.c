@@ -176,14 +176,14 @@ remove_partial_snapshot(const GuestCall *call)
 
 /* A node may have thousands of VMs, so a file is read again only when it has changed. */
 static void
-remove_partial_snapshots(CfsClient *cfs)
+remove_partial_snapshots(CfsClient *cfs, const UndoTable *undo)
 {
     static GHashTable *clean; /* "NAME VERSION" of the files without one */
     g_autofree char *path = g_strdup_printf("nodes/%s/qemu-server", cfs_client_node(cfs));
     g_autoptr(GPtrArray) entries = cfs_list(cfs, path, NULL);
     g_autoptr(GArray) reported = q_dir_numbers(REPORT_DIR, ".snapshot");
     g_autoptr(GHashTable) was_clean = clean;
-    GuestCall call = { .cfs = cfs, .say = say_log };
+    GuestCall call = { .cfs = cfs, .undo = undo, .say = say_log };
 
     clean = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     for (guint i = 0; entries != NULL && i < entries->len; i++) {
@@ -228,11 +228,11 @@ recover(const GuestCall *call, bool is_quorate, bool has_notes)
 }
 
 void
-operation_recover_all(CfsClient *cfs)
+operation_recover_all(CfsClient *cfs, const UndoTable *undo)
 {
     g_autoptr(GHashTable) all = stored_vmids(cfs, ".qemu"), old = g_hash_table_new(NULL, NULL);
     bool is_quorate = cfs_quorate(cfs, NULL);
-    GuestCall call = { .cfs = cfs, .say = say_log };
+    GuestCall call = { .cfs = cfs, .undo = undo, .say = say_log };
     GHashTableIter iter;
     gpointer key;
 
@@ -244,7 +244,7 @@ operation_recover_all(CfsClient *cfs)
         recover(&call, is_quorate, g_hash_table_contains(old, key));
     }
     if (is_quorate) {
-        remove_partial_snapshots(cfs);
+        remove_partial_snapshots(cfs, undo);
     }
     publish(cfs);
 }
@@ -268,10 +268,10 @@ dead_entries(CfsClient *cfs, uint32_t vmid)
 }
 
 void
-operation_delete_leftovers(CfsClient *cfs)
+operation_delete_leftovers(CfsClient *cfs, const UndoTable *undo)
 {
     g_autoptr(GHashTable) all = stored_vmids(cfs, ".stored");
-    GuestCall call = { .cfs = cfs, .say = say_log };
+    GuestCall call = { .cfs = cfs, .undo = undo, .say = say_log };
     GHashTableIter iter;
     gpointer key;
 

@@ -39,6 +39,21 @@ bool operation_reserve_vm(const GuestCall *call, const char *word, GError **erro
 bool operation_check_unreserved(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volume,
                                 GError **error);
 
+/** stored_read: (transfer full) (element-type Effect): the VM's entries in /etc/pve */
+GPtrArray *stored_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError **error);
+
+/** stored_replace: commits @with (nullable) in place of the entry @id, or with a NULL @id adds it.
+ *  Errors: Q_ERROR_NOT_FOUND: there is no such entry any more */
+bool stored_replace(CfsClient *cfs, uint32_t vmid, const char *id, const Effect *with,
+                    GError **error);
+
+/** stored_abandon: no update can name the new @volume from now on. Fine if it has no entry. */
+bool stored_abandon(CfsClient *cfs, uint32_t vmid, const char *volume, GError **error);
+
+/** stored_identify: sets what tells @volume from a later one with its name. */
+bool stored_identify(StorageSet *set, const char *volume, int64_t *size_bytes, int64_t *created,
+                     GError **error);
+
 /** stored_find_volume: (transfer full): the volume of VM @vmid with the storage and name of @name.
  *  Errors: Q_ERROR_NOT_FOUND */
 char *stored_find_volume(StorageSet *set, uint32_t vmid, const char *name, GError **error);

@@ -8,6 +8,7 @@
 #include "guest/core/shell_split.h"
 #include "guest/core/tags.h"
 #include "guest/disks.h"
+#include "guest/effects.h"
 #include "guest/firmware.h"
 #include "guest/hook.h"
 #include "replication/replica/claim.h"
@@ -201,6 +202,7 @@ ops_guest_call(Ops *ops, uint32_t vmid, GuestCall *guest, GError **error)
                           .check_disks = own_disks_check_start,
                           .begin_writes = own_disks_begin_writes,
                           .protect = &sync_start_protect,
+                          .undo = &guest_effects,
                           .say = ops_say,
                           .data = ops };
     return cfs != NULL;

@@ -1,4 +1,5 @@
 #include "replication/state/call.h"
+#include "guest/effects.h"
 #include "sys/log.h"
 
 static void
@@ -10,5 +11,5 @@ log_notice(const char *line, gpointer data)
 GuestCall
 replication_call(CfsClient *cfs, uint32_t vmid)
 {
-    return (GuestCall){ .cfs = cfs, .vmid = vmid, .say = log_notice };
+    return (GuestCall){ .cfs = cfs, .vmid = vmid, .undo = &guest_effects, .say = log_notice };
 }

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/effects.h"
 #include "guest/graph_permit.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/core/effect.h"
@@ -126,7 +127,7 @@ test_run_state(void)
 static gpointer
 begin_elsewhere(gpointer kind)
 {
-    GuestCall call = { .vmid = 100, .say = guest_say_nothing };
+    GuestCall call = { .vmid = 100, .undo = &guest_effects, .say = guest_say_nothing };
     GError *error = NULL;
 
     operation_end(operation_begin_within(&call, GPOINTER_TO_INT(kind), 0, &error));
@@ -142,7 +143,7 @@ try_beside(OperationKind kind)
 static void
 test_entrance(void)
 {
-    GuestCall call = { .vmid = 100, .say = guest_say_nothing };
+    GuestCall call = { .vmid = 100, .undo = &guest_effects, .say = guest_say_nothing };
 
     if (!place_make()) {
         g_test_skip("a mount namespace needs root");
@@ -169,6 +170,31 @@ test_entrance(void)
     g_assert_false(operation_recovery_is_due());
 }
 
+/* An effect without a handler would leave the journal without being undone. */
+static void
+test_every_effect_has_a_handler(void)
+{
+    for (EffectKind kind = 0; kind < EFFECT_KINDS; kind++) {
+        const UndoRow *row = &guest_effects.rows[kind];
+        bool is_stored = kind >= EFFECT_VM_CREATED;
+        bool is_in_qemu = kind >= EFFECT_STARTED && !is_stored && kind != EFFECT_REBOOT;
+
+        g_test_message("kind %d", kind);
+        g_assert_cmpint(row->in_qemu != NULL, ==, is_in_qemu);
+        g_assert_cmpint((row->in_storage != NULL) + (row->in_config != NULL), ==, is_stored);
+    }
+}
+
+static void
+test_entrance_needs_handlers(void)
+{
+    g_autoptr(GError) error = NULL;
+
+    g_assert_null(operation_begin(&(GuestCall){ .vmid = 100 }, OPERATION_DISK_MOVE, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_INTERNAL);
+    g_assert_false(graph_permit_check(100, "blockdev-add", NULL));
+}
+
 static void
 test_newer_entry(void)
 {
@@ -192,6 +218,8 @@ main(int argc, char **argv)
     g_test_add_func("/operation/volumes", test_volumes);
     g_test_add_func("/operation/run-state", test_run_state);
     g_test_add_func("/operation/entrance", test_entrance);
+    g_test_add_func("/operation/handlers", test_every_effect_has_a_handler);
+    g_test_add_func("/operation/needs-handlers", test_entrance_needs_handlers);
     g_test_add_func("/operation/newer-entry", test_newer_entry);
     return g_test_run();
 }

@@ -7,6 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "guest/copy.h"
+#include "guest/effects.h"
 #include "guest/graph_cleanup.h"
 #include "guest/host.h"
 #include "guest/operation/mirror.h"
@@ -258,7 +259,7 @@ begin_mirror(bool fails)
 static void
 test_mirror_ends(void)
 {
-    GuestCall call = { .vmid = VMID };
+    GuestCall call = { .vmid = VMID, .undo = &guest_effects };
     g_autoptr(Operation) operation = operation_begin_recovery(&call);
     g_autoptr(GError) error = NULL;
     g_autofree char *failure = NULL;

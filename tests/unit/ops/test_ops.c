@@ -1,6 +1,7 @@
 #include <signal.h>
 #include "../replication/place.h"
 #include "cfs/datacenter.h"
+#include "guest/effects.h"
 #include "guest/import_hold.h"
 #include "guest/operation/operation.h"
 #include "ops/bandwidth.h"
@@ -226,7 +227,7 @@ test_import_keeps_half_snapshot(void)
     cfs_txn_write(txn, IMPORT_STATE_FILE, IMPORT_HELD "\n");
     cfs_txn_write(txn, path, "lock: snapshot\n\n[daily]\nsnapstate: prepare\n");
     g_assert_true(cfs_txn_commit(ops.cfs, txn, NULL, NULL));
-    operation_recover_all(ops.cfs);
+    operation_recover_all(ops.cfs, &guest_effects);
     g_assert_false(g_file_test(Q_RUN_DIR "/operations/retries/190.snapshot", G_FILE_TEST_EXISTS));
 
     txn = cfs_txn_new();

@@ -4,6 +4,7 @@
 #include <sys/syscall.h>
 #include <sys/un.h>
 #include <sys/wait.h>
+#include "guest/effects.h"
 #include "guest/operation/operation.h"
 #include "replication/source/live.h"
 #include "replication/wire/stream.h"
@@ -313,7 +314,8 @@ main(int argc, char **argv)
         g_print("1..0 # SKIP a mount namespace needs root\n");
         return 77;
     }
-    g_autoptr(Operation) operation = operation_begin_recovery(&(GuestCall){ .vmid = 100 });
+    GuestCall call = { .vmid = 100, .undo = &guest_effects };
+    g_autoptr(Operation) operation = operation_begin_recovery(&call);
     g_test_add_func("/live/busy-disk", test_busy_disk);
     g_test_add_func("/live/instant", test_instant);
     g_test_add_func("/live/thread", test_thread);

@@ -1,6 +1,7 @@
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include "guest/effects.h"
 #include "guest/graph_cleanup.h"
 #include "guest/operation/mirror.h"
 #include "guest/operation/operation.h"
@@ -87,7 +88,8 @@ check_survives(void (*end_mirror)(Qmp *qmp))
         return;
     }
     pid_t qemu = run_qemu();
-    g_autoptr(Operation) operation = operation_begin_recovery(&(GuestCall){ .vmid = 100 });
+    GuestCall call = { .vmid = 100, .undo = &guest_effects };
+    g_autoptr(Operation) operation = operation_begin_recovery(&call);
 
     end_mirror(connect_to_qemu());
     g_autoptr(Qmp) qmp = connect_to_qemu();
