@@ -11,7 +11,7 @@
 #include "guest/process.h"
 #include "guest/sync.h"
 #include "guest/writes.h"
-#include "sys/clock.h"
+#include "sys/wait.h"
 
 /*
  * A guest's run record (S39, S40) taken by this node: before a QEMU of it may exist here, and
@@ -43,12 +43,12 @@ find_other(uint32_t vmid)
 static pid_t
 wait_for_others(uint32_t vmid)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + LEFT_WAIT_MS;
+    QWait wait = q_wait_begin(LEFT_WAIT_MS, LEFT_POLL_MS);
     pid_t left;
 
-    while ((left = find_other(vmid)) != 0 && q_clock_mono_ms() < deadline_ms) {
-        g_usleep(LEFT_POLL_MS * 1000);
-    }
+    do {
+        left = find_other(vmid);
+    } while (left != 0 && q_wait_pause(&wait, NULL));
     return left;
 }
 
@@ -158,17 +158,16 @@ guest_settle_record(const GuestCall *call, GuestRecord *record, GError **error)
 static bool
 was_committed_after_all(const GuestCall *call, const char *start_id)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + UNKNOWN_WAIT_MS;
+    QWait wait = q_wait_begin(UNKNOWN_WAIT_MS, UNKNOWN_POLL_MS);
 
-    while (q_clock_mono_ms() < deadline_ms) {
+    do {
         g_auto(GuestRecord) record = { 0 };
 
         if (guest_record_read(call->cfs, call->vmid, &record, NULL)
             && g_strcmp0(record.start_id, start_id) == 0) {
             return true;
         }
-        g_usleep(UNKNOWN_POLL_MS * 1000);
-    }
+    } while (q_wait_pause(&wait, NULL));
     return false;
 }
 
@@ -343,7 +342,7 @@ guest_hold_beside(const GuestCall *call, GError **error)
 static bool
 wait_for_helpers(uint32_t vmid, GError **error)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + LEFT_WAIT_MS;
+    QWait wait = q_wait_begin(LEFT_WAIT_MS, LEFT_POLL_MS);
 
     for (;;) {
         g_autoptr(GArray) pids = gate_notes_task_pids(vmid);
@@ -351,11 +350,10 @@ wait_for_helpers(uint32_t vmid, GError **error)
         if (pids->len == 0) {
             return true;
         }
-        if (q_clock_mono_ms() >= deadline_ms) {
+        if (!q_wait_pause(&wait, NULL)) {
             return q_set_error(error, Q_ERROR_BUSY, "process %d has not exited",
                                g_array_index(pids, pid_t, 0));
         }
-        g_usleep(LEFT_POLL_MS * 1000);
     }
 }
 

@@ -6,10 +6,10 @@
 #include <unistd.h>
 #include "guest/process_setup.h"
 #include "guest/qmp.h"
-#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
+#include "sys/wait.h"
 
 #define POLL_MS 10
 #define ANSWER_MS 1000
@@ -81,7 +81,7 @@ guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int t
 {
     g_autofree char *log_path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.log", vmid);
     g_autofree char *socket_path = qmp_socket_path(vmid, "qmp-own");
-    int64_t deadline_ms = q_clock_mono_ms() + timeout_ms;
+    QWait wait = q_wait_begin(timeout_ms, POLL_MS);
     pid_t pid = spawn(argv, variable, -1, log_path, error);
 
     if (pid < 0) {
@@ -101,13 +101,12 @@ guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int t
             *output = read_output(log_path);
             return true;
         }
-        if (q_clock_mono_ms() >= deadline_ms) {
+        if (!q_wait_pause(&wait, NULL)) {
             kill(pid, SIGKILL); /* our child, not yet waited for: nobody else has this pid */
             waitpid(pid, NULL, 0);
             return q_set_error(error, Q_ERROR_TIMEOUT,
                                "start failed: QEMU does not respond after %d s", timeout_ms / 1000);
         }
-        g_usleep(POLL_MS * 1000);
     }
     return false;
 }
@@ -121,7 +120,7 @@ guest_launch_helper(const char *const *argv, int fd, const char *log_path, GErro
 bool
 guest_launch_daemon(const char *const *argv, const char *log_path, int timeout_ms, GError **error)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + timeout_ms;
+    QWait wait = q_wait_begin(timeout_ms, POLL_MS);
     pid_t pid = spawn(argv, NULL, -1, log_path, error);
     int status = -1;
 
@@ -129,13 +128,12 @@ guest_launch_daemon(const char *const *argv, const char *log_path, int timeout_m
         return false;
     }
     while (waitpid(pid, &status, WNOHANG) == 0) {
-        if (q_clock_mono_ms() >= deadline_ms) {
+        if (!q_wait_pause(&wait, NULL)) {
             kill(-pid, SIGKILL);
             waitpid(pid, NULL, 0);
             return q_set_error(error, Q_ERROR_TIMEOUT, "%s did not start within %d s", argv[0],
                                timeout_ms / 1000);
         }
-        g_usleep(POLL_MS * 1000);
     }
     g_autofree char *output = read_output(log_path);
     return status == 0 || q_set_error(error, Q_ERROR_IO, "%s failed: %s", argv[0], output);

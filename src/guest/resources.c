@@ -18,9 +18,9 @@
 #include "storage/core/volume_id.h"
 #include "storage/reserve.h"
 #include "storage/state.h"
-#include "sys/clock.h"
+#include "sys/wait.h"
 
-enum { FACTS_WAIT_MS = 2000, FACTS_POLL_US = 20 * 1000 };
+enum { FACTS_WAIT_MS = 2000, FACTS_POLL_MS = 20 };
 
 #define REPLICAS_KEY "replica"
 
@@ -443,12 +443,14 @@ guest_facts_wait(CfsClient *cfs, uint64_t version)
 {
     g_autoptr(GHashTable) members = read_members(cfs);
     g_autoptr(GPtrArray) names = q_sorted_keys(members);
-    int64_t deadline_ms = q_clock_mono_ms() + FACTS_WAIT_MS;
+    QWait wait = q_wait_begin(FACTS_WAIT_MS, FACTS_POLL_MS);
 
     for (guint i = 0; i < names->len; i++) {
         while (g_hash_table_lookup(members, names->pdata[i]) != NULL
-               && is_behind(cfs, names->pdata[i], version) && q_clock_mono_ms() < deadline_ms) {
-            g_usleep(FACTS_POLL_US);
+               && is_behind(cfs, names->pdata[i], version)) {
+            if (!q_wait_pause(&wait, NULL)) {
+                return;
+            }
         }
     }
 }

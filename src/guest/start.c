@@ -35,6 +35,7 @@
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
+#include "sys/wait.h"
 
 /*
  * Start (S40, S41): enter the gate, commit the run record, only then QEMU, stopped, then `cont`.
@@ -48,7 +49,7 @@
 #define BALLOON_POLL_S 2
 #define STORAGE_WAIT_MS 15000   /* the storage monitor reports a storage within 10 s */
 #define STORAGE_NOTICED_MS 3000 /* and the LRM reads that report within 1.5 s */
-#define STORAGE_POLL_US (500 * 1000)
+#define STORAGE_POLL_MS 500
 
 typedef struct {
     const GuestCall *call;
@@ -260,14 +261,16 @@ wait_for_storages(const GuestCall *call, const GuestConfig *config)
 {
     g_autoptr(GuestNeeds) needs = guest_needs_new(config, call->vmid);
     g_autoptr(GPtrArray) ids = guest_needs_storages(needs, false);
-    int64_t deadline_ms = q_clock_mono_ms() + STORAGE_WAIT_MS;
+    QWait wait = q_wait_begin(STORAGE_WAIT_MS, STORAGE_POLL_MS);
     bool lost = false;
 
-    while (!storages_are_ready(call->cfs, ids, &lost) && q_clock_mono_ms() < deadline_ms) {
+    while (!storages_are_ready(call->cfs, ids, &lost)) {
         if (lost) {
-            deadline_ms = MIN(deadline_ms, q_clock_mono_ms() + STORAGE_NOTICED_MS);
+            wait.deadline_ms = MIN(wait.deadline_ms, q_clock_mono_ms() + STORAGE_NOTICED_MS);
         }
-        g_usleep(STORAGE_POLL_US);
+        if (!q_wait_pause(&wait, NULL)) {
+            return;
+        }
     }
 }
 

@@ -10,6 +10,7 @@
 #include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/file_shared.h"
+#include "sys/wait.h"
 
 enum { LOCK_MS = 5000, LEAVE_MS = 30000, POLL_MS = 10, REASON_MAX_BYTES = 256 };
 
@@ -32,7 +33,7 @@ QFileLock *
 guest_sync_suspend(uint32_t vmid, const char *operation, GError **error)
 {
     g_autofree char *path = guest_sync_path(vmid, ".suspend");
-    int64_t end_ms = q_clock_mono_ms() + LEAVE_MS;
+    QWait wait = q_wait_begin(LEAVE_MS, POLL_MS);
 
     if (!q_file_make_dir(GUEST_SYNC_DIR, 0700, error)) {
         return NULL;
@@ -43,14 +44,13 @@ guest_sync_suspend(uint32_t vmid, const char *operation, GError **error)
     }
     g_autoptr(QFileLock) lock = q_file_lock_shared(path, LOCK_MS, error);
     while (lock != NULL && guest_sync_is_mirrored(vmid) && guest_running(vmid)) {
-        if (q_clock_mono_ms() > end_ms) {
+        if (!q_wait_pause(&wait, NULL)) {
             q_set_error(error, Q_ERROR_TIMEOUT,
                         "VM %u cannot leave synchronous replication for %s: check the quorum, and "
                         "that quorate-schedd is running",
                         vmid, operation);
             return NULL;
         }
-        g_usleep((gulong)POLL_MS * 1000);
     }
     return g_steal_pointer(&lock);
 }

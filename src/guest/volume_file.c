@@ -11,9 +11,9 @@
 #include <unistd.h>
 #include "base/json.h"
 #include "guest/core/block_address.h"
-#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/wait.h"
 
 #define READY_MS 15000 /* for the storage's server to answer */
 #define END_MS 10000   /* for what a storage's client must still do in order */
@@ -78,16 +78,18 @@ make_mount_point(GError **error)
 static char *
 wait_until_lent(GSubprocess *daemon, const char *volume, GError **error)
 {
-    int64_t end_ms = q_clock_mono_ms() + READY_MS;
+    QWait wait = q_wait_begin(READY_MS, LOOK_MS);
     const char *pid;
 
-    while ((pid = g_subprocess_get_identifier(daemon)) != NULL && q_clock_mono_ms() < end_ms) {
+    while ((pid = g_subprocess_get_identifier(daemon)) != NULL) {
         g_autofree char *path = g_strdup_printf("/proc/%s/root" VOLUME_FILE_EXPORT, pid);
 
         if (is_lent(path)) {
             return g_steal_pointer(&path);
         }
-        g_usleep(LOOK_MS * 1000);
+        if (!q_wait_pause(&wait, NULL)) {
+            break;
+        }
     }
     q_set_error(error, Q_ERROR_IO, "'%s' cannot be opened as a file", volume);
     return NULL;
@@ -121,11 +123,13 @@ lend(VolumeFile *file, const char *volume, bool writable, GError **error)
 static void
 end_daemon(GSubprocess *daemon)
 {
-    int64_t end_ms = q_clock_mono_ms() + END_MS;
+    QWait wait = q_wait_begin(END_MS, LOOK_MS);
 
     g_subprocess_send_signal(daemon, SIGTERM);
-    while (g_subprocess_get_identifier(daemon) != NULL && q_clock_mono_ms() < end_ms) {
-        g_usleep(LOOK_MS * 1000);
+    while (g_subprocess_get_identifier(daemon) != NULL) {
+        if (!q_wait_pause(&wait, NULL)) {
+            break;
+        }
     }
     g_subprocess_force_exit(daemon);
     g_object_unref(daemon);

@@ -4,7 +4,7 @@
 #include <unistd.h>
 #include "guest/operation/operation_priv.h"
 #include "guest/process.h"
-#include "sys/clock.h"
+#include "sys/wait.h"
 
 /*
  * A journal is only appended to, with one write for each line. Its operation locks the first byte,
@@ -180,13 +180,12 @@ journal_is_alive(uint32_t vmid, const char *owner, bool until_recovered)
 bool
 journal_claim(Journal *journal, int wait_ms)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
+    QWait wait = q_wait_begin(wait_ms, POLL_MS);
 
     while (!lock_byte(journal->fd, RECOVERY_BYTE)) {
-        if (q_clock_mono_ms() >= deadline_ms) {
+        if (!q_wait_pause(&wait, NULL)) {
             return false;
         }
-        g_usleep((gulong)POLL_MS * 1000);
     }
     journal->held = read_file(journal);
     if (!journal->held) {
@@ -367,10 +366,11 @@ operation_cancel_reboot(uint32_t vmid)
 void
 operation_wait_for_start(uint32_t vmid, int timeout_ms)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + timeout_ms;
+    QWait wait = q_wait_begin(timeout_ms, POLL_MS);
 
-    while (operation_has_effect(vmid, EFFECT_STARTED) && guest_running(vmid)
-           && q_clock_mono_ms() < deadline_ms) {
-        g_usleep((gulong)POLL_MS * 1000);
+    while (operation_has_effect(vmid, EFFECT_STARTED) && guest_running(vmid)) {
+        if (!q_wait_pause(&wait, NULL)) {
+            return;
+        }
     }
 }

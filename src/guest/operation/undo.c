@@ -6,6 +6,7 @@
 #include "guest/process.h"
 #include "sys/clock.h"
 #include "sys/process.h"
+#include "sys/wait.h"
 
 /* When the effects that end with QEMU are undone: those of this process, and of dead operations. */
 
@@ -84,13 +85,14 @@ end_helpers(const Effect *header, GError **error)
     const OperationRow *row = operation_row_named(header->operation);
     pid_t leader = (pid_t)header->number;
     int64_t began_ms = q_clock_mono_ms();
+    QWait wait = q_wait_begin(HELPER_KILL_MS, POLL_MS);
 
     if (header->created == 0 || row == NULL || (row->flags & OPERATION_HAS_CHILDREN) != 0
         || q_process_alive(leader, q_process_start_ticks(leader))) {
         return true;
     }
-    for (int number = SIGTERM; signal_session(header, number) > 0; g_usleep(POLL_MS * 1000UL)) {
-        if (q_clock_mono_ms() - began_ms > HELPER_KILL_MS) {
+    for (int number = SIGTERM; signal_session(header, number) > 0;) {
+        if (!q_wait_pause(&wait, NULL)) {
             return q_set_error(error, Q_ERROR_BUSY, "one of its helper processes does not exit");
         }
         number = q_clock_mono_ms() - began_ms > HELPER_TERM_MS ? SIGKILL : 0;
