@@ -8,7 +8,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "console/picture.h"
 #include "console/serve.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"

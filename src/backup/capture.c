@@ -266,7 +266,7 @@ hold_sources(BackupCapture *capture, Qmp *qmp, GError **error)
     return true;
 }
 
-/* One disk is of one instant by itself, unless it has an I/O thread (guest/operation/filter.h). */
+/* One disk is of one instant by itself, unless it has an I/O thread (guest/qemu/filter.h). */
 static bool
 needs_pause(const BackupCapture *capture)
 {

@@ -7,7 +7,7 @@
 
 /*
  * The disks of a VM at one instant. A running VM's QEMU saves the blocks that the VM overwrites in
- * scratch images (guest/operation/filter.h); if it cannot, the capture breaks and the VM is
+ * scratch images (guest/qemu/filter.h); if it cannot, the capture breaks and the VM is
  * unaffected. The images of a stopped VM are read directly.
  */
 typedef struct BackupCapture BackupCapture;

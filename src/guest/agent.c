@@ -2,8 +2,8 @@
 #include <string.h>
 #include "guest/file.h"
 #include "guest/operation/operation.h"
-#include "guest/process.h"
-#include "guest/qmp.h"
+#include "guest/qemu/process.h"
+#include "guest/qemu/qmp.h"
 #include "guest/record.h"
 
 #define MONITOR_MS 500 /* whoever copies a disk keeps the monitor to himself until it is done */

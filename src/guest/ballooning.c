@@ -1,7 +1,7 @@
 #include "guest/ballooning.h"
 #include "guest/core/balloon.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "sys/log.h"
 #include "sys/memory.h"
 

@@ -2,15 +2,15 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/core/drive.h"
-#include "guest/frozen.h"
-#include "guest/gate.h"
-#include "guest/gate_notes.h"
 #include "guest/hold.h"
-#include "guest/nfs_writes.h"
 #include "guest/operation/stored.h"
-#include "guest/process.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/gate.h"
+#include "guest/qemu/gate_notes.h"
+#include "guest/qemu/nfs_writes.h"
+#include "guest/qemu/process.h"
+#include "guest/qemu/writes.h"
 #include "guest/sync.h"
-#include "guest/writes.h"
 #include "sys/wait.h"
 
 /*

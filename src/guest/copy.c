@@ -8,10 +8,10 @@
 #include "guest/disk_change.h"
 #include "guest/disks.h"
 #include "guest/graph_cleanup.h"
-#include "guest/nfs_writes.h"
-#include "guest/operation/filter.h"
-#include "guest/operation/mirror.h"
 #include "guest/precopy.h"
+#include "guest/qemu/filter.h"
+#include "guest/qemu/mirror.h"
+#include "guest/qemu/nfs_writes.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 

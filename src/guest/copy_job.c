@@ -1,6 +1,6 @@
 #include "guest/copy_job.h"
 #include <string.h>
-#include "guest/operation/mirror.h"
+#include "guest/qemu/mirror.h"
 #include "sys/clock.h"
 #include "sys/progress.h"
 #include "sys/space.h"

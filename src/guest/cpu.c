@@ -3,7 +3,7 @@
 #include "guest/core/cpu_features.h"
 #include "guest/core/cpu_model.h"
 #include "guest/host.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 

@@ -1,7 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "guest/core/qemu_args.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 
 /* The CPU of a VM on this node. guest/core/cpu_features.h defines offers and pinned values. */
 

@@ -5,7 +5,7 @@
 #include "guest/core/qemu_args.h"
 #include "guest/hold.h"
 #include "guest/operation/write.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 #include "storage/activation.h"
 #include "sys/file.h"
 #include "sys/paths.h"

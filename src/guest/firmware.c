@@ -2,7 +2,7 @@
 #include <string.h>
 #include "guest/import.h"
 #include "guest/operation/stored.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 #include "guest/tpm.h"
 #include "sys/file.h"
 #include "sys/paths.h"

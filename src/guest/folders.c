@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include "guest/launch.h"
-#include "guest/qmp.h"
+#include "guest/qemu/launch.h"
+#include "guest/qemu/qmp.h"
 
 /* Debian's package virtiofsd, and the one that came with QEMU up to 7.2. They differ in words. */
 #define SERVER "/usr/libexec/virtiofsd"

@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/call.h"
-#include "guest/operation/filter.h"
-#include "guest/operation/mirror.h"
+#include "guest/qemu/filter.h"
+#include "guest/qemu/mirror.h"
 
 /* Removes mirror jobs and filters from the block graph of a running VM, within an operation. */
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/core/config.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 
 /* What a running guest has that its configuration does not say: it came from the node on which it
  * was started. Whoever goes on with its memory, here or elsewhere, must offer the same. */

@@ -16,7 +16,7 @@
 #include "guest/core/cpu_features.h"
 #include "guest/core/cpu_model.h"
 #include "guest/core/schema.h"
-#include "guest/process_setup.h"
+#include "guest/qemu/process_setup.h"
 #include "netdev/name.h"
 #include "sys/file.h"
 #include "sys/paths.h"

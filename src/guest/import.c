@@ -6,7 +6,7 @@
 #include "guest/hold.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "storage/activation.h"
 #include "storage/image.h"
 #include "storage/volume.h"

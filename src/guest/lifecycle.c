@@ -2,18 +2,18 @@
 #include <signal.h>
 #include <unistd.h>
 #include "guest/agent.h"
-#include "guest/changes.h"
 #include "guest/core/pending.h"
 #include "guest/core/qemu_args.h"
 #include "guest/disks.h"
-#include "guest/frozen.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/stored.h"
 #include "guest/pci.h"
 #include "guest/ports.h"
-#include "guest/poweroff.h"
-#include "guest/qmp.h"
+#include "guest/qemu/changes.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/poweroff.h"
+#include "guest/qemu/qmp.h"
 #include "storage/activation.h"
 #include "sys/clock.h"
 

@@ -1,12 +1,12 @@
 #pragma once
 #include "guest/call.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 
 /*
  * A guest's life on this node: the same code for `qm`, the API and the LRM.
  *
  * guest_start() must run in a process that serves this one guest (a task): it enters the guest's
- * gate (guest/gate.h). All calls wait; none may run in a daemon's main loop. The guest's QEMU
+ * gate (guest/qemu/gate.h). All calls wait; none may run in a daemon's main loop. The guest's QEMU
  * becomes a child of init and outlives whoever started it.
  */
 

@@ -6,8 +6,8 @@
 #include "guest/lifecycle.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
-#include "guest/process.h"
-#include "guest/qmp.h"
+#include "guest/qemu/process.h"
+#include "guest/qemu/qmp.h"
 #include "guest/record.h"
 #include "storage/storage.h"
 

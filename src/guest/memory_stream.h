@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 
 /*
  * A new way for the memory that a post-copy has left behind, when QEMU's own stream is broken: from

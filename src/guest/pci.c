@@ -3,7 +3,7 @@
 #include <unistd.h>
 #include "base/json.h"
 #include "guest/pci_device.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"

@@ -10,9 +10,9 @@
 #include "guest/hardware.h"
 #include "guest/host.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/nfs_writes.h"
 #include "guest/operation/stored.h"
 #include "guest/ports.h"
+#include "guest/qemu/nfs_writes.h"
 #include "sys/clock.h"
 
 #define LET_GO_MS 15000 /* a guest's answer to the wish to take a device out */

@@ -2,12 +2,12 @@
 #include <net/if.h>
 #include <string.h>
 #include "base/node_condition.h"
-#include "guest/frozen.h"
 #include "guest/host.h"
 #include "guest/operation/operation.h"
 #include "guest/port_filter.h"
 #include "guest/ports_priv.h"
-#include "guest/process.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/process.h"
 
 static uint32_t
 vmid_of(const char *tap)

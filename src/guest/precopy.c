@@ -4,9 +4,9 @@
 #include <unistd.h>
 #include "guest/copy_job.h"
 #include "guest/graph_cleanup.h"
-#include "guest/nfs_writes.h"
-#include "guest/operation/mirror.h"
 #include "guest/operation/operation.h"
+#include "guest/qemu/mirror.h"
+#include "guest/qemu/nfs_writes.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 

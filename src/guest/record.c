@@ -1,8 +1,8 @@
 #include "guest/record.h"
 #include <string.h>
-#include "guest/frozen.h"
-#include "guest/process.h"
-#include "guest/writes.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/process.h"
+#include "guest/qemu/writes.h"
 
 #define WRITES_WAIT_MS 3000
 

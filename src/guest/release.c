@@ -2,9 +2,9 @@
 #include <string.h>
 #include "guest/core/references.h"
 #include "guest/file.h"
-#include "guest/frozen.h"
 #include "guest/history.h"
 #include "guest/operation/core/effect.h"
+#include "guest/qemu/frozen.h"
 #include "guest/record.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/identity.h"

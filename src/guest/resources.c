@@ -11,7 +11,7 @@
 #include "guest/hook.h"
 #include "guest/host.h"
 #include "guest/operation/stored.h"
-#include "guest/process_setup.h"
+#include "guest/qemu/process_setup.h"
 #include "netd/client.h"
 #include "netd/firewall_client.h"
 #include "storage/core/type.h"

@@ -1,7 +1,7 @@
-#include "guest/changes.h"
 #include "guest/core/snapshot.h"
 #include "guest/hold.h"
 #include "guest/operation/operation.h"
+#include "guest/qemu/changes.h"
 #include "guest/state.h"
 
 /*

@@ -6,7 +6,7 @@
 #include <unistd.h>
 #include "cfs/queries.h"
 #include "cfs/read_optional.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/file_shared.h"

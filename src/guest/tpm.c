@@ -6,7 +6,7 @@
 #include <unistd.h>
 #include "guest/core/block_address.h"
 #include "guest/core/volumes.h"
-#include "guest/launch.h"
+#include "guest/qemu/launch.h"
 #include "storage/storage.h"
 #include "sys/file.h"
 #include "sys/process.h"

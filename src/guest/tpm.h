@@ -2,7 +2,7 @@
 #include "guest/call.h"
 #include "guest/file.h"
 #include "guest/core/qemu_args.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 
 /*
  * The TPM of a VM: swtpm, which runs in the VM's gate and exits with QEMU. It needs its state in a

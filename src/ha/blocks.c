@@ -1,5 +1,5 @@
 #include "ha/blocks.h"
-#include "guest/gate_notes.h"
+#include "guest/qemu/gate_notes.h"
 #include "ha/storage_block.h"
 #include "ha/vm_block.h"
 #include "ha/write_paths.h"

@@ -6,7 +6,7 @@
 #include "base/flow.h"
 #include "guest/agent.h"
 #include "guest/operation/operation.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 #include "netd/firewall_client.h"
 #include "sys/clock.h"
 #include "sys/file.h"

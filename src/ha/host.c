@@ -7,8 +7,8 @@
 #include <unistd.h>
 #include "cfs/conditions.h"
 #include "guest/cluster_shutdown.h"
-#include "guest/gate.h"
-#include "guest/poweroff.h"
+#include "guest/qemu/gate.h"
+#include "guest/qemu/poweroff.h"
 #include "ha/host_priv.h"
 #include "sys/clock.h"
 #include "sys/log.h"

@@ -1,5 +1,5 @@
 #include "base/data_history.h"
-#include "guest/writes.h"
+#include "guest/qemu/writes.h"
 #include "ha/commit.h"
 #include "ha/core/commit_parts.h"
 #include "ha/host_priv.h"

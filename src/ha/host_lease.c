@@ -1,7 +1,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
-#include "guest/frozen.h"
-#include "guest/gate.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/gate.h"
 #include "ha/host_priv.h"
 #include "sys/clock.h"
 

@@ -4,11 +4,11 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 #include "cfs/datacenter.h"
-#include "guest/gate.h"
 #include "guest/lifecycle.h"
-#include "guest/nfs_writes.h"
-#include "guest/poweroff.h"
-#include "guest/unkillable.h"
+#include "guest/qemu/gate.h"
+#include "guest/qemu/nfs_writes.h"
+#include "guest/qemu/poweroff.h"
+#include "guest/qemu/unkillable.h"
 #include "ha/commit.h"
 #include "ha/host_priv.h"
 #include "ha/world.h"

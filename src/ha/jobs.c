@@ -1,7 +1,7 @@
 #include "ha/jobs.h"
 #include <string.h>
-#include "guest/gate.h"
 #include "guest/operation/operation.h"
+#include "guest/qemu/gate.h"
 #include "sys/log.h"
 #include "task/list.h"
 

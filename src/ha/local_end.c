@@ -1,8 +1,8 @@
 #include "ha/local_end.h"
 #include <unistd.h>
-#include "guest/frozen.h"
-#include "guest/gate.h"
-#include "guest/gate_boost.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/gate.h"
+#include "guest/qemu/gate_boost.h"
 #include "ha/blocks.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"

@@ -1,6 +1,6 @@
 #include "ha/outage_risks.h"
-#include "guest/gate.h"
-#include "guest/process.h"
+#include "guest/qemu/gate.h"
+#include "guest/qemu/process.h"
 #include "ha/blocks.h"
 #include "ha/commit.h"
 #include "ha/write_paths.h"

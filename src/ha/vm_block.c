@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-#include "guest/gate.h"
+#include "guest/qemu/gate.h"
 #include "netdev/neighbors.h"
 
 enum {

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/section_config.h"
-#include "guest/sockets_priv.h"
+#include "guest/qemu/sockets_priv.h"
 #include "ha/core/suspended.h"
 #include "ha/file_sync.h"
 

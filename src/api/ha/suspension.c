@@ -1,6 +1,6 @@
 #include "api/ha/ha_priv.h"
 #include "api/ha/methods.h"
-#include "guest/frozen.h"
+#include "guest/qemu/frozen.h"
 #include "ha/outage_risks.h"
 #include "ha/self_fences.h"
 #include "sys/clock.h"

@@ -3,7 +3,7 @@
 #include "guest/effects.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 #include "guest/record.h"
 #include "ops/vm/recover.h"
 

@@ -2,7 +2,7 @@
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/agent.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 
 /* Commands to the agent inside a guest: /nodes/{node}/qemu/{vmid}/agent/… */
 

@@ -26,6 +26,6 @@ bool guest_block_address(JsonObject *node, const char *path, GError **error);
  * @node: after guest_block_address(), of a volume on shared storage
  *
  * An NFS server keeps the locks of a dead node, which would prevent the failover (S60). The run
- * record excludes a second QEMU, and guest/nfs_writes.h the late writes of the first.
+ * record excludes a second QEMU, and guest/qemu/nfs_writes.h the late writes of the first.
  */
 void guest_block_disable_locks(JsonObject *node);

@@ -2,7 +2,7 @@
 #include <unistd.h>
 #include "cluster/peer_stream.h"
 #include "guest/migrate/channels.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 #include "sys/fd.h"
 
 enum { RESPONSE_BYTES = 1024 };

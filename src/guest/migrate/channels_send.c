@@ -9,7 +9,7 @@
 #include "cluster/peer_stream.h"
 #include "guest/migrate/channels.h"
 #include "guest/migrate/channels_drain.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 #include "sys/fd.h"
 
 /* The control socket carries packets: the request as JSON, then READY or an error message, and

@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate.h"
-#include "guest/migration.h"
+#include "guest/qemu/migration.h"
 
 #define MIGRATE_OBJECT "migration-tls"
 

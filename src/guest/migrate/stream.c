@@ -2,7 +2,7 @@
 #include "guest/migrate/channels.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/operation.h"
-#include "guest/writes.h"
+#include "guest/qemu/writes.h"
 #include "sys/clock.h"
 
 /*

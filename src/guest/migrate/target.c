@@ -2,12 +2,12 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/agent.h"
-#include "guest/changes.h"
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"
 #include "guest/hook.h"
 #include "guest/migrate/target_priv.h"
 #include "guest/ports.h"
+#include "guest/qemu/changes.h"
 #include "guest/sync.h"
 #include "sys/clock.h"
 #include "sys/file.h"

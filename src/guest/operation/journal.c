@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/operation/operation_priv.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "sys/wait.h"
 
 /*

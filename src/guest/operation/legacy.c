@@ -2,7 +2,7 @@
 #include <unistd.h>
 #include "guest/core/volumes.h"
 #include "guest/operation/operation_priv.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "sys/record.h"

@@ -1,8 +1,8 @@
 #include <string.h>
 #include <unistd.h>
-#include "guest/graph_permit.h"
 #include "guest/operation/operation_priv.h"
-#include "guest/process.h"
+#include "guest/qemu/graph_permit.h"
+#include "guest/qemu/process.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "task/task.h"

@@ -1,9 +1,9 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/core/snapshot.h"
-#include "guest/frozen.h"
 #include "guest/import_hold.h"
 #include "guest/operation/operation_priv.h"
+#include "guest/qemu/frozen.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "task/task.h"

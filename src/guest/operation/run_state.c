@@ -1,5 +1,5 @@
 #include "guest/operation/operation_priv.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 
 /* Pauses and freezes a VM for an operation, after recording that in its journal. */
 

@@ -1,9 +1,9 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/frozen.h"
 #include "guest/operation/operation_priv.h"
-#include "guest/process.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/process.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "sys/wait.h"

@@ -2,9 +2,9 @@
 #include <unistd.h>
 #include "backup/cancel.h"
 #include "cfs/conditions.h"
-#include "guest/frozen.h"
 #include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"
+#include "guest/qemu/frozen.h"
 #include "guest/resources.h"
 #include "ha/commit.h"
 #include "ha/core/planned_move.h"

@@ -5,7 +5,7 @@
 #include "cluster/connect.h"
 #include "firewall/facts.h"
 #include "firewall/load_flows.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "ops/network/probe.h"
 #include "ops/stream_network.h"
 #include "sdn/node.h"

@@ -3,7 +3,7 @@
 #include "guest/hold.h"
 #include "guest/onboot.h"
 #include "guest/operation/operation.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "ha/core/shutdown_mode.h"
 #include "ops/ha/files.h"
 #include "ops/update/state.h"

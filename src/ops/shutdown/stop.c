@@ -1,8 +1,8 @@
 #include <unistd.h>
-#include "guest/frozen.h"
 #include "guest/onboot.h"
 #include "guest/operation/operation.h"
-#include "guest/process.h"
+#include "guest/qemu/frozen.h"
+#include "guest/qemu/process.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/local.h"
 #include "ops/shutdown/plan.h"

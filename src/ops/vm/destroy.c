@@ -4,7 +4,7 @@
 #include "firewall/store.h"
 #include "backup/jobs.h"
 #include "guest/disks.h"
-#include "guest/gate.h"
+#include "guest/qemu/gate.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "guest/record.h"

@@ -1,6 +1,6 @@
 #include "replication/migrate/move.h"
 #include <string.h>
-#include "guest/changes.h"
+#include "guest/qemu/changes.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"

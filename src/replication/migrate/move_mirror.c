@@ -3,7 +3,7 @@
 #include "guest/copy.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
-#include "guest/operation/mirror.h"
+#include "guest/qemu/mirror.h"
 #include "replication/source/run_priv.h"
 #include "replication/sync/sync_mirror.h"
 #include "replication/sync/sync_relay.h"

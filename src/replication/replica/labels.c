@@ -1,6 +1,6 @@
 #include "replication/replica/labels.h"
 #include <string.h>
-#include "guest/changes.h"
+#include "guest/qemu/changes.h"
 #include "replication/replica/durability.h"
 #include "block/image.h"
 #include "replication/replica/store.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
-#include "guest/changes.h"
+#include "guest/qemu/changes.h"
 #include "guest/copy.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"

@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/core/config.h"
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 #include "block/image.h"
 #include "replication/wire/transfer.h"
 #include "storage/storage.h"
@@ -10,7 +10,7 @@
  * meanwhile is kept in scratch images beside its own; if there is no room for that, the capture
  * breaks and the guest notices nothing. Which blocks change from then on is recorded in its QEMU,
  * under the name of the generation, so that the next run sends those alone. That record outlasts
- * an orderly end of the QEMU (guest/changes.h); without it the two sides compare.
+ * an orderly end of the QEMU (guest/qemu/changes.h); without it the two sides compare.
  *
  * Of volumes that go as snapshots the storage keeps the instant. Their changes are recorded all the
  * same: for a guest that moves, and to tell how much is in no copy.

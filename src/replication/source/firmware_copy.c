@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include "guest/changes.h"
+#include "guest/qemu/changes.h"
 
 enum { IMAGE_MAX_BYTES = 64 << 20, TRIES = 10 };
 

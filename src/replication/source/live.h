@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/operation/filter.h"
+#include "guest/qemu/filter.h"
 #include "block/image.h"
 
 /** live_open: @disk as it is served at @socket by guest @vmid, whose monitor must be free.

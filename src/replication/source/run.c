@@ -1,7 +1,7 @@
 #include "guest/graph_cleanup.h"
 #include "replication/source/run_priv.h"
 #include "guest/history.h"
-#include "guest/operation/filter.h"
+#include "guest/qemu/filter.h"
 #include "guest/operation/operation.h"
 #include "replication/state/call.h"
 #include "replication/source/target_watch.h"

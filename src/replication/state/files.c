@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/queries.h"
-#include "guest/changes.h"
 #include "guest/file.h"
+#include "guest/qemu/changes.h"
 #include "replication/core/mode.h"
 #include "sys/clock.h"
 #include "sys/paths.h"

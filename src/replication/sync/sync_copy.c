@@ -2,7 +2,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/changes.h"
+#include "guest/qemu/changes.h"
 #include "guest/core/volumes.h"
 #include "guest/graph_cleanup.h"
 #include "guest/history.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "guest/core/volumes.h"
 #include "guest/graph_cleanup.h"
-#include "guest/operation/mirror.h"
+#include "guest/qemu/mirror.h"
 #include "guest/sync.h"
 #include "replication/sync/sync_nbd.h"
 #include "sys/clock.h"

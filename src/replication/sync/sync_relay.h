@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "guest/sync.h"
 #include "replication/wire/stream.h"
 

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "guest/file.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "replication/state/files.h"
 #include "replication/state/sync_record.h"
 #include "sys/clock.h"

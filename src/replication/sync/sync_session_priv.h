@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "replication/sync/sync_copy.h"
 #include "storage/storage.h"
 

@@ -1,7 +1,7 @@
 #include "replication/verify/verify.h"
 #include <string.h>
 #include <unistd.h>
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "replication/state/call.h"
 #include "replication/state/report.h"
 #include "replication/state/sync_record.h"

@@ -4,7 +4,7 @@
 #include <unistd.h>
 #include "guest/branches.h"
 #include "guest/history.h"
-#include "guest/process.h"
+#include "guest/qemu/process.h"
 #include "guest/sync.h"
 #include "replication/wire/holes.h"
 #include "replication/sync/sync_mirror.h"

@@ -589,7 +589,7 @@ void suspend_power_off(Host *host);
 bool suspend_holds(const Host *host, const char *sid); /* the note lists it */
 bool suspend_is_harmless(const Qemu *qemu);            /* it is suspended */
 void suspend_continued(Qemu *qemu); /* it may leave an orphaned socket from now on */
-void suspend_end_orphans(Host *host, const char *sid); /* guest/writes.h */
+void suspend_end_orphans(Host *host, const char *sid); /* guest/qemu/writes.h */
 bool suspend_prove_dead(Host *host, const char *sid);  /* NULL: all that the note does not list */
 void suspend_overtake(Fast *fast, const char *sid, const Qemu *except);
 void suspend_granted(Host *host);

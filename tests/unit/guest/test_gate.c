@@ -1,5 +1,5 @@
-#include "guest/gate.h"
-#include "guest/gate_priv.h"
+#include "guest/qemu/gate.h"
+#include "guest/qemu/gate_priv.h"
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <linux/aio_abi.h>

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "guest/effects.h"
-#include "guest/graph_permit.h"
+#include "guest/qemu/graph_permit.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/core/effect.h"
 #include "guest/operation/core/table.h"

@@ -10,8 +10,8 @@
 #include <sys/wait.h>
 #include <netinet/in.h>
 #include <unistd.h>
-#include "guest/gate.h"
-#include "guest/gate_notes.h"
+#include "guest/qemu/gate.h"
+#include "guest/qemu/gate_notes.h"
 #include "ha/local_end.h"
 
 /* Real cgroups, real processes; skipped where there is no cgroup2. The generation is one that no

@@ -5,9 +5,9 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "guest/gate.h"
-#include "guest/gate_notes.h"
-#include "guest/writes.h"
+#include "guest/qemu/gate.h"
+#include "guest/qemu/gate_notes.h"
+#include "guest/qemu/writes.h"
 #include "ha/vm_block.h"
 
 /* Real cgroups and sockets, in a network namespace of this process. No cluster has these IDs. */

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/qmp.h"
+#include "guest/qemu/qmp.h"
 
 enum { START_MS = 60000, LOOK_MS = 20 };
 

@@ -3,7 +3,7 @@
 #include <sys/wait.h>
 #include "guest/effects.h"
 #include "guest/graph_cleanup.h"
-#include "guest/operation/mirror.h"
+#include "guest/qemu/mirror.h"
 #include "guest/operation/operation.h"
 #include "replication/sync/sync_mirror.h"
 #include "sys/paths.h"
