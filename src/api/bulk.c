@@ -3,7 +3,7 @@
 #include "api/call.h"
 #include "cfs/datacenter.h"
 #include "api/index.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "task/list.h"
 
 enum { WORKERS = 4, POLL_MS = 500 };

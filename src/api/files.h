@@ -1,6 +1,6 @@
 #pragma once
 #include "api/method.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "storage/storage.h"
 
 /* (transfer full): storage.cfg, or the configuration of a VM on this node, through api_cfs(). */

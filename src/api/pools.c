@@ -4,7 +4,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "access/users.h"
 #include "base/sorted.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 
 typedef struct {
     char *poolid, *comment, *type;

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/lifecycle.h"
 #include "block/image.h"
 #include "storage/storage.h"

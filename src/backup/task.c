@@ -8,7 +8,7 @@
 #include "backup/options.h"
 #include "backup/report.h"
 #include "backup/task_note.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "storage/plugin.h"
 #include "sys/clock.h"
 #include "sys/paths.h"

@@ -17,7 +17,7 @@
 #include "cli/session.h"
 #include "cli/types.h"
 #include "cluster/tunnel_bypass.h"
-#include "guest/cluster_shutdown.h"
+#include "guest/config/cluster_shutdown.h"
 #include "guest/memory_stream.h"
 #include "guest/migrate/channels.h"
 #include "guest/onboot.h"

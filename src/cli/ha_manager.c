@@ -8,7 +8,7 @@
 #include "api/ha/insight.h"
 #include "api/ha/protect.h"
 #include "cli/node_lines.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 
 static int
 show_status(const CliCall *call, JsonNode *answer)

@@ -4,7 +4,7 @@
 #include <unistd.h>
 #include "api/replication/methods.h"
 #include "cfs/queries.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/replica/copy_list.h"
 #include "replication/replica/diverged.h"
 #include "replication/state/files.h"

@@ -5,8 +5,8 @@
 #include "api/qemu/appliance.h"
 #include "api/qemu/methods.h"
 #include "cli/vzdump.h"
+#include "guest/config/file.h"
 #include "guest/core/config.h"
-#include "guest/file.h"
 
 /* Members in byte order. */
 static GList *

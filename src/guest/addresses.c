@@ -1,8 +1,8 @@
 #include "guest/addresses.h"
 #include <string.h>
 #include "firewall/budget.h"
-#include "guest/file.h"
-#include "guest/host.h"
+#include "guest/config/file.h"
+#include "guest/config/host.h"
 #include "netdev/name.h"
 #include "sdn/store.h"
 #include "sys/clock.h"

@@ -1,10 +1,10 @@
 #include "guest/agent.h"
 #include <string.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
+#include "guest/config/record.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
-#include "guest/record.h"
 
 #define MONITOR_MS 500 /* whoever copies a disk keeps the monitor to himself until it is done */
 

@@ -1,6 +1,7 @@
 #include "guest/claim.h"
 #include <string.h>
 #include <unistd.h>
+#include "guest/config/sync.h"
 #include "guest/core/drive.h"
 #include "guest/hold.h"
 #include "guest/operation/stored.h"
@@ -10,7 +11,6 @@
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/writes.h"
-#include "guest/sync.h"
 #include "sys/wait.h"
 
 /*

@@ -1,7 +1,7 @@
 #pragma once
-#include "guest/call.h"
-#include "guest/file.h"
-#include "guest/record.h"
+#include "guest/config/call.h"
+#include "guest/config/file.h"
+#include "guest/config/record.h"
 
 /* The steps by which a start, a migration or a hold takes the gate and the run record of a VM. */
 

@@ -1,8 +1,8 @@
 #include "guest/cpu.h"
 #include <string.h>
+#include "guest/config/host.h"
 #include "guest/core/cpu_features.h"
 #include "guest/core/cpu_model.h"
-#include "guest/host.h"
 #include "guest/qemu/process.h"
 #include "sys/file.h"
 #include "sys/paths.h"

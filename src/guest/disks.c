@@ -7,12 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "guest/config/record.h"
 #include "guest/core/pending.h"
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
 #include "guest/import.h"
 #include "guest/operation/stored.h"
-#include "guest/record.h"
 #include "guest/release.h"
 #include "storage/activation.h"
 #include "storage/core/type.h"

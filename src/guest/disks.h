@@ -1,8 +1,8 @@
 #pragma once
-#include "guest/call.h"
+#include "guest/config/call.h"
+#include "guest/config/file.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/volumes.h"
-#include "guest/file.h"
 #include "storage/storage.h"
 
 /* Volumes of guests: found for a start, made for a configuration, freed with it. */

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/call.h"
+#include "guest/config/call.h"
 
 /** guest_enroll_efi_keys: adds Microsoft's Secure Boot certificates of 2023 to the EFI disk of a
  *  stopped VM. They are taken from the firmware package. For commands and tasks (guest/hold.h). */

@@ -2,9 +2,9 @@
 #include <gio/gio.h>
 #include <string.h>
 #include "cfs/status.h"
+#include "guest/config/host.h"
 #include "guest/core/cpu_features.h"
 #include "guest/cpu.h"
-#include "guest/host.h"
 #include "guest/resources.h"
 #include "sys/clock.h"
 #include "sys/log.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/call.h"
+#include "guest/config/call.h"
 
 /*
  * Safety rule S52: whatever opens a guest's disks for writing does so in the guest's gate, under a

@@ -2,7 +2,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "storage/storage.h"
 #include "sys/process.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/call.h"
+#include "guest/config/call.h"
 #include "storage/storage.h"
 
 /** guest_hook_path: (transfer full): the script that @volume is. Errors: Q_ERROR_INVALID if it is

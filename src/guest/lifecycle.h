@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/call.h"
+#include "guest/config/call.h"
 #include "guest/qemu/process.h"
 
 /*

@@ -1,14 +1,14 @@
 #pragma once
 #include "guest/claim.h"
+#include "guest/config/file.h"
+#include "guest/config/record.h"
 #include "guest/core/qemu_args.h"
-#include "guest/file.h"
 #include "guest/hold.h"
 #include "guest/lifecycle.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
-#include "guest/record.h"
 #include "storage/storage.h"
 
 /** guest_power_off: asks the guest to, and waits. @file NULL: its configuration cannot be read.

@@ -2,12 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/cluster_shutdown.h"
+#include "guest/config/cluster_shutdown.h"
+#include "guest/config/file.h"
+#include "guest/config/import_hold.h"
 #include "guest/core/drive.h"
 #include "guest/core/node_config.h"
 #include "guest/effects.h"
-#include "guest/file.h"
-#include "guest/import_hold.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation.h"
 #include "guest/resources.h"

@@ -1,5 +1,6 @@
 #include "guest/plug.h"
 #include <string.h>
+#include "guest/config/host.h"
 #include "guest/copy.h"
 #include "guest/core/balloon.h"
 #include "guest/core/drive.h"
@@ -8,7 +9,6 @@
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/hardware.h"
-#include "guest/host.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/stored.h"
 #include "guest/ports.h"

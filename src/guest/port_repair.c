@@ -2,7 +2,7 @@
 #include <net/if.h>
 #include <string.h>
 #include "base/node_condition.h"
-#include "guest/host.h"
+#include "guest/config/host.h"
 #include "guest/operation/operation.h"
 #include "guest/port_filter.h"
 #include "guest/ports_priv.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <stdio.h>
 #include <unistd.h>
-#include "guest/host.h"
+#include "guest/config/host.h"
 #include "guest/port_filter.h"
 #include "guest/port_record.h"
 #include "guest/ports_priv.h"

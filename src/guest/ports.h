@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/call.h"
+#include "guest/config/call.h"
 #include "guest/core/qemu_args.h"
 
 /* Network ports of guests on this node: tap devices on bridges. They exist before QEMU opens them

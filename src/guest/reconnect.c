@@ -1,7 +1,7 @@
 #include "guest/reconnect.h"
 #include <net/if.h>
 #include <string.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/port_filter.h"
 #include "guest/port_record.h"
 #include "guest/ports_priv.h"

@@ -4,12 +4,12 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "guest/config/host.h"
 #include "guest/cpu.h"
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/folders.h"
 #include "guest/hook.h"
-#include "guest/host.h"
 #include "guest/operation/stored.h"
 #include "guest/qemu/process_setup.h"
 #include "netd/client.h"

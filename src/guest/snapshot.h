@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/lifecycle.h"
 #include "storage/storage.h"
 

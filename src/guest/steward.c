@@ -2,8 +2,8 @@
 #include <gio/gio.h>
 #include "cfs/conditions.h"
 #include "guest/ballooning.h"
+#include "guest/config/import_hold.h"
 #include "guest/effects.h"
-#include "guest/import_hold.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate.h"
 #include "guest/onboot.h"

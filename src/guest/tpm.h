@@ -1,6 +1,6 @@
 #pragma once
-#include "guest/call.h"
-#include "guest/file.h"
+#include "guest/config/call.h"
+#include "guest/config/file.h"
 #include "guest/core/qemu_args.h"
 #include "guest/qemu/qmp.h"
 

@@ -6,7 +6,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 #include "cfs/conditions.h"
-#include "guest/cluster_shutdown.h"
+#include "guest/config/cluster_shutdown.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/poweroff.h"
 #include "ha/host_priv.h"

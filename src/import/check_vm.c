@@ -1,12 +1,12 @@
 #include <string.h>
 #include "base/sorted.h"
+#include "guest/config/host.h"
 #include "guest/core/cpu_model.h"
 #include "guest/core/drive.h"
 #include "guest/core/machine.h"
 #include "guest/core/mapping.h"
 #include "guest/core/no_effect.h"
 #include "guest/core/pending.h"
-#include "guest/host.h"
 #include "import/check.h"
 #include "needs/needs.h"
 #include "storage/core/block_name.h"

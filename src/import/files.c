@@ -2,8 +2,8 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "base/sorted.h"
+#include "guest/config/import_hold.h"
 #include "guest/core/config.h"
-#include "guest/import_hold.h"
 #include "import/factors.h"
 #include "ops/ha/files.h"
 #include "sys/paths.h"

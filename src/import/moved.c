@@ -2,8 +2,8 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/queries.h"
-#include "guest/file.h"
-#include "guest/import_hold.h"
+#include "guest/config/file.h"
+#include "guest/config/import_hold.h"
 #include "replication/state/files.h"
 
 /* Returns: (transfer full): as guest_import_moved_disks(), or "" */

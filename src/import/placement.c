@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/queries.h"
-#include "guest/import_hold.h"
+#include "guest/config/import_hold.h"
 #include "ops/cluster/tree.h"
 #include "replication/state/files.h"
 #include "replication/replica/own_disks.h"

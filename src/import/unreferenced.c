@@ -1,9 +1,9 @@
 #include "import/unreferenced.h"
 #include "base/json.h"
 #include "cfs/queries.h"
+#include "guest/config/file.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
-#include "guest/file.h"
 
 /* Volumes of VMs on other nodes, such as replicas, do not count. */
 static bool

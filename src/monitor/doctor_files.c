@@ -5,7 +5,7 @@
 #include "backup/jobs.h"
 #include "cfs/corosync_test.h"
 #include "cluster/cluster_paths.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "history/core/diff.h"
 #include "history/core/files.h"
 #include "history/lookup.h"

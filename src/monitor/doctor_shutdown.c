@@ -1,6 +1,6 @@
 #include "monitor/doctor_shutdown.h"
-#include "guest/cluster_shutdown.h"
-#include "guest/file.h"
+#include "guest/config/cluster_shutdown.h"
+#include "guest/config/file.h"
 
 static void
 check_vm(Doctor *doctor, const char *node, JsonObject *vm)

@@ -1,7 +1,7 @@
 #include "monitor/full_size.h"
 #include <string.h>
+#include "guest/config/file.h"
 #include "guest/core/drive.h"
-#include "guest/file.h"
 #include "replication/state/volumes.h"
 #include "storage/monitor.h"
 

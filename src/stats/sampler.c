@@ -5,8 +5,8 @@
 #include <unistd.h>
 #include "base/json.h"
 #include "cluster/link_report.h"
+#include "guest/config/file.h"
 #include "guest/core/drive.h"
-#include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "guest/qemu/gate.h"
 #include "ha/core/env.h"

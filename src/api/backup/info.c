@@ -3,7 +3,7 @@
 #include "backup/jobs.h"
 #include "backup/vm_config.h"
 #include "cfs/queries.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 
 /* What the backup jobs cover, and what they do not. */
 

@@ -4,8 +4,8 @@
 #include "base/round_trip.h"
 #include "base/section_config.h"
 #include "cfs/queries.h"
+#include "guest/config/host.h"
 #include "guest/core/schema.h"
-#include "guest/host.h"
 
 /* CPU models of one's own: sections "cpu-model: NAME" of a file, which guests name "custom-NAME".
  * Who may is asked of /mapping/cpu/NAME, with and without that prefix the same. */

@@ -3,7 +3,7 @@
 #include "api/access/realms.h"
 #include "api/cluster/options.h"
 #include "base/text_lines.h"
-#include "guest/import_hold.h"
+#include "guest/config/import_hold.h"
 #include "import/apply.h"
 #include "import/check.h"
 #include "import/files.h"

@@ -2,7 +2,7 @@
 #include "api/cluster/options.h"
 #include "api/index.h"
 #include "base/json_write.h"
-#include "guest/lost.h"
+#include "guest/config/lost.h"
 
 const ApiMethod api_cluster_index = {
     API_INDEX("/cluster", api_index_names),

@@ -3,7 +3,7 @@
 #include "cfs/clocks.h"
 #include "cfs/cluster_version.h"
 #include "cfs/conditions.h"
-#include "guest/import_hold.h"
+#include "guest/config/import_hold.h"
 #include "import/files.h"
 #include "ops/cluster/tree.h"
 #include "cluster/quorum_status.h"

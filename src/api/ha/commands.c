@@ -2,7 +2,7 @@
 #include "api/cluster/rolling_update.h"
 #include "api/ha/methods.h"
 #include "api/ha/ha_priv.h"
-#include "guest/import_hold.h"
+#include "guest/config/import_hold.h"
 #include "ops/ha/detach.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/recover.h"

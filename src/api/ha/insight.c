@@ -4,7 +4,7 @@
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
 #include "base/sorted.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/paused.h"
 #include "guest/resources.h"
 #include "ha/core/admission.h"

@@ -6,7 +6,7 @@
 #include "api/ha/ha_priv.h"
 #include "base/sorted.h"
 #include "cfs/datacenter.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/paused.h"
 #include "ha/core/ends.h"
 #include "ha/core/env.h"

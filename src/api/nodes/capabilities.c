@@ -2,9 +2,9 @@
 #include "api/cluster/cpu.h"
 #include "api/index.h"
 #include "api/nodes/methods.h"
+#include "guest/config/host.h"
 #include "guest/core/cpu_model.h"
 #include "guest/core/qemu_args.h"
-#include "guest/host.h"
 #include "sys/process.h"
 
 /* What this node's QEMU can do, in its own words. */

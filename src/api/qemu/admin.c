@@ -1,10 +1,10 @@
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
+#include "guest/config/record.h"
 #include "guest/effects.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
 #include "guest/qemu/qmp.h"
-#include "guest/record.h"
 #include "ops/vm/recover.h"
 
 #define MONITOR_MS 30000

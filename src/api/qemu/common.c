@@ -10,7 +10,7 @@
 #include "guest/core/drive.h"
 #include "guest/core/cpu_model.h"
 #include "guest/core/no_effect.h"
-#include "guest/host.h"
+#include "guest/config/host.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/round_trip.h"
 #include "guest/core/tags.h"

@@ -16,7 +16,7 @@
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/effects.h"
-#include "guest/host.h"
+#include "guest/config/host.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "guest/pci.h"

@@ -5,7 +5,7 @@
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
 #include "cfs/cluster_version.h"
-#include "guest/host.h"
+#include "guest/config/host.h"
 #include "guest/migrate/channels.h"
 #include "guest/migrate/migrate.h"
 

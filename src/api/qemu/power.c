@@ -1,8 +1,8 @@
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
+#include "guest/config/record.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/poweroff.h"
-#include "guest/record.h"
 #include "replication/replica/own_start.h"
 #include "sys/clock.h"
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "api/qemu/methods.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/hold.h"
 #include "guest/lifecycle.h"
 #include "ops/vm/config.h"

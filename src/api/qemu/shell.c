@@ -7,8 +7,8 @@
 #include <unistd.h>
 #include "api/qemu/qemu_priv.h"
 #include "guest/agent.h"
+#include "guest/config/record.h"
 #include "guest/qemu/qmp.h"
-#include "guest/record.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 

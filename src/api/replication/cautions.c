@@ -1,8 +1,8 @@
 #include "api/replication/cautions.h"
 #include <string.h>
 #include "cfs/queries.h"
+#include "guest/config/file.h"
 #include "guest/core/drive.h"
-#include "guest/file.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 

@@ -2,7 +2,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
 #include "api/replication/methods.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/lifecycle.h"
 #include "replication/core/plan.h"
 #include "replication/source/capture.h"

@@ -6,7 +6,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/cautions.h"
 #include "api/replication/removal.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/core/calendar.h"
 #include "replication/state/files.h"
 #include "replication/replica/points.h"

@@ -5,7 +5,7 @@
 #include "api/replication/removal.h"
 #include "api/storage/storage_priv.h"
 #include "guest/effects.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/operation/stored.h"
 #include "storage/durability.h"
 #include "guest/release.h"

@@ -1,6 +1,6 @@
 #include "firewall/daemon/adopt.h"
 #include <net/if.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/operation/operation.h"
 #include "guest/port_filter.h"
 #include "guest/ports.h"

@@ -2,7 +2,7 @@
 #include "guest/core/config.h"
 
 /*
- * Names of x86 CPU models. The installed QEMU decides which models a node can run (guest/host.h).
+ * Names of x86 CPU models. The installed QEMU decides which models a node can run (guest/config/host.h).
  * This module knows the vendor of each family, so that a model can be configured before every node
  * has it.
  */

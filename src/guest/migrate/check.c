@@ -1,9 +1,9 @@
 #include <stdio.h>
 #include <string.h>
+#include "guest/config/host.h"
 #include "guest/core/volumes.h"
 #include "guest/cpu.h"
 #include "guest/devices.h"
-#include "guest/host.h"
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"
 #include "storage/core/type.h"

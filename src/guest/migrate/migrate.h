@@ -2,7 +2,7 @@
 #include <gio/gio.h>
 #include "guest/core/migration.h"
 #include "needs/needs.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/lifecycle.h"
 #include "guest/migrate/pace.h"
 #include "storage/storage.h"

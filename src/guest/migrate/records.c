@@ -1,8 +1,8 @@
 #include <syslog.h>
-#include "guest/branches.h"
+#include "guest/config/branches.h"
+#include "guest/config/sync.h"
 #include "guest/core/volumes.h"
 #include "guest/migrate/migrate_priv.h"
-#include "guest/sync.h"
 
 /* The records of a migration: what is committed, and the two updates that end it (S47). */
 

@@ -3,12 +3,12 @@
 #include <unistd.h>
 #include "guest/agent.h"
 #include "guest/cloudinit.h"
+#include "guest/config/sync.h"
 #include "guest/core/volumes.h"
 #include "guest/hook.h"
 #include "guest/migrate/target_priv.h"
 #include "guest/ports.h"
 #include "guest/qemu/changes.h"
-#include "guest/sync.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/tcp.h"

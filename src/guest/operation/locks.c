@@ -1,5 +1,5 @@
+#include "guest/config/sync.h"
 #include "guest/operation/operation_priv.h"
-#include "guest/sync.h"
 #include "sys/file_shared.h"
 
 /* Proxmox VE's tools and the tasks of older releases take these two. */

@@ -1,7 +1,7 @@
 #pragma once
 #include <signal.h>
-#include "guest/call.h"
-#include "guest/file.h"
+#include "guest/config/call.h"
+#include "guest/config/file.h"
 #include "guest/operation/core/effect.h"
 #include "guest/operation/undo.h"
 

@@ -1,7 +1,7 @@
 #include <string.h>
 #include <unistd.h>
+#include "guest/config/import_hold.h"
 #include "guest/core/snapshot.h"
-#include "guest/import_hold.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/qemu/frozen.h"
 #include "sys/clock.h"

@@ -2,8 +2,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "cfs/queries.h"
+#include "guest/config/history.h"
 #include "guest/core/volumes.h"
-#include "guest/history.h"
 #include "guest/operation/operation_priv.h"
 #include "storage/reserve.h"
 #include "storage/volume.h"

@@ -1,6 +1,6 @@
 #pragma once
-#include "guest/call.h"
-#include "guest/file.h"
+#include "guest/config/call.h"
+#include "guest/config/file.h"
 #include "guest/operation/core/effect.h"
 #include "storage/storage.h"
 

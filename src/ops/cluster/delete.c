@@ -9,7 +9,7 @@
 #include "cluster/join_token.h"
 #include "cluster/quorum_status.h"
 #include "guest/lifecycle.h"
-#include "guest/record.h"
+#include "guest/config/record.h"
 #include "ha/core/status.h"
 #include "replication/replica/removal_guard.h"
 #include "sys/clock.h"

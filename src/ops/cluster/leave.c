@@ -10,7 +10,7 @@
 #include "cluster/join_client.h"
 #include "cluster/join_state.h"
 #include "cluster/join_token.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "ops/ops.h"
 
 /* The recovery of a VM that no node can start because some of its disks are not there. */

@@ -2,7 +2,7 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/operation/operation.h"
 #include "ops/ha/request.h"
 #include "sys/clock.h"

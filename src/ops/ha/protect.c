@@ -1,9 +1,9 @@
 #include "ops/ha/protect.h"
 #include <string.h>
 #include "cfs/queries.h"
-#include "guest/cluster_shutdown.h"
+#include "guest/config/cluster_shutdown.h"
 #include "guest/disks.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/lifecycle.h"
 #include "guest/resources.h"
 #include "ha/crm_socket.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "ha/protect_plan.h"
 #include "ops/ops.h"
 #include "storage/storage.h"

@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/client.h"
-#include "guest/cluster_shutdown.h"
+#include "guest/config/cluster_shutdown.h"
 #include "ops/shutdown/order.h"
 
 /*

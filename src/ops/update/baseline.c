@@ -1,6 +1,6 @@
 #include "ops/update/baseline.h"
 #include <string.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/resources.h"
 #include "ops/update/findings.h"
 #include "ops/update/request.h"

@@ -1,7 +1,7 @@
 #include "ops/update/vms.h"
 #include <inttypes.h>
 #include <string.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/operation/operation.h"
 #include "ha/core/probe.h"
 #include "ops/ha/files.h"

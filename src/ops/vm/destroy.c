@@ -7,7 +7,7 @@
 #include "guest/qemu/gate.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
-#include "guest/record.h"
+#include "guest/config/record.h"
 #include "guest/release.h"
 #include "ops/ha/files.h"
 #include "ops/vm/config.h"

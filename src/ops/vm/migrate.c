@@ -3,7 +3,7 @@
 #include <string.h>
 #include "cfs/cluster_version.h"
 #include "cfs/datacenter.h"
-#include "guest/cluster_shutdown.h"
+#include "guest/config/cluster_shutdown.h"
 #include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"
 #include "ops/bandwidth.h"

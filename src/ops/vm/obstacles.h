@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "ops/ops.h"
 
 /* Why a VM cannot migrate to a node: for the dry run, the precondition check and placement. */

@@ -1,7 +1,7 @@
 #include "ops/vm/recover.h"
 #include <string.h>
-#include "guest/file.h"
-#include "guest/record.h"
+#include "guest/config/file.h"
+#include "guest/config/record.h"
 #include "ops/ha/files.h"
 #include "ops/ha/recover.h"
 

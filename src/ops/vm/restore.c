@@ -9,7 +9,7 @@
 #include "guest/core/round_trip.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
-#include "guest/history.h"
+#include "guest/config/history.h"
 #include "guest/hold.h"
 #include "guest/operation/stored.h"
 #include "guest/release.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include "backup/archive.h"
 #include "backup/vm_config.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "ops/ops.h"
 
 /* Restoring a VM from a backup archive. The caller makes a plan, checks the plan's values and the

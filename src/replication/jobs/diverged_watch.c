@@ -1,6 +1,6 @@
 #include "replication/jobs/diverged_watch.h"
 #include <syslog.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "notify/notify.h"
 #include "replication/replica/copy_list.h"
 #include "replication/replica/copy_reports.h"

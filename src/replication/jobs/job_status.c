@@ -3,7 +3,7 @@
 #include "base/property_string.h"
 #include "cfs/queries.h"
 #include "cfs/status.h"
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "ha/core/copies.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/core/job_health.h"

@@ -2,7 +2,7 @@
 #include <gio/gio.h>
 #include "cfs/datacenter.h"
 #include "cfs/queries.h"
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "guest/resources.h"
 #include "replication/state/files.h"
 #include "replication/state/flush_lock.h"

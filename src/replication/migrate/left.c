@@ -1,7 +1,7 @@
 #include "replication/migrate/left.h"
 #include <string.h>
 #include <syslog.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/state/call.h"
 #include "replication/replica/points.h"
 #include "replication/replica/store.h"

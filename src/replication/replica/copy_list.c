@@ -1,9 +1,9 @@
 #include "replication/replica/copy_list.h"
 #include <string.h>
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "guest/core/volumes.h"
-#include "guest/file.h"
-#include "guest/sync.h"
+#include "guest/config/file.h"
+#include "guest/config/sync.h"
 #include "needs/node.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/core/job_health.h"

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/status.h"
+#include "guest/config/file.h"
 #include "guest/disks.h"
-#include "guest/file.h"
 #include "guest/release.h"
 #include "replication/replica/diverged_priv.h"
 #include "replication/replica/store.h"

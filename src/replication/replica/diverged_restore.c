@@ -1,10 +1,10 @@
 #include "replication/replica/diverged_restore.h"
 #include <string.h>
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
-#include "guest/history.h"
+#include "guest/config/history.h"
 #include "guest/hold.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"

@@ -2,9 +2,9 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/cluster_version.h"
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "guest/operation/operation.h"
-#include "guest/sync.h"
+#include "guest/config/sync.h"
 #include "replication/state/call.h"
 #include "replication/replica/diverged_restore.h"
 #include "replication/replica/durability.h"

@@ -1,8 +1,8 @@
 #include "replication/replica/orphan.h"
 #include <string.h>
-#include "guest/branches.h"
-#include "guest/file.h"
-#include "guest/history.h"
+#include "guest/config/branches.h"
+#include "guest/config/file.h"
+#include "guest/config/history.h"
 #include "guest/lifecycle.h"
 #include "replication/core/newest.h"
 #include "replication/core/validity.h"

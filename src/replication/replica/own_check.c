@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include "base/sorted.h"
 #include "cfs/queries.h"
-#include "guest/import_hold.h"
+#include "guest/config/import_hold.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"
 #include "replication/replica/inspect.h"

@@ -1,10 +1,10 @@
 #include "replication/replica/own_disks.h"
 #include <string.h>
 #include <unistd.h>
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "guest/lifecycle.h"
-#include "guest/record.h"
-#include "guest/sync.h"
+#include "guest/config/record.h"
+#include "guest/config/sync.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"
 #include "block/image.h"

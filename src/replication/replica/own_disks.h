@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/core/newest.h"
 #include "replication/core/validity.h"
 #include "storage/storage.h"

@@ -1,8 +1,8 @@
 #include "replication/replica/points.h"
 #include <string.h>
+#include "guest/config/file.h"
 #include "guest/core/drive.h"
 #include "guest/core/snapshot.h"
-#include "guest/file.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 #include "sys/log.h"

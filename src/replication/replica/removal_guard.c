@@ -1,8 +1,8 @@
 #include "replication/replica/removal_guard.h"
 #include <string.h>
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "guest/disks.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/replica/diverged.h"
 #include "replication/state/files.h"

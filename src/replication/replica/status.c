@@ -4,7 +4,7 @@
 #include "cfs/status.h"
 #include "guest/lifecycle.h"
 #include "needs/needs.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/core/plan.h"

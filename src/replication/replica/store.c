@@ -5,10 +5,10 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "guest/disks.h"
-#include "guest/file.h"
-#include "guest/history.h"
+#include "guest/config/file.h"
+#include "guest/config/history.h"
 #include "guest/release.h"
 #include "replication/core/job.h"
 #include "replication/core/mode.h"

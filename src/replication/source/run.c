@@ -1,6 +1,6 @@
 #include "guest/graph_cleanup.h"
 #include "replication/source/run_priv.h"
-#include "guest/history.h"
+#include "guest/config/history.h"
 #include "guest/qemu/filter.h"
 #include "guest/operation/operation.h"
 #include "replication/state/call.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include <stdio.h>
 #include "base/data_position.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/source/capture.h"
 #include "replication/core/verification.h"
 #include "replication/state/files.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "guest/core/volumes.h"
-#include "guest/sync.h"
+#include "guest/config/sync.h"
 #include "replication/replica/points.h"
 #include "replication/source/run_priv.h"
 #include "replication/replica/twins.h"

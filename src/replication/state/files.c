@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/queries.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/qemu/changes.h"
 #include "replication/core/mode.h"
 #include "sys/clock.h"

@@ -1,6 +1,6 @@
 #include "replication/state/left_note.h"
 #include <sys/stat.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/state/volumes.h"
 #include "sys/cluster_time.h"
 #include "sys/paths.h"

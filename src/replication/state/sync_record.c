@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/queries.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/state/files.h"
 #include "sys/clock.h"
 

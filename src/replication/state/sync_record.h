@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/sync.h"
+#include "guest/config/sync.h"
 #include "replication/core/job.h"
 
 /* The committed record of a synchronous job (core/sync.h): its updates, and the job's status. */

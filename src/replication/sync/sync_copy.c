@@ -5,7 +5,7 @@
 #include "guest/qemu/changes.h"
 #include "guest/core/volumes.h"
 #include "guest/graph_cleanup.h"
-#include "guest/history.h"
+#include "guest/config/history.h"
 #include "replication/replica/claim.h"
 #include "replication/wire/holes.h"
 #include "replication/source/live.h"

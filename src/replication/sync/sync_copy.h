@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/source/run.h"
 #include "replication/sync/sync_relay.h"
 

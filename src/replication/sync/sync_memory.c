@@ -1,5 +1,5 @@
 #include <string.h>
-#include "guest/history.h"
+#include "guest/config/history.h"
 #include "block/image.h"
 #include "replication/sync/sync_session_priv.h"
 #include "replication/state/volumes.h"

@@ -1,9 +1,9 @@
 #include "replication/sync/sync_mirror.h"
 #include <string.h>
+#include "guest/config/sync.h"
 #include "guest/core/volumes.h"
 #include "guest/graph_cleanup.h"
 #include "guest/qemu/mirror.h"
-#include "guest/sync.h"
 #include "replication/sync/sync_nbd.h"
 #include "sys/clock.h"
 

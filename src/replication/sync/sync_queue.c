@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <sys/file.h>
 #include <unistd.h>
-#include "guest/sync.h"
+#include "guest/config/sync.h"
 #include "replication/core/sync_turns.h"
 #include "sys/clock.h"
 

@@ -1,6 +1,6 @@
 #pragma once
+#include "guest/config/sync.h"
 #include "guest/qemu/process.h"
-#include "guest/sync.h"
 #include "replication/wire/stream.h"
 
 /*

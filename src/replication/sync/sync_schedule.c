@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/qemu/process.h"
 #include "replication/state/files.h"
 #include "replication/state/sync_record.h"

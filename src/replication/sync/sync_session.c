@@ -21,7 +21,7 @@
 #include "replication/source/target_watch.h"
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
-#include "guest/record.h"
+#include "guest/config/record.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/log.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/sync.h"
+#include "guest/config/sync.h"
 
 /* A start, or a live migration to the job's target, has the VM's session attach its mirrors before
  * the guest runs. That session holds the guest's writes until the replica is in sync. */

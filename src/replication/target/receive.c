@@ -4,8 +4,8 @@
 #include <unistd.h>
 #include "cfs/queries.h"
 #include "cluster/host_address.h"
-#include "guest/file.h"
-#include "guest/history.h"
+#include "guest/config/file.h"
+#include "guest/config/history.h"
 #include "guest/lifecycle.h"
 #include "replication/core/mode.h"
 #include "replication/replica/diverged.h"

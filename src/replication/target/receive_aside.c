@@ -1,6 +1,6 @@
 #include <string.h>
 #include "cfs/cluster_version.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_keep.h"
 #include "replication/state/files.h"

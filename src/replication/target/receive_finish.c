@@ -1,5 +1,5 @@
+#include "guest/config/file.h"
 #include "guest/disks.h"
-#include "guest/file.h"
 #include "guest/qemu/changes.h"
 #include "guest/qemu/filter.h"
 #include "replication/target/receive_priv.h"

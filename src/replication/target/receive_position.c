@@ -1,5 +1,5 @@
 #include <string.h>
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include "guest/core/snapshot.h"
 #include "guest/snapshot.h"
 #include "replication/replica/diverged.h"

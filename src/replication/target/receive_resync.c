@@ -1,6 +1,6 @@
 #include <string.h>
 #include <unistd.h>
-#include "guest/history.h"
+#include "guest/config/history.h"
 #include "replication/replica/labels.h"
 #include "replication/replica/points.h"
 #include "replication/target/receive_priv.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "cfs/queries.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "guest/lifecycle.h"
 #include "replication/target/receive_priv.h"
 

@@ -1,6 +1,6 @@
 #include <signal.h>
 #include <string.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/wire/holes.h"
 #include "replication/replica/store.h"
 #include "replication/wire/transfer.h"

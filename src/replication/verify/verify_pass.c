@@ -2,10 +2,10 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/branches.h"
-#include "guest/history.h"
+#include "guest/config/branches.h"
+#include "guest/config/history.h"
 #include "guest/qemu/process.h"
-#include "guest/sync.h"
+#include "guest/config/sync.h"
 #include "replication/wire/holes.h"
 #include "replication/sync/sync_mirror.h"
 #include "replication/verify/verify.h"

@@ -1,6 +1,6 @@
 #include "replication/verify/verify_schedule.h"
 #include "cfs/queries.h"
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "replication/state/files.h"
 #include "replication/verify/verify.h"
 #include "replication/state/verify_record.h"

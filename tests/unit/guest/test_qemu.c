@@ -6,10 +6,10 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "guest/config/host.h"
 #include "guest/copy.h"
 #include "guest/effects.h"
 #include "guest/graph_cleanup.h"
-#include "guest/host.h"
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"

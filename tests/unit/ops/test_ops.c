@@ -1,8 +1,8 @@
 #include <signal.h>
 #include "../replication/place.h"
 #include "cfs/datacenter.h"
+#include "guest/config/import_hold.h"
 #include "guest/effects.h"
-#include "guest/import_hold.h"
 #include "guest/operation/operation.h"
 #include "ops/bandwidth.h"
 #include "ops/cluster/membership.h"

@@ -2,7 +2,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include "guest/sync.h"
+#include "guest/config/sync.h"
 #include "place.h"
 #include "replication/sync/sync_queue.h"
 

@@ -1,4 +1,4 @@
-#include "guest/history.h"
+#include "guest/config/history.h"
 #include <string.h>
 #include "base/section_config.h"
 #include "cfs/queries.h"

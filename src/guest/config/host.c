@@ -1,4 +1,4 @@
-#include "guest/host.h"
+#include "guest/config/host.h"
 #include <cpuid.h>
 #include <fcntl.h>
 #include <linux/io_uring.h>

@@ -1,4 +1,4 @@
-#include "guest/sync.h"
+#include "guest/config/sync.h"
 #include <errno.h>
 #include <poll.h>
 #include <string.h>

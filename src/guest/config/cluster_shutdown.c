@@ -1,6 +1,6 @@
-#include "guest/cluster_shutdown.h"
+#include "guest/config/cluster_shutdown.h"
 #include <string.h>
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/record.h"

@@ -1,4 +1,4 @@
-#include "guest/file.h"
+#include "guest/config/file.h"
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/section_config.h"

@@ -1,4 +1,4 @@
-#include "guest/branches.h"
+#include "guest/config/branches.h"
 #include <string.h>
 #include "cfs/queries.h"
 #include "cfs/read_optional.h"

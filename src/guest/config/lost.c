@@ -1,4 +1,4 @@
-#include "guest/lost.h"
+#include "guest/config/lost.h"
 #include "cfs/queries.h"
 
 bool

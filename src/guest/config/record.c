@@ -1,4 +1,4 @@
-#include "guest/record.h"
+#include "guest/config/record.h"
 #include <string.h>
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/process.h"

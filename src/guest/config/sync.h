@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/call.h"
+#include "guest/config/call.h"
 #include "replication/core/sync.h"
 #include "sys/file.h"
 #include "sys/paths.h"

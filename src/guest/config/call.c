@@ -1,4 +1,4 @@
-#include "guest/call.h"
+#include "guest/config/call.h"
 #include <stdio.h>
 
 void

@@ -1,9 +1,9 @@
-#include "guest/import_hold.h"
+#include "guest/config/import_hold.h"
 #include <string.h>
 #include "cfs/queries.h"
-#include "guest/branches.h"
+#include "guest/config/branches.h"
+#include "guest/config/file.h"
 #include "guest/core/drive.h"
-#include "guest/file.h"
 #include "storage/move_note.h"
 
 char *
