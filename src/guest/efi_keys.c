@@ -3,7 +3,7 @@
 #include <unistd.h>
 #include "guest/core/efi_vars.h"
 #include "guest/core/qemu_args.h"
-#include "guest/hold.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/write.h"
 #include "guest/qemu/qmp.h"
 #include "storage/activation.h"

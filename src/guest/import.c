@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "guest/core/pending.h"
-#include "guest/hold.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "guest/qemu/process.h"

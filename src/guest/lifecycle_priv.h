@@ -1,10 +1,10 @@
 #pragma once
-#include "guest/claim.h"
 #include "guest/config/file.h"
 #include "guest/config/record.h"
 #include "guest/core/qemu_args.h"
-#include "guest/hold.h"
 #include "guest/lifecycle.h"
+#include "guest/operation/claim.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "guest/qemu/process.h"

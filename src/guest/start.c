@@ -1,7 +1,6 @@
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "guest/addresses.h"
 #include "guest/cloudinit.h"
 #include "guest/config/cluster_shutdown.h"
 #include "guest/config/host.h"
@@ -17,6 +16,7 @@
 #include "guest/folders.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/operation/addresses.h"
 #include "guest/operation/stored.h"
 #include "guest/pci.h"
 #include "guest/ports.h"

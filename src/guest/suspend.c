@@ -1,5 +1,5 @@
 #include "guest/core/snapshot.h"
-#include "guest/hold.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/changes.h"
 #include "guest/state.h"

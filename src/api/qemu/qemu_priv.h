@@ -1,8 +1,8 @@
 #pragma once
 #include "api/qemu/methods.h"
 #include "guest/config/file.h"
-#include "guest/hold.h"
 #include "guest/lifecycle.h"
+#include "guest/operation/hold.h"
 #include "ops/vm/config.h"
 #include "ops/vm/migrate.h"
 #include "ops/vm/obstacles.h"

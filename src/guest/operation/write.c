@@ -1,7 +1,7 @@
 #include "guest/operation/write.h"
 #include <string.h>
-#include "guest/addresses.h"
 #include "guest/core/round_trip.h"
+#include "guest/operation/addresses.h"
 
 static bool
 write_text(CfsClient *cfs, const GuestFile *file, const char *text, OperationUpdate update,

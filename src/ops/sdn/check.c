@@ -2,7 +2,7 @@
 #include <string.h>
 #include "firewall/core/references.h"
 #include "firewall/load.h"
-#include "guest/addresses.h"
+#include "guest/operation/addresses.h"
 #include "ops/ha/files.h"
 #include "sdn/core/filter.h"
 #include "sdn/core/validate.h"

@@ -1,7 +1,7 @@
 #include "ops/shutdown/plan.h"
 #include <string.h>
-#include "guest/hold.h"
 #include "guest/onboot.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/process.h"
 #include "ha/core/shutdown_mode.h"

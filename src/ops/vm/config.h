@@ -21,7 +21,7 @@ char *qemu_prepare_value(Ops *ops, StorageSet *set, uint32_t vmid, const char *a
                          const char *key, const char *value, GPtrArray *made, GError **error);
 
 /** qemu_imports: whether a value of @keys copies an image from elsewhere: that is done in the
- * guest's gate (guest/hold.h), which a daemon cannot enter. */
+ * guest's gate (guest/operation/hold.h), which a daemon cannot enter. */
 bool qemu_imports(GHashTable *keys);
 
 void qemu_set_pool(Ops *ops, uint32_t vmid, const char *pool); /* NULL: out; failure warns */

@@ -1,7 +1,6 @@
 #include "ops/vm/create.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "guest/addresses.h"
 #include "guest/attach.h"
 #include "guest/clone.h"
 #include "guest/config/host.h"
@@ -11,7 +10,8 @@
 #include "guest/core/machine.h"
 #include "guest/core/round_trip.h"
 #include "guest/disks.h"
-#include "guest/hold.h"
+#include "guest/operation/addresses.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
 #include "ops/cluster/tree.h"
 #include "ops/vm/config.h"

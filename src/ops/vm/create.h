@@ -16,7 +16,7 @@ typedef struct {
     bool start;
     bool base_images; /* if @keys make the VM a template, its disks are converted */
     /** fill: (nullable): makes the disks and writes the configuration, instead of @keys. It is
-     *  called in the VM's gate (guest/hold.h). */
+     *  called in the VM's gate (guest/operation/hold.h). */
     bool (*fill)(const VmReservation *reservation, gpointer data, GError **error);
     gpointer data;
 } VmCreate;

@@ -1,7 +1,7 @@
 #include "ops/vm/obstacles.h"
 #include <string.h>
 #include "cfs/datacenter.h"
-#include "guest/addresses.h"
+#include "guest/operation/addresses.h"
 #include "guest/cpu.h"
 #include "guest/hardware.h"
 #include "guest/migrate/migrate.h"

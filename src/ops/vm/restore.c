@@ -2,7 +2,7 @@
 #include <string.h>
 #include "backup/core/progress.h"
 #include "backup/extract.h"
-#include "guest/addresses.h"
+#include "guest/operation/addresses.h"
 #include "guest/clone.h"
 #include "guest/core/pending.h"
 #include "guest/core/references.h"
@@ -10,7 +10,7 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/config/history.h"
-#include "guest/hold.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
 #include "guest/release.h"
 #include "ops/cluster/tree.h"

@@ -5,7 +5,7 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/config/history.h"
-#include "guest/hold.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
 #include "guest/release.h"

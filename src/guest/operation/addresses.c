@@ -1,4 +1,4 @@
-#include "guest/addresses.h"
+#include "guest/operation/addresses.h"
 #include <string.h>
 #include "firewall/budget.h"
 #include "guest/config/file.h"

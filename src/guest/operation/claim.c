@@ -1,9 +1,9 @@
-#include "guest/claim.h"
+#include "guest/operation/claim.h"
 #include <string.h>
 #include <unistd.h>
 #include "guest/config/sync.h"
 #include "guest/core/drive.h"
-#include "guest/hold.h"
+#include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/gate.h"
