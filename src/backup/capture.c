@@ -10,7 +10,7 @@
 #include "guest/agent.h"
 #include "guest/copy.h"
 #include "guest/core/qemu_args.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation.h"
 #include "replication/replica/claim.h"

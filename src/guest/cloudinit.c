@@ -2,7 +2,7 @@
 #include <glib/gstdio.h>
 #include <string.h>
 #include "guest/core/drive.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "storage/activation.h"
 #include "storage/core/volume_id.h"
 #include "sys/file.h"

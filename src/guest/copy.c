@@ -6,12 +6,12 @@
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disk_change.h"
-#include "guest/disks.h"
 #include "guest/graph_cleanup.h"
 #include "guest/precopy.h"
 #include "guest/qemu/filter.h"
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/nfs_writes.h"
+#include "guest/volume/disks.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 

@@ -1,9 +1,9 @@
 #include "guest/firmware.h"
 #include <string.h>
-#include "guest/import.h"
 #include "guest/operation/stored.h"
 #include "guest/qemu/qmp.h"
 #include "guest/tpm.h"
+#include "guest/volume/import.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"

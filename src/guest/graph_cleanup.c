@@ -1,6 +1,6 @@
 #include "guest/graph_cleanup.h"
-#include "guest/disks.h"
 #include "guest/operation/operation.h"
+#include "guest/volume/disks.h"
 #include "sys/progress.h"
 
 enum { STALL_MS = 60000, POLL_FIRST_MS = 1, POLL_MAX_MS = 100 };

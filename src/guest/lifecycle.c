@@ -4,7 +4,6 @@
 #include "guest/agent.h"
 #include "guest/core/pending.h"
 #include "guest/core/qemu_args.h"
-#include "guest/disks.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/stored.h"
@@ -14,6 +13,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/poweroff.h"
 #include "guest/qemu/qmp.h"
+#include "guest/volume/disks.h"
 #include "storage/activation.h"
 #include "sys/clock.h"
 

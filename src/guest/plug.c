@@ -7,12 +7,12 @@
 #include "guest/core/pending.h"
 #include "guest/core/plug.h"
 #include "guest/devices.h"
-#include "guest/disks.h"
 #include "guest/hardware.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/stored.h"
 #include "guest/ports.h"
 #include "guest/qemu/nfs_writes.h"
+#include "guest/volume/disks.h"
 #include "sys/clock.h"
 
 #define LET_GO_MS 15000 /* a guest's answer to the wish to take a device out */

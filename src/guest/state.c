@@ -6,7 +6,7 @@
 #include "guest/hardware.h"
 #include "guest/qemu/migration.h"
 #include "guest/qemu/volume_file.h"
-#include "guest/release.h"
+#include "guest/volume/release.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "sys/clock.h"

@@ -3,7 +3,7 @@
 #include "cfs/queries.h"
 #include "guest/config/file.h"
 #include "guest/core/volumes.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 
 /* Volumes of VMs on other nodes, such as replicas, do not count. */
 static bool

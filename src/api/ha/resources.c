@@ -5,7 +5,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
 #include "cfs/queries.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "ha/core/env.h"
 #include "ha/core/order.h"
 #include "ha/core/probe.h"

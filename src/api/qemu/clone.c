@@ -3,7 +3,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "guest/clone.h"
 #include "guest/core/drive.h"
-#include "guest/import.h"
+#include "guest/volume/import.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/own_check.h"
 #include "replication/replica/store.h"

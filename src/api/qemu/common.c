@@ -14,7 +14,7 @@
 #include "guest/core/qemu_args.h"
 #include "guest/core/round_trip.h"
 #include "guest/core/tags.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "guest/state.h"
 #include "storage/core/block_name.h"
 #include "storage/core/type.h"

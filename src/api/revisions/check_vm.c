@@ -2,9 +2,9 @@
 #include "api/revisions/revisions_priv.h"
 #include <string.h>
 #include "api/qemu/qemu_priv.h"
-#include "guest/attach.h"
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
+#include "guest/volume/attach.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 #include "storage/core/storage_cfg.h"

@@ -4,8 +4,8 @@
 #include "api/access/access_priv.h"
 #include "api/firewall/firewall_priv.h"
 #include "base/sorted.h"
-#include "guest/attach.h"
 #include "guest/core/cloudinit.h"
+#include "guest/volume/attach.h"
 #include "history/core/secrets.h"
 
 const CfsRun *

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "api/files.h"
 #include "api/storage/storage_priv.h"
-#include "guest/release.h"
+#include "guest/volume/release.h"
 #include "storage/backup.h"
 #include "storage/core/prune.h"
 #include "sys/clock.h"

@@ -8,7 +8,7 @@
 #include "guest/config/file.h"
 #include "guest/operation/stored.h"
 #include "storage/durability.h"
-#include "guest/release.h"
+#include "guest/volume/release.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"

@@ -8,7 +8,7 @@
 #include "api/index.h"
 #include "api/storage/storage_priv.h"
 #include "base/text_lines.h"
-#include "guest/release.h"
+#include "guest/volume/release.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/volume_id.h"
 #include "storage/upload.h"

@@ -1,7 +1,7 @@
 #pragma once
-#include "guest/disks.h"
 #include "guest/migrate/channels.h"
 #include "guest/migrate/migrate_priv.h"
+#include "guest/volume/disks.h"
 
 /*
  * The side to which a guest comes: target.c receives it and lets it run, memory.c

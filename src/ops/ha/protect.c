@@ -2,7 +2,7 @@
 #include <string.h>
 #include "cfs/queries.h"
 #include "guest/config/cluster_shutdown.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "guest/config/file.h"
 #include "guest/lifecycle.h"
 #include "guest/resources.h"

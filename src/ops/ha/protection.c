@@ -1,8 +1,8 @@
 #include "ops/ha/protection.h"
 #include <string.h>
 #include "guest/config/file.h"
-#include "guest/disks.h"
 #include "guest/resources.h"
+#include "guest/volume/disks.h"
 #include "ops/ha/files.h"
 #include "replication/state/files.h"
 

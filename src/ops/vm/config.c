@@ -7,7 +7,7 @@
 #include "guest/core/pending.h"
 #include "guest/core/shell_split.h"
 #include "guest/core/tags.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "guest/effects.h"
 #include "guest/firmware.h"
 #include "guest/hook.h"

@@ -2,8 +2,8 @@
 #include <string.h>
 #include "guest/copy.h"
 #include "guest/core/volumes.h"
-#include "guest/disks.h"
 #include "guest/qemu/mirror.h"
+#include "guest/volume/disks.h"
 #include "replication/source/run_priv.h"
 #include "replication/sync/sync_mirror.h"
 #include "replication/sync/sync_relay.h"

@@ -6,7 +6,7 @@
 #include "guest/config/branches.h"
 #include "guest/core/snapshot.h"
 #include "guest/core/volumes.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "guest/config/file.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"

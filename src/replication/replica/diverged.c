@@ -4,8 +4,8 @@
 #include <unistd.h>
 #include "cfs/status.h"
 #include "guest/config/file.h"
-#include "guest/disks.h"
-#include "guest/release.h"
+#include "guest/volume/disks.h"
+#include "guest/volume/release.h"
 #include "replication/replica/diverged_priv.h"
 #include "replication/replica/store.h"
 #include "storage/core/volume_id.h"

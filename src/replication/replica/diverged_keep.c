@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
-#include "guest/release.h"
+#include "guest/volume/release.h"
 #include "replication/replica/diverged_priv.h"
 #include "storage/core/chain.h"
 #include "storage/core/volume_id.h"

@@ -1,7 +1,7 @@
 #include "replication/replica/removal_guard.h"
 #include <string.h>
 #include "guest/config/branches.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "guest/config/file.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/replica/diverged.h"

@@ -6,10 +6,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "guest/config/branches.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
-#include "guest/release.h"
+#include "guest/volume/release.h"
 #include "replication/core/job.h"
 #include "replication/core/mode.h"
 #include "replication/replica/durability.h"

@@ -5,7 +5,7 @@
 #include "guest/qemu/changes.h"
 #include "guest/copy.h"
 #include "guest/core/volumes.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "guest/lifecycle.h"
 #include "guest/operation/operation.h"
 #include "block/device_mark.h"

@@ -3,7 +3,7 @@
 #include "guest/core/drive.h"
 #include "needs/needs.h"
 #include "guest/core/volumes.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 
 /* Every reference to @volid in @section decides; one that wants the volume copied is enough. */
 static void

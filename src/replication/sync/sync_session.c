@@ -4,7 +4,7 @@
 #include "cfs/datacenter.h"
 #include "cfs/queries.h"
 #include "guest/copy.h"
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "replication/state/call.h"
 #include "replication/source/capture.h"
 #include "replication/state/files.h"

@@ -1,7 +1,7 @@
 #include "guest/config/file.h"
-#include "guest/disks.h"
 #include "guest/qemu/changes.h"
 #include "guest/qemu/filter.h"
+#include "guest/volume/disks.h"
 #include "replication/target/receive_priv.h"
 #include "replication/target/receive_repair.h"
 #include "sys/log.h"

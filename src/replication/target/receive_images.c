@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "block/image_seal.h"
-#include "guest/release.h"
+#include "guest/volume/release.h"
 #include "replication/target/receive_priv.h"
 #include "replication/target/repair_backup.h"
 #include "storage/fork.h"

@@ -1,4 +1,4 @@
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include "storage/storage.h"
 
 /* Read as an image of its own choice, an ISO could stand on any file of the host. */

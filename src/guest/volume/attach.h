@@ -2,7 +2,7 @@
 #include "storage/storage.h"
 
 /*
- * Attaching existing volumes excludes freeing or renaming them (guest/release.h): either the
+ * Attaching existing volumes excludes freeing or renaming them (guest/volume/release.h): either the
  * release finds the new reference, or the attachment finds the volume gone.
  */
 typedef struct GuestAttach GuestAttach;

@@ -1,4 +1,4 @@
-#include "guest/import.h"
+#include "guest/volume/import.h"
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>

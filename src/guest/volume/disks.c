@@ -1,4 +1,4 @@
-#include "guest/disks.h"
+#include "guest/volume/disks.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <scsi/sg.h>
@@ -11,9 +11,9 @@
 #include "guest/core/pending.h"
 #include "guest/core/references.h"
 #include "guest/core/volumes.h"
-#include "guest/import.h"
 #include "guest/operation/stored.h"
-#include "guest/release.h"
+#include "guest/volume/import.h"
+#include "guest/volume/release.h"
 #include "storage/activation.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"

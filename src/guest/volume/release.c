@@ -1,4 +1,4 @@
-#include "guest/release.h"
+#include "guest/volume/release.h"
 #include <string.h>
 #include "guest/config/file.h"
 #include "guest/config/history.h"

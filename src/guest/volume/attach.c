@@ -1,4 +1,4 @@
-#include "guest/attach.h"
+#include "guest/volume/attach.h"
 #include <string.h>
 #include "base/sorted.h"
 #include "guest/core/references.h"
