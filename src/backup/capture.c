@@ -7,7 +7,7 @@
 #include "backup/core/progress.h"
 #include "backup/disk.h"
 #include "backup/vm_config.h"
-#include "guest/agent.h"
+#include "guest/device/agent.h"
 #include "guest/copy.h"
 #include "guest/core/qemu_args.h"
 #include "guest/volume/disks.h"

@@ -1,12 +1,12 @@
 #include "guest/clone.h"
 #include <string.h>
 #include "firewall/store.h"
-#include "guest/agent.h"
 #include "guest/config/history.h"
 #include "guest/config/lost.h"
 #include "guest/copy.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
+#include "guest/device/agent.h"
 #include "guest/operation/stored.h"
 #include "guest/snapshot.h"
 #include "guest/volume/disks.h"

@@ -1,6 +1,6 @@
 #include "guest/cloudinit_update.h"
-#include "guest/cloudinit.h"
 #include "guest/core/drive.h"
+#include "guest/device/cloudinit.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/write.h"
 #include "guest/plug.h"

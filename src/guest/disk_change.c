@@ -1,11 +1,11 @@
 #include "guest/disk_change.h"
 #include <string.h>
-#include "guest/agent.h"
 #include "guest/config/history.h"
 #include "guest/copy.h"
 #include "guest/core/drive.h"
 #include "guest/core/round_trip.h"
 #include "guest/core/volumes.h"
+#include "guest/device/agent.h"
 #include "guest/operation/stored.h"
 #include "guest/plug.h"
 #include "guest/volume/disks.h"

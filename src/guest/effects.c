@@ -1,10 +1,10 @@
 #include "guest/effects.h"
 #include <string.h>
 #include "firewall/store.h"
-#include "guest/agent.h"
 #include "guest/clone.h"
 #include "guest/copy.h"
 #include "guest/core/volumes.h"
+#include "guest/device/agent.h"
 #include "guest/disk_change.h"
 #include "guest/graph_cleanup.h"
 #include "guest/operation/stored.h"

@@ -4,7 +4,7 @@
 #include "guest/effects.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/frozen.h"
-#include "guest/hook.h"
+#include "guest/device/hook.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/qemu/nfs_writes.h"

@@ -3,7 +3,7 @@
 #include <unistd.h>
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
-#include "guest/hardware.h"
+#include "guest/device/hardware.h"
 #include "guest/qemu/migration.h"
 #include "guest/qemu/volume_file.h"
 #include "guest/volume/release.h"

@@ -2,8 +2,8 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/device/ports.h"
 #include "guest/operation/operation.h"
-#include "guest/ports.h"
 #include "guest/qemu/gate_boost.h"
 #include "guest/qemu/gate_notes.h"
 #include "guest/qemu/process.h"
@@ -25,7 +25,7 @@ enum {
     EXITING = 0x00000004,       /* PF_EXITING */
 };
 
-#define TPM_EXPORTER "qemu-storage-da" /* guest/tpm.c; the kernel truncates the name */
+#define TPM_EXPORTER "qemu-storage-da" /* guest/device/tpm.c; the kernel truncates the name */
 
 struct Freezer {
     FreezerDone done;

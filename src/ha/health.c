@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/flow.h"
-#include "guest/agent.h"
+#include "guest/device/agent.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/qmp.h"
 #include "netd/firewall_client.h"

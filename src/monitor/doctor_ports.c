@@ -1,6 +1,6 @@
 #include "monitor/doctor_ports.h"
 #include "cfs/conditions.h"
-#include "guest/port_repair.h"
+#include "guest/device/port_repair.h"
 
 void
 doctor_check_ports(Doctor *doctor)

@@ -5,7 +5,7 @@
 #include "base/section_config.h"
 #include "cfs/conditions.h"
 #include "firewall/foreign_rules.h"
-#include "guest/port_repair.h"
+#include "guest/device/port_repair.h"
 #include "needs/node.h"
 #include "storage/state.h"
 #include "sys/file.h"

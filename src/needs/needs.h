@@ -8,7 +8,7 @@
  * migration themselves call these two checks.
  *
  * A host resource is something that only the node can look up. It is named "KIND SUBJECT", and the
- * node lists it in GuestFacts if it is missing (guest/resources.h):
+ * node lists it in GuestFacts if it is missing (guest/device/resources.h):
  *
  *     bridge NAME [MTU]     device KEY VALUE      file PATH      program NAME      cpu MODEL
  *     cpu-features OPTION   memory MIB            firewall rules readonly-volume VOLUME

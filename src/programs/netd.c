@@ -1,7 +1,7 @@
 /* quorate-netd: applies the firewall and the software-defined networks to this node's kernel. */
 #include <stdlib.h>
 #include "firewall/daemon/module.h"
-#include "guest/port_keeper.h"
+#include "guest/device/port_keeper.h"
 #include "netd/daemon.h"
 #include "netd/inventory.h"
 #include "netd/network_guard.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include "backup/schedule.h"
 #include "cfs/read_cache.h"
-#include "guest/facts.h"
+#include "guest/device/facts.h"
 #include "monitor/host_conditions.h"
 #include "monitor/observer.h"
 #include "ops/shutdown/service.h"

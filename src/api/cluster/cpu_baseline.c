@@ -1,6 +1,6 @@
 #include "needs/cpu_baseline.h"
 #include "api/cluster/cpu.h"
-#include "guest/resources.h"
+#include "guest/device/resources.h"
 
 /* The best CPU model that all nodes can run. */
 

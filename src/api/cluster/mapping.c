@@ -4,7 +4,7 @@
 #include "api/storage/reserved.h"
 #include "cfs/queries.h"
 #include "guest/core/mapping.h"
-#include "guest/devices.h"
+#include "guest/device/devices.h"
 
 #define BASE "/cluster/mapping/"
 #define MAY_SEE "Mapping.Audit, Mapping.Modify, Mapping.Use"

@@ -6,7 +6,7 @@
 #include "base/sorted.h"
 #include "guest/config/file.h"
 #include "guest/paused.h"
-#include "guest/resources.h"
+#include "guest/device/resources.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/core/rules.h"

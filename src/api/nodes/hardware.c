@@ -2,7 +2,7 @@
 #include <string.h>
 #include "api/index.h"
 #include "base/sorted.h"
-#include "guest/pci_device.h"
+#include "guest/device/pci_device.h"
 #include "sys/file.h"
 
 /* Source: the kernel's Documentation/ABI/testing/sysfs-bus-pci and stable/sysfs-bus-usb. */

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
-#include "guest/agent.h"
+#include "guest/device/agent.h"
 #include "guest/qemu/qmp.h"
 
 /* Commands to the agent inside a guest: /nodes/{node}/qemu/{vmid}/agent/… */

@@ -9,7 +9,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "base/text_lines.h"
 #include "guest/core/ovf.h"
-#include "guest/efi_keys.h"
+#include "guest/device/efi_keys.h"
 #include "ops/vm/create.h"
 #include "storage/image.h"
 #include "sys/file.h"

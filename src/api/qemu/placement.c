@@ -4,7 +4,7 @@
 #include <unistd.h>
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
-#include "guest/resources.h"
+#include "guest/device/resources.h"
 #include "replication/source/capture.h"
 #include "replication/state/files.h"
 #include "replication/jobs/schedule.h"

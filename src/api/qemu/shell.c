@@ -6,8 +6,8 @@
 #include <termios.h>
 #include <unistd.h>
 #include "api/qemu/qemu_priv.h"
-#include "guest/agent.h"
 #include "guest/config/record.h"
+#include "guest/device/agent.h"
 #include "guest/qemu/qmp.h"
 #include "sys/clock.h"
 #include "sys/fd.h"

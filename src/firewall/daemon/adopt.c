@@ -1,9 +1,9 @@
 #include "firewall/daemon/adopt.h"
 #include <net/if.h>
 #include "guest/config/file.h"
+#include "guest/device/port_filter.h"
+#include "guest/device/ports.h"
 #include "guest/operation/operation.h"
-#include "guest/port_filter.h"
-#include "guest/ports.h"
 #include "sys/log.h"
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestPort, guest_port_free)

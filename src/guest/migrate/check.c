@@ -2,10 +2,10 @@
 #include <string.h>
 #include "guest/config/host.h"
 #include "guest/core/volumes.h"
-#include "guest/cpu.h"
-#include "guest/devices.h"
+#include "guest/device/cpu.h"
+#include "guest/device/devices.h"
+#include "guest/device/resources.h"
 #include "guest/migrate/migrate.h"
-#include "guest/resources.h"
 #include "storage/core/type.h"
 #include "storage/volume.h"
 

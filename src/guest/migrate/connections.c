@@ -1,9 +1,9 @@
 #include <ifaddrs.h>
 #include <netinet/in.h>
 #include <string.h>
+#include "guest/device/port_filter.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/migrate/target_priv.h"
-#include "guest/port_filter.h"
 #include "netd/client.h"
 #include "netd/conntrack.h"
 #include "netd/firewall_client.h"

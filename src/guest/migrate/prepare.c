@@ -1,5 +1,5 @@
 #include <string.h>
-#include "guest/cpu.h"
+#include "guest/device/cpu.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/operation.h"
 #include "sys/clock.h"

@@ -1,11 +1,11 @@
 #include <signal.h>
 #include "cfs/conditions.h"
-#include "guest/cloudinit.h"
 #include "guest/core/volumes.h"
+#include "guest/device/cloudinit.h"
+#include "guest/device/tpm.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/addresses.h"
 #include "guest/operation/stored.h"
-#include "guest/tpm.h"
 #include "sys/clock.h"
 
 /*

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/hardware.h"
+#include "guest/device/hardware.h"
 #include "guest/memory_stream.h"
 #include "guest/migrate/migrate_priv.h"
 

@@ -1,13 +1,13 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/agent.h"
-#include "guest/cloudinit.h"
 #include "guest/config/sync.h"
 #include "guest/core/volumes.h"
-#include "guest/hook.h"
+#include "guest/device/agent.h"
+#include "guest/device/cloudinit.h"
+#include "guest/device/hook.h"
+#include "guest/device/ports.h"
 #include "guest/migrate/target_priv.h"
-#include "guest/ports.h"
 #include "guest/qemu/changes.h"
 #include "sys/clock.h"
 #include "sys/file.h"

@@ -9,7 +9,7 @@
  * its restart can only make the wait longer.
  */
 enum {
-    RETRY_MS = 4000,     /* by then the LRM knows what its node lacks (guest/facts.c) */
+    RETRY_MS = 4000,     /* by then the LRM knows what its node lacks (guest/device/facts.c) */
     RECHECK_MS = 120000, /* what it has published may be stale, so an uncounted start tests it */
     LEAVE_MS = 5000,     /* before the VM goes to a node that has what this one lacks */
     COPY_MS = 20000,     /* the same if its disks have to be copied */

@@ -3,8 +3,8 @@
 #include <syslog.h>
 #include "guest/core/pending.h"
 #include "guest/core/volumes.h"
+#include "guest/device/resources.h"
 #include "guest/operation/write.h"
-#include "guest/resources.h"
 #include "ha/core/explain.h"
 #include "ha/core/view.h"
 #include "ha/crm_socket.h"

@@ -5,7 +5,7 @@
 #include "guest/volume/disks.h"
 #include "guest/config/file.h"
 #include "guest/lifecycle.h"
-#include "guest/resources.h"
+#include "guest/device/resources.h"
 #include "ha/crm_socket.h"
 #include "ha/protect_plan.h"
 #include "ops/ha/files.h"

@@ -1,7 +1,7 @@
 #include "ops/ha/protection.h"
 #include <string.h>
 #include "guest/config/file.h"
-#include "guest/resources.h"
+#include "guest/device/resources.h"
 #include "guest/volume/disks.h"
 #include "ops/ha/files.h"
 #include "replication/state/files.h"

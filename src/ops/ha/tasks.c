@@ -2,10 +2,10 @@
 #include <unistd.h>
 #include "backup/cancel.h"
 #include "cfs/conditions.h"
+#include "guest/device/resources.h"
 #include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/frozen.h"
-#include "guest/resources.h"
 #include "ha/commit.h"
 #include "ha/core/planned_move.h"
 #include "ops/ha/files.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/reconnect.h"
+#include "guest/device/reconnect.h"
 #include "ops/ha/files.h"
 #include "ops/ha/times.h"
 #include "ops/network/tools.h"

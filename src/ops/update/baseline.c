@@ -1,7 +1,7 @@
 #include "ops/update/baseline.h"
 #include <string.h>
 #include "guest/config/file.h"
-#include "guest/resources.h"
+#include "guest/device/resources.h"
 #include "ops/update/findings.h"
 #include "ops/update/request.h"
 #include "storage/state.h"

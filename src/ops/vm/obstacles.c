@@ -2,8 +2,8 @@
 #include <string.h>
 #include "cfs/datacenter.h"
 #include "guest/operation/addresses.h"
-#include "guest/cpu.h"
-#include "guest/hardware.h"
+#include "guest/device/cpu.h"
+#include "guest/device/hardware.h"
 #include "guest/migrate/migrate.h"
 #include "ops/ha/request.h"
 #include "ops/stream_network.h"

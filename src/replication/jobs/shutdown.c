@@ -3,7 +3,7 @@
 #include "cfs/datacenter.h"
 #include "cfs/queries.h"
 #include "guest/config/branches.h"
-#include "guest/resources.h"
+#include "guest/device/resources.h"
 #include "replication/state/files.h"
 #include "replication/state/flush_lock.h"
 #include "replication/state/sync_record.h"

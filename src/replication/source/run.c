@@ -12,7 +12,7 @@
 #include <unistd.h>
 #include "cluster/peer_stream.h"
 #include "cluster/tunnel_bypass.h"
-#include "guest/agent.h"
+#include "guest/device/agent.h"
 #include "guest/core/volumes.h"
 #include "guest/lifecycle.h"
 #include "replication/replica/claim.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 #include <unistd.h>
-#include "guest/pci.h"
+#include "guest/device/pci.h"
 #include "sys/file.h"
 #include "sys/process.h"
 

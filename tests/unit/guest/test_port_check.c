@@ -1,5 +1,5 @@
 #include "guest/core/schema.h"
-#include "guest/port_check.h"
+#include "guest/device/port_check.h"
 
 /* The VLAN cases of a port's check, which not every kernel that runs the lab can show. */
 

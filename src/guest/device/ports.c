@@ -1,12 +1,12 @@
-#include "guest/ports.h"
+#include "guest/device/ports.h"
 #include <net/if.h>
 #include <string.h>
 #include <stdio.h>
 #include <unistd.h>
 #include "guest/config/host.h"
-#include "guest/port_filter.h"
-#include "guest/port_record.h"
-#include "guest/ports_priv.h"
+#include "guest/device/port_filter.h"
+#include "guest/device/port_record.h"
+#include "guest/device/ports_priv.h"
 #include "netdev/link.h"
 #include "netdev/mark_filter.h"
 #include "netdev/tap.h"

@@ -1,4 +1,4 @@
-#include "guest/port_record.h"
+#include "guest/device/port_record.h"
 #include <net/if.h>
 #include <string.h>
 #include <unistd.h>

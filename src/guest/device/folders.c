@@ -1,4 +1,4 @@
-#include "guest/folders.h"
+#include "guest/device/folders.h"
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>

@@ -1,4 +1,4 @@
-#include "guest/efi_keys.h"
+#include "guest/device/efi_keys.h"
 #include <string.h>
 #include <unistd.h>
 #include "guest/core/efi_vars.h"

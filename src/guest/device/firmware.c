@@ -1,8 +1,8 @@
-#include "guest/firmware.h"
+#include "guest/device/firmware.h"
 #include <string.h>
+#include "guest/device/tpm.h"
 #include "guest/operation/stored.h"
 #include "guest/qemu/qmp.h"
-#include "guest/tpm.h"
 #include "guest/volume/import.h"
 #include "sys/file.h"
 #include "sys/paths.h"

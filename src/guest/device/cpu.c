@@ -1,4 +1,4 @@
-#include "guest/cpu.h"
+#include "guest/device/cpu.h"
 #include <string.h>
 #include "guest/config/host.h"
 #include "guest/core/cpu_features.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include "cfs/client.h"
-#include "guest/port_check.h"
-#include "guest/port_record.h"
+#include "guest/device/port_check.h"
+#include "guest/device/port_record.h"
 
 /* Finds the ports of this node's VMs that differ from their records, and restores them. Root only.
  */

@@ -1,4 +1,4 @@
-#include "guest/tpm.h"
+#include "guest/device/tpm.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 #pragma once
 #include "firewall/core/devices.h"
-#include "guest/ports.h"
+#include "guest/device/ports.h"
 
 /* What a port's wire is like: port_rules.c. */
 

@@ -1,6 +1,6 @@
-#include "guest/hardware.h"
+#include "guest/device/hardware.h"
 #include <string.h>
-#include "guest/cpu.h"
+#include "guest/device/cpu.h"
 
 char *
 guest_running_machine(uint32_t vmid, GError **error)

@@ -1,12 +1,12 @@
-#include "guest/devices.h"
+#include "guest/device/devices.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 #include "cfs/queries.h"
 #include "guest/core/mapping.h"
-#include "guest/pci.h"
-#include "guest/pci_device.h"
+#include "guest/device/pci.h"
+#include "guest/device/pci_device.h"
 #include "sys/file.h"
 
 #define USB "/sys/bus/usb/devices/"

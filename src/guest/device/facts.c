@@ -1,11 +1,11 @@
-#include "guest/facts.h"
+#include "guest/device/facts.h"
 #include <gio/gio.h>
 #include <string.h>
 #include "cfs/status.h"
 #include "guest/config/host.h"
 #include "guest/core/cpu_features.h"
-#include "guest/cpu.h"
-#include "guest/resources.h"
+#include "guest/device/cpu.h"
+#include "guest/device/resources.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 

@@ -1,4 +1,4 @@
-#include "guest/hook.h"
+#include "guest/device/hook.h"
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>

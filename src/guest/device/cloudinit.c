@@ -1,4 +1,4 @@
-#include "guest/cloudinit.h"
+#include "guest/device/cloudinit.h"
 #include <glib/gstdio.h>
 #include <string.h>
 #include "guest/core/drive.h"

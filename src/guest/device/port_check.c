@@ -1,6 +1,6 @@
-#include "guest/port_check.h"
+#include "guest/device/port_check.h"
 #include <string.h>
-#include "guest/ports_priv.h"
+#include "guest/device/ports_priv.h"
 #include "sdn/core/name.h"
 
 static bool

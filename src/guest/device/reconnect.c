@@ -1,10 +1,10 @@
-#include "guest/reconnect.h"
+#include "guest/device/reconnect.h"
 #include <net/if.h>
 #include <string.h>
 #include "guest/config/file.h"
-#include "guest/port_filter.h"
-#include "guest/port_record.h"
-#include "guest/ports_priv.h"
+#include "guest/device/port_filter.h"
+#include "guest/device/port_record.h"
+#include "guest/device/ports_priv.h"
 
 typedef struct {
     uint32_t vmid;

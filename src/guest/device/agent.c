@@ -1,4 +1,4 @@
-#include "guest/agent.h"
+#include "guest/device/agent.h"
 #include <string.h>
 #include "guest/config/file.h"
 #include "guest/config/record.h"

@@ -1,11 +1,11 @@
-#include "guest/port_repair.h"
+#include "guest/device/port_repair.h"
 #include <net/if.h>
 #include <string.h>
 #include "base/node_condition.h"
 #include "guest/config/host.h"
+#include "guest/device/port_filter.h"
+#include "guest/device/ports_priv.h"
 #include "guest/operation/operation.h"
-#include "guest/port_filter.h"
-#include "guest/ports_priv.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/process.h"
 

@@ -1,8 +1,8 @@
-#include "guest/port_keeper.h"
+#include "guest/device/port_keeper.h"
 #include <glib-unix.h>
 #include <linux/rtnetlink.h>
 #include "cfs/conditions.h"
-#include "guest/port_repair.h"
+#include "guest/device/port_repair.h"
 #include "netdev/netlink.h"
 #include "sys/clock.h"
 #include "sys/log.h"

@@ -1,6 +1,6 @@
-#include "guest/port_filter.h"
+#include "guest/device/port_filter.h"
 #include <net/if.h>
-#include "guest/ports_priv.h"
+#include "guest/device/ports_priv.h"
 #include "netd/client.h"
 #include "netd/firewall_client.h"
 #include "netdev/link.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/core/mapping.h"
 
-/* PCI devices in sysfs. An address is complete: "0000:01:00.0". @root: as in guest/pci.h */
+/* PCI devices in sysfs. An address is complete: "0000:01:00.0". @root: as in guest/device/pci.h */
 
 #define PCI_VFIO_DRIVER "vfio-pci"
 

@@ -1,7 +1,7 @@
 #include <net/if.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/ports_priv.h"
+#include "guest/device/ports_priv.h"
 #include "netdev/name.h"
 #include "netdev/tc.h"
 #include "sdn/node.h"

@@ -1,4 +1,4 @@
-#include "guest/pci_device.h"
+#include "guest/device/pci_device.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <net/if.h>

@@ -1,8 +1,8 @@
-#include "guest/pci.h"
+#include "guest/device/pci.h"
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
-#include "guest/pci_device.h"
+#include "guest/device/pci_device.h"
 #include "guest/qemu/process.h"
 #include "sys/file.h"
 #include "sys/paths.h"
