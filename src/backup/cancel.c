@@ -1,8 +1,8 @@
 #include "backup/cancel.h"
 #include <string.h>
 #include "guest/effects.h"
-#include "guest/lifecycle_priv.h"
 #include "guest/operation/operation.h"
+#include "guest/power/lifecycle_priv.h"
 #include "ha/core/planned_move.h"
 #include "sys/clock.h"
 

@@ -11,7 +11,7 @@
 #include "guest/copy.h"
 #include "guest/core/qemu_args.h"
 #include "guest/volume/disks.h"
-#include "guest/lifecycle_priv.h"
+#include "guest/power/lifecycle_priv.h"
 #include "guest/operation/operation.h"
 #include "replication/replica/claim.h"
 #include "replication/source/live.h"

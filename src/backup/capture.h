@@ -1,7 +1,7 @@
 #pragma once
 #include "base/json.h"
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "block/image.h"
 #include "storage/storage.h"
 

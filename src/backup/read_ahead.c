@@ -6,7 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "backup/core/vma_header.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/source/live.h"
 #include "sys/file.h"
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "backup/hook.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 
 /* The backup of one VM, in a task's worker. */
 

@@ -1,6 +1,6 @@
 #include "guest/ballooning.h"
 #include "guest/core/balloon.h"
-#include "guest/lifecycle_priv.h"
+#include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/process.h"
 #include "sys/log.h"
 #include "sys/memory.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/core/clone.h"
-#include "guest/lifecycle.h"
 #include "guest/operation/stored.h"
+#include "guest/power/lifecycle.h"
 
 typedef struct {
     uint32_t vmid;        /* of the new guest */

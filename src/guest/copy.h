@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle_priv.h"
+#include "guest/power/lifecycle_priv.h"
 
 /*
  * The content of a guest's disk in another volume: by the storage when the guest does not run, by a

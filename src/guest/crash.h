@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 
 /* Why a QEMU exited without a request. It is not our child, so there is no wait status to read. */
 

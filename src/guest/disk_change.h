@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "storage/storage.h"
 
 /* Disks of a guest that grow, move and change hands, while it runs or not. For tasks: they wait. */

@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/core/config.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 
 /**
  * guest_plug:

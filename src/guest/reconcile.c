@@ -5,7 +5,7 @@
 #include "guest/qemu/gate.h"
 #include "guest/qemu/frozen.h"
 #include "guest/device/hook.h"
-#include "guest/lifecycle_priv.h"
+#include "guest/power/lifecycle_priv.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/operation/operation.h"

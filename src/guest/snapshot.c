@@ -7,7 +7,7 @@
 #include "guest/device/agent.h"
 #include "guest/device/tpm.h"
 #include "guest/operation/stored.h"
-#include "guest/state.h"
+#include "guest/power/state.h"
 #include "guest/volume/disks.h"
 #include "storage/volume.h"
 #include "sys/clock.h"

@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "storage/storage.h"
 
 /*

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "ha/core/probe_state.h"
 
 /*

@@ -4,7 +4,7 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 #include "cfs/datacenter.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/poweroff.h"

@@ -7,7 +7,7 @@
 #include "cluster/link_report.h"
 #include "guest/config/file.h"
 #include "guest/core/drive.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "guest/qemu/gate.h"
 #include "ha/core/env.h"
 #include "stats/figures.h"

@@ -3,7 +3,7 @@
 #include "api/replication/removal.h"
 #include "cfs/queries.h"
 #include "guest/core/references.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "storage/iscsi.h"
 
 static StorageSet *

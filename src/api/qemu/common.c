@@ -15,7 +15,7 @@
 #include "guest/core/round_trip.h"
 #include "guest/core/tags.h"
 #include "guest/volume/disks.h"
-#include "guest/state.h"
+#include "guest/power/state.h"
 #include "storage/core/block_name.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"

@@ -1,8 +1,8 @@
 #pragma once
 #include "api/qemu/methods.h"
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
 #include "guest/operation/hold.h"
+#include "guest/power/lifecycle.h"
 #include "ops/vm/config.h"
 #include "ops/vm/migrate.h"
 #include "ops/vm/obstacles.h"
@@ -100,7 +100,7 @@ void qemu_take_smp(GHashTable *keys, int64_t smp);
  *  guest's lock; waits for a worker if called in a daemon. */
 bool qemu_update_cloudinit(ApiCall *call, uint32_t vmid, GError **error);
 
-/** qemu_guest_call: for guest/lifecycle.h, logging to the task. */
+/** qemu_guest_call: for guest/power/lifecycle.h, logging to the task. */
 bool qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **error);
 
 /** qemu_check_exists: an early, clear refusal. */

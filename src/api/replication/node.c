@@ -3,7 +3,7 @@
 #include "api/index.h"
 #include "api/replication/methods.h"
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/core/plan.h"
 #include "replication/source/capture.h"
 #include "replication/state/files.h"

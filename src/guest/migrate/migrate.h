@@ -3,7 +3,7 @@
 #include "guest/core/migration.h"
 #include "needs/needs.h"
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "guest/migrate/pace.h"
 #include "storage/storage.h"
 

@@ -1,6 +1,6 @@
 #pragma once
-#include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate.h"
+#include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/migration.h"
 
 #define MIGRATE_OBJECT "migration-tls"

@@ -5,7 +5,7 @@
 
 /*
  * VMs that this node has suspended because it lost its HA lease (safety.md S53), as every process
- * but the LRM sees them: by the LRM's note. Hibernation is guest/suspend.c.
+ * but the LRM sees them: by the LRM's note. Hibernation is guest/power/suspend.c.
  */
 #define GUEST_FROZEN_NOTE Q_RUN_DIR "/suspended"
 

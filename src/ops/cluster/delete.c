@@ -8,7 +8,7 @@
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "cluster/quorum_status.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "guest/config/record.h"
 #include "ha/core/status.h"
 #include "replication/replica/removal_guard.h"

@@ -4,7 +4,7 @@
 #include "guest/config/cluster_shutdown.h"
 #include "guest/volume/disks.h"
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "guest/device/resources.h"
 #include "ha/crm_socket.h"
 #include "ha/protect_plan.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/config/file.h"
 #include "guest/core/schema.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "ops/ops.h"
 #include "storage/storage.h"
 
@@ -34,7 +34,7 @@ char *qemu_new_mac(Ops *ops); /* (transfer full): by `mac_prefix` of datacenter.
 /** qemu_claim_disks: GuestCall's claim: what was replicated to this node is the guest's now. */
 bool qemu_claim_disks(const GuestCall *ops, GError **error);
 
-/** ops_guest_call: fills @guest for guest/lifecycle.h, logging through @ops. */
+/** ops_guest_call: fills @guest for guest/power/lifecycle.h, logging through @ops. */
 bool ops_guest_call(Ops *ops, uint32_t vmid, GuestCall *guest, GError **error);
 
 /** qemu_trim_value: (transfer full): @value without the white space that has no meaning at its ends

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "ops/ops.h"
 
 /* The configuration file that reserves the ID of a new VM. */

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "cfs/queries.h"
 #include "ops/ops.h"
 

@@ -7,7 +7,7 @@
 #include "cfs/queries.h"
 #include "guest/config/import_hold.h"
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/core/mode.h"
 #include "replication/source/capture.h"
 #include "replication/replica/copy_reports.h"

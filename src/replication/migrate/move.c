@@ -5,7 +5,7 @@
 #include "guest/volume/disks.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "guest/migrate/migrate.h"
 #include "guest/volume/release.h"
 #include "guest/config/sync.h"

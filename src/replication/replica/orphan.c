@@ -3,7 +3,7 @@
 #include "guest/config/branches.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/core/newest.h"
 #include "replication/core/validity.h"
 #include "replication/replica/diverged.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/replica/own_disks.h"
 
 /* G6, G8: whether a replicated VM may continue from the disks on its node. */

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/config/branches.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "guest/config/record.h"
 #include "guest/config/sync.h"
 #include "replication/replica/claim.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 
 /* Applies the verdict of own_check.h to a start, and records the consent that overrides it. */
 

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/status.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "needs/needs.h"
 #include "guest/config/file.h"
 #include "replication/replica/claim.h"

@@ -6,7 +6,7 @@
 #include "guest/copy.h"
 #include "guest/core/volumes.h"
 #include "guest/volume/disks.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "guest/operation/operation.h"
 #include "block/device_mark.h"
 #include "replication/source/firmware_copy.h"

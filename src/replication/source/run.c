@@ -14,7 +14,7 @@
 #include "cluster/tunnel_bypass.h"
 #include "guest/device/agent.h"
 #include "guest/core/volumes.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/replica/claim.h"
 #include "replication/core/plan.h"
 #include "replication/replica/store.h"

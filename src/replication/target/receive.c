@@ -6,7 +6,7 @@
 #include "cluster/host_address.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/core/mode.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_restore.h"

@@ -1,6 +1,6 @@
 #include <gio/gunixoutputstream.h>
 #include <string.h>
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/core/job.h"
 #include "replication/replica/points.h"
 #include "replication/target/receive_priv.h"

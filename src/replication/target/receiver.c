@@ -1,7 +1,7 @@
 #include <string.h>
 #include "cfs/queries.h"
 #include "guest/config/file.h"
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include "replication/target/receive_priv.h"
 
 /* The helpers that all steps of the target use. */

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "guest/effects.h"
 #include "guest/qemu/graph_permit.h"
-#include "guest/lifecycle_priv.h"
+#include "guest/power/lifecycle_priv.h"
 #include "guest/operation/core/effect.h"
 #include "guest/operation/core/table.h"
 #include "guest/operation/operation.h"

@@ -1,4 +1,4 @@
-#include "guest/start_task.h"
+#include "guest/power/start_task.h"
 #include "guest/operation/operation.h"
 #include "sys/log.h"
 #include "task/task.h"

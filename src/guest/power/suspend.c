@@ -1,8 +1,8 @@
 #include "guest/core/snapshot.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/operation.h"
+#include "guest/power/state.h"
 #include "guest/qemu/changes.h"
-#include "guest/state.h"
 
 /*
  * Suspend to disk. While memory is written the file says `lock: suspending`; `suspended` is

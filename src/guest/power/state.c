@@ -1,4 +1,4 @@
-#include "guest/state.h"
+#include "guest/power/state.h"
 #include <string.h>
 #include <unistd.h>
 #include "guest/core/drive.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/lifecycle_priv.h"
+#include "guest/power/lifecycle_priv.h"
 
 /*
  * A guest's memory and devices in a volume, for snapshots with RAM and for suspending to disk: a

@@ -1,4 +1,4 @@
-#include "guest/lifecycle.h"
+#include "guest/power/lifecycle.h"
 #include <signal.h>
 #include <unistd.h>
 #include "guest/core/pending.h"
@@ -7,8 +7,8 @@
 #include "guest/device/hook.h"
 #include "guest/device/pci.h"
 #include "guest/device/ports.h"
-#include "guest/lifecycle_priv.h"
 #include "guest/operation/stored.h"
+#include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/changes.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/poweroff.h"
