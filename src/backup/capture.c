@@ -8,7 +8,7 @@
 #include "backup/disk.h"
 #include "backup/vm_config.h"
 #include "guest/device/agent.h"
-#include "guest/copy.h"
+#include "guest/disk/copy.h"
 #include "guest/core/qemu_args.h"
 #include "guest/volume/disks.h"
 #include "guest/power/lifecycle_priv.h"

@@ -1,8 +1,8 @@
 #include <string.h>
 #include "api/bandwidth.h"
 #include "api/qemu/qemu_priv.h"
-#include "guest/clone.h"
 #include "guest/core/drive.h"
+#include "guest/disk/clone.h"
 #include "guest/volume/import.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/own_check.h"

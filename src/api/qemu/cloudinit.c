@@ -4,8 +4,8 @@
 #include "api/qemu/qemu_priv.h"
 #include "base/property_string.h"
 #include "base/sorted.h"
-#include "guest/cloudinit_update.h"
 #include "guest/device/cloudinit.h"
+#include "guest/disk/cloudinit_update.h"
 
 #define UPDATE_MS 120000
 #define CLOUDINIT "/nodes/{node}/qemu/{vmid}/cloudinit"

@@ -20,7 +20,7 @@
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "guest/device/pci.h"
-#include "guest/plug.h"
+#include "guest/disk/plug.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 

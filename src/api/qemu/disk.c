@@ -3,7 +3,7 @@
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/core/volumes.h"
-#include "guest/disk_change.h"
+#include "guest/disk/disk_change.h"
 #include "guest/operation/operation.h"
 
 /* What is done to disks of a guest: /nodes/{node}/qemu/{vmid}/{resize,move_disk,unlink}, rescan. */

@@ -4,7 +4,7 @@
 #include "guest/core/snapshot.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
-#include "guest/snapshot.h"
+#include "guest/disk/snapshot.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"
 #include "replication/replica/points.h"

@@ -5,7 +5,7 @@
  * QEMU's mirror jobs, for disk copies and for synchronous replication. They are write-blocking: a
  * write that the guest sees completed is on both sides. A job stays in QEMU until mirror_end(), so
  * its result does not depend on a connection to the monitor. That function may have to pause the
- * VM, so it is in guest/graph_cleanup.h.
+ * VM, so it is in guest/disk/graph_cleanup.h.
  */
 typedef struct {
     const char *id;

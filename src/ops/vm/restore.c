@@ -3,7 +3,7 @@
 #include "backup/core/progress.h"
 #include "backup/extract.h"
 #include "guest/operation/addresses.h"
-#include "guest/clone.h"
+#include "guest/disk/clone.h"
 #include "guest/core/pending.h"
 #include "guest/core/references.h"
 #include "guest/core/round_trip.h"

@@ -1,7 +1,7 @@
 #include "replication/migrate/move_mirror.h"
 #include <string.h>
-#include "guest/copy.h"
 #include "guest/core/volumes.h"
+#include "guest/disk/copy.h"
 #include "guest/qemu/mirror.h"
 #include "guest/volume/disks.h"
 #include "replication/source/run_priv.h"

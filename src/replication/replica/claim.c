@@ -10,7 +10,7 @@
 #include "guest/config/file.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
-#include "guest/snapshot.h"
+#include "guest/disk/snapshot.h"
 #include "guest/config/sync.h"
 #include "replication/state/call.h"
 #include "block/image.h"

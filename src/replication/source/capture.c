@@ -3,7 +3,7 @@
 #include <unistd.h>
 #include "base/json.h"
 #include "guest/qemu/changes.h"
-#include "guest/copy.h"
+#include "guest/disk/copy.h"
 #include "guest/core/volumes.h"
 #include "guest/volume/disks.h"
 #include "guest/power/lifecycle.h"

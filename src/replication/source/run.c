@@ -1,4 +1,4 @@
-#include "guest/graph_cleanup.h"
+#include "guest/disk/graph_cleanup.h"
 #include "replication/source/run_priv.h"
 #include "guest/config/history.h"
 #include "guest/qemu/filter.h"

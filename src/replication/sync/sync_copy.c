@@ -4,7 +4,7 @@
 #include <unistd.h>
 #include "guest/qemu/changes.h"
 #include "guest/core/volumes.h"
-#include "guest/graph_cleanup.h"
+#include "guest/disk/graph_cleanup.h"
 #include "guest/config/history.h"
 #include "replication/replica/claim.h"
 #include "replication/wire/holes.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "guest/config/sync.h"
 #include "guest/core/volumes.h"
-#include "guest/graph_cleanup.h"
+#include "guest/disk/graph_cleanup.h"
 #include "guest/qemu/mirror.h"
 #include "replication/sync/sync_nbd.h"
 #include "sys/clock.h"

@@ -3,7 +3,7 @@
 #include <unistd.h>
 #include "cfs/datacenter.h"
 #include "cfs/queries.h"
-#include "guest/copy.h"
+#include "guest/disk/copy.h"
 #include "guest/volume/disks.h"
 #include "replication/state/call.h"
 #include "replication/source/capture.h"

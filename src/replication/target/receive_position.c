@@ -1,7 +1,7 @@
 #include <string.h>
 #include "guest/config/branches.h"
 #include "guest/core/snapshot.h"
-#include "guest/snapshot.h"
+#include "guest/disk/snapshot.h"
 #include "replication/replica/diverged.h"
 #include "replication/state/files.h"
 #include "replication/replica/inspect.h"

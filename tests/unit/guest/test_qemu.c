@@ -7,9 +7,9 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "guest/config/host.h"
-#include "guest/copy.h"
+#include "guest/disk/copy.h"
+#include "guest/disk/graph_cleanup.h"
 #include "guest/effects.h"
-#include "guest/graph_cleanup.h"
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"

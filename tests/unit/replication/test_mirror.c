@@ -2,7 +2,7 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include "guest/effects.h"
-#include "guest/graph_cleanup.h"
+#include "guest/disk/graph_cleanup.h"
 #include "guest/qemu/mirror.h"
 #include "guest/operation/operation.h"
 #include "replication/sync/sync_mirror.h"

@@ -1,4 +1,4 @@
-#include "guest/snapshot.h"
+#include "guest/disk/snapshot.h"
 #include <string.h>
 #include "guest/config/history.h"
 #include "guest/config/import_hold.h"

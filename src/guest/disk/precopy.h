@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/copy.h"
+#include "guest/disk/copy.h"
 
 /*
  * Copies a running VM's raw disk at the cost of its data. QEMU's mirror would write zeroes for

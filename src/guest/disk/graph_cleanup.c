@@ -1,4 +1,4 @@
-#include "guest/graph_cleanup.h"
+#include "guest/disk/graph_cleanup.h"
 #include "guest/operation/operation.h"
 #include "guest/volume/disks.h"
 #include "sys/progress.h"

@@ -1,4 +1,4 @@
-#include "guest/copy_job.h"
+#include "guest/disk/copy_job.h"
 #include <string.h>
 #include "guest/qemu/mirror.h"
 #include "sys/clock.h"

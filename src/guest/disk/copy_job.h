@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/copy.h"
+#include "guest/disk/copy.h"
 
 /* The block job that copies the drive @key. A drive has one at a time: a mirror, or a backup job of
  * precopy.h. */

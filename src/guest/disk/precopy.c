@@ -1,9 +1,9 @@
-#include "guest/precopy.h"
+#include "guest/disk/precopy.h"
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
-#include "guest/copy_job.h"
-#include "guest/graph_cleanup.h"
+#include "guest/disk/copy_job.h"
+#include "guest/disk/graph_cleanup.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/nfs_writes.h"

@@ -1,9 +1,9 @@
-#include "guest/cloudinit_update.h"
 #include "guest/core/drive.h"
 #include "guest/device/cloudinit.h"
+#include "guest/disk/cloudinit_update.h"
+#include "guest/disk/plug.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/write.h"
-#include "guest/plug.h"
 
 typedef struct {
     const GuestCall *call;

@@ -1,7 +1,6 @@
-#include "guest/plug.h"
+#include "guest/disk/plug.h"
 #include <string.h>
 #include "guest/config/host.h"
-#include "guest/copy.h"
 #include "guest/core/balloon.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
@@ -9,6 +8,7 @@
 #include "guest/device/devices.h"
 #include "guest/device/hardware.h"
 #include "guest/device/ports.h"
+#include "guest/disk/copy.h"
 #include "guest/operation/stored.h"
 #include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/nfs_writes.h"
