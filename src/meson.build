@@ -8,7 +8,7 @@ folders = [
   'lab',
   'history/core', 'history/store',
   'netdev', 'cluster', 'witness', 'cfs', 'history', 'flows', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'block',
-  'guest/qemu', 'guest/config', 'guest/operation', 'guest/volume', 'guest/device', 'guest/power', 'guest/disk', 'guest', 'firewall/daemon',
+  'guest/qemu', 'guest/config', 'guest/operation', 'guest/volume', 'guest/device', 'guest/power', 'guest/disk', 'guest/migrate', 'guest', 'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',
   'replication/sync', 'replication/verify', 'replication/migrate', 'replication/jobs', 'replication',
   'backup', 'stats', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',

@@ -18,7 +18,7 @@
 #include "cli/types.h"
 #include "cluster/tunnel_bypass.h"
 #include "guest/config/cluster_shutdown.h"
-#include "guest/memory_stream.h"
+#include "guest/migrate/memory_stream.h"
 #include "guest/migrate/channels.h"
 #include "guest/onboot.h"
 #include "ops/network/apply.h"

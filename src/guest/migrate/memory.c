@@ -1,5 +1,5 @@
 #include <string.h>
-#include "guest/memory_stream.h"
+#include "guest/migrate/memory_stream.h"
 #include "guest/migrate/target_priv.h"
 #include "sys/clock.h"
 

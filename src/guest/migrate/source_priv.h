@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/device/hardware.h"
-#include "guest/memory_stream.h"
+#include "guest/migrate/memory_stream.h"
 #include "guest/migrate/migrate_priv.h"
 
 /*

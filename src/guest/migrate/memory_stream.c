@@ -1,4 +1,4 @@
-#include "guest/memory_stream.h"
+#include "guest/migrate/memory_stream.h"
 #include <gio/gunixsocketaddress.h>
 #include <glib-unix.h>
 #include <unistd.h>
