@@ -20,7 +20,7 @@
 #include "guest/config/cluster_shutdown.h"
 #include "guest/migrate/memory_stream.h"
 #include "guest/migrate/channels.h"
-#include "guest/onboot.h"
+#include "guest/node/onboot.h"
 #include "ops/network/apply.h"
 #include "replication/target/receive.h"
 #include "replication/jobs/shutdown.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/watch.h"
+#include "guest/node/watch.h"
 #include "ha/core/env.h"
 
 /*

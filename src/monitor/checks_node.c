@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/disk_stall.h"
 #include "cfs/conditions.h"
-#include "guest/paused.h"
+#include "guest/node/paused.h"
 #include "storage/core/storage_cfg.h"
 
 enum { NODE_DOWN_MS = 20 * 1000 };

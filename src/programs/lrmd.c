@@ -1,6 +1,6 @@
 /* quorate-lrmd: the local resource manager; holds this node's lease and ends its guests in time. */
 #include <stdlib.h>
-#include "guest/steward.h"
+#include "guest/node/steward.h"
 #include "ha/core/lrm.h"
 #include "ha/host.h"
 #include "ha/lrm_socket.h"

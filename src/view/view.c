@@ -3,7 +3,7 @@
 #include "base/sorted.h"
 #include "cfs/frame.h"
 #include "cluster/link_report.h"
-#include "guest/steward.h"
+#include "guest/node/steward.h"
 #include "sys/clock.h"
 
 enum {

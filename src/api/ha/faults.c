@@ -1,6 +1,6 @@
 #include "api/ha/faults.h"
 #include "cfs/conditions.h"
-#include "guest/paused.h"
+#include "guest/node/paused.h"
 
 void
 ha_add_conditions(CfsClient *cfs, const char *node, JsonObject *row, JsonArray *notes)

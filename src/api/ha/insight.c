@@ -5,7 +5,7 @@
 #include "api/ha/ha_priv.h"
 #include "base/sorted.h"
 #include "guest/config/file.h"
-#include "guest/paused.h"
+#include "guest/node/paused.h"
 #include "guest/device/resources.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"

@@ -7,7 +7,7 @@
 #include "base/sorted.h"
 #include "cfs/datacenter.h"
 #include "guest/config/file.h"
-#include "guest/paused.h"
+#include "guest/node/paused.h"
 #include "ha/core/ends.h"
 #include "ha/core/env.h"
 #include "ha/core/status_groups.h"

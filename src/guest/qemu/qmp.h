@@ -5,7 +5,7 @@
  * QEMU's machine protocol, in short conversations: connect, a few commands, free. A guest has four
  * monitors, each serves one client at a time: VMID.qmp is left to users and their tools,
  * VMID.qmp-own is for these conversations, VMID.qmp-events for the one that watches
- * (guest/watch.h), VMID.qmp-fence for the LRM (guest/qemu/qmp_fence.h).
+ * (guest/node/watch.h), VMID.qmp-fence for the LRM (guest/qemu/qmp_fence.h).
  *
  * Without a connection (NULL) commands fail with Q_ERROR_IO, and so does qmp_event(), after its
  * time.

@@ -1,6 +1,6 @@
 #include "ops/shutdown/plan.h"
 #include <string.h>
-#include "guest/onboot.h"
+#include "guest/node/onboot.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/process.h"

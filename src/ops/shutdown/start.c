@@ -3,7 +3,7 @@
 #include "backup/cancel.h"
 #include "cfs/datacenter.h"
 #include "guest/core/node_config.h"
-#include "guest/onboot.h"
+#include "guest/node/onboot.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/local.h"
 #include "ops/shutdown/plan.h"

@@ -1,5 +1,5 @@
 #include <unistd.h>
-#include "guest/onboot.h"
+#include "guest/node/onboot.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/process.h"

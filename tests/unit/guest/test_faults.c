@@ -1,7 +1,7 @@
 #include <signal.h>
 #include <sys/wait.h>
-#include "guest/crash.h"
-#include "guest/paused.h"
+#include "guest/node/crash.h"
+#include "guest/node/paused.h"
 
 static void
 assert_cause(int status, bool oom, const char *output, const char *pattern)

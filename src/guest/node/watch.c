@@ -1,4 +1,4 @@
-#include "guest/watch.h"
+#include "guest/node/watch.h"
 #include <errno.h>
 #include <glib-unix.h>
 #include <signal.h>
@@ -8,8 +8,8 @@
 #include <unistd.h>
 #include "base/json.h"
 #include "base/property_string.h"
-#include "guest/crash.h"
 #include "guest/effects.h"
+#include "guest/node/crash.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/changes.h"
 #include "guest/qemu/frozen.h"

@@ -1,4 +1,4 @@
-#include "guest/crash.h"
+#include "guest/node/crash.h"
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>

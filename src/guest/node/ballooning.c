@@ -1,5 +1,5 @@
-#include "guest/ballooning.h"
 #include "guest/core/balloon.h"
+#include "guest/node/ballooning.h"
 #include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/process.h"
 #include "sys/log.h"

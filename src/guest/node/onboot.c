@@ -1,4 +1,4 @@
-#include "guest/onboot.h"
+#include "guest/node/onboot.h"
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
-#include "guest/paused.h"
+#include "guest/node/paused.h"
 #include <string.h>
-#include "guest/steward.h"
+#include "guest/node/steward.h"
 
 static const struct {
     const char *state, *cause;

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/watch.h"
+#include "guest/node/watch.h"
 
 /*
  * Looks after this node's guests for a daemon (lrmd): a guest that has powered off is ended, what

@@ -1,4 +1,4 @@
-#include "guest/reconcile.h"
+#include "guest/node/reconcile.h"
 #include <string.h>
 #include "cfs/queries.h"
 #include "guest/effects.h"

@@ -1,16 +1,16 @@
-#include "guest/steward.h"
+#include "guest/node/steward.h"
 #include <gio/gio.h>
 #include "cfs/conditions.h"
-#include "guest/ballooning.h"
 #include "guest/config/import_hold.h"
 #include "guest/effects.h"
 #include "guest/migrate/migrate.h"
-#include "guest/onboot.h"
+#include "guest/node/ballooning.h"
+#include "guest/node/onboot.h"
+#include "guest/node/paused.h"
+#include "guest/node/reconcile.h"
 #include "guest/operation/operation.h"
-#include "guest/paused.h"
 #include "guest/power/lifecycle_priv.h"
 #include "guest/qemu/frozen.h"
-#include "guest/reconcile.h"
 #include "sys/log.h"
 
 #define ROUND_S 60
