@@ -1,7 +1,12 @@
 guest_core = static_library('guest-core',
-  'balloon.c', 'block_address.c', 'clone.c', 'cloudinit.c', 'config.c', 'config_parse.c', 'config_write.c', 'drive.c', 'machine.c', 'mapping.c', 'migration.c', 'migration_progress.c', 'pending.c', 'plug.c', 'properties.c', 'qemu_args.c', 'qemu_arm.c', 'qemu_cpu.c', 'qemu_devices.c', 'qemu_disks.c',
-  'qemu_display.c', 'qemu_firmware.c', 'qemu_net.c', 'references.c', 'round_trip.c', 'schema.c', 'shell_split.c', 'snapshot.c', 'tags.c', 'volumes.c',
-  'cpu_features.c', 'cpu_model.c', 'efi_vars.c', 'empty_value.c', 'no_effect.c', 'node_config.c', 'ovf.c',
+  'balloon.c', 'clone.c', 'cloudinit.c', 'config.c', 'config_parse.c', 'config_write.c', 'drive.c', 'efi_vars.c',
+  'empty_value.c', 'machine.c', 'mapping.c', 'migration.c', 'migration_progress.c', 'no_effect.c', 'node_config.c',
+  'ovf.c', 'pending.c', 'properties.c', 'references.c', 'round_trip.c', 'schema.c', 'snapshot.c', 'tags.c', 'volumes.c',
   dependencies: base_dep)
-guest_core_dep = declare_dependency(link_with: guest_core, dependencies: base_dep)
-pure += guest_core
+# QEMU's command line is built from the configuration, which knows nothing of it.
+guest_core_command = static_library('guest-core-command',
+  'block_address.c', 'cpu_features.c', 'cpu_model.c', 'plug.c', 'qemu_args.c', 'qemu_arm.c', 'qemu_cpu.c',
+  'qemu_devices.c', 'qemu_disks.c', 'qemu_display.c', 'qemu_firmware.c', 'qemu_net.c', 'shell_split.c',
+  dependencies: base_dep)
+guest_core_dep = declare_dependency(link_with: [guest_core_command, guest_core], dependencies: base_dep)
+pure += [guest_core, guest_core_command]
