@@ -19,5 +19,5 @@ bool mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, 
  *  whose names do. Pauses the VM for that, if there is a job. */
 bool mirror_abort(uint32_t vmid, const char *prefix, GError **error);
 
-/** live_release_all: the same for all disks of the running VM, with its own connection. */
+/** live_release_all: live_release() for all disks of the running VM, with its own connection. */
 bool live_release_all(const GuestCall *call, LiveOwner owner, GError **error);
