@@ -362,9 +362,9 @@ fdinfo_number(const char *fdinfo, const char *key, int base)
     return line != NULL ? strtol(line + strlen(key), NULL, base) : 0;
 }
 
-/* A FUSE export of guest/device/tpm.c or guest/qemu/volume_file.c. Its writes reach a disk only through a
- * daemon in the same gate, whose files count instead. It cannot be flushed while that daemon is
- * frozen or dead. */
+/* A FUSE export of guest/device/tpm.c or guest/qemu/volume_file.c. Its writes reach a disk only
+ * through a daemon in the same gate, whose files count instead. It cannot be flushed while that
+ * daemon is frozen or dead. */
 static bool
 is_export(const char *file, const char *fdinfo)
 {

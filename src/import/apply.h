@@ -12,8 +12,8 @@ bool import_check_target(CfsClient *cfs, GError **error);
 bool import_report_replaced(CfsClient *cfs, const ImportSource *source, ImportReport *report,
                             GError **error);
 
-/** import_apply: writes @source, with HA disarmed and the hold of guest/config/import_hold.h in place. A
- *  failure is undone; after a crash, import_abort() does that. */
+/** import_apply: writes @source, with HA disarmed and the hold of guest/config/import_hold.h in
+ * place. A failure is undone; after a crash, import_abort() does that. */
 bool import_apply(Ops *ops, const ImportSource *source, GError **error);
 
 /** import_confirm: ends the hold and arms HA. From then on the import cannot be undone.

@@ -18,8 +18,8 @@ StorageLock *storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, 
  *  until its job exists. Errors: as storage_lock() */
 StorageLock *storage_lock_replica_space(CfsClient *cfs, int wait_ms, GError **error);
 
-/** storage_lock_volume: held while a volume is freed, renamed or attached (guest/volume/attach.h), and
- *  taken before the lock of its storage. Errors: as storage_lock() */
+/** storage_lock_volume: held while a volume is freed, renamed or attached (guest/volume/attach.h),
+ * and taken before the lock of its storage. Errors: as storage_lock() */
 StorageLock *storage_lock_volume(StorageSet *set, CfsClient *cfs, const char *volid, int wait_ms,
                                  GError **error);
 

@@ -2,9 +2,9 @@
 #include "guest/core/config.h"
 
 /*
- * Names of x86 CPU models. The installed QEMU decides which models a node can run (guest/config/host.h).
- * This module knows the vendor of each family, so that a model can be configured before every node
- * has it.
+ * Names of x86 CPU models. The installed QEMU decides which models a node can run
+ * (guest/config/host.h). This module knows the vendor of each family, so that a model can be
+ * configured before every node has it.
  */
 
 /** guest_cpu_family: whether @name is a version or variant of a known family, or a generic model.

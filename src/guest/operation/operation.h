@@ -87,8 +87,8 @@ bool operation_has_journal(uint32_t vmid, OperationKind kind); /* running, or no
 pid_t operation_worker(uint32_t vmid, OperationKind kind);     /* 0: none is running */
 GArray *operation_vmids(void); /* (transfer full) (element-type uint32_t): VMs with a journal */
 bool journal_mirrors_volume(const char *volume); /* QEMU may still write to it */
-bool operation_is_awaited(uint32_t vmid);     /* another operation waits for background work */
-bool operation_is_interrupted(uint32_t vmid); /* and has waited long enough */
+bool operation_is_awaited(uint32_t vmid);        /* another operation waits for background work */
+bool operation_is_interrupted(uint32_t vmid);    /* and has waited long enough */
 
 /** operation_with_lock: (transfer full) (nullable): "a backup (task UPID)", if an operation with
  *  `lock: @word` is running. */

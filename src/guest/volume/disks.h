@@ -39,9 +39,8 @@ bool guest_disks_fit_ha(CfsClient *cfs, StorageSet *set, uint32_t vmid, const Gu
 /** guest_disk_check: what guest_disk_prepare() would refuse, without making anything. */
 bool guest_disk_check(StorageSet *set, const char *id, const char *value, GError **error);
 
-/** guest_disks_free: deletes volumes that nothing uses (guest/volume/release.h); each failure is logged,
- *  none stops the others.
- *  Returns: the number of those left */
+/** guest_disks_free: deletes volumes that nothing uses (guest/volume/release.h); each failure is
+ * logged, none stops the others. Returns: the number of those left */
 int guest_disks_free(StorageSet *set, CfsClient *cfs, GPtrArray *volumes,
                      void (*say)(const char *line, gpointer data), gpointer data);
 

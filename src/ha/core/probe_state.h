@@ -17,7 +17,8 @@ typedef enum {
     HA_GUEST_PANICKED, /* its kernel has reported that */
 } HaGuestPhase;
 
-/* A guest's state as guest/node/watch.h knows it. The counters show what happened between two reads. */
+/* A guest's state as guest/node/watch.h knows it. The counters show what happened between two
+ * reads. */
 typedef struct {
     HaGuestPhase phase;
     unsigned reboots; /* resets by the guest or its watchdog */

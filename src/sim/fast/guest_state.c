@@ -2,8 +2,8 @@
 
 /*
  * Guests that reboot, power off or are paused by a full storage, and the health probes that check
- * them: what guest/node/watch.c and ha/health.c do on a real node. Invariant 44 is rule A4 for probes,
- * and 45 is the promise of `on-poweroff`.
+ * them: what guest/node/watch.c and ha/health.c do on a real node. Invariant 44 is rule A4 for
+ * probes, and 45 is the promise of `on-poweroff`.
  */
 
 enum {
