@@ -7,13 +7,6 @@ static const char *const state_names[] = { "wait_for_quorum", "slave", "master",
                                            "lost_manager_lock" };
 
 static void
-emit(HaEnv *env, HaEvent *event)
-{
-    env->emit(env, event);
-    ha_event_free(event);
-}
-
-static void
 forget_commit(Crm *crm)
 {
     g_clear_pointer(&crm->next, ha_status_free);
@@ -54,8 +47,8 @@ crm_new(HaEnv *env)
     crm->last_seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     crm->unplaced = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     forget_state(crm);
-    emit(env, ha_event_new(HA_EVENT_CRM_STATUS, HA_F_FROM, "startup", HA_F_TO,
-                           state_names[crm->state], HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_CRM_STATUS, HA_F_FROM, "startup", HA_F_TO,
+                              state_names[crm->state], HA_F_END));
     return crm;
 }
 
@@ -101,7 +94,7 @@ crm_shutdown(Crm *crm, HaEnv *env)
     if (crm->shutdown_requested)
         return;
     crm->shutdown_requested = true;
-    emit(env, ha_event_new(HA_EVENT_CRM_SHUTDOWN_REQUESTED, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_CRM_SHUTDOWN_REQUESTED, HA_F_END));
 }
 
 /* ------------------------------------------------------------------ lease */
@@ -145,7 +138,7 @@ hold(Crm *crm, HaEnv *env)
     if (ha_elapsed_ms(lease.heard, now) >= timing->local_end_ms)
         return false;
     if (lease.fresh)
-        emit(env, ha_event_new(HA_EVENT_LOCK_ACQUIRED, HA_F_LOCK, "manager", HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_LOCK_ACQUIRED, HA_F_LOCK, "manager", HA_F_END));
     crm->lease = lease;
     crm->has_lease = true;
     return true;
@@ -156,8 +149,8 @@ hold(Crm *crm, HaEnv *env)
 static void
 set_state(Crm *crm, HaEnv *env, CrmState state)
 {
-    emit(env, ha_event_new(HA_EVENT_CRM_STATUS, HA_F_FROM, state_names[crm->state], HA_F_TO,
-                           state_names[state], HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_CRM_STATUS, HA_F_FROM, state_names[crm->state], HA_F_TO,
+                              state_names[state], HA_F_END));
     if (crm->state == CRM_MASTER) {
         forget_state(crm);
         crm->idle_rounds = 0;
@@ -171,8 +164,8 @@ healthy(const HaWorld *world, HaEnv *env)
     if (!world->quorate)
         return false;
     if (world->error != NULL) {
-        emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "read-manager-status", HA_F_TEXT,
-                               world->error, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "read-manager-status", HA_F_TEXT,
+                                  world->error, HA_F_END));
         return false;
     }
     return !ha_status_awaits_fencing(world->status, env->node);
@@ -237,7 +230,7 @@ become_master(Crm *crm, HaEnv *env, const HaWorld *world)
     crm->has_counted = false;
     crm->mode = g_strdup(world->datacenter->mode);
     if (!g_str_equal(crm->mode, "basic"))
-        emit(env, ha_event_new(HA_EVENT_SCHEDULER_MODE, HA_F_MODE, crm->mode, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_SCHEDULER_MODE, HA_F_MODE, crm->mode, HA_F_END));
 }
 
 static void
@@ -255,7 +248,8 @@ count_idle(Crm *crm, HaEnv *env, const HaWorld *world)
     if (++crm->idle_rounds <= env->timing->crm_idle_rounds)
         return;
     crm->idle_rounds = 0;
-    emit(env, ha_event_new(HA_EVENT_CRM_IDLE, HA_F_ROUNDS, env->timing->crm_idle_rounds, HA_F_END));
+    ha_emit(env,
+            ha_event_new(HA_EVENT_CRM_IDLE, HA_F_ROUNDS, env->timing->crm_idle_rounds, HA_F_END));
     env->lease_release(env, HA_MANAGER_LEASE, crm->lease.generation);
     crm->has_lease = crm->has_asked = false;
     set_state(crm, env, CRM_WAIT_FOR_QUORUM);
@@ -433,8 +427,8 @@ commit_round(HaRound *round, bool news)
         commit_parts_note_outcome(&crm->parts, env, error);
     }
     if (outcome == HA_REFUSED) {
-        emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, error->message,
-                               HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, error->message,
+                                  HA_F_END));
         return;
     }
     crm->next = g_steal_pointer(&round->status);
@@ -502,10 +496,10 @@ manage(Crm *crm, HaEnv *env, const HaWorld *world)
     round_end(&round);
 
     if (fully_disarmed && !crm->disarmed) {
-        emit(env, ha_event_new(HA_EVENT_DISARM_WATCHDOG_RELEASED, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_DISARM_WATCHDOG_RELEASED, HA_F_END));
         crm->disarmed = true;
     } else if (!fully_disarmed && crm->disarmed) {
-        emit(env, ha_event_new(HA_EVENT_REARMING, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_REARMING, HA_F_END));
         crm->disarmed = false;
     }
 }
@@ -514,12 +508,12 @@ static void
 work_as_master(Crm *crm, HaEnv *env, const HaWorld *world)
 {
     if (crm->shutdown_requested) {
-        emit(env, ha_event_new(HA_EVENT_MANAGER_LOCK_RELEASED, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_MANAGER_LOCK_RELEASED, HA_F_END));
         env->lease_release(env, HA_MANAGER_LEASE, crm->lease.generation);
         crm->left = true;
     } else if (world->error != NULL) {
-        emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, world->error,
-                               HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, world->error,
+                                  HA_F_END));
     } else if (!world->quorate) {
         crm_note_progress(crm, env, false);
         crm->quiet_version = 0;
@@ -549,7 +543,7 @@ resign_if_unable(Crm *crm, HaEnv *env, const HaWorld *world)
     if (why == NULL)
         return;
     g_autofree char *text = g_strdup_printf("%s gives up the role of master: %s", env->node, why);
-    emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
     drop_lease(crm, env);
     set_state(crm, env, CRM_WAIT_FOR_QUORUM);
 }
@@ -595,8 +589,8 @@ crm_committed(Crm *crm, HaEnv *env, uint64_t id, const GError *error)
         ha_status_free(crm->status);
         crm->status = g_steal_pointer(&crm->next);
     } else if (!g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)) {
-        emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, error->message,
-                               HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, error->message,
+                                  HA_F_END));
     }
     /*
      * On a conflict somebody was faster, and the next round decides anew on what is there. The same

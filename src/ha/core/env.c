@@ -572,3 +572,10 @@ ha_commit_free(HaCommit *commit)
     g_ptr_array_unref(commit->changes);
     g_free(commit);
 }
+
+void
+ha_emit(HaEnv *env, HaEvent *event)
+{
+    env->emit(env, event);
+    ha_event_free(event);
+}

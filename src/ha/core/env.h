@@ -484,3 +484,5 @@ struct HaEnv {
                       const HaSuspensionNote *note); /* outlives the process, not the boot */
     char *(*load_note)(HaEnv *env); /* (transfer full): its text; NULL: there is none */
 };
+
+void ha_emit(HaEnv *env, HaEvent *event); /* @event: (transfer full) */

@@ -6,17 +6,10 @@
 static const char *const state_names[] = { "wait_for_agent_lock", "active", "lost_agent_lock",
                                            "maintenance" };
 
-void
-lrm_emit(HaEnv *env, HaEvent *event)
-{
-    env->emit(env, event);
-    ha_event_free(event);
-}
-
 static void
 report(HaEnv *env, const char *text)
 {
-    lrm_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
 }
 
 Lrm *
@@ -38,8 +31,8 @@ lrm_new(HaEnv *env, LeaseLoop *loop)
     lrm->lease_name = ha_agent_lease(env->node);
     lrm->loop = loop;
     lrm->dirty = true;
-    lrm_emit(env, ha_event_new(HA_EVENT_LRM_STATUS, HA_F_FROM, "startup", HA_F_TO,
-                               state_names[lrm->state], HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_LRM_STATUS, HA_F_FROM, "startup", HA_F_TO,
+                              state_names[lrm->state], HA_F_END));
     return lrm;
 }
 
@@ -104,8 +97,8 @@ lrm_deadline(const Lrm *lrm)
 void
 lrm_set_state(Lrm *lrm, HaEnv *env, LrmState state)
 {
-    lrm_emit(env, ha_event_new(HA_EVENT_LRM_STATUS, HA_F_FROM, state_names[lrm->state], HA_F_TO,
-                               state_names[state], HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_LRM_STATUS, HA_F_FROM, state_names[lrm->state], HA_F_TO,
+                              state_names[state], HA_F_END));
     lrm->state = state;
     lrm->released = false;
     lrm->idle_rounds = 0;
@@ -194,8 +187,8 @@ write_status(Lrm *lrm, HaEnv *env, const HaWorld *world)
     change->text = ha_lrm_status_text(lrm->status);
     HaOutcome outcome = env->commit(env, commit, &error);
     if (outcome == HA_REFUSED) {
-        lrm_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "write-lrm-status", HA_F_TEXT,
-                                   error->message, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "write-lrm-status", HA_F_TEXT,
+                                  error->message, HA_F_END));
         return;
     }
     if (outcome == HA_PENDING)
@@ -348,7 +341,7 @@ from_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
     } else if (lrm->mode == HA_MODE_DISARM && !is_disarming(lrm, env, world)) {
         if (!lrm_release(lrm, env, world))
             return;
-        lrm_emit(env, ha_event_new(HA_EVENT_LRM_DISARMED, HA_F_MAINTENANCE, 0, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_LRM_DISARMED, HA_F_MAINTENANCE, 0, HA_F_END));
         lrm_set_state(lrm, env, LRM_WAIT_FOR_AGENT_LOCK);
     } else if (has_any_service(lrm, env) || awaits_guest(lrm, env)
                || lrm_run_workers(lrm, env, world)) {
@@ -357,8 +350,8 @@ from_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
         lrm->idle_rounds += lrm->counts;
         if (lrm->idle_rounds <= env->timing->lrm_idle_rounds || !lrm_release(lrm, env, world))
             return;
-        lrm_emit(env, ha_event_new(HA_EVENT_LRM_IDLE, HA_F_ROUNDS, env->timing->lrm_idle_rounds,
-                                   HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_LRM_IDLE, HA_F_ROUNDS, env->timing->lrm_idle_rounds,
+                                  HA_F_END));
         lrm->idle_rounds = 0;
         lrm_set_state(lrm, env, LRM_WAIT_FOR_AGENT_LOCK);
     }
@@ -374,7 +367,7 @@ from_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (lrm->mode == HA_MODE_DISARM && active == 0 && !busy) {
         if (!lrm_release(lrm, env, world))
             return;
-        lrm_emit(env, ha_event_new(HA_EVENT_LRM_DISARMED, HA_F_MAINTENANCE, 1, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_LRM_DISARMED, HA_F_MAINTENANCE, 1, HA_F_END));
         lrm_set_state(lrm, env, LRM_WAIT_FOR_AGENT_LOCK);
     } else if ((active > 0 || busy) && !lrm_hold(lrm, env, world)) {
         if (lrm->ending)
@@ -669,8 +662,8 @@ lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
             /* On a new node, the first writes can come before apid has made its directory. */
             if (!g_error_matches(error, Q_ERROR, Q_ERROR_NO_QUORUM)
                 && !(id <= FIRST_WRITES && g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)))
-                lrm_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "write-lrm-status",
-                                           HA_F_TEXT, error->message, HA_F_END));
+                ha_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "write-lrm-status",
+                                          HA_F_TEXT, error->message, HA_F_END));
         }
     }
     lrm_step(lrm, env);
@@ -689,7 +682,7 @@ plan_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world)
         g_str_equal(policy, "freeze") || (reboot && !migrate && !g_str_equal(policy, "failover"));
     const char *kind = reboot ? "reboot" : "shutdown", *plan, *ignored = NULL;
 
-    lrm_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_REQUESTED, HA_F_POLICY, policy, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_REQUESTED, HA_F_POLICY, policy, HA_F_END));
     /* In maintenance, stops_remaining_vms() comes after the migrations. */
     if (!migrate && (lrm->mode != HA_MODE_MAINTENANCE || count_active(lrm, env, world) == 0))
         lrm_queue_stops(lrm, env);
@@ -707,8 +700,8 @@ plan_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world)
         kind = "shutdown";
         set_mode(lrm, HA_MODE_SHUTDOWN);
     }
-    lrm_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_PLAN, HA_F_KIND, kind, HA_F_IGNORED, ignored,
-                               HA_F_PLAN, plan, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_PLAN, HA_F_KIND, kind, HA_F_IGNORED, ignored,
+                              HA_F_PLAN, plan, HA_F_END));
 }
 
 void
@@ -723,8 +716,8 @@ lrm_shutdown(Lrm *lrm, HaEnv *env, HaShutdown kind)
     if (kind != HA_SHUTDOWN_DAEMON) {
         plan_shutdown(lrm, env, world);
     } else if (lrm->mode != HA_MODE_MAINTENANCE || count_active(lrm, env, world) > 0) {
-        lrm_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_PLAN, HA_F_KIND, "restart", HA_F_PLAN,
-                                   "freeze", HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_PLAN, HA_F_KIND, "restart", HA_F_PLAN, "freeze",
+                                  HA_F_END));
         set_mode(lrm, HA_MODE_RESTART);
     }
     write_status(lrm, env, world);

@@ -116,7 +116,7 @@ begin_block(Lrm *lrm, HaEnv *env, const Worker *worker, const char *obstacle)
 
     attempts->is_blocked = true;
     attempts->due_ms = env->now(env).boot_ms + RECHECK_MS;
-    lrm_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT, text, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT, text, HA_F_END));
     return attempts;
 }
 
@@ -246,15 +246,15 @@ lrm_start_failed(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worke
                 next_due_ms(attempts, config, is_last_turn(lrm, config), now_ms));
     }
     if (attempts->failures <= config->max_restart) {
-        lrm_emit(env, ha_event_new(HA_EVENT_START_RETRY, HA_F_TRIES, attempts->failures, HA_F_SID,
-                                   worker->sid, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_START_RETRY, HA_F_TRIES, attempts->failures, HA_F_SID,
+                                  worker->sid, HA_F_END));
         return true;
     }
     if (now_ms < attempts->due_ms) {
         return true;
     }
-    lrm_emit(env, ha_event_new(HA_EVENT_START_RETRIES_EXHAUSTED, HA_F_SID, worker->sid, HA_F_TRIES,
-                               config->max_restart, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_START_RETRIES_EXHAUSTED, HA_F_SID, worker->sid, HA_F_TRIES,
+                              config->max_restart, HA_F_END));
     g_free(*why);
     *why = g_steal_pointer(&attempts->why);
     g_hash_table_replace(lrm->failed_turns, g_strdup(worker->sid),

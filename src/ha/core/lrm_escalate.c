@@ -47,7 +47,7 @@ note_unkillable(Lrm *lrm, HaEnv *env, const HaWorld *world)
 
         g_hash_table_insert(lrm->killed, g_strdup(sid), g_memdup2(&now, sizeof now));
         ha_event_set_level(event, HA_ERR);
-        lrm_emit(env, event);
+        ha_emit(env, event);
     }
 }
 

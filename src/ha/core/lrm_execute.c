@@ -185,20 +185,20 @@ job_result(HaEnv *env, const Worker *worker, int rc)
 
     switch (worker->command) {
     case HA_STATE_STARTED:
-        lrm_emit(env, ha_event_new(ok ? HA_EVENT_SERVICE_STARTED : HA_EVENT_START_FAILED, HA_F_SID,
-                                   worker->sid, HA_F_END));
+        ha_emit(env, ha_event_new(ok ? HA_EVENT_SERVICE_STARTED : HA_EVENT_START_FAILED, HA_F_SID,
+                                  worker->sid, HA_F_END));
         break;
     case HA_STATE_REQUEST_STOP:
     case HA_STATE_STOPPED: {
         HaEvent *event = ha_event_new(ok ? HA_EVENT_SERVICE_STOPPED : HA_EVENT_STOP_FAILED,
                                       HA_F_SID, worker->sid, HA_F_END);
         ha_event_set_level(event, HA_INFO);
-        lrm_emit(env, event);
+        ha_emit(env, event);
         break;
     }
     default:
         if (!ok)
-            lrm_emit(env, ha_event_new(HA_EVENT_MOVE_FAILED, HA_F_SID, worker->sid, HA_F_END));
+            ha_emit(env, ha_event_new(HA_EVENT_MOVE_FAILED, HA_F_SID, worker->sid, HA_F_END));
     }
     return ok ? HA_RC_OK : HA_RC_ERROR;
 }
@@ -304,8 +304,8 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
         lrm_refund_attempts(lrm, worker);
     if (lacks != NULL) {
         if (worker->waited == 0 && lrm->counts)
-            lrm_emit(env, ha_event_new(HA_EVENT_START_WAITS, HA_F_SID, worker->sid, HA_F_WITH,
-                                       lacks, HA_F_END));
+            ha_emit(env, ha_event_new(HA_EVENT_START_WAITS, HA_F_SID, worker->sid, HA_F_WITH, lacks,
+                                      HA_F_END));
         return NOT_YET;
     }
     LrmAttempt attempt = lrm_next_attempt(lrm, env, world, worker, config);
@@ -315,7 +315,7 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
         || lrm_pauses(lrm, world, worker) || lrm_must_wait(lrm, env, world, worker, config))
         return NOT_YET;
     if (!worker->held)
-        lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STARTING, HA_F_SID, worker->sid, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_SERVICE_STARTING, HA_F_SID, worker->sid, HA_F_END));
     return submit(lrm, env, worker, HA_JOB_START);
 }
 
@@ -348,8 +348,8 @@ execute_stop(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
         return NOT_YET;
     if (config->disks.replicated && lrm_awaits_marks(lrm, env, world))
         return NOT_YET;
-    lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STOPPING, HA_F_SID, worker->sid, HA_F_TIMEOUT,
-                               worker->timeout_s, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_SERVICE_STOPPING, HA_F_SID, worker->sid, HA_F_TIMEOUT,
+                              worker->timeout_s, HA_F_END));
     return submit(lrm, env, worker, HA_JOB_STOP);
 }
 
@@ -366,8 +366,7 @@ execute_move(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
     if (runs_here(world, worker->sid) && ha_world_host_goes_down(world, worker->target))
         return job_result(env, worker, HA_RC_ERROR); /* it would be stopped there at once */
     if (worker->command == HA_STATE_REQUEST_START_BALANCE && runs_here(world, worker->sid)) {
-        lrm_emit(env,
-                 ha_event_new(HA_EVENT_START_BALANCE_IGNORED, HA_F_SID, worker->sid, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_START_BALANCE_IGNORED, HA_F_SID, worker->sid, HA_F_END));
         return HA_RC_IGNORED;
     }
     return has_slot(lrm, world, worker) ? submit(lrm, env, worker, HA_JOB_MOVE) : NOT_YET;
@@ -384,14 +383,14 @@ execute(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
     if (config == NULL || config->node == NULL)
         return HA_RC_UNKNOWN_SERVICE;
     if (worker->command == HA_STATE_ERROR) {
-        lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_IN_ERROR, HA_F_SID, worker->sid, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_SERVICE_IN_ERROR, HA_F_SID, worker->sid, HA_F_END));
         return HA_RC_OK;
     }
     if (!g_str_equal(config->node, env->node)) {
         /* A move that this node has carried out, seen again. */
         if (g_strcmp0(config->node, worker->target) == 0)
             return HA_RC_OK;
-        lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_NOT_HERE, HA_F_SID, worker->sid, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_SERVICE_NOT_HERE, HA_F_SID, worker->sid, HA_F_END));
         return HA_RC_WRONG_NODE;
     }
     /* It may no longer look like a running VM, but it has not stopped either (A6). */

@@ -36,9 +36,9 @@ reset(Lrm *lrm, HaEnv *env, const HaService *service, const char *why)
     worker->timeout_s = 0; /* what does not answer is not asked to stop */
     if (!give_up)
         g_array_append_val(times, now_ms);
-    lrm_emit(env, ha_event_new(give_up ? HA_EVENT_SERVICE_GIVEN_UP : HA_EVENT_SERVICE_UNHEALTHY,
-                               HA_F_SID, service->sid, HA_F_TEXT, why, HA_F_TRIES, (int)times->len,
-                               HA_F_END));
+    ha_emit(env,
+            ha_event_new(give_up ? HA_EVENT_SERVICE_GIVEN_UP : HA_EVENT_SERVICE_UNHEALTHY, HA_F_SID,
+                         service->sid, HA_F_TEXT, why, HA_F_TRIES, (int)times->len, HA_F_END));
     if (give_up)
         g_hash_table_remove(lrm->resets, service->sid); /* it begins anew where it goes */
 }
@@ -107,13 +107,13 @@ lrm_note_end(Lrm *lrm, HaEnv *env, const HaWorld *world, HaResult *result)
     lrm->dirty = true;
     HaEventKind kind = lrm_has_powered_off(env, world, result->sid) ? HA_EVENT_SERVICE_POWERED_OFF
                                                                     : HA_EVENT_SERVICE_FOUND_DEAD;
-    lrm_emit(env, ha_event_new(kind, HA_F_SID, result->sid, HA_F_END));
+    ha_emit(env, ha_event_new(kind, HA_F_SID, result->sid, HA_F_END));
 
     int pause_s = ha_ends_pause_s(result, world->wall_s);
     if (pause_s > 0)
-        lrm_emit(env, ha_event_new(HA_EVENT_START_PAUSED, HA_F_SID, result->sid, HA_F_TRIES,
-                                   ha_ends_lately(result, world->wall_s, NULL), HA_F_SECONDS,
-                                   pause_s, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_START_PAUSED, HA_F_SID, result->sid, HA_F_TRIES,
+                                  ha_ends_lately(result, world->wall_s, NULL), HA_F_SECONDS,
+                                  pause_s, HA_F_END));
 }
 
 /* Asked for anew, by a person say, it has another uid, and waits for nothing. */
@@ -196,8 +196,8 @@ lrm_must_wait(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
     if (g_strcmp0(worker->behind, before->sid) != 0) {
         g_free(worker->behind);
         worker->behind = g_strdup(before->sid);
-        lrm_emit(env, ha_event_new(HA_EVENT_START_WAITS, HA_F_SID, worker->sid, HA_F_WITH,
-                                   before->sid, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_START_WAITS, HA_F_SID, worker->sid, HA_F_WITH,
+                                  before->sid, HA_F_END));
     }
     return true;
 }

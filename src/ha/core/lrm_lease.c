@@ -60,9 +60,9 @@ take_over(Lrm *lrm, HaEnv *env, const HaLease *lease, bool adopted)
     g_autofree char *text = ha_generation_text(lease->generation);
 
     lrm->kept = adopted;
-    lrm_emit(env, adopted ? ha_event_new(HA_EVENT_LEASE_ADOPTED, HA_F_GENERATION, text, HA_F_END)
-                          : ha_event_new(HA_EVENT_LOCK_ACQUIRED, HA_F_NODE, env->node, HA_F_LOCK,
-                                         "agent", HA_F_GENERATION, text, HA_F_END));
+    ha_emit(env, adopted ? ha_event_new(HA_EVENT_LEASE_ADOPTED, HA_F_GENERATION, text, HA_F_END)
+                         : ha_event_new(HA_EVENT_LOCK_ACQUIRED, HA_F_NODE, env->node, HA_F_LOCK,
+                                        "agent", HA_F_GENERATION, text, HA_F_END));
     lrm_follow_lease(lrm, lease_loop_hold(lrm->loop, lease));
 }
 
@@ -247,8 +247,8 @@ add_guard(HaEnv *env, HaCommit *commit, const HaConfig *config, HaGeneration gua
     change->start_id = g_strdup(config->run->start_id);
     change->generation = guard;
     g_autofree char *text = on ? ha_generation_text(guard) : NULL;
-    lrm_emit(env, ha_event_new(on ? HA_EVENT_GUEST_GUARDED : HA_EVENT_GUEST_UNGUARDED, HA_F_SID,
-                               config->sid, HA_F_GENERATION, text, HA_F_END));
+    ha_emit(env, ha_event_new(on ? HA_EVENT_GUEST_GUARDED : HA_EVENT_GUEST_UNGUARDED, HA_F_SID,
+                              config->sid, HA_F_GENERATION, text, HA_F_END));
 }
 
 /* Taken out of HA, a guest is nobody's to end, and nobody would start it again: it is let go as in

@@ -172,10 +172,10 @@ lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (!is_decisive(env, world) || (!leaving && since_ms >= ALONE_MS))
         return true;
     if (!lrm->stays)
-        lrm_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT,
-                                   "delaying the shutdown until the other nodes' VMs are down: "
-                                   "they would lose quorum without this node's vote",
-                                   HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT,
+                                  "delaying the shutdown until the other nodes' VMs are down: "
+                                  "they would lose quorum without this node's vote",
+                                  HA_F_END));
     lrm->stays = true;
     return false;
 }
@@ -225,8 +225,8 @@ lrm_abort_arrivals(Lrm *lrm, HaEnv *env, const HaWorld *world)
         change->from = g_strdup(config->node);
         change->version = config->version;
         commit->id = ++lrm->commits;
-        lrm_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, service->sid, HA_F_TEXT,
-                                   "aborting its migration: this node is shutting down", HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, service->sid, HA_F_TEXT,
+                                  "aborting its migration: this node is shutting down", HA_F_END));
         if (env->commit(env, commit, &error) == HA_PENDING)
             lrm->records_commit = commit->id;
         return;

@@ -62,7 +62,7 @@ forget_committed(Lrm *lrm, HaEnv *env)
     for (guint i = 0; i < lrm->poweroffs.sids->len; i++) {
         const char *sid = lrm->poweroffs.sids->pdata[i];
 
-        lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STAYS_OFF, HA_F_SID, sid, HA_F_END));
+        ha_emit(env, ha_event_new(HA_EVENT_SERVICE_STAYS_OFF, HA_F_SID, sid, HA_F_END));
         g_hash_table_add(lrm->known_down, g_strdup(sid));
         env->forget_poweroff(env, sid);
     }

@@ -104,7 +104,6 @@ struct Lrm {
     uint64_t lineage;
 };
 
-void lrm_emit(HaEnv *env, HaEvent *event); /* (transfer full) */
 void lrm_set_state(Lrm *lrm, HaEnv *env, LrmState state);
 bool lrm_same_set(GHashTable *a, GHashTable *b); /* of strings, or both NULL */
 

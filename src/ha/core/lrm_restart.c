@@ -109,7 +109,7 @@ lrm_exits_at_once(Lrm *lrm, HaEnv *env, const HaWorld *world)
         g_strdup_printf("exiting without releasing the HA lease, because %s: the watchdog resets "
                         "this host unless quorate-lrmd starts again within seconds",
                         obstacle);
-    lrm_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
     return true;
 }
 

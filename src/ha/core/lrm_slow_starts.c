@@ -25,10 +25,10 @@ lrm_abort_unwanted_start(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worke
     if (!is_to_stop && !lrm_host_goes_down(lrm)) {
         return;
     }
-    lrm_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT,
-                               is_to_stop ? "aborting its start: it is to stop"
-                                          : "aborting its start: this node is shutting down",
-                               HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT,
+                              is_to_stop ? "aborting its start: it is to stop"
+                                         : "aborting its start: this node is shutting down",
+                              HA_F_END));
     worker->aborted = true;
     env->abort_job(env, worker->job_id);
 }
