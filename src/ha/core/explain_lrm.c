@@ -1,7 +1,7 @@
-#include "ha/core/escalation.h"
 #include "ha/core/explain_priv.h"
+#include "ha/core/unkillable.h"
 
-/* The waits of a VM's LRM: obstacles, retries (lrm_attempts.c) and kills (escalation.h). */
+/* The waits of a VM's LRM: obstacles, retries (lrm_attempts.c) and kills (unkillable.h). */
 
 static void
 explain_retry(Explain *explain, HaLrmWaitKind kind, const char *what)

@@ -1,11 +1,11 @@
 #include "ha/core/ends.h"
-#include "ha/core/escalation.h"
 #include "ha/core/explain_priv.h"
 #include "ha/core/fence.h"
 #include "ha/core/frozen.h"
 #include "ha/core/order.h"
 #include "ha/core/planned_move_priv.h"
 #include "ha/core/proof.h"
+#include "ha/core/unkillable.h"
 
 /* What a resource does in each state, and what it waits for. waits.c has the remedies. */
 

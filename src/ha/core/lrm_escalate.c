@@ -1,7 +1,7 @@
-#include "ha/core/escalation.h"
 #include "ha/core/lrm_priv.h"
+#include "ha/core/unkillable.h"
 
-/* The LRM's part of escalation.h. */
+/* The LRM's part of unkillable.h. */
 
 const char *
 lrm_why_unkillable(const Lrm *lrm, const HaWorld *world, const char *sid)

@@ -5,6 +5,7 @@ ha_core = static_library('ha-core',
   'explain_state.c', 'fence_address.c', 'frozen.c', 'waits.c',
   'commit_parts.c', 'json_rows.c', 'resource_limits.c', 'status_table.c',
   'escalation.c', 'explain_lrm.c', 'lrm_attempts.c', 'lrm_escalate.c', 'lrm_waits.c',
+  'unkillable.c',
   dependencies: [base_dep, operation_core_dep, cc.find_library('m')])
 ha_core_dep = declare_dependency(link_with: ha_core, dependencies: [base_dep, operation_core_dep])
 pure += ha_core

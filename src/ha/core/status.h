@@ -90,7 +90,7 @@ typedef struct {
     int64_t back_s[HA_FLAPS];
 } HaFlaps;
 
-/* What the CRM does about a node on which a VM cannot be killed (escalation.h). */
+/* What the CRM does about a node on which a VM cannot be killed (unkillable.h). */
 typedef enum { HA_RESET_NONE, HA_RESET_EVACUATING, HA_RESET_ORDERED } HaReset;
 
 typedef struct {

@@ -1,5 +1,4 @@
 #include "ha/core/timing.h"
-#include "ha/core/watchdog.h"
 
 enum {
     TOKEN_MAX_MS = 3600000,

@@ -1,6 +1,9 @@
 #pragma once
 #include "base/error.h"
 
+#define WATCHDOG_FEED_MS 250 /* between two feeds; also the f of releases that report none */
+#define WATCHDOG_CHECK_MS 50 /* f of S38: the interval when the latest allowed feed is near */
+
 /*
  * The times of one profile (safety.md S38), counted from s, the send time of the last renewal that
  * a majority heard. All in milliseconds.

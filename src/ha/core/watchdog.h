@@ -8,9 +8,6 @@
  */
 typedef struct Watchdog Watchdog;
 
-#define WATCHDOG_FEED_MS 250 /* between two feeds; also the f of releases that report none */
-#define WATCHDOG_CHECK_MS 50 /* f of S38: the interval when the latest allowed feed is near */
-
 /**
  * watchdog_new:
  * @device_ms: H as read back from the device
