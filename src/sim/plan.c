@@ -5,7 +5,7 @@
 #include "base/sorted.h"
 #include "ha/core/crm.h"
 #include "ha/core/trial.h"
-#include "ha/core/view.h"
+#include "ha/core/world_view.h"
 #include "sim/story.h"
 #include "sim/usage.h"
 

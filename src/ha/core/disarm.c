@@ -64,17 +64,6 @@ freeze(HaRound *round, HaService *service)
     service->uid = round_uid(round);
 }
 
-/* Who still has its lease is reset if it is cut off now, whatever it means to do. */
-bool
-round_has_disarmed(const HaRound *round, const char *node)
-{
-    const HaLrmStatus *lrm = g_hash_table_lookup(round->world->lrm, node);
-    HaMode mode;
-
-    return round_mode(round, node, &mode) && mode == HA_MODE_DISARM && lrm != NULL
-           && g_strcmp0(lrm->state, "wait_for_agent_lock") == 0;
-}
-
 /* Where no local manager runs there is no lease, and nobody to say so. */
 static bool
 is_disarmed(const HaRound *round, const char *node)

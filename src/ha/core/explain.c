@@ -3,6 +3,7 @@
 #include "ha/core/group_plan.h"
 #include "ha/core/outcome.h"
 #include "ha/core/what_if.h"
+#include "ha/core/world_view.h"
 
 void
 explain_say(Explain *explain, const char *format, ...)

@@ -1,6 +1,6 @@
 #include "ha/core/failback.h"
 #include "ha/core/motion.h"
-#include "ha/core/view.h"
+#include "ha/core/world_view.h"
 
 void
 ha_failback_free(HaFailback *failback)

@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/placement.h"
 #include "base/sorted.h"
 #include "ha/core/unkillable.h"
 #include <string.h>

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/crm_priv.h"
+#include "ha/core/placement.h"
 #include "ha/core/planned_move.h"
 
 /** round_check_move: ha_move_judge() for the started @service and the online @node. Moves in

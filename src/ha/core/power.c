@@ -343,24 +343,6 @@ sign_of_life(HaRound *round, const HaOff *off)
     known->lied = true;
 }
 
-bool
-round_power_pending(const HaRound *round, const char *node)
-{
-    const HaOff *off = ha_world_off(round->world, node);
-
-    return off != NULL && off->state == HA_OFF_RUNNING;
-}
-
-bool
-round_power_lied(const HaRound *round, const char *node)
-{
-    const HaOff *off = ha_world_off(round->world, node);
-    const HaNode *seen = ha_world_node(round->world, node);
-
-    return off != NULL && off->state == HA_OFF_DONE && seen != NULL && seen->online
-           && g_strcmp0(seen->boot, off->boot) == 0;
-}
-
 void
 round_power_step(HaRound *round)
 {

@@ -84,20 +84,6 @@ may_recover(HaRound *round, HaService *service, const HaConfig *config, HaChange
     return true;
 }
 
-bool
-service_is_proven_dead(HaRound *round, const HaService *service)
-{
-    const HaConfig *config = round_config(round, service->sid);
-
-    if (config == NULL || config->run == NULL)
-        return true;
-    const HaLeaseView *lease = ha_world_agent_lease(round->world, config->run->node);
-    const HaNode *node = ha_world_node(round->world, config->run->node);
-    return lease != NULL && lease->state == HA_LEASE_FENCED
-           && !round_awaits_resume(round, config->run)
-           && ha_proof_of_death(config->run, lease, node != NULL ? node->boot : NULL) != HA_ALIVE;
-}
-
 static void
 clear_leftover_lock(HaRound *round, HaService *service, HaConfig *config)
 {
@@ -116,7 +102,7 @@ static void
 no_recovery_node(HaRound *round, HaService *service)
 {
     if (g_hash_table_add(round->crm->unplaced, g_strdup(service->sid))) {
-        g_autoptr(HaView) view = ha_view_of_round(round);
+        g_autoptr(HaView) view = ha_view_of_round(round, NULL);
         g_autofree char *why = ha_view_unplaced_text(view, service);
         round_emit(round, ha_event_new(HA_EVENT_NO_RECOVERY_NODE, HA_F_SID, service->sid, HA_F_NODE,
                                        service->node, HA_F_REASON, why, HA_F_END));

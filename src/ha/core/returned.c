@@ -1,6 +1,6 @@
-#include "ha/core/crm_memory.h"
 #include "ha/core/json_out.h"
 #include "ha/core/proof.h"
+#include "ha/core/round_state.h"
 
 /*
  * S59: a node that returns under the same boot may hold suspended VMs. It gets L to take its lease

@@ -1,7 +1,6 @@
-#include "ha/core/crm_memory.h"
-#include "ha/core/crm_priv.h"
 #include "ha/core/json_out.h"
 #include "ha/core/proof.h"
+#include "ha/core/round_state.h"
 
 /*
  * Local managers that do not run although their node is a member: it looks as good as any, for it

@@ -2,6 +2,7 @@
 #include "ha/core/crm_priv.h"
 #include "ha/core/fence.h"
 #include "ha/core/snapshot.h"
+#include "ha/core/world_view.h"
 
 enum { ROUNDS_MAX = 60, CLOCK_MS = 1000000 };
 

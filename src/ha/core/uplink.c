@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/placement.h"
 
 /*
  * Nodes on which a bridge of a VM has lost its uplink. They are a last resort for that VM. With

@@ -7,48 +7,19 @@
 #define GIB (1024.0 * 1024 * 1024)
 
 struct HaView {
-    HaEnv env; /* first */
-    Crm *crm;
     HaRound *round;
-    HaRound own; /* unless it is a manager's */
+    GDestroyNotify free_round; /* NULL: it is a manager's */
     GPtrArray *rules;
     GPtrArray *problems;
 };
 
-static HaTime
-view_now(HaEnv *env)
-{
-    return (HaTime){ 0, 0 };
-}
-
-static void
-view_emit(HaEnv *env, const HaEvent *event)
-{
-}
-
-/* Nothing is asked of leases here: that a node is lost is never decided in a view. */
 HaView *
-ha_view_new(const HaWorld *world, const HaTiming *timing, const char *node)
-{
-    HaView *view = g_new0(HaView, 1);
-
-    view->env = (HaEnv){ .node = node, .timing = timing, .now = view_now, .emit = view_emit };
-    view->crm = crm_new(&view->env);
-    view->round = &view->own;
-    round_begin(view->round, view->crm, &view->env, world, world->status);
-    round_read_local_managers(view->round);
-    round_update_nodes(view->round);
-    round_build_usage(view->round);
-    round_compile_rules(view->round);
-    return view;
-}
-
-HaView *
-ha_view_of_round(HaRound *round)
+ha_view_of_round(HaRound *round, GDestroyNotify free_round)
 {
     HaView *view = g_new0(HaView, 1);
 
     view->round = round;
+    view->free_round = free_round;
     return view;
 }
 
@@ -59,9 +30,8 @@ ha_view_free(HaView *view)
         return;
     g_clear_pointer(&view->rules, g_ptr_array_unref);
     g_clear_pointer(&view->problems, g_ptr_array_unref);
-    if (view->round == &view->own)
-        round_end(&view->own);
-    crm_free(view->crm);
+    if (view->free_round != NULL)
+        view->free_round(view->round);
     g_free(view);
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/crm_priv.h"
+#include "ha/core/placement.h"
 
 /*
  * The tables of a round (load, rules, node states) as the master would have them on a snapshot,
@@ -7,10 +7,8 @@
  */
 typedef struct HaView HaView;
 
-/** ha_view_new: @world, @timing borrowed; @node: whose eyes, for messages */
-HaView *ha_view_new(const HaWorld *world, const HaTiming *timing, const char *node);
-/** ha_view_of_round: of a round under way, which must outlive it */
-HaView *ha_view_of_round(HaRound *round);
+/** ha_view_of_round: @free_round: frees @round with the view; NULL: @round outlives the view */
+HaView *ha_view_of_round(HaRound *round, GDestroyNotify free_round);
 void ha_view_free(HaView *view);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaView, ha_view_free)
 HaRound *ha_view_round(HaView *view);

@@ -239,56 +239,6 @@ round_can_recover(HaRound *round, const HaService *service)
 
 /* ------------------------------------------------------------------ on a healthy node (G8) */
 
-/* (nullable): its configuration, if it has local disks on its node that no task is working on */
-static const HaConfig *
-idle_config(HaRound *round, const HaService *service)
-{
-    const HaConfig *config = round_config(round, service->sid);
-
-    return config != NULL && config->copies != NULL
-                   && (!ha_config_is_locked(config)
-                       || ha_config_backup_hangs(config, service->node))
-                   && g_strcmp0(config->node, service->node) == 0
-                   && ha_world_online(round->world, service->node)
-               ? config
-               : NULL;
-}
-
-bool
-service_leaves_faulty_disks(HaRound *round, HaService *service)
-{
-    const HaConfig *config = idle_config(round, service);
-    Choice choice;
-
-    if (config == NULL || config->disks.fault == NULL) {
-        return false;
-    }
-    choice_init(&choice, round, service);
-    const char *newest = ha_disks_choose(&choice.query);
-    bool has_newer =
-        newest != NULL && ha_copies_compare(config->copies, NULL, newest, service->node) > 0;
-    if (config->run != NULL && g_str_equal(config->run->node, service->node)) {
-        if (!service->running || !ha_config_leaves(config, service->node) || !has_newer
-            || ha_disks_hold(&choice.query, newest, NULL) != HA_HOLD_NONE) {
-            return false;
-        }
-        round_report(round, service->sid, "stopping it on %s, to recover it from a replica: %s",
-                     service->node, config->disks.fault);
-        service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, 0);
-        return true;
-    }
-    /* A8: an administrator may be working on disks that are missing or replaced, so a VM that is to
-     * stay stopped leaves only disks that are known to be older. */
-    bool gains = has_newer && g_hash_table_contains(config->copies, service->node);
-    if (round_request(round, service->sid) != HA_REQUEST_STARTED && !gains) {
-        return false;
-    }
-    round_report(round, service->sid, "cannot use its disks on %s: %s", service->node,
-                 config->disks.fault);
-    service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
-    return true;
-}
-
 static bool
 has_failed_on(const HaService *service, const char *node)
 {
@@ -303,26 +253,24 @@ access_unless_failed(const char *node, gconstpointer data)
                                                                 : access_of(node, data);
 }
 
-bool
-service_leaves_failed_starts(HaRound *round, HaService *service)
+const char *
+round_best_copy(HaRound *round, const HaService *service)
 {
-    const HaConfig *config = idle_config(round, service);
     Choice choice;
 
-    if (config == NULL || config->run != NULL || config->lock != NULL
-        || !has_failed_on(service, service->node)) {
-        return false;
+    choice_init(&choice, round, service);
+    return ha_disks_choose(&choice.query);
+}
+
+const char *
+round_untried_copy(HaRound *round, const HaService *service)
+{
+    Choice choice;
+
+    if (!has_failed_on(service, service->node)) {
+        return NULL;
     }
     choice_init(&choice, round, service);
     choice.query.access = access_unless_failed;
-    const char *node = ha_disks_choose(&choice.query);
-    if (node == NULL || !ha_copies_lossless(config->copies, node)) {
-        return false;
-    }
-    round_report(round, service->sid,
-                 "can neither start on %s nor migrate: using its replica on %s", service->node,
-                 node);
-    service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
-    service_recover_to(round, service, node);
-    return true;
+    return ha_disks_choose(&choice.query);
 }
