@@ -1,7 +1,9 @@
 # Bottom-up. A folder may include only folders listed before it.
 folders = [
   'base',
-  'cfs/core', 'cluster/core', 'guest/operation/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
+  'cfs/core', 'cluster/core', 'guest/operation/core',
+  'ha/core/model', 'ha/core',
+  'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core',
   'needs', 'setup', 'sim',
   'sys',

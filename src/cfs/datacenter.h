@@ -2,7 +2,7 @@
 #include "base/datacenter_cfg.h"
 #include "cfs/client.h"
 #include "cluster/corosync_conf.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /* /etc/pve/datacenter.cfg: reading it and changing it. */
 

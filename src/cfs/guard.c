@@ -2,9 +2,9 @@
 #include <string.h>
 #include "cfs/datacenter.h"
 #include "cluster/corosync_conf.h"
-#include "ha/core/env.h"
-#include "ha/core/resource_limits.h"
-#include "ha/core/timing.h"
+#include "ha/core/model/env.h"
+#include "ha/core/model/resource_limits.h"
+#include "ha/core/model/timing.h"
 
 static char *
 text_of(GBytes *bytes)

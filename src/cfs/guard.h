@@ -8,7 +8,7 @@
  * condition of the update, so that of two edits at once only one gets in.
  */
 #define CFS_GUARDED_PATH "corosync.conf"
-/* A9: only its limits are checked (ha/core/resource_limits.h), with Q_ERROR_FULL. */
+/* A9: only its limits are checked (ha/core/model/resource_limits.h), with Q_ERROR_FULL. */
 #define CFS_RESOURCES_PATH "ha/resources.cfg"
 
 bool cfs_is_guarded(const char *path); /* one of these two */

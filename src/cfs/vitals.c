@@ -4,7 +4,7 @@
 #include <unistd.h>
 #include "cfs/host_priv.h"
 #include "cluster/link_guard.h"
-#include "ha/core/readiness.h"
+#include "ha/core/model/readiness.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 

@@ -4,7 +4,7 @@
 /*
  * Renews the status key that shows what this cfsd could contribute to a failover: whether its
  * database takes writes, how long a commit takes, and how the witness responds
- * (ha/core/readiness.h).
+ * (ha/core/model/readiness.h).
  */
 typedef struct CfsVitals CfsVitals;
 

@@ -3,9 +3,9 @@
 #include <netinet/in.h>
 #include <netinet/ip_icmp.h>
 #include <string.h>
-#include "ha/core/env.h"
 #include "ha/core/fence_address.h"
-#include "ha/core/probe.h"
+#include "ha/core/model/env.h"
+#include "ha/core/model/probe.h"
 #include "sdn/core/filter.h"
 #include "storage/core/endpoints.h"
 

@@ -1,7 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "guest/core/config.h"
-#include "ha/core/status.h"
+#include "ha/core/model/status.h"
 #include "sys/file.h"
 
 /* A guest's configuration file in the cluster, with the version read, so that it is only replaced

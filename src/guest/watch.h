@@ -1,7 +1,7 @@
 #pragma once
 #include "base/json.h"
 #include "guest/lifecycle.h"
-#include "ha/core/probe_state.h"
+#include "ha/core/model/probe_state.h"
 
 /*
  * Watches every guest of this node from a daemon's main loop, without ever waiting: tells when one

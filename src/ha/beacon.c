@@ -3,7 +3,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include "ha/core/readiness.h"
+#include "ha/core/model/readiness.h"
 #include "ha/watchdog_client.h"
 #include "ha/watchdog_wire.h"
 #include "sys/clock.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "guest/core/config.h"
-#include "ha/core/disks.h"
+#include "ha/core/model/disks.h"
 #include "replication/core/sync.h"
 
 #define RESOURCES "ha/resources.cfg"

@@ -4,7 +4,7 @@
 #include "cfs/client_priv.h"
 #include "cfs/server.h"
 #include "ha/core/admission.h"
-#include "ha/core/snapshot.h"
+#include "ha/core/model/snapshot.h"
 #include "ha/readiness.h"
 #include "sys/paths.h"
 

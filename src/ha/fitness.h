@@ -1,6 +1,6 @@
 #pragma once
 #include "needs/needs.h"
-#include "ha/core/disks.h"
+#include "ha/core/model/disks.h"
 #include "replication/core/sync.h"
 
 /**

@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/watch.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * Looks at the health of this node's services that have a `probe`, from the main loop, without

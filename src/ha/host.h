@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/watch.h"
-#include "ha/core/env.h"
 #include "ha/core/lease_loop.h"
+#include "ha/core/model/env.h"
 #include "ha/jobs.h"
 
 /*

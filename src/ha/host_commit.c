@@ -1,7 +1,7 @@
 #include "base/data_history.h"
 #include "guest/writes.h"
 #include "ha/commit.h"
-#include "ha/core/commit_parts.h"
+#include "ha/core/model/commit_parts.h"
 #include "ha/host_priv.h"
 #include "ha/notice.h"
 #include "sys/clock.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include "task/task.h"
 
 /*

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/event.h"
+#include "ha/core/model/event.h"
 
 /*
  * Where events go: the log, as a line for people, and the file of decisions, as JSON. Written by a

@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/client.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * One lease as its holder sees it: taken, renewed, given back, without ever waiting (safety.md S18

@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/client.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * What the managers look at in the cluster filesystem, kept current by watching: files of ha/, each

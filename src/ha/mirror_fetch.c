@@ -2,7 +2,7 @@
 #include "base/presence.h"
 #include "cfs/changes.h"
 #include "cfs/datacenter.h"
-#include "ha/core/status.h"
+#include "ha/core/model/status.h"
 #include "ha/mirror_priv.h"
 #include "needs/node.h"
 #include "storage/monitor.h"

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "base/presence.h"
 #include "cfs/frame.h"
-#include "ha/core/status.h"
+#include "ha/core/model/status.h"
 #include "ha/mirror_priv.h"
 #include "needs/node.h"
 #include "storage/monitor.h"

@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/client.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /**
  * ha_notice_add:

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include "needs/needs.h"
 
 /* What a VM needs in order to survive the loss of its node. Pure like a core: each answer comes

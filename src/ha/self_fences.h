@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json.h"
-#include "ha/core/event.h"
+#include "ha/core/model/event.h"
 #include "sys/paths.h"
 
 /*

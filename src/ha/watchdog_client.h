@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * The local manager's side of watchdog.sock: never waits. One request is under way at a time; its

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/section_config.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include "ha/mirror.h"
 
 /**

@@ -3,7 +3,7 @@
 #include "cluster/corosync_conf.h"
 #include "cluster/link_report.h"
 #include "cluster/pki.h"
-#include "ha/core/copies.h"
+#include "ha/core/model/copies.h"
 #include "notify/store.h"
 #include "replication/core/plan.h"
 #include "replication/state/files.h"

@@ -4,7 +4,7 @@
 #include "backup/core/selection.h"
 #include "cfs/clocks.h"
 #include "cfs/conditions.h"
-#include "ha/core/status.h"
+#include "ha/core/model/status.h"
 #include "monitor/exposition.h"
 #include "monitor/facts.h"
 #include "notify/store.h"

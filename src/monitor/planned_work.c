@@ -1,6 +1,6 @@
 #include "monitor/planned_work.h"
 #include <string.h>
-#include "ha/core/status.h"
+#include "ha/core/model/status.h"
 #include "sys/service.h"
 
 /* Returns: the first node of @update that is not done, or "" */

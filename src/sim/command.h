@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * What the words of a story's commands mean where both worlds take them the same way: for the

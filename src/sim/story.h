@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * A story: a cluster, batches of commands, and what must come of them

@@ -9,7 +9,7 @@
 #include "guest/file.h"
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include "stats/figures.h"
 #include "stats/storages.h"
 #include "sys/clock.h"

@@ -1,7 +1,7 @@
 #include "view/view_priv.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "ha/core/status_groups.h"
+#include "ha/core/model/status_groups.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"
 #include "storage/state.h"

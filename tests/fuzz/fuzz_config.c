@@ -8,10 +8,10 @@
 #include "fuzz.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/shell_split.h"
-#include "ha/core/env.h"
 #include "ha/core/fence.h"
+#include "ha/core/model/env.h"
+#include "ha/core/model/status.h"
 #include "ha/core/rules.h"
-#include "ha/core/status.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/volume_id.h"
 

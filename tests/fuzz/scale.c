@@ -10,7 +10,7 @@
 #include "needs/needs.h"
 #include "guest/core/shell_split.h"
 #include "guest/core/tags.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include "ha/core/fence.h"
 #include "ha/core/rules.h"
 #include "http/form.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "api/ha/ha_priv.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include "ha/core/rules.h"
 #include "ha/world.h"
 

@@ -8,9 +8,9 @@
 #include "cfs/datacenter.h"
 #include "guest/file.h"
 #include "guest/paused.h"
-#include "ha/core/ends.h"
-#include "ha/core/env.h"
-#include "ha/core/status_groups.h"
+#include "ha/core/model/ends.h"
+#include "ha/core/model/env.h"
+#include "ha/core/model/status_groups.h"
 #include "ha/mirror.h"
 #include "sys/clock.h"
 

@@ -1,6 +1,6 @@
 #include "ha/core/crm_priv.h"
 #include "ha/core/frozen.h"
-#include "ha/core/shutdown_mode.h"
+#include "ha/core/model/shutdown_mode.h"
 #include "ha/core/motion.h"
 #include <string.h>
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * The cluster resource manager: one per node, one of them is master by lease. Decides; carries out

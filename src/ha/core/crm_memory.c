@@ -1,6 +1,6 @@
 #include "ha/core/crm_memory.h"
 #include <string.h>
-#include "ha/core/json_out.h"
+#include "ha/core/model/json_out.h"
 
 static void
 put_time(GString *out, const char *name, HaTime time)

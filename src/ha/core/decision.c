@@ -2,8 +2,8 @@
 #include <string.h>
 #include "ha/core/crm_memory.h"
 #include "ha/core/fence.h"
-#include "ha/core/json_out.h"
-#include "ha/core/snapshot.h"
+#include "ha/core/model/json_out.h"
+#include "ha/core/model/snapshot.h"
 
 /* ------------------------------------------------------------------ what was decided, as text */
 

@@ -1,5 +1,5 @@
 #include "ha/core/crm_priv.h"
-#include "ha/core/shutdown_mode.h"
+#include "ha/core/model/shutdown_mode.h"
 #include "ha/core/unkillable.h"
 
 /*

@@ -1,6 +1,6 @@
 #include "ha/core/event_sentence.h"
 #include <string.h>
-#include "ha/core/event.h"
+#include "ha/core/model/event.h"
 
 /* The first row that fits is used. @when lists FIELD=VALUE conditions; a row also needs every
  * {field} of its text. ui/src/words/de-events.ts translates these sentences. */

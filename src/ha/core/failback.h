@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /* Predicts whether HA would undo a manual migration because of node priorities. */
 typedef struct {

@@ -1,7 +1,7 @@
 #include "ha/core/failover_time.h"
 #include <math.h>
 #include "base/sorted.h"
-#include "ha/core/order.h"
+#include "ha/core/model/order.h"
 #include "ha/core/outcome.h"
 
 enum {

@@ -1,6 +1,6 @@
 #pragma once
-#include "ha/core/env.h"
 #include "ha/core/lease_loop.h"
+#include "ha/core/model/env.h"
 
 /*
  * The local resource manager: one per node. Carries out what the master decided, and takes and

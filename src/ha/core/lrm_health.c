@@ -1,6 +1,6 @@
 #include "ha/core/lrm_priv.h"
-#include "ha/core/ends.h"
-#include "ha/core/order.h"
+#include "ha/core/model/ends.h"
+#include "ha/core/model/order.h"
 
 /* Services that live and do not answer, and services that wait for others. */
 

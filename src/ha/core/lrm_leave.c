@@ -1,5 +1,5 @@
 #include "ha/core/lrm_priv.h"
-#include "ha/core/shutdown_mode.h"
+#include "ha/core/model/shutdown_mode.h"
 
 /*
  * Hosts that go down together, as after a power failure that a battery bridges. Each that is done

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/disks.h"
+#include "ha/core/model/disks.h"
 #include "ha/core/round_state.h"
 
 /* Chooses the node for a service. Nothing here changes the state of a service. */

@@ -1,7 +1,7 @@
 #include "ha/core/crm_priv.h"
 #include "ha/core/crm_memory.h"
 #include "ha/core/fence.h"
-#include "ha/core/json_out.h"
+#include "ha/core/model/json_out.h"
 #include <string.h>
 
 /*

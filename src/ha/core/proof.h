@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 typedef enum {
     HA_ALIVE,           /* nothing proves it dead: nobody else may start it */

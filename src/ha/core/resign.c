@@ -1,6 +1,6 @@
 #include "ha/core/crm_priv.h"
 #include "base/disk_stall.h"
-#include "ha/core/json_out.h"
+#include "ha/core/model/json_out.h"
 
 /*
  * A master that keeps its lease and decides nothing stops HA for the whole cluster. So it resigns

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * Changes the times of a lease while it is held (safety.md S61). The generation stays the same.

@@ -1,7 +1,7 @@
 #include "ha/core/crm_priv.h"
 #include "ha/core/frozen.h"
 #include "ha/core/group_plan.h"
-#include "ha/core/order.h"
+#include "ha/core/model/order.h"
 #include "ha/core/planned_move_priv.h"
 #include "ha/core/proof.h"
 #include "ha/core/view.h"

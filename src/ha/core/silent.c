@@ -1,4 +1,4 @@
-#include "ha/core/json_out.h"
+#include "ha/core/model/json_out.h"
 #include "ha/core/proof.h"
 #include "ha/core/round_state.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * Suspended VMs as values (safety.md S53 to S58), and the note in /run that lists them. The note

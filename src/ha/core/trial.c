@@ -1,7 +1,7 @@
 #include "ha/core/trial.h"
 #include "ha/core/crm_priv.h"
 #include "ha/core/fence.h"
-#include "ha/core/snapshot.h"
+#include "ha/core/model/snapshot.h"
 #include "ha/core/world_view.h"
 
 enum { ROUNDS_MAX = 60, CLOCK_MS = 1000000 };

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * A VM that cannot be killed (A6). Only a reset of its node proves it dead, so:

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * Which service loads which node, and what one more would do to it (ha.md 11). Three modes: basic

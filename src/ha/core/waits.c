@@ -1,5 +1,5 @@
 #include "ha/core/waits.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 #define CONFIRM_OFF "qm recover {vmid} --node-is-off {object}"
 #define RECOVER "ha-manager recover vm:{vmid}"

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /*
  * What quorate-watchdogd decides (S27, S28): which deadlines are open, and whether the device may

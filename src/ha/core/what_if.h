@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 
 /* What would happen: the real manager on a copy of the real state (trial.h). */
 typedef struct {

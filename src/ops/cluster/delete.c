@@ -10,7 +10,7 @@
 #include "cluster/quorum_status.h"
 #include "guest/lifecycle.h"
 #include "guest/record.h"
-#include "ha/core/status.h"
+#include "ha/core/model/status.h"
 #include "replication/replica/removal_guard.h"
 #include "sys/clock.h"
 #include "sys/file.h"

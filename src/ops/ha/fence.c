@@ -1,7 +1,7 @@
 #include "ops/ha/fence.h"
 #include <string.h>
-#include "ha/core/env.h"
 #include "ha/core/fence.h"
+#include "ha/core/model/env.h"
 #include "ha/fence_run.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"

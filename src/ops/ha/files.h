@@ -2,7 +2,7 @@
 #include "base/section_config.h"
 #include "cfs/client.h"
 #include "cfs/queries.h"
-#include "ha/core/status.h"
+#include "ha/core/model/status.h"
 
 /* The files in /etc/pve/ha, as commands and tasks read and write them. */
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/client.h"
-#include "ha/core/timing.h"
+#include "ha/core/model/timing.h"
 
 /* The HA times in force on each node, and those that the settings call for. */
 

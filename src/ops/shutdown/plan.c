@@ -3,7 +3,7 @@
 #include "guest/hold.h"
 #include "guest/onboot.h"
 #include "guest/operation/operation.h"
-#include "ha/core/shutdown_mode.h"
+#include "ha/core/model/shutdown_mode.h"
 #include "ops/ha/files.h"
 #include "ops/update/state.h"
 

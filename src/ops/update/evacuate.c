@@ -1,7 +1,7 @@
 #include "ops/update/evacuate.h"
 #include <string.h>
 #include "cfs/cluster_version.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/local.h"

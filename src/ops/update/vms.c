@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "guest/file.h"
-#include "ha/core/probe.h"
+#include "ha/core/model/probe.h"
 #include "ops/ha/files.h"
 #include "ops/update/request.h"
 #include "task/task.h"

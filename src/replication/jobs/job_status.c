@@ -4,7 +4,7 @@
 #include "cfs/queries.h"
 #include "cfs/status.h"
 #include "guest/branches.h"
-#include "ha/core/copies.h"
+#include "ha/core/model/copies.h"
 #include "replication/replica/copy_reports.h"
 #include "replication/core/job_health.h"
 #include "replication/state/files.h"

@@ -1,4 +1,4 @@
-#include "ha/core/copies.h"
+#include "ha/core/model/copies.h"
 #include "sim/copies/copies_priv.h"
 
 int

@@ -1,7 +1,7 @@
 #pragma once
 #include "base/presence.h"
 #include "base/random.h"
-#include "ha/core/disks.h"
+#include "ha/core/model/disks.h"
 #include "replication/core/newest.h"
 
 /*

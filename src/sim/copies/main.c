@@ -1,6 +1,6 @@
 #include <inttypes.h>
 #include <stdio.h>
-#include "ha/core/copies.h"
+#include "ha/core/model/copies.h"
 #include "sim/copies/copies.h"
 #include "sim/copies/copies_priv.h"
 #include "sim/seeds.h"

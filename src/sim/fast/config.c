@@ -1,6 +1,6 @@
 #include <stdarg.h>
 #include "sim/fast/fast_priv.h"
-#include "ha/core/shutdown_mode.h"
+#include "ha/core/model/shutdown_mode.h"
 
 /* Faults that are a change of the configuration, as administrators make it: each needs a majority.
  */

@@ -3,7 +3,7 @@
 #include "base/sorted.h"
 #include "ha/core/crm.h"
 #include "ha/core/lrm.h"
-#include "ha/core/probe_state.h"
+#include "ha/core/model/probe_state.h"
 #include "ha/core/proof.h"
 #include "ha/core/retime.h"
 #include "ha/core/suspension.h"

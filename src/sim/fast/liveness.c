@@ -1,5 +1,5 @@
 #include "sim/fast/fast_priv.h"
-#include "ha/core/shutdown_mode.h"
+#include "ha/core/model/shutdown_mode.h"
 #include <string.h>
 
 /* What has to happen in time (invariants 31 and 32 of safety.md): that guests run again, and that a

@@ -1,4 +1,4 @@
-#include "ha/core/copies.h"
+#include "ha/core/model/copies.h"
 #include "sim/sync/world.h"
 
 /* The cluster filesystem's updates, which are committed in any order, and HA's recovery. */

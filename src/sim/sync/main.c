@@ -1,6 +1,6 @@
 #include <inttypes.h>
 #include <stdio.h>
-#include "ha/core/copies.h"
+#include "ha/core/model/copies.h"
 #include "sim/sync.h"
 #include "sim/sync/world.h"
 #include "sim/seeds.h"

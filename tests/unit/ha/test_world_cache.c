@@ -1,5 +1,5 @@
 #include "cfs/client_priv.h"
-#include "ha/core/snapshot.h"
+#include "ha/core/model/snapshot.h"
 #include "ha/mirror_priv.h"
 #include "ha/world_cache.h"
 

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "cluster.h"
 #include "ha/core/admission.h"
-#include "ha/core/copies.h"
+#include "ha/core/model/copies.h"
 
 static HaTiming timing;
 

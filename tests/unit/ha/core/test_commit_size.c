@@ -1,10 +1,10 @@
 #include <string.h>
 #include "cluster.h"
 #include "ha/core/crm_priv.h"
-#include "ha/core/ends.h"
-#include "ha/core/json_out.h"
-#include "ha/core/resource_limits.h"
-#include "ha/core/status_groups.h"
+#include "ha/core/model/ends.h"
+#include "ha/core/model/json_out.h"
+#include "ha/core/model/resource_limits.h"
+#include "ha/core/model/status_groups.h"
 
 /* A9: the files of the largest cluster fit, and a refused part of a commit blocks no other. */
 

@@ -3,7 +3,7 @@
 #include "cluster.h"
 #include "ha/core/crm_priv.h"
 #include "ha/core/decision.h"
-#include "ha/core/snapshot.h"
+#include "ha/core/model/snapshot.h"
 
 /* A world of one manager: what it commits is so after the next step, as in production. */
 typedef struct {

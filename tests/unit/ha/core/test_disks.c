@@ -5,7 +5,7 @@
 #include "ha/core/crm_priv.h"
 #include "ha/core/explain.h"
 #include "ha/core/lrm_priv.h"
-#include "ha/core/snapshot.h"
+#include "ha/core/model/snapshot.h"
 #include "ha/core/what_if.h"
 
 /* G5 to G8. vm:100 runs on node1 and writes branch 7. Its replica on node3 has a later position

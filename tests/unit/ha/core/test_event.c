@@ -1,5 +1,5 @@
 #include <string.h>
-#include "ha/core/event.h"
+#include "ha/core/model/event.h"
 
 /* Every kind has a name, words, and survives without any field. */
 static void

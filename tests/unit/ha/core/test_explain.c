@@ -1,7 +1,7 @@
 #include <string.h>
 #include "cluster.h"
-#include "ha/core/ends.h"
 #include "ha/core/explain.h"
+#include "ha/core/model/ends.h"
 
 static HaTiming timing;
 

@@ -1,6 +1,6 @@
 #include "cluster.h"
-#include "ha/core/ends.h"
 #include "ha/core/lrm_priv.h"
+#include "ha/core/model/ends.h"
 
 /* A local manager of node1, with vm:100 on it, in a world that answers everything at once. */
 typedef struct {

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "cluster.h"
-#include "ha/core/order.h"
+#include "ha/core/model/order.h"
 
 static const char *
 before(HaWorld *world, const char *sid, int64_t waited_s)

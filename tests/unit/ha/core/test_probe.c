@@ -1,4 +1,4 @@
-#include "ha/core/probe.h"
+#include "ha/core/model/probe.h"
 
 static void
 test_refused(void)

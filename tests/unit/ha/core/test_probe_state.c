@@ -1,4 +1,4 @@
-#include "ha/core/probe_state.h"
+#include "ha/core/model/probe_state.h"
 
 /* A guest with the default probe: a check every 10 s, 3 failures, a grace period of 120 s. */
 typedef struct {

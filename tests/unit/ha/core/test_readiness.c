@@ -1,9 +1,9 @@
 #include <string.h>
 #include "cluster.h"
 #include "ha/core/admission.h"
-#include "ha/core/copies.h"
 #include "ha/core/explain.h"
-#include "ha/core/order.h"
+#include "ha/core/model/copies.h"
+#include "ha/core/model/order.h"
 #include "ha/core/trial.h"
 #include "ha/core/what_if.h"
 

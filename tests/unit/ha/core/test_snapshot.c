@@ -1,6 +1,6 @@
 #include <string.h>
 #include "base/sorted.h"
-#include "ha/core/snapshot.h"
+#include "ha/core/model/snapshot.h"
 
 /* A world of which every part says something, with names that need quoting. */
 static HaWorld *

@@ -1,7 +1,7 @@
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include <string.h>
-#include "ha/core/json_out.h"
-#include "ha/core/status_groups.h"
+#include "ha/core/model/json_out.h"
+#include "ha/core/model/status_groups.h"
 
 static void
 test_round_trip(void)

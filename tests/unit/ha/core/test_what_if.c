@@ -3,7 +3,7 @@
 #include "base/sorted.h"
 #include "cluster.h"
 #include "ha/core/fence.h"
-#include "ha/core/snapshot.h"
+#include "ha/core/model/snapshot.h"
 #include "ha/core/trial.h"
 #include "ha/core/what_if.h"
 
