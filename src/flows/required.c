@@ -3,7 +3,7 @@
 #include <netinet/in.h>
 #include <netinet/ip_icmp.h>
 #include <string.h>
-#include "ha/core/fence_address.h"
+#include "ha/core/fencing/fence_address.h"
 #include "ha/core/model/env.h"
 #include "ha/core/model/probe.h"
 #include "sdn/core/filter.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include "base/flow.h"
 #include "cluster/corosync_conf.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "sdn/core/config.h"
 #include "storage/core/storage_cfg.h"
 

@@ -2,7 +2,7 @@
 #include <gio/gio.h>
 #include <netinet/in.h>
 #include "cluster/corosync_conf.h"
-#include "ha/core/fence_address.h"
+#include "ha/core/fencing/fence_address.h"
 #include "witness/client.h"
 #include "witness/port.h"
 

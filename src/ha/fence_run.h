@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 
 /*
  * Fence agents as child processes, by their convention: options as key=value lines on standard

@@ -1,7 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "ha/beacon.h"
-#include "ha/core/retime.h"
+#include "ha/core/fencing/retime.h"
 #include "ha/health.h"
 #include "ha/host.h"
 #include "ha/jobs.h"

@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include "ha/core/watchdog.h"
+#include "ha/core/fencing/watchdog.h"
 #include "ha/watchdog_wire.h"
 #include "sys/file.h"
 #include "sys/log.h"

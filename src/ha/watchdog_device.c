@@ -12,7 +12,7 @@
 #include <sys/sysmacros.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include "ha/core/watchdog_lateness.h"
+#include "ha/core/fencing/watchdog_lateness.h"
 #include "sys/file.h"
 #include "sys/log.h"
 

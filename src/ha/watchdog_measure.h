@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json.h"
-#include "ha/core/watchdog_lateness.h"
+#include "ha/core/fencing/watchdog_lateness.h"
 
 /*
  * Measures when the watchdog device fires. After the last feed, the elapsed time is written to

@@ -9,7 +9,7 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "ha/core/watchdog.h"
+#include "ha/core/fencing/watchdog.h"
 #include "ha/watchdog_device.h"
 #include "ha/watchdog_holder.h"
 #include "ha/watchdog_measure.h"

@@ -9,7 +9,7 @@
 #include "cluster/corosync_conf.h"
 #include "cluster/link_report.h"
 #include "ha/core/admission.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "ha/core/outcome.h"
 #include "ha/crm_socket.h"
 #include "ha/mirror.h"

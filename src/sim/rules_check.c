@@ -1,7 +1,7 @@
 #include "sim/rules_check.h"
 #include "base/json.h"
 #include "base/sorted.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "ha/core/rules.h"
 #include "sim/differences.h"
 #include "sim/outcome.h"

@@ -2,8 +2,8 @@
 #include "validate/validate_priv.h"
 #include <string.h>
 #include "cfs/datacenter.h"
-#include "ha/core/fence.h"
-#include "ha/core/fence_edit.h"
+#include "ha/core/fencing/fence.h"
+#include "ha/core/fencing/fence_edit.h"
 #include "ha/core/rules.h"
 #include "ha/world.h"
 

@@ -8,7 +8,7 @@
 #include "fuzz.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/shell_split.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "ha/core/model/env.h"
 #include "ha/core/model/status.h"
 #include "ha/core/rules.h"

@@ -11,7 +11,7 @@
 #include "guest/core/shell_split.h"
 #include "guest/core/tags.h"
 #include "ha/core/model/env.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "ha/core/rules.h"
 #include "http/form.h"
 #include "network/core/interfaces.h"

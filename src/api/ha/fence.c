@@ -1,7 +1,7 @@
 #include <string.h>
 #include "api/ha/ha_priv.h"
 #include "api/ha/methods.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "ops/ha/fence.h"
 
 static JsonNode *

@@ -3,8 +3,8 @@
 #include "base/property_string.h"
 #include "base/sorted.h"
 #include "cfs/queries.h"
-#include "ha/core/fence.h"
-#include "ha/core/fence_edit.h"
+#include "ha/core/fencing/fence.h"
+#include "ha/core/fencing/fence_edit.h"
 #include "ops/ha/fence.h"
 #include "ops/ha/files.h"
 

@@ -1,6 +1,6 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/fencing/unkillable.h"
 #include "ha/core/model/shutdown_mode.h"
-#include "ha/core/unkillable.h"
 
 /*
  * HA switched off for a while, watchdogs too (ha.md 14). What is under way is brought to its end

@@ -1,5 +1,5 @@
 #include "ha/core/explain_priv.h"
-#include "ha/core/unkillable.h"
+#include "ha/core/fencing/unkillable.h"
 
 /* The waits of a VM's LRM: obstacles, retries (lrm_attempts.c) and kills (unkillable.h). */
 

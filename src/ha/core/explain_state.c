@@ -1,11 +1,11 @@
 #include "ha/core/explain_priv.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
+#include "ha/core/fencing/proof.h"
+#include "ha/core/fencing/unkillable.h"
 #include "ha/core/frozen.h"
 #include "ha/core/model/ends.h"
 #include "ha/core/model/order.h"
 #include "ha/core/planned_move_priv.h"
-#include "ha/core/proof.h"
-#include "ha/core/unkillable.h"
 
 /* What a resource does in each state, and what it waits for. waits.c has the remedies. */
 

@@ -1,5 +1,5 @@
+#include "ha/core/fencing/unkillable.h"
 #include "ha/core/lrm_priv.h"
-#include "ha/core/unkillable.h"
 
 /* The LRM's part of unkillable.h. */
 

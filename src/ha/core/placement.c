@@ -1,6 +1,6 @@
 #include "ha/core/placement.h"
 #include "base/sorted.h"
-#include "ha/core/unkillable.h"
+#include "ha/core/fencing/unkillable.h"
 #include <string.h>
 
 /* Where one service goes (ha.md 8), and the tables that this needs in a round (9.4, 9.5, 11.1). */

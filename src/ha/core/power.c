@@ -1,6 +1,6 @@
 #include "ha/core/crm_priv.h"
 #include "ha/core/crm_memory.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "ha/core/model/json_out.h"
 #include <string.h>
 

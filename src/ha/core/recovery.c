@@ -1,8 +1,8 @@
 #include "ha/core/crm_priv.h"
 #include "guest/operation/core/table.h"
+#include "ha/core/fencing/proof.h"
 #include "ha/core/group_plan.h"
 #include "ha/core/model/order.h"
-#include "ha/core/proof.h"
 #include "ha/core/view.h"
 #include <string.h>
 

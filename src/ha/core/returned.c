@@ -1,5 +1,5 @@
+#include "ha/core/fencing/proof.h"
 #include "ha/core/model/json_out.h"
-#include "ha/core/proof.h"
 #include "ha/core/round_state.h"
 
 /*

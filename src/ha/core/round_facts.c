@@ -1,4 +1,4 @@
-#include "ha/core/proof.h"
+#include "ha/core/fencing/proof.h"
 #include "ha/core/round_state.h"
 
 /* What the snapshot shows of fence runs, disarming and dead VMs. Placement needs these facts too.

@@ -1,9 +1,9 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/fencing/proof.h"
 #include "ha/core/frozen.h"
 #include "ha/core/group_plan.h"
 #include "ha/core/model/order.h"
 #include "ha/core/planned_move_priv.h"
-#include "ha/core/proof.h"
 #include "ha/core/view.h"
 #include <string.h>
 

@@ -1,6 +1,6 @@
 #include "ops/ha/fence.h"
 #include <string.h>
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "ha/core/model/env.h"
 #include "ha/fence_run.h"
 #include "ops/cluster/tree.h"

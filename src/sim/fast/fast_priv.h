@@ -2,12 +2,12 @@
 #include "base/random.h"
 #include "base/sorted.h"
 #include "ha/core/crm.h"
+#include "ha/core/fencing/proof.h"
+#include "ha/core/fencing/retime.h"
+#include "ha/core/fencing/watchdog.h"
 #include "ha/core/lrm.h"
 #include "ha/core/model/probe_state.h"
-#include "ha/core/proof.h"
-#include "ha/core/retime.h"
 #include "ha/core/suspension.h"
-#include "ha/core/watchdog.h"
 #include "sim/fast/fast.h"
 
 /*

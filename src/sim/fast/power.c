@@ -1,4 +1,4 @@
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "sim/fast/fast_priv.h"
 
 /*

@@ -1,5 +1,5 @@
 #include "sim/fast/fast_priv.h"
-#include "ha/core/unkillable.h"
+#include "ha/core/fencing/unkillable.h"
 
 /*
  * A6: a QEMU is killed while it waits for a disk. It executes no more, but stays in its gate, and

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "cfs/datacenter.h"
-#include "ha/core/fence.h"
-#include "ha/core/fence_edit.h"
+#include "ha/core/fencing/fence.h"
+#include "ha/core/fencing/fence_edit.h"
 #include "validate/validate.h"
 
 #define VM "nodes/a/qemu-server/100.conf"

@@ -1,7 +1,7 @@
 #include "cluster.h"
 #include "ha/core/crm_priv.h"
 #include "ha/core/explain.h"
-#include "ha/core/unkillable.h"
+#include "ha/core/fencing/unkillable.h"
 #include "ha/core/waits.h"
 
 /* vm:100 cannot be killed on node1, which also has vm:103. */

@@ -1,5 +1,5 @@
 #include <string.h>
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 
 static void
 test_quoting(void)

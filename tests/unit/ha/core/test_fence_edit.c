@@ -1,5 +1,5 @@
-#include "ha/core/fence.h"
-#include "ha/core/fence_edit.h"
+#include "ha/core/fencing/fence.h"
+#include "ha/core/fencing/fence_edit.h"
 
 static const char file[] = "# rack 1\n"
                            "device strip:1 fence_apc ip=10.0.0.50 password=\"a b\" ssh\n"

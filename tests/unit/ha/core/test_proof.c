@@ -1,4 +1,4 @@
-#include "ha/core/proof.h"
+#include "ha/core/fencing/proof.h"
 
 static HaRun
 record(HaGeneration guard)

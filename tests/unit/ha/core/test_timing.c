@@ -1,6 +1,6 @@
 #include <string.h>
-#include "ha/core/retime.h"
-#include "ha/core/watchdog_lateness.h"
+#include "ha/core/fencing/retime.h"
+#include "ha/core/fencing/watchdog_lateness.h"
 
 /* The rows of S38's table, as computed from the number of nodes and the device. */
 static void

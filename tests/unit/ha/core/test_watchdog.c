@@ -1,4 +1,4 @@
-#include "ha/core/watchdog.h"
+#include "ha/core/fencing/watchdog.h"
 
 static const HaGeneration first = { 1, 5 }, second = { 1, 9 };
 

@@ -2,7 +2,7 @@
 #include <time.h>
 #include "base/sorted.h"
 #include "cluster.h"
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include "ha/core/model/snapshot.h"
 #include "ha/core/trial.h"
 #include "ha/core/what_if.h"

@@ -1,8 +1,8 @@
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include <string.h>
 #include "base/property_string.h"
 #include "base/text_lines.h"
-#include "ha/core/fence_edit.h"
+#include "ha/core/fencing/fence_edit.h"
 
 enum { NODE_NAME_MAX = 63 };
 

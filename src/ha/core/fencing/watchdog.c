@@ -1,4 +1,4 @@
-#include "ha/core/watchdog.h"
+#include "ha/core/fencing/watchdog.h"
 #include <stdio.h>
 #include <string.h>
 

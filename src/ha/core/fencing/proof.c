@@ -1,4 +1,4 @@
-#include "ha/core/proof.h"
+#include "ha/core/fencing/proof.h"
 
 HaProof
 ha_proof_of_death(const HaRun *run, const HaLeaseView *lease, const char *boot)

@@ -1,7 +1,7 @@
 #pragma once
 #include "base/error.h"
 
-/* ha/fence.cfg as devices that can be changed one at a time. ha/core/fence.h decides which of them
+/* ha/fence.cfg as devices that can be changed one at a time. ha/core/fencing/fence.h decides which of them
  * are used. */
 typedef struct {
     char *name; /* "NAME:SUB"; ":1" is left out */

@@ -1,6 +1,6 @@
-#include "ha/core/unkillable.h"
+#include "ha/core/fencing/unkillable.h"
 #include "base/sorted.h"
-#include "ha/core/proof.h"
+#include "ha/core/fencing/proof.h"
 
 const HaLrmWait *
 ha_lrm_wait(const HaWorld *world, const char *node, const char *sid, HaLrmWaitKind kind)

@@ -1,4 +1,4 @@
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 #include <string.h>
 #include "base/sorted.h"
 

@@ -1,4 +1,4 @@
-#include "ha/core/fence_edit.h"
+#include "ha/core/fencing/fence_edit.h"
 #include <string.h>
 #include "base/property_string.h"
 #include "base/text_lines.h"

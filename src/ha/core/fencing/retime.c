@@ -1,4 +1,4 @@
-#include "ha/core/retime.h"
+#include "ha/core/fencing/retime.h"
 
 enum { RETRY_MS = 1000 };
 

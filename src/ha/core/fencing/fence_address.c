@@ -1,4 +1,4 @@
-#include "ha/core/fence_address.h"
+#include "ha/core/fencing/fence_address.h"
 #include <netinet/in.h>
 #include <string.h>
 #include "base/property_string.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/fence.h"
+#include "ha/core/fencing/fence.h"
 
 /* Where a fence agent connects to, by its options or else by the default of that kind of agent. */
 typedef struct {

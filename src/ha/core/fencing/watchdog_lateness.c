@@ -1,4 +1,4 @@
-#include "ha/core/watchdog_lateness.h"
+#include "ha/core/fencing/watchdog_lateness.h"
 #include <glib.h>
 #include <stdint.h>
 
