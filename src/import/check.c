@@ -3,7 +3,7 @@
 #include "backup/core/selection.h"
 #include "backup/options.h"
 #include "base/sorted.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include "ha/world.h"
 #include "ops/ha/files.h"
 #include "replication/core/calendar.h"

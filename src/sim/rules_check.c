@@ -2,7 +2,7 @@
 #include "base/json.h"
 #include "base/sorted.h"
 #include "ha/core/fencing/fence.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include "sim/differences.h"
 #include "sim/outcome.h"
 

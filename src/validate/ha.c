@@ -4,7 +4,7 @@
 #include "cfs/datacenter.h"
 #include "ha/core/fencing/fence.h"
 #include "ha/core/fencing/fence_edit.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include "ha/world.h"
 
 void

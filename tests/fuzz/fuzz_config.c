@@ -11,7 +11,7 @@
 #include "ha/core/fencing/fence.h"
 #include "ha/core/model/env.h"
 #include "ha/core/model/status.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/volume_id.h"
 

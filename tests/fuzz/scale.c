@@ -12,7 +12,7 @@
 #include "guest/core/tags.h"
 #include "ha/core/model/env.h"
 #include "ha/core/fencing/fence.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include "http/form.h"
 #include "network/core/interfaces.h"
 #include "replication/core/calendar.h"

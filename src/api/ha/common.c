@@ -1,7 +1,7 @@
 #include <string.h>
 #include "api/ha/ha_priv.h"
 #include "ha/core/model/env.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include "ha/world.h"
 
 static void

@@ -9,7 +9,7 @@
 #include "guest/resources.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include "ha/core/waits.h"
 #include "ha/core/what_if.h"
 #include "ha/crm_socket.h"

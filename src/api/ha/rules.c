@@ -3,7 +3,7 @@
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 
 static const char *const boolean_keys[] = { "strict", "disable", NULL };
 static const char *const optional_keys[] = { "comment", "disable", "strict", NULL };

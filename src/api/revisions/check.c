@@ -7,7 +7,7 @@
 #include "cfs/cluster_version.h"
 #include "firewall/budget.h"
 #include "guest/core/references.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include "history/core/secrets.h"
 #include "storage/core/storage_cfg.h"
 #include "validate/new_options.h"

@@ -1,7 +1,7 @@
 #include "ha/core/crm_priv.h"
 #include "ha/core/frozen.h"
 #include "ha/core/model/shutdown_mode.h"
-#include "ha/core/motion.h"
+#include "ha/core/rules/motion.h"
 #include <string.h>
 
 /* The queue of commands (ha.md 10). */

@@ -1,5 +1,5 @@
 #include "ha/core/failback.h"
-#include "ha/core/motion.h"
+#include "ha/core/rules/motion.h"
 #include "ha/core/world_view.h"
 
 void

@@ -1,6 +1,6 @@
 #include "ha/core/group_plan.h"
 #include "ha/core/planned_move_priv.h"
-#include "ha/core/search.h"
+#include "ha/core/rules/search.h"
 
 /* For all searches of one round: a few milliseconds. */
 enum { ROUND_WORK = 1200 * 1000 };

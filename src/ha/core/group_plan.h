@@ -1,6 +1,6 @@
 #pragma once
-#include "ha/core/affinity.h"
 #include "ha/core/placement.h"
+#include "ha/core/rules/affinity.h"
 
 /*
  * The joint placement of the groups that keep-separate rules connect (search.h), for one round.

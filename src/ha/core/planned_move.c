@@ -1,8 +1,8 @@
 #include "ha/core/planned_move.h"
 #include <math.h>
 #include "ha/core/group_plan.h"
-#include "ha/core/motion.h"
 #include "ha/core/planned_move_priv.h"
+#include "ha/core/rules/motion.h"
 
 #define MIB (1024.0 * 1024)
 #define GIB (1024.0 * MIB)

@@ -1,7 +1,7 @@
 #pragma once
 #include "base/sorted.h"
-#include "ha/core/affinity.h"
 #include "ha/core/model/commit_parts.h"
+#include "ha/core/rules/affinity.h"
 #include "ha/core/usage.h"
 
 /* The state of the CRM and of one of its rounds, and the facts that a round derives from them. */

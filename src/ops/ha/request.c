@@ -1,6 +1,6 @@
 #include "ops/ha/request.h"
 #include <string.h>
-#include "ha/core/motion.h"
+#include "ha/core/rules/motion.h"
 #include "ops/ha/failback.h"
 
 /* What the master would only drop is refused at once, with the way out. */

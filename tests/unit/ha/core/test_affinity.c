@@ -1,4 +1,4 @@
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 
 static GPtrArray *
 node_names(void)

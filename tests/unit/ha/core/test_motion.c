@@ -1,4 +1,4 @@
-#include "ha/core/motion.h"
+#include "ha/core/rules/motion.h"
 
 static HaAffinity *
 affinity_of(const char *text)

@@ -1,5 +1,5 @@
-#include "ha/core/search.h"
-#include "ha/core/matching.h"
+#include "ha/core/rules/search.h"
+#include "ha/core/rules/matching.h"
 
 /* Branch and bound, deepened by the number of groups that may be displaced. Work is counted in
  * nodes and neighbours visited, so that the result does not depend on the machine. */

@@ -1,4 +1,4 @@
-#include "ha/core/affinity.h"
+#include "ha/core/rules/affinity.h"
 #include <string.h>
 #include "base/sorted.h"
 

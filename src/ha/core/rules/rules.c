@@ -1,4 +1,4 @@
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 #include <stdlib.h>
 #include <string.h>
 #include "base/sorted.h"

@@ -1,4 +1,4 @@
-#include "ha/core/matching.h"
+#include "ha/core/rules/matching.h"
 #include <string.h>
 
 typedef struct {

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "base/sorted.h"
-#include "ha/core/feasible.h"
+#include "ha/core/rules/feasible.h"
 
 /* Finds rules that cannot hold, each with a minimal set of rules that conflict. */
 

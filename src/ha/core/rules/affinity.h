@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 
 /* The compiled rules as a graph, for the code that checks them and that places resources. */
 

@@ -1,5 +1,5 @@
-#include "ha/core/feasible.h"
-#include "ha/core/matching.h"
+#include "ha/core/rules/feasible.h"
+#include "ha/core/rules/matching.h"
 
 static bool
 allows(const HaFeasibility *check, const HaGroup *group, guint node)

@@ -1,4 +1,4 @@
-#include "ha/core/motion.h"
+#include "ha/core/rules/motion.h"
 
 GPtrArray *
 ha_motion_blockers(const HaAffinity *affinity, const HaStatus *status, const char *sid,

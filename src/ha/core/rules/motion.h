@@ -1,6 +1,6 @@
 #pragma once
 #include "ha/core/model/status.h"
-#include "ha/core/rules.h"
+#include "ha/core/rules/rules.h"
 
 /*
  * Whom a move by hand concerns (ha.md 10): the master asks before it carries one out, and who asks

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/affinity.h"
+#include "ha/core/rules/affinity.h"
 
 /*
  * The cheapest placement of the groups of one component in which no two groups that are kept

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/affinity.h"
+#include "ha/core/rules/affinity.h"
 
 /* Whether any placement satisfies the hard rules: strict nodes, keep together, keep separate. */
 
