@@ -3,7 +3,7 @@
 #include "api/ha/ha_priv.h"
 
 /* Groups, the old kind of node affinity: read and written for clusters that still have them. The
- * manager turns them into rules once all nodes can (ha/core/groups.c). */
+ * manager turns them into rules once all nodes can (ha/core/round/groups.c). */
 
 static const char *const boolean_keys[] = { "nofailback", "restricted", NULL };
 static const char *const optional_keys[] = { "comment", "nofailback", "restricted", NULL };

@@ -1,6 +1,6 @@
 #pragma once
 #include "ha/core/model/disks.h"
-#include "ha/core/round_state.h"
+#include "ha/core/round/round_state.h"
 
 /* Chooses the node for a service. Nothing here changes the state of a service. */
 

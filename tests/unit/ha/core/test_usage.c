@@ -1,4 +1,4 @@
-#include "ha/core/usage.h"
+#include "ha/core/round/usage.h"
 
 static GPtrArray *
 three_nodes(void)

@@ -1,4 +1,4 @@
-#include "ha/core/round_state.h"
+#include "ha/core/round/round_state.h"
 #include <stdarg.h>
 
 void

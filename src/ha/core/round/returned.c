@@ -1,6 +1,6 @@
 #include "ha/core/fencing/proof.h"
 #include "ha/core/model/json_out.h"
-#include "ha/core/round_state.h"
+#include "ha/core/round/round_state.h"
 
 /*
  * S59: a node that returns under the same boot may hold suspended VMs. It gets L to take its lease

@@ -1,4 +1,4 @@
-#include "ha/core/round_state.h"
+#include "ha/core/round/round_state.h"
 
 /*
  * Nodes that come and go: one that came back three times in ten minutes gets no new services until

@@ -1,5 +1,5 @@
 #include "ha/core/fencing/proof.h"
-#include "ha/core/round_state.h"
+#include "ha/core/round/round_state.h"
 
 /* What the snapshot shows of fence runs, disarming and dead VMs. Placement needs these facts too.
  */

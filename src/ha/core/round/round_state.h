@@ -1,8 +1,8 @@
 #pragma once
 #include "base/sorted.h"
 #include "ha/core/model/commit_parts.h"
+#include "ha/core/round/usage.h"
 #include "ha/core/rules/affinity.h"
-#include "ha/core/usage.h"
 
 /* The state of the CRM and of one of its rounds, and the facts that a round derives from them. */
 

@@ -1,4 +1,4 @@
-#include "ha/core/round_state.h"
+#include "ha/core/round/round_state.h"
 
 /* The nodes on which a service counts, for load and for rules. */
 

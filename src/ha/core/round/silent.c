@@ -1,6 +1,6 @@
 #include "ha/core/fencing/proof.h"
 #include "ha/core/model/json_out.h"
-#include "ha/core/round_state.h"
+#include "ha/core/round/round_state.h"
 
 /*
  * Local managers that do not run although their node is a member: it looks as good as any, for it

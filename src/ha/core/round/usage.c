@@ -1,4 +1,4 @@
-#include "ha/core/usage.h"
+#include "ha/core/round/usage.h"
 #include <math.h>
 #include <string.h>
 
