@@ -2,7 +2,7 @@
 #include <string.h>
 #include "guest/lifecycle_priv.h"
 #include "guest/operation/operation.h"
-#include "ha/core/planned_move.h"
+#include "ha/core/placement/planned_move.h"
 #include "sys/clock.h"
 
 enum { CANCEL_WAIT_MS = 10000, KILL_WAIT_MS = 2000, POLL_US = 20 * 1000 };

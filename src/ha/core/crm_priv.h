@@ -1,6 +1,6 @@
 #pragma once
 #include "ha/core/crm.h"
-#include "ha/core/placement.h"
+#include "ha/core/placement/placement.h"
 
 /* What the files of the CRM share. */
 

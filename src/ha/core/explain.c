@@ -1,7 +1,7 @@
 #include <math.h>
 #include "ha/core/explain_priv.h"
-#include "ha/core/group_plan.h"
 #include "ha/core/outcome.h"
+#include "ha/core/placement/group_plan.h"
 #include "ha/core/what_if.h"
 #include "ha/core/world_view.h"
 

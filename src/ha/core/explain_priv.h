@@ -1,6 +1,6 @@
 #pragma once
 #include "ha/core/explain.h"
-#include "ha/core/view.h"
+#include "ha/core/placement/view.h"
 #include "ha/core/waits.h"
 
 /* What explain.c and explain_state.c share. */

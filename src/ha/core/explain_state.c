@@ -5,7 +5,7 @@
 #include "ha/core/frozen.h"
 #include "ha/core/model/ends.h"
 #include "ha/core/model/order.h"
-#include "ha/core/planned_move_priv.h"
+#include "ha/core/placement/planned_move_priv.h"
 
 /* What a resource does in each state, and what it waits for. waits.c has the remedies. */
 

@@ -1,6 +1,6 @@
 #include <math.h>
 #include "ha/core/crm_priv.h"
-#include "ha/core/planned_move_priv.h"
+#include "ha/core/placement/planned_move_priv.h"
 
 /* Automatic rebalancing: one motion at a time, when the imbalance lasts (ha.md 11.5). */
 

@@ -1,9 +1,9 @@
 #include "ha/core/crm_priv.h"
 #include "guest/operation/core/table.h"
 #include "ha/core/fencing/proof.h"
-#include "ha/core/group_plan.h"
 #include "ha/core/model/order.h"
-#include "ha/core/view.h"
+#include "ha/core/placement/group_plan.h"
+#include "ha/core/placement/view.h"
 #include <string.h>
 
 /* A service whose node is lost: whether it is proven to have ended there, and where it goes then.

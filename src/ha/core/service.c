@@ -1,10 +1,10 @@
 #include "ha/core/crm_priv.h"
 #include "ha/core/fencing/proof.h"
 #include "ha/core/frozen.h"
-#include "ha/core/group_plan.h"
 #include "ha/core/model/order.h"
-#include "ha/core/planned_move_priv.h"
-#include "ha/core/view.h"
+#include "ha/core/placement/group_plan.h"
+#include "ha/core/placement/planned_move_priv.h"
+#include "ha/core/placement/view.h"
 #include <string.h>
 
 /* The states of a service on the master's side (ha.md 7). */

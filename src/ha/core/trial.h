@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/view.h"
+#include "ha/core/placement/view.h"
 
 /*
  * The real CRM at work on a copy of a world. Updates are committed and offline nodes are fenced at

@@ -2,7 +2,7 @@
 #include "base/sorted.h"
 #include "ha/core/failover_time.h"
 #include "ha/core/outcome.h"
-#include "ha/core/planned_move_priv.h"
+#include "ha/core/placement/planned_move_priv.h"
 
 typedef struct {
     const HaQuestion *question;

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/view.h"
+#include "ha/core/placement/view.h"
 
 /** ha_view_new: the view that a master would have of @world.
  *  @world, @timing: borrowed. @node: the node that looks, for messages */

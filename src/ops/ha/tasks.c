@@ -6,7 +6,7 @@
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"
 #include "ha/commit.h"
-#include "ha/core/planned_move.h"
+#include "ha/core/placement/planned_move.h"
 #include "ops/ha/files.h"
 #include "ops/ha/migrate.h"
 #include "ops/vm/config.h"

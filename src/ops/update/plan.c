@@ -1,7 +1,7 @@
 #include "ops/update/plan.h"
 #include <string.h>
 #include "cfs/conditions.h"
-#include "ha/core/planned_move.h"
+#include "ha/core/placement/planned_move.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/plan.h"
 #include "ops/update/request.h"

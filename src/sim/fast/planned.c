@@ -1,5 +1,5 @@
 #include "base/sorted.h"
-#include "ha/core/planned_move.h"
+#include "ha/core/placement/planned_move.h"
 #include "sim/fast/fast_priv.h"
 
 /*

@@ -3,8 +3,8 @@
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/core/failback.h"
+#include "ha/core/placement/view.h"
 #include "ha/core/trial.h"
-#include "ha/core/view.h"
 
 /* Combined affinity rules: the real CRM on drawn clusters, against exhaustive search. */
 

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "cluster.h"
 #include "ha/core/explain.h"
-#include "ha/core/planned_move_priv.h"
+#include "ha/core/placement/planned_move_priv.h"
 #include "ha/core/trial.h"
 #include "ha/core/what_if.h"
 

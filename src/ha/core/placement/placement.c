@@ -1,4 +1,4 @@
-#include "ha/core/placement.h"
+#include "ha/core/placement/placement.h"
 #include "base/sorted.h"
 #include "ha/core/fencing/unkillable.h"
 #include <string.h>

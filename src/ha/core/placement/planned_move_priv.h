@@ -1,6 +1,6 @@
 #pragma once
-#include "ha/core/placement.h"
-#include "ha/core/planned_move.h"
+#include "ha/core/placement/placement.h"
+#include "ha/core/placement/planned_move.h"
 
 /** round_check_move: ha_move_judge() for the started @service and the online @node. Moves in
  *  progress count, also those that this round has begun. */

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/placement.h"
+#include "ha/core/placement/placement.h"
 #include "ha/core/rules/affinity.h"
 
 /*

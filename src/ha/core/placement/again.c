@@ -1,4 +1,4 @@
-#include "ha/core/planned_move_priv.h"
+#include "ha/core/placement/planned_move_priv.h"
 
 /*
  * Moves that HA decides on by itself (home after maintenance, off a node that is to be left, to a

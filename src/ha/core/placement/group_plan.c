@@ -1,5 +1,5 @@
-#include "ha/core/group_plan.h"
-#include "ha/core/planned_move_priv.h"
+#include "ha/core/placement/group_plan.h"
+#include "ha/core/placement/planned_move_priv.h"
 #include "ha/core/rules/search.h"
 
 /* For all searches of one round: a few milliseconds. */

@@ -1,4 +1,4 @@
-#include "ha/core/group_plan.h"
+#include "ha/core/placement/group_plan.h"
 
 /* Applies the rules of disks.h to the nodes and services of a round. */
 

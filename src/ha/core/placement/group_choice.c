@@ -1,4 +1,4 @@
-#include "ha/core/group_plan.h"
+#include "ha/core/placement/group_plan.h"
 
 /*
  * Chooses the node of a resource together with those that rules tie to it. placement.c ranks the

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/placement.h"
+#include "ha/core/placement/placement.h"
 
 /*
  * The tables of a round (load, rules, node states) as the master would have them on a snapshot,

@@ -1,8 +1,8 @@
-#include "ha/core/view.h"
+#include "ha/core/placement/view.h"
 #include <math.h>
 #include <string.h>
-#include "ha/core/group_plan.h"
-#include "ha/core/planned_move_priv.h"
+#include "ha/core/placement/group_plan.h"
+#include "ha/core/placement/planned_move_priv.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 

@@ -1,7 +1,7 @@
-#include "ha/core/planned_move.h"
+#include "ha/core/placement/planned_move.h"
 #include <math.h>
-#include "ha/core/group_plan.h"
-#include "ha/core/planned_move_priv.h"
+#include "ha/core/placement/group_plan.h"
+#include "ha/core/placement/planned_move_priv.h"
 #include "ha/core/rules/motion.h"
 
 #define MIB (1024.0 * 1024)

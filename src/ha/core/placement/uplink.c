@@ -1,4 +1,4 @@
-#include "ha/core/placement.h"
+#include "ha/core/placement/placement.h"
 
 /*
  * Nodes on which a bridge of a VM has lost its uplink. They are a last resort for that VM. With
