@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/crm.h"
+#include "ha/core/crm/crm.h"
 #include "ha/host.h"
 
 /*

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include "base/sorted.h"
-#include "ha/core/crm.h"
+#include "ha/core/crm/crm.h"
 #include "ha/core/trial.h"
 #include "ha/core/world_view.h"
 #include "sim/story.h"

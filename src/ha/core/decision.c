@@ -1,6 +1,6 @@
 #include "ha/core/decision.h"
 #include <string.h>
-#include "ha/core/crm_memory.h"
+#include "ha/core/crm/crm_memory.h"
 #include "ha/core/fencing/fence.h"
 #include "ha/core/model/json_out.h"
 #include "ha/core/model/snapshot.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/crm.h"
+#include "ha/core/crm/crm.h"
 
 /*
  * The record of decisions. A recorder stands between the manager and its environment; whenever the

@@ -1,5 +1,5 @@
 #include "ha/core/trial.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/fencing/fence.h"
 #include "ha/core/model/snapshot.h"
 #include "ha/core/world_view.h"

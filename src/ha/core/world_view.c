@@ -1,5 +1,5 @@
 #include "ha/core/world_view.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 typedef struct {
     HaRound round; /* first */

@@ -1,7 +1,7 @@
 #pragma once
 #include "base/random.h"
 #include "base/sorted.h"
-#include "ha/core/crm.h"
+#include "ha/core/crm/crm.h"
 #include "ha/core/fencing/proof.h"
 #include "ha/core/fencing/retime.h"
 #include "ha/core/fencing/watchdog.h"

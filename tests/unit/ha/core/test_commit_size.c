@@ -1,6 +1,6 @@
 #include <string.h>
 #include "cluster.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/model/ends.h"
 #include "ha/core/model/json_out.h"
 #include "ha/core/model/resource_limits.h"

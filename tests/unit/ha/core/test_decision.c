@@ -1,7 +1,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cluster.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/decision.h"
 #include "ha/core/model/snapshot.h"
 

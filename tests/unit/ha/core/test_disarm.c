@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 /* One round of the master at a time, each on the status that the one before left. */
 

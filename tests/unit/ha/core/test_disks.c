@@ -1,8 +1,8 @@
 #include <string.h>
 #include "cluster.h"
 #include "ha/core/admission.h"
-#include "ha/core/crm_memory.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_memory.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/explain.h"
 #include "ha/core/lrm_priv.h"
 #include "ha/core/model/snapshot.h"

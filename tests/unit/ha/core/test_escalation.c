@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/explain.h"
 #include "ha/core/fencing/unkillable.h"
 #include "ha/core/waits.h"

@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 enum { MINUTE = 60, START = 1000000 };
 

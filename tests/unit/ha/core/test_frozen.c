@@ -1,6 +1,6 @@
 #include "cluster.h"
+#include "ha/core/crm/frozen.h"
 #include "ha/core/explain.h"
-#include "ha/core/frozen.h"
 #include "ha/core/waits.h"
 #include "ha/core/world_view.h"
 

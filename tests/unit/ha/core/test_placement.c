@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 /*
  * ha.md 21: basic placement with the non-strict rule "vm:111 on node1", on a table from which nodes

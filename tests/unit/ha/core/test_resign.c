@@ -1,6 +1,6 @@
 #include "base/disk_stall.h"
 #include "cluster.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 enum { STEP_MS = 500 };
 

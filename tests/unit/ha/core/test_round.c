@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 /* Whole rounds of the master, and what they ask the cluster filesystem to commit. */
 

@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/fencing/fence.h"
 
 /* The table of moves: no move twice, each with a reason, and from every state a way to `stopped`.

@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/crm_memory.h"
+#include "ha/core/crm/crm_memory.h"
 
 static int64_t clock_ms;
 

@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "guest/operation/core/table.h"
 #include "ha/core/fencing/proof.h"
 #include "ha/core/model/order.h"

@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include <string.h>
 
 /* One round of the master (ha.md 5.2): a snapshot in, one commit and its events out. */

@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 /* Recovers a VM from a replica although its node is online: its disks there are lost or old, or it
  * does not start there (G8). */

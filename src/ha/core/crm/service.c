@@ -1,6 +1,6 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
+#include "ha/core/crm/frozen.h"
 #include "ha/core/fencing/proof.h"
-#include "ha/core/frozen.h"
 #include "ha/core/model/order.h"
 #include "ha/core/placement/group_plan.h"
 #include "ha/core/placement/planned_move_priv.h"

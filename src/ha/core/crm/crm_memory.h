@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 /** crm_memory_text: (transfer full): JSON: all that a manager knows beside the snapshot. A field
  *  that is added to Crm and decides anything belongs here, or decisions do not replay. */

@@ -1,5 +1,5 @@
 #include <math.h>
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/placement/planned_move_priv.h"
 
 /* Automatic rebalancing: one motion at a time, when the imbalance lasts (ha.md 11.5). */

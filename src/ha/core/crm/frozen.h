@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 
 /* A service is frozen while its node reboots or its LRM restarts. These functions end that wait if
  * the node does not return (A1). */

@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/fencing/unkillable.h"
 
 /* The CRM's part in the reset of a node on which a VM cannot be killed (unkillable.h). */

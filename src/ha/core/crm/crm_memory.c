@@ -1,4 +1,4 @@
-#include "ha/core/crm_memory.h"
+#include "ha/core/crm/crm_memory.h"
 #include <string.h>
 #include "ha/core/model/json_out.h"
 

@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "ha/core/fencing/unkillable.h"
 #include "ha/core/model/shutdown_mode.h"
 

@@ -1,4 +1,4 @@
-#include "ha/core/frozen.h"
+#include "ha/core/crm/frozen.h"
 
 /* Daemons that restart together take their node out of the membership for a few seconds. */
 enum { RESTART_WAIT_MS = 30 * 1000 };

@@ -1,5 +1,5 @@
-#include "ha/core/crm_priv.h"
-#include "ha/core/frozen.h"
+#include "ha/core/crm/crm_priv.h"
+#include "ha/core/crm/frozen.h"
 #include "ha/core/model/shutdown_mode.h"
 #include "ha/core/rules/motion.h"
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include <string.h>
 
 /* The states of the cluster manager (ha.md 4), and how a round is committed. */

@@ -1,5 +1,5 @@
-#include "ha/core/crm_priv.h"
-#include "ha/core/crm_memory.h"
+#include "ha/core/crm/crm_priv.h"
+#include "ha/core/crm/crm_memory.h"
 #include "ha/core/fencing/fence.h"
 #include "ha/core/model/json_out.h"
 #include <string.h>

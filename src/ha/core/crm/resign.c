@@ -1,4 +1,4 @@
-#include "ha/core/crm_priv.h"
+#include "ha/core/crm/crm_priv.h"
 #include "base/disk_stall.h"
 #include "ha/core/model/json_out.h"
 
