@@ -1,6 +1,6 @@
 #pragma once
 #include "base/error.h"
-#include "ha/core/suspended.h"
+#include "ha/core/lrm/suspended.h"
 #include "sys/paths.h"
 
 /*

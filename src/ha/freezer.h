@@ -1,10 +1,10 @@
 #pragma once
 #include "ha/block_exemptions.h"
-#include "ha/core/suspension.h"
+#include "ha/core/lrm/suspension.h"
 #include "ha/write_paths.h"
 
 /*
- * Freezes, moves and thaws this node's VMs for the steps of a suspension (ha/core/suspension.h).
+ * Freezes, moves and thaws this node's VMs for the steps of a suspension (ha/core/lrm/suspension.h).
  * One thread makes all calls. It touches only cgroups, /proc, /sys, netlink and QEMU's monitor,
  * and waits for nothing without a limit.
  */

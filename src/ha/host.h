@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/watch.h"
-#include "ha/core/lease_loop.h"
+#include "ha/core/lrm/lease_loop.h"
 #include "ha/core/model/env.h"
 #include "ha/jobs.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/lrm.h"
+#include "ha/core/lrm/lrm.h"
 #include "ha/host.h"
 
 /*

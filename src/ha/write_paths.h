@@ -1,7 +1,7 @@
 #pragma once
 #include "base/section_config.h"
 #include "guest/sockets_priv.h"
-#include "ha/core/suspended.h"
+#include "ha/core/lrm/suspended.h"
 #include "ha/file_sync.h"
 
 /*

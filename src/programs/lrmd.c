@@ -1,7 +1,7 @@
 /* quorate-lrmd: the local resource manager; holds this node's lease and ends its guests in time. */
 #include <stdlib.h>
 #include "guest/steward.h"
-#include "ha/core/lrm.h"
+#include "ha/core/lrm/lrm.h"
 #include "ha/host.h"
 #include "ha/lrm_socket.h"
 #include "ha/outage_risks.h"

@@ -5,9 +5,9 @@
 #include "ha/core/fencing/proof.h"
 #include "ha/core/fencing/retime.h"
 #include "ha/core/fencing/watchdog.h"
-#include "ha/core/lrm.h"
+#include "ha/core/lrm/lrm.h"
+#include "ha/core/lrm/suspension.h"
 #include "ha/core/model/probe_state.h"
-#include "ha/core/suspension.h"
 #include "sim/fast/fast.h"
 
 /*

@@ -4,7 +4,7 @@
 #include "ha/core/crm/crm_memory.h"
 #include "ha/core/crm/crm_priv.h"
 #include "ha/core/explain.h"
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 #include "ha/core/model/snapshot.h"
 #include "ha/core/what_if.h"
 

@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 
 /* The LRM of node1, which has vm:100, vm:103, vm:106 and so on. All of them run at first. */
 typedef struct {

@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 #include "ha/core/model/ends.h"
 
 /* A local manager of node1, with vm:100 on it, in a world that answers everything at once. */

@@ -1,5 +1,5 @@
 #include "cluster.h"
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 
 /* The local manager of node1 gives its lease up, and vm:100 runs on (S33): on record without a
  * guard first, then out of the gate, then the device is closed. */

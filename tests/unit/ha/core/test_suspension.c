@@ -1,4 +1,4 @@
-#include "ha/core/suspension.h"
+#include "ha/core/lrm/suspension.h"
 
 /* What the simulator's faults do not reach: a block that disappears, a note that cannot be saved.
  */

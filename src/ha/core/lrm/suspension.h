@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/suspended.h"
+#include "ha/core/lrm/suspended.h"
 
 /*
  * Suspends this node's HA VMs when its lease expires, and resumes or kills them later (safety.md

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/sorted.h"
-#include "ha/core/lrm.h"
+#include "ha/core/lrm/lrm.h"
 
 /* What lrm.c, lrm_execute.c and lrm_lease.c share. */
 

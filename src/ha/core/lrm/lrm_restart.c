@@ -1,4 +1,4 @@
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 
 /*
  * How the LRM exits while its host stays up (A4).

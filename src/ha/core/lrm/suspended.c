@@ -1,4 +1,4 @@
-#include "ha/core/suspended.h"
+#include "ha/core/lrm/suspended.h"
 
 /* ------------------------------------------------------------------ values */
 

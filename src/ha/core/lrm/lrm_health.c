@@ -1,4 +1,4 @@
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 #include "ha/core/model/ends.h"
 #include "ha/core/model/order.h"
 

@@ -1,5 +1,5 @@
 #include "ha/core/fencing/unkillable.h"
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 
 /* The LRM's part of unkillable.h. */
 

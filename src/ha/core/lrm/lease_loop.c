@@ -1,5 +1,5 @@
-#include "ha/core/lease_loop.h"
-#include "ha/core/suspension.h"
+#include "ha/core/lrm/lease_loop.h"
+#include "ha/core/lrm/suspension.h"
 
 enum { IDLE_STEP_MS = 1000 };
 

@@ -1,4 +1,4 @@
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 
 /*
  * Guests that power themselves off. With `on-poweroff stop` the LRM sets the requested state to

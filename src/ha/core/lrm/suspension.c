@@ -1,4 +1,4 @@
-#include "ha/core/suspension.h"
+#include "ha/core/lrm/suspension.h"
 
 typedef enum { STAGE_IDLE, STAGE_FREEZE, STAGE_BLOCK, STAGE_KILL, STAGE_LIFT } Stage;
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/lease_loop.h"
+#include "ha/core/lrm/lease_loop.h"
 #include "ha/core/model/env.h"
 
 /*

@@ -1,4 +1,4 @@
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 
 /*
  * The main loop's side of suspension: it finds in the committed state whether a suspended VM is to

@@ -1,4 +1,4 @@
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 #include <string.h>
 
 /* What is done with services (ha.md 12.4, 12.5). */

@@ -1,4 +1,4 @@
-#include "ha/core/lrm_priv.h"
+#include "ha/core/lrm/lrm_priv.h"
 
 /* Starts that do not proceed: the host holds them back, or their task hangs, in a hook script for
  * example. */

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/suspended.h"
+#include "ha/core/lrm/suspended.h"
 
 /*
  * The time-critical part of the LRM: it renews this node's lease, promises watchdogd a deadline for
