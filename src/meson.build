@@ -2,7 +2,7 @@
 folders = [
   'base',
   'cfs/core', 'cluster/core', 'guest/operation/core',
-  'ha/core/model', 'ha/core/fencing', 'ha/core/rules', 'ha/core/round', 'ha/core/placement', 'ha/core/crm', 'ha/core/lrm', 'ha/core',
+  'ha/core/model', 'ha/core/fencing', 'ha/core/rules', 'ha/core/round', 'ha/core/placement', 'ha/core/crm', 'ha/core/lrm', 'ha/core/insight', 'ha/core',
   'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core',
   'needs', 'setup', 'sim',

@@ -1,8 +1,8 @@
 #include "cli/ha_insight.h"
 #include <stdio.h>
 #include <time.h>
-#include "ha/core/outcome.h"
-#include "ha/core/waits.h"
+#include "ha/core/insight/outcome.h"
+#include "ha/core/insight/waits.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 

@@ -3,7 +3,7 @@
 #include "cfs/client.h"
 #include "cfs/client_priv.h"
 #include "cfs/server.h"
-#include "ha/core/admission.h"
+#include "ha/core/insight/admission.h"
 #include "ha/core/model/snapshot.h"
 #include "ha/readiness.h"
 #include "sys/paths.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <glib/gstdio.h>
 #include <unistd.h>
-#include "ha/core/event_sentence.h"
+#include "ha/core/insight/event_sentence.h"
 #include "sys/background.h"
 #include "sys/fd.h"
 #include "sys/file.h"

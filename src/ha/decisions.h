@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/decision.h"
+#include "ha/core/insight/decision.h"
 
 /*
  * The record of decisions on this node's disk: /var/lib/quorate/decision-record/NUMBER.jsonl, each

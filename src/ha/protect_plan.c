@@ -1,9 +1,9 @@
 #include "ha/protect_plan.h"
 #include <string.h>
+#include "ha/core/insight/outcome.h"
+#include "ha/core/insight/what_if.h"
 #include "ha/core/model/snapshot.h"
-#include "ha/core/outcome.h"
 #include "ha/core/rules/affinity.h"
-#include "ha/core/what_if.h"
 #include "ha/fitness.h"
 #include "replication/core/plan.h"
 

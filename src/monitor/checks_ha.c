@@ -3,9 +3,9 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/datacenter.h"
-#include "ha/core/admission.h"
-#include "ha/core/explain.h"
-#include "ha/core/waits.h"
+#include "ha/core/insight/admission.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/waits.h"
 #include "ha/crm_socket.h"
 #include "notify/store.h"
 #include "sys/clock.h"

@@ -1,7 +1,7 @@
 #include "monitor/doctor_waits.h"
-#include "ha/core/explain.h"
-#include "ha/core/waits.h"
-#include "ha/core/world_view.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/waits.h"
+#include "ha/core/insight/world_view.h"
 #include "ha/crm_socket.h"
 #include "notify/store.h"
 

@@ -4,8 +4,8 @@
 #include <sys/resource.h>
 #include "base/sorted.h"
 #include "ha/core/crm/crm.h"
-#include "ha/core/trial.h"
-#include "ha/core/world_view.h"
+#include "ha/core/insight/trial.h"
+#include "ha/core/insight/world_view.h"
 #include "sim/story.h"
 #include "sim/usage.h"
 

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include "ha/core/decision.h"
+#include "ha/core/insight/decision.h"
 #include "sim/usage.h"
 
 typedef struct {

@@ -71,7 +71,7 @@ test('every state that the API gives a service has a shape and a word', () => {
 });
 
 test('what is retold of the manager is what its source says', () => {
-    const files = ['event_sentence', 'explain', 'explain_state', 'explain_lrm', 'placement/planned_move', 'waits', 'what_if', 'placement/view', 'admission', 'outcome', 'failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
+    const files = ['insight/event_sentence', 'insight/explain', 'insight/explain_state', 'insight/explain_lrm', 'placement/planned_move', 'insight/waits', 'insight/what_if', 'placement/view', 'insight/admission', 'insight/outcome', 'insight/failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
     const code = [...files, 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/vitals.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
         .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
         .join()

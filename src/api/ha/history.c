@@ -2,7 +2,7 @@
 #include "api/gather.h"
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
-#include "ha/core/timeline.h"
+#include "ha/core/insight/timeline.h"
 #include "ha/decisions.h"
 #include "stats/archive.h"
 #include "sys/clock.h"

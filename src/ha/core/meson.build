@@ -1,6 +1,2 @@
-ha_core_layers += static_library('ha-core',
-  'admission.c', 'decision.c', 'event_sentence.c', 'explain.c', 'explain_lrm.c', 'explain_state.c', 'failback.c', 'failover_time.c',
-  'outcome.c', 'timeline.c', 'trial.c', 'waits.c', 'what_if.c', 'world_view.c',
-  dependencies: ha_core_deps)
 ha_core_dep = declare_dependency(link_with: ha_core_layers, dependencies: [base_dep, operation_core_dep])
 pure += ha_core_layers

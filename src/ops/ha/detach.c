@@ -4,7 +4,7 @@
 #include "guest/core/pending.h"
 #include "guest/core/volumes.h"
 #include "guest/resources.h"
-#include "ha/core/explain.h"
+#include "ha/core/insight/explain.h"
 #include "ha/core/placement/view.h"
 #include "ha/crm_socket.h"
 #include "ops/ha/files.h"

@@ -1,5 +1,5 @@
 #include "ops/ha/failback.h"
-#include "ha/core/failback.h"
+#include "ha/core/insight/failback.h"
 #include "ha/crm_socket.h"
 
 struct HaFailbacks {

@@ -1,4 +1,4 @@
-#include "ha/core/waits.h"
+#include "ha/core/insight/waits.h"
 #include "sim/copies/copies_priv.h"
 
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaConfig, ha_config_free)

@@ -1,6 +1,6 @@
 #include "sim/fast/availability.h"
-#include "ha/core/explain.h"
-#include "ha/core/world_view.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/world_view.h"
 
 /* The invariants of safety.md that this file checks. */
 enum { VM_RUNS = 50, WORK_ENDS = 51, STOP_HAS_CAUSE = 52, COMMAND_IS_JUSTIFIED = 53 };

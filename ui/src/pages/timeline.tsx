@@ -110,7 +110,7 @@ function Lanes({ episode }: { episode: Episode }) {
     );
 }
 
-/** What the manager says of a lost node and of its guests: src/ha/core/timeline.h. */
+/** What the manager says of a lost node and of its guests: src/ha/core/insight/timeline.h. */
 export interface Failover {
     node: string;
     phase: string;

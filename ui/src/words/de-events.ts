@@ -1,6 +1,6 @@
 import type { Sayings } from '../core/retell.ts';
 
-/** German for src/ha/core/event_sentence.c. */
+/** German for src/ha/core/insight/event_sentence.c. */
 export const deEvents: Sayings = {
     '%s became the HA master': '%1 wurde HA-Master',
     '%s is ready to become the HA master': '%1 ist bereit, HA-Master zu werden',

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "cluster.h"
-#include "ha/core/admission.h"
+#include "ha/core/insight/admission.h"
 #include "ha/core/model/copies.h"
 
 static HaTiming timing;

@@ -1,10 +1,10 @@
 #include "base/random.h"
 #include "cluster.h"
-#include "ha/core/admission.h"
-#include "ha/core/explain.h"
-#include "ha/core/failback.h"
+#include "ha/core/insight/admission.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/failback.h"
+#include "ha/core/insight/trial.h"
 #include "ha/core/placement/view.h"
-#include "ha/core/trial.h"
 
 /* Combined affinity rules: the real CRM on drawn clusters, against exhaustive search. */
 

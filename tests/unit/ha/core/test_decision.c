@@ -2,7 +2,7 @@
 #include "base/sorted.h"
 #include "cluster.h"
 #include "ha/core/crm/crm_priv.h"
-#include "ha/core/decision.h"
+#include "ha/core/insight/decision.h"
 #include "ha/core/model/snapshot.h"
 
 /* A world of one manager: what it commits is so after the next step, as in production. */

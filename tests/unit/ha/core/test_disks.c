@@ -1,12 +1,12 @@
 #include <string.h>
 #include "cluster.h"
-#include "ha/core/admission.h"
 #include "ha/core/crm/crm_memory.h"
 #include "ha/core/crm/crm_priv.h"
-#include "ha/core/explain.h"
+#include "ha/core/insight/admission.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/what_if.h"
 #include "ha/core/lrm/lrm_priv.h"
 #include "ha/core/model/snapshot.h"
-#include "ha/core/what_if.h"
 
 /* G5 to G8. vm:100 runs on node1 and writes branch 7. Its replica on node3 has a later position
  * than that on node2, but an earlier time. vm:101 runs on node2. */

@@ -1,8 +1,8 @@
 #include "cluster.h"
 #include "ha/core/crm/crm_priv.h"
-#include "ha/core/explain.h"
 #include "ha/core/fencing/unkillable.h"
-#include "ha/core/waits.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/waits.h"
 
 /* vm:100 cannot be killed on node1, which also has vm:103. */
 

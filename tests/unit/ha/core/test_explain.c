@@ -1,6 +1,6 @@
 #include <string.h>
 #include "cluster.h"
-#include "ha/core/explain.h"
+#include "ha/core/insight/explain.h"
 #include "ha/core/model/ends.h"
 
 static HaTiming timing;

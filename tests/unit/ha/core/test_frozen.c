@@ -1,8 +1,8 @@
 #include "cluster.h"
 #include "ha/core/crm/frozen.h"
-#include "ha/core/explain.h"
-#include "ha/core/waits.h"
-#include "ha/core/world_view.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/waits.h"
+#include "ha/core/insight/world_view.h"
 
 static int64_t clock_ms;
 

@@ -1,9 +1,9 @@
 #include <string.h>
 #include "cluster.h"
-#include "ha/core/explain.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/trial.h"
+#include "ha/core/insight/what_if.h"
 #include "ha/core/placement/planned_move_priv.h"
-#include "ha/core/trial.h"
-#include "ha/core/what_if.h"
 
 /* Planned moves, by the real CRM. Of six VMs with 2 GiB each, 100 and 103 are on node1. */
 

@@ -1,11 +1,11 @@
 #include <string.h>
 #include "cluster.h"
-#include "ha/core/admission.h"
-#include "ha/core/explain.h"
+#include "ha/core/insight/admission.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/trial.h"
+#include "ha/core/insight/what_if.h"
 #include "ha/core/model/copies.h"
 #include "ha/core/model/order.h"
-#include "ha/core/trial.h"
-#include "ha/core/what_if.h"
 
 /* Each fact that a failover depends on, in all three predictions. vm:100 runs on node1. */
 

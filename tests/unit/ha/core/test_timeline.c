@@ -1,4 +1,4 @@
-#include "ha/core/timeline.h"
+#include "ha/core/insight/timeline.h"
 #include <string.h>
 
 /* One event a line: the second, its name, its fields. */

@@ -3,9 +3,9 @@
 #include "base/sorted.h"
 #include "cluster.h"
 #include "ha/core/fencing/fence.h"
+#include "ha/core/insight/trial.h"
+#include "ha/core/insight/what_if.h"
 #include "ha/core/model/snapshot.h"
-#include "ha/core/trial.h"
-#include "ha/core/what_if.h"
 
 static HaTiming timing;
 

@@ -1,4 +1,4 @@
-#include "ha/core/world_view.h"
+#include "ha/core/insight/world_view.h"
 #include "ha/core/crm/crm_priv.h"
 
 typedef struct {

@@ -1,9 +1,9 @@
 #include <math.h>
-#include "ha/core/explain_priv.h"
-#include "ha/core/outcome.h"
+#include "ha/core/insight/explain_priv.h"
+#include "ha/core/insight/outcome.h"
+#include "ha/core/insight/what_if.h"
+#include "ha/core/insight/world_view.h"
 #include "ha/core/placement/group_plan.h"
-#include "ha/core/what_if.h"
-#include "ha/core/world_view.h"
 
 void
 explain_say(Explain *explain, const char *format, ...)

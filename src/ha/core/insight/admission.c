@@ -1,10 +1,10 @@
-#include "ha/core/admission.h"
+#include "ha/core/insight/admission.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "ha/core/failover_time.h"
+#include "ha/core/insight/failover_time.h"
+#include "ha/core/insight/outcome.h"
 #include "ha/core/model/commit_parts.h"
 #include "ha/core/model/snapshot.h"
-#include "ha/core/outcome.h"
 
 /* A trial's cost grows with the VMs and nodes in it. This many take about half a second. */
 enum { PAIRS_WORK_MAX = 25000 };

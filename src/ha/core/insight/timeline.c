@@ -1,4 +1,4 @@
-#include "ha/core/timeline.h"
+#include "ha/core/insight/timeline.h"
 #include <string.h>
 #include "base/sorted.h"
 

@@ -1,6 +1,6 @@
-#include "ha/core/failback.h"
+#include "ha/core/insight/failback.h"
+#include "ha/core/insight/world_view.h"
 #include "ha/core/rules/motion.h"
-#include "ha/core/world_view.h"
 
 void
 ha_failback_free(HaFailback *failback)

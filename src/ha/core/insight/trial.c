@@ -1,8 +1,8 @@
-#include "ha/core/trial.h"
+#include "ha/core/insight/trial.h"
 #include "ha/core/crm/crm_priv.h"
 #include "ha/core/fencing/fence.h"
+#include "ha/core/insight/world_view.h"
 #include "ha/core/model/snapshot.h"
-#include "ha/core/world_view.h"
 
 enum { ROUNDS_MAX = 60, CLOCK_MS = 1000000 };
 

@@ -1,7 +1,7 @@
 #pragma once
-#include "ha/core/explain.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/insight/waits.h"
 #include "ha/core/placement/view.h"
-#include "ha/core/waits.h"
 
 /* What explain.c and explain_state.c share. */
 

@@ -1,4 +1,4 @@
-#include "ha/core/event_sentence.h"
+#include "ha/core/insight/event_sentence.h"
 #include <string.h>
 #include "ha/core/model/event.h"
 

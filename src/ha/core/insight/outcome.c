@@ -1,4 +1,4 @@
-#include "ha/core/outcome.h"
+#include "ha/core/insight/outcome.h"
 #include "base/sorted.h"
 
 #define GIB (1024.0 * 1024 * 1024)

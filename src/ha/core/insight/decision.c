@@ -1,4 +1,4 @@
-#include "ha/core/decision.h"
+#include "ha/core/insight/decision.h"
 #include <string.h>
 #include "ha/core/crm/crm_memory.h"
 #include "ha/core/fencing/fence.h"

@@ -1,7 +1,7 @@
-#include "ha/core/what_if.h"
+#include "ha/core/insight/what_if.h"
 #include "base/sorted.h"
-#include "ha/core/failover_time.h"
-#include "ha/core/outcome.h"
+#include "ha/core/insight/failover_time.h"
+#include "ha/core/insight/outcome.h"
 #include "ha/core/placement/planned_move_priv.h"
 
 typedef struct {

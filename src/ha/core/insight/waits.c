@@ -1,4 +1,4 @@
-#include "ha/core/waits.h"
+#include "ha/core/insight/waits.h"
 #include "ha/core/model/env.h"
 
 #define CONFIRM_OFF "qm recover {vmid} --node-is-off {object}"

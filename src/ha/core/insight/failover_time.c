@@ -1,8 +1,8 @@
-#include "ha/core/failover_time.h"
+#include "ha/core/insight/failover_time.h"
 #include <math.h>
 #include "base/sorted.h"
+#include "ha/core/insight/outcome.h"
 #include "ha/core/model/order.h"
-#include "ha/core/outcome.h"
 
 enum {
     /* What an ordinary VM takes. The prediction states them. */

@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/trial.h"
+#include "ha/core/insight/trial.h"
 
 /**
  * ha_failover_time:

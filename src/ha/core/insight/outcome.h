@@ -1,6 +1,6 @@
 #pragma once
+#include "ha/core/insight/trial.h"
 #include "ha/core/placement/view.h"
-#include "ha/core/trial.h"
 
 /* The result of a trial, as what-if, admission and explain all report it. */
 

@@ -1,5 +1,5 @@
-#include "ha/core/explain_priv.h"
 #include "ha/core/fencing/unkillable.h"
+#include "ha/core/insight/explain_priv.h"
 
 /* The waits of a VM's LRM: obstacles, retries (lrm_attempts.c) and kills (unkillable.h). */
 
