@@ -4,8 +4,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "ha/core/model/readiness.h"
-#include "ha/watchdog_client.h"
-#include "ha/watchdog_wire.h"
+#include "ha/watchdog/watchdog_client.h"
+#include "ha/watchdog/watchdog_wire.h"
 #include "sys/clock.h"
 
 enum { MISSED_MAX = 2 }; /* checks in a row without a response; one may be a restart */

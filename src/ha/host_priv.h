@@ -11,7 +11,7 @@
 #include "ha/local_end.h"
 #include "ha/mirror.h"
 #include "ha/self_fences.h"
-#include "ha/watchdog_client.h"
+#include "ha/watchdog/watchdog_client.h"
 #include "ha/world_cache.h"
 
 struct HaHost {

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "cfs/datacenter.h"
 #include "ha/host_priv.h"
-#include "ha/watchdog_report.h"
+#include "ha/watchdog/watchdog_report.h"
 #include "ha/world.h"
 #include "sys/clock.h"
 #include "sys/file.h"

@@ -13,7 +13,7 @@
 #include "ha/core/insight/outcome.h"
 #include "ha/crm_socket.h"
 #include "ha/mirror.h"
-#include "ha/watchdog_report.h"
+#include "ha/watchdog/watchdog_report.h"
 #include "monitor/checks.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"

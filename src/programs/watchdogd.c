@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
-#include "ha/watchdog_report.h"
-#include "ha/watchdog_server.h"
+#include "ha/watchdog/watchdog_report.h"
+#include "ha/watchdog/watchdog_server.h"
 #include "sys/conf.h"
 #include "sys/log.h"
 #include "sys/paths.h"

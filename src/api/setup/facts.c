@@ -4,7 +4,7 @@
 #include "api/nodes/disk_users.h"
 #include "api/setup/setup_priv.h"
 #include "cluster/host_address.h"
-#include "ha/watchdog_device.h"
+#include "ha/watchdog/watchdog_device.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
 #include "ops/network/apply.h"

@@ -9,7 +9,7 @@ typedef struct {
     bool is_master;
     HaTiming in_force;    /* of its lease; if it holds none, the same as @wanted */
     HaTiming wanted;      /* by the settings and its watchdog */
-    JsonObject *watchdog; /* (nullable): its report (ha/watchdog_report.h) */
+    JsonObject *watchdog; /* (nullable): its report (ha/watchdog/watchdog_report.h) */
 } HaNodeTimes;
 
 typedef struct {

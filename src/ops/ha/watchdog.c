@@ -1,8 +1,8 @@
 #include "ops/ha/watchdog.h"
 #include <string.h>
 #include <unistd.h>
-#include "ha/watchdog_client.h"
-#include "ha/watchdog_report.h"
+#include "ha/watchdog/watchdog_client.h"
+#include "ha/watchdog/watchdog_report.h"
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/times.h"

@@ -5,10 +5,10 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include "ha/watchdog_client.h"
-#include "ha/watchdog_holder.h"
-#include "ha/watchdog_server.h"
-#include "ha/watchdog_wire.h"
+#include "ha/watchdog/watchdog_client.h"
+#include "ha/watchdog/watchdog_holder.h"
+#include "ha/watchdog/watchdog_server.h"
+#include "ha/watchdog/watchdog_wire.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 

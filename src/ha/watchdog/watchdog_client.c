@@ -1,4 +1,4 @@
-#include "ha/watchdog_client.h"
+#include "ha/watchdog/watchdog_client.h"
 #include <errno.h>
 #include <glib-unix.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "ha/core/fencing/watchdog.h"
-#include "ha/watchdog_wire.h"
+#include "ha/watchdog/watchdog_wire.h"
 #include "sys/file.h"
 #include "sys/log.h"
 

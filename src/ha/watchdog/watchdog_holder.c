@@ -1,4 +1,4 @@
-#include "ha/watchdog_holder.h"
+#include "ha/watchdog/watchdog_holder.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

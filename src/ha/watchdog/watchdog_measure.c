@@ -1,4 +1,4 @@
-#include "ha/watchdog_measure.h"
+#include "ha/watchdog/watchdog_measure.h"
 #include <string.h>
 #include <sys/utsname.h>
 #include <unistd.h>

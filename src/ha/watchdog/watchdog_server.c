@@ -1,4 +1,4 @@
-#include "ha/watchdog_server.h"
+#include "ha/watchdog/watchdog_server.h"
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -10,10 +10,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "ha/core/fencing/watchdog.h"
-#include "ha/watchdog_device.h"
-#include "ha/watchdog_holder.h"
-#include "ha/watchdog_measure.h"
-#include "ha/watchdog_wire.h"
+#include "ha/watchdog/watchdog_device.h"
+#include "ha/watchdog/watchdog_holder.h"
+#include "ha/watchdog/watchdog_measure.h"
+#include "ha/watchdog/watchdog_wire.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"

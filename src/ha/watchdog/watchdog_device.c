@@ -1,4 +1,4 @@
-#include "ha/watchdog_device.h"
+#include "ha/watchdog/watchdog_device.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/major.h>
