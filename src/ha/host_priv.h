@@ -8,9 +8,9 @@
 #include "ha/journal.h"
 #include "ha/keeper.h"
 #include "ha/lease_thread.h"
-#include "ha/local_end.h"
 #include "ha/mirror.h"
-#include "ha/self_fences.h"
+#include "ha/suspend/local_end.h"
+#include "ha/suspend/self_fences.h"
 #include "ha/watchdog/watchdog_client.h"
 #include "ha/world_cache.h"
 

@@ -1,9 +1,9 @@
 #include "ha/outage_risks.h"
 #include "guest/gate.h"
 #include "guest/process.h"
-#include "ha/blocks.h"
 #include "ha/commit.h"
-#include "ha/write_paths.h"
+#include "ha/suspend/blocks.h"
+#include "ha/suspend/write_paths.h"
 #include "sys/clock.h"
 
 #define RISKS_KEY "ha-outage-risks"

@@ -5,7 +5,7 @@
 #include "ha/host.h"
 #include "ha/lrm_socket.h"
 #include "ha/outage_risks.h"
-#include "ha/storage_block.h"
+#include "ha/suspend/storage_block.h"
 #include "ops/ha/tasks.h"
 #include "sys/fd.h"
 #include "sys/log.h"

@@ -2,7 +2,7 @@
 #include "api/ha/methods.h"
 #include "guest/frozen.h"
 #include "ha/outage_risks.h"
-#include "ha/self_fences.h"
+#include "ha/suspend/self_fences.h"
 #include "sys/clock.h"
 
 /* What a node did when it lost its HA lease. Only that node knows, and it needs no quorum to tell.

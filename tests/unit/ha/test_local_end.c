@@ -12,7 +12,7 @@
 #include <unistd.h>
 #include "guest/gate.h"
 #include "guest/gate_notes.h"
-#include "ha/local_end.h"
+#include "ha/suspend/local_end.h"
 
 /* Real cgroups, real processes; skipped where there is no cgroup2. The generation is one that no
  * cluster reaches. */

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "ha/storage_block.h"
+#include "ha/suspend/storage_block.h"
 
 /* The real filter on a veth pair, in a network namespace of this process. */
 

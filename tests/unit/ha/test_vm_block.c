@@ -8,7 +8,7 @@
 #include "guest/gate.h"
 #include "guest/gate_notes.h"
 #include "guest/writes.h"
-#include "ha/vm_block.h"
+#include "ha/suspend/vm_block.h"
 
 /* Real cgroups and sockets, in a network namespace of this process. No cluster has these IDs. */
 enum { VMID = 999999011, OTHER = 999999012, WAIT_MS = 30000, SILENCE_MS = 700 };

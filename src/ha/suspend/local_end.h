@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/freezer.h"
+#include "ha/suspend/freezer.h"
 
 /*
  * The local end of safety rule S29: closes the gate of a generation, kills what is in it and proves

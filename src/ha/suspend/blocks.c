@@ -1,8 +1,8 @@
-#include "ha/blocks.h"
+#include "ha/suspend/blocks.h"
 #include "guest/gate_notes.h"
-#include "ha/storage_block.h"
-#include "ha/vm_block.h"
-#include "ha/write_paths.h"
+#include "ha/suspend/storage_block.h"
+#include "ha/suspend/vm_block.h"
+#include "ha/suspend/write_paths.h"
 
 struct Blocks {
     StorageBlock *host;

@@ -2,7 +2,7 @@
 #include "base/section_config.h"
 #include "guest/sockets_priv.h"
 #include "ha/core/lrm/suspended.h"
-#include "ha/file_sync.h"
+#include "ha/suspend/file_sync.h"
 
 /*
  * Where the processes of a VM can write (S54, S55), found in /proc and /sys: nothing here touches

@@ -1,9 +1,9 @@
-#include "ha/local_end.h"
+#include "ha/suspend/local_end.h"
 #include <unistd.h>
 #include "guest/frozen.h"
 #include "guest/gate.h"
 #include "guest/gate_boost.h"
-#include "ha/blocks.h"
+#include "ha/suspend/blocks.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
 

@@ -1,7 +1,7 @@
 #pragma once
-#include "ha/block_exemptions.h"
 #include "ha/core/lrm/suspension.h"
-#include "ha/write_paths.h"
+#include "ha/suspend/block_exemptions.h"
+#include "ha/suspend/write_paths.h"
 
 /*
  * Freezes, moves and thaws this node's VMs for the steps of a suspension (ha/core/lrm/suspension.h).

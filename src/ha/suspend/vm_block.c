@@ -1,4 +1,4 @@
-#include "ha/vm_block.h"
+#include "ha/suspend/vm_block.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/bpf.h>

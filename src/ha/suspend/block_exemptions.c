@@ -1,4 +1,4 @@
-#include "ha/block_exemptions.h"
+#include "ha/suspend/block_exemptions.h"
 #include <gio/gio.h>
 #include <netinet/in.h>
 #include "cluster/corosync_conf.h"

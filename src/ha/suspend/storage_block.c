@@ -1,4 +1,4 @@
-#include "ha/storage_block.h"
+#include "ha/suspend/storage_block.h"
 #include <arpa/inet.h>
 #include <errno.h>
 #include <ifaddrs.h>

@@ -1,4 +1,4 @@
-#include "ha/freezer.h"
+#include "ha/suspend/freezer.h"
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -9,7 +9,7 @@
 #include "guest/process.h"
 #include "guest/qmp.h"
 #include "guest/qmp_fence.h"
-#include "ha/blocks.h"
+#include "ha/suspend/blocks.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"

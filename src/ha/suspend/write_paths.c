@@ -1,4 +1,4 @@
-#include "ha/write_paths.h"
+#include "ha/suspend/write_paths.h"
 #include <fcntl.h>
 #include <netdb.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "ha/self_fences.h"
+#include "ha/suspend/self_fences.h"
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>

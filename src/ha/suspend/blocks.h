@@ -1,6 +1,6 @@
 #pragma once
-#include "ha/block_exemptions.h"
 #include "ha/core/lrm/suspended.h"
+#include "ha/suspend/block_exemptions.h"
 
 /*
  * Carries out HA_STEP_BLOCK, HA_STEP_CHECK and HA_STEP_LIFT (S55). Each VM that relies on a block

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/error.h"
-#include "ha/block_exemptions.h"
+#include "ha/suspend/block_exemptions.h"
 
 /*
  * The block for the whole host (S55): a tc egress filter on every network device that silently

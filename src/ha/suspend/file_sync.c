@@ -1,4 +1,4 @@
-#include "ha/file_sync.h"
+#include "ha/suspend/file_sync.h"
 #include <pthread.h>
 #include <sys/pidfd.h>
 #include <unistd.h>
