@@ -12,7 +12,7 @@ folders = [
   'netdev', 'cluster', 'witness', 'cfs', 'history', 'flows', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'block', 'guest', 'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',
   'replication/sync', 'replication/verify', 'replication/migrate', 'replication/jobs', 'replication',
-  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
+  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha/world', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

@@ -1,9 +1,9 @@
 #include "base/data_history.h"
 #include "guest/writes.h"
-#include "ha/commit.h"
 #include "ha/core/model/commit_parts.h"
 #include "ha/host_priv.h"
 #include "ha/notice.h"
+#include "ha/world/commit.h"
 #include "sys/clock.h"
 
 enum { SEEN_WAIT_MS = 300 };

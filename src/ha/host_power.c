@@ -2,7 +2,7 @@
 #include "base/property_string.h"
 #include "ha/fence_run.h"
 #include "ha/host_priv.h"
-#include "ha/world.h"
+#include "ha/world/world.h"
 
 /* Fence runs of this node's manager: HaEnv's power. */
 

@@ -8,11 +8,11 @@
 #include "ha/journal.h"
 #include "ha/keeper.h"
 #include "ha/lease_thread.h"
-#include "ha/mirror.h"
 #include "ha/suspend/local_end.h"
 #include "ha/suspend/self_fences.h"
 #include "ha/watchdog/watchdog_client.h"
-#include "ha/world_cache.h"
+#include "ha/world/mirror.h"
+#include "ha/world/world_cache.h"
 
 struct HaHost {
     HaEnv env; /* first: the core hands it back */

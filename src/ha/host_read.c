@@ -9,9 +9,9 @@
 #include "guest/nfs_writes.h"
 #include "guest/poweroff.h"
 #include "guest/unkillable.h"
-#include "ha/commit.h"
 #include "ha/host_priv.h"
-#include "ha/world.h"
+#include "ha/world/commit.h"
+#include "ha/world/world.h"
 #include "sys/clock.h"
 #include "witness/client.h"
 

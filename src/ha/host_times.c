@@ -2,7 +2,7 @@
 #include "cfs/datacenter.h"
 #include "ha/host_priv.h"
 #include "ha/watchdog/watchdog_report.h"
-#include "ha/world.h"
+#include "ha/world/world.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 

@@ -1,6 +1,6 @@
 #include "ha/keeper.h"
 #include <string.h>
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 

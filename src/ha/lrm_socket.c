@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 #include "base/sorted.h"
 #include "cfs/server.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 
 struct LrmSocket {
     CfsServer *server;

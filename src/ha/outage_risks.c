@@ -1,9 +1,9 @@
 #include "ha/outage_risks.h"
 #include "guest/gate.h"
 #include "guest/process.h"
-#include "ha/commit.h"
 #include "ha/suspend/blocks.h"
 #include "ha/suspend/write_paths.h"
+#include "ha/world/commit.h"
 #include "sys/clock.h"
 
 #define RISKS_KEY "ha-outage-risks"

@@ -4,7 +4,7 @@
 #include "ha/core/insight/what_if.h"
 #include "ha/core/model/snapshot.h"
 #include "ha/core/rules/affinity.h"
-#include "ha/fitness.h"
+#include "ha/world/fitness.h"
 #include "replication/core/plan.h"
 
 /* What a recovery costs, in order to compare targets. */

@@ -4,7 +4,7 @@
 #include "backup/options.h"
 #include "base/sorted.h"
 #include "ha/core/rules/rules.h"
-#include "ha/world.h"
+#include "ha/world/world.h"
 #include "ops/ha/files.h"
 #include "replication/core/calendar.h"
 #include "replication/core/job.h"

@@ -12,7 +12,7 @@
 #include "ha/core/fencing/fence.h"
 #include "ha/core/insight/outcome.h"
 #include "ha/crm_socket.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 #include "ha/watchdog/watchdog_report.h"
 #include "monitor/checks.h"
 #include "monitor/doctor_encryption.h"

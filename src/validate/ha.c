@@ -5,7 +5,7 @@
 #include "ha/core/fencing/fence.h"
 #include "ha/core/fencing/fence_edit.h"
 #include "ha/core/rules/rules.h"
-#include "ha/world.h"
+#include "ha/world/world.h"
 
 void
 validate_corosync(Validation *check)

@@ -2,7 +2,7 @@
 #include "access/core/user_cfg.h"
 #include "base/section_config.h"
 #include "guest/core/config.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 #include "view/samples.h"
 #include "view/view.h"
 #include "view/zones.h"

@@ -2,7 +2,7 @@
 #include "api/ha/ha_priv.h"
 #include "ha/core/model/env.h"
 #include "ha/core/rules/rules.h"
-#include "ha/world.h"
+#include "ha/world/world.h"
 
 static void
 check_rule(const QSection *section, GPtrArray *warnings)

@@ -13,7 +13,7 @@
 #include "ha/core/insight/waits.h"
 #include "ha/core/insight/what_if.h"
 #include "ha/crm_socket.h"
-#include "ha/fitness.h"
+#include "ha/world/fitness.h"
 #include "ops/ha/detach.h"
 
 /* What the manager would say if it could be asked: explanations, what-if, admission. */

@@ -11,7 +11,7 @@
 #include "ha/core/model/ends.h"
 #include "ha/core/model/env.h"
 #include "ha/core/model/status_groups.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 #include "sys/clock.h"
 
 /* What is on record of a guest. One that no lease guards is not recovered when its node is lost. */

@@ -4,7 +4,7 @@
 #include <unistd.h>
 #include "api/setup/setup_priv.h"
 #include "cluster/cluster_paths.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 #include "netdev/interfaces_file.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"

@@ -1,7 +1,7 @@
 #include "ops/ha/times.h"
 #include <string.h>
 #include "cfs/datacenter.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "ops/ha/watchdog.h"

@@ -3,7 +3,7 @@
 #include "cfs/client_priv.h"
 #include "cfs/server.h"
 #include "ha/keeper.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 #include "sys/clock.h"
 
 /* A control socket that answers about leases as each case says. */

@@ -2,9 +2,9 @@
 #include <unistd.h>
 #include "cfs/client_priv.h"
 #include "cfs/server.h"
-#include "ha/commit.h"
-#include "ha/mirror.h"
-#include "ha/world.h"
+#include "ha/world/commit.h"
+#include "ha/world/mirror.h"
+#include "ha/world/world.h"
 #include "storage/monitor.h"
 #include "sys/clock.h"
 

@@ -1,7 +1,7 @@
 #include "cfs/client_priv.h"
 #include "ha/core/model/snapshot.h"
-#include "ha/mirror_priv.h"
-#include "ha/world_cache.h"
+#include "ha/world/mirror_priv.h"
+#include "ha/world/world_cache.h"
 
 /* A snapshot that reuses parts of the last one equals one that is built from nothing. */
 

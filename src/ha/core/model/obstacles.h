@@ -2,7 +2,7 @@
 #include <glib.h>
 
 /* Why a service cannot start on a node, or go there, in words. The environment finds that out
- * (ha/fitness.h). A table is node -> HaObstacle, and NULL if it would be empty. */
+ * (ha/world/fitness.h). A table is node -> HaObstacle, and NULL if it would be empty. */
 typedef struct {
     char *start;     /* why it cannot start there; NULL: it can */
     char *migration; /* why it cannot be moved there from where it is; NULL: it can */

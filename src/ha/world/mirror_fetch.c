@@ -3,7 +3,7 @@
 #include "cfs/changes.h"
 #include "cfs/datacenter.h"
 #include "ha/core/model/status.h"
-#include "ha/mirror_priv.h"
+#include "ha/world/mirror_priv.h"
 #include "needs/node.h"
 #include "storage/monitor.h"
 #include "storage/state.h"

@@ -1,4 +1,4 @@
-#include "ha/fitness.h"
+#include "ha/world/fitness.h"
 #include <string.h>
 
 typedef struct {

@@ -1,4 +1,4 @@
-#include "ha/commit.h"
+#include "ha/world/commit.h"
 #include <string.h>
 #include "base/section_config.h"
 #include "guest/core/config.h"

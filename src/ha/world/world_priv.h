@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/world.h"
+#include "ha/world/world.h"
 
 /* What world.c shares with world_cache.c. */
 

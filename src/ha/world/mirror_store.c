@@ -2,7 +2,7 @@
 #include "base/presence.h"
 #include "cfs/frame.h"
 #include "ha/core/model/status.h"
-#include "ha/mirror_priv.h"
+#include "ha/world/mirror_priv.h"
 #include "needs/node.h"
 #include "storage/monitor.h"
 #include "storage/state.h"

@@ -1,4 +1,4 @@
-#include "ha/world.h"
+#include "ha/world/world.h"
 #include <string.h>
 #include "base/section_config.h"
 #include "base/sorted.h"
@@ -6,8 +6,8 @@
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
 #include "guest/core/pending.h"
-#include "ha/fitness.h"
-#include "ha/world_priv.h"
+#include "ha/world/fitness.h"
+#include "ha/world/world_priv.h"
 #include "replication/core/job.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"

@@ -1,7 +1,7 @@
-#include "ha/world_cache.h"
+#include "ha/world/world_cache.h"
 #include <string.h>
 #include "base/data_history.h"
-#include "ha/world_priv.h"
+#include "ha/world/world_priv.h"
 #include "replication/core/sync.h"
 
 #define RESOURCES "ha/resources.cfg"

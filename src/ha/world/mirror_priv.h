@@ -1,6 +1,6 @@
 #pragma once
 #include "base/data_history.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 #include "replication/core/job.h"
 #include "replication/core/sync.h"
 

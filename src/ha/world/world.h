@@ -1,7 +1,7 @@
 #pragma once
 #include "base/section_config.h"
 #include "ha/core/model/env.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 
 /**
  * ha_world_build:

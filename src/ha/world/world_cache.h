@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/world.h"
+#include "ha/world/world.h"
 
 /* Builds snapshots as ha_world_build() does, but reuses what has not changed since the last one. */
 typedef struct HaWorldCache HaWorldCache;

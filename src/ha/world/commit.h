@@ -1,7 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "ha/core/model/env.h"
-#include "ha/mirror.h"
+#include "ha/world/mirror.h"
 
 /**
  * ha_commit_txn:

@@ -1,4 +1,4 @@
-#include "ha/mirror_priv.h"
+#include "ha/world/mirror_priv.h"
 #include <string.h>
 #include "base/sorted.h"
 
