@@ -59,7 +59,7 @@ api_answer_complaint(const ApiMethod *method, JsonNode *answer)
         return g_strdup_printf("the response is not of type %s", api_kind_name(method->returns));
     }
     if (method->returns == API_OBJECT) {
-        return object_complaint(method->columns, json_node_get_object(answer));
+        return object_complaint(api_method_columns(method), json_node_get_object(answer));
     }
     if (method->returns != API_ROWS) {
         return NULL;
@@ -68,7 +68,7 @@ api_answer_complaint(const ApiMethod *method, JsonNode *answer)
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonNode *row = json_array_get_element(rows, i);
         char *why = JSON_NODE_HOLDS_OBJECT(row)
-                        ? object_complaint(method->columns, json_node_get_object(row))
+                        ? object_complaint(api_method_columns(method), json_node_get_object(row))
                         : g_strdup("it is not an object");
         if (why != NULL) {
             g_autofree char *what = why;
@@ -135,16 +135,16 @@ normalize_object(const ApiColumn *columns, JsonNode *node)
 void
 api_answer_normalize(const ApiMethod *method, JsonNode *answer)
 {
-    if (method->columns == NULL) {
+    if (api_method_columns(method) == NULL) {
         return;
     }
     if (!JSON_NODE_HOLDS_ARRAY(answer)) {
-        normalize_object(method->columns, answer);
+        normalize_object(api_method_columns(method), answer);
         return;
     }
     JsonArray *rows = json_node_get_array(answer);
     for (guint i = 0; i < json_array_get_length(rows); i++) {
-        normalize_object(method->columns, json_array_get_element(rows, i));
+        normalize_object(api_method_columns(method), json_array_get_element(rows, i));
     }
 }
 

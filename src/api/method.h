@@ -157,6 +157,8 @@ typedef struct {
     const ApiParam *params;   /* ends with { 0 }; path parameters are among them; NULL: none */
     ApiKind returns;          /* 0: null */
     const ApiColumn *columns; /* of API_OBJECT and API_ROWS; ends with { 0 } */
+    /* Instead of .columns, if they come from another table. api_method_columns() returns either. */
+    const ApiColumn *(*get_columns)(void);
 
     /* Who may (interfaces.md 6 of the design): perm(PATH, P, …) all of, any(PATH, P, …), all,
      * world, root, self(userid), realm(userid), group(P, …), modify(PATH), and(…), or(…); {x} in
@@ -303,6 +305,8 @@ JsonNode *api_as_node(ApiCall *call, const char *node, ApiVerb verb, const char 
  *  be the cluster's. Returns: (transfer full) */
 GIOStream *api_tunnel(ApiCall *call, const char *node, const char *address, const char *path,
                       GError **error);
+
+const ApiColumn *api_method_columns(const ApiMethod *method); /* (nullable) */
 
 const char *api_param_name(const ApiParam *param); /* .as, else .field */
 char **api_param_values(const ApiParam *param); /* (transfer full) (nullable): .values or .words */

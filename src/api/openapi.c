@@ -194,8 +194,8 @@ answer_schema(const ApiMethod *method)
 {
     JsonObject *members = json_object_new(), *row = json_object_new();
 
-    for (const ApiColumn *column = method->columns; column != NULL && column->name != NULL;
-         column++) {
+    for (const ApiColumn *column = api_method_columns(method);
+         column != NULL && column->name != NULL; column++) {
         JsonObject *schema = schema_of_kind(column->kind);
         json_object_set_string_member(schema, "description", column->doc);
         json_object_set_object_member(members, column->name, schema);

@@ -38,6 +38,12 @@ api_kind_name(ApiKind kind)
     return kinds[kind].name;
 }
 
+const ApiColumn *
+api_method_columns(const ApiMethod *method)
+{
+    return method->get_columns != NULL ? method->get_columns() : method->columns;
+}
+
 const char *
 api_param_name(const ApiParam *param)
 {

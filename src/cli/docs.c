@@ -67,12 +67,12 @@ put_answer(GString *out, const ApiMethod *method)
                            method->returns == API_UPID   ? "UPID of a task"
                            : method->returns == API_ROWS ? "list of objects"
                                                          : api_kind_name(method->returns));
-    for (const ApiColumn *column = method->columns; column != NULL && column->name != NULL;
-         column++) {
+    for (const ApiColumn *column = api_method_columns(method);
+         column != NULL && column->name != NULL; column++) {
         g_autofree char *doc = cell(column->doc != NULL ? column->doc : "");
         g_string_append_printf(
-            out, "%s`%s` (%s%s): %s\n", column == method->columns ? "\n- " : "- ", column->name,
-            api_kind_name(column->kind), column->optional ? ", if known" : "", doc);
+            out, "%s`%s` (%s%s): %s\n", column == api_method_columns(method) ? "\n- " : "- ",
+            column->name, api_kind_name(column->kind), column->optional ? ", if known" : "", doc);
     }
 }
 

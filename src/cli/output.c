@@ -49,14 +49,15 @@ cli_show_table(const CliCall *call, JsonNode *answer)
         return cli_show_plain(call, answer);
     }
     print_table(call, rows, call->command != NULL ? call->command->columns : NULL,
-                call->command != NULL ? call->command->method->columns : NULL);
+                call->command != NULL ? api_method_columns(call->command->method) : NULL);
     return 0;
 }
 
 static const char *
 renderer_of(const CliCall *call, const char *name)
 {
-    const ApiColumn *column = call->command != NULL ? call->command->method->columns : NULL;
+    const ApiColumn *column =
+        call->command != NULL ? api_method_columns(call->command->method) : NULL;
 
     for (; column != NULL && column->name != NULL; column++) {
         if (strcmp(column->name, name) == 0) {

@@ -103,8 +103,8 @@ print_usage(size_t which, const ApiMethod *method, const char *path, bool verbos
         printf("\nReturns: %s\n", method->returns == API_UPID   ? "UPID of a task"
                                   : method->returns == API_ROWS ? "list of objects"
                                                                 : api_kind_name(method->returns));
-        for (const ApiColumn *column = method->columns; column != NULL && column->name != NULL;
-             column++) {
+        for (const ApiColumn *column = api_method_columns(method);
+             column != NULL && column->name != NULL; column++) {
             printf("  %s <%s>%s\n", column->name, api_kind_name(column->kind),
                    column->optional ? " (optional)" : "");
         }

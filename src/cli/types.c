@@ -70,12 +70,12 @@ put_answer(const ApiMethod *method)
 {
     bool rows = method->returns == API_ROWS;
 
-    if (method->columns == NULL || method->columns->name == NULL) {
+    if (api_method_columns(method) == NULL || api_method_columns(method)->name == NULL) {
         printf("        answer: %s;\n", type_name(method->returns));
         return;
     }
     printf("        answer: %s{ ", rows ? "(" : "");
-    for (const ApiColumn *column = method->columns; column->name != NULL; column++) {
+    for (const ApiColumn *column = api_method_columns(method); column->name != NULL; column++) {
         printf("'%s'%s: %s; ", column->name, column->optional ? "?" : "", type_name(column->kind));
     }
     printf("} & Answer%s;\n", rows ? ")[]" : "");

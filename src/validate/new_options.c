@@ -2,10 +2,9 @@
 #include <string.h>
 #include "base/datacenter_cfg.h"
 #include "base/section_config.h"
+#include "ha/core/model/resource.h"
 
 #define RESOURCES_FILE "ha/resources.cfg"
-
-enum { ON_POWEROFF_SINCE = 5 };
 
 const char *const new_options_files[] = { DATACENTER_FILE, RESOURCES_FILE, NULL };
 
@@ -65,10 +64,12 @@ find_in_resources(GPtrArray *found, const char *text)
     for (guint i = 0; i < sections->len; i++) {
         const QSection *section = sections->pdata[i];
 
-        if (q_section_get(section, "on-poweroff", NULL) != NULL) {
-            add_option(found, ON_POWEROFF_SINCE,
-                       g_strdup_printf("'on-poweroff' of %s:%s in " RESOURCES_FILE,
-                                       q_section_type(section), q_section_id(section)));
+        for (const QField *option = ha_resource_options; option->name != NULL; option++) {
+            if (option->since != 0 && q_section_get(section, option->name, NULL) != NULL) {
+                add_option(found, option->since,
+                           g_strdup_printf("'%s' of %s:%s in " RESOURCES_FILE, option->name,
+                                           q_section_type(section), q_section_id(section)));
+            }
         }
     }
 }

@@ -4,56 +4,35 @@
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
+#include "api/schema.h"
 #include "cfs/queries.h"
 #include "guest/disks.h"
 #include "ha/core/model/env.h"
 #include "ha/core/model/order.h"
 #include "ha/core/model/probe.h"
+#include "ha/core/model/resource.h"
 #include "ha/core/model/status_groups.h"
 #include "replication/replica/own_disks.h"
 #include "cfs/cluster_version.h"
 
-static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
-static const char *const boolean_keys[] = { "failback", NULL };
-static const char *const optional_keys[] = {
-    "state",        "group",       "comment", "failback", "max_restart",
-    "max_relocate", "probe",       "depends", "max-loss", "storage-loss",
-    "network-loss", "on-poweroff", NULL
-};
-
 static bool
-check_probe(const char *name, const char *value, GError **error)
+describe_option(size_t n, ApiParam *param)
 {
-    g_autoptr(HaProbe) probe = ha_probe_parse(value, error);
-
-    return probe != NULL;
+    return api_schema_describe(ha_resource_options, n, param);
 }
 
 static bool
-check_loss(const char *name, const char *value, GError **error)
+check_option(const char *name, const char *value, GError **error)
 {
-    int64_t max_loss_s;
-
-    return ha_loss_parse(value, &max_loss_s)
-           || q_set_error(error, Q_ERROR_INVALID,
-                          "'%s' is not a number of seconds, 'auto' or 'unlimited'", value);
+    return api_schema_check(ha_resource_options, name, value, error);
 }
+
+static const ApiSplice option_splice = { describe_option, check_option };
 
 typedef struct {
     char *sid;
     char *type;
-    char *state;
-    char *group;
-    char *comment;
-    bool failback;
-    int64_t max_restart;
-    int64_t max_relocate;
-    char *probe;
-    char **depends;
-    char *max_loss;
-    char *storage_loss;
-    char *network_loss;
-    char *on_poweroff;
+    GHashTable *options;
     char **delete;
     char *digest;
     bool purge;
@@ -63,52 +42,19 @@ typedef struct {
 #define PARAM_SID                                                                                  \
     API_PARAM(ResourceArgs, sid, API_STRING, .doc = "HA resource ID: vm:VMID, or just the VMID.",  \
               .format = "pve-ha-resource-or-vm-id")
-#define PARAMS_SETTINGS                                                                            \
-    API_PARAM(ResourceArgs, state, API_ENUM, .optional = true, .def = "started",                   \
-              API_VALUES("started", "stopped", "enabled", "disabled", "ignored"),                  \
-              .doc = "Requested state of the resource."),                                          \
-        API_PARAM(ResourceArgs, group, API_STRING, .optional = true, .format = "pve-configid",     \
-                  .doc = "HA group (deprecated; use a node affinity rule)."),                      \
-        API_PARAM(ResourceArgs, comment, API_STRING, .optional = true, .max_length = 4096,         \
-                  .doc = "Free-form description."),                                                \
-        API_PARAM(ResourceArgs, failback, API_BOOLEAN, .optional = true, .def = "1",               \
-                  .doc = "Migrate it back when a node of higher priority returns."),               \
-        API_PARAM(ResourceArgs, max_restart, API_INTEGER, .optional = true, API_MIN(0),            \
-                  .def = "1",                                                                      \
-                  .doc = "Maximum number of restarts on one node after a failed start."),          \
-        API_PARAM(ResourceArgs, max_relocate, API_INTEGER, .optional = true, API_MIN(0),           \
-                  .def = "1", .doc = "Maximum number of relocations after failed starts."),        \
-        API_PARAM(ResourceArgs, probe, API_TEXT, .optional = true, .check = check_probe,           \
-                  .properties = ha_probe_rows,                                                     \
-                  .doc_type = "[type=]agent|tcp|http|panic[,address=HOST,port=N,…]",               \
-                  .doc = "Health probe. After three resets in an hour the VM is relocated."),      \
-        API_PARAM(ResourceArgs, max_loss, API_TEXT, API_NAME("max-loss"), .optional = true,        \
-                  .check = check_loss, .doc_type = "auto|unlimited|SECONDS",                       \
-                  .doc =                                                                           \
-                      "Maximum age of a replica that the VM may be recovered from; auto: three "   \
-                      "replication intervals, and at least a minute; 0: only a replica in sync."), \
-        API_PARAM(ResourceArgs, storage_loss, API_ENUM, API_NAME("storage-loss"),                  \
-                  .optional = true, .def = "report", API_VALUES("report", "relocate"),             \
-                  .doc = "Action when a storage of its disks is lost for 30 s: the VM "            \
-                         "stays, or is stopped and started on a node that has the storage."),      \
-        API_PARAM(                                                                                 \
-            ResourceArgs, network_loss, API_ENUM, API_NAME("network-loss"), .optional = true,      \
-            .def = "report", API_VALUES("report", "migrate", "relocate"),                          \
-            .doc =                                                                                 \
-                "Action when a bridge of its NICs has lost its uplink for 10 s: the VM stays, "    \
-                "or is live-migrated to a node that has one. relocate is the same as migrate."),   \
-        API_PARAM(ResourceArgs, on_poweroff, API_ENUM, API_NAME("on-poweroff"), .optional = true,  \
-                  .def = "restart", API_VALUES("restart", "stop"), .since = 5,                     \
-                  .doc = "Action when the guest powers itself off: the VM is started again, or "   \
-                         "its requested state becomes stopped. A crashed VM is restarted."),       \
-        API_PARAM(ResourceArgs, depends, API_LIST, .optional = true,                               \
-                  .format = "pve-ha-resource-id-list",                                             \
-                  .doc = "Resources that must be up before it is started, on any node.")
+#define PARAMS_SETTINGS API_PARAM(ResourceArgs, options, API_SPLICE, .splice = &option_splice)
+
+/* Returns: NULL if it was not given */
+static const char *
+given(const ResourceArgs *args, const char *option)
+{
+    return g_hash_table_lookup(args->options, option);
+}
 
 static JsonObject *
 resource_json(const QSection *section, const char *digest)
 {
-    JsonObject *row = ha_section_json(section, number_keys, boolean_keys);
+    JsonObject *row = q_schema_section_json(ha_resource_options, section);
     g_autofree char *sid = g_strdup_printf("%s:%s", q_section_type(section), q_section_id(section));
 
     json_object_set_string_member(row, "sid", sid);
@@ -122,43 +68,58 @@ resource_json(const QSection *section, const char *digest)
 
 /* Only what was given is written: a default may change with a later version. */
 static void
-apply_settings(ApiCall *call, const ResourceArgs *args, QSection *section)
+apply_settings(CfsClient *cfs, const ResourceArgs *args, QSection *section)
 {
-    if (api_given(call, "state")) {
-        bool old_word = strcmp(args->state, "enabled") == 0;
-        q_section_set(section, "state", old_word ? "started" : args->state);
+    q_schema_section_set(ha_resource_options, section, args->options);
+    if (g_strcmp0(given(args, "state"), "enabled") == 0) {
+        q_section_set(section, "state", "started");
     }
-    ha_set_given(call, section,
-                 "group comment failback max_restart max_relocate probe max-loss storage-loss "
-                 "network-loss on-poweroff");
-    if (api_given(call, "depends")) {
-        g_autofree char *text = g_strjoinv(",", args->depends);
-        q_section_set(section, "depends", text);
+    /* A default is stored only if every node knows the key. */
+    for (const QField *option = ha_resource_options; option->name != NULL; option++) {
+        if (option->since != 0 && option->standard != NULL
+            && g_strcmp0(given(args, option->name), option->standard) == 0
+            && !cluster_version_at_least(cfs, option->since)) {
+            q_section_set(section, option->name, NULL);
+        }
     }
 }
 
 static bool
-check_group(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, GError **error)
+delete_options(ApiCall *call, const ResourceArgs *args, QSection *section, GError **error)
 {
-    if (!api_given(call, "group")) {
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+
+    for (const QField *option = ha_resource_options; option->name != NULL; option++) {
+        g_strv_builder_add(builder, option->name);
+    }
+    g_auto(GStrv) names = g_strv_builder_end(builder);
+    return ha_delete_keys(call, section, args->delete, (const char *const *)names, error);
+}
+
+static bool
+check_group(CfsClient *cfs, const ResourceArgs *args, GError **error)
+{
+    const char *group = given(args, "group");
+
+    if (group == NULL) {
         return true;
     }
     g_autoptr(HaSections) groups = ha_sections_read(cfs, "ha/groups.cfg", error);
     if (groups == NULL) {
         return false;
     }
-    g_autofree char *rule = g_strdup_printf("ha-group-%s", args->group);
+    g_autofree char *rule = g_strdup_printf("ha-group-%s", group);
     g_autoptr(HaSections) rules = ha_sections_read(cfs, HA_RULES_FILE, NULL);
     if (rules != NULL && q_section_config_find(rules->config, rule) != NULL) {
         return api_blame(error, "group",
                          "group '%s' has become a rule; add the resource to it: ha-manager rules "
                          "set node-affinity %s --resources …",
-                         args->group, rule);
+                         group, rule);
     }
-    return q_section_config_find(groups->config, args->group) != NULL
+    return q_section_config_find(groups->config, group) != NULL
            || api_blame(error, "group",
                         "group '%s' does not exist; use a rule: ha-manager rules add node-affinity",
-                        args->group);
+                        group);
 }
 
 static HaConfig *
@@ -188,27 +149,29 @@ all_depends(const HaSections *resources)
 
 /* What it depends on is under HA too, and does not wait for it in turn. */
 static bool
-check_depends(ApiCall *call, const HaSections *resources, const ResourceArgs *args, const char *sid,
+check_depends(const HaSections *resources, const ResourceArgs *args, const char *sid,
               GError **error)
 {
-    if (!api_given(call, "depends")) {
+    if (given(args, "depends") == NULL) {
         return true;
     }
+    g_auto(GStrv) depends = q_split_list(given(args, "depends"));
     g_autoptr(GHashTable) configs = all_depends(resources);
     g_autoptr(GError) cause = NULL;
 
-    for (int i = 0; args->depends[i] != NULL; i++) {
-        g_autofree char *full = ha_sid_parse(args->depends[i], NULL, error);
+    for (int i = 0; depends[i] != NULL; i++) {
+        g_autofree char *full = ha_sid_parse(depends[i], NULL, error);
         if (full == NULL) {
             return false;
         }
-        g_free(args->depends[i]);
-        args->depends[i] = g_steal_pointer(&full); /* "100" is written as "vm:100" */
-        if (!g_hash_table_contains(configs, args->depends[i])) {
-            return api_blame(error, "depends", "'%s' is not under HA", args->depends[i]);
+        g_free(depends[i]);
+        depends[i] = g_steal_pointer(&full); /* "100" is written as "vm:100" */
+        if (!g_hash_table_contains(configs, depends[i])) {
+            return api_blame(error, "depends", "'%s' is not under HA", depends[i]);
         }
     }
-    return ha_order_check_depends(configs, sid, args->depends, &cause)
+    g_hash_table_insert(args->options, g_strdup("depends"), g_strjoinv(",", depends));
+    return ha_order_check_depends(configs, sid, depends, &cause)
            || api_blame(error, "depends", "%s", cause->message);
 }
 
@@ -228,47 +191,50 @@ check_inherited_depends(const HaSections *resources, const QSection *section, GE
            || api_blame(error, "inherit", "depends of the deleted resource: %s", cause->message);
 }
 
-/* The default is stored only if every node knows the key. */
-static void
-omit_default_poweroff(ApiCall *call, CfsClient *cfs, QSection *section)
-{
-    if (g_strcmp0(api_given_text(call, "on-poweroff"), "restart") == 0
-        && !cluster_version_at_least(cfs, 5)) {
-        q_section_set(section, "on-poweroff", NULL);
-    }
-}
-
 /* One line, as a value in a section file has to be. */
 static bool
 check_comment(const ResourceArgs *args, GError **error)
 {
-    return args->comment == NULL || strchr(args->comment, '\n') == NULL
+    const char *comment = given(args, "comment");
+
+    return comment == NULL || strchr(comment, '\n') == NULL
            || api_blame(error, "comment", "must be one line");
 }
 
 /* ------------------------------------------------------------------ list */
 
-static const ApiColumn resource_columns[] = {
-    { "sid", API_STRING, .doc = "HA resource ID." },
-    { "type", API_STRING, .optional = true, .doc = "Resource type." },
-    { "state", API_STRING, .optional = true, .doc = "Requested state." },
-    { "failback", API_BOOLEAN, .optional = true,
-      .doc = "Migrates back to a node of higher priority." },
-    { "max_restart", API_INTEGER, .optional = true,
-      .doc = "Maximum number of restarts on one node." },
-    { "max_relocate", API_INTEGER, .optional = true, .doc = "Maximum number of relocations." },
-    { "group", API_STRING, .optional = true, .doc = "HA group (deprecated)." },
-    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
-    { "probe", API_STRING, .optional = true, .doc = "Health probe." },
-    { "max-loss", API_STRING, .optional = true,
-      .doc = "Maximum age of a replica that it may be recovered from." },
-    { "storage-loss", API_STRING, .optional = true, .doc = "Action when its storage is lost." },
-    { "network-loss", API_STRING, .optional = true, .doc = "Action when its uplink is lost." },
-    { "on-poweroff", API_STRING, .optional = true, .doc = "Action when the guest powers off." },
-    { "depends", API_STRING, .optional = true, .doc = "Resources that must be up first." },
-    { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
-    { 0 },
-};
+/* Text tables show the columns in this order, so the released one is kept. */
+static gpointer
+build_columns(gpointer unused)
+{
+    static const char leading[] = "state failback max_restart max_relocate";
+    static const ApiColumn head[] = {
+        { "sid", API_STRING, .doc = "HA resource ID." },
+        { "type", API_STRING, .optional = true, .doc = "Resource type." },
+    };
+    static const ApiColumn digest = { "digest", API_STRING, .optional = true,
+                                      .doc = "SHA-1 of the file." };
+    GArray *columns = g_array_new(TRUE, FALSE, sizeof(ApiColumn));
+
+    g_array_append_vals(columns, head, G_N_ELEMENTS(head));
+    guint leading_end = columns->len;
+    for (const QField *option = ha_resource_options; option->name != NULL; option++) {
+        ApiColumn column = api_schema_column(option);
+        guint at = q_is_word_of(leading, option->name) ? leading_end++ : columns->len;
+
+        g_array_insert_val(columns, at, column);
+    }
+    g_array_append_val(columns, digest);
+    return g_array_free(columns, FALSE);
+}
+
+static const ApiColumn *
+resource_columns(void)
+{
+    static GOnce once = G_ONCE_INIT;
+
+    return g_once(&once, build_columns, NULL);
+}
 
 static const ApiParam list_params[] = {
     API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
@@ -307,7 +273,7 @@ const ApiMethod api_ha_resources = {
     .doc = "List HA resources.",
     .params = list_params,
     .returns = API_ROWS,
-    .columns = resource_columns,
+    .get_columns = resource_columns,
     .access = MAY_LOOK,
     .run = list_run,
 };
@@ -336,7 +302,7 @@ const ApiMethod api_ha_resource_read = {
     .doc = "Show the configuration of an HA resource.",
     .params = read_params,
     .returns = API_OBJECT,
-    .columns = resource_columns,
+    .get_columns = resource_columns,
     .access = MAY_LOOK,
     .run = read_run,
 };
@@ -372,7 +338,8 @@ disks_fit(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
 static void
 warn_of_deaf_probe(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, const char *sid)
 {
-    g_autoptr(HaProbe) probe = args->probe != NULL ? ha_probe_parse(args->probe, NULL) : NULL;
+    const char *text = given(args, "probe");
+    g_autoptr(HaProbe) probe = text != NULL ? ha_probe_parse(text, NULL) : NULL;
 
     if (probe == NULL || probe->type != HA_PROBE_PANIC) {
         return;
@@ -433,7 +400,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *sid = ha_sid_parse(args->sid, &vmid, error);
     CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
 
-    if (cfs == NULL || !check_comment(args, error) || !check_group(call, cfs, args, error)) {
+    if (cfs == NULL || !check_comment(args, error) || !check_group(cfs, args, error)) {
         return NULL;
     }
     bool container = g_str_has_prefix(sid, "ct:");
@@ -469,7 +436,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     }
     QSection *section = q_section_config_add(resources->config, container ? "ct" : "vm",
                                              sid + strlen("vm:"), error);
-    if (section == NULL || !check_depends(call, resources, args, sid, error)) {
+    if (section == NULL || !check_depends(resources, args, sid, error)) {
         return NULL;
     }
     g_auto(ApiInherited) inherited = { 0 };
@@ -477,8 +444,7 @@ create_run(ApiCall *call, const void *data, GError **error)
         || !check_inherited_depends(resources, section, error)) {
         return NULL;
     }
-    apply_settings(call, args, section);
-    omit_default_poweroff(call, cfs, section);
+    apply_settings(cfs, args, section);
     warn_of_deaf_probe(call, cfs, args, sid);
     if (is_to_run(section)) {
         accept_replaced_disks(call, cfs, sid);
@@ -519,14 +485,13 @@ static const ApiParam update_params[] = {
 /* Who goes on with a service that is in error would go on where it failed: it has to be switched
  * off, looked at, and switched on again. */
 static bool
-check_error_state(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, const char *sid,
-                  GError **error)
+check_error_state(CfsClient *cfs, const ResourceArgs *args, const char *sid, GError **error)
 {
     g_autoptr(HaStatus) status = ha_status_read(cfs);
     const HaService *service = ha_status_service(status, sid);
 
     if (service == NULL || service->state != HA_STATE_ERROR
-        || (api_given(call, "state") && strcmp(args->state, "disabled") == 0)) {
+        || g_strcmp0(given(args, "state"), "disabled") == 0) {
         return true;
     }
     return q_set_error(error, Q_ERROR_BUSY,
@@ -547,14 +512,12 @@ update_run(ApiCall *call, const void *data, GError **error)
     bool was_to_run = section != NULL && is_to_run(section);
 
     if (section == NULL || !ha_sections_check_digest(resources, args->digest, error)
-        || !check_comment(args, error) || !check_group(call, cfs, args, error)
-        || !check_error_state(call, cfs, args, sid, error)
-        || !check_depends(call, resources, args, sid, error)
-        || !ha_delete_keys(call, section, args->delete, optional_keys, error)) {
+        || !check_comment(args, error) || !check_group(cfs, args, error)
+        || !check_error_state(cfs, args, sid, error) || !check_depends(resources, args, sid, error)
+        || !delete_options(call, args, section, error)) {
         return NULL;
     }
-    apply_settings(call, args, section);
-    omit_default_poweroff(call, cfs, section);
+    apply_settings(cfs, args, section);
     warn_of_deaf_probe(call, cfs, args, sid);
     if (!was_to_run && is_to_run(section)) {
         accept_replaced_disks(call, cfs, sid);

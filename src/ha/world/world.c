@@ -6,6 +6,7 @@
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
 #include "guest/core/pending.h"
+#include "ha/core/model/resource.h"
 #include "ha/world/fitness.h"
 #include "ha/world/world_priv.h"
 #include "replication/core/job.h"
@@ -161,75 +162,18 @@ complain(GPtrArray *warnings, const QSection *section, const char *format, ...)
     }
 }
 
-static void
-note_health(HaConfig *config, const QSection *section, GPtrArray *warnings)
-{
-    const char *probe = q_section_get(section, "probe", NULL);
-    const char *depends = q_section_get(section, "depends", NULL);
-    g_autoptr(GError) error = NULL;
-
-    config->depends = depends != NULL ? q_split_list(depends) : NULL;
-    config->probe = probe != NULL ? ha_probe_parse(probe, &error) : NULL;
-    if (error != NULL) {
-        complain(warnings, section, "%s; it is not probed", error->message);
-    }
-}
-
-/* Settings that would be passed over: a number or a flag that is none, and what no key is. */
-static void
-check_keys(const QSection *section, GPtrArray *warnings)
-{
-    static const char known[] = "state group comment failback max_restart max_relocate probe "
-                                "depends max-loss storage-loss network-loss on-poweroff";
-    g_autoptr(GPtrArray) keys = q_section_keys(section);
-
-    for (guint i = 0; i < keys->len; i++) {
-        const char *key = keys->pdata[i], *value = q_section_get(section, key, "");
-        bool yes;
-
-        if (!q_is_word_of(known, key)) {
-            complain(warnings, section, "unknown setting '%s' is ignored", key);
-        } else if (q_is_word_of("max_restart max_relocate", key)
-                   && q_section_get_int(section, key, -1) < 0) {
-            complain(warnings, section, "%s '%s' is not a number; using 1", key, value);
-        } else if (strcmp(key, "failback") == 0 && !q_parse_bool(value, &yes)) {
-            complain(warnings, section, "%s '%s' is neither 0 nor 1; using 1", key, value);
-        } else if ((strcmp(key, "storage-loss") == 0 && !q_is_word_of("report relocate", value))
-                   || (strcmp(key, "network-loss") == 0
-                       && !q_is_word_of("report migrate relocate", value))) {
-            complain(warnings, section, "%s '%s' is unknown; using report", key, value);
-        } else if (strcmp(key, "on-poweroff") == 0 && !q_is_word_of("restart stop", value)) {
-            complain(warnings, section, "%s '%s' is unknown; using restart", key, value);
-        }
-    }
-}
-
 static HaConfig *
 config_of_section(const QSection *section, GPtrArray *warnings)
 {
     HaConfig *config = g_new0(HaConfig, 1);
-    const char *state = q_section_get(section, "state", "started");
+    g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func(g_free);
 
     config->type = g_strdup(q_section_type(section));
     config->sid = g_strdup_printf("%s:%s", config->type, q_section_id(section));
-    if (!ha_request_parse(state, &config->state)) {
-        config->state = HA_REQUEST_IGNORED;
-        complain(warnings, section, "state '%s' is unknown; the service is left alone", state);
+    q_schema_parse(ha_resource_options, section, config, found);
+    for (guint i = 0; i < found->len; i++) {
+        complain(warnings, section, "%s", (char *)found->pdata[i]);
     }
-    config->failback = q_section_get_bool(section, "failback", true);
-    config->max_restart = (int)CLAMP(q_section_get_int(section, "max_restart", 1), 0, G_MAXINT16);
-    config->max_relocate = (int)CLAMP(q_section_get_int(section, "max_relocate", 1), 0, G_MAXINT16);
-    config->group = g_strdup(q_section_get(section, "group", NULL));
-    config->follows_uplink =
-        q_is_word_of("migrate relocate", q_section_get(section, "network-loss", "report"));
-    config->stays_off = strcmp(q_section_get(section, "on-poweroff", "restart"), "stop") == 0;
-    config->max_loss_s = HA_LOSS_AUTO;
-    if (!ha_loss_parse(q_section_get(section, "max-loss", "auto"), &config->max_loss_s)) {
-        complain(warnings, section,
-                 "max-loss is not a number of seconds, 'auto' or 'unlimited'; using auto");
-    }
-    note_health(config, section, warnings);
-    check_keys(section, warnings);
     return config;
 }
 
@@ -554,23 +498,6 @@ check_firewalls(const HaMirror *mirror, const GPtrArray *nodes)
     }
 }
 
-/* @config is a resource, so the file exists. */
-static bool
-is_to_leave(const HaMirror *mirror, const HaConfig *config)
-{
-    const HaFile *file = ha_mirror_file(mirror, HA_RESOURCES);
-    g_autofree char *vmid = g_strdup_printf("%u", ha_sid_vmid(config->sid));
-
-    if (file->derived == NULL) {
-        ha_file_derive(file, q_section_config_parse(file->text),
-                       (GDestroyNotify)q_section_config_free);
-    }
-    const QSection *section = q_section_config_find(file->derived, vmid);
-
-    return section != NULL
-           && strcmp(q_section_get(section, "storage-loss", "report"), "relocate") == 0;
-}
-
 /* (nullable) (element-type utf8). A job's source becomes its target after a migration. */
 static const GPtrArray *
 job_nodes(const HaMirror *mirror, uint32_t vmid)
@@ -712,7 +639,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
         const HaFile *file = ha_mirror_file(mirror, path);
         if (file != NULL) {
             ha_fitness_apply(config, guest_facts(file, path)->needs, nodes,
-                             any_gone && is_to_leave(mirror, config));
+                             any_gone && config->leaves_lost_storage);
             add_replication(config, guest_facts(file, path)->needs, mirror, nodes);
         }
         if (config->copies != NULL && config->disks.replicated) {

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "base/text_lines.h"
+#include "ha/core/model/resource.h"
 
 int
 ha_generation_compare(HaGeneration a, HaGeneration b)
@@ -100,12 +101,11 @@ ha_config_free(HaConfig *config)
 {
     if (config == NULL)
         return;
+    q_schema_clear(ha_resource_options, config);
     g_free(config->sid);
     g_free(config->type);
     g_free(config->node);
-    g_free(config->group);
     g_free(config->lock);
-    g_strfreev(config->depends);
     g_strfreev(config->unfit);
     g_strfreev(config->leaves);
     g_strfreev(config->no_uplink);
@@ -114,7 +114,6 @@ ha_config_free(HaConfig *config)
     g_free(config->pending_error);
     g_free(config->left_to_hook);
     g_strfreev(config->exclusive);
-    ha_probe_free(config->probe);
     g_clear_pointer(&config->copies, g_hash_table_unref);
     ha_disks_clear(&config->disks);
     ha_run_free(config->run);
@@ -170,12 +169,11 @@ ha_config_copy(const HaConfig *config)
 {
     HaConfig *copy = g_memdup2(config, sizeof *config);
 
+    q_schema_duplicate(ha_resource_options, copy);
     copy->sid = g_strdup(config->sid);
     copy->type = g_strdup(config->type);
     copy->node = g_strdup(config->node);
-    copy->group = g_strdup(config->group);
     copy->lock = g_strdup(config->lock);
-    copy->depends = g_strdupv(config->depends);
     copy->unfit = g_strdupv(config->unfit);
     copy->leaves = g_strdupv(config->leaves);
     copy->no_uplink = g_strdupv(config->no_uplink);
@@ -184,7 +182,6 @@ ha_config_copy(const HaConfig *config)
     copy->left_to_hook = g_strdup(config->left_to_hook);
     copy->pending_error = g_strdup(config->pending_error);
     copy->exclusive = g_strdupv(config->exclusive);
-    copy->probe = ha_probe_copy(config->probe);
     copy->copies = ha_copies_copy(config->copies);
     copy->disks.fault = g_strdup(config->disks.fault);
     copy->disks.publishers = g_strdupv(config->disks.publishers);

@@ -107,10 +107,11 @@ typedef struct {
     bool unmanaged; /* a guest that is not in resources.cfg: only its load counts */
     bool runs;      /* unmanaged: it runs */
 
-    char **no_uplink;    /* nodes on which a bridge of its NICs has lost its uplink, or NULL */
-    bool follows_uplink; /* network-loss: it migrates from such a node */
-    bool is_unplugged;   /* all its NICs have link_down; only for health probes */
-    bool stays_off;      /* on-poweroff: it is not restarted after its guest has powered off */
+    char **no_uplink;         /* nodes on which a bridge of its NICs has lost its uplink, or NULL */
+    bool follows_uplink;      /* network-loss: it migrates from such a node */
+    bool leaves_lost_storage; /* storage-loss; the core sees its effect in `leaves` */
+    bool is_unplugged;        /* all its NICs have link_down; only for health probes */
+    bool stays_off;           /* on-poweroff: it is not restarted after its guest has powered off */
     HaDisks disks;
     char *left_to_hook; /* what its node lacks, but its pre-start hook may create; or NULL */
 

@@ -4,6 +4,6 @@ ha_core_layers = []
 
 ha_core_layers += static_library('ha-core-model',
   'commit_parts.c', 'copies.c', 'disks.c', 'ends.c', 'env.c', 'event.c', 'free_memory.c', 'json_out.c', 'json_rows.c', 'lrm_waits.c',
-  'obstacles.c', 'order.c', 'probe.c', 'probe_state.c', 'readiness.c', 'resource_limits.c', 'snapshot.c', 'status.c', 'status_groups.c',
+  'obstacles.c', 'order.c', 'probe.c', 'probe_state.c', 'readiness.c', 'resource.c', 'resource_limits.c', 'snapshot.c', 'status.c', 'status_groups.c',
   'status_table.c', 'timing.c',
   dependencies: ha_core_deps)

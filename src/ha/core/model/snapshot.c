@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "ha/core/model/json_out.h"
+#include "ha/core/model/resource.h"
 
 static void
 add_row(GHashTable *rows, const char *kind, const char *name, GString *value)
@@ -94,28 +95,6 @@ put_names(GString *out, const char *name, char **names)
     g_string_append_c(out, ']');
 }
 
-static void
-put_probe(GString *out, const HaProbe *probe)
-{
-    if (probe == NULL)
-        return;
-    /* Its query may be a secret, and only the node that asks needs it. */
-    g_autofree char *path =
-        probe->path != NULL ? g_strndup(probe->path, strcspn(probe->path, "?")) : NULL;
-    ha_put_name(out, "probe");
-    g_string_append_c(out, '{');
-    ha_put_int(out, "type", probe->type, -1);
-    ha_put_string(out, "address", probe->address);
-    ha_put_int(out, "port", probe->port, 0);
-    ha_put_string(out, "path", path);
-    ha_put_int(out, "interval_s", probe->interval_s, 0);
-    ha_put_int(out, "timeout_s", probe->timeout_s, 0);
-    ha_put_int(out, "failures", probe->failures, 0);
-    ha_put_int(out, "grace_s", probe->grace_s, 0);
-    ha_put_int(out, "quiet", probe->quiet, 0);
-    g_string_append_c(out, '}');
-}
-
 /* Beside "copies", whose rows an older release reads by their length. */
 static void
 put_positions(GString *out, GHashTable *copies)
@@ -188,18 +167,11 @@ write_config(const HaConfig *config)
 
     ha_put_string(out, "type", config->type);
     ha_put_string(out, "node", config->node);
-    ha_put_string(out, "state", ha_request_name(config->state));
-    ha_put_int(out, "failback", config->failback, 1);
-    ha_put_int(out, "max_restart", config->max_restart, 1);
-    ha_put_int(out, "max_relocate", config->max_relocate, 1);
-    ha_put_string(out, "group", config->group);
+    q_schema_put_json(ha_resource_options, config, out);
     ha_put_string(out, "lock", config->lock);
-    put_names(out, "depends", config->depends);
     put_names(out, "unfit", config->unfit);
     put_names(out, "leaves", config->leaves);
     put_names(out, "no_uplink", config->no_uplink);
-    ha_put_int(out, "stays_off", config->stays_off, 0);
-    ha_put_int(out, "follows_uplink", config->follows_uplink, 0);
     put_obstacles(out, config->obstacles);
     ha_put_string(out, "local_disks", config->local_disks);
     ha_put_string(out, "left_to_hook", config->left_to_hook);
@@ -207,7 +179,6 @@ write_config(const HaConfig *config)
     put_names(out, "exclusive", config->exclusive);
     ha_put_int(out, "order", config->order, 0);
     ha_put_int(out, "up_s", config->up_s, 0);
-    put_probe(out, config->probe);
     put_copies(out, config->copies);
     if (config->copies != NULL && (config->disks.version != 0 || config->disks.publishers != NULL))
         put_positions(out, config->copies);
@@ -223,7 +194,6 @@ write_config(const HaConfig *config)
     put_names(out, "publishers", config->disks.publishers);
     put_names(out, "unreported", config->disks.unreported);
     ha_put_string(out, "unconfirmed_sync", config->disks.unconfirmed_sync);
-    ha_put_int(out, "max_loss_s", config->max_loss_s, HA_LOSS_AUTO);
     ha_put_int(out, "version", (int64_t)config->version, 0);
     put_run(out, config->run);
     ha_put_number(out, "max_cpu", config->max_cpu);
@@ -500,24 +470,6 @@ read_names(JsonArray *names)
     return (char **)g_ptr_array_free(list, FALSE);
 }
 
-static HaProbe *
-read_probe(JsonObject *row)
-{
-    if (row == NULL)
-        return NULL;
-    HaProbe *probe = g_new0(HaProbe, 1);
-    probe->type = (HaProbeType)q_json_int(row, "type", 0);
-    probe->address = get_string(row, "address");
-    probe->port = (int)q_json_int(row, "port", 0);
-    probe->path = get_string(row, "path");
-    probe->interval_s = (int)q_json_int(row, "interval_s", 0);
-    probe->timeout_s = (int)q_json_int(row, "timeout_s", 0);
-    probe->failures = (int)q_json_int(row, "failures", 0);
-    probe->grace_s = (int)q_json_int(row, "grace_s", 0);
-    probe->quiet = q_json_bool(row, "quiet", false);
-    return probe;
-}
-
 static GHashTable *
 read_copies(JsonObject *rows, JsonObject *positions)
 {
@@ -573,19 +525,11 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->sid = g_strdup(sid);
     config->type = get_string(row, "type");
     config->node = get_string(row, "node");
-    if (!ha_request_parse(q_json_string(row, "state", NULL), &config->state))
-        config->state = HA_REQUEST_IGNORED;
-    config->failback = q_json_bool(row, "failback", true);
-    config->max_restart = (int)q_json_int(row, "max_restart", 1);
-    config->max_relocate = (int)q_json_int(row, "max_relocate", 1);
-    config->group = get_string(row, "group");
+    q_schema_get_json(ha_resource_options, row, config);
     config->lock = get_string(row, "lock");
-    config->depends = read_names(q_json_array(row, "depends"));
     config->unfit = read_names(q_json_array(row, "unfit"));
     config->leaves = read_names(q_json_array(row, "leaves"));
     config->no_uplink = read_names(q_json_array(row, "no_uplink"));
-    config->stays_off = q_json_bool(row, "stays_off", false);
-    config->follows_uplink = q_json_bool(row, "follows_uplink", false);
     config->obstacles = read_obstacles(q_json_object(row, "obstacles"));
     config->local_disks = get_string(row, "local_disks");
     config->left_to_hook = get_string(row, "left_to_hook");
@@ -593,7 +537,6 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->exclusive = read_names(q_json_array(row, "exclusive"));
     config->order = (int)q_json_int(row, "order", 0);
     config->up_s = (int)q_json_int(row, "up_s", 0);
-    config->probe = read_probe(q_json_object(row, "probe"));
     config->copies = read_copies(q_json_object(row, "copies"), q_json_object(row, "positions"));
     config->disks = (HaDisks){
         .replicated = q_json_bool(row, "replicated", false),
@@ -608,7 +551,6 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
         .unreported = read_names(q_json_array(row, "unreported")),
         .unconfirmed_sync = get_string(row, "unconfirmed_sync"),
     };
-    config->max_loss_s = q_json_int(row, "max_loss_s", HA_LOSS_AUTO);
     config->version = (uint64_t)q_json_int(row, "version", 0);
     config->run = read_run(q_json_object(row, "run"));
     config->max_cpu = get_number(row, "max_cpu");

@@ -1,4 +1,4 @@
-foreach name : ['affinity', 'event', 'event_sentence', 'fence', 'fence_edit', 'motion', 'placement', 'probe', 'probe_state', 'proof', 'snapshot', 'status', 'suspension', 'timeline', 'timing', 'usage', 'watchdog']
+foreach name : ['affinity', 'event', 'event_sentence', 'fence', 'fence_edit', 'motion', 'placement', 'probe', 'probe_state', 'proof', 'resource', 'snapshot', 'status', 'suspension', 'timeline', 'timing', 'usage', 'watchdog']
   test('ha-core-' + name, executable('test-ha-core-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: ha_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach

@@ -1,0 +1,316 @@
+#include "base/schema.h"
+#include <string.h>
+#include "base/json_write.h"
+
+static void
+put_name(const QField *field, GString *out)
+{
+    g_string_append(out, out->str[out->len - 1] == '{' ? "\"" : ",\"");
+    g_string_append(out, field->json);
+    g_string_append(out, "\":");
+}
+
+static void
+put_number(const QField *field, int value, int standard, GString *out)
+{
+    if (value != standard) {
+        put_name(field, out);
+        g_string_append_printf(out, "%d", value);
+    }
+}
+
+/* The default of a boolean or a count. That of a switch is a word, and so 0. */
+static int
+standard_number(const QField *field)
+{
+    return field->standard != NULL ? (int)g_ascii_strtoll(field->standard, NULL, 10) : 0;
+}
+
+/* ------------------------------------------------------------------ strings */
+
+static char *
+string_parse(const QField *field, const char *text, void *member)
+{
+    *(char **)member = g_strdup(text);
+    return NULL;
+}
+
+static void
+string_put(const QField *field, const void *member, GString *out)
+{
+    const char *text = *(char *const *)member;
+
+    if (text != NULL) {
+        put_name(field, out);
+        q_json_write_string(out, text);
+    }
+}
+
+static void
+string_get(const QField *field, JsonObject *object, void *member)
+{
+    *(char **)member = g_strdup(q_json_string(object, field->json, field->standard));
+}
+
+static void
+string_duplicate(void *member)
+{
+    *(char **)member = g_strdup(*(char **)member);
+}
+
+static void
+string_clear(void *member)
+{
+    g_clear_pointer((char **)member, g_free);
+}
+
+const QFieldType q_field_string = {
+    Q_VALUE_STRING,
+    sizeof(char *),
+    string_parse,
+    string_put,
+    string_get,
+    .duplicate = string_duplicate,
+    .clear = string_clear,
+};
+
+/* ------------------------------------------------------------------ booleans and switches */
+
+static char *
+bool_parse(const QField *field, const char *text, void *member)
+{
+    if (q_parse_bool(text, member)) {
+        return NULL;
+    }
+    *(bool *)member = standard_number(field);
+    return g_strdup_printf("%s '%s' is neither 0 nor 1; using %d", field->name, text,
+                           standard_number(field));
+}
+
+static char *
+switch_parse(const QField *field, const char *text, void *member)
+{
+    bool is_known = g_strv_contains(field->values, text);
+
+    *(bool *)member = is_known && strcmp(text, field->standard) != 0;
+    return is_known ? NULL
+                    : g_strdup_printf("%s '%s' is unknown; using %s", field->name, text,
+                                      field->standard);
+}
+
+static void
+bool_put(const QField *field, const void *member, GString *out)
+{
+    put_number(field, *(const bool *)member, standard_number(field), out);
+}
+
+static void
+bool_get(const QField *field, JsonObject *object, void *member)
+{
+    *(bool *)member = q_json_bool(object, field->json, standard_number(field));
+}
+
+const QFieldType q_field_bool = { Q_VALUE_BOOL, sizeof(bool), bool_parse, bool_put, bool_get };
+const QFieldType q_field_switch = { Q_VALUE_WORD, sizeof(bool), switch_parse, bool_put, bool_get };
+
+/* ------------------------------------------------------------------ counts */
+
+static char *
+count_parse(const QField *field, const char *text, void *member)
+{
+    gint64 number;
+    bool is_number = g_ascii_string_to_signed(text, 10, G_MININT64, G_MAXINT64, &number, NULL);
+
+    *(int *)member = is_number ? (int)CLAMP(number, 0, Q_FIELD_COUNT_MAX) : standard_number(field);
+    return is_number && number >= 0 ? NULL
+                                    : g_strdup_printf("%s '%s' is not a number; using %d",
+                                                      field->name, text, standard_number(field));
+}
+
+static void
+count_put(const QField *field, const void *member, GString *out)
+{
+    put_number(field, *(const int *)member, standard_number(field), out);
+}
+
+static void
+count_get(const QField *field, JsonObject *object, void *member)
+{
+    *(int *)member = (int)q_json_int(object, field->json, standard_number(field));
+}
+
+const QFieldType q_field_count = { Q_VALUE_INT, sizeof(int), count_parse, count_put, count_get };
+
+/* ------------------------------------------------------------------ lists */
+
+static char *
+list_parse(const QField *field, const char *text, void *member)
+{
+    *(char ***)member = q_split_list(text);
+    return NULL;
+}
+
+static void
+list_put(const QField *field, const void *member, GString *out)
+{
+    char *const *items = *(char **const *)member;
+
+    if (items == NULL) {
+        return;
+    }
+    put_name(field, out);
+    g_string_append_c(out, '[');
+    for (size_t i = 0; items[i] != NULL; i++) {
+        g_string_append(out, i > 0 ? "," : "");
+        q_json_write_string(out, items[i]);
+    }
+    g_string_append_c(out, ']');
+}
+
+static void
+list_get(const QField *field, JsonObject *object, void *member)
+{
+    JsonArray *array = q_json_array(object, field->json);
+    guint count = array != NULL ? json_array_get_length(array) : 0;
+    char **items = array != NULL ? g_new0(char *, count + 1) : NULL;
+
+    for (guint i = 0; i < count; i++) {
+        items[i] = g_strdup(q_json_string_at(array, i));
+    }
+    *(char ***)member = items;
+}
+
+static void
+list_duplicate(void *member)
+{
+    *(char ***)member = g_strdupv(*(char ***)member);
+}
+
+static void
+list_clear(void *member)
+{
+    g_clear_pointer((char ***)member, g_strfreev);
+}
+
+const QFieldType q_field_list = {
+    Q_VALUE_LIST,
+    sizeof(char **),
+    list_parse,
+    list_put,
+    list_get,
+    .duplicate = list_duplicate,
+    .clear = list_clear,
+};
+
+/* ------------------------------------------------------------------ sections */
+
+const QField *
+q_schema_find(const QField *schema, const char *name)
+{
+    for (const QField *field = schema; field->name != NULL; field++) {
+        if (strcmp(field->name, name) == 0) {
+            return field;
+        }
+    }
+    return NULL;
+}
+
+void
+q_schema_parse(const QField *schema, const QSection *section, void *record, GPtrArray *warnings)
+{
+    g_autoptr(GPtrArray) keys = q_section_keys(section);
+
+    for (const QField *field = schema; field->name != NULL; field++) {
+        const char *text = q_section_get(section, field->name, field->standard);
+        char *warning = text != NULL && field->size > 0
+                            ? field->type->parse(field, text, (char *)record + field->offset)
+                            : NULL;
+
+        if (warning != NULL) {
+            g_ptr_array_add(warnings, warning);
+        }
+    }
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+
+        if (q_schema_find(schema, key) == NULL) {
+            g_ptr_array_add(warnings, g_strdup_printf("unknown setting '%s' is ignored", key));
+        }
+    }
+}
+
+JsonObject *
+q_schema_section_json(const QField *schema, const QSection *section)
+{
+    JsonObject *object = json_object_new();
+    g_autoptr(GPtrArray) keys = q_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        const QField *field = q_schema_find(schema, key);
+
+        if (field != NULL && field->type->kind == Q_VALUE_INT) {
+            json_object_set_int_member(object, key, q_section_get_int(section, key, 0));
+        } else if (field != NULL && field->type->kind == Q_VALUE_BOOL) {
+            json_object_set_int_member(object, key,
+                                       q_section_get_bool(section, key, standard_number(field)));
+        } else {
+            json_object_set_string_member(object, key, q_section_get(section, key, ""));
+        }
+    }
+    return object;
+}
+
+void
+q_schema_section_set(const QField *schema, QSection *section, GHashTable *values)
+{
+    for (const QField *field = schema; field->name != NULL; field++) {
+        const char *text = g_hash_table_lookup(values, field->name);
+
+        if (text != NULL) {
+            q_section_set(section, field->name, text);
+        }
+    }
+}
+
+/* ------------------------------------------------------------------ records */
+
+void
+q_schema_put_json(const QField *schema, const void *record, GString *out)
+{
+    for (const QField *field = schema; field->name != NULL; field++) {
+        if (field->json != NULL) {
+            field->type->put_json(field, (const char *)record + field->offset, out);
+        }
+    }
+}
+
+void
+q_schema_get_json(const QField *schema, JsonObject *object, void *record)
+{
+    for (const QField *field = schema; field->name != NULL; field++) {
+        if (field->json != NULL) {
+            field->type->get_json(field, object, (char *)record + field->offset);
+        }
+    }
+}
+
+void
+q_schema_duplicate(const QField *schema, void *copy)
+{
+    for (const QField *field = schema; field->name != NULL; field++) {
+        if (field->size > 0 && field->type->duplicate != NULL) {
+            field->type->duplicate((char *)copy + field->offset);
+        }
+    }
+}
+
+void
+q_schema_clear(const QField *schema, void *record)
+{
+    for (const QField *field = schema; field->name != NULL; field++) {
+        if (field->size > 0 && field->type->clear != NULL) {
+            field->type->clear((char *)record + field->offset);
+        }
+    }
+}

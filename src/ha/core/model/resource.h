@@ -1,0 +1,6 @@
+#pragma once
+#include "base/schema.h"
+
+/* The options of an HA resource: the keys of a section of ha/resources.cfg. The record is an
+ * HaConfig. CONTRIBUTING.md has a recipe for adding one. */
+extern const QField ha_resource_options[];
