@@ -364,6 +364,7 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
     host->env = (HaEnv){
         .node = host->node,
         .timing = &host->timing,
+        .checks_all = g_getenv("QUORATE_CHECK_INVARIANTS") != NULL,
         .now = env_now,
         .read = ha_host_read,
         .lease_hold = ha_host_lease_hold,

@@ -156,6 +156,7 @@ set_up(Plan *plan, const Story *story, GError **error)
         return false;
     plan->env = (HaEnv){
         .timing = &plan->timing,
+        .checks_all = true,
         .now = plan_now,
         .read = plan_read,
         .lease_hold = plan_lease_hold,

@@ -503,6 +503,7 @@ seat_init(Seat *seat, Host *host, ProcKind proc)
     seat->env = (HaEnv){
         .node = host->name,
         .timing = &seat->timing,
+        .checks_all = true,
         .now = env_now,
         .read = env_read,
         .lease_hold = env_lease_hold,

@@ -1,5 +1,6 @@
 #include "ha/core/crm/crm_priv.h"
 #include <string.h>
+#include "ha/core/crm/crm_invariants.h"
 
 /* The states of the cluster manager (ha.md 4), and how a round is committed. */
 
@@ -480,6 +481,8 @@ manage(Crm *crm, HaEnv *env, const HaWorld *world)
     g_free(round.status->master_node);
     round.status->master_node = g_strdup(env->node);
     round_run(&round);
+    if (env->checks_all)
+        ha_assert_no_violation(round_find_violation(&round));
     bool fully_disarmed = round.fully_disarmed;
     bool waits = round.power_runs || g_hash_table_size(round.lost) > 0;
     bool news = !says_the_same(base, round.status);
@@ -548,8 +551,8 @@ resign_if_unable(Crm *crm, HaEnv *env, const HaWorld *world)
     set_state(crm, env, CRM_WAIT_FOR_QUORUM);
 }
 
-void
-crm_step(Crm *crm, HaEnv *env)
+static void
+step(Crm *crm, HaEnv *env)
 {
     int64_t now_ms = env->now(env).boot_ms;
     const HaWorld *world = env->read(env);
@@ -572,6 +575,13 @@ crm_step(Crm *crm, HaEnv *env)
     }
     transition(crm, env, world);
     work(crm, env, world);
+}
+
+void
+crm_step(Crm *crm, HaEnv *env)
+{
+    step(crm, env);
+    ha_assert_no_violation(crm_find_violation(crm));
 }
 
 void

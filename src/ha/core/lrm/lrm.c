@@ -1,5 +1,6 @@
 #include "ha/core/lrm/lrm_priv.h"
 #include <string.h>
+#include "ha/core/lrm/lrm_invariants.h"
 
 /* The states of the local manager (ha.md 12), and what each of them does. */
 
@@ -599,8 +600,8 @@ leaves_without_cfsd(const Lrm *lrm, const HaWorld *world)
            && lrm->lease.suspended == 0 && ha_generation_none(world->local->owner);
 }
 
-void
-lrm_step(Lrm *lrm, HaEnv *env)
+static void
+step(Lrm *lrm, HaEnv *env)
 {
     const HaWorld *world = env->read(env);
 
@@ -637,6 +638,13 @@ lrm_step(Lrm *lrm, HaEnv *env)
     lrm->left = lrm->left || leaves_without_cfsd(lrm, world);
     if (lrm->left && lrm->has_lease) /* a VM did not stop: the watchdog has to reset this host */
         lrm_follow_lease(lrm, lease_loop_abandon(lrm->loop));
+}
+
+void
+lrm_step(Lrm *lrm, HaEnv *env)
+{
+    step(lrm, env);
+    ha_assert_no_violation(lrm_find_violation(lrm, env->checks_all));
 }
 
 enum { FIRST_WRITES = 10 };

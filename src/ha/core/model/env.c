@@ -576,3 +576,10 @@ ha_emit(HaEnv *env, HaEvent *event)
     env->emit(env, event);
     ha_event_free(event);
 }
+
+void
+ha_assert_no_violation(const char *violation)
+{
+    if (violation != NULL)
+        g_assertion_message(G_LOG_DOMAIN, __FILE__, __LINE__, G_STRFUNC, violation);
+}

@@ -433,6 +433,7 @@ typedef struct HaEnv HaEnv;
 struct HaEnv {
     const char *node;       /* this node's name */
     const HaTiming *timing; /* in force; may change while a lease is held (S61) */
+    bool checks_all;        /* each step also checks the expensive invariants */
 
     HaTime (*now)(HaEnv *env);
 
@@ -487,3 +488,6 @@ struct HaEnv {
 };
 
 void ha_emit(HaEnv *env, HaEvent *event); /* @event: (transfer full) */
+
+/** ha_assert_no_violation: aborts, unless @violation, which names a broken invariant, is NULL */
+void ha_assert_no_violation(const char *violation);
