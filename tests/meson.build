@@ -1,4 +1,4 @@
-# Unit tests mirror src/: tests/unit/ha/core/test_rules.c tests src/ha/core/rules.c.
+# Unit tests mirror src/: tests/unit/base/test_json.c tests src/base/json.c.
 # Each folder with tests adds itself here; a test is one executable that prints TAP.
 test_env = environment()
 test_env.set('G_DEBUG', 'fatal-criticals')
