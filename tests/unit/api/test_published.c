@@ -1,6 +1,7 @@
 #include <string.h>
 #include "api/methods.h"
 #include "api/method.h"
+#include "api/param.h"
 #include "sys/file.h"
 
 /* Rows against the published facts of the existing API (tests/golden/api): what a client of it
@@ -16,17 +17,6 @@ find_row(const char *verb, const char *path)
     for (size_t n = 0; (method = api_method_at(n)) != NULL; n++) {
         if (g_strcmp0(method->path, path) == 0 && strcmp(verbs[method->verb], verb) == 0) {
             return method;
-        }
-    }
-    return NULL;
-}
-
-static const ApiParam *
-find_param(const ApiMethod *method, const char *name)
-{
-    for (const ApiParam *param = method->params; param != NULL && param->field != NULL; param++) {
-        if (strcmp(api_param_name(param), name) == 0) {
-            return param;
         }
     }
     return NULL;
@@ -95,16 +85,19 @@ check_method(JsonObject *published)
         g_assert_cmpint(method->as_root, ==, q_json_bool(published, "root", false));
     }
     for (GList *item = names; item != NULL; item = item->next) {
-        const ApiParam *param = find_param(method, item->data);
+        ApiParam param;
         g_test_message("  %s", (char *)item->data);
-        g_assert_nonnull(param);
+        g_assert_true(api_param_for(method->params, item->data, &param));
         /* Published as optional, of which nobody can make use: a rule without an id. */
         bool needed = strcmp(item->data, "rule") == 0;
-        check_param(param, needed, q_json_object(parameters, item->data));
+        check_param(&param, needed, q_json_object(parameters, item->data));
     }
     /* What we add may be left out. */
     for (const ApiParam *param = method->params; param != NULL && param->field != NULL; param++) {
-        g_assert_true(param->optional || json_object_has_member(parameters, api_param_name(param)));
+        ApiParam row;
+        for (size_t n = 0; api_param_row(param, n, &row); n++) {
+            g_assert_true(row.optional || json_object_has_member(parameters, api_param_name(&row)));
+        }
     }
 }
 

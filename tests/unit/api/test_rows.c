@@ -4,6 +4,8 @@
 #include "api/format.h"
 #include "api/methods.h"
 #include "api/permission.h"
+#include "api/schema.h"
+#include "ha/core/model/resource.h"
 
 /* Every row of the table, whoever wrote it. */
 
@@ -63,6 +65,23 @@ test_defaults(void)
                 g_error("%s: default of %s: %s", id, api_param_name(param), why);
             }
         }
+    }
+}
+
+/* The two tests above do not look into splices. */
+static void
+test_resource_options(void)
+{
+    ApiParam param;
+
+    for (size_t n = 0; api_schema_describe(ha_resource_options, n, &param); n++) {
+        g_autofree char *text = g_strdup(param.def);
+        g_autofree char *why = NULL;
+
+        g_test_message("%s", param.field);
+        g_assert_true(param.format == NULL || api_format_is_known(param.format));
+        g_assert_true(text == NULL
+                      || api_value_check(&param, param.field, API_FROM_HTTP, &text, &why));
     }
 }
 
@@ -522,6 +541,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/rows/complete", test_complete);
     g_test_add_func("/rows/defaults", test_defaults);
+    g_test_add_func("/rows/resource-options", test_resource_options);
     g_test_add_func("/rows/unique", test_unique);
     g_test_add_func("/rows/references", test_references);
     g_test_add_func("/rows/find", test_find);
