@@ -5,7 +5,8 @@
 /*
  * /run/quorate/crm.sock, root only; messages as on cfs.sock. "world": this node's snapshot and what
  * its manager is: {node, state, master, profile, nodes, lapse_ms, snapshot (text of
- * ha/core/model/snapshot.h)}. Questions are answered by who asks, from that: a manager has better to do.
+ * ha/core/model/snapshot.h)}. Questions are answered by who asks, from that: a manager has better
+ * to do.
  */
 typedef struct CrmSocket CrmSocket;
 

@@ -4,9 +4,9 @@
 #include "ha/suspend/write_paths.h"
 
 /*
- * Freezes, moves and thaws this node's VMs for the steps of a suspension (ha/core/lrm/suspension.h).
- * One thread makes all calls. It touches only cgroups, /proc, /sys, netlink and QEMU's monitor,
- * and waits for nothing without a limit.
+ * Freezes, moves and thaws this node's VMs for the steps of a suspension
+ * (ha/core/lrm/suspension.h). One thread makes all calls. It touches only cgroups, /proc, /sys,
+ * netlink and QEMU's monitor, and waits for nothing without a limit.
  */
 typedef struct Freezer Freezer;
 

@@ -8,7 +8,8 @@ bool ha_watchdog_begin_test(Ops *ops, GError **error);
  *  the result. */
 bool ha_watchdog_run_test(Ops *ops, const char *node, GError **error);
 
-/** ha_watchdog_report: (transfer full) (nullable): what @node has published (ha/watchdog/watchdog_report.h)
+/** ha_watchdog_report: (transfer full) (nullable): what @node has published
+ * (ha/watchdog/watchdog_report.h)
  */
 JsonObject *ha_watchdog_report(CfsClient *cfs, const char *node);
 

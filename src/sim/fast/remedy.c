@@ -2,7 +2,8 @@
 #include "base/section_config.h"
 #include "sim/fast/availability.h"
 
-/* The commands that ha/core/insight/waits.c prints, as what they write to the cluster filesystem. */
+/* The commands that ha/core/insight/waits.c prints, as what they write to the cluster filesystem.
+ */
 
 static bool
 queue_line(Fast *fast, State *state, gpointer line)

@@ -1,10 +1,11 @@
 #include "sim/fast/fast_priv.h"
 
 /*
- * Suspension (S53 to S59): the steps that ha/suspend/freezer.c carries out on a real host, and invariants
- * 2 and 33 to 35 for them. A write that was not drained stays pending until its VM is resumed, its
- * socket is destroyed or its host stands still, and it arrives at the worst moment without a block.
- * So does a write in a connection that QEMU has closed, and some QEMUs get no CPU time at all.
+ * Suspension (S53 to S59): the steps that ha/suspend/freezer.c carries out on a real host, and
+ * invariants 2 and 33 to 35 for them. A write that was not drained stays pending until its VM is
+ * resumed, its socket is destroyed or its host stands still, and it arrives at the worst moment
+ * without a block. So does a write in a connection that QEMU has closed, and some QEMUs get no CPU
+ * time at all.
  */
 
 typedef enum { DISK_LOCAL, DISK_QEMU, DISK_KERNEL, DISK_UNBLOCKABLE, DISK_UNFIT } DiskKind;

@@ -1,8 +1,8 @@
 #pragma once
 #include "base/error.h"
 
-/* ha/fence.cfg as devices that can be changed one at a time. ha/core/fencing/fence.h decides which of them
- * are used. */
+/* ha/fence.cfg as devices that can be changed one at a time. ha/core/fencing/fence.h decides which
+ * of them are used. */
 typedef struct {
     char *name; /* "NAME:SUB"; ":1" is left out */
     char *agent;
