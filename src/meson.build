@@ -1,7 +1,9 @@
 # Bottom-up. A folder may include only folders listed before it.
 folders = [
   'base',
-  'cfs/core', 'cluster/core', 'guest/operation/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
+  'cfs/core', 'cluster/core', 'guest/operation/core',
+  'ha/core/model', 'ha/core/fencing', 'ha/core/rules', 'ha/core/round', 'ha/core/placement', 'ha/core/crm', 'ha/core/lrm', 'ha/core/insight', 'ha/core',
+  'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core',
   'needs', 'setup', 'sim',
   'sys',
@@ -12,7 +14,7 @@ folders = [
   'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',
   'replication/sync', 'replication/verify', 'replication/migrate', 'replication/jobs', 'replication',
-  'backup', 'stats', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
+  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha/world', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

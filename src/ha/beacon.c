@@ -3,9 +3,9 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include "ha/core/readiness.h"
-#include "ha/watchdog_client.h"
-#include "ha/watchdog_wire.h"
+#include "ha/core/model/readiness.h"
+#include "ha/watchdog/watchdog_client.h"
+#include "ha/watchdog/watchdog_wire.h"
 #include "sys/clock.h"
 
 enum { MISSED_MAX = 2 }; /* checks in a row without a response; one may be a restart */

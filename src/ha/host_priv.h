@@ -1,18 +1,18 @@
 #pragma once
 #include "cfs/client.h"
 #include "ha/beacon.h"
-#include "ha/core/retime.h"
+#include "ha/core/fencing/retime.h"
 #include "ha/health.h"
 #include "ha/host.h"
 #include "ha/jobs.h"
 #include "ha/journal.h"
 #include "ha/keeper.h"
 #include "ha/lease_thread.h"
-#include "ha/local_end.h"
-#include "ha/mirror.h"
-#include "ha/self_fences.h"
-#include "ha/watchdog_client.h"
-#include "ha/world_cache.h"
+#include "ha/suspend/local_end.h"
+#include "ha/suspend/self_fences.h"
+#include "ha/watchdog/watchdog_client.h"
+#include "ha/world/mirror.h"
+#include "ha/world/world_cache.h"
 
 struct HaHost {
     HaEnv env; /* first: the core hands it back */

@@ -9,9 +9,9 @@
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/poweroff.h"
 #include "guest/qemu/unkillable.h"
-#include "ha/commit.h"
 #include "ha/host_priv.h"
-#include "ha/world.h"
+#include "ha/world/commit.h"
+#include "ha/world/world.h"
 #include "sys/clock.h"
 #include "witness/client.h"
 

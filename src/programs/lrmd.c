@@ -1,11 +1,11 @@
 /* quorate-lrmd: the local resource manager; holds this node's lease and ends its guests in time. */
 #include <stdlib.h>
 #include "guest/node/steward.h"
-#include "ha/core/lrm.h"
+#include "ha/core/lrm/lrm.h"
 #include "ha/host.h"
 #include "ha/lrm_socket.h"
 #include "ha/outage_risks.h"
-#include "ha/storage_block.h"
+#include "ha/suspend/storage_block.h"
 #include "ops/ha/tasks.h"
 #include "sys/fd.h"
 #include "sys/log.h"

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <sys/resource.h>
 #include "base/sorted.h"
-#include "ha/core/crm.h"
-#include "ha/core/trial.h"
-#include "ha/core/view.h"
+#include "ha/core/crm/crm.h"
+#include "ha/core/insight/trial.h"
+#include "ha/core/insight/world_view.h"
 #include "sim/story.h"
 #include "sim/usage.h"
 
@@ -156,6 +156,7 @@ set_up(Plan *plan, const Story *story, GError **error)
         return false;
     plan->env = (HaEnv){
         .timing = &plan->timing,
+        .checks_all = true,
         .now = plan_now,
         .read = plan_read,
         .lease_hold = plan_lease_hold,

@@ -9,7 +9,7 @@
 #include "guest/core/drive.h"
 #include "guest/power/lifecycle.h"
 #include "guest/qemu/gate.h"
-#include "ha/core/env.h"
+#include "ha/core/model/env.h"
 #include "stats/figures.h"
 #include "stats/storages.h"
 #include "sys/clock.h"

@@ -5,8 +5,8 @@
 #include "guest/core/volumes.h"
 #include "guest/device/resources.h"
 #include "guest/operation/write.h"
-#include "ha/core/explain.h"
-#include "ha/core/view.h"
+#include "ha/core/insight/explain.h"
+#include "ha/core/placement/view.h"
 #include "ha/crm_socket.h"
 #include "ops/ha/files.h"
 

@@ -4,7 +4,7 @@
 #include "guest/operation/hold.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/process.h"
-#include "ha/core/shutdown_mode.h"
+#include "ha/core/model/shutdown_mode.h"
 #include "ops/ha/files.h"
 #include "ops/update/state.h"
 

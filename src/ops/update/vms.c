@@ -3,7 +3,7 @@
 #include <string.h>
 #include "guest/config/file.h"
 #include "guest/operation/operation.h"
-#include "ha/core/probe.h"
+#include "ha/core/model/probe.h"
 #include "ops/ha/files.h"
 #include "ops/update/request.h"
 #include "task/task.h"

@@ -1,13 +1,13 @@
 #pragma once
 #include "base/random.h"
 #include "base/sorted.h"
-#include "ha/core/crm.h"
-#include "ha/core/lrm.h"
-#include "ha/core/probe_state.h"
-#include "ha/core/proof.h"
-#include "ha/core/retime.h"
-#include "ha/core/suspension.h"
-#include "ha/core/watchdog.h"
+#include "ha/core/crm/crm.h"
+#include "ha/core/fencing/proof.h"
+#include "ha/core/fencing/retime.h"
+#include "ha/core/fencing/watchdog.h"
+#include "ha/core/lrm/lrm.h"
+#include "ha/core/lrm/suspension.h"
+#include "ha/core/model/probe_state.h"
 #include "sim/fast/fast.h"
 
 /*

@@ -2,10 +2,10 @@
 #include <time.h>
 #include "base/sorted.h"
 #include "cluster.h"
-#include "ha/core/fence.h"
-#include "ha/core/snapshot.h"
-#include "ha/core/trial.h"
-#include "ha/core/what_if.h"
+#include "ha/core/fencing/fence.h"
+#include "ha/core/insight/trial.h"
+#include "ha/core/insight/what_if.h"
+#include "ha/core/model/snapshot.h"
 
 static HaTiming timing;
 

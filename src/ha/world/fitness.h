@@ -1,0 +1,28 @@
+#pragma once
+#include "needs/needs.h"
+#include "ha/core/model/disks.h"
+#include "replication/core/sync.h"
+
+/**
+ * ha_fitness_apply:
+ * @config: of a VM; its node and run record are set
+ * @nodes: (element-type GuestNode): the cluster, sorted by name, after guest_nodes_compare()
+ * @leaves_lost_storage: its setting storage-loss is "relocate"
+ *
+ * Fills the fields of @config that say where it can go: unfit, leaves, obstacles, copies,
+ * local_disks, no_uplink, pending_error and exclusive.
+ */
+void ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
+                      bool leaves_lost_storage);
+
+/* What the cluster filesystem has on the replication of one VM. */
+typedef struct {
+    const GPtrArray *job_nodes; /* (nullable) (element-type utf8): both ends of its jobs */
+    const DataHistory *history;
+    const SyncRecord *record;                 /* (nullable) */
+    uint64_t history_version, record_version; /* of their files */
+} HaReplication;
+
+/** ha_fitness_apply_replication: after that, for a VM with copies: ranks them, and fills disks. */
+void ha_fitness_apply_replication(HaConfig *config, const GuestNeeds *needs,
+                                  const HaReplication *replication, const GPtrArray *nodes);
