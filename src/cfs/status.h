@@ -1,5 +1,6 @@
 #pragma once
 #include "base/json.h"
+#include "cfs/constants.h"
 
 /*
  * What is replicated in memory only: status keys of each node, and the cluster log. In a process
@@ -8,7 +9,6 @@
  */
 typedef struct CfsStatus CfsStatus;
 
-#define CFS_STATUS_VALUE_MAX (1024 * 1024)
 #define CFS_STATUS_KEY_MAX 255
 #define CFS_LOG_ENTRY_MAX 4096
 #define CFS_LOG_BYTES_MAX (128 * 1024)

@@ -8,8 +8,7 @@
 #include "base/property_string.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
-#include "cfs/core/tree.h"
-#include "cfs/export.h"
+#include "cfs/constants.h"
 #include "sys/file.h"
 #include "sys/process.h"
 

@@ -2,7 +2,7 @@
  * exist are created first, in updates of their own: that is safe to interrupt and to repeat. */
 #include "api/revisions/revisions_priv.h"
 #include <string.h>
-#include "cfs/core/update_priv.h"
+#include "cfs/constants.h"
 #include "cfs/queries.h"
 #include "firewall/load.h"
 #include "guest/core/config.h"

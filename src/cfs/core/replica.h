@@ -236,8 +236,6 @@ typedef struct {
 } ReplicaGrace;
 /** replica_grace: the caller frees the container `nodes`. */
 ReplicaGrace replica_grace(const Replica *replica, const Clocks *now);
-/* The wait ends when this file holds its id, as 16 hex digits. */
-#define REPLICA_GRACE_ENDED_FILE "ha/grace_ended"
 
 /** replica_follows: this node has the state of an open epoch and sees its commits, if only in
  *  memory. Without its disk it still has no quorum, and acknowledges nothing (S12). */

@@ -1,4 +1,5 @@
 #pragma once
+#include "cfs/core/constants.h"
 #include "cfs/core/version.h"
 
 /*
@@ -7,13 +8,7 @@
  * Paths are relative to the root, without leading or trailing slash; "" is the root.
  */
 
-#define TREE_FILE_MAX (1024 * 1024)        /* bytes of one file */
-#define TREE_BYTES_MAX (128 * 1024 * 1024) /* bytes of all files together */
-#define TREE_RESERVE_BYTES (8 << 20)       /* beyond that, for the status files of HA */
-#define TREE_ENTRIES_MAX (256 * 1024)      /* files and folders, the root not counted */
-#define TREE_NAME_MAX 256                  /* bytes of one name */
-#define TREE_PATH_MAX 4095                 /* bytes of a path */
-#define TREE_ROOT 0                        /* inode of the root */
+#define TREE_ROOT 0 /* inode of the root */
 
 typedef enum { TREE_DIR = 4, TREE_FILE = 8 } TreeType; /* values of the database */
 

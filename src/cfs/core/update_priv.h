@@ -1,5 +1,6 @@
 #pragma once
 #include "base/wire.h"
+#include "cfs/core/constants.h"
 #include "cfs/core/record.h"
 #include "cfs/core/tree.h"
 #include "cfs/core/update.h"
@@ -61,7 +62,6 @@ typedef enum {
 #define FORMAT_OF_DIFFS 5
 #define CHANGE_TREE_LAST CHANGE_UNLOCK
 #define UPDATE_TEXTS 5
-#define UPDATE_PARTS_MAX 1024 /* conditions, changes, ranges of a change */
 
 typedef struct {
     UpdateChangeKind kind;
@@ -98,6 +98,3 @@ Update *update_decode(QReader *reader); /* NULL: malformed */
 
 void envelope_encode(GByteArray *bytes, const UpdateEnvelope *envelope, GBytes *update);
 bool envelope_decode(GBytes *bytes, UpdateEnvelope *envelope); /* envelope->update: free it */
-
-/* Largest encoded envelope: a file of the largest size and room for names and conditions. */
-#define UPDATE_BYTES_MAX (TREE_FILE_MAX + 256 * 1024)
