@@ -6,9 +6,7 @@
 #include "base/node_condition.h"
 #include "cfs/change_counter.h"
 #include "cfs/disk_watch.h"
-#include "cfs/history.h"
 #include "cfs/vitals.h"
-#include "cfs/mount.h"
 #include "cfs/presence_keeper.h"
 #include "cfs/propagate.h"
 #include "cfs/version_keeper.h"
@@ -242,7 +240,8 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     g_autofree char *version = g_strdup_printf("%s %s", q_version(), q_commit());
     cfs_status_set_own(daemon->status, Q_VERSION_STATUS_KEY, version, NULL); /* within the limits */
     daemon->relay = cfs_relay_new(daemon->host, daemon->status);
-    daemon->history = cfs_history_new(daemon, setup->host.folder);
+    daemon->history =
+        cfs_history_new(daemon->host, daemon->virtual, daemon->corosync, setup->host.folder);
     daemon->version_keeper = cfs_version_keeper_new(daemon);
     CfsHostEvents events = { .visible = on_visible,
                              .quorum = on_quorum,
@@ -268,7 +267,13 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
         cfs_status_keep_time(daemon->status, cfs_host_boot(daemon->host));
     }
     if (setup->mountpoint != NULL) {
-        daemon->mount = cfs_mount_new(daemon, setup->mountpoint, error);
+        CfsMountSetup mount = { .path = setup->mountpoint,
+                                .host = daemon->host,
+                                .virtual = daemon->virtual,
+                                .history = daemon->history,
+                                .corosync = daemon->corosync };
+
+        daemon->mount = cfs_mount_new(&mount, error);
         if (daemon->mount == NULL) {
             return NULL;
         }

@@ -1,5 +1,7 @@
 #pragma once
+#include "cfs/history.h"
 #include "cfs/host.h"
+#include "cfs/mount.h"
 #include "cfs/relay.h"
 #include "cfs/server.h"
 #include "cfs/status.h"
@@ -9,7 +11,6 @@
 /* quorate-cfsd as a whole: everything around one host, in one main loop. */
 typedef struct CfsChangeCounter CfsChangeCounter;
 typedef struct CfsDiskWatch CfsDiskWatch;
-typedef struct CfsMount CfsMount;
 typedef struct CfsPropagate CfsPropagate;
 
 typedef struct {
@@ -19,7 +20,7 @@ typedef struct {
     CfsWatches *watches;
     CfsServer *server;
     CfsRelay *relay;
-    struct CfsHistory *history;
+    CfsHistory *history;
     struct CfsVersionKeeper *version_keeper;
     CfsChangeCounter *counter;          /* (nullable) */
     CfsMount *mount;                    /* NULL without one (tests) */

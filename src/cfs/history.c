@@ -13,7 +13,9 @@
 enum { AUTHOR_MAX_BYTES = 200 };
 
 struct CfsHistory {
-    CfsDaemon *daemon;
+    CfsHost *host;
+    CfsVirtual *virtual;
+    bool corosync;
     char *path;
     HistoryRecorder *recorder;
     ClusterCpg *group; /* NULL while alone */
@@ -76,10 +78,9 @@ recorded_key(const char *path)
 static char *
 node_name(const CfsHistory *history, uint32_t id)
 {
-    const CfsDaemon *daemon = history->daemon;
-    const char *name = id == cfs_host_node_id(daemon->host)
-                           ? cfs_host_node(daemon->host)
-                           : cfs_virtual_node_name(daemon->virtual, id);
+    const char *name = id == cfs_host_node_id(history->host)
+                           ? cfs_host_node(history->host)
+                           : cfs_virtual_node_name(history->virtual, id);
 
     return g_strdup(name != NULL ? name : "");
 }
@@ -87,7 +88,7 @@ node_name(const CfsHistory *history, uint32_t id)
 static void
 add_file(const CfsHistory *history, HistorySnapshot *snapshot, const TreeEntry *entry)
 {
-    HistoryFile file = { .path = tree_path(cfs_host_tree(history->daemon->host), entry),
+    HistoryFile file = { .path = tree_path(cfs_host_tree(history->host), entry),
                          .node = node_name(history, entry->writer),
                          .content = g_bytes_ref(entry->data),
                          .number = entry->version,
@@ -214,7 +215,7 @@ names_recorded_file(const GArray *paths)
 static void
 observe(CfsHistory *history, const GArray *paths)
 {
-    const CfsHost *host = history->daemon->host;
+    const CfsHost *host = history->host;
     const Tree *tree = cfs_host_tree(host);
     HistorySnapshot *snapshot = history_snapshot_new();
 
@@ -243,7 +244,7 @@ cfs_history_follow(CfsHistory *history, const ReplicaEffect *effect)
     static const ClusterCpgEvents events = { .view = on_view,
                                              .message = on_message,
                                              .lost = on_lost };
-    const CfsHost *host = history->daemon->host;
+    const CfsHost *host = history->host;
     const Replica *replica = cfs_host_replica(host);
     bool in_epoch = replica_quorum(replica).state == QUORUM_YES || replica_follows(replica);
 
@@ -252,7 +253,7 @@ cfs_history_follow(CfsHistory *history, const ReplicaEffect *effect)
         history->is_current &= effect == NULL;
         return;
     }
-    if (history->group == NULL && history->daemon->corosync && !replica_alone(replica)) {
+    if (history->group == NULL && history->corosync && !replica_alone(replica)) {
         history->group = cluster_cpg_new(GROUP, &events, history);
     }
     if (!history->is_current || effect == NULL || effect->visible.all) {
@@ -342,7 +343,7 @@ void
 cfs_history_update(CfsHistory *history, CfsWriter writer, Update *update, CfsOutcomeFunc done,
                    gpointer data, uint64_t *call)
 {
-    CfsHost *host = history->daemon->host;
+    CfsHost *host = history->host;
     g_autoptr(GPtrArray) keys = g_ptr_array_new_with_free_func(g_free);
 
     for (guint i = 0; i < update->changes->len; i++) {
@@ -380,10 +381,8 @@ on_flushed(gpointer request, const char *problem, gpointer data)
 }
 
 void
-cfs_op_history_flush(CfsRequest *request, gpointer daemon)
+cfs_history_flush(CfsHistory *history, CfsRequest *request)
 {
-    CfsHistory *history = ((CfsDaemon *)daemon)->history;
-
     if (history_recorder_is_full(history->recorder)) {
         on_flushed(request, "the disk does not keep up", history);
         return;
@@ -393,11 +392,13 @@ cfs_op_history_flush(CfsRequest *request, gpointer daemon)
 }
 
 CfsHistory *
-cfs_history_new(CfsDaemon *daemon, const char *directory)
+cfs_history_new(CfsHost *host, CfsVirtual *virtual, bool corosync, const char *directory)
 {
     CfsHistory *history = g_new0(CfsHistory, 1);
 
-    history->daemon = daemon;
+    history->host = host;
+    history->virtual = virtual;
+    history->corosync = corosync;
     history->path = g_build_filename(directory, HISTORY_FILE, NULL);
     history->recorder = history_recorder_new(history->path, send_message, on_flushed, history);
     return history;

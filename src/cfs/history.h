@@ -1,11 +1,15 @@
 #pragma once
-#include "cfs/daemon.h"
+#include "cfs/host.h"
+#include "cfs/server.h"
+#include "cfs/virtual.h"
 
 /* Feeds the configuration history (src/history/README.md) from cfsd's main loop. It only reads the
  * committed tree, and never delays or fails an update. */
 typedef struct CfsHistory CfsHistory;
 
-CfsHistory *cfs_history_new(CfsDaemon *daemon, const char *directory);
+/** cfs_history_new: @corosync: whether it may join a process group to reach the other nodes */
+CfsHistory *cfs_history_new(CfsHost *host, CfsVirtual *virtual, bool corosync,
+                            const char *directory);
 void cfs_history_free(CfsHistory *history); /* after the host */
 
 /** cfs_history_follow: @effect: of kind EFFECT_VISIBLE; NULL after a change of quorum */
@@ -21,4 +25,5 @@ typedef struct {
 void cfs_history_update(CfsHistory *history, CfsWriter writer, Update *update, CfsOutcomeFunc done,
                         gpointer data, uint64_t *call);
 
-void cfs_op_history_flush(CfsRequest *request, gpointer daemon);
+/** cfs_history_flush: responds to @request when the file has all that was observed so far. */
+void cfs_history_flush(CfsHistory *history, CfsRequest *request);

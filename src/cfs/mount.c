@@ -76,7 +76,7 @@ on_readable(gint fd, GIOCondition condition, gpointer data)
         }
         fuse_session_process_buf(mount->session, &mount->buffer);
     }
-    cfs_host_idle(mount->daemon->host);
+    cfs_host_idle(mount->host);
     return G_SOURCE_CONTINUE;
 }
 
@@ -198,13 +198,16 @@ open_session(CfsMount *mount, GError **error)
 }
 
 CfsMount *
-cfs_mount_new(CfsDaemon *daemon, const char *path, GError **error)
+cfs_mount_new(const CfsMountSetup *setup, GError **error)
 {
     CfsMount *mount = g_new0(CfsMount, 1);
     const struct group *group = getgrnam("www-data");
 
-    mount->daemon = daemon;
-    mount->path = g_strdup(path);
+    mount->host = setup->host;
+    mount->virtual = setup->virtual;
+    mount->history = setup->history;
+    mount->corosync = setup->corosync;
+    mount->path = g_strdup(setup->path);
     mount->gid = group != NULL ? group->gr_gid : 0;
     mount->writing = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, writing_free);
     mount->newborns = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, newborn_free);
@@ -217,8 +220,8 @@ cfs_mount_new(CfsDaemon *daemon, const char *path, GError **error)
         cfs_mount_free(mount);
         return NULL;
     }
-    clear_leftovers(path);
-    if (!check_mountpoint(path, error) || !open_session(mount, error)) {
+    clear_leftovers(mount->path);
+    if (!check_mountpoint(mount->path, error) || !open_session(mount, error)) {
         cfs_mount_free(mount);
         return NULL;
     }

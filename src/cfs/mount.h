@@ -1,5 +1,7 @@
 #pragma once
-#include "cfs/daemon.h"
+#include "cfs/history.h"
+#include "cfs/host.h"
+#include "cfs/virtual.h"
 
 /*
  * /etc/pve: FUSE's low-level interface in the main loop. Reads are answered from the visible tree;
@@ -7,9 +9,18 @@
  * keeps no name, and attributes of folders only, which it is told to forget when they change: what
  * is visible here is seen at once.
  */
+typedef struct CfsMount CfsMount;
+
+typedef struct {
+    const char *path;
+    CfsHost *host;
+    CfsVirtual *virtual;
+    CfsHistory *history; /* submits the updates, to record their authors */
+    bool corosync;       /* Corosync may be run to test a new corosync.conf */
+} CfsMountSetup;
 
 /** cfs_mount_new: unmounts what a dead predecessor left, then mounts. Serves from the main loop. */
-CfsMount *cfs_mount_new(CfsDaemon *daemon, const char *path, GError **error);
+CfsMount *cfs_mount_new(const CfsMountSetup *setup, GError **error);
 void cfs_mount_free(CfsMount *mount); /* unmounts; NULL is fine */
 
 /** cfs_mount_visible: the visible tree moved on. @mount: NULL is fine, here and below */

@@ -130,7 +130,7 @@ chmod_mode(const CfsMount *mount, const TreeEntry *entry)
 static mode_t
 without_writes(const CfsMount *mount, mode_t mode)
 {
-    return cfs_host_writable(mount->daemon->host) ? mode : mode & ~0222;
+    return cfs_host_writable(mount->host) ? mode : mode & ~0222;
 }
 
 static void
@@ -252,7 +252,7 @@ void
 mount_virtual_attr(CfsMount *mount, int index, struct stat *attr)
 {
     const VirtualEntry *entry = cfs_virtual_entry(index);
-    g_autofree char *text = cfs_virtual_text(mount->daemon->virtual, index);
+    g_autofree char *text = cfs_virtual_text(mount->virtual, index);
 
     *attr = (struct stat){ .st_ino = MOUNT_VIRTUAL_BASE + index,
                            .st_gid = mount->gid,
@@ -354,7 +354,7 @@ mount_readlink(fuse_req_t req, fuse_ino_t ino)
         fuse_reply_err(req, EINVAL);
         return;
     }
-    g_autofree char *target = cfs_virtual_text(mount->daemon->virtual, mount_virtual_index(ino));
+    g_autofree char *target = cfs_virtual_text(mount->virtual, mount_virtual_index(ino));
     fuse_reply_readlink(req, target);
 }
 
@@ -425,7 +425,7 @@ add_size(CfsMount *mount, Update *update, const TreeEntry *entry, const char *pa
         return EFBIG;
     }
     if (!mount_settle(mount, entry) && size == (off_t)tree_entry_size(entry)
-        && cfs_host_tree_is_certain(mount->daemon->host)) {
+        && cfs_host_tree_is_certain(mount->host)) {
         return 0;
     }
     int errnum = mount_guard(mount, path, NULL, 0, update); /* a part of it is no configuration */

@@ -30,7 +30,7 @@ on_interrupt(fuse_req_t req, void *data)
 {
     Interrupt *interrupt = g_new(Interrupt, 1);
 
-    *interrupt = (Interrupt){ mount_of(req)->daemon->host, (uintptr_t)data };
+    *interrupt = (Interrupt){ mount_of(req)->host, (uintptr_t)data };
     g_idle_add_full(G_PRIORITY_HIGH, on_interrupt_later, interrupt, g_free);
 }
 
@@ -70,8 +70,8 @@ mount_call(fuse_req_t req, Update *update, MountDone done, char *path, fuse_ino_
         call->fi = *fi;
     }
     call->answered = &answered;
-    cfs_history_update(call->mount->daemon->history, (CfsWriter){ .pid = fuse_req_ctx(req)->pid },
-                       update, on_outcome, call, &number);
+    cfs_history_update(call->mount->history, (CfsWriter){ .pid = fuse_req_ctx(req)->pid }, update,
+                       on_outcome, call, &number);
     if (!answered) {
         call->answered = NULL;
         mount_interruptible(req, number);
@@ -131,8 +131,8 @@ mount_guard(CfsMount *mount, const char *path, const void *data, size_t length, 
         return 0;
     }
     content = g_bytes_new(data, length);
-    if (!cfs_guard_content(mount_tree(mount), path, content, cfs_host_node(mount->daemon->host),
-                           update, &error)) {
+    if (!cfs_guard_content(mount_tree(mount), path, content, cfs_host_node(mount->host), update,
+                           &error)) {
         return mount_refused(error);
     }
     return 0;
@@ -150,7 +150,7 @@ mount_remove(fuse_req_t req, fuse_ino_t parent, const char *name)
         return;
     }
     g_autoptr(GError) error = NULL;
-    if (!cfs_guard_remove(path, cfs_host_local(mount_of(req)->daemon->host), &error)) {
+    if (!cfs_guard_remove(path, cfs_host_local(mount_of(req)->host), &error)) {
         fuse_reply_err(req, mount_refused(error));
         return;
     }
@@ -165,7 +165,7 @@ static bool
 is_backup_of_conf(const CfsMount *mount, pid_t pid, const char *from, const char *to)
 {
     return strcmp(from, CFS_GUARDED_PATH) == 0 && strcmp(to, CFS_GUARDED_PATH) != 0
-           && !cfs_host_local(mount->daemon->host) && pid == mount->root_creator
+           && !cfs_host_local(mount->host) && pid == mount->root_creator
            && strcmp(to, mount->root_created) != 0
            && tree_lookup(mount_tree(mount), mount->root_created) != NULL;
 }
@@ -176,7 +176,7 @@ add_rename(CfsMount *mount, pid_t pid, Update *update, const char *from, const c
            unsigned flags)
 {
     g_autoptr(GError) error = NULL;
-    const CfsHost *host = mount->daemon->host;
+    const CfsHost *host = mount->host;
     const TreeEntry *source = tree_lookup(mount_tree(mount), from);
 
     if (source != NULL) {

@@ -278,7 +278,7 @@ create_draft(fuse_req_t req, const struct fuse_file_info *fi)
 {
     CfsMount *mount = mount_of(req);
 
-    if (!cfs_host_writable(mount->daemon->host)) {
+    if (!cfs_host_writable(mount->host)) {
         fuse_reply_err(req, EACCES);
         return;
     }
@@ -301,8 +301,8 @@ create_behind(fuse_req_t req, Update *update, char *path, const struct fuse_file
 
     newborn->pending = true;
     newborn->path = path;
-    cfs_history_update(mount->daemon->history, (CfsWriter){ .pid = newborn->pid }, update, on_made,
-                       newborn, &newborn->number);
+    cfs_history_update(mount->history, (CfsWriter){ .pid = newborn->pid }, update, on_made, newborn,
+                       &newborn->number);
     if (!newborn->pending) {
         reply_made(req, newborn->path, &newborn->fi, newborn->errnum);
         newborn_free(newborn);

@@ -310,7 +310,7 @@ restore_emptied(Writing *writing, const TreeEntry *entry, const char *path)
     Update *update = update_new();
     update_if_version(update, path, entry->version);
     update_write(update, path, content);
-    cfs_history_update(writing->mount->daemon->history,
+    cfs_history_update(writing->mount->history,
                        (CfsWriter){ .pid = writing->pids[0], .continues = true }, update,
                        on_restored, NULL, NULL);
 }
@@ -329,7 +329,7 @@ build_flush(Writing *writing, Update **result)
     if (entry == NULL) {
         return ENOENT; /* removed meanwhile, or replaced by another file */
     }
-    if (writing->flights.length == 0 && cfs_host_tree_is_certain(mount->daemon->host)
+    if (writing->flights.length == 0 && cfs_host_tree_is_certain(mount->host)
         && write_buffer_equals(writing->buffer, entry->data)) {
         return 0;
     }
@@ -392,7 +392,7 @@ start_flight(Writing *writing, Update *update, fuse_req_t req, size_t written)
     hand_over(writing, flight->serial);
     wait_for_flights(writing, req, written);
     CfsWriter writer = { .pid = writing->pids[0], .continues = flight->serial > 1 };
-    cfs_history_update(writing->mount->daemon->history, writer, update, on_flushed, flight, NULL);
+    cfs_history_update(writing->mount->history, writer, update, on_flushed, flight, NULL);
 }
 
 /* Shells close a copy of their descriptor before anything is written to the other. An empty
@@ -589,8 +589,7 @@ mount_handle_bind(CfsMount *mount, const TreeEntry *entry, struct fuse_file_info
     }
     if ((fi->flags & O_TRUNC)
         && (tree_entry_size(entry) > 0 || handle->writing->buffer != NULL
-            || handle->writing->flights.length > 0
-            || !cfs_host_tree_is_certain(mount->daemon->host))) {
+            || handle->writing->flights.length > 0 || !cfs_host_tree_is_certain(mount->host))) {
         write_buffer_truncate(writing_buffer(handle->writing), 0);
         handle->wrote = true;
     }
@@ -616,7 +615,7 @@ open_virtual(CfsMount *mount, int index, struct fuse_file_info *fi)
         return EIO;
     }
     Handle *handle = g_new0(Handle, 1);
-    char *text = cfs_virtual_text(mount->daemon->virtual, index);
+    char *text = cfs_virtual_text(mount->virtual, index);
 
     handle->virtual_index = index;
     handle->content = g_bytes_new_take(text, strlen(text));
@@ -628,7 +627,7 @@ open_virtual(CfsMount *mount, int index, struct fuse_file_info *fi)
 static bool
 is_roots_secret(const CfsMount *mount, const TreeEntry *entry)
 {
-    return cfs_secret_is_roots(mount_tree(mount), entry, cfs_host_node(mount->daemon->host));
+    return cfs_secret_is_roots(mount_tree(mount), entry, cfs_host_node(mount->host));
 }
 
 void
@@ -645,7 +644,7 @@ mount_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         errnum = open_virtual(mount, mount_virtual_index(ino), fi);
     } else if (entry == NULL || entry->type != TREE_FILE) {
         errnum = entry == NULL ? ESTALE : EISDIR;
-    } else if ((may_write(fi->flags) && !cfs_host_writable(mount->daemon->host))
+    } else if ((may_write(fi->flags) && !cfs_host_writable(mount->host))
                || (!is_root && is_roots_secret(mount, entry))) {
         errnum = EACCES;
     } else {
@@ -709,7 +708,7 @@ mount_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t
     Writing *writing = handle->writing;
 
     if (handle->virtual_index >= 0) {
-        int errnum = cfs_virtual_write(mount->daemon->virtual, handle->virtual_index, data, size);
+        int errnum = cfs_virtual_write(mount->virtual, handle->virtual_index, data, size);
         if (errnum != 0) {
             fuse_reply_err(req, errnum);
         } else {
@@ -717,7 +716,7 @@ mount_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t
         }
         return;
     }
-    if (writing == NULL || !cfs_host_writable(mount->daemon->host)) {
+    if (writing == NULL || !cfs_host_writable(mount->host)) {
         fuse_reply_err(req, writing == NULL ? EBADF : EACCES);
         return;
     }
@@ -751,7 +750,7 @@ mount_truncate(fuse_req_t req, struct fuse_file_info *fi, off_t length)
     if (writing == NULL) {
         return EINVAL;
     }
-    if (!cfs_host_writable(writing->mount->daemon->host)) {
+    if (!cfs_host_writable(writing->mount->host)) {
         return EACCES;
     }
     if (length > TREE_FILE_MAX) {
@@ -761,7 +760,7 @@ mount_truncate(fuse_req_t req, struct fuse_file_info *fi, off_t length)
         return handle->lost_errnum;
     }
     if ((size_t)length != write_buffer_length(writing_buffer(writing)) || handle->lost_errnum != 0
-        || !cfs_host_tree_is_certain(writing->mount->daemon->host)) {
+        || !cfs_host_tree_is_certain(writing->mount->host)) {
         write_buffer_truncate(writing->buffer, length);
         handle->wrote = true;
         handle->lost_errnum = 0;

@@ -13,7 +13,10 @@
 typedef struct Newborn Newborn; /* mount_create.c */
 
 struct CfsMount {
-    CfsDaemon *daemon;
+    CfsHost *host;
+    CfsVirtual *virtual;
+    CfsHistory *history;
+    bool corosync;
     struct fuse_session *session;
     char *path;
     guint source;
@@ -73,7 +76,7 @@ mount_of(fuse_req_t req)
 static inline const Tree *
 mount_tree(const CfsMount *mount)
 {
-    return cfs_host_tree(mount->daemon->host);
+    return cfs_host_tree(mount->host);
 }
 
 /** mount_entry: the visible entry behind @ino, NULL if there is none (any more) or it is virtual */

@@ -62,6 +62,6 @@ mount_test_conf(CfsMount *mount, GBytes *content, void (*done)(int errnum, gpoin
 bool
 mount_conf_is_tested(const CfsMount *mount, GBytes *content)
 {
-    return !mount->daemon->corosync || tree_lookup(mount_tree(mount), CFS_GUARDED_PATH) == NULL
+    return !mount->corosync || tree_lookup(mount_tree(mount), CFS_GUARDED_PATH) == NULL
            || (mount->tested_conf != NULL && g_bytes_equal(mount->tested_conf, content));
 }

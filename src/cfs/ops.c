@@ -639,6 +639,12 @@ op_watch(CfsRequest *request, gpointer data)
 }
 
 /* clang-format off */
+static void
+op_history_flush(CfsRequest *request, gpointer data)
+{
+    cfs_history_flush(((CfsDaemon *)data)->history, request);
+}
+
 const CfsOp cfs_ops[] = {
     { "get",           CFS_OP_ALL,  op_get },
     { "list",          CFS_OP_ALL,  op_list },
@@ -660,7 +666,7 @@ const CfsOp cfs_ops[] = {
     { "log",           CFS_OP_ROOT, op_log },
     { "log.get",       CFS_OP_ALL,  op_log_get },
     { "token.check",   CFS_OP_ALL,  op_token_check },
-    { "history.flush", CFS_OP_ROOT, cfs_op_history_flush },
+    { "history.flush", CFS_OP_ROOT, op_history_flush },
     { "watch",         CFS_OP_ALL,  op_watch },
     { NULL,            CFS_OP_ROOT, NULL },
 };
