@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/client.h"
-#include "cfs/frame.h"
+#include "rpc/frame.h"
 
 /* For tests: a socket elsewhere than Q_CFS_SOCKET. Else as in client.h. */
 CfsClient *cfs_client_connect_path(const char *path, const char *program, GError **error);

@@ -3,10 +3,10 @@
 #include "cfs/host.h"
 #include "cfs/mount.h"
 #include "cfs/relay.h"
-#include "cfs/server.h"
 #include "cfs/status.h"
 #include "cfs/virtual.h"
 #include "cfs/watch.h"
+#include "rpc/server.h"
 
 /* quorate-cfsd as a whole: everything around one host, in one main loop. */
 typedef struct CfsChangeCounter CfsChangeCounter;

@@ -1,7 +1,7 @@
 #pragma once
 #include "cfs/host.h"
-#include "cfs/server.h"
 #include "cfs/virtual.h"
+#include "rpc/server.h"
 
 /* Feeds the configuration history (src/history/README.md) from cfsd's main loop. It only reads the
  * committed tree, and never delays or fails an update. */

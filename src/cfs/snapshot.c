@@ -1,5 +1,5 @@
 #include "cfs/snapshot.h"
-#include "cfs/frame.h"
+#include "rpc/frame.h"
 
 /* Each round lists the versions of all files at one moment, and reads those that it lacks. A list
  * carries the content of what has changed since the last one, so busy files cannot starve it. */

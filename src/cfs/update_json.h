@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/host.h"
-#include "cfs/server.h"
+#include "rpc/server.h"
 
 /**
  * cfs_update_from_request: the update that "if" and "do" of a request describe (formats:

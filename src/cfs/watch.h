@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/core/replica.h"
-#include "cfs/server.h"
+#include "rpc/server.h"
 
 /*
  * Subscriptions of peers to what becomes visible. Changes of one turn of the main loop, or those

@@ -2,10 +2,10 @@
 #include <sys/stat.h>
 #include "cfs/client.h"
 #include "cfs/client_priv.h"
-#include "cfs/server.h"
 #include "ha/core/admission.h"
 #include "ha/core/snapshot.h"
 #include "ha/readiness.h"
+#include "rpc/server.h"
 #include "sys/paths.h"
 
 enum { ASK_TIMEOUT_MS = 10000 };

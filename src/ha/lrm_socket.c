@@ -2,8 +2,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "base/sorted.h"
-#include "cfs/server.h"
 #include "ha/mirror.h"
+#include "rpc/server.h"
 
 struct LrmSocket {
     CfsServer *server;

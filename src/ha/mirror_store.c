@@ -1,9 +1,9 @@
 #include <string.h>
 #include "base/presence.h"
-#include "cfs/frame.h"
 #include "ha/core/status.h"
 #include "ha/mirror_priv.h"
 #include "needs/node.h"
+#include "rpc/frame.h"
 #include "storage/monitor.h"
 #include "storage/state.h"
 #include "sys/clock.h"

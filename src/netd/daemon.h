@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/client.h"
-#include "cfs/server.h"
+#include "rpc/server.h"
 
 /*
  * The frame of quorate-netd: one main loop, a watch on /etc/pve and the control socket. The work is

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 #include <syslog.h>
 #include <unistd.h>
-#include "cfs/frame.h"
+#include "rpc/frame.h"
 #include "storage/core/health.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/type.h"

@@ -1,9 +1,9 @@
 #include "view/view_priv.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/frame.h"
 #include "cluster/link_report.h"
 #include "guest/steward.h"
+#include "rpc/frame.h"
 #include "sys/clock.h"
 
 enum {

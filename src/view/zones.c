@@ -1,6 +1,6 @@
 #include "view/zones.h"
 #include <string.h>
-#include "cfs/frame.h"
+#include "rpc/frame.h"
 #include "sdn/core/status.h"
 #include "view/view_priv.h"
 

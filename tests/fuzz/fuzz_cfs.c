@@ -6,8 +6,8 @@
 #include "cfs/core/config.h"
 #include "cfs/core/update_priv.h"
 #include "cfs/core/wire.h"
-#include "cfs/frame.h"
 #include "fuzz.h"
+#include "rpc/frame.h"
 
 /* What other nodes, local programs and our own database give to the cluster filesystem. */
 

@@ -3,7 +3,7 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "cfs/frame.h"
+#include "rpc/frame.h"
 
 /* One message through a real socket: short, long, and what is no message. */
 

@@ -1,9 +1,9 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/client_priv.h"
-#include "cfs/server.h"
 #include "ha/keeper.h"
 #include "ha/mirror.h"
+#include "rpc/server.h"
 #include "sys/clock.h"
 
 /* A control socket that answers about leases as each case says. */

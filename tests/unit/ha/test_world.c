@@ -1,10 +1,10 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/client_priv.h"
-#include "cfs/server.h"
 #include "ha/commit.h"
 #include "ha/mirror.h"
 #include "ha/world.h"
+#include "rpc/server.h"
 #include "storage/monitor.h"
 #include "sys/clock.h"
 

@@ -1,4 +1,4 @@
-#include "cfs/frame.h"
+#include "rpc/frame.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

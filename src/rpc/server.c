@@ -1,4 +1,4 @@
-#include "cfs/server.h"
+#include "rpc/server.h"
 #include <errno.h>
 #include <glib-unix.h>
 #include <grp.h>

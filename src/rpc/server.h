@@ -1,7 +1,7 @@
 #pragma once
 #include <sys/types.h>
 #include "base/json.h"
-#include "cfs/frame.h"
+#include "rpc/frame.h"
 
 /*
  * The control socket's machinery: peers, their rights, requests and answers, notifications. What
