@@ -1,6 +1,6 @@
 #pragma once
 #include "access/core/tfa.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* Second factors where they lie: /etc/pve/priv/tfa.cfg. */
 

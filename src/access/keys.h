@@ -1,6 +1,6 @@
 #pragma once
 #include "access/core/ticket.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The cluster's ticket key: signing needs /etc/pve/priv/authkey.key (root), verifying only

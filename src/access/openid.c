@@ -6,7 +6,7 @@
 #include "access/keys.h"
 #include "access/passwords.h"
 #include "access/realms.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 

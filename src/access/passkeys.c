@@ -4,7 +4,7 @@
 #include "access/core/openid.h"
 #include "access/core/tfa.h"
 #include "access/keys.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* Passwords of realm pve (priv/shadow.cfg, "NAME:CRYPT:"; priv/shadow-changed.cfg, "NAME:TIME:")
  * and of this host's accounts. */

@@ -1,7 +1,7 @@
 #include "api/bulk.h"
 #include <string.h>
 #include "api/call.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "api/index.h"
 #include "guest/file.h"
 #include "task/list.h"

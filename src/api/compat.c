@@ -1,6 +1,6 @@
 #include "api/compat.h"
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 
 typedef enum {
     AS_STRING,

@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/property_string.h"
 #include "api/stream.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "ops/ops.h"
 #include "view/view.h"
 

@@ -1,7 +1,7 @@
 #include "api/version_gate.h"
 #include "api/param.h"
 #include "base/sorted.h"
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 
 typedef struct {
     int version;

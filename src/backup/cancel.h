@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* Ending a backup early: in its worker, from other tasks, and after the worker has died. */
 

@@ -8,7 +8,7 @@
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/report.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "storage/core/prune.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/type.h"

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/section_config.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The configuration in a backup job. The archive holds the cluster's keys, so it goes to a

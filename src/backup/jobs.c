@@ -3,7 +3,7 @@
 #include <string.h>
 #include "access/core/user_cfg.h"
 #include "base/round_trip.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "replication/core/calendar.h"
 #include "sys/paths.h"
 

@@ -1,7 +1,7 @@
 #pragma once
 #include "backup/core/job_state.h"
 #include "backup/core/selection.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "sys/file.h"
 
 /* Backup jobs in the cluster filesystem: jobs.cfg, their shared state, and the VMs to select from.

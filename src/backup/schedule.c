@@ -9,7 +9,7 @@
 #include "backup/report.h"
 #include "backup/task.h"
 #include "backup/task_note.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
 #include "sys/clock.h"

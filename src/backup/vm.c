@@ -8,7 +8,7 @@
 #include "backup/sha256.h"
 #include "backup/vm_config.h"
 #include "base/text_lines.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/operation/stored.h"
 #include "storage/core/prune.h"
 #include "storage/files.h"

@@ -2,7 +2,7 @@
 #include "base/property_string.h"
 
 /* The options of datacenter.cfg and their only parser. It is in this layer because the cluster
- * filesystem's core reads an option too. cfs/datacenter.h reads and changes the file. */
+ * filesystem's core reads an option too. cfs/client/datacenter.h reads and changes the file. */
 #define DATACENTER_FILE "datacenter.cfg"
 #define DATACENTER_DOWNTIME_MAX_S 2000 /* what QEMU accepts */
 #define DATACENTER_TAG "[a-zA-Z0-9_][a-zA-Z0-9_+.-]*"

@@ -1,5 +1,5 @@
 #include "cfs/change_counter.h"
-#include "cfs/changes.h"
+#include "cfs/client/changes.h"
 #include "cfs/ops_priv.h"
 #include "sys/log.h"
 

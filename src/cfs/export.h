@@ -1,6 +1,6 @@
 #pragma once
 #include "base/error.h"
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 
 /* The files of another cluster's config.db, for `pvecm import`. Only quorate-cfsd links SQLite, so
  * the command runs `quorate-cfsd --export` and reads its output. */

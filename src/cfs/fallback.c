@@ -1,8 +1,8 @@
 #include "cfs/fallback.h"
 #include <string.h>
 #include <sys/stat.h>
+#include "cfs/client/corosync_test.h"
 #include "cfs/core/tree.h"
-#include "cfs/corosync_test.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/votequorum.h"
 #include "sys/clock.h"

@@ -1,6 +1,6 @@
 #include "cfs/guard.h"
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "ha/core/env.h"
 #include "ha/core/resource_limits.h"

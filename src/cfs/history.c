@@ -1,7 +1,7 @@
 #include "cfs/history.h"
 #include <string.h>
+#include "cfs/client/datacenter.h"
 #include "cfs/core/update_priv.h"
-#include "cfs/datacenter.h"
 #include "cluster/cpg.h"
 #include "history/core/files.h"
 #include "history/store/recorder.h"

@@ -1,14 +1,3 @@
-# Two libraries: cfs, the client that everybody above links, and cfs-host, what quorate-cfsd is made
-# of, so that only that program loads FUSE and SQLite.
-cfs = static_library('cfs',
-  'author.c', 'cluster_version.c', 'corosync_test.c',
-  'changes.c', 'client.c', 'client_calls.c', 'client_link.c', 'client_wait.c', 'conditions.c', 'datacenter.c', 'datacenter_merge.c', 'join_record.c', 'queries.c', 'read_cache.c', 'read_optional.c', 'snapshot.c', 'txn.c',
-  dependencies: [sys_dep, rpc_dep])
-cfs_dep = declare_dependency(link_with: cfs, dependencies: [sys_dep, rpc_dep, ha_core_dep, cluster_conf_dep])
-
-# For a daemon that is a client of cfsd and serves a control socket of its own.
-cfs_server_dep = declare_dependency(dependencies: [rpc_dep, cfs_dep])
-
 if is_variable('cfs_core_dep')
   cfs_host_deps = [sys_dep, cfs_dep, witness_dep, cfs_server_dep, cfs_core_dep, cluster_conf_dep, cluster_corosync_dep, ha_core_dep,
     history_store_dep, dependency('sqlite3'), dependency('fuse3')]

@@ -1,5 +1,5 @@
 #include "cfs/mount_priv.h"
-#include "cfs/corosync_test.h"
+#include "cfs/client/corosync_test.h"
 #include "cfs/guard.h"
 #include "cluster/corosync_conf.h"
 

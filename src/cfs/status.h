@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json.h"
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 
 /*
  * What is replicated in memory only: status keys of each node, and the cluster log. In a process

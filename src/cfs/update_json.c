@@ -1,6 +1,6 @@
 #include "cfs/update_json.h"
 #include <string.h>
-#include "cfs/client_priv.h"
+#include "cfs/client/client_priv.h"
 #include "cfs/guard.h"
 
 enum { PARTS_MAX = 1024 }; /* conditions, or changes, of one update */

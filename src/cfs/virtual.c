@@ -1,6 +1,6 @@
 #include "cfs/virtual.h"
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/helper.h"
-#include "cfs/author.h"
+#include "cfs/client/author.h"
 #include "cli/command.h"
 #include "cli/commands.h"
 #include "cli/complete.h"

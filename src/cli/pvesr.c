@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "api/replication/methods.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/file.h"
 #include "replication/replica/copy_list.h"
 #include "replication/replica/diverged.h"

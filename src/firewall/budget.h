@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "firewall/core/check.h"
 
 /* Refuses changes that take a VM over its budget of rules (FW_VM_RULES_MAX), with Q_ERROR_FULL. A

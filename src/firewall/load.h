@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "firewall/core/inputs.h"
 
 /* Fills FwInputs from /etc/pve and from this host. All calls wait for cfsd. */

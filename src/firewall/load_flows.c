@@ -2,8 +2,8 @@
 #include <gio/gio.h>
 #include <netinet/in.h>
 #include <string.h>
-#include "cfs/datacenter.h"
-#include "cfs/queries.h"
+#include "cfs/client/datacenter.h"
+#include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "firewall/facts.h"
 #include "firewall/nodes.h"

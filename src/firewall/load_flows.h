@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "flows/required.h"
 
 /* Reads the sources of the list of required flows from /etc/pve and from this host. */

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "firewall/core/inputs.h"
 
 /** fw_load_sdn: replaces the vnets, sets, accepted packets and addresses that come from SDN. While

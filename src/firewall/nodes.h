@@ -1,6 +1,6 @@
 #pragma once
 #include "base/ip.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* The interfaces and addresses of the cluster's nodes. Each node's quorate-netd publishes its own;
  * those of an offline node are the last that it published. */

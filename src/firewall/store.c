@@ -1,6 +1,6 @@
 #include "firewall/store.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "firewall/core/inputs.h"
 
 /* @entries: (out): NULL if there is no such directory */

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* Parts of updates that write firewall files. Each adds its own conditions to @txn. */
 

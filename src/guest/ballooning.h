@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 #define GUEST_BALLOONING_S 10 /* between rounds */
 

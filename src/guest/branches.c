@@ -1,7 +1,7 @@
 #include "guest/branches.h"
 #include <string.h>
-#include "cfs/queries.h"
-#include "cfs/read_optional.h"
+#include "cfs/client/queries.h"
+#include "cfs/client/read_optional.h"
 
 enum { UPDATE_TRIES = 5 };
 

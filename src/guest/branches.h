@@ -1,6 +1,6 @@
 #pragma once
 #include "base/data_history.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* The data history of a replicated VM (base/data_history.h) in the cluster filesystem. */
 

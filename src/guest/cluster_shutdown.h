@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "sys/paths.h"
 
 /* What the lower layers know of a cluster shutdown (ops/shutdown). */

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/core/qemu_args.h"
 #include "guest/qmp.h"
 

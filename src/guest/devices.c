@@ -3,7 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/mapping.h"
 #include "guest/pci.h"
 #include "guest/pci_device.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/core/config.h"
 
 /** guest_devices_mapped: (transfer full): key -> GuestMapped: what the mappings that @section names

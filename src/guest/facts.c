@@ -1,7 +1,7 @@
 #include "guest/facts.h"
 #include <gio/gio.h>
 #include <string.h>
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 #include "guest/core/cpu_features.h"
 #include "guest/cpu.h"
 #include "guest/host.h"

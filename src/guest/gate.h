@@ -1,6 +1,6 @@
 #pragma once
 #include <sys/types.h>
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The gate of safety rule S41: a cgroup (v2) named by the lease generation under which a guest may

@@ -1,7 +1,7 @@
 #include "guest/history.h"
 #include <string.h>
 #include "base/section_config.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "sys/clock.h"
 
 #define HISTORY_DIR "priv/disk-history"

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/disk_history.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/core/config.h"
 
 /*

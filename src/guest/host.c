@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/core/cpu_features.h"
 #include "guest/core/cpu_model.h"
 #include "guest/core/schema.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/core/qemu_args.h"
 
 /** guest_host_look: what this node offers to a guest. Everything but @volumes, @guarded and

@@ -1,6 +1,6 @@
 #include "guest/import_hold.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/branches.h"
 #include "guest/core/drive.h"
 #include "guest/file.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Imported VMs may still run on the cluster that they came from. Until the administrator confirms

@@ -1,6 +1,6 @@
 #pragma once
 #include <sys/types.h>
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * A guest's life on this node: the same code for `qm`, the API and the LRM.

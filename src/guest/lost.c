@@ -1,5 +1,5 @@
 #include "guest/lost.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 
 bool
 guest_check_id_unused(CfsClient *cfs, uint32_t vmid, GError **error)

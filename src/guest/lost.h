@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* A VM keeps running when its file is deleted. Its run record then keeps its ID taken. */
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* VMs that have a QEMU process and do not execute, as their node has published them. */
 

@@ -1,7 +1,7 @@
 #include "guest/port_keeper.h"
 #include <glib-unix.h>
 #include <linux/rtnetlink.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/port_repair.h"
 #include "netdev/netlink.h"
 #include "sys/clock.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/port_check.h"
 #include "guest/port_record.h"
 

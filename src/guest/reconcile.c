@@ -1,5 +1,5 @@
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/gate.h"
 #include "guest/frozen.h"
 #include "guest/hook.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* The NICs of this node's running VMs, across a change of the host's network. */
 

@@ -1,6 +1,6 @@
 #include "guest/steward.h"
 #include <gio/gio.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/ballooning.h"
 #include "guest/frozen.h"
 #include "guest/import_hold.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "cfs/queries.h"
-#include "cfs/read_optional.h"
+#include "cfs/client/queries.h"
+#include "cfs/client/read_optional.h"
 #include "guest/lifecycle_priv.h"
 #include "sys/clock.h"
 #include "sys/fd.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Renews the status key by which a CRM or an LRM shows that it works (core/readiness.h). The LRM's

@@ -1,7 +1,7 @@
 #include "ha/crm_socket.h"
 #include <sys/stat.h>
-#include "cfs/client.h"
-#include "cfs/client_priv.h"
+#include "cfs/client/client.h"
+#include "cfs/client/client_priv.h"
 #include "ha/core/admission.h"
 #include "ha/core/snapshot.h"
 #include "ha/readiness.h"

@@ -5,7 +5,7 @@
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/cluster_shutdown.h"
 #include "guest/gate.h"
 #include "guest/poweroff.h"

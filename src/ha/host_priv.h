@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "ha/beacon.h"
 #include "ha/core/retime.h"
 #include "ha/health.h"

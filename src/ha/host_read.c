@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/pidfd.h>
 #include <unistd.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
 #include "guest/nfs_writes.h"

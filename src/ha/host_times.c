@@ -1,5 +1,5 @@
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "ha/host_priv.h"
 #include "ha/watchdog_report.h"
 #include "ha/world.h"

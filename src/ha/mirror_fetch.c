@@ -1,7 +1,7 @@
 #include <string.h>
 #include "base/presence.h"
-#include "cfs/changes.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/changes.h"
+#include "cfs/client/datacenter.h"
 #include "ha/core/status.h"
 #include "ha/mirror_priv.h"
 #include "needs/node.h"

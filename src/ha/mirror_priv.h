@@ -63,7 +63,7 @@ struct HaMirror {
     guint look_source, retry_source;
     guint looks;
     GHashTable
-        *stamps; /* what is polled -> uint64_t *: its stamp (cfs/changes.h) at the last poll */
+        *stamps; /* what is polled -> uint64_t *: its stamp (cfs/client/changes.h) at the last poll */
 };
 
 /* mirror_fetch.c: both only queue the requests */

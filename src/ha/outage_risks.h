@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The HA VMs that a network outage would kill instead of suspending them (S53 to S55). Only a VM's

@@ -1,6 +1,6 @@
 #include "ha/readiness.h"
 #include "base/sorted.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 enum { WAIT_MS = 2000 };
 

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "base/sorted.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
 #include "guest/core/pending.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Finds revisions in this node's copy of the configuration history. For root; needs no quorum.

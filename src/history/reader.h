@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "history/store/store.h"
 
 /** history_read: opens this node's history, with all changes that the node has seen. For root.

@@ -5,7 +5,7 @@
 #include <string.h>
 #include "access/core/user_cfg.h"
 #include "access/node_ticket.h"
-#include "cfs/clocks.h"
+#include "cfs/client/clocks.h"
 #include "cluster/host_address.h"
 #include "cluster/tunnel_bypass.h"
 #include "http/answer.h"

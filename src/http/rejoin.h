@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Corosync exits on a node that was offline while corosync.conf changed, so cfsd never learns of

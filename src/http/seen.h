@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * A write is acknowledged when a majority has it; other nodes see it a little later. So that a

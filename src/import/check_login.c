@@ -4,7 +4,7 @@
 #include "access/realms.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "import/check.h"
 #include "import/factors.h"
 

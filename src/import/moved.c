@@ -1,7 +1,7 @@
 #include "import/moved.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/file.h"
 #include "guest/import_hold.h"
 #include "replication/state/files.h"

@@ -1,7 +1,7 @@
 #include "import/placement.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/import_hold.h"
 #include "ops/cluster/tree.h"
 #include "replication/state/files.h"

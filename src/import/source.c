@@ -8,7 +8,7 @@
 #include "base/property_string.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 #include "sys/file.h"
 #include "sys/process.h"
 

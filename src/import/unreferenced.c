@@ -1,6 +1,6 @@
 #include "import/unreferenced.h"
 #include "base/json.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"

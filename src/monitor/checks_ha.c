@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/core/waits.h"

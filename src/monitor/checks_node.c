@@ -1,7 +1,7 @@
 #include "monitor/checks.h"
 #include <string.h>
 #include "base/disk_stall.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/paused.h"
 #include "storage/core/storage_cfg.h"
 

@@ -1,7 +1,7 @@
 #include "monitor/doctor.h"
 #include <string.h>
-#include "cfs/cluster_version.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/cluster_version.h"
+#include "cfs/client/datacenter.h"
 #include "backup/core/selection.h"
 #include "base/node_condition.h"
 #include "base/property_string.h"

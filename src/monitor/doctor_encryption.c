@@ -1,5 +1,5 @@
 #include "monitor/doctor_encryption.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 
 void
 doctor_check_encryption(Doctor *doctor)

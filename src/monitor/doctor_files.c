@@ -3,7 +3,7 @@
 #include <string.h>
 #include "backup/config_job.h"
 #include "backup/jobs.h"
-#include "cfs/corosync_test.h"
+#include "cfs/client/corosync_test.h"
 #include "cluster/cluster_paths.h"
 #include "guest/file.h"
 #include "history/core/diff.h"

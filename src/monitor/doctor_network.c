@@ -1,6 +1,6 @@
 #include "monitor/doctor_network.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "firewall/foreign_rules.h"
 #include "firewall/load.h"
 #include "firewall/reach.h"

@@ -1,5 +1,5 @@
 #include "monitor/doctor_ports.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/port_repair.h"
 
 void

@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include "base/section_config.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "firewall/foreign_rules.h"
 #include "guest/port_repair.h"
 #include "needs/node.h"

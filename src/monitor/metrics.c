@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <string.h>
 #include "backup/core/selection.h"
-#include "cfs/clocks.h"
-#include "cfs/conditions.h"
+#include "cfs/client/clocks.h"
+#include "cfs/client/conditions.h"
 #include "ha/core/status.h"
 #include "monitor/exposition.h"
 #include "monitor/facts.h"

@@ -1,7 +1,7 @@
 #include "netd/client.h"
 #include <unistd.h>
 #include "base/json_write.h"
-#include "cfs/client_priv.h"
+#include "cfs/client/client_priv.h"
 #include "sys/clock.h"
 
 enum { RETRY_MS = 50 };

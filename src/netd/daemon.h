@@ -1,10 +1,10 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "rpc/server.h"
 
 /*
  * The frame of quorate-netd: one main loop, a watch on /etc/pve and the control socket. The work is
- * done by modules. They may read through the waiting calls of cfs/client.h, which cfsd serves from
+ * done by modules. They may read through the waiting calls of cfs/client/client.h, which cfsd serves from
  * memory, also without quorum. They must write through cfs_client_send(): an update can take
  * seconds, and starting VMs wait for this daemon.
  */

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "firewall/core/inputs.h"
 #include "firewall/facts.h"
 #include "firewall/foreign_rules.h"

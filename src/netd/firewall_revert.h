@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Changes of firewall files that are undone unless they are confirmed in time. The state is in

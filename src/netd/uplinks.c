@@ -1,7 +1,7 @@
 #include "netd/uplinks.h"
 #include <glib-unix.h>
 #include <linux/rtnetlink.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "netdev/interfaces_file.h"
 #include "netdev/name.h"
 #include "netdev/netlink.h"

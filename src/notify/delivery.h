@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* The sender's work on the queue: routes new events, starts what is due, stores the results. */
 typedef struct NotifyDeliverer NotifyDeliverer;

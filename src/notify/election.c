@@ -1,6 +1,6 @@
 #include "notify/election.h"
 #include <inttypes.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "sys/clock.h"
 
 #define HEARTBEAT_KEY "notify-sender"

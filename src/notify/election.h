@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Chooses the one quorate-schedd that sends notifications. It publishes a heartbeat as a status

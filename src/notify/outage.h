@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The `quorum` condition. Without quorum nothing can be queued, so the node with the lowest ID in

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "notify/core/event.h"
 
 /* The way of an event into the cluster's queue, a directory with files of events. */

@@ -1,5 +1,5 @@
 #include "notify/service.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "notify/core/ha_notice.h"
 #include "notify/core/ledger.h"
 #include "notify/delivery.h"

@@ -1,6 +1,6 @@
 #include "notify/store.h"
 #include "access/core/user_cfg.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "sys/clock.h"
 
 enum { READ_TRIES = 20 };

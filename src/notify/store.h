@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "notify/core/ledger.h"
 #include "notify/core/request.h"
 

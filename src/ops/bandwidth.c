@@ -1,6 +1,6 @@
 #include "ops/bandwidth.h"
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "storage/storage.h"
 
 int64_t

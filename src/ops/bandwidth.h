@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /** bandwidth_parse: what @text, a value of `bwlimit`, sets for @operation: "migration=1024" or
  *  "default=1024". Returns: KiB/s, 0: no limit; -1: nothing is set */

@@ -1,7 +1,7 @@
 #pragma once
 #include <gio/gio.h>
 #include <stdio.h>
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * What a workflow needs from its caller: this node, cfsd, a log and a way to other nodes. The

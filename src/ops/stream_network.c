@@ -4,7 +4,7 @@
 #include <netdb.h>
 #include <string.h>
 #include "base/ip.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "cluster/tunnel_bypass.h"
 
 enum { API_PORT = 8006, CONNECT_S = 1 };

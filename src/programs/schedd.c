@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "backup/schedule.h"
-#include "cfs/read_cache.h"
+#include "cfs/client/read_cache.h"
 #include "guest/facts.h"
 #include "monitor/host_conditions.h"
 #include "monitor/observer.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "sdn/core/config.h"
 
 /* Whether VMs can use a vnet on this node. It reads the running configuration on first use, and

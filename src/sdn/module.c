@@ -1,6 +1,6 @@
 #include "sdn/module.h"
 #include <string.h>
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 #include "firewall/nodes.h"
 #include "sdn/agent.h"
 #include "sdn/node.h"

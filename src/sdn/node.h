@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "sdn/core/plan.h"
 
 /* This node's side of SDN, for any process that runs as root. */

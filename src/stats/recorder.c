@@ -1,5 +1,5 @@
 #include "stats/recorder.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/file.h"
 #include "guest/history.h"
 #include "stats/archive.h"

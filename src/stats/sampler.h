@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Takes a sample of this node and of the guests that run on it, every STATS_SAMPLE_S, and puts it

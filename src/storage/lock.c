@@ -1,6 +1,6 @@
 #include "storage/lock.h"
 #include <string.h>
-#include "cfs/client_priv.h"
+#include "cfs/client/client_priv.h"
 #include "storage/command.h"
 #include "storage/core/type.h"
 #include "sys/clock.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Watches every storage of this node: a probe every few seconds, each in a process of its own and

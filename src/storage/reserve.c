@@ -1,7 +1,7 @@
 #include "storage/reserve.h"
 #include <string.h>
 #include "base/property_string.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/plugin.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* What the monitors of the nodes (monitor.h) say of their storages. */
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "task/upid.h"
 
 #define TASK_STATUS_DIED "worker ended without result" /* it crashed or was killed */

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <syslog.h>
 #include <unistd.h>
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"

@@ -1,7 +1,7 @@
 /* The cluster's membership and options, and the files of HA. */
 #include "validate/validate_priv.h"
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "ha/core/fence.h"
 #include "ha/core/fence_edit.h"
 #include "ha/core/rules.h"

@@ -4,7 +4,7 @@
 #include "access/realms.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
-#include "cfs/snapshot.h"
+#include "cfs/client/snapshot.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/mapping.h"
 #include "notify/core/config.h"

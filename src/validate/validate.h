@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* Checks files of /etc/pve with the parsers that put them in force. Paths are relative to it. */
 

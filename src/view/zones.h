@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* The running SDN zones and each node's status of them, for the rows "sdn/NODE/ZONE". */
 typedef struct ViewZones ViewZones;

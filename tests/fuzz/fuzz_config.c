@@ -2,7 +2,7 @@
 #include "base/data_history.h"
 #include "base/property_string.h"
 #include "base/section_config.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/join_token.h"
 #include "fuzz.h"

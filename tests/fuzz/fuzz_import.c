@@ -2,7 +2,7 @@
 #include <string.h>
 #include "backup/options.h"
 #include "base/disk_history.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "fuzz.h"
 #include "guest/core/ovf.h"
 #include "import/check.h"

@@ -4,7 +4,7 @@
 #include "access/core/tfa.h"
 #include "access/core/user_cfg.h"
 #include "base/section_config.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
 #include "needs/needs.h"

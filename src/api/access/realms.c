@@ -5,7 +5,7 @@
 #include "api/access/access_priv.h"
 #include "api/access/realms.h"
 #include "base/round_trip.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 
 /* Realms: sections of domains.cfg. */
 

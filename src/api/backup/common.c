@@ -3,7 +3,7 @@
 #include "api/backup/backup_priv.h"
 #include "api/qemu/qemu_priv.h"
 #include "backup/options.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "storage/core/volume_id.h"
 
 static bool

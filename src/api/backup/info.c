@@ -2,7 +2,7 @@
 #include "api/index.h"
 #include "backup/jobs.h"
 #include "backup/vm_config.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/file.h"
 
 /* What the backup jobs cover, and what they do not. */

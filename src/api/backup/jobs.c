@@ -10,7 +10,7 @@
 #include "base/round_trip.h"
 #include "base/section_repeat.h"
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "ops/ha/files.h"
 #include "ops/vm/retained.h"
 #include "replication/core/calendar.h"

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "api/backup/config.h"
 #include "api/setup/command.h"
-#include "cfs/corosync_test.h"
+#include "cfs/client/corosync_test.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/tree.h"
 #include "api/index.h"

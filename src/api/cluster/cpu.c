@@ -3,7 +3,7 @@
 #include "api/index.h"
 #include "base/round_trip.h"
 #include "base/section_config.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/schema.h"
 #include "guest/host.h"
 

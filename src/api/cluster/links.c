@@ -1,5 +1,5 @@
 #include "api/cluster/config_priv.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "ops/cluster/tree.h"
 #include "cluster/host_address.h"
 #include "cluster/link_report.h"

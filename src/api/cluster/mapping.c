@@ -2,7 +2,7 @@
 #include <string.h>
 #include "api/index.h"
 #include "api/storage/reserved.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/mapping.h"
 #include "guest/devices.h"
 

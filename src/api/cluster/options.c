@@ -2,8 +2,8 @@
 #include <string.h>
 #include "api/compat.h"
 #include "base/property_string.h"
-#include "cfs/datacenter.h"
-#include "cfs/datacenter_merge.h"
+#include "cfs/client/datacenter.h"
+#include "cfs/client/datacenter_merge.h"
 
 static bool
 describe(size_t n, ApiParam *param)

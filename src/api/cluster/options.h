@@ -1,6 +1,6 @@
 #pragma once
 #include "api/method.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 
 /* Options of the whole cluster: /etc/pve/datacenter.cfg. */
 extern const ApiMethod *const api_cluster_options_methods[];

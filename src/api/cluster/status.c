@@ -1,8 +1,8 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
-#include "cfs/clocks.h"
-#include "cfs/cluster_version.h"
-#include "cfs/conditions.h"
+#include "cfs/client/clocks.h"
+#include "cfs/client/cluster_version.h"
+#include "cfs/client/conditions.h"
 #include "guest/import_hold.h"
 #include "import/files.h"
 #include "ops/cluster/tree.h"

@@ -1,7 +1,7 @@
 /* The commands of pve-firewall that concern only the node on which they run. */
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "cluster/corosync_conf.h"
 #include "firewall/core/nft.h"
 #include "firewall/facts.h"

@@ -2,7 +2,7 @@
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 #include "firewall/budget.h"
 #include "firewall/store.h"
 #include "netd/firewall_client.h"

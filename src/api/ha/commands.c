@@ -6,7 +6,7 @@
 #include "ops/ha/detach.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/recover.h"
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "ops/update/evacuate.h"
 #include "ops/update/state.h"
 

@@ -1,5 +1,5 @@
 #include "api/ha/faults.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/paused.h"
 
 void

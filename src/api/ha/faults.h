@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* What `ha-manager status` and `explain` show beyond the CRM's states: node conditions, and VMs
  * that are paused. The node must be online. */

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "ha/core/fence.h"
 #include "ha/core/fence_edit.h"
 #include "ops/ha/fence.h"

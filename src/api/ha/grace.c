@@ -1,6 +1,6 @@
 #include "api/ha/ha_priv.h"
 #include "api/ha/methods.h"
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 
 /* The wait for the nodes that are missing since an outage (S59): showing it, and ending it. */
 

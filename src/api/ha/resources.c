@@ -4,14 +4,14 @@
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/disks.h"
 #include "ha/core/env.h"
 #include "ha/core/order.h"
 #include "ha/core/probe.h"
 #include "ha/core/status_groups.h"
 #include "replication/replica/own_disks.h"
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
 static const char *const boolean_keys[] = { "failback", NULL };

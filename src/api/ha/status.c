@@ -5,7 +5,7 @@
 #include "api/ha/faults.h"
 #include "api/ha/ha_priv.h"
 #include "base/sorted.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/file.h"
 #include "guest/paused.h"
 #include "ha/core/ends.h"

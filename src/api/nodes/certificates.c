@@ -1,6 +1,6 @@
 #include "api/nodes/methods.h"
 #include "api/index.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "cluster/pki.h"
 #include "sys/clock.h"
 #include "sys/file.h"

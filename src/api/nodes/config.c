@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/text_lines.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/balloon.h"
 #include "guest/core/node_config.h"
 

@@ -1,7 +1,7 @@
 #include "api/nodes/disk_users.h"
 #include <string.h>
 #include "api/replication/removal.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/references.h"
 #include "guest/lifecycle.h"
 #include "storage/iscsi.h"

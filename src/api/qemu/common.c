@@ -4,7 +4,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "api/sdn/methods.h"
 #include "base/round_trip.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/mapping.h"
 #include "guest/core/drive.h"

@@ -1,10 +1,10 @@
 #include <string.h>
 #include "api/qemu/qemu_priv.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "ops/stream_network.h"
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "guest/host.h"
 #include "guest/migrate/channels.h"
 #include "guest/migrate/migrate.h"

@@ -2,8 +2,8 @@
 #include "api/bandwidth.h"
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
-#include "cfs/cluster_version.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/cluster_version.h"
+#include "cfs/client/datacenter.h"
 #include "ops/ha/failback.h"
 #include "ops/ha/migrate.h"
 

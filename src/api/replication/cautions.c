@@ -1,6 +1,6 @@
 #include "api/replication/cautions.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/drive.h"
 #include "guest/file.h"
 #include "replication/state/files.h"

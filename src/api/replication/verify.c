@@ -1,6 +1,6 @@
 #include "replication/verify/verify.h"
 #include "api/replication/methods.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "ops/stream_network.h"
 #include "replication/state/files.h"
 

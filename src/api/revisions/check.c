@@ -4,7 +4,7 @@
 #include "api/firewall/firewall_priv.h"
 #include "api/replication/removal.h"
 #include "api/storage/reserved.h"
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "firewall/budget.h"
 #include "guest/core/references.h"
 #include "ha/core/rules.h"

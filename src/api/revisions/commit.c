@@ -2,8 +2,8 @@
  * exist are created first, in updates of their own: that is safe to interrupt and to repeat. */
 #include "api/revisions/revisions_priv.h"
 #include <string.h>
-#include "cfs/constants.h"
-#include "cfs/queries.h"
+#include "cfs/client/constants.h"
+#include "cfs/client/queries.h"
 #include "firewall/load.h"
 #include "guest/core/config.h"
 #include "guest/operation/core/effect.h"

@@ -3,7 +3,7 @@
 #include "api/replication/removal.h"
 #include "api/storage/reserved.h"
 #include "api/storage/storage_priv.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/references.h"
 #include "guest/file.h"
 #include "storage/base.h"

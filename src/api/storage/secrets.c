@@ -1,7 +1,7 @@
 #include <string.h>
 #include "access/core/user_cfg.h"
 #include "api/storage/storage_priv.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "storage/core/secret.h"
 
 /* What belongs to a storage and stands elsewhere than in storage.cfg: keys, rights, pools. */

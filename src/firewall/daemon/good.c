@@ -1,7 +1,7 @@
 #include "firewall/daemon/good.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "firewall/load.h"
 #include "sys/clock.h"
 #include "sys/log.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "firewall/core/inputs.h"
 
 /* Keeps firewall/.good up to date: copies each valid file there, and removes the good version of a

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "firewall/core/inputs.h"
 
 /* Protection against a lock-out: starts the timer of an edit by hand that refuses all clients of

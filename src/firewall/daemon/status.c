@@ -2,7 +2,7 @@
 #include <string.h>
 #include <syslog.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "firewall/core/inputs.h"
 #include "needs/node.h"
 #include "netd/firewall_client.h"

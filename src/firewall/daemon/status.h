@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "firewall/core/ruleset.h"
 
 /* What this node reports about its firewall: the row of netd/firewall_client.h, the status key of

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * One bandwidth limit for all that a migration sends: its memory gets what its disks leave. A limit

@@ -1,6 +1,6 @@
 #include <string.h>
 #include <unistd.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/operation/operation.h"
 #include "sys/file.h"

@@ -1,5 +1,5 @@
 #include <signal.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/addresses.h"
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"

@@ -1,7 +1,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/history.h"

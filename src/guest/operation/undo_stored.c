@@ -1,5 +1,5 @@
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "firewall/store.h"
 #include "guest/clone.h"
 #include "guest/core/snapshot.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "base/ip.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "cluster/host_address.h"
 #include "cluster/link_flaps.h"
 #include "cluster/probe.h"

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include "access/keys.h"
-#include "cfs/cluster_version.h"
-#include "cfs/queries.h"
+#include "cfs/client/cluster_version.h"
+#include "cfs/client/queries.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/replace.h"
 #include "ops/cluster/tree.h"

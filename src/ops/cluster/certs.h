@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The files that a node and its cluster need beside guests: folders, the cluster's CA, ticket keys,

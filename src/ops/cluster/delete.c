@@ -4,7 +4,7 @@
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "base/section_config.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "cluster/quorum_status.h"

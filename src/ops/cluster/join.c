@@ -5,7 +5,7 @@
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
-#include "cfs/join_record.h"
+#include "cfs/client/join_record.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/host_address.h"
 #include "cluster/join_client.h"

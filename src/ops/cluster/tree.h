@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "cluster/corosync_conf.h"
 
 /* What the cluster operations share: corosync.conf of the tree, read and changed in order. */

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "cluster/corosync_conf.h"
 
 #define DIGEST_TEXT "detected modified configuration - file changed by other user? Try again."

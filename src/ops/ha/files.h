@@ -1,7 +1,7 @@
 #pragma once
 #include "base/section_config.h"
-#include "cfs/client.h"
-#include "cfs/queries.h"
+#include "cfs/client/client.h"
+#include "cfs/client/queries.h"
 #include "ha/core/status.h"
 
 /* The files in /etc/pve/ha, as commands and tasks read and write them. */

@@ -1,6 +1,6 @@
 #include "ops/ha/protect.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/cluster_shutdown.h"
 #include "guest/disks.h"
 #include "guest/file.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* To which nodes HA VMs can fail over, recorded before a change in order to warn after it. */
 typedef struct HaProtection HaProtection;

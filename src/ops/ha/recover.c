@@ -1,5 +1,5 @@
 #include "ops/ha/recover.h"
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/request.h"

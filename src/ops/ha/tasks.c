@@ -1,7 +1,7 @@
 #include "ops/ha/tasks.h"
 #include <unistd.h>
 #include "backup/cancel.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/frozen.h"
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"

@@ -1,6 +1,6 @@
 #include "ops/ha/times.h"
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "ha/mirror.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"

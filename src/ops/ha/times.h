@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "ha/core/timing.h"
 
 /* The HA times in force on each node, and those that the settings call for. */

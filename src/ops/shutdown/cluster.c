@@ -1,6 +1,6 @@
 #include "ops/shutdown/cluster.h"
 #include "base/sorted.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "ops/ha/files.h"
 #include "sys/clock.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/cluster_shutdown.h"
 #include "ops/shutdown/order.h"
 

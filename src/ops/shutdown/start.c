@@ -1,7 +1,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/cancel.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/core/node_config.h"
 #include "guest/onboot.h"
 #include "ops/ha/files.h"

@@ -1,5 +1,5 @@
 #include "ops/update/control.h"
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include <string.h>
 #include "ops/ha/request.h"
 #include "ops/shutdown/local.h"

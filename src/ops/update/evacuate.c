@@ -1,6 +1,6 @@
 #include "ops/update/evacuate.h"
 #include <string.h>
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "ha/core/env.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"

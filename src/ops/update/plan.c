@@ -1,6 +1,6 @@
 #include "ops/update/plan.h"
 #include <string.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "ha/core/planned_move.h"
 #include "ops/ha/files.h"
 #include "ops/shutdown/plan.h"

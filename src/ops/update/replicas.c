@@ -1,7 +1,7 @@
 #include "ops/update/replicas.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/file.h"
 #include "monitor/facts.h"
 #include "ops/update/request.h"

@@ -1,6 +1,6 @@
 #include "ops/update/service.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "ops/shutdown/local.h"
 #include "ops/update/node.h"
 #include "ops/update/state.h"

@@ -1,6 +1,6 @@
 #include "ops/update/state.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "notify/notify.h"
 #include "sys/clock.h"
 #include "sys/log.h"

@@ -1,7 +1,7 @@
 #include "ops/vm/config.h"
 #include <crypt.h>
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/core/drive.h"
 #include "guest/core/machine.h"
 #include "guest/core/pending.h"

@@ -1,5 +1,5 @@
 #include "ops/vm/destroy.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "firewall/retire_set.h"
 #include "firewall/store.h"
 #include "backup/jobs.h"

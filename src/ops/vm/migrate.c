@@ -1,8 +1,8 @@
 #include "ops/vm/migrate.h"
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include <string.h>
-#include "cfs/cluster_version.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/cluster_version.h"
+#include "cfs/client/datacenter.h"
 #include "guest/cluster_shutdown.h"
 #include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"

@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/lifecycle.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "ops/ops.h"
 
 /* The source's side of a migration. */

@@ -1,6 +1,6 @@
 #include "ops/vm/obstacles.h"
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/addresses.h"
 #include "guest/cpu.h"
 #include "guest/hardware.h"

@@ -3,7 +3,7 @@
 #include "backup/core/selection.h"
 #include "base/property_string.h"
 #include "base/round_trip.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 
 #define RETAINED_DIR "retained-settings"
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/section_config.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The settings of a VM's deleted HA resource and replication jobs that Proxmox VE does not have.

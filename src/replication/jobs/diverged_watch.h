@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* What quorate-schedd does with this node's diverged data (diverged.h). Both need quorum. */
 

@@ -1,8 +1,8 @@
 #include "replication/jobs/job_status.h"
 #include <string.h>
 #include "base/property_string.h"
-#include "cfs/constants.h"
-#include "cfs/queries.h"
+#include "cfs/client/constants.h"
+#include "cfs/client/queries.h"
 #include "guest/branches.h"
 #include "ha/core/copies.h"
 #include "replication/replica/copy_reports.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "replication/core/job.h"
 
 /* The state of replication jobs, for the API, the status key and the monitor (core/job_health.h).

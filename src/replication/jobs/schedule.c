@@ -3,8 +3,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "base/text_lines.h"
-#include "cfs/datacenter.h"
-#include "cfs/queries.h"
+#include "cfs/client/datacenter.h"
+#include "cfs/client/queries.h"
 #include "guest/import_hold.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"

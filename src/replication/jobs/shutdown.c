@@ -1,7 +1,7 @@
 #include "replication/jobs/shutdown.h"
 #include <gio/gio.h>
-#include "cfs/datacenter.h"
-#include "cfs/queries.h"
+#include "cfs/client/datacenter.h"
+#include "cfs/client/queries.h"
 #include "guest/branches.h"
 #include "guest/resources.h"
 #include "replication/state/files.h"

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/data_history.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* All copies of a VM's local disks in the cluster, as their nodes have last reported them. */
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The status keys in which the nodes describe their copies (status.h, diverged.h). Status keys are

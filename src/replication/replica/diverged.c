@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/release.h"

@@ -1,7 +1,7 @@
 #include "replication/replica/inspect.h"
 #include <string.h>
 #include <unistd.h>
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "guest/branches.h"
 #include "guest/operation/operation.h"
 #include "guest/sync.h"

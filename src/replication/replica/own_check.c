@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/import_hold.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"

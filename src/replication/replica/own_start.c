@@ -1,5 +1,5 @@
 #include "replication/replica/own_start.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/branches.h"
 #include "guest/record.h"
 #include "guest/sync.h"

@@ -1,7 +1,7 @@
 #include "replication/replica/status.h"
 #include <string.h>
 #include <unistd.h>
-#include "cfs/constants.h"
+#include "cfs/client/constants.h"
 #include "guest/lifecycle.h"
 #include "needs/needs.h"
 #include "guest/file.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include <gio/gio.h>
 #include "base/data_position.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/migrate/pace.h"
 #include "guest/operation/operation.h"
 #include "replication/core/job.h"

@@ -1,4 +1,4 @@
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "replication/source/run_priv.h"
 #include "replication/state/report.h"
 #include "replication/state/verify_record.h"

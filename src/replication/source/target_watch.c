@@ -1,5 +1,5 @@
 #include "replication/source/target_watch.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/operation/operation.h"
 #include "replication/state/files.h"
 #include "replication/state/flush_lock.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/changes.h"
 #include "guest/file.h"
 #include "replication/core/mode.h"

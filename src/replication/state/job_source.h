@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* A job follows its VM: the node that has the VM becomes the job's source in replication.cfg. */
 typedef struct {

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "sys/file.h"
 
 /* After a migration, the source keeps its disks until the target confirms that it owns them. A note

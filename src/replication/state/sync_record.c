@@ -1,7 +1,7 @@
 #include "replication/state/sync_record.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/file.h"
 #include "replication/state/files.h"
 #include "sys/clock.h"

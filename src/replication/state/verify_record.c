@@ -1,6 +1,6 @@
 #include "replication/state/verify_record.h"
-#include "cfs/queries.h"
-#include "cfs/read_optional.h"
+#include "cfs/client/queries.h"
+#include "cfs/client/read_optional.h"
 #include "replication/state/files.h"
 
 enum { MARKER_MAX_BYTES = 64 };

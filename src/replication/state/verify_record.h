@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "replication/core/verification.h"
 #include "sys/file.h"
 #include "sys/paths.h"

@@ -1,8 +1,8 @@
 #include "replication/sync/sync_session.h"
 #include <string.h>
 #include <unistd.h>
-#include "cfs/datacenter.h"
-#include "cfs/queries.h"
+#include "cfs/client/datacenter.h"
+#include "cfs/client/queries.h"
 #include "guest/copy.h"
 #include "replication/state/call.h"
 #include "replication/source/capture.h"

@@ -1,6 +1,6 @@
 #include "replication/sync/sync_start.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/operation/operation.h"
 #include "replication/state/files.h"
 #include "replication/state/sync_record.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 #include <unistd.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/snapshot.h"
 #include "replication/state/files.h"
 #include "replication/replica/own_check.h"

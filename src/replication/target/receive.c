@@ -2,7 +2,7 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "cluster/host_address.h"
 #include "guest/file.h"
 #include "guest/history.h"

@@ -1,5 +1,5 @@
 #include <string.h>
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "guest/file.h"
 #include "replication/replica/diverged.h"
 #include "replication/replica/diverged_keep.h"

@@ -1,5 +1,5 @@
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/target/receive_priv.h"

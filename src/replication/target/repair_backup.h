@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* A verification cannot tell which side is damaged, so the target saves the blocks that a repair
  * overwrites. Only an administrator reads them. */

@@ -1,5 +1,5 @@
 #include "replication/verify/verify_schedule.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/file.h"
 #include "replication/state/files.h"
 #include "replication/verify/verify.h"

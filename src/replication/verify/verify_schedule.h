@@ -1,6 +1,6 @@
 #pragma once
 #include <gio/gio.h>
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* Starts the verifications of `verify-schedule`, one at a time on each node. They take none of the
  * slots of replication runs. */

@@ -1,7 +1,7 @@
 #include "api/bind.h"
 #include "api/call.h"
 #include "api/compat.h"
-#include "cfs/datacenter_merge.h"
+#include "cfs/client/datacenter_merge.h"
 #include "guest/core/node_config.h"
 #include "ops/vm/retained.h"
 

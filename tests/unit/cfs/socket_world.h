@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client_priv.h"
+#include "cfs/client/client_priv.h"
 
 /*
  * The control socket from both ends: a real daemon of one node in the main loop (without mount and

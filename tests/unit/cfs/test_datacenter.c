@@ -1,4 +1,4 @@
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 
 static void
 test_datacenter(void)

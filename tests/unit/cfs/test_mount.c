@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
-#include "cfs/client_priv.h"
+#include "cfs/client/client_priv.h"
 #include "cfs/daemon.h"
 
 /* A real mount of a real daemon of one node; the calls come from another thread. */

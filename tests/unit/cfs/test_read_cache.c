@@ -1,5 +1,5 @@
-#include "cfs/client_link.h"
-#include "cfs/read_cache.h"
+#include "cfs/client/client_link.h"
+#include "cfs/client/read_cache.h"
 #include "socket_world.h"
 
 /* Returns: how many requests reading all of it took */

@@ -1,6 +1,6 @@
 #include <string.h>
 #include <unistd.h>
-#include "cfs/client_priv.h"
+#include "cfs/client/client_priv.h"
 #include "ha/keeper.h"
 #include "ha/mirror.h"
 #include "rpc/server.h"

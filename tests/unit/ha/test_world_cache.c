@@ -1,4 +1,4 @@
-#include "cfs/client_priv.h"
+#include "cfs/client/client_priv.h"
 #include "ha/core/snapshot.h"
 #include "ha/mirror_priv.h"
 #include "ha/world_cache.h"

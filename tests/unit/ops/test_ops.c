@@ -1,6 +1,6 @@
 #include <signal.h>
 #include "../replication/place.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/import_hold.h"
 #include "guest/operation/operation.h"
 #include "ops/bandwidth.h"

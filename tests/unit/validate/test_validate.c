@@ -1,5 +1,5 @@
 #include <string.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "ha/core/fence.h"
 #include "ha/core/fence_edit.h"
 #include "validate/validate.h"

@@ -1,4 +1,4 @@
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 
 char *
 cfs_read_or_empty(CfsClient *client, const char *path, uint64_t *version, GError **error)

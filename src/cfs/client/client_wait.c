@@ -1,6 +1,6 @@
 #include <poll.h>
-#include "cfs/client_link.h"
-#include "cfs/read_cache.h"
+#include "cfs/client/client_link.h"
+#include "cfs/client/read_cache.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/format_version.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * The committed cluster version (base/format_version.h). Code that wants to use an option, stored

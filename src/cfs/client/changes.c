@@ -1,4 +1,4 @@
-#include "cfs/changes.h"
+#include "cfs/client/changes.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/mman.h>

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Change counters that quorate-cfsd keeps in a shared file, so that a daemon that polls need not

@@ -1,4 +1,4 @@
-#include "cfs/corosync_test.h"
+#include "cfs/client/corosync_test.h"
 #include <string.h>
 #include "sys/process.h"
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/datacenter_cfg.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "cluster/corosync_conf.h"
 #include "ha/core/env.h"
 

@@ -1,5 +1,5 @@
-#include "cfs/read_optional.h"
-#include "cfs/queries.h"
+#include "cfs/client/read_optional.h"
+#include "cfs/client/queries.h"
 
 bool
 cfs_read_optional(CfsClient *cfs, const char *path, char **text, uint64_t *version, GError **error)

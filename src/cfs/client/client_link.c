@@ -1,9 +1,9 @@
-#include "cfs/client_link.h"
+#include "cfs/client/client_link.h"
 #include <errno.h>
 #include <glib-unix.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "cfs/author.h"
+#include "cfs/client/author.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/file.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /** cfs_members_with_clocks: (transfer full): the response to "members", with each node's "clock" */
 static inline JsonObject *

@@ -1,4 +1,4 @@
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 #include "base/error.h"
 
 enum { RISE_POLLS_MAX = 100, RISE_POLL_US = 20 * 1000 };

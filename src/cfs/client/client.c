@@ -1,4 +1,4 @@
-#include "cfs/client_link.h"
+#include "cfs/client/client_link.h"
 #include "sys/loop.h"
 #include "sys/paths.h"
 

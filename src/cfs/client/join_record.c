@@ -1,7 +1,7 @@
-#include "cfs/join_record.h"
+#include "cfs/client/join_record.h"
 #include <string.h>
 #include <unistd.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/join_token.h"

@@ -1,12 +1,12 @@
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include <string.h>
 #include "base/property_string.h"
 #include "base/round_trip.h"
 #include "base/section_config.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
-#include "cfs/datacenter_merge.h"
-#include "cfs/queries.h"
+#include "cfs/client/datacenter_merge.h"
+#include "cfs/client/queries.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "rpc/frame.h"
 
 /* For tests: a socket elsewhere than Q_CFS_SOCKET. Else as in client.h. */

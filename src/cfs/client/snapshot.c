@@ -1,4 +1,4 @@
-#include "cfs/snapshot.h"
+#include "cfs/client/snapshot.h"
 #include "rpc/frame.h"
 
 /* Each round lists the versions of all files at one moment, and reads those that it lacks. A list

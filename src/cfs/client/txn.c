@@ -1,5 +1,5 @@
-#include "cfs/client.h"
-#include "cfs/client_priv.h"
+#include "cfs/client/client.h"
+#include "cfs/client/client_priv.h"
 #include <string.h>
 
 struct CfsTxn {

@@ -1,5 +1,5 @@
-#include "cfs/conditions.h"
-#include "cfs/client_link.h"
+#include "cfs/client/conditions.h"
+#include "cfs/client/client_link.h"
 
 bool
 cfs_client_set_relay(CfsClient *client, bool relay)

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/node_condition.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* Publishing and reading node conditions (base/node_condition.h) through quorate-cfsd. */
 

@@ -1,8 +1,8 @@
-#include "cfs/read_cache.h"
+#include "cfs/client/read_cache.h"
 #include <string.h>
 #include "base/property_string.h"
-#include "cfs/changes.h"
-#include "cfs/client_link.h"
+#include "cfs/client/changes.h"
+#include "cfs/client/client_link.h"
 
 enum { CACHE_MAX_BYTES = 8 * 1024 * 1024, FILE_MAX_BYTES = 256 * 1024 };
 

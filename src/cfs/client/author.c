@@ -1,4 +1,4 @@
-#include "cfs/author.h"
+#include "cfs/client/author.h"
 
 struct CfsAuthor {
     char *user, *command, *task;

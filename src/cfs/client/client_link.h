@@ -1,6 +1,6 @@
 #pragma once
-#include "cfs/changes.h"
-#include "cfs/client_priv.h"
+#include "cfs/client/changes.h"
+#include "cfs/client/client_priv.h"
 
 /* A client from within, for the files of it: its connection, and what waits for answers. */
 

@@ -1,6 +1,6 @@
 #pragma once
 #include "base/json.h"
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /*
  * Responses to waiting calls that only read, kept for a whole process while cfsd's change counters

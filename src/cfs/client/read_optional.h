@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /** cfs_read_optional: unlike cfs_read_or_empty(), it tells a missing file from an empty one.
  *  @text: (out) (transfer full): NULL if the file is missing. @version: (out) (optional) */

@@ -1,7 +1,7 @@
-#include "cfs/datacenter_merge.h"
+#include "cfs/client/datacenter_merge.h"
 #include <string.h>
 #include "base/text_lines.h"
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 
 /* The keys that Proxmox VE has. Every other key of these options is Quorate's, so a new one needs
  * no entry. Source: Proxmox VE documentation, datacenter.cfg. */
