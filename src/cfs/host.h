@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/core/replica.h"
-#include "cfs/store.h"
+#include "cfs/store/store.h"
 
 /*
  * The core in the real world: gives replica_step() its inputs (groups, flag, clocks, requests,

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include "cfs/export.h"
 #include "cfs/serve.h"
-#include "cfs/store.h"
+#include "cfs/store/export.h"
+#include "cfs/store/store.h"
 #include "sys/fd.h"
 #include "sys/log.h"
 #include "sys/paths.h"

@@ -1,6 +1,6 @@
 #include <sqlite3.h>
 #include <unistd.h>
-#include "cfs/export.h"
+#include "cfs/store/export.h"
 
 #define TREE                                                                                       \
     "CREATE TABLE tree (inode INTEGER PRIMARY KEY, parent, type, name, data);"                     \

@@ -5,7 +5,7 @@
 #include <unistd.h>
 #include "base/random.h"
 #include "cfs/core/replica.h"
-#include "cfs/store_priv.h"
+#include "cfs/store/store_priv.h"
 #include "sys/file.h"
 
 /* The database: what was written is what is loaded, also after a crash at any point of replacing

@@ -1,4 +1,4 @@
-#include "cfs/store_reserve.h"
+#include "cfs/store/store_reserve.h"
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <stdint.h>

@@ -1,6 +1,6 @@
 #pragma once
 #include <sqlite3.h>
-#include "cfs/store.h"
+#include "cfs/store/store.h"
 
 /* One open database file, without thread: what store.c and its tests share. */
 typedef struct StoreFile StoreFile;

@@ -1,4 +1,4 @@
-#include "cfs/store_vfs.h"
+#include "cfs/store/store_vfs.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <glib.h>

@@ -1,4 +1,4 @@
-#include "cfs/export.h"
+#include "cfs/store/export.h"
 #include <errno.h>
 #include <gio/gio.h>
 #include <sqlite3.h>
@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "cfs/core/tree.h"
-#include "cfs/store.h"
-#include "cfs/store_chunks.h"
+#include "cfs/store/store.h"
+#include "cfs/store/store_chunks.h"
 
 /* STEPS_MAX, in instructions of SQLite, stops a query that a damaged table makes endless. */
 enum { DATABASE_MAX_BYTES = 1 << 30, ROW_MAX_BYTES = 2 * TREE_FILE_MAX, STEPS_MAX = 200000000 };

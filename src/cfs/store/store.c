@@ -1,5 +1,5 @@
-#include "cfs/store.h"
-#include "cfs/store_priv.h"
+#include "cfs/store/store.h"
+#include "cfs/store/store_priv.h"
 #include <sched.h>
 #include <sys/stat.h>
 #include <unistd.h>

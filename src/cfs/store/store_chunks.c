@@ -1,4 +1,4 @@
-#include "cfs/store_chunks.h"
+#include "cfs/store/store_chunks.h"
 #include <string.h>
 
 enum {

@@ -1,4 +1,4 @@
-#include "cfs/store_priv.h"
+#include "cfs/store/store_priv.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -7,9 +7,9 @@
 #include <time.h>
 #include <unistd.h>
 #include "base/wire.h"
-#include "cfs/store_chunks.h"
-#include "cfs/store_reserve.h"
-#include "cfs/store_vfs.h"
+#include "cfs/store/store_chunks.h"
+#include "cfs/store/store_reserve.h"
+#include "cfs/store/store_vfs.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/record.h"
