@@ -5,8 +5,8 @@
 #include <unistd.h>
 #include "base/node_condition.h"
 #include "cfs/change_counter.h"
-#include "cfs/disk_watch.h"
-#include "cfs/vitals.h"
+#include "cfs/host/disk_watch.h"
+#include "cfs/host/vitals.h"
 #include "cfs/presence_keeper.h"
 #include "cfs/propagate.h"
 #include "cfs/version_keeper.h"

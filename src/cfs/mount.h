@@ -1,7 +1,7 @@
 #pragma once
-#include "cfs/history.h"
-#include "cfs/host.h"
-#include "cfs/virtual.h"
+#include "cfs/host/history.h"
+#include "cfs/host/host.h"
+#include "cfs/host/virtual.h"
 
 /*
  * /etc/pve: FUSE's low-level interface in the main loop. Reads are answered from the visible tree;

@@ -2,8 +2,8 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include "cfs/guard.h"
-#include "cfs/history.h"
+#include "cfs/host/guard.h"
+#include "cfs/host/history.h"
 #include "sys/log.h"
 
 /* Changes of names, and how a request waits for the core. */

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "cfs/guard.h"
-#include "cfs/history.h"
+#include "cfs/host/guard.h"
+#include "cfs/host/history.h"
 
 /*
  * Making a file. The kernel holds the folder's lock until CREATE is answered. Were it answered only

@@ -2,9 +2,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include "cfs/guard.h"
-#include "cfs/history.h"
-#include "cfs/secret.h"
+#include "cfs/host/guard.h"
+#include "cfs/host/history.h"
+#include "cfs/host/secret.h"
 #include "cfs/writing.h"
 #include "sys/log.h"
 

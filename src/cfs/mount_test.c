@@ -1,6 +1,6 @@
 #include "cfs/mount_priv.h"
 #include "cfs/client/corosync_test.h"
-#include "cfs/guard.h"
+#include "cfs/host/guard.h"
 #include "cluster/corosync_conf.h"
 
 /* Corosync's own check of an edited corosync.conf. The main loop must not wait for it. */

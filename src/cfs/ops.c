@@ -1,12 +1,12 @@
 #include "cfs/daemon.h"
 #include <string.h>
 #include "base/text_lines.h"
-#include "cfs/history.h"
+#include "cfs/host/history.h"
 #include "cfs/ops_priv.h"
 #include "cfs/version_keeper.h"
-#include "cfs/secret.h"
+#include "cfs/host/secret.h"
 #include "cfs/update_json.h"
-#include "cfs/vitals.h"
+#include "cfs/host/vitals.h"
 #include "sys/clock.h"
 
 /*

@@ -1,4 +1,4 @@
-#include "cfs/host_priv.h"
+#include "cfs/host/host_priv.h"
 #include "cfs/ops_priv.h"
 #include "sys/log.h"
 #include "witness/client.h"

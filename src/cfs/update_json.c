@@ -1,7 +1,7 @@
 #include "cfs/update_json.h"
 #include <string.h>
 #include "cfs/client/client_priv.h"
-#include "cfs/guard.h"
+#include "cfs/host/guard.h"
 
 enum { PARTS_MAX = 1024 }; /* conditions, or changes, of one update */
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/host.h"
+#include "cfs/host/host.h"
 #include "rpc/server.h"
 
 /**

@@ -3,7 +3,7 @@
 
 /*
  * The disk that holds the daemons' records and logs may be full or may hang. quorate-cfsd watches
- * it (cfs/disk_watch.h), and these functions let the other processes get by.
+ * it (cfs/host/disk_watch.h), and these functions let the other processes get by.
  */
 
 typedef enum { Q_DISK_WORKS, Q_DISK_HANGS, Q_DISK_FAILS } QDiskState; /* a full disk works */

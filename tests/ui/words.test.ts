@@ -72,7 +72,7 @@ test('every state that the API gives a service has a shape and a word', () => {
 
 test('what is retold of the manager is what its source says', () => {
     const files = ['event_sentence', 'explain', 'explain_state', 'explain_lrm', 'planned_move', 'waits', 'what_if', 'view', 'admission', 'outcome', 'failover_time', 'disks', 'ends', 'group_plan'].map((name) => `ha/core/${name}.c`);
-    const code = [...files, 'ha/core/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/vitals.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
+    const code = [...files, 'ha/core/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
         .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
         .join()
         .replace(/"\s+"/g, '');

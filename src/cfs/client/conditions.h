@@ -21,7 +21,7 @@ JsonObject *cfs_conditions_arguments(const char *source, const GPtrArray *condit
  * cfs_client_set_relay:
  *
  * For the clients that take VMs off this node or report its faults. While its database cannot be
- * written, another node commits their updates (cfs/relay.h), and they see quorum if that is
+ * written, another node commits their updates (cfs/host/relay.h), and they see quorum if that is
  * possible.
  *
  * Returns: the previous setting

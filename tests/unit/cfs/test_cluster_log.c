@@ -1,5 +1,5 @@
 #include <string.h>
-#include "cfs/cluster_log.h"
+#include "cfs/host/cluster_log.h"
 
 static JsonObject *
 entry(ClusterLog *log, const char *node, int64_t time_s, const char *message)

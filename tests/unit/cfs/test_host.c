@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
-#include "cfs/virtual.h"
+#include "cfs/host/virtual.h"
 
 /* One node's daemon without its front ends: what it makes of the database that it finds. */
 

@@ -1,6 +1,6 @@
 #include <string.h>
-#include "cfs/status.h"
-#include "cfs/status_pack.h"
+#include "cfs/host/status.h"
+#include "cfs/host/status_pack.h"
 
 /* Node "new" has just joined, and learns the names of the others later than their messages. */
 

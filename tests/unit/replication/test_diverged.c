@@ -1,5 +1,5 @@
 #include "replication/replica/diverged.h"
-#include "cfs/status.h"
+#include "cfs/host/status.h"
 #include "place.h"
 #include "replication/replica/diverged_expiry.h"
 #include "replication/replica/diverged_keep.h"

@@ -1,4 +1,4 @@
-#include "cfs/secret.h"
+#include "cfs/host/secret.h"
 #include <string.h>
 
 /* clang-format off */

@@ -1,4 +1,4 @@
-#include "cfs/status_pack.h"
+#include "cfs/host/status_pack.h"
 #include <gio/gio.h>
 #include <string.h>
 

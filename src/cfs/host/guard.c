@@ -1,4 +1,4 @@
-#include "cfs/guard.h"
+#include "cfs/host/guard.h"
 #include <string.h>
 #include "cfs/client/datacenter.h"
 #include "cluster/corosync_conf.h"

@@ -1,4 +1,4 @@
-#include "cfs/virtual.h"
+#include "cfs/host/virtual.h"
 #include <string.h>
 #include "cfs/client/datacenter.h"
 #include "sys/clock.h"

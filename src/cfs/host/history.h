@@ -1,6 +1,6 @@
 #pragma once
-#include "cfs/host.h"
-#include "cfs/virtual.h"
+#include "cfs/host/host.h"
+#include "cfs/host/virtual.h"
 #include "rpc/server.h"
 
 /* Feeds the configuration history (src/history/README.md) from cfsd's main loop. It only reads the

@@ -1,7 +1,7 @@
 #pragma once
 #include <gio/gio.h>
-#include "cfs/host.h"
-#include "cfs/host_shown.h"
+#include "cfs/host/host.h"
+#include "cfs/host/host_shown.h"
 #include "cluster/cpg.h"
 #include "cluster/partial_partition.h"
 #include "cluster/votequorum.h"

@@ -1,4 +1,4 @@
-#include "cfs/history.h"
+#include "cfs/host/history.h"
 #include <string.h>
 #include "cfs/client/datacenter.h"
 #include "cfs/core/update_priv.h"

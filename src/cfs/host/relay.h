@@ -1,6 +1,6 @@
 #pragma once
-#include "cfs/host.h"
-#include "cfs/status.h"
+#include "cfs/host/host.h"
+#include "cfs/host/status.h"
 
 /*
  * A node that cannot write its database acknowledges no update (S12), but its VMs must be able to

@@ -1,4 +1,4 @@
-#include "cfs/host_priv.h"
+#include "cfs/host/host_priv.h"
 #include <string.h>
 #include "cluster/corosync_conf.h"
 #include "cluster/link_guard.h"

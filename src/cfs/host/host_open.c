@@ -1,7 +1,7 @@
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
-#include "cfs/host_priv.h"
+#include "cfs/host/host_priv.h"
 #include "cluster/corosync_conf.h"
 #include "sys/clock.h"
 #include "sys/file.h"

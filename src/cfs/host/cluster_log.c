@@ -1,4 +1,4 @@
-#include "cfs/cluster_log.h"
+#include "cfs/host/cluster_log.h"
 #include <string.h>
 
 enum { SHOWN_BY_DEFAULT = 50 };

@@ -1,6 +1,6 @@
 #pragma once
-#include "cfs/host.h"
-#include "cfs/status.h"
+#include "cfs/host/host.h"
+#include "cfs/host/status.h"
 
 /*
  * Publishes the node condition "cannot-write" while the database or the daemons' records are on a

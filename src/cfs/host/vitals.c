@@ -1,8 +1,8 @@
-#include "cfs/vitals.h"
+#include "cfs/host/vitals.h"
 #include <fcntl.h>
 #include <gio/gio.h>
 #include <unistd.h>
-#include "cfs/host_priv.h"
+#include "cfs/host/host_priv.h"
 #include "cluster/link_guard.h"
 #include "ha/core/readiness.h"
 #include "sys/clock.h"

@@ -1,6 +1,6 @@
 #include <errno.h>
 #include <unistd.h>
-#include "cfs/host_priv.h"
+#include "cfs/host/host_priv.h"
 #include "sys/file.h"
 #include "sys/log.h"
 

@@ -1,4 +1,4 @@
-#include "cfs/relay.h"
+#include "cfs/host/relay.h"
 #include <string.h>
 #include "base/node_condition.h"
 #include "cfs/core/update_priv.h"

@@ -1,12 +1,12 @@
-#include "cfs/status.h"
+#include "cfs/host/status.h"
 #include <string.h>
 #include <unistd.h>
 #include "base/node_condition.h"
 #include "base/sorted.h"
-#include "cfs/cluster_log.h"
-#include "cfs/status_backlog.h"
-#include "cfs/status_pack.h"
-#include "cfs/timekeeper.h"
+#include "cfs/host/cluster_log.h"
+#include "cfs/host/status_backlog.h"
+#include "cfs/host/status_pack.h"
+#include "cfs/host/timekeeper.h"
 #include "cluster/cpg.h"
 #include "sys/clock.h"
 #include "sys/log.h"

@@ -1,5 +1,5 @@
-#include "cfs/status_backlog.h"
-#include "cfs/cluster_log.h"
+#include "cfs/host/status_backlog.h"
+#include "cfs/host/cluster_log.h"
 
 struct StatusBacklog {
     GHashTable *keys; /* key → its newest message */

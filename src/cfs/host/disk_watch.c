@@ -1,4 +1,4 @@
-#include "cfs/disk_watch.h"
+#include "cfs/host/disk_watch.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

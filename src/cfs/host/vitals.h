@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/disk_watch.h"
+#include "cfs/host/disk_watch.h"
 
 /*
  * Renews the status key that shows what this cfsd could contribute to a failover: whether its

@@ -1,9 +1,9 @@
-#include "cfs/host.h"
+#include "cfs/host/host.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <unistd.h>
-#include "cfs/host_priv.h"
+#include "cfs/host/host_priv.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/log_queue.h"

@@ -1,4 +1,4 @@
-#include "cfs/host_shown.h"
+#include "cfs/host/host_shown.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>

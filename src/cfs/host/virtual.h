@@ -1,6 +1,6 @@
 #pragma once
-#include "cfs/host.h"
-#include "cfs/status.h"
+#include "cfs/host/host.h"
+#include "cfs/host/status.h"
 #include "cluster/corosync_conf.h"
 
 /*

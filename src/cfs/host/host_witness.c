@@ -1,4 +1,4 @@
-#include "cfs/host_priv.h"
+#include "cfs/host/host_priv.h"
 #include <gio/gio.h>
 #include <string.h>
 #include "sys/clock.h"

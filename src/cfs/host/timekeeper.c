@@ -1,4 +1,4 @@
-#include "cfs/timekeeper.h"
+#include "cfs/host/timekeeper.h"
 #include "base/node_condition.h"
 #include "cluster/core/clocks.h"
 #include "sys/clock.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/status.h"
+#include "cfs/host/status.h"
 
 /*
  * The cluster's log: the newest entries of all nodes, at most 128 KiB, sorted by time, node and
