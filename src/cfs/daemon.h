@@ -1,10 +1,10 @@
 #pragma once
+#include "cfs/fuse/mount.h"
 #include "cfs/host/history.h"
 #include "cfs/host/host.h"
 #include "cfs/host/relay.h"
 #include "cfs/host/status.h"
 #include "cfs/host/virtual.h"
-#include "cfs/mount.h"
 #include "cfs/watch.h"
 #include "rpc/server.h"
 

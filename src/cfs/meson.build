@@ -1,6 +1,5 @@
 cfsd_layers += static_library('cfs-daemon',
-  'change_counter.c', 'daemon.c', 'fallback.c', 'mount.c', 'mount_attr.c', 'mount_change.c', 'mount_create.c',
-  'mount_file.c', 'mount_test.c', 'ops.c', 'ops_lease.c', 'ops_witness.c', 'presence_keeper.c', 'propagate.c',
-  'serve.c', 'update_json.c', 'version_keeper.c', 'watch.c', 'writing.c',
+  'change_counter.c', 'daemon.c', 'fallback.c', 'ops.c', 'ops_lease.c', 'ops_witness.c', 'presence_keeper.c',
+  'propagate.c', 'serve.c', 'update_json.c', 'version_keeper.c', 'watch.c',
   dependencies: cfsd_deps)
 cfs_host_dep = declare_dependency(link_with: cfsd_layers, dependencies: cfsd_deps)

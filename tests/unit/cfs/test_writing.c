@@ -1,7 +1,7 @@
 #include <string.h>
 #include "base/random.h"
 #include "cfs/core/update_priv.h"
-#include "cfs/writing.h"
+#include "cfs/fuse/writing.h"
 
 /* What one writer does to a file, against a plain array that does the same; and whether the patch
  * that comes out of it, applied to the base, gives that array. */

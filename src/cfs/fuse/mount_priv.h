@@ -2,7 +2,7 @@
 #define FUSE_USE_VERSION 314
 #include <fuse3/fuse_lowlevel.h>
 #include <gio/gio.h>
-#include "cfs/mount.h"
+#include "cfs/fuse/mount.h"
 
 /* Inode numbers: those of the tree, moved by one because FUSE's root is 1 and the tree's is 0;
  * far above them files that were made here, and virtual entries. Inodes of the tree are never used

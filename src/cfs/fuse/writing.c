@@ -1,4 +1,4 @@
-#include "cfs/writing.h"
+#include "cfs/fuse/writing.h"
 #include <string.h>
 
 typedef struct {

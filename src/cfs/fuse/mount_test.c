@@ -1,4 +1,4 @@
-#include "cfs/mount_priv.h"
+#include "cfs/fuse/mount_priv.h"
 #include "cfs/client/corosync_test.h"
 #include "cfs/host/guard.h"
 #include "cluster/corosync_conf.h"

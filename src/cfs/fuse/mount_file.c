@@ -1,11 +1,11 @@
-#include "cfs/mount_priv.h"
+#include "cfs/fuse/mount_priv.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include "cfs/fuse/writing.h"
 #include "cfs/host/guard.h"
 #include "cfs/host/history.h"
 #include "cfs/host/secret.h"
-#include "cfs/writing.h"
 #include "sys/log.h"
 
 /*

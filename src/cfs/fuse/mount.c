@@ -1,5 +1,5 @@
-#include "cfs/mount.h"
-#include "cfs/mount_priv.h"
+#include "cfs/fuse/mount.h"
+#include "cfs/fuse/mount_priv.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <glib-unix.h>

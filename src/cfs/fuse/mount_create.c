@@ -1,4 +1,4 @@
-#include "cfs/mount_priv.h"
+#include "cfs/fuse/mount_priv.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
