@@ -8,7 +8,7 @@ folders = [
   'lab',
   'history/core', 'history/store',
   'rpc', 'netdev', 'cluster', 'witness',
-  'cfs/client', 'cfs/store', 'cfs/host', 'cfs/fuse', 'cfs',
+  'cfs/client', 'cfs/store', 'cfs/host', 'cfs/fuse', 'cfs/daemon', 'cfs',
   'history', 'flows', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'block', 'guest', 'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',
   'replication/sync', 'replication/verify', 'replication/migrate', 'replication/jobs', 'replication',

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include "cfs/serve.h"
+#include "cfs/daemon/serve.h"
 #include "cfs/store/export.h"
 #include "cfs/store/store.h"
 #include "sys/fd.h"

@@ -1,7 +1,7 @@
 #include "socket_world.h"
 #include <glib/gstdio.h>
 #include <unistd.h>
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 
 typedef struct {
     char *folder;

@@ -1,6 +1,6 @@
 #include <string.h>
-#include "cfs/daemon.h"
-#include "cfs/propagate.h"
+#include "cfs/daemon/daemon.h"
+#include "cfs/daemon/propagate.h"
 
 static void
 on_outcome(const CfsOutcome *outcome, gpointer data)

@@ -7,7 +7,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 #include "cfs/client/client_priv.h"
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 
 /* A real mount of a real daemon of one node; the calls come from another thread. */
 

@@ -1,6 +1,6 @@
 #include <glib-unix.h>
 #include <unistd.h>
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 #include "sys/paths.h"
 
 /* cfsd of one node, without mount and Corosync, for a test that has a place of its own (place.h).

@@ -1,6 +1,6 @@
-#include "cfs/change_counter.h"
 #include "cfs/client/changes.h"
-#include "cfs/ops_priv.h"
+#include "cfs/daemon/change_counter.h"
+#include "cfs/daemon/ops_priv.h"
 #include "sys/log.h"
 
 struct CfsChangeCounter {

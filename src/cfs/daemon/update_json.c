@@ -1,4 +1,4 @@
-#include "cfs/update_json.h"
+#include "cfs/daemon/update_json.h"
 #include <string.h>
 #include "cfs/client/client_priv.h"
 #include "cfs/host/guard.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 
 /*
  * The tree's corosync.conf to the host, where Corosync reads it: written when it is newer than the

@@ -1,11 +1,11 @@
 #pragma once
+#include "cfs/daemon/watch.h"
 #include "cfs/fuse/mount.h"
 #include "cfs/host/history.h"
 #include "cfs/host/host.h"
 #include "cfs/host/relay.h"
 #include "cfs/host/status.h"
 #include "cfs/host/virtual.h"
-#include "cfs/watch.h"
 #include "rpc/server.h"
 
 /* quorate-cfsd as a whole: everything around one host, in one main loop. */

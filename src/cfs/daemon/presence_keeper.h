@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 
 /*
  * The part of quorate-cfsd that keeps this node's record of base/presence.h, and publishes it. It

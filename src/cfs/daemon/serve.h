@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 
 /** cfs_into_background: the parent does not return: it exits 0 when the child serves, else 1.
  *  Returns: in the child: what cfs_serve() needs, or -1 */

@@ -1,5 +1,5 @@
-#include "cfs/version_keeper.h"
-#include "cfs/change_counter.h"
+#include "cfs/daemon/version_keeper.h"
+#include "cfs/daemon/change_counter.h"
 #include "sys/log.h"
 #include "sys/version.h"
 

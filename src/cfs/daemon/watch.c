@@ -1,4 +1,4 @@
-#include "cfs/watch.h"
+#include "cfs/daemon/watch.h"
 #include <string.h>
 
 enum {

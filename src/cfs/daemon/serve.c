@@ -1,4 +1,4 @@
-#include "cfs/serve.h"
+#include "cfs/daemon/serve.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

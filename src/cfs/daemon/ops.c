@@ -1,11 +1,11 @@
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 #include <string.h>
 #include "base/text_lines.h"
 #include "cfs/host/history.h"
-#include "cfs/ops_priv.h"
-#include "cfs/version_keeper.h"
+#include "cfs/daemon/ops_priv.h"
+#include "cfs/daemon/version_keeper.h"
 #include "cfs/host/secret.h"
-#include "cfs/update_json.h"
+#include "cfs/daemon/update_json.h"
 #include "cfs/host/vitals.h"
 #include "sys/clock.h"
 

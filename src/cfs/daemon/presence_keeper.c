@@ -1,4 +1,4 @@
-#include "cfs/presence_keeper.h"
+#include "cfs/daemon/presence_keeper.h"
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "cfs/fallback.h"
+#include "cfs/daemon/fallback.h"
 #include <string.h>
 #include <sys/stat.h>
 #include "cfs/client/corosync_test.h"

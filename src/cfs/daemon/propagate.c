@@ -1,9 +1,9 @@
-#include "cfs/propagate.h"
+#include "cfs/daemon/propagate.h"
 #include <gio/gio.h>
 #include <string.h>
 #include <unistd.h>
 #include "cfs/core/config.h"
-#include "cfs/fallback.h"
+#include "cfs/daemon/fallback.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/votequorum.h"
 #include "sys/file.h"

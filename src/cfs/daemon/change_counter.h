@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 
 /* cfsd's side of changes.h. Without the file, clients send all their requests. */
 

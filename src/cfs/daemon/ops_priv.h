@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 
 /** cfs_op_refuse: responds to @request with an error. */
 void cfs_op_refuse(CfsRequest *request, QError code, const char *format, ...) G_GNUC_PRINTF(3, 4);

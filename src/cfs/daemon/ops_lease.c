@@ -1,6 +1,6 @@
 #include <string.h>
-#include "cfs/ops_priv.h"
-#include "cfs/update_json.h"
+#include "cfs/daemon/ops_priv.h"
+#include "cfs/daemon/update_json.h"
 
 /* The lease operations of the control socket. Formats: docs/internals/cfs-socket.md. */
 

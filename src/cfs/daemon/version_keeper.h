@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/daemon.h"
+#include "cfs/daemon/daemon.h"
 
 /*
  * The part of quorate-cfsd that raises the cluster version, and logs the nodes that are too old.

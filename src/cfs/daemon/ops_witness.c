@@ -1,5 +1,5 @@
+#include "cfs/daemon/ops_priv.h"
 #include "cfs/host/host_priv.h"
-#include "cfs/ops_priv.h"
 #include "sys/log.h"
 #include "witness/client.h"
 
