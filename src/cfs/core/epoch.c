@@ -475,6 +475,8 @@ may_stand(Replica *r, const Config *config, Epoch epoch, bool by_witness)
 {
     ConfigWeight weight = epoch_weigh(r, config, is_considered, 0);
 
+    if (epoch.number <= r->promised.number)
+        return false; /* next_number() has used a damaged STATE */
     return by_witness ? weight == CONFIG_HALF && epoch.number >= next_number(r)
                       : weight == CONFIG_MORE && epoch.number == next_number(r);
 }
