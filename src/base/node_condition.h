@@ -6,9 +6,9 @@
  * notifications, /metrics and `pvecm doctor` all read this one list.
  *
  * A node finds its own conditions. Each source on it (a daemon or a check) publishes its part with
- * cfs_conditions_publish() (cfs/client/conditions.h), and quorate-cfsd merges the parts into the status
- * key NODE_CONDITIONS_KEY. Status keys are kept in memory and need neither a disk nor quorum. A
- * node of an older version has no such key, and therefore no conditions.
+ * cfs_conditions_publish() (cfs/client/conditions.h), and quorate-cfsd merges the parts into the
+ * status key NODE_CONDITIONS_KEY. Status keys are kept in memory and need neither a disk nor
+ * quorum. A node of an older version has no such key, and therefore no conditions.
  */
 #define NODE_CONDITIONS_KEY "conditions"
 #define NODE_CONDITIONS_SOURCE_PREFIX "conditions/"

@@ -62,8 +62,8 @@ struct HaMirror {
     uint64_t epoch;
     guint look_source, retry_source;
     guint looks;
-    GHashTable
-        *stamps; /* what is polled -> uint64_t *: its stamp (cfs/client/changes.h) at the last poll */
+    GHashTable *stamps; /* what is polled -> uint64_t *: its stamp (cfs/client/changes.h) at the
+                           last poll */
 };
 
 /* mirror_fetch.c: both only queue the requests */

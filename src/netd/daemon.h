@@ -4,9 +4,9 @@
 
 /*
  * The frame of quorate-netd: one main loop, a watch on /etc/pve and the control socket. The work is
- * done by modules. They may read through the waiting calls of cfs/client/client.h, which cfsd serves from
- * memory, also without quorum. They must write through cfs_client_send(): an update can take
- * seconds, and starting VMs wait for this daemon.
+ * done by modules. They may read through the waiting calls of cfs/client/client.h, which cfsd
+ * serves from memory, also without quorum. They must write through cfs_client_send(): an update can
+ * take seconds, and starting VMs wait for this daemon.
  */
 typedef struct Netd Netd;
 
