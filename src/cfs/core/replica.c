@@ -1,6 +1,7 @@
 #include "cfs/core/replica.h"
 #include <stdarg.h>
 #include <string.h>
+#include "cfs/core/invariants.h"
 #include "cfs/core/replica_priv.h"
 
 /* The one entry: inputs are handed to the part that they concern, effects gathered. */
@@ -110,6 +111,7 @@ replica_new(const ReplicaSetup *setup, GError **error)
     r->incarnation = setup->incarnation;
     r->serial = r->incarnation >> 24; /* so that no answer to an earlier process here is for us */
     r->local_edit = setup->local_edit;
+    r->check_all_invariants = setup->check_all_invariants;
     r->format = FORMAT_VERSION;
     r->quorum = QUORUM_NO;
     r->why = g_strdup("just started");
@@ -563,6 +565,8 @@ take_input(Replica *r, const ReplicaInput *input)
 void
 replica_step(Replica *r, const ReplicaInput *input, GArray *effects)
 {
+    ReplicaBefore before = replica_before_step(r, effects);
+
     g_string_chunk_clear(r->texts);
     r->effects = effects;
     r->now = input->now;
@@ -570,6 +574,8 @@ replica_step(Replica *r, const ReplicaInput *input, GArray *effects)
     drain_loop(r);
     show(r);
     r->effects = NULL;
+    r->steps++;
+    g_assert_cmpstr(replica_broken_invariant(r, &before, effects), ==, NULL);
 }
 
 int64_t

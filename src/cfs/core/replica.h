@@ -46,6 +46,7 @@ typedef struct {
     bool suspect;    /* an earlier process of this boot met a write error and did not get over it */
     bool local_edit; /* `-l`: alone whatever corosync.conf says; the database gets a new id (S6) */
     Digest shown; /* the last replica_shown() of an earlier process of this boot; zero: unknown */
+    bool check_all_invariants; /* false: only the cheap ones (invariants.h) */
     /* What the store loaded. Root and row 0 not among the entries. */
     GPtrArray *entries; /* TreeEntry *, any order; borrowed */
     uint64_t version;   /* of row 0 */

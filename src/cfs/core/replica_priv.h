@@ -308,6 +308,8 @@ struct Replica {
     Clocks now;
     GArray *effects; /* of the present step */
     bool started;
+    bool check_all_invariants;
+    uint64_t steps;
 
     /* state */
     State *accepted, *visible;

@@ -456,6 +456,7 @@ cfs_host_new(const CfsHostSetup *setup, GError **error)
     host->suspect_path = g_strdup(setup->suspect_path);
     host->shown_fd = cfs_shown_open(setup->shown_path);
     host->local = setup->local;
+    host->check_all_invariants = setup->check_all_invariants;
     host->corosync = setup->corosync && !setup->local;
     host->call_ms = setup->call_ms > 0 ? setup->call_ms : CALL_MS;
     host->calls = g_hash_table_new(g_int64_hash, g_int64_equal);

@@ -26,7 +26,8 @@ typedef struct {
     int call_ms;        /* how long a call may wait; 0: 10 s */
     /* Exists while the disk is bad, and goes with the boot (S16); NULL: not kept (tests). */
     const char *suspect_path;
-    const char *shown_path; /* of host_shown.h, also for this boot only; NULL: not kept */
+    const char *shown_path;    /* of host_shown.h, also for this boot only; NULL: not kept */
+    bool check_all_invariants; /* as in ReplicaSetup */
 } CfsHostSetup;
 
 /**

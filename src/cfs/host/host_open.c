@@ -90,6 +90,7 @@ start_core(CfsHost *host, const CfsLoaded *loaded, GError **error)
         .local_edit = host->local,
         .suspect = host->suspect_path != NULL && access(host->suspect_path, F_OK) == 0,
         .shown = cfs_shown_read(host->shown_fd),
+        .check_all_invariants = host->check_all_invariants,
         .entries = loaded->entries,
         .version = loaded->version,
         .writer = loaded->writer,

@@ -31,6 +31,7 @@ struct CfsHost {
     int64_t note_retry_ms;
     uint32_t node_id;
     bool local;
+    bool check_all_invariants;
     bool corosync;
     bool ending;
     int call_ms;

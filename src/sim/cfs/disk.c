@@ -244,6 +244,7 @@ sim_disk_load(SimNode *node, GError **error)
             .seed = q_random_id(&node->world->random),
             .suspect = disk->poisoned,
             .shown = node->shown,
+            .check_all_invariants = true,
             .join = entries->len == 0 && rows->len == 0,
             .entries = entries,
             .version = disk->figures.version,

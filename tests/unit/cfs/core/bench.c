@@ -116,6 +116,7 @@ start(Bench *bench)
                                                   .boot = "boot-1",
                                                   .incarnation = 1000 + bench->starts,
                                                   .seed = bench->starts,
+                                                  .check_all_invariants = true,
                                                   .entries = entries,
                                                   .version = bench->figures.version,
                                                   .writer = bench->figures.writer,

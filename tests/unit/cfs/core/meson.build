@@ -1,4 +1,4 @@
-foreach name : ['alone', 'config', 'lease', 'records', 'sender', 'tree', 'updates', 'version', 'wake', 'wire']
+foreach name : ['alone', 'config', 'invariants', 'lease', 'records', 'sender', 'tree', 'updates', 'version', 'wake', 'wire']
   test('cfs-core-' + name,
     executable('test-cfs-core-' + name, 'test_' + name + '.c', 'bench.c',
       kwargs: test_build, dependencies: cfs_core_dep),

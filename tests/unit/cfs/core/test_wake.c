@@ -89,6 +89,7 @@ test_write_begins(void)
     assert_sleeps(bench); /* all of the beginning is written */
     uint64_t last_token = r->last_token;
     int64_t from_ms = bench->now_ms;
+    r->check_all_invariants = false; /* no message has delivered this item */
     coming->position = r->plan->item + 1;
     coming->parts = g_array_new(FALSE, FALSE, sizeof(ItemPart));
     g_queue_push_tail(&r->plan->items, coming);
