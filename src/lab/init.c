@@ -178,8 +178,9 @@ on_child(int fd, GIOCondition condition, gpointer data)
 static void
 clean_environment(const char *program_dir)
 {
-    static const char *const kept[] = { "ASAN_OPTIONS", "UBSAN_OPTIONS", "LSAN_OPTIONS", "G_DEBUG",
-                                        "G_MESSAGES_DEBUG" };
+    static const char *const kept[] = { "ASAN_OPTIONS",     "UBSAN_OPTIONS",
+                                        "LSAN_OPTIONS",     "G_DEBUG",
+                                        "G_MESSAGES_DEBUG", "QUORATE_CHECK_INVARIANTS" };
     g_autofree char *path = g_strdup_printf("PATH=%s:/usr/local/sbin:/usr/local/bin:/usr/sbin:"
                                             "/usr/bin:/sbin:/bin",
                                             program_dir);

@@ -40,6 +40,8 @@ if [ -z "${QUORATE_TESTBED:-}" ] && [ "$(dirname "$0")" -ef "$(dirname "${BASH_S
 fi
 # The sanitizer's search for leaks never ends in a process whose children get PIDs of their own: who boots a host.
 export ASAN_OPTIONS=detect_leaks=0
+# The daemons also check their expensive invariants, except in a benchmark.
+[ "$(dirname "$0")" -ef "$(dirname "${BASH_SOURCE[0]}")/../../bench" ] || export QUORATE_CHECK_INVARIANTS=1
 
 lab() { "$QUORATE_LAB" --lab "$LAB_NAME" "$@"; }
 on() { local node=$1; shift; lab exec "$node" -- "$@" < /dev/null; }
