@@ -1,5 +1,6 @@
 #include "replication/core/replica.h"
 #include <string.h>
+#include "replication/core/invariants.h"
 
 static const char *const state_names[] = { "empty", "idle", "receive", "apply", "promoted" };
 /* Earlier releases refuse this state, and so take no half-written image for a replica. */
@@ -303,6 +304,20 @@ replica_image_since(const char *mark, const char *found)
 
 /* ------------------------------------------------------------------ moves */
 
+static bool
+is_consistent(const Replica *replica)
+{
+    return replica_record_broken_invariant(replica) == NULL;
+}
+
+static void
+assert_invariants(const Replica *replica, bool was_consistent)
+{
+    if (was_consistent) {
+        g_assert_cmpstr(replica_record_broken_invariant(replica), ==, NULL);
+    }
+}
+
 ReplicaDuty
 replica_duty(const Replica *replica)
 {
@@ -334,6 +349,7 @@ replica_add_partial(Replica *replica, const char *volid)
 void
 replica_lose(Replica *replica, const char *volid)
 {
+    bool was_consistent = is_consistent(replica);
     g_autofree char *name = g_strdup(volid); /* which may be of a list that loses it */
 
     take_out(replica->now.volumes, name);
@@ -342,14 +358,18 @@ replica_lose(Replica *replica, const char *volid)
         take_out(replica->next.volumes, name);
     }
     replica_add_partial(replica, name);
+    assert_invariants(replica, was_consistent);
 }
 
 void
 replica_regain(Replica *replica, const char *volid)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_IDLE);
     g_ptr_array_add(replica->now.volumes, g_strdup(volid));
     take_out(replica->partial, volid);
+    assert_invariants(replica, was_consistent);
 }
 
 /* Images are named after the guest: two records may speak of the same one. */
@@ -367,6 +387,8 @@ has_written_over(const Replica *replica, const Replica *old)
 void
 replica_inherit(Replica *replica, const Replica *old)
 {
+    bool was_consistent = is_consistent(replica);
+
     /* Found images must not become parts, which are overwritten without a comparison. */
     if (old->state == REPLICA_PROMOTED
         || (old->found && (replica->state != REPLICA_EMPTY || replica->partial->len > 0))) {
@@ -397,11 +419,14 @@ replica_inherit(Replica *replica, const Replica *old)
     for (guint i = 0; old->now.volumes != NULL && i < old->now.volumes->len; i++) {
         replica_add_partial(replica, old->now.volumes->pdata[i]);
     }
+    assert_invariants(replica, was_consistent);
 }
 
 void
 replica_begin(Replica *replica, const char *source, GPtrArray *volumes)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_EMPTY || replica->state == REPLICA_IDLE);
     g_free(replica->source);
     replica->source = g_strdup(source);
@@ -411,6 +436,7 @@ replica_begin(Replica *replica, const char *source, GPtrArray *volumes)
         replica_add_partial(replica, volumes->pdata[i]);
     }
     replica->state = REPLICA_RECEIVE;
+    assert_invariants(replica, was_consistent);
 }
 
 void
@@ -442,9 +468,12 @@ replica_staged(const Replica *replica, const char *volid)
 void
 replica_begin_undo(Replica *replica, GPtrArray *volids)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_RECEIVE && replica->undo == NULL);
     replica->undo = copy_volumes(volids);
     replica->in_session = true;
+    assert_invariants(replica, was_consistent);
 }
 
 bool
@@ -456,27 +485,35 @@ replica_needs_undo(const Replica *replica, const char *volid)
 void
 replica_dropped(Replica *replica)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_RECEIVE);
     replica->in_session = replica->in_session && replica->undo == NULL;
     g_clear_pointer(&replica->undo, g_ptr_array_unref);
     generation_clear(&replica->next);
     replica->state = replica->now.seq > 0 ? REPLICA_IDLE : REPLICA_EMPTY;
+    assert_invariants(replica, was_consistent);
 }
 
 void
 replica_complete(Replica *replica, int64_t seq, const char *id, int64_t time_s)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_RECEIVE);
     g_clear_pointer(&replica->undo, g_ptr_array_unref);
     replica->next.seq = seq;
     replica->next.id = g_strdup(id);
     replica->next.time_s = time_s;
     replica->state = REPLICA_APPLY;
+    assert_invariants(replica, was_consistent);
 }
 
 void
 replica_applied(Replica *replica)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_APPLY);
     ReplicaGeneration old = replica->now;
 
@@ -496,6 +533,7 @@ replica_applied(Replica *replica)
         replica_add_partial(replica, old.volumes->pdata[i]);
     }
     generation_clear(&old);
+    assert_invariants(replica, was_consistent);
 }
 
 void
@@ -537,8 +575,11 @@ replica_session(const Replica *replica)
 void
 replica_promote(Replica *replica)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_IDLE || replica->state == REPLICA_PROMOTED);
     replica->state = REPLICA_PROMOTED;
+    assert_invariants(replica, was_consistent);
 }
 
 void
@@ -558,10 +599,13 @@ replica_accept(Replica *replica, GPtrArray *volumes, int64_t time_s)
 void
 replica_open(Replica *replica)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_IDLE || replica->state == REPLICA_EMPTY);
     replica->found = false;
     generation_clear(&replica->now);
     replica->state = REPLICA_EMPTY;
+    assert_invariants(replica, was_consistent);
 }
 
 void
@@ -599,6 +643,7 @@ replica_void(Replica *replica)
 void
 replica_keep_only(Replica *replica, GPtrArray *volids)
 {
+    bool was_consistent = is_consistent(replica);
     GPtrArray *lists[] = { replica->now.volumes, replica->partial };
 
     for (size_t k = 0; k < G_N_ELEMENTS(lists); k++) {
@@ -608,11 +653,14 @@ replica_keep_only(Replica *replica, GPtrArray *volids)
             }
         }
     }
+    assert_invariants(replica, was_consistent);
 }
 
 void
 replica_yield(Replica *replica)
 {
+    bool was_consistent = is_consistent(replica);
+
     g_assert(replica->state == REPLICA_PROMOTED || replica->state == REPLICA_IDLE);
     set_table(&replica->labels, NULL);
     set_table(&replica->faults, NULL);
@@ -621,6 +669,7 @@ replica_yield(Replica *replica)
     g_clear_pointer(&replica->session, g_free);
     replica->in_session = replica->found = replica->accepted = false;
     replica->state = REPLICA_EMPTY;
+    assert_invariants(replica, was_consistent);
 }
 
 const ReplicaGeneration *

@@ -1,5 +1,6 @@
 #include "replication/core/sync.h"
 #include "base/shared_record.h"
+#include "replication/core/invariants.h"
 
 enum { RETRY_DOUBLINGS = 5 };
 
@@ -100,8 +101,14 @@ sync_source_new(SyncBegin begin)
                          .holds = begin != SYNC_BEGIN_BEHIND };
 }
 
-SyncAction
-sync_source_next(SyncSource *source, const SyncView *view)
+static void
+assert_invariants(const SyncSource *before, const SyncSource *after, bool may_leave)
+{
+    g_assert_cmpstr(sync_source_broken_invariant(before, after, may_leave), ==, NULL);
+}
+
+static SyncAction
+decide(SyncSource *source, const SyncView *view)
 {
     bool leaves = view->must_leave || (!source->holds && view->waited_ms >= view->timeout_ms);
 
@@ -134,32 +141,54 @@ sync_source_next(SyncSource *source, const SyncView *view)
     return SYNC_WAIT;
 }
 
+SyncAction
+sync_source_next(SyncSource *source, const SyncView *view)
+{
+    const SyncSource before = *source;
+    SyncAction action = decide(source, view);
+
+    assert_invariants(&before, source, view->vm_exited);
+    return action;
+}
+
 void
 sync_source_copied(SyncSource *source)
 {
+    const SyncSource before = *source;
+
     if (source->phase == SYNC_COPYING) {
         source->phase = SYNC_FINISHING;
     }
+    assert_invariants(&before, source, false);
 }
 
 void
 sync_source_caught_up(SyncSource *source)
 {
+    const SyncSource before = *source;
+
     if (source->phase == SYNC_FINISHING) {
         source->phase = SYNC_CAUGHT_UP;
     }
+    assert_invariants(&before, source, false);
 }
 
 void
 sync_source_committed(SyncSource *source)
 {
+    const SyncSource before = *source;
+
     source->holds = false;
+    assert_invariants(&before, source, false);
 }
 
 void
 sync_source_left(SyncSource *source)
 {
+    const SyncSource before = *source;
+
     source->phase = SYNC_ALONE;
+    assert_invariants(&before, source, true);
 }
 
 /* After one write has completed without the target, a later one would tear the replica (Y6). */
@@ -169,19 +198,32 @@ sync_source_forwards(const SyncSource *source)
     return source->phase != SYNC_ALONE;
 }
 
+static uint64_t
+number_next(SyncSource *source)
+{
+    return source->phase != SYNC_COPYING && sync_source_forwards(source) ? ++source->sent : 0;
+}
+
 uint64_t
 sync_source_send(SyncSource *source)
 {
-    return source->phase != SYNC_COPYING && sync_source_forwards(source) ? ++source->sent : 0;
+    const SyncSource before = *source;
+    uint64_t number = number_next(source);
+
+    assert_invariants(&before, source, false);
+    return number;
 }
 
 bool
 sync_source_acknowledge(SyncSource *source, uint64_t number)
 {
+    const SyncSource before = *source;
+
     if (number > source->sent) {
         return false;
     }
     source->acknowledged = MAX(source->acknowledged, number);
+    assert_invariants(&before, source, false);
     return true;
 }
 
