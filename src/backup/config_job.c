@@ -8,6 +8,7 @@
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/report.h"
+#include "base/network_fs.h"
 #include "cfs/client/queries.h"
 #include "storage/core/prune.h"
 #include "storage/core/storage_cfg.h"
@@ -74,7 +75,7 @@ network_source(const char *table, const char *directory)
         return NULL;
     }
     for (const struct mntent *entry; (entry = getmntent(file)) != NULL;) {
-        if (q_matches("nfs4?|cifs|smb3|(fuse\\.)?ceph.*", entry->mnt_type)
+        if (q_network_fs_of(entry->mnt_type) != Q_NETWORK_FS_NONE
             && is_within(directory, entry->mnt_dir)) {
             g_free(source);
             source = g_canonicalize_filename(entry->mnt_fsname, "/");

@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <netinet/ip_icmp.h>
 #include <string.h>
+#include "base/network_fs.h"
 #include "ha/core/env.h"
 #include "ha/core/fence_address.h"
 #include "ha/core/probe.h"
@@ -256,8 +257,7 @@ add_storages(GPtrArray *flows, const FlowSources *sources, const char *node)
 static void
 add_mounts(GPtrArray *flows, const char *mounts)
 {
-    g_autoptr(GRegex) remote =
-        g_regex_new(" (nfs4?|cifs|smb3) (\\S*),addr=([^, ]+)", G_REGEX_RAW, 0, NULL);
+    g_autoptr(GRegex) remote = g_regex_new(" (\\S+) (\\S*),addr=([^, ]+)", G_REGEX_RAW, 0, NULL);
     g_autoptr(GMatchInfo) match = NULL;
 
     for (g_regex_match(remote, mounts, 0, &match); g_match_info_matches(match);
@@ -265,10 +265,13 @@ add_mounts(GPtrArray *flows, const char *mounts)
         g_auto(GStrv) parts = g_match_info_fetch_all(match);
         const char *option = strstr(parts[2], ",port=");
         uint16_t port = option != NULL ? g_ascii_strtoull(option + strlen(",port="), NULL, 10) : 0;
-        uint16_t standard = g_str_has_prefix(parts[1], "nfs") ? NFS_PORT : SMB_PORT;
+        QNetworkFs fs = q_network_fs_of(parts[1]);
+        uint16_t standard = fs == Q_NETWORK_FS_NFS ? NFS_PORT : SMB_PORT;
 
-        ADD(flows, FLOW_STORAGE, "the file server", .host = parts[3], .protocol = IPPROTO_TCP,
-            .port = port != 0 ? port : standard);
+        if (fs == Q_NETWORK_FS_NFS || fs == Q_NETWORK_FS_SMB) {
+            ADD(flows, FLOW_STORAGE, "the file server", .host = parts[3], .protocol = IPPROTO_TCP,
+                .port = port != 0 ? port : standard);
+        }
     }
 }
 

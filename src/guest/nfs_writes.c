@@ -9,6 +9,7 @@
 #include <sys/statfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "base/network_fs.h"
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
 #include "guest/sockets_priv.h"
@@ -62,10 +63,12 @@ read_nfs_mounts(const char *mountinfo, GError **error)
     GPtrArray *mounts = g_ptr_array_new_with_free_func(nfs_mount_free);
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
     for (char **line = lines; *line != NULL; line++) {
-        bool is_ceph = strstr(*line, " - ceph ") != NULL;
+        const char *tail = strstr(*line, " - ");
+        g_autofree char *type = tail != NULL ? g_strndup(tail + 3, strcspn(tail + 3, " ")) : NULL;
+        QNetworkFs fs = type != NULL ? q_network_fs_of(type) : Q_NETWORK_FS_NONE;
+        bool is_ceph = fs == Q_NETWORK_FS_CEPH;
 
-        if (is_ceph || strstr(*line, " - nfs ") != NULL || strstr(*line, " - nfs4 ") != NULL
-            || strstr(*line, " - cifs ") != NULL || strstr(*line, " - smb3 ") != NULL) {
+        if (is_ceph || fs == Q_NETWORK_FS_NFS || fs == Q_NETWORK_FS_SMB) {
             g_auto(GStrv) fields = g_strsplit(*line, " ", -1);
             NfsMount mount = { .id = strtol(fields[0], NULL, 10),
                                .device = g_strdup(fields[2]),

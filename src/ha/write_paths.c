@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
+#include "base/network_fs.h"
 #include "guest/core/config.h"
 #include "guest/gate_notes.h"
 #include "guest/volume_file.h"
@@ -247,7 +248,6 @@ reach_of_mount(const char *line)
                                          "zfs",       "f2fs",     "tmpfs",    "ramfs", "overlay",
                                          "hugetlbfs", "devtmpfs", "devpts",   "proc",  "sysfs",
                                          "cgroup2",   "rootfs",   "fuse.zfs", NULL };
-    static const char *const clients[] = { "nfs", "nfs4", "cifs", "smb3", NULL };
     const char *tail = strstr(line, " - ");
     g_auto(GStrv) fields = g_strsplit(tail != NULL ? tail + 3 : "?", " ", 2);
     const char *address = strstr(line, ",addr=");
@@ -255,11 +255,12 @@ reach_of_mount(const char *line)
     if (g_strv_contains(local, fields[0])) {
         return REACH_LOCAL;
     }
-    if (strcmp(fields[0], "ceph") == 0) {
+    QNetworkFs fs = q_network_fs_of(fields[0]);
+    if (fs == Q_NETWORK_FS_CEPH) {
         return REACH_KERNEL_CLIENT;
     }
-    if (!g_strv_contains(clients, fields[0]) || address == NULL || strstr(line, "rdma") != NULL
-        || strstr(line, ",proto=udp") != NULL) {
+    if ((fs != Q_NETWORK_FS_NFS && fs != Q_NETWORK_FS_SMB) || address == NULL
+        || strstr(line, "rdma") != NULL || strstr(line, ",proto=udp") != NULL) {
         return REACH_UNBLOCKABLE;
     }
     address += strlen(",addr=");

@@ -1,5 +1,6 @@
 #include "storage/core/mount_command.h"
 #include <string.h>
+#include "base/network_fs.h"
 
 /* A comma in a value would start another option. */
 static bool
@@ -121,13 +122,14 @@ mount_command_cephfs(const QSection *section, const MountFiles *files, GError **
 bool
 mount_command_matches(const QSection *section, const char *source, const char *filesystem)
 {
+    QNetworkFs fs = q_network_fs_of(filesystem);
+
     if (q_section_get(section, "share", NULL) == NULL) {
-        return q_is_word_of("ceph fuse.ceph-fuse", filesystem);
+        return fs == Q_NETWORK_FS_CEPH || fs == Q_NETWORK_FS_CEPH_FUSE;
     }
     /* `subdir` can be changed, and takes effect at the next mount. */
     g_autofree char *share = g_strdup_printf("//%s/%s/", q_section_get(section, "server", ""),
                                              q_section_get(section, "share", ""));
     g_autofree char *mounted = g_strdelimit(g_strconcat(source, "/", NULL), "\\", '/');
-    return q_is_word_of("cifs smb3", filesystem)
-           && g_ascii_strncasecmp(mounted, share, strlen(share)) == 0;
+    return fs == Q_NETWORK_FS_SMB && g_ascii_strncasecmp(mounted, share, strlen(share)) == 0;
 }
