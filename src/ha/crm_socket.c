@@ -1,11 +1,11 @@
 #include "ha/crm_socket.h"
 #include <sys/stat.h>
-#include "cfs/client.h"
-#include "cfs/client_priv.h"
-#include "cfs/server.h"
+#include "cfs/client/client.h"
+#include "cfs/client/client_priv.h"
 #include "ha/core/insight/admission.h"
 #include "ha/core/model/snapshot.h"
 #include "ha/readiness.h"
+#include "rpc/server.h"
 #include "sys/paths.h"
 
 enum { ASK_TIMEOUT_MS = 10000 };

@@ -5,7 +5,7 @@
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/config/cluster_shutdown.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/poweroff.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/pidfd.h>
 #include <unistd.h>
-#include "cfs/datacenter.h"
+#include "cfs/client/datacenter.h"
 #include "guest/power/lifecycle.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/nfs_writes.h"

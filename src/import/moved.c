@@ -1,7 +1,7 @@
 #include "import/moved.h"
 #include <string.h>
 #include "base/sorted.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/config/import_hold.h"
 #include "replication/state/files.h"

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include "cfs/export.h"
-#include "cfs/serve.h"
-#include "cfs/store.h"
+#include "cfs/daemon/serve.h"
+#include "cfs/store/export.h"
+#include "cfs/store/store.h"
 #include "sys/fd.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -57,7 +57,8 @@ main(int argc, char **argv)
         .host = { .folder = Q_DB_DIR,
                   .corosync = true,
                   .suspect_path = Q_RUN_DIR "/disk-suspect",
-                  .shown_path = Q_RUN_DIR "/cfs-shown" },
+                  .shown_path = Q_RUN_DIR "/cfs-shown",
+                  .check_all_invariants = g_getenv("QUORATE_CHECK_INVARIANTS") != NULL },
         .socket = Q_CFS_SOCKET,
         .mountpoint = Q_PVE_DIR,
         .conf_path = "/etc/corosync/corosync.conf",

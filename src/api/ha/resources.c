@@ -5,7 +5,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
 #include "api/schema.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/volume/disks.h"
 #include "ha/core/model/env.h"
 #include "ha/core/model/order.h"
@@ -13,7 +13,7 @@
 #include "ha/core/model/resource.h"
 #include "ha/core/model/status_groups.h"
 #include "replication/replica/own_disks.h"
-#include "cfs/cluster_version.h"
+#include "cfs/client/cluster_version.h"
 
 static bool
 describe_option(size_t n, ApiParam *param)

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 
 /* What every function that works on a VM is given: the VM, the cluster, options and a log. */
 typedef struct GuestCall GuestCall;

@@ -1,6 +1,6 @@
 #include "guest/config/import_hold.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/config/branches.h"
 #include "guest/config/file.h"
 #include "guest/core/drive.h"

@@ -1,5 +1,5 @@
+#include "cfs/client/queries.h"
 #include "guest/config/lost.h"
-#include "cfs/queries.h"
 
 bool
 guest_check_id_unused(CfsClient *cfs, uint32_t vmid, GError **error)

@@ -1,7 +1,7 @@
 #include "guest/device/facts.h"
 #include <gio/gio.h>
 #include <string.h>
-#include "cfs/status.h"
+#include "cfs/client/constants.h"
 #include "guest/config/host.h"
 #include "guest/core/cpu_features.h"
 #include "guest/device/cpu.h"

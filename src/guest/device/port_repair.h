@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "cfs/client/client.h"
 #include "guest/device/port_check.h"
 #include "guest/device/port_record.h"
 

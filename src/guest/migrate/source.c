@@ -1,5 +1,5 @@
 #include <signal.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/core/volumes.h"
 #include "guest/device/cloudinit.h"
 #include "guest/device/tpm.h"

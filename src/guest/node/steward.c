@@ -1,6 +1,6 @@
 #include "guest/node/steward.h"
 #include <gio/gio.h>
-#include "cfs/conditions.h"
+#include "cfs/client/conditions.h"
 #include "guest/config/import_hold.h"
 #include "guest/effects.h"
 #include "guest/migrate/migrate.h"

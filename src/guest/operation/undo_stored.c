@@ -1,5 +1,5 @@
 #include <string.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/core/volumes.h"
 #include "guest/operation/operation_priv.h"
 #include "guest/operation/write.h"

@@ -1,9 +1,9 @@
 #include "ops/vm/obstacles.h"
 #include <string.h>
-#include "cfs/datacenter.h"
-#include "guest/operation/addresses.h"
+#include "cfs/client/datacenter.h"
 #include "guest/device/cpu.h"
 #include "guest/device/hardware.h"
+#include "guest/operation/addresses.h"
 #include "guest/migrate/migrate.h"
 #include "ops/ha/request.h"
 #include "ops/stream_network.h"

@@ -3,10 +3,10 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "base/text_lines.h"
-#include "cfs/datacenter.h"
-#include "cfs/queries.h"
-#include "guest/config/import_hold.h"
+#include "cfs/client/datacenter.h"
+#include "cfs/client/queries.h"
 #include "guest/config/file.h"
+#include "guest/config/import_hold.h"
 #include "guest/power/lifecycle.h"
 #include "replication/core/mode.h"
 #include "replication/source/capture.h"

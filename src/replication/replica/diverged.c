@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include "cfs/status.h"
+#include "cfs/client/constants.h"
 #include "guest/config/file.h"
 #include "guest/volume/disks.h"
 #include "guest/volume/release.h"

@@ -1,5 +1,5 @@
 #include "replication/replica/own_start.h"
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/config/branches.h"
 #include "guest/config/record.h"
 #include "guest/config/sync.h"

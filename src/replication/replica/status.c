@@ -1,7 +1,7 @@
 #include "replication/replica/status.h"
 #include <string.h>
 #include <unistd.h>
-#include "cfs/status.h"
+#include "cfs/client/constants.h"
 #include "guest/power/lifecycle.h"
 #include "needs/needs.h"
 #include "guest/config/file.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-#include "cfs/queries.h"
+#include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/qemu/changes.h"
 #include "replication/core/mode.h"

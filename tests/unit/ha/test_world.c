@@ -1,10 +1,10 @@
 #include <string.h>
 #include <unistd.h>
-#include "cfs/client_priv.h"
-#include "cfs/server.h"
+#include "cfs/client/client_priv.h"
 #include "ha/world/commit.h"
 #include "ha/world/mirror.h"
 #include "ha/world/world.h"
+#include "rpc/server.h"
 #include "storage/monitor.h"
 #include "sys/clock.h"
 

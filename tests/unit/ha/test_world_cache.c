@@ -1,4 +1,4 @@
-#include "cfs/client_priv.h"
+#include "cfs/client/client_priv.h"
 #include "ha/core/model/snapshot.h"
 #include "ha/world/mirror_priv.h"
 #include "ha/world/world_cache.h"
