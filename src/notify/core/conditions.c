@@ -1,6 +1,7 @@
 #include "notify/core/conditions.h"
 #include <string.h>
 #include "base/json_write.h"
+#include "base/shorten.h"
 
 /* One step's events must fit into one file; the others follow in the next step. */
 enum { STEP_MAX_EVENTS = 150, MESSAGE_MAX_BYTES = 4096, REPORTED_MAX = 3000 };
@@ -52,7 +53,7 @@ notify_findings_add(NotifyFindings *findings, const char *key, int delay_ms, int
     Condition *condition = g_new0(Condition, 1);
     g_autofree char *message = event->message;
 
-    event->message = notify_text_shorten(message, MESSAGE_MAX_BYTES);
+    event->message = q_shorten(message, MESSAGE_MAX_BYTES);
     *condition = (Condition){ g_strdup(key), delay_ms, stage, event, g_strdup(end_title) };
     g_ptr_array_add(findings->present, condition);
 }

@@ -1,6 +1,7 @@
 #include "notify/core/event.h"
 #include <string.h>
 #include "base/json_write.h"
+#include "base/shorten.h"
 
 enum { ID_MAX_BYTES = 128 };
 
@@ -24,30 +25,6 @@ notify_severity_parse(const char *name, NotifySeverity *severity)
     return false;
 }
 
-static size_t
-character_start(const char *text, size_t at)
-{
-    while (at > 0 && ((unsigned char)text[at] & 0xc0) == 0x80) {
-        at--;
-    }
-    return at;
-}
-
-char *
-notify_text_shorten(const char *text, size_t max_bytes)
-{
-    static const char mark[] = " [...] ";
-    g_autofree char *valid = g_utf8_make_valid(text != NULL ? text : "", -1);
-    size_t length = strlen(valid);
-
-    if (length <= max_bytes) {
-        return g_steal_pointer(&valid);
-    }
-    size_t half = (max_bytes - sizeof mark) / 2 - 2; /* the tail may grow by 3 bytes */
-    return g_strdup_printf("%.*s%s%s", (int)character_start(valid, half), valid, mark,
-                           valid + character_start(valid, length - half));
-}
-
 NotifyEvent *
 notify_event_new(const char *type, const char *hostname, NotifySeverity severity, const char *title,
                  const char *message)
@@ -55,8 +32,8 @@ notify_event_new(const char *type, const char *hostname, NotifySeverity severity
     NotifyEvent *event = g_new0(NotifyEvent, 1);
 
     event->severity = severity;
-    event->title = notify_text_shorten(title, NOTIFY_TITLE_MAX_BYTES);
-    event->message = notify_text_shorten(message, NOTIFY_MESSAGE_MAX_BYTES);
+    event->title = q_shorten(title, NOTIFY_TITLE_MAX_BYTES);
+    event->message = q_shorten(message, NOTIFY_MESSAGE_MAX_BYTES);
     event->fields = json_object_new();
     event->sent = json_object_new();
     notify_event_set_field(event, "type", type);
@@ -83,7 +60,7 @@ void
 notify_event_set_field(NotifyEvent *event, const char *name, const char *value)
 {
     if (value != NULL) {
-        g_autofree char *text = notify_text_shorten(value, NOTIFY_TITLE_MAX_BYTES);
+        g_autofree char *text = q_shorten(value, NOTIFY_TITLE_MAX_BYTES);
         json_object_set_string_member(event->fields, name, text);
     }
 }

@@ -62,6 +62,3 @@ GPtrArray *notify_events_new(void); /* (element-type NotifyEvent) */
 char *notify_events_text(const GPtrArray *events);
 /** notify_events_parse: (transfer full) (element-type NotifyEvent): skips damaged lines */
 GPtrArray *notify_events_parse(const char *text);
-
-/** notify_text_shorten: (transfer full): @text as valid UTF-8 of at most @max_bytes (64 or more) */
-char *notify_text_shorten(const char *text, size_t max_bytes);

@@ -1,6 +1,7 @@
 #include "notify/core/ledger.h"
 #include <string.h>
 #include "base/json_write.h"
+#include "base/shorten.h"
 #include "notify/core/batch.h"
 #include "notify/core/ha_notice.h"
 
@@ -223,7 +224,7 @@ static void
 set_error(NotifyDelivery *delivery, const char *error)
 {
     g_free(delivery->error);
-    delivery->error = error != NULL ? notify_text_shorten(error, ERROR_MAX_BYTES) : NULL;
+    delivery->error = error != NULL ? q_shorten(error, ERROR_MAX_BYTES) : NULL;
 }
 
 void
@@ -249,7 +250,7 @@ notify_ledger_record_target(NotifyLedger *ledger, const char *target, const char
 
     json_object_set_object_member(ledger->targets, target, status);
     if (error != NULL) {
-        g_autofree char *text = notify_text_shorten(error, ERROR_MAX_BYTES);
+        g_autofree char *text = q_shorten(error, ERROR_MAX_BYTES);
         json_object_set_string_member(status, "last-error", text);
         json_object_set_int_member(status, "last-error-time", now_ms / 1000);
         return;

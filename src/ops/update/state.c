@@ -1,5 +1,6 @@
 #include "ops/update/state.h"
 #include <string.h>
+#include "base/shorten.h"
 #include "cfs/queries.h"
 #include "notify/notify.h"
 #include "sys/clock.h"
@@ -119,7 +120,7 @@ update_state_log(JsonObject *state, const char *format, ...)
     va_start(arguments, format);
     g_autofree char *whole = g_strdup_vprintf(format, arguments);
     va_end(arguments);
-    g_autofree char *text = notify_text_shorten(whole, LINE_MAX_BYTES);
+    g_autofree char *text = q_shorten(whole, LINE_MAX_BYTES);
     json_object_set_int_member(line, "time", q_clock_wall_s());
     json_object_set_string_member(line, "node", update_state_node(state));
     json_object_set_string_member(line, "text", text);
@@ -137,7 +138,7 @@ update_state_end(JsonObject *state, const char *name, const char *why)
     json_object_remove_member(state, "cancel");
     json_object_remove_member(state, "force");
     if (why != NULL) {
-        g_autofree char *text = notify_text_shorten(why, LINE_MAX_BYTES);
+        g_autofree char *text = q_shorten(why, LINE_MAX_BYTES);
 
         json_object_set_string_member(state, "error", text);
         update_state_log(state, "the update has stopped: %s", text);

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/shorten.h"
 #include "notify/core/batch.h"
 #include "notify/core/conditions.h"
 #include "notify/core/config.h"
@@ -54,7 +55,7 @@ test_shorten(void)
     }
     g_string_append(text, "end");
     for (size_t max = 64; max < 80; max++) {
-        g_autofree char *shortened = notify_text_shorten(text->str, max);
+        g_autofree char *shortened = q_shorten(text->str, max);
 
         g_assert_cmpuint(strlen(shortened), <=, max);
         g_assert_true(g_utf8_validate(shortened, -1, NULL));
