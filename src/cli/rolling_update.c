@@ -4,8 +4,8 @@
 #include "api/cluster/rolling_update.h"
 #include "base/property_string.h"
 #include "cli/session.h"
+#include "ops/update/core/state.h"
 #include "ops/update/request.h"
-#include "ops/update/state.h"
 
 /* Returns: the number of the last line */
 static int64_t
@@ -36,7 +36,7 @@ last_line(JsonObject *state)
 }
 
 static int
-follow(int64_t printed, const char *wanted)
+follow(int64_t printed, UpdateStatus wanted)
 {
     for (;; g_usleep(UPDATE_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
         g_autoptr(GError) error = NULL;
@@ -52,8 +52,9 @@ follow(int64_t printed, const char *wanted)
         }
         JsonObject *state = json_node_get_object(answer);
         printed = print_log(state, printed);
-        if (!update_state_is(state, "running")) {
-            return update_state_is(state, "done") || update_state_is(state, wanted) ? 0 : 1;
+        g_autoptr(UpdateState) update = update_state_from_json(state);
+        if (update->status != UPDATE_RUNNING) {
+            return update->status == UPDATE_DONE || update->status == wanted ? 0 : 1;
         }
     }
 }
@@ -62,7 +63,8 @@ int
 cli_follow_update(const CliCall *call, JsonNode *answer)
 {
     return follow(last_line(json_node_get_object(answer)) - 1,
-                  call->command->method == &api_rolling_update_cancel ? "cancelled" : "done");
+                  call->command->method == &api_rolling_update_cancel ? UPDATE_CANCELLED
+                                                                      : UPDATE_DONE);
 }
 
 static void
@@ -112,29 +114,29 @@ cli_show_update_plan(const CliCall *call, JsonNode *plan)
         return 0;
     }
     puts("The update goes on if this command ends: see pvecm rolling-update-status.");
-    return follow(0, "done");
+    return follow(0, UPDATE_DONE);
 }
 
 int
 cli_show_update_status(const CliCall *call, JsonNode *answer)
 {
     JsonObject *state = json_node_get_object(answer);
-    JsonArray *nodes = q_json_array(state, "nodes");
+    g_autoptr(UpdateState) update = update_state_from_json(state);
 
-    if (nodes == NULL) {
+    if (q_json_array(state, "nodes") == NULL) {
         puts("There has been no rolling update.");
         return 0;
     }
     print_log(state, 0);
     printf("\nState: %s\n", q_json_string(state, "state", ""));
-    for (guint i = 0; i < json_array_get_length(nodes); i++) {
-        JsonObject *node = json_array_get_object_element(nodes, i);
-        bool is_current = node == update_state_current(state);
+    for (guint i = 0; i < update->nodes->len; i++) {
+        const UpdateNode *node = update->nodes->pdata[i];
+        bool is_current = node == update_state_current(update);
 
-        printf("%s: %s%s\n", q_json_string(node, "node", ""), is_current ? "at step " : "",
-               is_current                         ? q_json_string(state, "step", "")
-               : q_json_bool(node, "done", false) ? "updated"
-                                                  : "pending");
+        printf("%s: %s%s\n", node->name, is_current ? "at step " : "",
+               is_current      ? q_json_string(state, "step", "")
+               : node->is_done ? "updated"
+                               : "pending");
     }
-    return update_state_is(state, "failed");
+    return update->status == UPDATE_FAILED;
 }

@@ -1,23 +1,8 @@
 #include "monitor/planned_work.h"
 #include <string.h>
 #include "ha/core/status.h"
+#include "ops/update/core/state.h"
 #include "sys/service.h"
-
-/* Returns: the first node of @update that is not done, or "" */
-static const char *
-current_node(JsonObject *update)
-{
-    JsonArray *nodes = q_json_array(update, "nodes");
-
-    for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
-        JsonNode *row = json_array_get_element(nodes, i);
-
-        if (JSON_NODE_HOLDS_OBJECT(row) && !q_json_bool(json_node_get_object(row), "done", false)) {
-            return q_json_string(json_node_get_object(row), "node", "");
-        }
-    }
-    return "";
-}
 
 static void
 check_maintenance(Doctor *doctor, const char *updating)
@@ -64,19 +49,19 @@ void
 doctor_check_planned_work(Doctor *doctor)
 {
     g_autofree char *text = cfs_read(doctor->cluster->cfs, UPDATE_STATE_PATH, NULL, NULL, NULL);
-    g_autoptr(JsonObject) update = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-    const char *state = update != NULL ? q_json_string(update, "state", "") : "";
+    g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    g_autoptr(UpdateState) update = update_state_from_json(object);
 
-    if (strcmp(state, "failed") == 0) {
+    if (update->status == UPDATE_FAILED) {
         JsonObject *row =
             finding_add(doctor, FAULT, "rolling-update",
                         "Fix the cause and run 'pvecm rolling-update-resume', or give up with "
                         "'pvecm rolling-update-cancel'.",
-                        "The rolling update has failed on node '%s': %s", current_node(update),
-                        q_json_string(update, "error", ""));
+                        "The rolling update has failed on node '%s': %s", update_state_node(update),
+                        update->error != NULL ? update->error : "");
 
-        json_object_set_string_member(row, "node", current_node(update));
+        json_object_set_string_member(row, "node", update_state_node(update));
     }
-    check_maintenance(doctor, strcmp(state, "running") == 0 ? current_node(update) : "");
+    check_maintenance(doctor, update->status == UPDATE_RUNNING ? update_state_node(update) : "");
     check_services(doctor);
 }

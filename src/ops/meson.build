@@ -1,6 +1,6 @@
 ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, ha_dep, backup_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
   cfs_dep, sys_dep, cc.find_library('crypt')]
-ops_deps += [notify_dep, sdn_dep, firewall_dep, monitor_dep]
+ops_deps += [notify_dep, sdn_dep, firewall_dep, monitor_dep, update_core_dep]
 ops = static_library('ops',
   'bandwidth.c', 'config_backup.c', 'ops.c', 'stream_network.c',
   'cluster/admit.c', 'cluster/certs.c', 'cluster/create.c', 'cluster/delete.c', 'cluster/join.c', 'cluster/leave.c',

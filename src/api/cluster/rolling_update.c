@@ -80,9 +80,10 @@ static JsonNode *
 start_run(ApiCall *call, const void *data, GError **error)
 {
     const UpdateArgs *args = data;
+    QTristate reboot = args->reboot ? Q_YES : Q_NO;
     UpdateOptions options = { .nodes = args->nodes,
                               .command = args->command,
-                              .reboot = api_given(call, "reboot") ? args->reboot : -1,
+                              .reboot = api_given(call, "reboot") ? reboot : Q_UNSET,
                               .allow_shutdown = args->allow_shutdown,
                               .timeout_s = args->timeout,
                               .health_timeout_s = args->health_timeout,
@@ -135,11 +136,12 @@ static JsonNode *
 status_run(ApiCall *call, const void *data, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    JsonObject *state = cfs != NULL ? update_state_read(cfs, error) : NULL;
+    g_autoptr(UpdateState) update = cfs != NULL ? update_state_read(cfs, error) : NULL;
 
-    if (state == NULL) {
+    if (update == NULL) {
         return NULL;
     }
+    JsonObject *state = update_state_to_json(update);
     if (!api_is_root(call)) {
         json_object_remove_member(state, "command");
     }

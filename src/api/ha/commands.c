@@ -166,9 +166,9 @@ static const ApiParam maintenance_params[] = {
 static bool
 check_not_updating(CfsClient *cfs, const char *node, GError **error)
 {
-    g_autoptr(JsonObject) update = update_state_read(cfs, NULL);
+    g_autoptr(UpdateState) update = update_state_read(cfs, NULL);
 
-    return update == NULL || !update_state_is(update, "running")
+    return update == NULL || update->status != UPDATE_RUNNING
            || strcmp(update_state_node(update), node) != 0
            || q_set_error(error, Q_ERROR_BUSY,
                           "%s is being updated: wait, or run pvecm rolling-update-cancel", node);

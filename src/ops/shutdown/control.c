@@ -4,7 +4,6 @@
 #include "ops/shutdown/plan.h"
 #include "ops/shutdown/service.h"
 #include "ops/shutdown/tasks.h"
-#include "ops/update/state.h"
 #include "sys/clock.h"
 
 bool
@@ -48,7 +47,7 @@ JsonArray *
 shutdown_warnings(const ShutdownCluster *cluster, const GPtrArray *vms, int64_t timeout_s)
 {
     g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cluster->cfs, NULL, NULL);
-    g_autoptr(JsonObject) reboot = shutdown_plan_reboot(cluster->cfs, q_clock_wall_s() - timeout_s);
+    g_autoptr(UpdateState) reboot = shutdown_plan_reboot(cluster->cfs, q_clock_wall_s() - timeout_s);
     int64_t needed_s = shutdown_order_reserve_ms(vms, G_MAXINT64, G_MAXINT64) / 1000;
     int64_t window_s = timeout_s * SHUTDOWN_STOPPED_PERCENT / 100;
     JsonArray *warnings = json_array_new();

@@ -106,13 +106,13 @@ shutdown_plan_vms(const ShutdownCluster *cluster)
 }
 
 GPtrArray *
-shutdown_plan_order(CfsClient *cfs, JsonArray *vmids)
+shutdown_plan_order(CfsClient *cfs, const GArray *vmids)
 {
     g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, NULL);
     GPtrArray *vms = shutdown_vms_new();
 
-    for (guint i = 0; i < json_array_get_length(vmids); i++) {
-        uint32_t vmid = (uint32_t)json_array_get_int_element(vmids, i);
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
         g_autofree char *node = guest_find_node(cfs, vmid, NULL);
 
         if (node != NULL) {
@@ -124,13 +124,13 @@ shutdown_plan_order(CfsClient *cfs, JsonArray *vmids)
     return vms;
 }
 
-JsonObject *
+UpdateState *
 shutdown_plan_reboot(CfsClient *cfs, int64_t since_s)
 {
-    g_autoptr(JsonObject) state = update_state_read(cfs, NULL);
+    g_autoptr(UpdateState) state = update_state_read(cfs, NULL);
     bool reboots =
-        state != NULL && update_step_is(state, UPDATE_STEP_REBOOT)
-        && (update_state_is(state, "running") || q_json_int(state, "endtime", 0) >= since_s);
+        state != NULL && state->step == UPDATE_STEP_REBOOT
+        && (state->status == UPDATE_RUNNING || state->ended_at_s >= since_s);
 
     return reboots ? g_steal_pointer(&state) : NULL;
 }

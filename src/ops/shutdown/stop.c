@@ -7,7 +7,7 @@
 #include "ops/shutdown/local.h"
 #include "ops/shutdown/plan.h"
 #include "ops/shutdown/tasks.h"
-#include "ops/update/state.h"
+#include "ops/update/control.h"
 #include "replication/jobs/shutdown.h"
 #include "sys/clock.h"
 #include "sys/process.h"
@@ -34,7 +34,7 @@ typedef struct {
     JsonObject *request;
     GHashTable *cancelled; /* UPIDs */
     GPtrArray *plain;      /* the nodes that are sent an ordinary shutdown */
-    JsonObject *reboot;    /* (nullable): of shutdown_plan_reboot(), until that node is back */
+    UpdateState *reboot;   /* (nullable): of shutdown_plan_reboot(), until that node is back */
     int64_t absent_ms;     /* when it was last seen not to be back */
     bool is_recorded;
     int64_t began_ms, quorate_ms, stopping_ms, scanned_ms;
@@ -176,16 +176,6 @@ cancel_tasks(Stop *stop)
         }
     }
     return tasks;
-}
-
-static bool
-interrupt_update(JsonObject *state, gconstpointer data, GError **error)
-{
-    if (!update_state_is(state, "running")) {
-        return q_set_error(error, Q_ERROR_NOT_FOUND, "no rolling update is running");
-    }
-    update_state_end(state, "failed", "the cluster was shut down");
-    return true;
 }
 
 /* ------------------------------------------------------------------ VMs */
@@ -401,7 +391,7 @@ awaited_node(Stop *stop, const ShutdownCluster *cluster)
         return NULL;
     }
     const char *node = update_state_node(stop->reboot);
-    const char *old_boot = q_json_string(stop->reboot, "boot", "");
+    const char *old_boot = stop->reboot->boot;
     JsonObject *report = q_json_object(cluster->reports, node);
     bool has_joined = shutdown_goes_down(report);
     bool is_back = shutdown_is_online(cluster, node)
@@ -412,7 +402,7 @@ awaited_node(Stop *stop, const ShutdownCluster *cluster)
     }
     if ((is_back && has_joined) || shutdown_phase_is(report, "off")
         || q_clock_boot_ms() - stop->absent_ms > SERVICES_MS) {
-        g_clear_pointer(&stop->reboot, json_object_unref);
+        g_clear_pointer(&stop->reboot, update_state_free);
         return NULL;
     }
     return has_joined ? NULL : node;
@@ -478,7 +468,7 @@ tick(Stop *stop)
     }
     shutdown_report_publish(&stop->report, cluster);
     if (cluster->quorate && !stop->is_recorded) {
-        if (update_state_change(cluster->cfs, interrupt_update, NULL, NULL)) {
+        if (update_interrupt(cluster->cfs)) {
             g_print("stopped the rolling update\n");
         }
         stop->is_recorded = shutdown_plan_commit(cluster, stop->request, NULL);

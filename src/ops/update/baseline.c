@@ -140,9 +140,8 @@ update_baseline_record(Ops *ops, GError **error)
 }
 
 bool
-update_baseline_check(Ops *ops, JsonObject *entry, bool in_maintenance, GError **error)
+update_baseline_check(Ops *ops, JsonObject *baseline, bool in_maintenance, GError **error)
 {
-    JsonObject *baseline = q_json_object(entry, "baseline");
     JsonObject *counts = baseline != NULL ? q_json_object(baseline, "findings") : NULL;
     g_autoptr(JsonArray) findings = read_findings(ops, error);
 

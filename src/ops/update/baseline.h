@@ -10,9 +10,9 @@ JsonObject *update_baseline_record(Ops *ops, GError **error);
 
 /**
  * update_baseline_check:
- * @entry: of this node in the update's state, with its "baseline"
+ * @baseline: (nullable): of update_baseline_record()
  * @in_maintenance: as for update_findings_new()
  *
  * Errors: what has become worse, or why that is not known
  */
-bool update_baseline_check(Ops *ops, JsonObject *entry, bool in_maintenance, GError **error);
+bool update_baseline_check(Ops *ops, JsonObject *baseline, bool in_maintenance, GError **error);

@@ -1,18 +1,11 @@
 #pragma once
 #include "ops/ops.h"
+#include "ops/update/core/commands.h"
 
 /*
- * Starts, cancels and resumes a rolling update. These only change its state (state.h); each node
- * then updates itself in its turn (node.h).
+ * Starts, cancels and resumes a rolling update. These only change its state (core/state.h); each
+ * node then updates itself in its turn (node.h).
  */
-typedef struct {
-    char **nodes;        /* in order; NULL: all, with this node last */
-    const char *command; /* for /bin/sh; NULL: upgrade the packages */
-    int reboot;          /* 0, 1, or -1: if the update needs it */
-    bool allow_shutdown;
-    int64_t timeout_s, health_timeout_s;
-    const char *user;
-} UpdateOptions;
 
 /**
  * update_plan:
@@ -30,10 +23,7 @@ bool update_start(Ops *ops, const UpdateOptions *options, JsonArray *plan, GErro
  *  failed update is given up. @force: a command or a wait for the node's health fails at once */
 bool update_cancel(Ops *ops, bool force, GError **error);
 
-typedef struct {
-    bool is_root;      /* an update with a command of its own is refused without it */
-    bool accept;       /* the current node counts as healthy */
-    int64_t timeout_s; /* 0: as before */
-} UpdateResume;
-
 bool update_resume(Ops *ops, const UpdateResume *options, GError **error);
+
+/** update_interrupt: fails a running update for a cluster shutdown. Returns: whether it did */
+bool update_interrupt(CfsClient *cfs);

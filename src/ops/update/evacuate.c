@@ -90,16 +90,18 @@ record_read(Ops *ops, GError **error)
     return record;
 }
 
-JsonArray *
+GArray *
 evacuation_stopped_vms(Ops *ops, GError **error)
 {
     g_autoptr(JsonObject) record = record_read(ops, error);
     g_autoptr(GList) vmids = record != NULL ? json_object_get_members(record) : NULL;
-    JsonArray *stopped = record != NULL ? json_array_new() : NULL;
+    GArray *stopped = record != NULL ? g_array_new(FALSE, FALSE, sizeof(uint32_t)) : NULL;
 
     for (const GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
         if (*q_json_string(record, vmid->data, "") == '\0') {
-            json_array_add_int_element(stopped, id_of(vmid->data));
+            uint32_t id = id_of(vmid->data);
+
+            g_array_append_val(stopped, id);
         }
     }
     return stopped;
@@ -488,7 +490,7 @@ await_up(Ops *ops, const Evacuation *evacuation, JsonObject *vm, int64_t since_m
 static bool
 start_in_order(Ops *ops, const Evacuation *evacuation, JsonObject *record, GError **error)
 {
-    g_autoptr(JsonArray) vmids = evacuation_stopped_vms(ops, error);
+    g_autoptr(GArray) vmids = evacuation_stopped_vms(ops, error);
 
     if (vmids == NULL) {
         return false;

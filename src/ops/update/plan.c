@@ -268,14 +268,16 @@ refresh_memory(Ops *ops, JsonArray *resources)
 static JsonArray *
 order_shutdowns(CfsClient *cfs, JsonArray *plan)
 {
-    g_autoptr(JsonArray) vmids = json_array_new();
+    g_autoptr(GArray) vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     JsonArray *ordered = json_array_new();
 
     for (guint i = 0; i < json_array_get_length(plan); i++) {
         JsonObject *vm = json_array_get_object_element(plan, i);
 
         if (json_object_has_member(vm, "reason")) {
-            json_array_add_int_element(vmids, shutdown_vm_id(vm));
+            uint32_t vmid = (uint32_t)q_json_int(vm, "vmid", 0);
+
+            g_array_append_val(vmids, vmid);
         }
     }
     g_autoptr(GPtrArray) stops = shutdown_plan_order(cfs, vmids);

@@ -1,7 +1,7 @@
 #include "ops/update/service.h"
-#include <string.h>
 #include "cfs/queries.h"
 #include "ops/shutdown/local.h"
+#include "ops/update/core/watch.h"
 #include "ops/update/node.h"
 #include "ops/update/state.h"
 #include "sys/clock.h"
@@ -10,33 +10,14 @@
 #include "sys/process.h"
 #include "task/task.h"
 
-enum {
-    TICK_MS = 1000,
-    RESTART_MS = 10000,      /* between two tasks, unless the first one changed the state */
-    LOST_MAX_MS = 300000,    /* the current node is offline, or does not begin */
-    REBOOT_MAX_MS = 1800000, /* the same during its reboot */
-};
+enum { TICK_MS = 1000 };
 
-/* What a tick compares with the previous one. */
 typedef struct {
     const char *program;
     GAsyncQueue *wakeups;
-    char *seen;         /* the state's text */
-    int64_t changed_ms; /* since when it has been so, with quorum */
-    int64_t online_ms;  /* when the current node was last online */
-    int64_t started_ms; /* the last task for this state; 0: none */
-    int connected_s;    /* atomic: when this process last connected to cfsd */
+    UpdateWatch watch;
+    int connected_s; /* atomic: when this process last connected to cfsd */
 } Service;
-
-bool
-update_is_due(JsonObject *state, const char *node, const char *boot)
-{
-    bool is_going_down = update_step_is(state, UPDATE_STEP_REBOOT)
-                         && strcmp(q_json_string(state, "boot", ""), boot) == 0;
-
-    return update_state_is(state, "running") && strcmp(update_state_node(state), node) == 0
-           && !is_going_down && !shutdown_is_requested();
-}
 
 QFileLock *
 update_task_lock(int wait_ms, GError **error)
@@ -51,64 +32,28 @@ start_task(Service *service)
     TaskSpec spec = { .type = "rollingupdate", .user = "root@pam", .method = UPDATE_NODE_METHOD };
     g_autoptr(GError) error = NULL;
 
-    if (lock == NULL
-        || (service->started_ms != 0 && q_clock_mono_ms() - service->started_ms < RESTART_MS)) {
+    if (lock == NULL) {
         return;
     }
     g_clear_pointer(&lock, q_file_unlock);
-    service->started_ms = q_clock_mono_ms();
+    service->watch.started_ms = q_clock_mono_ms();
     g_autofree char *upid = task_start(&spec, &error);
     if (upid == NULL) {
         q_warn("cannot start the task of the rolling update, will retry: %s", error->message);
     }
 }
 
-/* Returns: (transfer full) (nullable): why the update cannot go on */
-static char *
-find_stall(const Service *service, JsonObject *state)
-{
-    const char *node = update_state_node(state);
-    int64_t unchanged_ms = q_clock_mono_ms() - service->changed_ms;
-
-    if (update_step_is(state, UPDATE_STEP_REBOOT)) {
-        return unchanged_ms > REBOOT_MAX_MS ? g_strdup_printf(
-                   "%s has not finished its reboot within %d minutes", node, REBOOT_MAX_MS / 60000)
-                                            : NULL;
-    }
-    if (q_clock_mono_ms() - service->online_ms > LOST_MAX_MS) {
-        return g_strdup_printf("%s is offline", node);
-    }
-    return update_step_is(state, UPDATE_STEP_WAIT) && unchanged_ms > LOST_MAX_MS
-               ? g_strdup_printf("%s does not go on: check quorate-schedd there", node)
-               : NULL;
-}
-
 typedef struct {
-    const char *seen, *why;
+    const UpdateWatch *watch;
+    const char *why;
 } Stall;
 
 static bool
-record_stall(JsonObject *state, gconstpointer data, GError **error)
+record_stall(UpdateState *state, int64_t now_s, gconstpointer data, GError **error)
 {
     const Stall *stall = data;
-    g_autofree char *text = q_json_object_text(state, Q_JSON_COMPACT);
 
-    if (strcmp(text, stall->seen) != 0) {
-        return q_set_error(error, Q_ERROR_INVALID, "the update has gone on");
-    }
-    update_state_end(state, "failed", stall->why);
-    return true;
-}
-
-/* A turn does not begin before this process has published the node's conditions, which would
- * otherwise count as caused by the update. */
-static bool
-is_too_early(Service *service, JsonObject *state)
-{
-    int64_t connected_ms = (int64_t)g_atomic_int_get(&service->connected_s) * 1000;
-
-    return !json_object_has_member(update_state_current(state), "faults")
-           && q_clock_mono_ms() - connected_ms < UPDATE_SETTLE_MS;
+    return update_watch_fail(stall->watch, stall->why, state, now_s, error);
 }
 
 /* Returns: whether an update may be running */
@@ -116,33 +61,32 @@ static bool
 tick(Service *service)
 {
     g_autoptr(CfsClient) cfs = cfs_client_connect(service->program, NULL);
-    g_autoptr(JsonObject) state = cfs != NULL ? update_state_read(cfs, NULL) : NULL;
+    g_autoptr(UpdateState) state = cfs != NULL ? update_state_read(cfs, NULL) : NULL;
 
-    if (state == NULL || !update_state_is(state, "running")) {
+    if (state == NULL || state->status != UPDATE_RUNNING) {
         return false; /* a new connection wakes us */
     }
-    if (!cfs_quorate(cfs, NULL)) {
-        g_clear_pointer(&service->seen, g_free);
-        return true;
-    }
-    g_autofree char *text = q_json_object_text(state, Q_JSON_COMPACT);
+    bool is_quorate = cfs_quorate(cfs, NULL);
     g_autofree char *boot = q_boot_id();
-    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+    g_autoptr(GHashTable) online = is_quorate ? cfs_online_nodes(cfs) : NULL;
+    const UpdateWatchFacts facts = {
+        .node = cfs_client_node(cfs),
+        .boot = boot,
+        .now_ms = q_clock_mono_ms(),
+        .connected_ms = (int64_t)g_atomic_int_get(&service->connected_s) * 1000,
+        .is_quorate = is_quorate,
+        .is_online = online != NULL && g_hash_table_contains(online, update_state_node(state)),
+        .shuts_down = shutdown_is_requested(),
+    };
+    UpdateWatchAction action = update_watch_step(&service->watch, state, &facts);
+    g_autofree char *why = action.stall;
+    g_autoptr(UpdateState) failed =
+        why != NULL ? update_state_change(cfs, record_stall, &(Stall){ &service->watch, why }, NULL)
+                    : NULL;
 
-    if (g_strcmp0(text, service->seen) != 0) {
-        g_free(service->seen);
-        service->seen = g_steal_pointer(&text);
-        service->changed_ms = service->online_ms = q_clock_mono_ms();
-        service->started_ms = 0;
-    }
-    if (g_hash_table_contains(online, update_state_node(state))) {
-        service->online_ms = q_clock_mono_ms();
-    }
-    g_autofree char *why = find_stall(service, state);
-    if (why != NULL
-        && update_state_change(cfs, record_stall, &(Stall){ service->seen, why }, NULL)) {
+    if (failed != NULL) {
         update_notify_failure(update_state_node(state), why);
-    } else if (update_is_due(state, cfs_client_node(cfs), boot) && !is_too_early(service, state)) {
+    } else if (action.start_task) {
         start_task(service);
     }
     return true;
