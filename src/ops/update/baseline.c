@@ -2,7 +2,7 @@
 #include <string.h>
 #include "guest/file.h"
 #include "guest/resources.h"
-#include "ops/update/findings.h"
+#include "ops/update/core/findings.h"
 #include "ops/update/request.h"
 #include "storage/state.h"
 

@@ -3,7 +3,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "ops/update/command.h"
-#include "ops/update/findings.h"
+#include "ops/update/core/findings.h"
 
 /* ------------------------------------------------------------------ findings */
 

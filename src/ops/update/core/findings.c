@@ -1,4 +1,4 @@
-#include "ops/update/findings.h"
+#include "ops/update/core/findings.h"
 #include <inttypes.h>
 #include <string.h>
 #include "base/property_string.h"
