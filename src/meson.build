@@ -3,7 +3,7 @@ folders = [
   'base',
   'cfs/core', 'cluster/core', 'guest/operation/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core',
-  'ops/update/core',
+  'ops/shutdown/core', 'ops/update/core',
   'needs', 'setup', 'sim',
   'sys',
   'lab',

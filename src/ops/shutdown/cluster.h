@@ -1,7 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "guest/cluster_shutdown.h"
-#include "ops/shutdown/order.h"
+#include "ops/shutdown/core/order.h"
 
 /*
  * What the nodes share about a cluster shutdown. No node leads it: docs/internals/shutdown.md.

@@ -1,4 +1,4 @@
-#include "ops/shutdown/order.h"
+#include "ops/shutdown/core/order.h"
 
 /* @rows: JSON objects, with ' for " */
 static GPtrArray *

@@ -1,4 +1,4 @@
-#include "ops/shutdown/order.h"
+#include "ops/shutdown/core/order.h"
 
 enum {
     RANKS_PER_ORDER = 64, /* also the longest chain of dependencies */
