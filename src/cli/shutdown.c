@@ -25,7 +25,9 @@ print_logs(JsonObject *status, JsonObject *printed)
                 printf("%s: %s\n", node, q_json_string(line, "text", ""));
             }
         }
-        is_off = is_off || (q_json_bool(row, "local", false) && shutdown_phase_is(row, "off"));
+        is_off = is_off
+                 || (q_json_bool(row, "local", false)
+                     && g_str_equal(q_json_string(row, "phase", ""), "off"));
     }
     fflush(stdout);
     return is_off;
@@ -36,16 +38,16 @@ follow(void)
 {
     g_autoptr(JsonObject) printed = json_object_new();
 
-    for (;; g_usleep(SHUTDOWN_TICK_US)) {
+    for (;; g_usleep(SHUTDOWN_TICK_MS * G_TIME_SPAN_MILLISECOND)) {
         g_autoptr(JsonNode) status =
             api_call(cli_session(), &api_cluster_shutdown_status, NULL, NULL, NULL);
-        g_autoptr(JsonObject) request = shutdown_file_read(SHUTDOWN_REQUEST_FILE);
+        g_autoptr(ShutdownRequest) request = shutdown_request_read();
 
         if ((status != NULL && print_logs(json_node_get_object(status), printed))
             || g_file_test(SHUTDOWN_OFF_FILE, G_FILE_TEST_EXISTS)) {
             return 0;
         }
-        if (request == NULL || q_clock_boot_ms() > q_json_int(request, "deadline-ms", 0)) {
+        if (request == NULL || q_clock_boot_ms() > request->deadline_ms) {
             fputs("this node has not powered off in time: see its task 'clustershutdown'\n",
                   stderr);
             return 1;
@@ -65,8 +67,8 @@ cli_show_shutdown(const CliCall *call, JsonNode *answer)
         JsonObject *vm = json_array_get_object_element(vms, i);
 
         printf("%d. stop VM %u (%s) on %s, within %d s\n", (int)q_json_int(vm, "step", 0),
-               shutdown_vm_id(vm), q_json_string(vm, "name", ""), q_json_string(vm, "node", ""),
-               (int)q_json_int(vm, "down", 0));
+               (uint32_t)q_json_int(vm, "vmid", 0), q_json_string(vm, "name", ""),
+               q_json_string(vm, "node", ""), (int)q_json_int(vm, "down", 0));
     }
     fputs("Replicate the last changes, and power off:", stdout);
     for (guint i = 0; i < json_array_get_length(nodes); i++) {

@@ -1,14 +1,15 @@
 #include "monitor/doctor_shutdown.h"
 #include "guest/cluster_shutdown.h"
 #include "guest/file.h"
+#include "ops/shutdown/core/state.h"
 
 static void
-check_vm(Doctor *doctor, const char *node, JsonObject *vm)
+check_vm(Doctor *doctor, const char *node, const ShutdownVm *vm)
 {
-    uint32_t vmid = (uint32_t)q_json_int(vm, "vmid", 0);
+    uint32_t vmid = vm->vmid;
     CfsClient *cfs = doctor->cluster->cfs;
 
-    if (!g_str_equal(q_json_string(vm, "state", ""), "failed")) {
+    if (vm->state != SHUTDOWN_VM_FAILED) {
         return;
     }
     g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
@@ -31,17 +32,17 @@ doctor_check_shutdown(Doctor *doctor)
 
     for (guint i = 0; i < doctor->cluster->nodes->len; i++) {
         const MonitorNode *node = &g_array_index(doctor->cluster->nodes, MonitorNode, i);
-        g_autoptr(JsonNode) status =
-            node->online ? monitor_status(doctor->cluster, node->name, SHUTDOWN_REPORT_KEY) : NULL;
+        g_autofree char *text = node->online ? cfs_status_get(doctor->cluster->cfs, node->name,
+                                                              SHUTDOWN_REPORT_KEY, NULL)
+                                             : NULL;
+        g_autoptr(ShutdownReport) report = shutdown_report_parse(text);
 
-        if (status == NULL || !JSON_NODE_HOLDS_OBJECT(status)) {
+        if (report == NULL) {
             continue;
         }
-        JsonObject *report = json_node_get_object(status);
-        JsonArray *vms = q_json_array(report, "vms");
-        is_unfinished = is_unfinished || !g_str_equal(q_json_string(report, "phase", ""), "done");
-        for (guint n = 0; vms != NULL && n < json_array_get_length(vms); n++) {
-            check_vm(doctor, node->name, json_array_get_object_element(vms, n));
+        is_unfinished = is_unfinished || report->phase != SHUTDOWN_DONE;
+        for (guint n = 0; n < report->vms->len; n++) {
+            check_vm(doctor, node->name, report->vms->pdata[n]);
         }
     }
     if (is_unfinished) {

@@ -61,21 +61,21 @@ require_all_nodes(ApiCall *call, CfsClient *cfs, GError **error)
 static JsonArray *
 visible_vms(ApiCall *call, const GPtrArray *vms)
 {
-    static const char *const members[] = { "vmid", "name", "node", "down" };
     JsonArray *rows = json_array_new();
     int step = 0;
 
     for (guint i = 0; i < vms->len; i++) {
-        JsonObject *vm = vms->pdata[i];
-        g_autofree char *path = g_strdup_printf("/vms/%u", shutdown_vm_id(vm));
+        const ShutdownVm *vm = vms->pdata[i], *previous = i > 0 ? vms->pdata[i - 1] : NULL;
+        g_autofree char *path = g_strdup_printf("/vms/%u", vm->vmid);
 
-        step += i == 0 || shutdown_vm_rank(vm) != shutdown_vm_rank(vms->pdata[i - 1]);
+        step += previous == NULL || vm->rank != previous->rank;
         if (api_may(call, path, "VM.Audit")) {
             JsonObject *row = q_json_with_int("step", step);
 
-            for (size_t n = 0; n < G_N_ELEMENTS(members); n++) {
-                json_object_set_member(row, members[n], json_object_dup_member(vm, members[n]));
-            }
+            json_object_set_int_member(row, "vmid", vm->vmid);
+            json_object_set_string_member(row, "name", vm->name);
+            json_object_set_string_member(row, "node", vm->node);
+            json_object_set_int_member(row, "down", vm->down_s);
             json_array_add_object_element(rows, row);
         }
     }
@@ -96,7 +96,7 @@ shutdown_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     JsonObject *plan = q_json_with_int("started", !args->dry_run);
-    json_object_set_array_member(plan, "nodes", q_json_strings(cluster->online));
+    json_object_set_array_member(plan, "nodes", q_json_strings(cluster->view->online));
     json_object_set_array_member(plan, "vms", visible_vms(call, vms));
     json_object_set_array_member(plan, "warnings", shutdown_warnings(cluster, vms, args->timeout));
     return q_json_node_object(plan);

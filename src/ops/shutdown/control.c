@@ -1,31 +1,26 @@
 #include "ops/shutdown/control.h"
 #include "ops/ha/files.h"
+#include "ops/shutdown/core/order.h"
 #include "ops/shutdown/local.h"
 #include "ops/shutdown/plan.h"
 #include "ops/shutdown/service.h"
-#include "ops/shutdown/tasks.h"
 #include "sys/clock.h"
 
 bool
 shutdown_begin(const ShutdownCluster *cluster, const char *user, int64_t timeout_s, int64_t wait_s,
                GError **error)
 {
-    JsonObject *running = shutdown_in_progress(cluster);
-    g_autofree char *id = g_uuid_string_random();
-    g_autoptr(JsonObject) request =
-        q_json_with_string("id", running != NULL ? q_json_string(running, "id", id) : id);
-    int64_t now_s = q_clock_wall_s();
+    const ShutdownRequest *running = shutdown_in_progress(cluster->view);
+    g_autofree char *id =
+        running != NULL && *running->id != '\0' ? g_strdup(running->id) : g_uuid_string_random();
+    g_autoptr(ShutdownRequest) request =
+        shutdown_request_new(id, user, q_clock_wall_s(), timeout_s, wait_s);
 
-    json_object_set_string_member(request, "user", user);
-    json_object_set_int_member(request, "starttime", now_s);
-    json_object_set_int_member(request, "timeout", timeout_s);
-    json_object_set_int_member(request, "deadline", now_s + timeout_s);
-    json_object_set_int_member(request, "wait", wait_s);
     if (!shutdown_request_accept(request, error)) {
         return false;
     }
     bool launched = shutdown_service_launch(error);
-    if (cluster->quorate) {
+    if (cluster->view->quorate) {
         /* So that the shutdown survives the loss of this node. After a failure, the task retries.
          */
         shutdown_plan_commit(cluster, request, NULL);
@@ -47,25 +42,26 @@ JsonArray *
 shutdown_warnings(const ShutdownCluster *cluster, const GPtrArray *vms, int64_t timeout_s)
 {
     g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cluster->cfs, NULL, NULL);
-    g_autoptr(UpdateState) reboot = shutdown_plan_reboot(cluster->cfs, q_clock_wall_s() - timeout_s);
+    g_autoptr(UpdateState) reboot =
+        shutdown_plan_reboot(cluster->cfs, q_clock_wall_s() - timeout_s);
     int64_t needed_s = shutdown_order_reserve_ms(vms, G_MAXINT64, G_MAXINT64) / 1000;
     int64_t window_s = timeout_s * SHUTDOWN_STOPPED_PERCENT / 100;
     JsonArray *warnings = json_array_new();
 
-    if (!cluster->quorate) {
+    if (!cluster->view->quorate) {
         add_warning(warnings, "there is no quorum: nothing is replicated, HA is not disarmed, and "
                               "VMs that HA has suspended are killed");
     }
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
         const char *node = nodes->pdata[i];
 
-        if (!shutdown_is_online(cluster, node) && reboot != NULL
+        if (!shutdown_is_online(cluster->view, node) && reboot != NULL
             && g_str_equal(node, update_state_node(reboot))) {
             add_warning(
                 warnings,
                 "%s is rebooting for an update, and is shut down only if it returns within %d s",
                 node, (int)(timeout_s * SHUTDOWN_OFF_PERCENT / 100));
-        } else if (!shutdown_is_online(cluster, node)) {
+        } else if (!shutdown_is_online(cluster->view, node)) {
             add_warning(warnings, "%s is offline, and is not shut down", node);
         } else if (shutdown_is_plain(cluster, node)) {
             add_warning(warnings,
@@ -84,38 +80,41 @@ shutdown_warnings(const ShutdownCluster *cluster, const GPtrArray *vms, int64_t 
     return warnings;
 }
 
+/* @report: (nullable) */
 static JsonObject *
-node_status(const ShutdownCluster *cluster, const char *node, JsonObject *report)
+node_status(const ShutdownView *view, const char *node, const ShutdownReport *report)
 {
     JsonObject *row = q_json_with_string("node", node);
-    const char *phase = shutdown_is_online(cluster, node) ? "online" : "offline";
-    JsonArray *log = report != NULL ? q_json_array(report, "log") : NULL;
+    const char *presence = shutdown_is_online(view, node) ? "online" : "offline";
+    bool has_phase = report != NULL && report->phase != SHUTDOWN_NO_PHASE;
 
     json_object_set_string_member(row, "phase",
-                                  report != NULL ? q_json_string(report, "phase", phase) : phase);
-    json_object_set_int_member(row, "local", g_str_equal(node, cluster->node));
-    json_object_set_array_member(row, "log", log != NULL ? json_array_ref(log) : json_array_new());
+                                  has_phase ? shutdown_report_phase_name(report) : presence);
+    json_object_set_int_member(row, "local", g_str_equal(node, view->node));
+    json_object_set_array_member(
+        row, "log", report != NULL ? shutdown_report_log_json(report) : json_array_new());
     return row;
 }
 
 JsonObject *
 shutdown_status(const ShutdownCluster *cluster)
 {
+    const ShutdownView *view = cluster->view;
     g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cluster->cfs, NULL, NULL);
-    g_autoptr(JsonObject) own = shutdown_file_read(SHUTDOWN_REQUEST_FILE);
-    JsonObject *running = own != NULL ? own : shutdown_in_progress(cluster);
-    JsonObject *request = running != NULL ? running : q_json_object(cluster->record, "request");
-    bool starts = shutdown_record_is_open(cluster) || guest_cluster_shutdown_is_pending();
+    g_autoptr(ShutdownRequest) own = shutdown_request_read();
+    const ShutdownRequest *running = own != NULL ? own : shutdown_in_progress(view);
+    const ShutdownRequest *request = running != NULL ? running : view->record->request;
+    bool starts = shutdown_record_is_open(view->record) || guest_cluster_shutdown_is_pending();
     JsonObject *status = json_object_new();
     JsonArray *rows = json_array_new();
 
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
-        JsonObject *report = q_json_object(cluster->reports, nodes->pdata[i]);
+        const ShutdownReport *report = shutdown_report_of(view, nodes->pdata[i]);
         bool is_outdated = running != NULL && !shutdown_goes_down(report);
 
-        starts = starts || shutdown_phase_is(report, "starting");
+        starts = starts || shutdown_phase_is(report, SHUTDOWN_STARTING);
         json_array_add_object_element(
-            rows, node_status(cluster, nodes->pdata[i], is_outdated ? NULL : report));
+            rows, node_status(view, nodes->pdata[i], is_outdated ? NULL : report));
     }
     json_object_set_array_member(status, "nodes", rows);
     json_object_set_string_member(status, "state",
@@ -124,9 +123,9 @@ shutdown_status(const ShutdownCluster *cluster)
                                   : request != NULL ? "done"
                                                     : "none");
     if (request != NULL) {
-        json_object_set_string_member(status, "user", q_json_string(request, "user", ""));
-        json_object_set_int_member(status, "starttime", q_json_int(request, "starttime", 0));
-        json_object_set_int_member(status, "deadline", q_json_int(request, "deadline", 0));
+        json_object_set_string_member(status, "user", request->user);
+        json_object_set_int_member(status, "starttime", request->started_at_s);
+        json_object_set_int_member(status, "deadline", request->deadline_s);
     }
     return status;
 }

@@ -6,11 +6,12 @@
 
 #define SHUTDOWN_REPORT_FILE Q_RUN_DIR "/cluster-shutdown.report" /* for a restarted task */
 
-JsonObject *shutdown_file_read(const char *path); /* (transfer full) (nullable) */
+ShutdownRequest *shutdown_request_read(void); /* (transfer full) (nullable) */
+ShutdownReport *shutdown_report_read(void);   /* (transfer full) (nullable): of this boot */
 
-/** shutdown_request_accept: makes this node go down, or brings its deadline forward. The stored
- *  request also has "deadline-ms", on CLOCK_BOOTTIME. */
-bool shutdown_request_accept(JsonObject *request, GError **error);
+/** shutdown_request_accept: makes this node go down, or brings its deadline forward. It then
+ *  also sets the deadline_ms of @request. */
+bool shutdown_request_accept(ShutdownRequest *request, GError **error);
 bool shutdown_is_requested(void);
 
 /** shutdown_check_not_requested: for the loops of tasks that a shutdown waits for.
@@ -20,20 +21,17 @@ bool shutdown_check_not_requested(GError **error);
 /** shutdown_task_lock: held by this node's task. Errors: Q_ERROR_BUSY */
 QFileLock *shutdown_task_lock(int wait_ms, GError **error);
 
-/* This node's report. A task has one, which collects all that its threads pass to g_print(). */
+/* A task has one. It adds all that the task's threads pass to g_print() to the report's log. */
 typedef struct {
-    JsonObject *json;
-    GPtrArray *vms;
+    ShutdownReport *report;
     guint stored_vms;
     GThreadPool *writer; /* the system disk may hang */
-} ShutdownReport;
+} ShutdownReporter;
 
-/** shutdown_report_open: continues the report of this boot. Without one, it has no phase, and the
- *  VMs of SHUTDOWN_VMS_FILE are waiting. "list-id" is then the boot that stopped them. */
-void shutdown_report_open(ShutdownReport *report);
-void shutdown_report_close(ShutdownReport *report); /* waits for the disk */
+/** shutdown_reporter_open: continues the report of this boot, or else begins one with the VMs of
+ *  SHUTDOWN_VMS_FILE. */
+void shutdown_reporter_open(ShutdownReporter *reporter);
+void shutdown_reporter_close(ShutdownReporter *reporter); /* waits for the disk */
 
-void shutdown_report_set_phase(ShutdownReport *report, const char *phase);
-
-/** shutdown_report_publish: also stores it. Failures are logged, and the shutdown continues. */
-void shutdown_report_publish(ShutdownReport *report, const ShutdownCluster *cluster);
+/** shutdown_reporter_publish: also stores it. Failures are logged, and the shutdown continues. */
+void shutdown_reporter_publish(ShutdownReporter *reporter, const ShutdownCluster *cluster);

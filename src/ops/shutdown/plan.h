@@ -2,8 +2,8 @@
 #include "ops/shutdown/cluster.h"
 #include "ops/update/core/state.h"
 
-/** shutdown_plan_vms: (transfer full): the running VMs of the online nodes (order.h), in the order
- *  in which they stop. Needs quorate-cfsd, but no quorum. */
+/** shutdown_plan_vms: (transfer full): the running VMs (ShutdownVm) of the online nodes, in the
+ * order in which they stop. Needs quorate-cfsd, but no quorum. */
 GPtrArray *shutdown_plan_vms(const ShutdownCluster *cluster);
 
 /** shutdown_plan_order: (transfer full): the same for those of @vmids that exist, running or not */
@@ -18,4 +18,4 @@ void shutdown_plan_add_onboot(const ShutdownCluster *cluster, GPtrArray *vms);
 
 /** shutdown_plan_commit: commits the record of @request and disarms HA, unless a node has done so.
  */
-bool shutdown_plan_commit(const ShutdownCluster *cluster, JsonObject *request, GError **error);
+bool shutdown_plan_commit(const ShutdownCluster *cluster, ShutdownRequest *request, GError **error);

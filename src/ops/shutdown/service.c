@@ -1,10 +1,12 @@
 #include "ops/shutdown/service.h"
-#include <unistd.h>
 #include "ops/shutdown/local.h"
 #include "ops/shutdown/tasks.h"
 #include "sys/log.h"
 #include "sys/record.h"
+#include "sys/wait.h"
 #include "task/task.h"
+
+enum { POLL_MS = 1000 };
 
 bool
 shutdown_service_launch(GError **error)
@@ -27,9 +29,9 @@ shutdown_service_launch(GError **error)
 static bool
 has_vms_to_start(void)
 {
-    g_autoptr(JsonObject) report = shutdown_file_read(SHUTDOWN_REPORT_FILE);
+    g_autoptr(ShutdownReport) report = shutdown_report_read();
 
-    if (shutdown_phase_is(report, "done")) {
+    if (shutdown_phase_is(report, SHUTDOWN_DONE)) {
         /* Its task may have been killed before it removed the list. */
         q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL);
         return false;
@@ -42,24 +44,26 @@ static bool
 tick(void)
 {
     g_autoptr(ShutdownCluster) cluster = shutdown_is_requested() ? NULL : shutdown_cluster_read();
-    JsonObject *request = cluster != NULL ? shutdown_in_progress(cluster) : NULL;
+    ShutdownRequest *request = cluster != NULL ? shutdown_in_progress(cluster->view) : NULL;
     bool is_due = cluster == NULL || request != NULL
-                  || (cluster->quorate && (shutdown_record_is_open(cluster) || has_vms_to_start()));
+                  || (cluster->view->quorate
+                      && (shutdown_record_is_open(cluster->view->record) || has_vms_to_start()));
     g_autoptr(GError) error = NULL;
 
     if ((request != NULL && !shutdown_request_accept(request, &error))
         || (is_due && !shutdown_service_launch(&error))) {
         q_warn("cannot take part in the cluster shutdown, will retry: %s", error->message);
     }
-    return is_due || !cluster->quorate;
+    return is_due || !cluster->view->quorate;
 }
 
 static gpointer
 run_service(gpointer wakeups)
 {
     for (;; g_async_queue_pop(wakeups)) {
-        while (tick()) {
-            sleep(1);
+        QWait wait = q_wait_begin(Q_WAIT_FOREVER, POLL_MS);
+
+        while (tick() && q_wait_pause(&wait, NULL)) {
         }
     }
     return NULL;

@@ -4,6 +4,7 @@
 #include "guest/operation/operation.h"
 #include "guest/process.h"
 #include "ops/ha/files.h"
+#include "ops/shutdown/core/stop.h"
 #include "ops/shutdown/local.h"
 #include "ops/shutdown/plan.h"
 #include "ops/shutdown/tasks.h"
@@ -12,56 +13,44 @@
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 #include "task/list.h"
 #include "task/task.h"
 
 enum {
-    PREPARED_PERCENT = 25,
-    PLAIN_PERCENT = 50,  /* nodes that take no part get an ordinary shutdown by then */
-    JOIN_MS = 5000,      /* for the other nodes' reports, and for cancelled tasks */
-    QUORUM_MS = 10000,   /* quorum is interrupted whenever a node is lost */
-    SERVICES_MS = 30000, /* from the return of a rebooted node to the start of its services */
     LAST_REPORT_MS = 1000,
     LOCK_WAIT_MS = 1000,
     SYSTEMD_MS = 15000,
     RESCAN_MS = 2000,
 };
 
-/* The steps run in a thread, because any of them may hang. The main thread keeps the deadline. */
+/* Carries out the actions of core/stop.h. The steps run in a thread, because any of them may hang.
+ * The main thread keeps the deadline. */
 typedef struct {
     Ops *ops;
-    ShutdownReport report;
-    JsonObject *request;
+    ShutdownReporter reporter;
+    ShutdownStop core;
+    ShutdownRequest *request;
     GHashTable *cancelled; /* UPIDs */
-    GPtrArray *plain;      /* the nodes that are sent an ordinary shutdown */
-    UpdateState *reboot;   /* (nullable): of shutdown_plan_reboot(), until that node is back */
-    int64_t absent_ms;     /* when it was last seen not to be back */
     bool is_recorded;
-    int64_t began_ms, quorate_ms, stopping_ms, scanned_ms;
+    int64_t began_ms, scanned_ms;
     int threads; /* atomic: those of run_beside() */
     int ended;   /* atomic */
 } Stop;
 
-static int64_t
-time_at_ms(JsonObject *request, int percent)
-{
-    return q_json_int(request, "deadline-ms", 0)
-           - q_json_int(request, "timeout", 0) * 10 * (100 - percent);
-}
-
 static bool
-is_past(JsonObject *request, int percent)
+is_time_up(const ShutdownRequest *request)
 {
-    return q_clock_boot_ms() >= time_at_ms(request, percent);
+    return q_clock_boot_ms() >= shutdown_request_time_ms(request, SHUTDOWN_OFF_PERCENT);
 }
 
 static void
-reload_request(JsonObject **request)
+reload_request(ShutdownRequest **request)
 {
-    JsonObject *stored = shutdown_file_read(SHUTDOWN_REQUEST_FILE);
+    ShutdownRequest *stored = shutdown_request_read();
 
     if (stored != NULL) {
-        g_clear_pointer(request, json_object_unref);
+        g_clear_pointer(request, shutdown_request_unref);
         *request = stored;
     }
 }
@@ -115,8 +104,8 @@ shut_down_plain_nodes(const Job *job)
 {
     Ops *ops = job->stop->ops;
 
-    for (guint i = 0; i < job->stop->plain->len; i++) {
-        const char *node = job->stop->plain->pdata[i];
+    for (guint i = 0; i < job->stop->core.plain->len; i++) {
+        const char *node = job->stop->core.plain->pdata[i];
         g_autofree char *path = g_strdup_printf("/nodes/%s/status", node);
         g_autoptr(JsonObject) parameters = q_json_with_string("command", "shutdown");
         g_autoptr(GError) error = NULL;
@@ -195,7 +184,7 @@ has_unlisted_vm(const Stop *stop)
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
 
-        if (shutdown_vm_find(stop->report.vms, vmid) == NULL && guest_running(vmid)) {
+        if (shutdown_vm_find(stop->reporter.report->vms, vmid) == NULL && guest_running(vmid)) {
             return true;
         }
     }
@@ -213,34 +202,23 @@ list_vms(Stop *stop, const ShutdownCluster *cluster)
     }
     g_autoptr(GPtrArray) vms = shutdown_plan_vms(cluster);
     stop->scanned_ms = q_clock_boot_ms();
-    for (guint i = 0; i < vms->len; i++) {
-        JsonObject *vm = vms->pdata[i];
-
-        if (g_str_equal(q_json_string(vm, "node", ""), cluster->node)
-            && shutdown_vm_find(stop->report.vms, shutdown_vm_id(vm)) == NULL) {
-            g_ptr_array_add(stop->report.vms, json_object_ref(vm));
-        }
-    }
+    shutdown_stop_list(&stop->core, cluster->view->node, vms);
 }
 
-/* Returns: whether any VM is left to stop */
-static bool
-update_vms(Stop *stop)
+/* Returns: (transfer full): ShutdownStopFacts.running */
+static GHashTable *
+find_running(const GPtrArray *vms)
 {
-    bool any = false;
+    GHashTable *running = g_hash_table_new(NULL, NULL);
 
-    for (guint i = 0; i < stop->report.vms->len; i++) {
-        JsonObject *vm = stop->report.vms->pdata[i];
+    for (guint i = 0; i < vms->len; i++) {
+        const ShutdownVm *vm = vms->pdata[i];
 
-        if (can_stop(shutdown_vm_id(vm))) {
-            shutdown_vm_set(vm, json_object_has_member(vm, "limit-ms") ? "stopping" : "running");
-            any = true;
-        } else {
-            json_object_remove_member(vm, "limit-ms");
-            shutdown_vm_set(vm, "stopped");
+        if (can_stop(vm->vmid)) {
+            g_hash_table_add(running, GUINT_TO_POINTER(vm->vmid));
         }
     }
-    return any;
+    return running;
 }
 
 static void
@@ -253,190 +231,75 @@ signal_vm(uint32_t vmid, int number)
     }
 }
 
-/* @end_ms: when the next rank begins */
-static void
-stop_in_time(Stop *stop, JsonObject *vm, int64_t end_ms)
-{
-    int64_t now_ms = q_clock_boot_ms();
-    int64_t limit_ms = q_json_int(vm, "limit-ms", G_MAXINT64);
-    int64_t timeout_s =
-        MAX(MIN(q_json_int(vm, "down", 0), (end_ms - now_ms - SHUTDOWN_QUIT_MS) / 1000), 1);
-    int64_t new_limit_ms = now_ms + timeout_s * 1000 + SHUTDOWN_QUIT_MS;
+/* ------------------------------------------------------------------ the steps */
 
-    if (new_limit_ms < limit_ms - SHUTDOWN_QUIT_MS) { /* also when the deadline has moved */
-        json_object_set_int_member(vm, "limit-ms", new_limit_ms);
-        run_beside((Job){ stop_vm, stop, shutdown_vm_id(vm), (int)timeout_s });
-    } else if (now_ms > MAX(limit_ms, end_ms)) {
-        signal_vm(shutdown_vm_id(vm), SIGTERM); /* its stop hangs, in a hook script for example */
-    }
-}
-
-static void
-stop_due_vms(Stop *stop, const ShutdownCluster *cluster)
-{
-    g_autoptr(GPtrArray) all = shutdown_vms_new();
-    int64_t end_ms = time_at_ms(stop->request, SHUTDOWN_STOPPED_PERCENT);
-    int64_t window_ms = end_ms - MAX(stop->stopping_ms, time_at_ms(stop->request, 0));
-
-    shutdown_vms_put(stop->report.vms, stop->report.json);
-    shutdown_vms_add(all, stop->report.json);
-    for (guint i = 0; i < cluster->online->len; i++) {
-        JsonObject *report = q_json_object(cluster->reports, cluster->online->pdata[i]);
-
-        if (shutdown_goes_down(report) && !g_str_equal(cluster->online->pdata[i], cluster->node)) {
-            shutdown_vms_add(all, report);
-        }
-    }
-    int64_t turn = shutdown_order_stopping_rank(all);
-    for (guint i = 0; i < stop->report.vms->len; i++) {
-        JsonObject *vm = stop->report.vms->pdata[i];
-        int64_t rank = shutdown_vm_rank(vm);
-
-        if (!shutdown_vm_is(vm, "stopped")
-            && (rank >= turn
-                || q_clock_boot_ms()
-                       >= end_ms - shutdown_order_reserve_ms(all, rank + 1, window_ms))) {
-            stop_in_time(stop, vm, end_ms - shutdown_order_reserve_ms(all, rank, window_ms));
-        }
-    }
-}
-
-/* ------------------------------------------------------------------ the phases */
-
-/* Returns: (transfer full): the other online nodes that do not report a shutdown */
-static GPtrArray *
-silent_nodes(const ShutdownCluster *cluster, const char *except)
-{
-    GPtrArray *nodes = g_ptr_array_new_with_free_func(g_free);
-
-    for (guint i = 0; i < cluster->online->len; i++) {
-        const char *node = cluster->online->pdata[i];
-
-        if (!g_str_equal(node, cluster->node) && g_strcmp0(node, except) != 0
-            && !shutdown_goes_down(q_json_object(cluster->reports, node))) {
-            g_ptr_array_add(nodes, g_strdup(node));
-        }
-    }
-    return nodes;
-}
-
-/* Until then, HA would restart a VM that stops. */
 static bool
-is_ha_disarmed(const Stop *stop, const ShutdownCluster *cluster)
+is_ha_disarmed(CfsClient *cfs)
 {
-    g_autoptr(HaStatus) status = cluster->cfs != NULL ? ha_status_read(cluster->cfs) : NULL;
+    g_autoptr(HaStatus) status = ha_status_read(cfs);
 
-    return stop->is_recorded && status != NULL
-           && (g_hash_table_size(status->services) == 0
-               || g_strcmp0(status->disarm_state, "disarmed") == 0);
+    return g_hash_table_size(status->services) == 0
+           || g_strcmp0(status->disarm_state, "disarmed") == 0;
+}
+
+/* Returns: (transfer full): the actions */
+static GArray *
+decide(Stop *stop, const ShutdownCluster *cluster)
+{
+    const ShutdownReport *report = stop->reporter.report;
+    ShutdownStopFacts facts = { .view = cluster->view, .is_recorded = stop->is_recorded };
+    g_autoptr(UpdateState) update = NULL;
+
+    /* Tasks and threads come first: one that has ended may have left a running VM. */
+    OtherTasks tasks = cancel_tasks(stop);
+    facts.cancelled_tasks = tasks.cancelled;
+    facts.awaited_tasks = tasks.awaited;
+    facts.is_idle = g_atomic_int_get(&stop->threads) == 0;
+    if (report->phase == SHUTDOWN_PREPARING && cluster->cfs != NULL) {
+        facts.is_ha_disarmed = is_ha_disarmed(cluster->cfs);
+        update = shutdown_plan_reboot(cluster->cfs,
+                                      stop->request->started_at_s - stop->request->timeout_s);
+        facts.rebooting = update != NULL ? update_state_node(update) : NULL;
+        facts.old_boot = update != NULL ? update->boot : NULL;
+    }
+    g_autoptr(GHashTable) running = find_running(report->vms);
+    facts.running = running;
+    facts.has_unlisted_vm = cluster->cfs != NULL && has_unlisted_vm(stop);
+    facts.now_ms = q_clock_boot_ms();
+    return shutdown_stop_step(&stop->core, &facts);
 }
 
 static void
-find_reboot(Stop *stop, const ShutdownCluster *cluster)
+carry_out(Stop *stop, const ShutdownCluster *cluster, const ShutdownStopAction *action)
 {
-    int64_t since_s =
-        q_json_int(stop->request, "starttime", 0) - q_json_int(stop->request, "timeout", 0);
-
-    stop->reboot = cluster->cfs != NULL ? shutdown_plan_reboot(cluster->cfs, since_s) : NULL;
-    stop->absent_ms = q_clock_boot_ms();
-    if (stop->reboot != NULL && !shutdown_is_online(cluster, update_state_node(stop->reboot))) {
-        g_print("%s is rebooting for an update: the power-off waits for it\n",
-                update_state_node(stop->reboot));
-    }
-}
-
-static void
-prepare(Stop *stop, const ShutdownCluster *cluster, OtherTasks tasks)
-{
-    g_autoptr(GPtrArray) silent = silent_nodes(cluster, NULL);
-    int64_t now_ms = q_clock_boot_ms();
-    bool is_disarmed = is_ha_disarmed(stop, cluster);
-
-    if (!is_past(stop->request, PREPARED_PERCENT)
-        && ((!is_disarmed && now_ms - stop->quorate_ms < QUORUM_MS)
-            || ((silent->len > 0 || tasks.cancelled > 0) && now_ms - stop->began_ms < JOIN_MS))) {
-        return;
-    }
-    if (!is_disarmed) {
-        g_print("WARN: %s; the shutdown continues\n",
-                cluster->quorate ? "HA is not disarmed yet" : "there is no quorum");
-    }
-    find_reboot(stop, cluster);
-    stop->stopping_ms = now_ms;
-    shutdown_report_set_phase(&stop->report, "stopping");
-    run_beside((Job){ mark_histories, stop });
-}
-
-/* A node stays up until then, because the others need its vote and its replicas. */
-static bool
-all_are_ready(const ShutdownCluster *cluster)
-{
-    for (guint i = 0; i < cluster->online->len; i++) {
-        JsonObject *report = q_json_object(cluster->reports, cluster->online->pdata[i]);
-
-        if (shutdown_goes_down(report) && !shutdown_phase_is(report, "ready")
-            && !shutdown_phase_is(report, "off")) {
-            return false;
+    switch (action->kind) {
+    case SHUTDOWN_STOP_LOG:
+        g_print("%s\n", action->line);
+        break;
+    case SHUTDOWN_STOP_TERMINATE_VM:
+        signal_vm(action->vmid, SIGTERM);
+        break;
+    case SHUTDOWN_STOP_PUBLISH:
+        shutdown_reporter_publish(&stop->reporter, cluster);
+        break;
+    case SHUTDOWN_STOP_RECORD:
+        if (update_interrupt(cluster->cfs)) {
+            g_print("stopped the rolling update\n");
         }
-    }
-    return true;
-}
-
-/* A node that reboots for an update learns of the shutdown only from nodes that are still up.
- * Returns: (nullable): its name, while it has not joined */
-static const char *
-awaited_node(Stop *stop, const ShutdownCluster *cluster)
-{
-    if (stop->reboot == NULL) {
-        return NULL;
-    }
-    const char *node = update_state_node(stop->reboot);
-    const char *old_boot = stop->reboot->boot;
-    JsonObject *report = q_json_object(cluster->reports, node);
-    bool has_joined = shutdown_goes_down(report);
-    bool is_back = shutdown_is_online(cluster, node)
-                   && !g_str_equal(q_json_string(cluster->boots, node, old_boot), old_boot);
-
-    if (!is_back) {
-        stop->absent_ms = q_clock_boot_ms();
-    }
-    if ((is_back && has_joined) || shutdown_phase_is(report, "off")
-        || q_clock_boot_ms() - stop->absent_ms > SERVICES_MS) {
-        g_clear_pointer(&stop->reboot, update_state_free);
-        return NULL;
-    }
-    return has_joined ? NULL : node;
-}
-
-static void
-advance(Stop *stop, const ShutdownCluster *cluster, OtherTasks tasks)
-{
-    JsonObject *report = stop->report.json;
-    bool is_idle = g_atomic_int_get(&stop->threads) == 0;
-    const char *awaited = awaited_node(stop, cluster);
-    bool is_ready = shutdown_phase_is(report, "ready") && all_are_ready(cluster) && awaited == NULL;
-    g_autoptr(GPtrArray) silent = silent_nodes(cluster, awaited);
-
-    if (stop->plain == NULL && silent->len > 0
-        && (is_ready || is_past(stop->request, PLAIN_PERCENT))) {
-        stop->plain = g_ptr_array_ref(silent);
-        run_beside((Job){ shut_down_plain_nodes, stop });
-    }
-    if (update_vms(stop)) {
-        shutdown_report_set_phase(&stop->report, "stopping");
-        stop_due_vms(stop, cluster);
-    } else if (shutdown_phase_is(report, "stopping")
-               && (is_idle || is_past(stop->request, SHUTDOWN_STOPPED_PERCENT))) {
-        shutdown_report_set_phase(&stop->report, "replicating");
+        stop->is_recorded = shutdown_plan_commit(cluster, stop->request, NULL);
+        break;
+    case SHUTDOWN_STOP_MARK_HISTORIES:
+        run_beside((Job){ mark_histories, stop });
+        break;
+    case SHUTDOWN_STOP_VM:
+        run_beside((Job){ stop_vm, stop, action->vmid, action->timeout_s });
+        break;
+    case SHUTDOWN_STOP_REPLICATE:
         run_beside((Job){ replicate, stop });
-    } else if (shutdown_phase_is(report, "replicating") && is_idle
-               && tasks.cancelled + tasks.awaited == 0
-               && (cluster->cfs == NULL || !has_unlisted_vm(stop))) {
-        g_print("ready to power off\n");
-        shutdown_report_set_phase(&stop->report, "ready");
-    } else if (is_ready && silent->len == 0) {
-        g_print("powering off\n");
-        shutdown_report_set_phase(&stop->report, "off");
+        break;
+    case SHUTDOWN_STOP_PLAIN_NODES:
+        run_beside((Job){ shut_down_plain_nodes, stop });
+        break;
     }
 }
 
@@ -444,68 +307,35 @@ static void
 tick(Stop *stop)
 {
     g_autoptr(ShutdownCluster) cluster = shutdown_cluster_read();
-    JsonObject *earliest = shutdown_in_progress(cluster);
+    ShutdownRequest *earliest = shutdown_in_progress(cluster->view);
+    ShutdownReport *report = stop->reporter.report;
 
     if (earliest != NULL) {
         shutdown_request_accept(earliest, NULL); /* the next tick retries */
     }
     reload_request(&stop->request);
-    json_object_set_object_member(stop->report.json, "request", json_object_ref(stop->request));
+    g_clear_pointer(&report->request, shutdown_request_unref);
+    report->request = shutdown_request_ref(stop->request);
     list_vms(stop, cluster);
-    OtherTasks tasks = cancel_tasks(stop);
-    if (cluster->quorate) {
-        stop->quorate_ms = q_clock_boot_ms();
+    g_autoptr(GArray) actions = decide(stop, cluster);
+    for (guint i = 0; i < actions->len; i++) {
+        carry_out(stop, cluster, &g_array_index(actions, ShutdownStopAction, i));
     }
-    if (is_past(stop->request, SHUTDOWN_OFF_PERCENT)) {
-        g_print("WARN: the time is up in the phase '%s': powering off\n",
-                q_json_string(stop->report.json, "phase", ""));
-        shutdown_report_set_phase(&stop->report, "off");
-    } else if (shutdown_phase_is(stop->report.json, "preparing")) {
-        update_vms(stop);
-        prepare(stop, cluster, tasks);
-    } else {
-        advance(stop, cluster, tasks);
-    }
-    shutdown_report_publish(&stop->report, cluster);
-    if (cluster->quorate && !stop->is_recorded) {
-        if (update_interrupt(cluster->cfs)) {
-            g_print("stopped the rolling update\n");
-        }
-        stop->is_recorded = shutdown_plan_commit(cluster, stop->request, NULL);
-    }
-}
-
-/* The VMs that have not started since the last shutdown stay on the list. */
-static void
-open_report(ShutdownReport *report)
-{
-    shutdown_report_open(report);
-    bool is_new = !shutdown_goes_down(report->json);
-
-    for (guint i = report->vms->len; i-- > 0;) {
-        json_object_remove_member(report->vms->pdata[i], "limit-ms");
-        if (is_new && !shutdown_vm_is_pending(report->vms->pdata[i])) {
-            g_ptr_array_remove_index(report->vms, i);
-        }
-    }
-    if (is_new) {
-        json_object_set_array_member(report->json, "log", json_array_new());
-    }
-    shutdown_report_set_phase(report, "preparing");
 }
 
 static gpointer
 run_steps(gpointer data)
 {
     Stop *stop = data;
+    QWait wait = q_wait_begin(Q_WAIT_FOREVER, SHUTDOWN_TICK_MS);
 
-    open_report(&stop->report);
-    g_print("shutting down with the cluster, as requested by %s\n",
-            q_json_string(stop->request, "user", ""));
-    for (; !shutdown_phase_is(stop->report.json, "off"); g_usleep(SHUTDOWN_TICK_US)) {
+    shutdown_reporter_open(&stop->reporter);
+    stop->core = shutdown_stop_begin(stop->reporter.report, stop->began_ms);
+    g_print("shutting down with the cluster, as requested by %s\n", stop->request->user);
+    do {
         tick(stop);
-    }
-    shutdown_report_close(&stop->report);
+    } while (q_wait_pause(&wait, NULL) && stop->reporter.report->phase != SHUTDOWN_OFF);
+    shutdown_reporter_close(&stop->reporter);
     g_atomic_int_set(&stop->ended, 1);
     return NULL;
 }
@@ -539,11 +369,11 @@ force_power_off_at(Ops *ops, int64_t deadline_ms)
 }
 
 static bool
-power_off(Ops *ops, JsonObject *request, GError **error)
+power_off(Ops *ops, const ShutdownRequest *request, GError **error)
 {
     g_autoptr(GArray) vmids = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
 
-    for (guint i = 0; i < vmids->len && is_past(request, SHUTDOWN_OFF_PERCENT); i++) {
+    for (guint i = 0; i < vmids->len && is_time_up(request); i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
 
         if (can_stop(vmid)) {
@@ -552,7 +382,7 @@ power_off(Ops *ops, JsonObject *request, GError **error)
         }
     }
     if (q_service_has_systemd()) {
-        force_power_off_at(ops, time_at_ms(request, 100));
+        force_power_off_at(ops, request->deadline_ms);
     }
     q_file_write_atomic(SHUTDOWN_OFF_FILE, "", 0, 0600, NULL); /* else some steps are repeated */
     if (!q_machine_end(false, error)) {
@@ -567,7 +397,8 @@ shutdown_stop_run(Ops *ops, GError **error)
 {
     static Stop stop; /* threads that hang outlive this function */
     g_autoptr(QFileLock) lock = shutdown_task_lock(LOCK_WAIT_MS, NULL);
-    g_autoptr(JsonObject) request = shutdown_file_read(SHUTDOWN_REQUEST_FILE);
+    g_autoptr(ShutdownRequest) request = shutdown_request_read();
+    QWait wait = q_wait_begin(Q_WAIT_FOREVER, SHUTDOWN_TICK_MS); /* the deadline can move */
 
     if (lock == NULL) {
         ops_log(ops, "another task is shutting this node down");
@@ -579,10 +410,9 @@ shutdown_stop_run(Ops *ops, GError **error)
     }
     stop.ops = ops;
     stop.cancelled = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    stop.began_ms = stop.quorate_ms = q_clock_boot_ms();
+    stop.began_ms = q_clock_boot_ms();
     g_thread_unref(g_thread_new("shutdown", run_steps, &stop));
-    while (!g_atomic_int_get(&stop.ended) && !is_past(request, SHUTDOWN_OFF_PERCENT)) {
-        g_usleep(SHUTDOWN_TICK_US);
+    while (!g_atomic_int_get(&stop.ended) && !is_time_up(request) && q_wait_pause(&wait, NULL)) {
         reload_request(&request);
     }
     g_usleep(LAST_REPORT_MS * G_TIME_SPAN_MILLISECOND);

@@ -7,9 +7,6 @@
 #define SHUTDOWN_START_METHOD "cluster_startup_node"
 #define SHUTDOWN_START_VM_METHOD "cluster_startup_vm"
 
-/* The parts of the timeout by which the VMs have stopped, and the host begins to power off. */
-enum { SHUTDOWN_STOPPED_PERCENT = 70, SHUTDOWN_OFF_PERCENT = 85 };
-
 /** shutdown_stop_run: stops this node's VMs, replicates them, and powers the host off. */
 bool shutdown_stop_run(Ops *ops, GError **error);
 

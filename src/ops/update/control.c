@@ -110,7 +110,7 @@ refuse_shutdown(GError **error)
 {
     g_autoptr(ShutdownCluster) cluster = shutdown_cluster_read();
 
-    return (!shutdown_is_requested() && !shutdown_record_is_open(cluster))
+    return (!shutdown_is_requested() && !shutdown_record_is_open(cluster->view->record))
            || q_set_error(error, Q_ERROR_BUSY,
                           "a cluster shutdown, or the startup after it, is in progress: see pvecm "
                           "shutdown-status");

@@ -470,14 +470,14 @@ return_vm(Ops *ops, const Evacuation *evacuation, JsonObject *record, uint32_t i
 
 /* A VM that does not come up must not keep the later ones down. */
 static void
-await_up(Ops *ops, const Evacuation *evacuation, JsonObject *vm, int64_t since_ms)
+await_up(Ops *ops, const Evacuation *evacuation, const ShutdownVm *vm, int64_t since_ms)
 {
-    report(evacuation, "waiting until VM %u is up", shutdown_vm_id(vm));
+    report(evacuation, "waiting until VM %u is up", vm->vmid);
     for (; !shutdown_is_requested(); g_usleep(TASK_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
         g_autoptr(GError) why = NULL;
-        int64_t delay_ms = is_cancelled(evacuation) ? 0 : q_json_int(vm, "up", 0) * 1000;
+        int64_t delay_ms = is_cancelled(evacuation) ? 0 : vm->up_s * 1000;
 
-        if (update_vm_check_up(ops, shutdown_vm_id(vm), &why)) {
+        if (update_vm_check_up(ops, vm->vmid, &why)) {
             return;
         }
         if (q_clock_mono_ms() - since_ms > EARLIER_VM_MS + delay_ms) {
@@ -497,12 +497,13 @@ start_in_order(Ops *ops, const Evacuation *evacuation, JsonObject *record, GErro
     }
     g_autoptr(GPtrArray) vms = shutdown_plan_order(ops->cfs, vmids);
     for (guint i = vms->len, awaited = vms->len - 1; i-- > 0;) {
+        const ShutdownVm *vm = vms->pdata[i];
         int64_t since_ms = q_clock_mono_ms();
 
-        while (shutdown_vm_rank(vms->pdata[awaited]) < shutdown_vm_rank(vms->pdata[i])) {
+        while (((const ShutdownVm *)vms->pdata[awaited])->rank < vm->rank) {
             await_up(ops, evacuation, vms->pdata[awaited--], since_ms);
         }
-        if (!return_vm(ops, evacuation, record, shutdown_vm_id(vms->pdata[i]), error)) {
+        if (!return_vm(ops, evacuation, record, vm->vmid, error)) {
             return false;
         }
     }

@@ -284,13 +284,14 @@ order_shutdowns(CfsClient *cfs, JsonArray *plan)
     for (guint i = 0; i < json_array_get_length(plan); i++) {
         JsonObject *vm = json_array_get_object_element(plan, i);
 
-        if (shutdown_vm_find(stops, shutdown_vm_id(vm)) == NULL) {
+        if (shutdown_vm_find(stops, (uint32_t)q_json_int(vm, "vmid", 0)) == NULL) {
             json_array_add_object_element(ordered, json_object_ref(vm));
         }
     }
     for (guint i = 0; i < stops->len; i++) {
-        json_array_add_object_element(
-            ordered, json_object_ref(update_find_vm(plan, shutdown_vm_id(stops->pdata[i]))));
+        const ShutdownVm *vm = stops->pdata[i];
+
+        json_array_add_object_element(ordered, json_object_ref(update_find_vm(plan, vm->vmid)));
     }
     return ordered;
 }

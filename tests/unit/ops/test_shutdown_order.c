@@ -5,12 +5,16 @@ static GPtrArray *
 parse(const char *rows)
 {
     g_autofree char *text = g_strdelimit(g_strdup_printf("{'vms':[%s]}", rows), "'", '"');
-    g_autoptr(JsonObject) holder = q_json_parse_object(text, -1, NULL);
-    GPtrArray *vms = shutdown_vms_new();
+    g_autoptr(ShutdownReport) report = shutdown_report_parse(text);
 
-    g_assert_nonnull(holder);
-    shutdown_vms_add(vms, holder);
-    return vms;
+    g_assert_nonnull(report);
+    return g_ptr_array_ref(report->vms);
+}
+
+static int64_t
+rank_of(const ShutdownVm *vm)
+{
+    return vm->rank;
 }
 
 static void
@@ -29,8 +33,7 @@ test_rank(void)
         g_test_message("%s", ascending[i]);
         shutdown_order_rank(vms);
         for (guint n = 1; n < vms->len; n++) {
-            g_assert_cmpint(shutdown_vm_rank(vms->pdata[n - 1]), <,
-                            shutdown_vm_rank(vms->pdata[n]));
+            g_assert_cmpint(rank_of(vms->pdata[n - 1]), <, rank_of(vms->pdata[n]));
         }
     }
 }
@@ -42,7 +45,7 @@ test_dependency_loop(void)
         parse("{'vmid':1,'depends':[2]},{'vmid':2,'depends':[1]},{'vmid':3,'order':1}");
 
     shutdown_order_rank(vms);
-    g_assert_cmpint(shutdown_order_starting_rank(vms), ==, shutdown_vm_rank(vms->pdata[2]));
+    g_assert_cmpint(shutdown_order_starting_rank(vms), ==, rank_of(vms->pdata[2]));
 }
 
 static void

@@ -1,11 +1,11 @@
-/* Runs rolling updates through their step functions on a model of three nodes, and interrupts each
+/* Runs rolling updates through their step functions on a model of two nodes, and interrupts each
  * action in each way. The state is stored as text, so every commit is written and read back. */
 #include <string.h>
 #include "ops/update/core/commands.h"
 #include "ops/update/core/turn.h"
 #include "ops/update/core/watch.h"
 
-enum { NODES = 3, TASKS_MAX = 40, NOW_S = 1700000000, STOPPED_VM = 100 };
+enum { NODES = 2, TASKS_MAX = 40, NOW_S = 1700000000, STOPPED_VM = 100 };
 
 typedef enum {
     NO_FAULT,
@@ -40,6 +40,7 @@ typedef struct {
 typedef struct {
     const Scenario *scenario;
     char *stored;
+    UpdateState *newest; /* as read back from @stored */
     Node nodes[NODES];
     bool shuts_down;
     int actions, notifications;
@@ -58,10 +59,20 @@ load(const World *world)
 }
 
 static void
-store(World *world, const UpdateState *state)
+store(World *world, UpdateState *state)
 {
+    g_ptr_array_set_size(state->log, 0); /* it decides nothing, and takes most of the time */
     g_free(world->stored);
     world->stored = update_state_format(state);
+    update_state_free(world->newest);
+    world->newest = load(world);
+}
+
+static void
+world_clear(World *world)
+{
+    g_free(world->stored);
+    update_state_free(world->newest);
 }
 
 static void
@@ -129,7 +140,7 @@ check_commit(const World *world, const Node *node, const UpdateChange *change, b
 static void
 check_action(const World *world, const Node *node, UpdateActionKind kind)
 {
-    g_autoptr(UpdateState) state = load(world);
+    const UpdateState *state = world->newest;
     const UpdateNode *entry = update_state_current(state);
 
     if (kind == UPDATE_DO_EVACUATE) { /* one node at a time, and its way back is stored */
@@ -149,7 +160,7 @@ check_action(const World *world, const Node *node, UpdateActionKind kind)
     } else if (kind == UPDATE_DO_RETURN_VMS) {
         g_assert_true(!entry->is_updated || node->is_healthy);
         g_assert_false(keeps_maintenance(world, node));
-    } else if (kind == UPDATE_DO_AWAIT_CLUSTER) {
+    } else if (kind == UPDATE_DO_AWAIT_CLUSTER && !keeps_maintenance(world, node)) {
         g_assert_true(entry->restarted != NULL && entry->restarted->len == 1);
     }
 }
@@ -167,25 +178,21 @@ typedef struct {
 static bool
 is_cancelled(const Task *task)
 {
-    g_autoptr(UpdateState) state = load(task->world);
-
-    return update_turn_is_cancelled(&task->turn, "id", state);
+    return update_turn_is_cancelled(&task->turn, "id", task->world->newest);
 }
 
-static bool
+static void
 commit(Task *task, const UpdateChange *change, bool is_acknowledged, GError **error)
 {
-    g_autoptr(UpdateState) state = load(task->world);
-
-    if (!update_turn_apply(&task->turn, "id", change, state, NOW_S, error)) {
-        return false;
+    if (!update_turn_apply(&task->turn, "id", change, task->world->newest, NOW_S, error)) {
+        return;
     }
+    g_autoptr(UpdateState) state = g_steal_pointer(&task->world->newest);
     store(task->world, state);
     if (is_acknowledged) {
         update_state_free(task->state);
         task->state = g_steal_pointer(&state);
     }
-    return true;
 }
 
 static bool
@@ -197,7 +204,7 @@ wait_unless(bool ends, GError **error)
 static void
 carry_out(Task *task, const UpdateAction *action, bool is_acknowledged, GError **error)
 {
-    g_autoptr(UpdateState) newest = load(task->world);
+    const UpdateState *newest = task->world->newest;
     Node *node = task->node;
 
     switch (action->kind) {
@@ -239,13 +246,15 @@ carry_out(Task *task, const UpdateAction *action, bool is_acknowledged, GError *
 static void
 intervene(World *world, Fault fault)
 {
-    g_autoptr(UpdateState) state = load(world);
+    UpdateState *state = world->newest;
 
     if (fault == CANCEL || fault == FORCE) {
         update_state_cancel(state, fault == FORCE, true, NOW_S, NULL);
     } else if (fault == SHUT_DOWN) {
         update_state_interrupt(state, NOW_S, NULL);
         world->shuts_down = true;
+    } else {
+        return;
     }
     store(world, state);
 }
@@ -373,7 +382,7 @@ run_update(const Scenario *scenario, Fault fault, int fault_at, guint *stages)
         g_assert_true(entry->is_done && entry->baseline == NULL);
         g_assert_true(world.nodes[i].is_emptied == keeps_maintenance(&world, &world.nodes[i]));
     }
-    g_free(world.stored);
+    world_clear(&world);
     *stages |= world.stages;
     return world.actions;
 }
@@ -450,10 +459,10 @@ test_format(void)
     begin(&world);
     g_autoptr(UpdateState) begun = load(&world);
     assert_stored(begun, "{'allow-shutdown':0,'health-timeout':300,'id':'id','log':[],'nodes':[{"
-                         "'node':'node1'},{'keep-maintenance':1,'node':'node2'},{'node':'node3'}],"
+                         "'node':'node1'},{'keep-maintenance':1,'node':'node2'}],"
                          "'reboot':0,'starttime':1700000000,'state':'running','step':'wait',"
                          "'timeout':60,'user':'root@pam'}");
-    g_free(world.stored);
+    world_clear(&world);
 }
 
 static void

@@ -5,88 +5,17 @@ enum {
     FIRST_SHARE_DIVISOR = 3,
 };
 
-uint32_t
-shutdown_vm_id(JsonObject *vm)
-{
-    return (uint32_t)q_json_int(vm, "vmid", 0);
-}
-
-int64_t
-shutdown_vm_rank(JsonObject *vm)
-{
-    return q_json_int(vm, "rank", 0);
-}
-
-bool
-shutdown_vm_is(JsonObject *vm, const char *state)
-{
-    return g_str_equal(q_json_string(vm, "state", "waiting"), state);
-}
-
-bool
-shutdown_vm_is_pending(JsonObject *vm)
-{
-    return shutdown_vm_is(vm, "waiting") || shutdown_vm_is(vm, "starting");
-}
-
-void
-shutdown_vm_set(JsonObject *vm, const char *state)
-{
-    json_object_set_string_member(vm, "state", state);
-}
-
-JsonObject *
-shutdown_vm_find(const GPtrArray *vms, uint32_t vmid)
-{
-    for (guint i = 0; i < vms->len; i++) {
-        if (shutdown_vm_id(vms->pdata[i]) == vmid) {
-            return vms->pdata[i];
-        }
-    }
-    return NULL;
-}
-
-GPtrArray *
-shutdown_vms_new(void)
-{
-    return g_ptr_array_new_with_free_func((GDestroyNotify)json_object_unref);
-}
-
-void
-shutdown_vms_add(GPtrArray *vms, JsonObject *holder)
-{
-    JsonArray *rows = holder != NULL ? q_json_array(holder, "vms") : NULL;
-
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        if (JSON_NODE_HOLDS_OBJECT(json_array_get_element(rows, i))) {
-            g_ptr_array_add(vms, json_object_ref(json_array_get_object_element(rows, i)));
-        }
-    }
-}
-
-void
-shutdown_vms_put(const GPtrArray *vms, JsonObject *holder)
-{
-    JsonArray *rows = json_array_new();
-
-    for (guint i = 0; i < vms->len; i++) {
-        json_array_add_object_element(rows, json_object_ref(vms->pdata[i]));
-    }
-    json_object_set_array_member(holder, "vms", rows);
-}
-
 /* Returns: whether a rank has changed */
 static bool
-lower_dependencies(GPtrArray *vms, JsonObject *vm)
+lower_dependencies(GPtrArray *vms, const ShutdownVm *vm)
 {
-    JsonArray *depends = q_json_array(vm, "depends");
     bool changed = false;
 
-    for (guint i = 0; depends != NULL && i < json_array_get_length(depends); i++) {
-        JsonObject *other = shutdown_vm_find(vms, (uint32_t)json_array_get_int_element(depends, i));
+    for (guint i = 0; vm->depends != NULL && i < vm->depends->len; i++) {
+        ShutdownVm *other = shutdown_vm_find(vms, g_array_index(vm->depends, uint32_t, i));
 
-        if (other != NULL && shutdown_vm_rank(other) >= shutdown_vm_rank(vm)) {
-            json_object_set_int_member(other, "rank", shutdown_vm_rank(vm) - 1);
+        if (other != NULL && other->rank >= vm->rank) {
+            other->rank = vm->rank - 1;
             changed = true;
         }
     }
@@ -99,10 +28,9 @@ shutdown_order_rank(GPtrArray *vms)
     bool changed = true;
 
     for (guint i = 0; i < vms->len; i++) {
-        int64_t order = q_json_int(vms->pdata[i], "order", G_MAXINT32);
+        ShutdownVm *vm = vms->pdata[i];
 
-        json_object_set_int_member(vms->pdata[i], "rank",
-                                   CLAMP(order, 0, G_MAXINT32) * RANKS_PER_ORDER);
+        vm->rank = CLAMP(vm->order, 0, G_MAXINT32) * RANKS_PER_ORDER;
     }
     for (int pass = 0; changed && pass < RANKS_PER_ORDER; pass++) {
         changed = false;
@@ -125,26 +53,25 @@ share_of_ms(int64_t window_ms, guint ranks, bool is_first)
 int64_t
 shutdown_order_reserve_ms(const GPtrArray *vms, int64_t rank, int64_t window_ms)
 {
-    g_autoptr(GHashTable) slowest =
-        g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
+    g_autoptr(GHashTable) slowest = g_hash_table_new(g_int64_hash, g_int64_equal);
     int64_t reserve_ms = 0, first = G_MININT64;
 
     for (guint i = 0; i < vms->len; i++) {
-        int64_t key = shutdown_vm_rank(vms->pdata[i]);
-        JsonObject *known = g_hash_table_lookup(slowest, &key);
+        ShutdownVm *vm = vms->pdata[i];
+        const ShutdownVm *known = g_hash_table_lookup(slowest, &vm->rank);
 
-        first = MAX(first, key);
-        if (known == NULL || q_json_int(known, "down", 0) < q_json_int(vms->pdata[i], "down", 0)) {
-            g_hash_table_insert(slowest, g_memdup2(&key, sizeof key), vms->pdata[i]);
+        first = MAX(first, vm->rank);
+        if (known == NULL || known->down_s < vm->down_s) {
+            g_hash_table_insert(slowest, &vm->rank, vm);
         }
     }
     g_autoptr(GList) ranks = g_hash_table_get_values(slowest);
     for (const GList *item = ranks; item != NULL; item = item->next) {
-        int64_t needed_ms = q_json_int(item->data, "down", 0) * 1000 + SHUTDOWN_QUIT_MS;
-        int64_t share_ms = share_of_ms(window_ms, g_hash_table_size(slowest),
-                                       shutdown_vm_rank(item->data) == first);
+        const ShutdownVm *vm = item->data;
+        int64_t needed_ms = vm->down_s * 1000 + SHUTDOWN_QUIT_MS;
+        int64_t share_ms = share_of_ms(window_ms, g_hash_table_size(slowest), vm->rank == first);
 
-        reserve_ms += shutdown_vm_rank(item->data) < rank ? MIN(needed_ms, share_ms) : 0;
+        reserve_ms += vm->rank < rank ? MIN(needed_ms, share_ms) : 0;
     }
     return reserve_ms;
 }
@@ -155,8 +82,10 @@ shutdown_order_stopping_rank(const GPtrArray *vms)
     int64_t rank = G_MININT64;
 
     for (guint i = 0; i < vms->len; i++) {
-        if (!shutdown_vm_is(vms->pdata[i], "stopped")) {
-            rank = MAX(rank, shutdown_vm_rank(vms->pdata[i]));
+        const ShutdownVm *vm = vms->pdata[i];
+
+        if (vm->state != SHUTDOWN_VM_STOPPED) {
+            rank = MAX(rank, vm->rank);
         }
     }
     return rank;
@@ -168,8 +97,10 @@ shutdown_order_starting_rank(const GPtrArray *vms)
     int64_t rank = G_MAXINT64;
 
     for (guint i = 0; i < vms->len; i++) {
-        if (shutdown_vm_is_pending(vms->pdata[i]) && !q_json_bool(vms->pdata[i], "late", false)) {
-            rank = MIN(rank, shutdown_vm_rank(vms->pdata[i]));
+        const ShutdownVm *vm = vms->pdata[i];
+
+        if (shutdown_vm_is_pending(vm) && !vm->is_late) {
+            rank = MIN(rank, vm->rank);
         }
     }
     return rank;
