@@ -1,4 +1,7 @@
 #include "ops/ops.h"
+#include <unistd.h>
+#include "sys/wait.h"
+#include "task/task.h"
 
 CfsClient *
 ops_cfs(Ops *ops, GError **error)
@@ -23,6 +26,65 @@ ops_check_quorum(Ops *ops, GError **error)
                            why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
     }
     return true;
+}
+
+/* Returns: (transfer full): the task's exit status */
+static char *
+poll_task(Ops *ops, const char *node, const char *upid, const OpsTaskWait *how, GError **error)
+{
+    g_autofree char *path = g_strdup_printf("/nodes/%s/tasks/%s/status", node, upid);
+    QWait wait = q_wait_begin(how->unreachable_ms, how->poll_ms);
+
+    for (;;) {
+        g_autoptr(GError) cause = NULL;
+        g_autoptr(JsonObject) parameters = json_object_new();
+        g_autoptr(JsonNode) response =
+            ops->host->call_node(ops->data, node, "GET", path, parameters, &cause);
+
+        if (response != NULL) {
+            JsonObject *task = json_node_get_object(response);
+
+            if (!g_str_equal(q_json_string(task, "status", ""), "running")) {
+                return g_strdup(q_json_string(task, "exitstatus", "unknown result"));
+            }
+            wait = q_wait_begin(MAX(how->unreachable_ms, how->poll_ms), how->poll_ms);
+        } else if (how->unreachable_ms == 0) {
+            q_propagate_error(error, &cause);
+            q_prefix_error(error, "the outcome is unknown: ");
+            return NULL;
+        }
+        if (!q_wait_pause(&wait, NULL)) {
+            q_set_error(error, Q_ERROR_UNKNOWN, "the result of task %s is unknown: %s", upid,
+                        cause != NULL ? cause->message : "timed out");
+            return NULL;
+        }
+    }
+}
+
+bool
+ops_await_task(Ops *ops, const char *node, const char *upid, const OpsTaskWait *how, GError **error)
+{
+    g_autofree char *status = how->prints_log ? task_log_follow(upid, STDOUT_FILENO, NULL, error)
+                                              : poll_task(ops, node, upid, how, error);
+
+    return status != NULL
+           && (g_str_equal(status, "OK") || g_str_has_prefix(status, "WARNINGS: ")
+               || q_set_error(error, Q_ERROR_IO, "%s", status));
+}
+
+bool
+ops_post(Ops *ops, const char *node, const char *path, JsonObject *parameters,
+         const OpsTaskWait *how, GError **error)
+{
+    g_autoptr(JsonNode) response =
+        ops->host->call_node(ops->data, node, "POST", path, parameters, error);
+
+    if (response == NULL) {
+        return false;
+    }
+    const char *text = JSON_NODE_HOLDS_VALUE(response) ? json_node_get_string(response) : NULL;
+    return text == NULL || !g_str_has_prefix(text, "UPID:")
+           || ops_await_task(ops, node, text, how, error);
 }
 
 static void

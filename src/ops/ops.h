@@ -44,6 +44,21 @@ CfsClient *ops_cfs(Ops *ops, GError **error);
 
 bool ops_check_quorum(Ops *ops, GError **error); /* Errors: Q_ERROR_NO_QUORUM, with the reason */
 
+typedef struct {
+    int poll_ms;
+    int unreachable_ms; /* how long the node may fail to respond */
+    bool prints_log;    /* of a task of this node, to the standard output; nothing is polled */
+} OpsTaskWait;
+
+/** ops_await_task: waits for the task @upid of @node, without a time limit. Warnings are a success.
+ *  Errors: Q_ERROR_IO with the task's own message, or why its result is unknown */
+bool ops_await_task(Ops *ops, const char *node, const char *upid, const OpsTaskWait *how,
+                    GError **error);
+
+/** ops_post: a POST request to @node as root. If it starts a task, waits as ops_await_task(). */
+bool ops_post(Ops *ops, const char *node, const char *path, JsonObject *parameters,
+              const OpsTaskWait *how, GError **error);
+
 void ops_log(Ops *ops, const char *format, ...) G_GNUC_PRINTF(2, 3);
 void ops_say(const char *line, gpointer ops); /* ops_log() as a callback */
 

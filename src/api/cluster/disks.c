@@ -43,26 +43,6 @@ prepare(ApiCall *call, const void *data, GError **error)
     return true;
 }
 
-static bool
-wait_for_task(ApiCall *call, const char *node, const char *upid, GError **error)
-{
-    g_autofree char *path = g_strdup_printf("/nodes/%s/tasks/%s/status", node, upid);
-
-    /* The node's task limits the time of each of its commands. */
-    for (;; g_usleep(POLL_MS * 1000L)) {
-        g_autoptr(JsonNode) answer = api_on_node(call, node, API_GET, path, NULL, error);
-
-        if (answer == NULL) {
-            return q_prefix_error(error, "the outcome is unknown: ");
-        }
-        const char *end = q_json_string(json_node_get_object(answer), "exitstatus", NULL);
-        if (end != NULL) {
-            return strcmp(end, "OK") == 0 || g_str_has_prefix(end, "WARNINGS")
-                   || q_set_error(error, Q_ERROR_IO, "%s", end);
-        }
-    }
-}
-
 /* The node's own method checks the options and the devices. */
 static bool
 create_on(ApiCall *call, const DisksArgs *args, const char *node, const char *devices,
@@ -78,7 +58,10 @@ create_on(ApiCall *call, const DisksArgs *args, const char *node, const char *de
         q_json_set_optional(parameters, options[i], api_given_text(call, options[i]));
     }
     g_autoptr(JsonNode) upid = api_on_node(call, node, API_POST, path, parameters, error);
-    return upid != NULL && wait_for_task(call, node, json_node_get_string(upid), error);
+    /* The node's task limits the time of each of its commands. */
+    return upid != NULL
+           && ops_await_task(api_ops(call), node, json_node_get_string(upid),
+                             &(OpsTaskWait){ .poll_ms = POLL_MS }, error);
 }
 
 static JsonNode *

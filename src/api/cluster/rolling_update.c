@@ -317,7 +317,8 @@ api_move_all_vms(ApiCall *call, const char *node, bool away, bool allow_shutdown
 
     return upid != NULL
            && (!call->is_cli
-               || update_await_task(api_ops(call), node, json_node_get_string(upid), error));
+               || ops_await_task(api_ops(call), node, json_node_get_string(upid), &update_task_wait,
+                                 error));
 }
 
 const ApiMethod *const api_rolling_update_methods[] = {

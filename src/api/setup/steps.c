@@ -6,7 +6,6 @@
 #include "ops/network/apply.h"
 #include "storage/command.h"
 #include "sys/service.h"
-#include "task/task.h"
 
 #define NODE "/nodes/localhost"
 #define LEASES "/var/lib/dhcp/dhclient.%s.leases"
@@ -28,11 +27,8 @@ request(Setup *setup, ApiVerb verb, const char *path, const char *const *pairs, 
     if (answer == NULL || json_node_get_value_type(answer) != G_TYPE_STRING) {
         return answer != NULL;
     }
-    g_autofree char *status =
-        task_log_follow(json_node_get_string(answer), STDOUT_FILENO, NULL, error);
-    return status != NULL
-           && (strcmp(status, "OK") == 0 || g_str_has_prefix(status, "WARNINGS: ")
-               || q_set_error(error, Q_ERROR_IO, "%s", status));
+    return ops_await_task(api_ops(setup->call), setup->call->node, json_node_get_string(answer),
+                          &(OpsTaskWait){ .prints_log = true }, error);
 }
 
 /* dhclient keeps its client ID in each interface's lease file, and a server would give a new ID

@@ -1,17 +1,17 @@
 #include "ops/update/request.h"
-#include <string.h>
-#include "sys/clock.h"
 
 enum { UNREACHABLE_MAX_MS = 60000 };
 
+const OpsTaskWait update_task_wait = { UPDATE_POLL_MS, UNREACHABLE_MAX_MS };
+
 static JsonNode *
-send_request(Ops *ops, const char *node, const char *verb, JsonObject *parameters, GError **error,
-             const char *path_format, va_list arguments)
+send_get(Ops *ops, const char *node, JsonObject *parameters, GError **error,
+         const char *path_format, va_list arguments)
 {
     g_autoptr(JsonObject) owned = parameters != NULL ? parameters : json_object_new();
     g_autofree char *path = g_strdup_vprintf(path_format, arguments);
 
-    return ops->host->call_node(ops->data, node, verb, path, owned, error);
+    return ops->host->call_node(ops->data, node, "GET", path, owned, error);
 }
 
 JsonNode *
@@ -21,7 +21,7 @@ update_get(Ops *ops, const char *node, JsonObject *parameters, GError **error,
     va_list arguments;
 
     va_start(arguments, path_format);
-    JsonNode *response = send_request(ops, node, "GET", parameters, error, path_format, arguments);
+    JsonNode *response = send_get(ops, node, parameters, error, path_format, arguments);
     va_end(arguments);
     return response;
 }
@@ -32,8 +32,7 @@ update_get_rows(Ops *ops, const char *node, GError **error, const char *path_for
     va_list arguments;
 
     va_start(arguments, path_format);
-    g_autoptr(JsonNode) response =
-        send_request(ops, node, "GET", NULL, error, path_format, arguments);
+    g_autoptr(JsonNode) response = send_get(ops, node, NULL, error, path_format, arguments);
     va_end(arguments);
     if (response == NULL) {
         return NULL;
@@ -43,49 +42,16 @@ update_get_rows(Ops *ops, const char *node, GError **error, const char *path_for
 }
 
 bool
-update_await_task(Ops *ops, const char *node, const char *upid, GError **error)
-{
-    int64_t answered_ms = q_clock_mono_ms();
-
-    for (;; g_usleep(UPDATE_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
-        g_autoptr(GError) cause = NULL;
-        g_autoptr(JsonNode) response =
-            update_get(ops, node, NULL, &cause, "/nodes/%s/tasks/%s/status", node, upid);
-
-        if (response == NULL) {
-            if (q_clock_mono_ms() - answered_ms < UNREACHABLE_MAX_MS) {
-                continue;
-            }
-            return q_set_error(error, Q_ERROR_UNKNOWN, "the result of task %s is unknown: %s", upid,
-                               cause->message);
-        }
-        answered_ms = q_clock_mono_ms();
-        JsonObject *task = json_node_get_object(response);
-        if (strcmp(q_json_string(task, "status", ""), "running") != 0) {
-            const char *result = q_json_string(task, "exitstatus", "unknown result");
-
-            return strcmp(result, "OK") == 0 || g_str_has_prefix(result, "WARNINGS: ")
-                   || q_set_error(error, Q_ERROR_IO, "%s", result);
-        }
-    }
-}
-
-bool
 update_post(Ops *ops, const char *node, JsonObject *parameters, GError **error,
             const char *path_format, ...)
 {
+    g_autoptr(JsonObject) owned = parameters != NULL ? parameters : json_object_new();
     va_list arguments;
 
     va_start(arguments, path_format);
-    g_autoptr(JsonNode) response =
-        send_request(ops, node, "POST", parameters, error, path_format, arguments);
+    g_autofree char *path = g_strdup_vprintf(path_format, arguments);
     va_end(arguments);
-    if (response == NULL) {
-        return false;
-    }
-    const char *text = JSON_NODE_HOLDS_VALUE(response) ? json_node_get_string(response) : NULL;
-    return text == NULL || !g_str_has_prefix(text, "UPID:")
-           || update_await_task(ops, node, text, error);
+    return ops_post(ops, node, path, owned, &update_task_wait, error);
 }
 
 JsonObject *

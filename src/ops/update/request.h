@@ -16,8 +16,7 @@ JsonArray *update_get_rows(Ops *ops, const char *node, GError **error, const cha
 bool update_post(Ops *ops, const char *node, JsonObject *parameters, GError **error,
                  const char *path_format, ...) G_GNUC_PRINTF(5, 6);
 
-/** update_await_task: waits for the task @upid of @node. Errors: the task's own */
-bool update_await_task(Ops *ops, const char *node, const char *upid, GError **error);
+extern const OpsTaskWait update_task_wait; /* how update_post() waits */
 
 /** update_what_if: HA's prediction for @node. @question: "fail" or "maintenance" */
 JsonObject *update_what_if(Ops *ops, const char *question, const char *node, GError **error);
