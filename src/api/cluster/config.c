@@ -1,7 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
 #include "api/backup/config.h"
-#include "api/setup/command.h"
+#include "api/cluster/setup.h"
 #include "cfs/corosync_test.h"
 #include "ops/cluster/certs.h"
 #include "ops/cluster/tree.h"

@@ -74,8 +74,8 @@ resolve_join(Setup *setup, GError **error)
                            "a join to '%s' was interrupted; run 'pvecm add --abort' first",
                            state.host);
     }
-    bool done = cluster_join_abort(api_ops(setup->call), &(ClusterJoin){ 0 }, error);
-    ops_clear(api_ops(setup->call));
+    bool done = cluster_join_abort(setup->ops, &(ClusterJoin){ 0 }, error);
+    ops_clear(setup->ops);
     return done;
 }
 
@@ -83,30 +83,31 @@ static bool
 complete_options(Setup *setup, GError **error)
 {
     const SetupOptions *options = &setup->options;
-    CfsClient *cfs = api_cfs(setup->call, error);
+    CfsClient *cfs = ops_cfs(setup->ops, error);
     bool is_member = false;
 
     if (options->create != NULL && options->join != NULL && cfs != NULL) {
-        return api_blame(error, "join", "cannot be combined with --create");
+        return q_error_blame(error, "join", "cannot be combined with --create");
     }
     if (cfs == NULL || !cluster_tree_has(cfs, CLUSTER_CONF_PATH, &is_member, error)
         || (is_interactive(setup) && !setup_ask_options(setup, is_member, error))) {
         return false;
     }
     if (!is_member && options->create == NULL && options->join == NULL) {
-        return api_blame(error, "create", "either --create NAME or --join TOKEN is required");
+        return q_error_blame(error, "create", "either --create NAME or --join TOKEN is required");
     }
     if (options->create != NULL && !corosync_cluster_name_ok(options->create)) {
-        return api_blame(error, "create", "expected at most 15 letters, digits and inner hyphens");
+        return q_error_blame(error, "create",
+                             "expected at most 15 letters, digits and inner hyphens");
     }
-    if (options->create == NULL && api_given(setup->call, "pve-compat")) {
-        return api_blame(
+    if (options->create == NULL && setup->host->is_given(setup->data, "pve-compat")) {
+        return q_error_blame(
             error, "pve-compat",
             "is only for a new cluster; otherwise run: pvesh set /cluster/options --pve-compat N");
     }
     if (options->zfs != NULL
         && (*options->zfs == NULL || g_strv_length(options->zfs) > SETUP_DISKS_MAX)) {
-        return api_blame(error, "zfs", "expected 1 to %d disks", SETUP_DISKS_MAX);
+        return q_error_blame(error, "zfs", "expected 1 to %d disks", SETUP_DISKS_MAX);
     }
     return options->join == NULL || join_token_parse(options->join, &setup->token, error);
 }
@@ -123,22 +124,22 @@ update_plan(Setup *setup, GError **error)
 
     for (int step = 0; previous == NULL && step < SETUP_STEPS; step++) {
         if (plan->steps[step] != NULL) {
-            api_log(setup->call, "plan: %s", plan->steps[step]);
+            ops_log(setup->ops, "plan: %s", plan->steps[step]);
         }
     }
     if (previous == NULL && plan->steps[SETUP_STEP_CLUSTER] != NULL && setup->options.create != NULL
-        && !api_given(setup->call, "pve-compat")) {
-        api_log(setup->call, "hint: if Terraform will manage this cluster, add --pve-compat 2");
+        && !setup->host->is_given(setup->data, "pve-compat")) {
+        ops_log(setup->ops, "hint: if Terraform will manage this cluster, add --pve-compat 2");
     }
     for (guint i = 0; previous == NULL && i < plan->skipped->len; i++) {
-        api_log(setup->call, "skipped in a lab or container: %s", (char *)plan->skipped->pdata[i]);
+        ops_log(setup->ops, "skipped in a lab or container: %s", (char *)plan->skipped->pdata[i]);
     }
     for (guint i = 0; i < plan->warnings->len; i++) {
         const char *text = plan->warnings->pdata[i];
 
         if (previous == NULL
             || !g_ptr_array_find_with_equal_func(previous->warnings, text, g_str_equal, NULL)) {
-            api_warn(setup->call, "%s", text);
+            ops_warn(setup->ops, "%s", text);
         }
     }
     for (guint i = 0; i < plan->blockers->len; i++) {
@@ -167,10 +168,10 @@ confirm(Setup *setup, GError **error)
 static void
 wait_for_watchdog(Setup *setup)
 {
-    CfsClient *cfs = api_cfs(setup->call, NULL);
+    CfsClient *cfs = ops_cfs(setup->ops, NULL);
 
     for (int waited_s = 0; cfs != NULL && waited_s < WATCHDOG_WAIT_S; waited_s++) {
-        g_autofree char *refusal = cfs_status_get(cfs, setup->call->node, HA_REFUSAL_KEY, NULL);
+        g_autofree char *refusal = cfs_status_get(cfs, setup->ops->node, HA_REFUSAL_KEY, NULL);
 
         if (refusal != NULL && *refusal == '\0') {
             return;
@@ -196,14 +197,14 @@ run_plan(Setup *setup, GError **error)
         if (setup->plan->steps[step] == NULL) {
             continue;
         }
-        api_log(setup->call, "==> %s", setup->plan->steps[step]);
+        ops_log(setup->ops, "==> %s", setup->plan->steps[step]);
         if (!setup_run_step(setup, step, error)
             || (changes_facts && (!setup_gather(setup, error) || !update_plan(setup, error)))) {
             return q_prefix_error(error,
                                   "the setup is incomplete; fix this and repeat the command: ");
         }
         if (step == SETUP_STEP_CLUSTER && setup->options.create != NULL) {
-            api_log(setup->call, "other nodes can join from now on; 'pvecm token' prints a token");
+            ops_log(setup->ops, "other nodes can join from now on; 'pvecm token' prints a token");
         }
     }
     if (adds_watchdog) {
@@ -227,7 +228,7 @@ join_options(const Setup *setup)
 
         g_string_append_printf(text, " --zfs %s", is_plain ? disks : "DISK");
     }
-    if (api_given(setup->call, "storage")) {
+    if (setup->host->is_given(setup->data, "storage")) {
         g_string_append_printf(text, " --storage %s", options->storage);
     }
     if (options->raidlevel != NULL) {
@@ -249,8 +250,8 @@ append_join_commands(Setup *setup, GString *text, GError **error)
                            "once; 'pvecm token' prints another.\n",
                            TOKEN_HOURS);
     for (int i = 0; i < FURTHER_NODES; i++) {
-        g_autoptr(JsonNode) token = api_on_node(setup->call, setup->call->node, API_POST,
-                                                "/cluster/config/join-token", parameters, error);
+        g_autoptr(JsonNode) token = setup->host->request(
+            setup->data, "POST", "/cluster/config/join-token", parameters, error);
 
         if (token == NULL) {
             return false;
@@ -270,7 +271,7 @@ report(Setup *setup, bool has_changed, GError **error)
     bool is_ipv6 = address->cidr.address.family == 6, creates = setup->options.create != NULL;
     g_autoptr(GString) text = g_string_new(NULL);
     g_autoptr(JsonNode) result =
-        api_on_node(setup->call, setup->call->node, API_GET, "/cluster/doctor", NULL, error);
+        setup->host->request(setup->data, "GET", "/cluster/doctor", NULL, error);
 
     g_string_printf(text, "Console: https://%s%s%s:8006 (user root, realm pam)\n",
                     is_ipv6 ? "[" : "", address->text, is_ipv6 ? "]" : "");
@@ -291,11 +292,14 @@ report(Setup *setup, bool has_changed, GError **error)
     return g_steal_pointer(&result);
 }
 
-static JsonNode *
-setup_run(ApiCall *call, const void *data, GError **error)
+JsonNode *
+setup_run(Ops *ops, const SetupOptions *options, const SetupHost *host, gpointer data,
+          GError **error)
 {
-    g_auto(Setup) setup = { .call = call,
-                            .options = *(const SetupOptions *)data,
+    g_auto(Setup) setup = { .ops = ops,
+                            .host = host,
+                            .data = data,
+                            .options = *options,
                             .strings = g_ptr_array_new_with_free_func(g_free) };
     g_autoptr(QFileLock) lock = q_file_lock(LOCK_FILE, 0, error);
     const char *inherited = g_getenv("PATH"); /* after a plain `su`, it lacks sbin */
@@ -315,7 +319,7 @@ setup_run(ApiCall *call, const void *data, GError **error)
     }
     bool has_steps = setup_plan_has_steps(setup.plan);
     if (!has_steps) {
-        api_log(call, "nothing to do: this node is set up");
+        ops_log(ops, "nothing to do: this node is set up");
     }
     if (setup.options.dry_run) {
         return q_json_node_object(q_json_with_string("text", "dry run: nothing was changed\n"));
@@ -325,37 +329,3 @@ setup_run(ApiCall *call, const void *data, GError **error)
     }
     return report(&setup, has_steps, error);
 }
-
-/* clang-format off */
-#define OPTION(FIELD, KIND, ...) API_PARAM(SetupOptions, FIELD, KIND, .optional = true, __VA_ARGS__)
-static const ApiParam setup_params[] = {
-    OPTION(create, API_STRING, .doc = "Create a cluster of this name."),
-    OPTION(join, API_STRING, .secret = true, .doc = "Join a cluster with this token, from 'pvecm setup' or 'pvecm token' on a member."),
-    OPTION(zfs, API_LIST, .doc = "Unused disks for a ZFS pool, separated by commas."),
-    OPTION(storage, API_STORAGE, .def = "local-zfs", .max_length = 100, .doc = "Name of the pool and ID of its storage."),
-    OPTION(raidlevel, API_ENUM, .requires = "zfs", API_VALUES("single", "mirror", "raid10", "raidz", "raidz2", "raidz3"),
-           .doc = "By default a mirror for two disks, raid10 for a larger even number, and raidz for an odd one."),
-    OPTION(wipe, API_BOOLEAN, .def = "0", .doc = "Erase old partitions and file systems on the named disks. A disk in use is still refused."),
-    OPTION(address, API_STRING, .doc = "Address of this host for its name, the bridge and Corosync's link 0; detected by default."),
-    OPTION(link1, API_STRING, .doc = "Address of this host for a second Corosync link, or 'none'; detected by default."),
-    OPTION(bridge, API_BOOLEAN, .def = "1", .doc = "Create the bridge vmbr0."),
-    OPTION(accept_virtual, API_BOOLEAN, API_NAME("accept-virtual"), .def = "0",
-           .doc = "Allow HA on a host that is a virtual machine. It must never be paused, saved or migrated."),
-    OPTION(pve_compat, API_INTEGER, API_NAME("pve-compat"), .def = "1", API_MIN(0), API_MAX(2),
-           .doc = "The option pve-compat of a new cluster. Use 2 for Terraform."),
-    OPTION(yes, API_BOOLEAN, .def = "0", .doc = "Ask no questions."),
-    OPTION(dry_run, API_BOOLEAN, API_NAME("dry-run"), .def = "0", .doc = "Print the plan, and change nothing."),
-    { 0 },
-};
-/* clang-format on */
-
-const ApiMethod api_pvecm_setup = {
-    .name = "pvecm_setup",
-    .doc = "Prepare a new Debian host (name, time, bridge, watchdog, ZFS), and create or join a "
-           "cluster. It can be repeated.",
-    .params = setup_params,
-    .returns = API_OBJECT,
-    .access = "root",
-    .talks = true,
-    .run = setup_run,
-};

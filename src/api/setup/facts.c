@@ -1,7 +1,5 @@
 #include <string.h>
 #include <unistd.h>
-#include "api/call.h"
-#include "api/nodes/disk_users.h"
 #include "api/setup/setup_priv.h"
 #include "cluster/host_address.h"
 #include "ha/watchdog_device.h"
@@ -30,7 +28,7 @@ static const char *
 keep_error(Setup *setup, const GError *error)
 {
     return error != NULL ? setup_keep(
-               setup, g_strdelimit(g_strchomp(api_error_text(error, false)), "\n", ' '))
+               setup, g_strdelimit(g_strchomp(setup->host->error_text(error, false)), "\n", ' '))
                          : NULL;
 }
 
@@ -229,7 +227,7 @@ static void
 gather_cluster(Setup *setup)
 {
     SetupFacts *facts = &setup->facts;
-    Ops *ops = api_ops(setup->call);
+    Ops *ops = setup->ops;
     g_autoptr(CorosyncConf) conf = cluster_tree_conf(ops_cfs(ops, NULL), NULL, NULL);
     g_autoptr(GError) refusal = NULL;
 
@@ -278,7 +276,7 @@ inspect_disk(Setup *setup, size_t index)
         found.has_pool_label |= g_strcmp0(label, setup->options.storage) == 0;
     }
     if (in_use == NULL && disk_check_idle(disk, &in_use)
-        && disk_users_check_disk(setup->call, disk, &in_use)) {
+        && setup->host->check_disk(setup->data, disk, &in_use)) {
         disk_check_empty(disk, &content);
     }
     g_autofree char *sectors = setup_output(SETUP_ARGV("blockdev", "--getsz", disk->path));
@@ -302,7 +300,7 @@ gather_storage(Setup *setup, GError **error)
         facts->disk_count > 0 && facts->zfs == SETUP_ZFS_USABLE && pool.kind->exists(&pool);
     g_autoptr(StorageSet) set = facts->cluster == NULL && setup->options.join != NULL
                                     ? storage_set_parse(setup->storage_cfg, facts->node)
-                                    : storage_set_read(api_cfs(setup->call, NULL), error);
+                                    : storage_set_read(ops_cfs(setup->ops, NULL), error);
     if (set == NULL) {
         return false;
     }
@@ -312,7 +310,7 @@ gather_storage(Setup *setup, GError **error)
 
         facts->storage_is_defined = true;
         facts->storage_has_node = g_strv_contains((const char *const *)nodes, facts->node);
-        disk_users_check_id(set, &pool, &refusal);
+        setup->host->check_storage_id(set, &pool, &refusal);
     } else if (g_regex_match_simple("^(mirror|raidz|draid|spare|log$)", pool.name, 0, 0)) {
         q_set_error(&refusal, Q_ERROR_INVALID, "ZFS reserves the name '%s'", pool.name);
     }
@@ -326,14 +324,14 @@ setup_gather(Setup *setup, GError **error)
     SetupFacts *facts = &setup->facts;
 
     *facts = (SetupFacts){
-        .node = setup->call->node,
+        .node = setup->ops->node,
         .shares_system = setup_exists(LAB_SOCKET) || !q_service_has_systemd()
                          || setup_exists("/run/systemd/container"),
         .disk_count = setup->options.zfs != NULL ? g_strv_length(setup->options.zfs) : 0,
     };
     g_clear_pointer(&setup->network, json_object_unref);
-    ops_clear(api_ops(setup->call)); /* a join restarts cfsd */
-    if (api_cfs(setup->call, error) == NULL || (setup->network = network_tools_state(error)) == NULL
+    ops_clear(setup->ops); /* a join restarts cfsd */
+    if (ops_cfs(setup->ops, error) == NULL || (setup->network = network_tools_state(error)) == NULL
         || (facts->hosts = setup_keep(setup, interfaces_file_read(SETUP_HOSTS, error))) == NULL
         || (facts->interfaces = setup_keep(setup, interfaces_file_read(INTERFACES_FILE, error)))
                == NULL) {

@@ -39,8 +39,8 @@ static void
 list_unused_disks(Setup *setup)
 {
     g_autoptr(JsonObject) filter = q_json_with_string("type", "unused");
-    g_autoptr(JsonNode) answer = api_on_node(setup->call, setup->call->node, API_GET,
-                                             "/nodes/localhost/disks/list", filter, NULL);
+    g_autoptr(JsonNode) answer =
+        setup->host->request(setup->data, "GET", "/nodes/localhost/disks/list", filter, NULL);
     JsonArray *rows = q_json_rows(answer);
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
@@ -80,7 +80,7 @@ setup_ask_options(Setup *setup, bool is_member, GError **error)
     if (options->zfs == NULL && !ask_disks(setup, error)) {
         return false;
     }
-    return api_given(setup->call, "accept-virtual") || !setup_is_unaccepted_vm()
+    return setup->host->is_given(setup->data, "accept-virtual") || !setup_is_unaccepted_vm()
            || setup_ask_yes(setup,
                             "This host is a virtual machine. HA is safe only if it is never "
                             "paused, saved or migrated. Allow HA here?",

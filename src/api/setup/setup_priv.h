@@ -1,8 +1,7 @@
 #pragma once
-#include "api/method.h"
+#include "api/setup/command.h"
 #include "cluster/join_token.h"
-#include "setup/plan.h"
-#include "storage/disk_pool.h"
+#include "sys/file.h"
 #include "sys/paths.h"
 
 #define SETUP_HOSTS "/etc/hosts"
@@ -12,7 +11,9 @@
 
 /* One run of the command. */
 typedef struct {
-    ApiCall *call;
+    Ops *ops;
+    const SetupHost *host;
+    gpointer data;        /* for @host */
     SetupOptions options; /* with the user's answers */
     JoinToken token;
     SetupFacts facts;

@@ -1,6 +1,5 @@
 #include <string.h>
 #include <unistd.h>
-#include "api/nodes/disk_users.h"
 #include "api/setup/setup_priv.h"
 #include "ops/cluster/membership.h"
 #include "ops/network/apply.h"
@@ -15,19 +14,18 @@ enum { BRIDGE_TIMEOUT_S = 60 };
 
 /* Calls a method, and waits for its task. @pairs: names and values; a NULL value is left out */
 static bool
-request(Setup *setup, ApiVerb verb, const char *path, const char *const *pairs, GError **error)
+request(Setup *setup, const char *verb, const char *path, const char *const *pairs, GError **error)
 {
     g_autoptr(JsonObject) parameters = json_object_new();
 
     for (; pairs != NULL && *pairs != NULL; pairs += 2) {
         q_json_set_optional(parameters, pairs[0], pairs[1]);
     }
-    g_autoptr(JsonNode) answer =
-        api_on_node(setup->call, setup->call->node, verb, path, parameters, error);
+    g_autoptr(JsonNode) answer = setup->host->request(setup->data, verb, path, parameters, error);
     if (answer == NULL || json_node_get_value_type(answer) != G_TYPE_STRING) {
         return answer != NULL;
     }
-    return ops_await_task(api_ops(setup->call), setup->call->node, json_node_get_string(answer),
+    return ops_await_task(setup->ops, setup->ops->node, json_node_get_string(answer),
                           &(OpsTaskWait){ .prints_log = true }, error);
 }
 
@@ -71,7 +69,7 @@ create_bridge(Setup *setup, GError **error)
         return false;
     }
     /* The error may name options of that command. */
-    return network_apply(api_ops(setup->call), &apply, error)
+    return network_apply(setup->ops, &apply, error)
            || q_prefix_error(error, "'pvesh set " NODE "/network': ");
 }
 
@@ -92,7 +90,7 @@ write_hosts(Setup *setup, GError **error)
 static bool
 enable_softdog(Setup *setup, GError **error)
 {
-    return request(setup, API_POST, NODE "/softdog", NULL, error);
+    return request(setup, "POST", NODE "/softdog", NULL, error);
 }
 
 static bool
@@ -118,7 +116,7 @@ accept_virtual(Setup *setup, GError **error)
 bool
 setup_join(Setup *setup, const char *link1, bool dry_run, GError **error)
 {
-    g_auto(Ops) silent = { .node = setup->call->node, .is_cli = true };
+    g_auto(Ops) silent = { .node = setup->ops->node, .is_cli = true };
     const char *links[COROSYNC_LINKS] = { setup->facts.address.text, link1 };
     const ClusterJoin join = { .hostname = setup->token.host,
                                .fingerprint = setup->token.fingerprint,
@@ -128,7 +126,7 @@ setup_join(Setup *setup, const char *link1, bool dry_run, GError **error)
                                .dry_run = dry_run,
                                .storage_cfg = &setup->storage_cfg };
 
-    return cluster_join(dry_run ? &silent : api_ops(setup->call), &join, error);
+    return cluster_join(dry_run ? &silent : setup->ops, &join, error);
 }
 
 static bool
@@ -141,8 +139,8 @@ enter_cluster(Setup *setup, GError **error)
     }
     g_autofree char *level = g_strdup_printf("%d", (int)setup->options.pve_compat);
     /* The option comes first: a later run could not tell a new cluster from an old one. */
-    return request(setup, API_PUT, "/cluster/options", SETUP_ARGV("pve-compat", level), error)
-           && request(setup, API_POST, "/cluster/config",
+    return request(setup, "PUT", "/cluster/options", SETUP_ARGV("pve-compat", level), error)
+           && request(setup, "POST", "/cluster/config",
                       SETUP_ARGV("clustername", setup->options.create, "link0", facts->address.text,
                                  "link1", facts->link1.text),
                       error);
@@ -155,7 +153,7 @@ wipe_disks(Setup *setup, GError **error)
         const SetupDisk *disk = &setup->facts.disks[i];
 
         if (disk->content != NULL
-            && !request(setup, API_PUT, NODE "/disks/wipedisk", SETUP_ARGV("disk", disk->path),
+            && !request(setup, "PUT", NODE "/disks/wipedisk", SETUP_ARGV("disk", disk->path),
                         error)) {
             return false;
         }
@@ -177,7 +175,7 @@ create_pool(Setup *setup, GError **error)
 {
     g_autofree char *devices = g_strjoinv(",", setup->options.zfs);
 
-    return request(setup, API_POST, NODE "/disks/zfs",
+    return request(setup, "POST", NODE "/disks/zfs",
                    SETUP_ARGV("name", setup->options.storage, "devices", devices, "raidlevel",
                               setup->plan->raidlevel, "mountpoint", mountpoint(setup)),
                    error);
@@ -194,14 +192,14 @@ add_storage(Setup *setup, GError **error)
         return false;
     }
     /* Sparse, or each snapshot of replication would reserve a volume's data a second time. */
-    if (request(setup, API_POST, "/storage",
+    if (request(setup, "POST", "/storage",
                 SETUP_ARGV("storage", pool.name, "type", "zfspool", "pool", pool.name, "sparse",
-                           "1", "content", "images", "nodes", setup->call->node, "mountpoint",
+                           "1", "content", "images", "nodes", setup->ops->node, "mountpoint",
                            mountpoint(setup)),
                 &cause)) {
         return true;
     }
-    return cause->code == Q_ERROR_EXISTS ? disk_users_add_storage(setup->call, &pool, error)
+    return cause->code == Q_ERROR_EXISTS ? setup->host->add_storage(setup->data, &pool, error)
                                          : q_propagate_error(error, &cause);
 }
 

@@ -72,7 +72,7 @@ run_logged(Setup *setup, const char *const *argv, GError **error)
     if (options.output_fd < 0) {
         return q_set_error_errno(error, errno, "cannot open " APT_LOG);
     }
-    api_log(setup->call, "%s", command);
+    ops_log(setup->ops, "%s", command);
     bool done = q_run_ok(argv, &options, NULL, error);
     close(options.output_fd);
     return done || q_prefix_error(error, "see " APT_LOG ": ");
@@ -84,7 +84,7 @@ try_logged(Setup *setup, const char *const *argv)
     g_autoptr(GError) error = NULL;
 
     if (!run_logged(setup, argv, &error)) {
-        api_warn(setup->call, "continuing after a failure; %s", error->message);
+        ops_warn(setup->ops, "continuing after a failure; %s", error->message);
     }
 }
 
@@ -127,7 +127,7 @@ setup_start_time(Setup *setup, GError **error)
          && (!prepare_apt(setup, false, &cause)
              || !run_logged(setup, APT_INSTALL(service), &cause)))
         || !run_logged(setup, SETUP_ARGV("systemctl", "enable", "--now", service), &cause)) {
-        api_warn(setup->call, "continuing without time synchronization; %s", cause->message);
+        ops_warn(setup->ops, "continuing without time synchronization; %s", cause->message);
         return true;
     }
     for (int waited_s = 0; setup->facts.clock_differs && waited_s < CLOCK_WAIT_S
@@ -209,7 +209,7 @@ check_zfs_packages(Setup *setup)
                                      headers.are_installed ? NULL : headers.running, NULL };
     g_autoptr(GError) error = NULL;
 
-    api_log(setup->call, "checking that apt's mirror has OpenZFS");
+    ops_log(setup->ops, "checking that apt's mirror has OpenZFS");
     if (setup_apt_check(APT_DIR, APT_SCRATCH, lacks_contrib(), packages, &error)) {
         setup->apt_is_checked = true;
     } else if (strstr(error->message, headers.running) != NULL) {
