@@ -2,7 +2,7 @@
 api_deps = [ops_dep, network_core_dep, monitor_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api_deps += history_dep
 api_deps += [firewall_dep, netd_client_dep]
-api_deps += [import_dep, setup_dep, ha_watchdog_dep]
+api_deps += [import_dep, ha_watchdog_dep]
 api = static_library('api',
   'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'protection.c', 'console.c', 'files.c', 'find.c', 'format.c', 'gather.c',
   'history.c', 'index.c', 'methods.c', 'openapi.c', 'param.c', 'permission.c', 'pools.c', 'rrddata.c',
@@ -35,7 +35,6 @@ api = static_library('api',
   'revisions/rights.c', 'revisions/select.c',
   'sdn/cluster.c', 'sdn/common.c', 'sdn/ipam.c', 'sdn/node.c', 'sdn/object_rows.c', 'sdn/objects.c',
   'cluster/setup.c',
-  'setup/apt.c', 'setup/command.c', 'setup/facts.c', 'setup/questions.c', 'setup/steps.c', 'setup/system.c',
   'storage/backups.c', 'storage/config.c', 'storage/content.c', 'storage/files.c', 'storage/scan.c',
   'storage/reserved.c', 'storage/secrets.c', 'storage/transfer.c', 'storage/types.c', 'storage/upload.c',
   dependencies: [api_deps, cc.find_library('crypt')])

@@ -1,6 +1,7 @@
 ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, ha_dep, backup_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
   cfs_dep, sys_dep, cc.find_library('crypt')]
 ops_deps += [notify_dep, sdn_dep, firewall_dep, monitor_dep, shutdown_core_dep, update_core_dep]
+ops_deps += [setup_dep, ha_watchdog_dep]
 ops = static_library('ops',
   'bandwidth.c', 'config_backup.c', 'ops.c', 'stream_network.c',
   'cluster/admit.c', 'cluster/certs.c', 'cluster/create.c', 'cluster/delete.c', 'cluster/join.c', 'cluster/leave.c',
@@ -15,6 +16,7 @@ ops = static_library('ops',
   'sdn/apply.c', 'sdn/apply_nodes.c', 'sdn/check.c',
   'shutdown/cluster.c', 'shutdown/control.c', 'shutdown/local.c', 'shutdown/plan.c',
   'shutdown/service.c', 'shutdown/start.c', 'shutdown/stop.c',
+  'setup/apt.c', 'setup/command.c', 'setup/facts.c', 'setup/questions.c', 'setup/steps.c', 'setup/system.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
   'vm/recover.c', 'vm/restore.c', 'vm/restore_plan.c', 'vm/retained.c',
   dependencies: ops_deps)

@@ -1,7 +1,7 @@
 #include "api/cluster/setup.h"
 #include "api/call.h"
 #include "api/nodes/disk_users.h"
-#include "api/setup/command.h"
+#include "ops/setup/command.h"
 
 static JsonNode *
 host_request(gpointer data, const char *verb_name, const char *path, JsonObject *parameters,

@@ -1,4 +1,4 @@
-#include "api/setup/apt.h"
+#include "ops/setup/apt.h"
 #include "sys/process.h"
 
 #define PACKAGE "quorate-test-module"

@@ -1,12 +1,12 @@
 #include <string.h>
 #include <unistd.h>
-#include "api/setup/setup_priv.h"
 #include "cluster/host_address.h"
 #include "ha/watchdog_device.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
 #include "ops/network/apply.h"
 #include "ops/network/tools.h"
+#include "ops/setup/setup_priv.h"
 #include "sys/conf.h"
 #include "sys/process.h"
 #include "sys/service.h"

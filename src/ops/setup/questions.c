@@ -1,5 +1,5 @@
 #include <string.h>
-#include "api/setup/setup_priv.h"
+#include "ops/setup/setup_priv.h"
 
 enum { ANSWER_MAX_BYTES = 4096 };
 

@@ -1,4 +1,4 @@
-#include "api/setup/apt.h"
+#include "ops/setup/apt.h"
 #include <string.h>
 #include <sys/stat.h>
 #include "sys/file.h"

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <sys/utsname.h>
 #include <unistd.h>
-#include "api/setup/apt.h"
-#include "api/setup/setup_priv.h"
+#include "ops/setup/apt.h"
+#include "ops/setup/setup_priv.h"
 #include "sys/process.h"
 #include "sys/service.h"
 

@@ -1,6 +1,6 @@
 #pragma once
-#include "api/setup/command.h"
 #include "cluster/join_token.h"
+#include "ops/setup/command.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 

@@ -1,13 +1,13 @@
-#include "api/setup/command.h"
+#include "ops/setup/command.h"
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
-#include "api/setup/setup_priv.h"
 #include "cluster/cluster_paths.h"
 #include "ha/mirror.h"
 #include "netdev/interfaces_file.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
+#include "ops/setup/setup_priv.h"
 #include "sys/file.h"
 
 #define LOCK_FILE Q_RUN_DIR "/setup.lock"

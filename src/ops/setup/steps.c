@@ -1,8 +1,8 @@
 #include <string.h>
 #include <unistd.h>
-#include "api/setup/setup_priv.h"
 #include "ops/cluster/membership.h"
 #include "ops/network/apply.h"
+#include "ops/setup/setup_priv.h"
 #include "storage/command.h"
 #include "sys/service.h"
 
