@@ -6,7 +6,7 @@
 #include "cluster/probe.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
-#include "sys/clock.h"
+#include "sys/wait.h"
 
 enum { LINK_UP_MS = 20000, LINK_UP_TOKENS = 3, POLL_MS = 200 };
 
@@ -265,17 +265,17 @@ static bool
 await_link(Ops *ops, const CorosyncConf *conf, int link, GError **error)
 {
     g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-    int64_t until_ms =
-        q_clock_mono_ms() + LINK_UP_MS + (LINK_UP_TOKENS * corosync_conf_token_ms(conf));
+    QWait wait =
+        q_wait_begin(LINK_UP_MS + (LINK_UP_TOKENS * corosync_conf_token_ms(conf)), POLL_MS);
 
-    for (;; g_usleep(POLL_MS * 1000UL)) {
+    for (;;) {
         g_autofree char *unreached = unreached_nodes(ops->node, nodes, link);
 
         if (unreached[0] == '\0') {
             ops_log(ops, "link %d is up", link);
             return true;
         }
-        if (q_clock_mono_ms() >= until_ms) {
+        if (!q_wait_pause(&wait, NULL)) {
             return q_set_error(error, Q_ERROR_UNREACHABLE,
                                "link %d is in corosync.conf, but does not reach %s; Corosync uses "
                                "it once it does: check cables, routes and UDP port %d",

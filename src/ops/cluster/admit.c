@@ -13,6 +13,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/version.h"
+#include "sys/wait.h"
 
 #define CLOCK_SLACK_MS 5000 /* between joiner and member */
 /* Nodes that join at once are taken in one after the other: rings that form while others do can
@@ -272,7 +273,7 @@ add_now(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
 static bool
 add_in_turn(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
 {
-    int64_t deadline = q_clock_mono_ms() + ADD_TURN_MS;
+    QWait wait = q_wait_begin(ADD_TURN_MS, ADD_LOOK_MS);
 
     while (true) {
         g_autoptr(GError) why = NULL;
@@ -280,10 +281,9 @@ add_in_turn(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
             cluster_tree_text(ops_cfs(ops, NULL), JOIN_PENDING_FILE, NULL, NULL);
         if (check_turn(adding, pending, &why) && add_now(ops, adding, fresh, &why))
             return true;
-        if (!adding->early || q_clock_mono_ms() >= deadline) {
+        if (!adding->early || !q_wait_pause(&wait, NULL)) {
             return q_propagate_error(error, &why);
         }
-        g_usleep(ADD_LOOK_MS * 1000);
     }
 }
 

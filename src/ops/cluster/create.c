@@ -7,14 +7,14 @@
 #include "ops/cluster/certs.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
-#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 
 #define CREATE_QUORUM_MS 30000
-#define SETTLE_POLL_US 200000
+#define SETTLE_POLL_MS 200
 #define TOKEN_MS 1000 /* safety.md S38: 1 s to 8 nodes */
 
 int
@@ -150,7 +150,7 @@ start_cluster(CfsClient *cfs, const char *text, GError **error)
 static bool
 settle(Ops *ops, GError **error)
 {
-    int64_t deadline = q_clock_mono_ms() + CREATE_QUORUM_MS;
+    QWait wait = q_wait_begin(CREATE_QUORUM_MS, SETTLE_POLL_MS);
     const ClusterCertsOptions certs = { .say = ops_say, .data = ops };
 
     while (true) {
@@ -160,10 +160,9 @@ settle(Ops *ops, GError **error)
             && (cfs = cfs_client_connect("pvecm", &why)) != NULL
             && cluster_certs_ensure(cfs, ops->node, &certs, &why))
             return true;
-        if (q_clock_mono_ms() >= deadline) {
+        if (!q_wait_pause(&wait, NULL)) {
             return q_propagate_error(error, &why);
         }
-        g_usleep(SETTLE_POLL_US);
     }
 }
 

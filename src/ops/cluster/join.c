@@ -20,11 +20,12 @@
 #include "sys/paths.h"
 #include "sys/service.h"
 #include "sys/version.h"
+#include "sys/wait.h"
 
 #define JOIN_QUORUM_MS 60000
 #define JOIN_LOOK_MS 4000 /* a join takes about 2.5 s from here */
 #define JOIN_COUNTED_MS 10000
-#define JOIN_COUNTED_LOOK_US 50000
+#define JOIN_COUNTED_POLL_MS 50
 #define UNFINISHED_LEAVE "this node was interrupted while leaving its cluster: repeat 'pvecm leave'"
 #define CONF_MAX (1024 * 1024)
 
@@ -475,15 +476,14 @@ is_counted(const Join *join)
 static void
 wait_counted(Join *join)
 {
-    int64_t deadline = q_clock_mono_ms() + JOIN_COUNTED_MS;
+    QWait wait = q_wait_begin(JOIN_COUNTED_MS, JOIN_COUNTED_POLL_MS);
 
     while (!is_counted(join)) {
-        if (q_clock_mono_ms() >= deadline) {
+        if (!q_wait_pause(&wait, NULL)) {
             ops_warn(join->ops, "Corosync does not count this node's vote yet; if 'pvecm status' "
                                 "continues to show that, run 'corosync-cfgtool -R'");
             return;
         }
-        g_usleep(JOIN_COUNTED_LOOK_US);
     }
 }
 

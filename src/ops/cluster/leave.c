@@ -15,12 +15,13 @@
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 
 /* A node leaves as it came, in the other order: first its vote, then its entry, then its tree. */
 
 #define ALONE_QUORUM_MS 30000
 #define HANDOVER_MS 60000
-#define HANDOVER_POLL_US 100000
+#define HANDOVER_POLL_MS 100
 
 typedef struct {
     const char *node, *secret;
@@ -97,13 +98,12 @@ give_up_vote(Ops *ops, CfsClient *cfs, const JoinState *state, GError **error)
 
     if (!cluster_tree_change(cfs, leave_change, &leaving, &fresh, error))
         return false;
-    int64_t deadline = q_clock_mono_ms() + HANDOVER_MS;
+    QWait wait = q_wait_begin(HANDOVER_MS, HANDOVER_POLL_MS);
     while (may_have_weight(cfs, state->node)) {
-        if (q_clock_mono_ms() >= deadline)
+        if (!q_wait_pause(&wait, NULL))
             return q_set_error(error, Q_ERROR_BUSY,
                                "the cluster still counts this node's vote; repeat 'pvecm leave' "
                                "when the other nodes are online");
-        g_usleep(HANDOVER_POLL_US);
     }
     if (!cluster_wait_reload(fresh, &why))
         ops_warn(ops, "%s", why->message);

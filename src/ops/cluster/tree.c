@@ -3,8 +3,9 @@
 #include "cluster/quorum_status.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
+#include "sys/wait.h"
 
-enum { CHANGE_TRIES = 20, RETRY_US = 20000, POLL_US = 200000, RELOAD_MS = 30000 };
+enum { CHANGE_TRIES = 20, RETRY_US = 20000, POLL_MS = 200, RELOAD_MS = 30000 };
 
 char *
 cluster_tree_text(CfsClient *cfs, const char *path, uint64_t *version, GError **error)
@@ -151,7 +152,7 @@ cluster_tree_make_dirs(CfsClient *cfs, CfsTxn *txn, const char *path, GError **e
 bool
 cluster_wait_quorum(int timeout_ms, GError **error)
 {
-    int64_t deadline = q_clock_mono_ms() + timeout_ms;
+    QWait wait = q_wait_begin(timeout_ms, POLL_MS);
     g_autofree char *why = NULL;
 
     while (true) {
@@ -162,25 +163,23 @@ cluster_wait_quorum(int timeout_ms, GError **error)
             why = g_strdup(lost->message);
         else if (cfs_quorate(cfs, &why))
             return true;
-        if (q_clock_mono_ms() >= deadline)
+        if (!q_wait_pause(&wait, NULL))
             return q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum within %d s: %s",
                                timeout_ms / 1000, why);
-        g_usleep(POLL_US);
     }
 }
 
 bool
 cluster_wait_reload(const CorosyncConf *conf, GError **error)
 {
-    int64_t deadline = q_clock_mono_ms() + RELOAD_MS;
+    QWait wait = q_wait_begin(RELOAD_MS, POLL_MS);
 
     while (!quorum_has_loaded((uint64_t)corosync_conf_version(conf))) {
-        if (q_clock_mono_ms() >= deadline)
+        if (!q_wait_pause(&wait, NULL))
             return q_set_error(error, Q_ERROR_BUSY,
                                "Corosync has not reloaded corosync.conf on every online node "
                                "within %d s; see 'journalctl -u corosync'",
                                RELOAD_MS / 1000);
-        g_usleep(POLL_US);
     }
     return true;
 }

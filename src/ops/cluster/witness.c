@@ -6,6 +6,7 @@
 #include "cluster/pki.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/wait.h"
 #include "witness/client.h"
 
 /* The witness of an even cluster (safety.md S3): set up, removed, shown. */
@@ -24,7 +25,7 @@ quorum_of(CfsClient *cfs, GError **error)
 static bool
 wait_in_force(CfsClient *cfs, const char *id, GError **error)
 {
-    int64_t end_ms = q_clock_mono_ms() + IN_FORCE_MS;
+    QWait wait = q_wait_begin(IN_FORCE_MS, LOOK_MS);
 
     for (;;) {
         g_autoptr(JsonObject) quorum = quorum_of(cfs, error);
@@ -34,11 +35,10 @@ wait_in_force(CfsClient *cfs, const char *id, GError **error)
         bool there = witness != NULL && strcmp(q_json_string(witness, "register", ""), id) == 0;
         if (there && q_json_bool(witness, "in_force", false) == (strspn(id, "0") < ID_DIGITS))
             return true;
-        if (q_clock_mono_ms() >= end_ms)
+        if (!q_wait_pause(&wait, NULL))
             return q_set_error(
                 error, Q_ERROR_TIMEOUT,
                 "this change needs more than half of the votes, not counting the witness");
-        g_usleep(LOOK_MS * 1000);
     }
 }
 

@@ -8,8 +8,9 @@
 #include "ha/core/view.h"
 #include "ha/crm_socket.h"
 #include "ops/ha/files.h"
+#include "sys/wait.h"
 
-enum { DECISION_POLLS = 100, DECISION_POLL_US = 100 * 1000 };
+enum { DECISION_MS = 10000, DECISION_POLL_MS = 100 };
 
 void
 ha_detach_plan_free(HaDetachPlan *plan)
@@ -168,7 +169,9 @@ plan_now(CfsClient *cfs, const char *sid)
 static bool
 wait_for_decision(CfsClient *cfs, const char *sid)
 {
-    for (int i = 0; i < DECISION_POLLS; i++) {
+    QWait wait = q_wait_begin(DECISION_MS, DECISION_POLL_MS);
+
+    do {
         g_autoptr(HaStatus) status = ha_status_read(cfs);
         const HaService *service = ha_status_service(status, sid);
 
@@ -176,8 +179,7 @@ wait_for_decision(CfsClient *cfs, const char *sid)
             || service->loss == HA_LOSS_HELD) {
             return service != NULL && service->state == HA_STATE_RECOVERY;
         }
-        g_usleep(DECISION_POLL_US);
-    }
+    } while (q_wait_pause(&wait, NULL));
     return false;
 }
 

@@ -7,6 +7,7 @@
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
 #include "sys/clock.h"
+#include "sys/wait.h"
 
 /*
  * The test that ties a power device to its node (safety.md S35): off, and the node is gone; on, and
@@ -131,27 +132,28 @@ is_gone(const Test *test)
         GONE_MS
         + (conf != NULL ? corosync_conf_token_ms(conf) * 22 / 10 + corosync_conf_consensus_ms(conf)
                         : 0);
+    QWait wait = q_wait_begin(wait_ms, POLL_MS);
 
-    for (int64_t end_ms = q_clock_mono_ms() + wait_ms; q_clock_mono_ms() < end_ms;
-         g_usleep(POLL_MS * 1000)) {
-        if (!node_down_is_online(test->cfs, test->node)) {
-            return true;
+    while (node_down_is_online(test->cfs, test->node)) {
+        if (!q_wait_pause(&wait, NULL)) {
+            return false;
         }
     }
-    return false;
+    return true;
 }
 
 static bool
 is_back(const Test *test, const char *old_boot, GError **error)
 {
-    for (int64_t end_ms = q_clock_mono_ms() + BACK_MS; q_clock_mono_ms() < end_ms;
-         g_usleep(POLL_MS * 1000)) {
+    QWait wait = q_wait_begin(BACK_MS, POLL_MS);
+
+    do {
         g_autofree char *boot = node_down_boot(test->cfs, test->node);
         if (boot != NULL && strcmp(boot, old_boot) != 0
             && node_down_is_online(test->cfs, test->node)) {
             return true;
         }
-    }
+    } while (q_wait_pause(&wait, NULL));
     return q_set_error(error, Q_ERROR_TIMEOUT,
                        "powered on, but it did not rejoin the cluster within %d s", BACK_MS / 1000);
 }

@@ -7,6 +7,7 @@
 #include "ops/ha/request.h"
 #include "sys/clock.h"
 #include "sys/process.h"
+#include "sys/wait.h"
 #include "task/list.h"
 #include "task/task.h"
 
@@ -187,17 +188,17 @@ report_not_migrated(const Request *request, const char *node, GError **error)
 static bool
 await_result(Request *request, GError **error)
 {
-    int64_t deadline_ms = q_clock_mono_ms() + CRM_WAIT_MS;
+    QWait wait = q_wait_begin(CRM_WAIT_MS, POLL_MS);
     g_autofree char *node = NULL;
     Progress progress;
 
     while ((progress = poll_once(request, &node)) != DECIDED) {
         if (progress == MIGRATING) {
-            deadline_ms = q_clock_mono_ms() + CRM_WAIT_MS;
-        } else if (q_clock_mono_ms() > deadline_ms) {
+            wait = q_wait_begin(CRM_WAIT_MS, POLL_MS);
+        }
+        if (!q_wait_pause(&wait, NULL)) {
             break;
         }
-        g_usleep((gulong)POLL_MS * 1000);
     }
     g_autofree char *failure = g_steal_pointer(&request->failure);
     if (failure != NULL) {

@@ -17,6 +17,7 @@
 #include "storage/lock.h"
 #include "sys/clock.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 
 enum {
     POLL_MS = 500,
@@ -280,8 +281,9 @@ await_job(Ops *ops, uint32_t vmid, const ProtectJob *job, GError **error)
 {
     g_autoptr(GString) shown = g_string_new(NULL);
     int fail_count = -1, requests = 0, idle_ms = 0;
+    QWait wait = q_wait_begin(Q_WAIT_FOREVER, POLL_MS); /* only the idle time is limited */
 
-    for (; !has_left(ops, vmid); g_usleep((gulong)POLL_MS * 1000)) {
+    while (!has_left(ops, vmid)) {
         g_auto(ReplicationState) state = { 0 };
         g_autoptr(JsonObject) status = read_job(ops->cfs, job->id, &state, error);
 
@@ -308,6 +310,9 @@ await_job(Ops *ops, uint32_t vmid, const ProtectJob *job, GError **error)
                                                     : "transferring";
         if (strcmp(line, shown->str) != 0) {
             ops_log(ops, "job %s: %s", job->id, g_string_assign(shown, line)->str);
+        }
+        if (!q_wait_pause(&wait, error)) {
+            return false;
         }
     }
     return true;
@@ -377,7 +382,9 @@ write_storage_loss(Ops *ops, const HaProtect *options, const HaConfig *config, G
 static bool
 manage_vm(Ops *ops, const HaProtect *options, GError **error)
 {
-    for (int waited_ms = 0; waited_ms < IDLE_WAIT_MS; waited_ms += POLL_MS) {
+    QWait wait = q_wait_begin(IDLE_WAIT_MS, POLL_MS);
+
+    for (bool is_first = true; is_first || q_wait_pause(&wait, NULL); is_first = false) {
         HaTiming timing;
         g_autoptr(HaWorld) world = crm_world_ask(&timing, error);
         const HaConfig *config = world != NULL ? config_of(world, options->vmid) : NULL;
@@ -391,10 +398,9 @@ manage_vm(Ops *ops, const HaProtect *options, GError **error)
         if (!is_changing_state(ops, config)) {
             return write_resource(ops, options, config, error);
         }
-        if (waited_ms == 0) {
+        if (is_first) {
             ops_log(ops, "waiting for another task on the VM, or for its lock");
         }
-        g_usleep((gulong)POLL_MS * 1000);
     }
     return q_set_error(error, Q_ERROR_BUSY, "it is still locked or busy: try again");
 }
@@ -447,7 +453,9 @@ log_outcome(Ops *ops, uint32_t vmid, const char *verdict, const ProtectPlan *pla
 static bool
 await_verdict(Ops *ops, const HaProtect *options, const ProtectPlan *plan, GError **error)
 {
-    for (int64_t end_ms = q_clock_mono_ms() + VERDICT_WAIT_MS;; g_usleep((gulong)POLL_MS * 1000)) {
+    QWait wait = q_wait_begin(VERDICT_WAIT_MS, POLL_MS);
+
+    for (;;) {
         HaTiming timing;
         g_autoptr(HaWorld) world = crm_world_ask(&timing, error);
 
@@ -467,9 +475,9 @@ await_verdict(Ops *ops, const HaProtect *options, const ProtectPlan *plan, GErro
             return true;
         }
         if (config != NULL && config->run != NULL && config->run->migrating) {
-            end_ms = q_clock_mono_ms() + VERDICT_WAIT_MS;
+            wait = q_wait_begin(VERDICT_WAIT_MS, POLL_MS);
         }
-        if (config == NULL || config->unmanaged || q_clock_mono_ms() > end_ms) {
+        if (config == NULL || config->unmanaged || !q_wait_pause(&wait, NULL)) {
             return check_problems(verdict, error);
         }
     }

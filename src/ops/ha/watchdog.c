@@ -6,7 +6,7 @@
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/times.h"
-#include "sys/clock.h"
+#include "sys/wait.h"
 
 enum { DOWN_MS = 300000, BACK_MS = 900000, REPORT_MS = 60000, POLL_MS = 500 };
 
@@ -56,11 +56,11 @@ static JsonObject *
 await_result(Ops *ops, const char *node, const char *boot, JsonObject *old, GError **error)
 {
     const char *problem = "it was not reset";
-    int64_t until_ms = q_clock_mono_ms() + DOWN_MS;
+    QWait wait = q_wait_begin(DOWN_MS, POLL_MS);
     bool down = false;
     bool back = false;
 
-    for (; q_clock_mono_ms() < until_ms; g_usleep(POLL_MS * 1000UL)) {
+    do {
         g_autoptr(JsonObject) test = published_test(ops->cfs, node);
         g_autofree char *now = node_down_boot(ops->cfs, node);
 
@@ -72,14 +72,14 @@ await_result(Ops *ops, const char *node, const char *boot, JsonObject *old, GErr
             ops_log(ops, "'%s' is down; waiting for it to boot", node);
             problem = "it has not come back; power it on if a fence device has switched it off, "
                       "and see the result in 'ha-manager status'";
-            until_ms = q_clock_mono_ms() + BACK_MS;
+            wait = q_wait_begin(BACK_MS, POLL_MS);
             down = true;
         } else if (!back && now != NULL && strcmp(now, boot) != 0) {
             problem = "it has booted without a result; see the log of its quorate-watchdogd";
-            until_ms = q_clock_mono_ms() + REPORT_MS;
+            wait = q_wait_begin(REPORT_MS, POLL_MS);
             down = back = true;
         }
-    }
+    } while (q_wait_pause(&wait, NULL));
     q_set_error(error, Q_ERROR_TIMEOUT, "watchdog test of '%s' failed: %s", node, problem);
     return NULL;
 }

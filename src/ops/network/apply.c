@@ -6,9 +6,9 @@
 #include "ops/ha/files.h"
 #include "ops/ha/times.h"
 #include "ops/network/tools.h"
-#include "sys/clock.h"
 #include "sys/process.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 
 #define LOCK_FILE Q_RUN_DIR "/network.lock"
 #define CONDONE "bridge-ports-condone-regex"
@@ -19,7 +19,7 @@
 
 enum {
     NETWORK_LOCK_MS = 25000, /* a node that forwards the request waits 30 s for the response */
-    LEASE_POLL_US = 100000,
+    LEASE_POLL_MS = 100,
     GUARD_LOCK_MS = 3600 * 1000,
     NETWORK_TIMEOUT_S = 30, /* in passive mode, a link can stay blocked for 20 s after a loss */
     RECORD_MAX_BYTES = 64 * 1024 * 1024,
@@ -247,18 +247,19 @@ find_peers(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **
 static bool
 check_interfaces(const Apply *apply, int timeout_ms, GError **error)
 {
-    for (int64_t end_ms = q_clock_mono_ms() + timeout_ms;; g_usleep(LEASE_POLL_US)) {
+    QWait wait = q_wait_begin(timeout_ms, LEASE_POLL_MS);
+
+    for (;;) {
         g_autoptr(GError) cause = NULL;
         g_autoptr(JsonObject) state = network_tools_state(&cause);
 
         if (state != NULL && network_change_check(apply->change, state, &cause)) {
             return true;
         }
-        if (cause->code != Q_ERROR_UNREACHABLE || apply->peers == NULL
-            || q_clock_mono_ms() >= end_ms) {
+        if (cause->code != Q_ERROR_UNREACHABLE || apply->peers == NULL || wait.expired) {
             return q_propagate_error(error, &cause);
         }
-        if (!network_peers_check_isolation(apply->peers, error)) {
+        if (!network_peers_check_isolation(apply->peers, error) || !q_wait_pause(&wait, error)) {
             return false;
         }
     }

@@ -10,9 +10,10 @@
 #include "ops/stream_network.h"
 #include "sdn/node.h"
 #include "sys/clock.h"
+#include "sys/wait.h"
 
 enum {
-    POLL_US = 50000,
+    POLL_MS = 50,
     RETRY_US = 200000,
     REPORT_MS = 3000,
     FIRST_TRIES = 2,
@@ -472,6 +473,7 @@ static bool
 poll_peers(NetworkPeers *peers, Ops *ops, int timeout_ms, GError **error)
 {
     int64_t started_ms = q_clock_mono_ms(), report_ms = REPORT_MS;
+    QWait wait = q_wait_begin(timeout_ms, POLL_MS);
 
     while (network_peers_check_isolation(peers, error)) {
         g_autofree char *missing = list_missing(peers);
@@ -480,15 +482,14 @@ poll_peers(NetworkPeers *peers, Ops *ops, int timeout_ms, GError **error)
         if (missing == NULL) {
             return true;
         }
-        if (waited_ms >= timeout_ms) {
-            return q_set_error(error, Q_ERROR_UNREACHABLE, "the node lost %s", missing);
-        }
-        if (waited_ms >= report_ms) {
+        if (waited_ms >= report_ms && waited_ms < timeout_ms) {
             ops_log(ops, "waiting for %s (%d of %d s)", missing, (int)(waited_ms / 1000),
                     timeout_ms / 1000);
             report_ms += REPORT_MS;
         }
-        g_usleep(POLL_US);
+        if (!q_wait_pause(&wait, NULL)) {
+            return q_set_error(error, Q_ERROR_UNREACHABLE, "the node lost %s", missing);
+        }
     }
     return false;
 }

@@ -3,9 +3,9 @@
 #include "firewall/core/inputs.h"
 #include "ops/sdn/apply_priv.h"
 #include "ops/sdn/check.h"
-#include "sys/clock.h"
 #include "sys/process.h"
 #include "sys/stop.h"
+#include "sys/wait.h"
 
 /* "NODE PID TICKS" of the task that has committed and waits for the nodes. Another apply on top of
  * it would take its failure for an old fault, and keep it from going back. */
@@ -71,19 +71,19 @@ is_abandoned(const Apply *apply)
 static bool
 await_other_apply(Apply *apply, GError **error)
 {
-    int64_t end_ms = 0;
+    QWait wait = q_wait_begin(0, OTHER_POLL_MS);
+    uint64_t seen = CFS_ABSENT;
 
-    for (uint64_t seen = CFS_ABSENT;
-         sdn_file_read(apply->cfs, APPLYING_PATH, &apply->applying, error);
-         g_usleep(OTHER_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
+    while (sdn_file_read(apply->cfs, APPLYING_PATH, &apply->applying, error)) {
         if (apply->applying.text == NULL || is_abandoned(apply)) {
             return true;
         }
         if (apply->applying.version != seen) {
             ops_log(apply->ops, "waiting for another apply to finish");
             seen = apply->applying.version;
-            end_ms = q_clock_mono_ms() + OTHER_APPLY_MS;
-        } else if (q_clock_mono_ms() > end_ms) {
+            wait = q_wait_begin(OTHER_APPLY_MS, OTHER_POLL_MS);
+        }
+        if (!q_wait_pause(&wait, NULL)) {
             return true;
         }
     }

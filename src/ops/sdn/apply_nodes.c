@@ -3,7 +3,7 @@
 #include "firewall/nodes.h"
 #include "ops/ha/files.h"
 #include "ops/sdn/apply_priv.h"
-#include "sys/clock.h"
+#include "sys/wait.h"
 
 /* What an apply asks of the nodes: their check, their status, and the test of their tunnels. */
 
@@ -256,15 +256,14 @@ void
 apply_nodes_await(Ops *ops, GPtrArray *nodes, int64_t version, GPtrArray *failures)
 {
     g_autoptr(GPtrArray) open = g_ptr_array_new();
-    int64_t end_ms = q_clock_mono_ms() + AWAIT_MS;
+    QWait wait = q_wait_begin(AWAIT_MS, POLL_MS);
 
     for (guint i = 0; i < nodes->len; i++) {
         if (((ApplyNode *)nodes->pdata[i])->is_awaited) {
             g_ptr_array_add(open, nodes->pdata[i]);
         }
     }
-    for (int polls = 1; open->len > 0 && q_clock_mono_ms() < end_ms; polls++) {
-        g_usleep(POLL_MS * G_TIME_SPAN_MILLISECOND);
+    for (int polls = 1; open->len > 0 && q_wait_pause(&wait, NULL); polls++) {
         for (guint i = 0; i < open->len;) {
             if (poll_node(ops, open->pdata[i], version, polls % POLLS_PER_MEMBERSHIP == 0,
                           failures)) {

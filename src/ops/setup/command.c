@@ -9,10 +9,17 @@
 #include "ops/cluster/tree.h"
 #include "ops/setup/setup_priv.h"
 #include "sys/file.h"
+#include "sys/wait.h"
 
 #define LOCK_FILE Q_RUN_DIR "/setup.lock"
 
-enum { FURTHER_NODES = 2, TOKEN_HOURS = 4, LEFTOVER_WAIT_S = 180, WATCHDOG_WAIT_S = 15 };
+enum {
+    FURTHER_NODES = 2,
+    TOKEN_HOURS = 4,
+    LEFTOVER_WAIT_S = 180,
+    WATCHDOG_WAIT_S = 15,
+    POLL_MS = 1000
+};
 
 static void
 setup_clear(Setup *setup)
@@ -47,12 +54,12 @@ wait_for_leftovers(GError **error)
             return q_prefix_error(error, "a cluster or disk task is still running: ");
         }
     }
-    for (int waited_s = 0; setup_exists(INTERFACES_RECORD); waited_s++) {
-        if (waited_s == LEFTOVER_WAIT_S) {
+    QWait wait = q_wait_begin(LEFTOVER_WAIT_S * 1000, POLL_MS);
+    while (setup_exists(INTERFACES_RECORD)) {
+        if (!q_wait_pause(&wait, NULL)) {
             return q_set_error(error, Q_ERROR_BUSY,
                                "a network change is not complete; check that quorate-netd runs");
         }
-        g_usleep(G_USEC_PER_SEC);
     }
     return true;
 }
@@ -169,14 +176,14 @@ static void
 wait_for_watchdog(Setup *setup)
 {
     CfsClient *cfs = ops_cfs(setup->ops, NULL);
+    QWait wait = q_wait_begin(WATCHDOG_WAIT_S * 1000, POLL_MS);
 
-    for (int waited_s = 0; cfs != NULL && waited_s < WATCHDOG_WAIT_S; waited_s++) {
+    while (cfs != NULL) {
         g_autofree char *refusal = cfs_status_get(cfs, setup->ops->node, HA_REFUSAL_KEY, NULL);
 
-        if (refusal != NULL && *refusal == '\0') {
+        if ((refusal != NULL && *refusal == '\0') || !q_wait_pause(&wait, NULL)) {
             return;
         }
-        g_usleep(G_USEC_PER_SEC);
     }
 }
 

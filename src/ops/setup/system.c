@@ -7,6 +7,7 @@
 #include "ops/setup/setup_priv.h"
 #include "sys/process.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 
 #define APT_DIR "/etc/apt"
 #define APT_SCRATCH "/var/cache/quorate-setup"
@@ -19,7 +20,12 @@
     SETUP_ARGV("apt-get", "install", "-qy", "--no-remove", "--no-install-recommends", "-o",        \
                "DPkg::Lock::Timeout=600", "-o", "DPkg::Options::=--force-confold", __VA_ARGS__)
 
-enum { FILE_MAX_BYTES = 1024 * 1024, INSTALL_MS = 4 * 3600 * 1000, CLOCK_WAIT_S = 60 };
+enum {
+    FILE_MAX_BYTES = 1024 * 1024,
+    INSTALL_MS = 4 * 3600 * 1000,
+    CLOCK_WAIT_S = 60,
+    CLOCK_POLL_MS = 1000
+};
 
 static const char *const time_services[] = { "chrony", "ntpsec", "openntpd", "systemd-timesyncd" };
 
@@ -130,10 +136,10 @@ setup_start_time(Setup *setup, GError **error)
         ops_warn(setup->ops, "continuing without time synchronization; %s", cause->message);
         return true;
     }
-    for (int waited_s = 0; setup->facts.clock_differs && waited_s < CLOCK_WAIT_S
-                           && !prints(SETUP_ARGV("timedatectl", "show"), "NTPSynchronized=yes");
-         waited_s++) {
-        g_usleep(G_USEC_PER_SEC);
+    QWait wait = q_wait_begin(CLOCK_WAIT_S * 1000, CLOCK_POLL_MS);
+    while (setup->facts.clock_differs
+           && !prints(SETUP_ARGV("timedatectl", "show"), "NTPSynchronized=yes")
+           && q_wait_pause(&wait, NULL)) {
     }
     return true;
 }

@@ -10,6 +10,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/stop.h"
+#include "sys/wait.h"
 
 /* apt runs dpkg in a session of its own, so a process group does not hold the whole command. Its
  * processes are recognized by this variable, which has a new value in each run. */
@@ -95,10 +96,10 @@ static bool
 stop_all(Run *run)
 {
     int64_t kill_at_ms = q_clock_mono_ms() + TERM_MS;
+    QWait wait = q_wait_begin(TERM_MS + KILL_MS, POLL_MS);
     bool is_left = signal_all(run, SIGTERM);
 
-    while (is_left && q_clock_mono_ms() < kill_at_ms + KILL_MS) {
-        g_usleep(POLL_MS * G_TIME_SPAN_MILLISECOND);
+    while (is_left && q_wait_pause(&wait, NULL)) {
         is_left = signal_all(run, q_clock_mono_ms() < kill_at_ms ? 0 : SIGKILL);
     }
     return !is_left;
@@ -109,21 +110,22 @@ await_end(Run *run, GError **error)
 {
     bool is_own = run->child != 0;
     int64_t asked_ms = q_clock_mono_ms();
+    QWait wait = q_wait_begin(q_json_int(run->record, "deadline-ms", 0) - asked_ms, POLL_MS);
 
     while (is_own ? child_is_running(run) : signal_all(run, 0)) {
         int64_t now_ms = q_clock_mono_ms();
         bool asks = now_ms - asked_ms >= ASK_MS;
 
-        if (now_ms > q_json_int(run->record, "deadline-ms", 0)) {
+        if (wait.expired) {
             return q_set_error(error, Q_ERROR_TIMEOUT,
                                "the update command has exceeded its time limit of %" PRId64 " s",
                                q_json_int(run->record, "timeout", 0));
         }
-        if (q_stop_take() || (asks && run->watch->must_stop(run->watch->data))) {
+        if (q_stop_take() || (asks && run->watch->must_stop(run->watch->data))
+            || !q_wait_pause(&wait, NULL)) {
             return q_set_error(error, Q_ERROR_BUSY, "the update command was stopped");
         }
         asked_ms = asks ? now_ms : asked_ms;
-        g_usleep(POLL_MS * G_TIME_SPAN_MILLISECOND);
     }
     return true;
 }

@@ -13,6 +13,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/wait.h"
 
 enum {
     HA_IDLE_MAX_MS = 120000, /* HA has work left, but migrates nothing */
@@ -150,6 +151,7 @@ await_tasks(Ops *ops, const Evacuation *evacuation, GError **error)
 {
     g_autoptr(JsonObject) transfers = json_object_new();
     g_autofree char *reported = NULL;
+    QWait wait = q_wait_begin(Q_WAIT_FOREVER, TASK_POLL_MS);
 
     while (evacuation->awaits_all_tasks && !is_cancelled(evacuation)) {
         g_autofree char *work = awaited_work(ops, transfers, error);
@@ -162,7 +164,9 @@ await_tasks(Ops *ops, const Evacuation *evacuation, GError **error)
             g_free(reported);
             reported = g_steal_pointer(&work);
         }
-        g_usleep(TASK_POLL_MS * G_TIME_SPAN_MILLISECOND);
+        if (!q_wait_pause(&wait, error)) {
+            return false;
+        }
     }
     return true;
 }
@@ -171,6 +175,8 @@ await_tasks(Ops *ops, const Evacuation *evacuation, GError **error)
 static bool
 await_unlock(Ops *ops, const Evacuation *evacuation, uint32_t vmid)
 {
+    QWait wait = q_wait_begin(Q_WAIT_FOREVER, TASK_POLL_MS);
+
     for (bool is_first = true; update_vm_is_busy(ops, vmid); is_first = false) {
         if (is_cancelled(evacuation)) {
             return false;
@@ -178,7 +184,9 @@ await_unlock(Ops *ops, const Evacuation *evacuation, uint32_t vmid)
         if (is_first) {
             report(evacuation, "waiting for the task that has locked VM %u", vmid);
         }
-        g_usleep(TASK_POLL_MS * G_TIME_SPAN_MILLISECOND);
+        if (!q_wait_pause(&wait, NULL)) {
+            return false;
+        }
     }
     return true;
 }
@@ -274,8 +282,9 @@ await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
 {
     int64_t active_ms = q_clock_mono_ms();
     int64_t excused_until_ms = 0; /* HA has yet to retry a migration that a lock has prevented */
+    QWait wait = q_wait_begin(Q_WAIT_FOREVER, UPDATE_POLL_MS); /* only the idle time is limited */
 
-    for (;; g_usleep(UPDATE_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
+    do {
         g_autoptr(HaStatus) status = ha_status_read(ops->cfs);
         HaProgress progress = ha_progress(ops, status, leaving);
         bool is_taken = g_hash_table_contains(status->requests, ops->node) == leaving;
@@ -312,7 +321,8 @@ await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
                    progress.last->sid, progress.last->sid);
             return true;
         }
-    }
+    } while (q_wait_pause(&wait, error));
+    return false;
 }
 
 /* ------------------------------------------------------------------ leaving */
@@ -472,15 +482,17 @@ return_vm(Ops *ops, const Evacuation *evacuation, JsonObject *record, uint32_t i
 static void
 await_up(Ops *ops, const Evacuation *evacuation, const ShutdownVm *vm, int64_t since_ms)
 {
+    QWait wait = q_wait_begin(Q_WAIT_FOREVER, TASK_POLL_MS); /* a cancellation moves the limit */
+
     report(evacuation, "waiting until VM %u is up", vm->vmid);
-    for (; !shutdown_is_requested(); g_usleep(TASK_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
+    while (!shutdown_is_requested()) {
         g_autoptr(GError) why = NULL;
         int64_t delay_ms = is_cancelled(evacuation) ? 0 : vm->up_s * 1000;
 
         if (update_vm_check_up(ops, vm->vmid, &why)) {
             return;
         }
-        if (q_clock_mono_ms() - since_ms > EARLIER_VM_MS + delay_ms) {
+        if (q_clock_mono_ms() - since_ms > EARLIER_VM_MS + delay_ms || !q_wait_pause(&wait, NULL)) {
             report(evacuation, "later VMs no longer wait: %s", why->message);
             return;
         }
