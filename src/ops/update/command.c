@@ -10,7 +10,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/stop.h"
-#include "sys/wait.h"
+#include "sys/wait.h" /* NOLINT(readability-duplicate-include): not the C library's */
 
 /* apt runs dpkg in a session of its own, so a process group does not hold the whole command. Its
  * processes are recognized by this variable, which has a new value in each run. */

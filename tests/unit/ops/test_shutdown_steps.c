@@ -2,7 +2,9 @@
  * three nodes, and interrupts each action in each way. Whatever outlives a task is stored as text,
  * so a restarted task reads it back. */
 #include "ops/shutdown/core/start.h"
+#include "ops/shutdown/core/state.h"
 #include "ops/shutdown/core/stop.h"
+#include "ops/shutdown/core/view.h"
 
 enum { NODES = 3, VMS = 4, TICK_MS = 1000, TICKS_MAX = 300, TIMEOUT_S = 40, WAIT_S = 3 };
 
@@ -56,8 +58,8 @@ typedef struct {
     guint stop_kinds, start_stages; /* a bit for each one that was reached */
 } World;
 
-#define EACH_NODE(node) for (Node *node = world->nodes; (node) < world->nodes + NODES; (node)++)
-#define EACH_VM(vm) for (Vm *vm = world->vms; (vm) < world->vms + VMS; (vm)++)
+#define EACH_NODE(node) for (Node * (node) = world->nodes; (node) < world->nodes + NODES; (node)++)
+#define EACH_VM(vm) for (Vm * (vm) = world->vms; (vm) < world->vms + VMS; (vm)++)
 
 static void
 replace(char **text, char *new_text)

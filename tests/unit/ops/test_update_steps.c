@@ -2,6 +2,7 @@
  * action in each way. The state is stored as text, so every commit is written and read back. */
 #include <string.h>
 #include "ops/update/core/commands.h"
+#include "ops/update/core/state.h"
 #include "ops/update/core/turn.h"
 #include "ops/update/core/watch.h"
 

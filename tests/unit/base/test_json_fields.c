@@ -1,0 +1,93 @@
+#include "base/json_fields.h"
+
+typedef enum { NO_COLOUR, RED, OTHER_COLOUR } Colour;
+
+typedef struct {
+    char *string, *text;
+    int64_t integer;
+    uint32_t id;
+    bool boolean;
+    QTristate tristate;
+    Colour colour;
+    GArray *ids;
+    JsonObject *object;
+} Record;
+
+static const char *const colours[] = { "", "red", NULL };
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(Record, string, "s", Q_FIELD_STRING),
+    Q_JSON_FIELD(Record, text, "t", Q_FIELD_TEXT),
+    Q_JSON_FIELD(Record, integer, "i", Q_FIELD_INT, .absent = 7),
+    Q_JSON_FIELD(Record, id, "id", Q_FIELD_ID),
+    Q_JSON_FIELD(Record, boolean, "b", Q_FIELD_BOOL, .is_required = true),
+    Q_JSON_FIELD(Record, tristate, "tri", Q_FIELD_TRISTATE),
+    Q_JSON_FIELD(Record, colour, "c", Q_FIELD_ENUM, .words = colours),
+    Q_JSON_FIELD(Record, ids, "ids", Q_FIELD_IDS),
+    Q_JSON_FIELD(Record, object, "o", Q_FIELD_OBJECT),
+    { 0 },
+};
+
+/* @text: (nullable): with ' for " */
+static JsonObject *
+parse(const char *text)
+{
+    g_autofree char *json = text != NULL ? g_strdelimit(g_strdup(text), "'", '"') : NULL;
+
+    return json != NULL ? q_json_parse_object(json, -1, NULL) : NULL;
+}
+
+static void
+test_write(void)
+{
+    static const char all[] =
+        "{'b':1,'c':'red','i':0,'id':100,'ids':[1,2],'o':{'x':1},'s':'','t':'a','tri':0}";
+    static const char odd[] = "{'b':true,'c':'blue','i':'7','ids':[null],'new':1,'o':2,'s':3}";
+    static const struct {
+        const char *values, *stored, *expected;
+    } cases[] = {
+        { NULL, NULL, "{'b':0}" },
+        { NULL, "{}", "{}" },
+        { all, NULL, all },
+        { all, "{}", all },
+        { odd, odd, odd },
+        { NULL, all, "{'b':0}" },
+        { "{'c':'red'}", odd, "{'b':0,'c':'red','i':'7','new':1,'o':2,'s':3}" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(JsonObject) values = parse(cases[i].values), stored = parse(cases[i].stored);
+        Record record;
+
+        q_json_fields_read(fields, values, &record);
+        g_autoptr(JsonObject) written = q_json_fields_write(fields, &record, stored);
+        g_autofree char *text = q_json_object_text(written, Q_JSON_COMPACT);
+        g_assert_cmpstr(g_strdelimit(text, "\"", '\''), ==, cases[i].expected);
+        q_json_fields_clear(fields, &record);
+    }
+}
+
+static void
+test_read(void)
+{
+    g_autoptr(JsonObject) object = parse("{'c':'blue','s':3,'tri':false,'rows':[1,{},null]}");
+    g_autoptr(GPtrArray) rows = q_json_objects(object, "rows");
+    Record record;
+
+    q_json_fields_read(fields, object, &record);
+    g_assert_true(record.string == NULL && record.ids == NULL && record.object == NULL);
+    g_assert_cmpstr(record.text, ==, "");
+    g_assert_cmpint(record.integer, ==, 7);
+    g_assert_cmpint(record.tristate, ==, Q_NO);
+    g_assert_cmpint(record.colour, ==, OTHER_COLOUR);
+    g_assert_cmpuint(rows->len, ==, 1);
+    q_json_fields_clear(fields, &record);
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_test_add_func("/json-fields/read", test_read);
+    g_test_add_func("/json-fields/write", test_write);
+    return g_test_run();
+}
