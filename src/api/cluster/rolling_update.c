@@ -80,9 +80,10 @@ static JsonNode *
 start_run(ApiCall *call, const void *data, GError **error)
 {
     const UpdateArgs *args = data;
+    QTristate reboot = args->reboot ? Q_YES : Q_NO;
     UpdateOptions options = { .nodes = args->nodes,
                               .command = args->command,
-                              .reboot = api_given(call, "reboot") ? args->reboot : -1,
+                              .reboot = api_given(call, "reboot") ? reboot : Q_UNSET,
                               .allow_shutdown = args->allow_shutdown,
                               .timeout_s = args->timeout,
                               .health_timeout_s = args->health_timeout,
@@ -135,11 +136,12 @@ static JsonNode *
 status_run(ApiCall *call, const void *data, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    JsonObject *state = cfs != NULL ? update_state_read(cfs, error) : NULL;
+    g_autoptr(UpdateState) update = cfs != NULL ? update_state_read(cfs, error) : NULL;
 
-    if (state == NULL) {
+    if (update == NULL) {
         return NULL;
     }
+    JsonObject *state = update_state_to_json(update);
     if (!api_is_root(call)) {
         json_object_remove_member(state, "command");
     }
@@ -315,7 +317,8 @@ api_move_all_vms(ApiCall *call, const char *node, bool away, bool allow_shutdown
 
     return upid != NULL
            && (!call->is_cli
-               || update_await_task(api_ops(call), node, json_node_get_string(upid), error));
+               || ops_await_task(api_ops(call), node, json_node_get_string(upid), &update_task_wait,
+                                 error));
 }
 
 const ApiMethod *const api_rolling_update_methods[] = {

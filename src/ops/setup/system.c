@@ -3,10 +3,11 @@
 #include <string.h>
 #include <sys/utsname.h>
 #include <unistd.h>
-#include "api/setup/apt.h"
-#include "api/setup/setup_priv.h"
+#include "ops/setup/apt.h"
+#include "ops/setup/setup_priv.h"
 #include "sys/process.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 
 #define APT_DIR "/etc/apt"
 #define APT_SCRATCH "/var/cache/quorate-setup"
@@ -19,7 +20,12 @@
     SETUP_ARGV("apt-get", "install", "-qy", "--no-remove", "--no-install-recommends", "-o",        \
                "DPkg::Lock::Timeout=600", "-o", "DPkg::Options::=--force-confold", __VA_ARGS__)
 
-enum { FILE_MAX_BYTES = 1024 * 1024, INSTALL_MS = 4 * 3600 * 1000, CLOCK_WAIT_S = 60 };
+enum {
+    FILE_MAX_BYTES = 1024 * 1024,
+    INSTALL_MS = 4 * 3600 * 1000,
+    CLOCK_WAIT_S = 60,
+    CLOCK_POLL_MS = 1000
+};
 
 static const char *const time_services[] = { "chrony", "ntpsec", "openntpd", "systemd-timesyncd" };
 
@@ -72,7 +78,7 @@ run_logged(Setup *setup, const char *const *argv, GError **error)
     if (options.output_fd < 0) {
         return q_set_error_errno(error, errno, "cannot open " APT_LOG);
     }
-    api_log(setup->call, "%s", command);
+    ops_log(setup->ops, "%s", command);
     bool done = q_run_ok(argv, &options, NULL, error);
     close(options.output_fd);
     return done || q_prefix_error(error, "see " APT_LOG ": ");
@@ -84,7 +90,7 @@ try_logged(Setup *setup, const char *const *argv)
     g_autoptr(GError) error = NULL;
 
     if (!run_logged(setup, argv, &error)) {
-        api_warn(setup->call, "continuing after a failure; %s", error->message);
+        ops_warn(setup->ops, "continuing after a failure; %s", error->message);
     }
 }
 
@@ -127,13 +133,13 @@ setup_start_time(Setup *setup, GError **error)
          && (!prepare_apt(setup, false, &cause)
              || !run_logged(setup, APT_INSTALL(service), &cause)))
         || !run_logged(setup, SETUP_ARGV("systemctl", "enable", "--now", service), &cause)) {
-        api_warn(setup->call, "continuing without time synchronization; %s", cause->message);
+        ops_warn(setup->ops, "continuing without time synchronization; %s", cause->message);
         return true;
     }
-    for (int waited_s = 0; setup->facts.clock_differs && waited_s < CLOCK_WAIT_S
-                           && !prints(SETUP_ARGV("timedatectl", "show"), "NTPSynchronized=yes");
-         waited_s++) {
-        g_usleep(G_USEC_PER_SEC);
+    QWait wait = q_wait_begin(CLOCK_WAIT_S * 1000, CLOCK_POLL_MS);
+    while (setup->facts.clock_differs
+           && !prints(SETUP_ARGV("timedatectl", "show"), "NTPSynchronized=yes")
+           && q_wait_pause(&wait, NULL)) {
     }
     return true;
 }
@@ -209,7 +215,7 @@ check_zfs_packages(Setup *setup)
                                      headers.are_installed ? NULL : headers.running, NULL };
     g_autoptr(GError) error = NULL;
 
-    api_log(setup->call, "checking that apt's mirror has OpenZFS");
+    ops_log(setup->ops, "checking that apt's mirror has OpenZFS");
     if (setup_apt_check(APT_DIR, APT_SCRATCH, lacks_contrib(), packages, &error)) {
         setup->apt_is_checked = true;
     } else if (strstr(error->message, headers.running) != NULL) {
