@@ -287,7 +287,8 @@ login_refuse(const char *client, const char *user, const GError *why, GError **e
 
     remember_failure(client, user);
     q_notice("%s", line);
-    return q_set_error(error, Q_ERROR_UNAUTHENTICATED, LOGIN_REFUSED);
+    q_set_error(error, Q_ERROR_UNAUTHENTICATED, LOGIN_REFUSED);
+    return q_error_add_reason(error, Q_REASON_LOGIN_REFUSED);
 }
 
 bool

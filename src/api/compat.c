@@ -142,7 +142,7 @@ api_compat_adjust_error(ApiCall *call, GError *error)
 {
     static const char elsewhere[] = ".conf' does not exist: VM "; /* of guest_file_read() */
 
-    if (error != NULL && strstr(error->message, elsewhere) != NULL && api_compat_is_on(call)) {
+    if (q_error_has_reason(error, Q_REASON_VM_ELSEWHERE) && api_compat_is_on(call)) {
         GString *message = g_string_new(error->message);
 
         g_string_replace(message, elsewhere, ".conf' is not on this node: VM ", 1);
@@ -151,16 +151,11 @@ api_compat_adjust_error(ApiCall *call, GError *error)
     }
 }
 
-/* A missing alias or entry of an IP set is reported as a wrong parameter. */
 static bool
 is_not_found(const GError *error)
 {
-    const GPtrArray *blames = q_error_blames(error);
-
     return g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)
-           || strstr(error->message, "does not exist") != NULL
-           || (blames != NULL && blames->len > 1 && q_is_word_of("name cidr", blames->pdata[0])
-               && g_str_has_prefix(blames->pdata[1], "no such "));
+           || q_error_has_reason(error, Q_REASON_MISSING_OBJECT);
 }
 
 void

@@ -32,19 +32,22 @@ static const struct {
 typedef struct {
     int http_status;   /* 0: that of the code */
     GPtrArray *blames; /* name, why, …; NULL: none */
+    unsigned reasons;  /* a bit for each QReason */
+    int errnum;
+    char *quote;
 } QErrorPrivate;
 
 static void
 q_error_private_init(QErrorPrivate *priv)
 {
-    priv->http_status = 0;
-    priv->blames = NULL;
+    *priv = (QErrorPrivate){ 0 };
 }
 
 static void
 q_error_private_copy(const QErrorPrivate *from, QErrorPrivate *to)
 {
-    to->http_status = from->http_status;
+    *to = *from;
+    to->quote = g_strdup(from->quote);
     to->blames = NULL;
     if (from->blames != NULL) {
         to->blames = g_ptr_array_new_with_free_func(g_free);
@@ -58,6 +61,7 @@ static void
 q_error_private_clear(QErrorPrivate *priv)
 {
     g_clear_pointer(&priv->blames, g_ptr_array_unref);
+    g_clear_pointer(&priv->quote, g_free);
 }
 
 G_DEFINE_EXTENDED_ERROR(QError, q_error)
@@ -137,8 +141,96 @@ q_set_error_errno(GError **error, int errnum, const char *format, ...)
         va_end(args);
         q_set_error(error, code_from_errno(errnum), "%s: %s", text, g_strerror(errnum));
         q_error_set_http_status(*error, 500); /* EACCES and EINVAL are not the client's fault */
+        q_error_get_private(*error)->errnum = errnum;
     }
     return false;
+}
+
+/* Errors of other domains carry nothing. */
+static QErrorPrivate *
+private_or_null(const GError *error)
+{
+    return error != NULL && error->domain == Q_ERROR ? q_error_get_private(error) : NULL;
+}
+
+bool
+q_wrap_error(GError **error, const GError *cause, QError code, const char *format, ...)
+{
+    const QErrorPrivate *from = private_or_null(cause);
+    va_list args;
+
+    if (error == NULL) {
+        return false;
+    }
+    va_start(args, format);
+    *error = g_error_new_valist(Q_ERROR, code, format, args);
+    va_end(args);
+    if (from != NULL) {
+        QErrorPrivate *to = q_error_get_private(*error);
+
+        to->reasons = from->reasons;
+        to->errnum = from->errnum;
+        to->quote = g_strdup(from->quote);
+    }
+    if (g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND) && code != Q_ERROR_NOT_FOUND) {
+        q_error_add_reason(error, Q_REASON_MISSING_OBJECT);
+    }
+    return false;
+}
+
+bool
+q_error_add_reason(GError **error, QReason reason)
+{
+    QErrorPrivate *priv = error != NULL ? private_or_null(*error) : NULL;
+
+    if (priv != NULL) {
+        priv->reasons |= 1U << reason;
+    }
+    return false;
+}
+
+bool
+q_error_has_reason(const GError *error, QReason reason)
+{
+    const QErrorPrivate *priv = private_or_null(error);
+
+    return priv != NULL && (priv->reasons & 1U << reason) != 0;
+}
+
+int
+q_error_errno(const GError *error)
+{
+    const QErrorPrivate *priv = private_or_null(error);
+
+    return priv != NULL ? priv->errnum : 0;
+}
+
+bool
+q_error_set_quote(GError **error, const char *text)
+{
+    QErrorPrivate *priv = error != NULL ? private_or_null(*error) : NULL;
+
+    if (priv != NULL) {
+        g_free(priv->quote);
+        priv->quote = g_strdup(text);
+    }
+    return false;
+}
+
+const char *
+q_error_quote(const GError *error)
+{
+    const QErrorPrivate *priv = private_or_null(error);
+
+    return priv != NULL && priv->quote != NULL ? priv->quote : "";
+}
+
+const char *
+q_error_message_without(const GError *error, const char *subject)
+{
+    g_autofree char *prefix = g_strconcat(subject, ": ", NULL);
+
+    return error->message + (g_str_has_prefix(error->message, prefix) ? strlen(prefix) : 0);
 }
 
 bool

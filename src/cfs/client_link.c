@@ -3,6 +3,7 @@
 #include <glib-unix.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include "base/error_json.h"
 #include "cfs/author.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -233,12 +234,11 @@ handle_reply(CfsClient *client, JsonObject *message)
         return; /* given up on, or the answer to a watch */
     }
     if (ok == NULL) {
-        g_set_error_literal(&error, Q_ERROR,
-                            refusal != NULL
-                                ? q_error_code_parse(q_json_string(refusal, "code", "INTERNAL"))
-                                : Q_ERROR_INTERNAL,
-                            refusal != NULL ? q_json_string(refusal, "message", "no reason given")
-                                            : "a response without \"ok\"");
+        if (refusal != NULL) {
+            q_error_from_json(&error, refusal, "no reason given");
+        } else {
+            q_set_error(&error, Q_ERROR_INTERNAL, "a response without \"ok\"");
+        }
         client->refusal = refusal;
         pending->reply(client, NULL, error, pending->data);
         client->refusal = NULL;

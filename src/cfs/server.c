@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "base/error_json.h"
 #include "sys/log.h"
 
 enum {
@@ -200,23 +201,12 @@ cfs_request_ok(CfsRequest *request, JsonObject *ok)
     request_end(request, message);
 }
 
-static JsonObject *
-refusal(const GError *error)
-{
-    JsonObject *object = json_object_new();
-    QError code = error->domain == Q_ERROR ? (QError)error->code : Q_ERROR_INTERNAL;
-
-    json_object_set_string_member(object, "code", q_error_code_name(code));
-    json_object_set_string_member(object, "message", error->message);
-    return object;
-}
-
 void
 cfs_request_refuse(CfsRequest *request, GError *error)
 {
     JsonObject *message = json_object_new();
 
-    json_object_set_object_member(message, "error", refusal(error));
+    json_object_set_object_member(message, "error", q_error_to_json(error));
     g_error_free(error);
     request_end(request, message);
 }
@@ -225,7 +215,7 @@ void
 cfs_request_refuse_for(CfsRequest *request, GError *error, int64_t left_ms)
 {
     JsonObject *message = json_object_new();
-    JsonObject *object = refusal(error);
+    JsonObject *object = q_error_to_json(error);
 
     json_object_set_int_member(object, "left_ms", left_ms);
     json_object_set_object_member(message, "error", object);
@@ -290,7 +280,7 @@ greet(CfsPeer *peer, JsonObject *request)
             g_error_new(Q_ERROR, Q_ERROR_INVALID,
                         "the first message must be {\"op\":\"hello\",\"program\":…,\"version\":%d}",
                         PROTOCOL_VERSION);
-        json_object_set_object_member(message, "error", refusal(error));
+        json_object_set_object_member(message, "error", q_error_to_json(error));
         cfs_peer_send(peer, message);
         peer_close(peer);
         return;

@@ -136,12 +136,13 @@ static bool
 links_match(const CorosyncNode *present, const CorosyncNode *node, GError **error)
 {
     for (int i = 0; i < COROSYNC_LINKS; i++) {
-        if (present->addr[i] != NULL && node->addr[i] == NULL)
-            return q_set_error(
-                error, Q_ERROR_INVALID,
-                "corosync: link %d exists in cluster config but wasn't specified for new "
-                "node",
-                i);
+        if (present->addr[i] != NULL && node->addr[i] == NULL) {
+            q_set_error(error, Q_ERROR_INVALID,
+                        "corosync: link %d exists in cluster config but wasn't specified for new "
+                        "node",
+                        i);
+            return i == 1 ? q_error_add_reason(error, Q_REASON_LINK1_MISSING) : false;
+        }
         if (present->addr[i] == NULL && node->addr[i] != NULL)
             return q_set_error(
                 error, Q_ERROR_INVALID,

@@ -1,5 +1,6 @@
 #include "cluster/join_client.h"
 #include <string.h>
+#include "base/error_json.h"
 #include "cluster/pinned_tls.h"
 #include "sys/http_response.h"
 #include "sys/version.h"
@@ -120,6 +121,7 @@ set_refusal(GError **error, int status, JsonObject *answer, const char *phrase)
         g_strdup(answer != NULL && !blames ? q_json_string(answer, "message", phrase) : phrase);
 
     q_set_error(error, code_of(status), "%s", g_strstrip(message));
+    q_error_read_reasons(error, answer);
     if (!blames)
         return;
     g_autoptr(GList) names = g_list_sort(json_object_get_members(errors), (GCompareFunc)strcmp);

@@ -44,6 +44,9 @@ complain_missing(CfsClient *cfs, const GuestFile *file, GError **error)
 
     q_set_error(error, Q_ERROR_NOT_FOUND, "Configuration file '%s' does not exist%s", file->path,
                 where);
+    if (*where != '\0') {
+        q_error_add_reason(error, Q_REASON_VM_ELSEWHERE);
+    }
     if (error != NULL) {
         q_error_set_http_status(*error, 500); /* clients match on it */
     }

@@ -98,8 +98,8 @@ is_gone(Plug *plug, const char *id)
 static bool
 is_missing(const GError *failed)
 {
-    return strstr(failed->message, "not found") != NULL
-           || strstr(failed->message, "Failed to find") != NULL;
+    return strstr(q_error_quote(failed), "not found") != NULL
+           || strstr(q_error_quote(failed), "Failed to find") != NULL;
 }
 
 static bool
@@ -184,7 +184,7 @@ add_part(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GErro
             return (qmp_do(plug->qmp, commands[i].command, arguments_of(plug, step), QMP_COMMAND_MS,
                            &failed)
                     || (plug->interrupted != NULL
-                        && strcasestr(failed->message, "duplicate") != NULL)
+                        && strcasestr(q_error_quote(failed), "duplicate") != NULL)
                     || q_propagate_error(error, &failed))
                    && nfs_writes_record(plug->call->vmid, error);
         }

@@ -274,8 +274,10 @@ read_answer(Qmp *qmp, const char *command, int timeout_ms, GError **error)
         }
         JsonObject *failure = q_json_object(message, "error");
         if (failure != NULL) {
-            q_set_error(error, Q_ERROR_IO, "VM %u: %s failed: %s", qmp->vmid, command,
-                        q_json_string(failure, "desc", "no reason given"));
+            const char *text = q_json_string(failure, "desc", "no reason given");
+
+            q_set_error(error, Q_ERROR_IO, "VM %u: %s failed: %s", qmp->vmid, command, text);
+            q_error_set_quote(error, text);
             return NULL;
         }
         JsonNode *answer = json_object_get_member(message, "return");

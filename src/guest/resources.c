@@ -78,9 +78,7 @@ check_device(const Lookup *lookup, const char *subject, GError **error)
         return true;
     }
     /* The caller puts the VM's own key in front. */
-    g_autofree char *prefix = g_strconcat(words[0], ": ", NULL);
-    size_t skipped = g_str_has_prefix(cause->message, prefix) ? strlen(prefix) : 0;
-    return q_set_error(error, cause->code, "%s", cause->message + skipped);
+    return q_wrap_error(error, cause, cause->code, "%s", q_error_message_without(cause, words[0]));
 }
 
 static bool

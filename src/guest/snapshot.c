@@ -234,7 +234,7 @@ remove_one(const Work *work, const GuestImage *image, GError **error)
         return true;
     }
     /* What is not there is removed. */
-    return strstr(failed->message, "does not exist") != NULL
+    return strstr(q_error_quote(failed), "does not exist") != NULL
            || (g_propagate_error(error, g_steal_pointer(&failed)), false);
 }
 

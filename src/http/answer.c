@@ -1,6 +1,7 @@
 #include "http/answer.h"
 #include <errno.h>
 #include <string.h>
+#include "base/error_json.h"
 #include "http/html.h"
 #include "http/server.h"
 #include "sys/paths.h"
@@ -140,11 +141,9 @@ is_code_forwarded(int code)
 static bool
 is_outage(const GError *error)
 {
-    bool is_enoent = g_str_has_suffix(error->message, g_strerror(ENOENT));
-    bool names_own_file =
-        strstr(error->message, Q_PVE_DIR) != NULL || strstr(error->message, Q_RUN_DIR) != NULL;
-
-    if (error->domain != Q_ERROR || (is_enoent && names_own_file)) {
+    /* A missing object has a message of its own, and a wrong path in a request is invalid. */
+    if (error->domain != Q_ERROR
+        || (q_error_errno(error) == ENOENT && error->code != Q_ERROR_INVALID)) {
         return true;
     }
     switch (error->code) {
@@ -154,10 +153,8 @@ is_outage(const GError *error)
     case Q_ERROR_NO_QUORUM:
     case Q_ERROR_UNREACHABLE:
         return true;
-    case Q_ERROR_NOT_FOUND: /* a missing object has a message of its own */
-        return is_enoent;
     case Q_ERROR_IO:
-        return g_str_has_prefix(error->message, "storage '");
+        return q_error_has_reason(error, Q_REASON_STORAGE_FAULT);
     default:
         return false;
     }
@@ -202,6 +199,7 @@ answer_error(HttpFormat format, const GError *error, bool with_code)
     if (with_code && error->domain == Q_ERROR && is_code_forwarded(error->code)) {
         json_object_set_string_member(envelope, "code", q_error_code_name(error->code));
     }
+    q_error_write_reasons(error, !with_code, envelope);
     if (is_extjs(format)) {
         json_object_set_int_member(envelope, "success", 0);
         json_object_set_int_member(envelope, "status", status);
@@ -281,6 +279,7 @@ read_error(int status, const char *phrase, JsonObject *envelope)
         q_set_error(&cause, code != NULL ? q_error_code_parse(code) : code_of_status(status), "%s",
                     text);
     }
+    q_error_read_reasons(&cause, envelope);
     q_error_set_http_status(cause, status);
     return cause;
 }

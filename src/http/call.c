@@ -311,8 +311,7 @@ audit_login(const Call *call, JsonObject *raw, JsonNode *answer, const GError *e
 {
     JsonObject *data =
         answer != NULL && JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
-    bool refused = g_error_matches(error, Q_ERROR, Q_ERROR_UNAUTHENTICATED)
-                   && strcmp(error->message, LOGIN_REFUSED) == 0;
+    bool refused = q_error_has_reason(error, Q_REASON_LOGIN_REFUSED);
 
     if (data != NULL ? q_json_bool(data, "NeedTFA", false) : !refused) {
         return;

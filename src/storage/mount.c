@@ -141,7 +141,8 @@ cephfs_activate(const QSection *section, GError **error)
         return true;
     }
     /* After a timeout, stat() could block. */
-    bool is_broken = g_str_has_suffix(cause->message, g_strerror(ENOTCONN))
+    bool is_broken = q_error_errno(cause) == ENOTCONN
+                     || g_str_has_suffix(q_error_quote(cause), g_strerror(ENOTCONN))
                      || (q_section_get_bool(section, "fuse", false)
                          && cause->code != Q_ERROR_TIMEOUT && storage_folder_is_mounted(path)
                          && stat(path, &(struct stat){ 0 }) < 0 && errno == ENOENT);

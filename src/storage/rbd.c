@@ -260,8 +260,8 @@ read_names(const QSection *section, GError **error)
 static bool
 is_missing_image(const GError *error)
 {
-    return strstr(error->message, "error opening image") != NULL
-           && strstr(error->message, ": (2) ") != NULL;
+    return strstr(q_error_quote(error), "error opening image") != NULL
+           && strstr(q_error_quote(error), ": (2) ") != NULL;
 }
 
 /* @volume: (out): NULL if there is no such image */

@@ -40,8 +40,9 @@ storage_state_check(JsonObject *states, const char *node, const char *id, GError
     }
     g_autoptr(GDateTime) since = g_date_time_new_from_unix_local(q_json_int(state, "since", 0));
     g_autofree char *time = since != NULL ? g_date_time_format(since, "%H:%M:%S") : NULL;
-    return q_set_error(error, Q_ERROR_IO, "storage '%s' on node '%s' is lost since %s: %s", id,
-                       node, time != NULL ? time : "?", q_json_string(state, "error", "unknown"));
+    q_set_error(error, Q_ERROR_IO, "storage '%s' on node '%s' is lost since %s: %s", id, node,
+                time != NULL ? time : "?", q_json_string(state, "error", "unknown"));
+    return q_error_add_reason(error, Q_REASON_STORAGE_FAULT);
 }
 
 bool

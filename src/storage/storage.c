@@ -33,6 +33,13 @@ struct StorageSet {
     JsonObject *states; /* what this node's monitor says, or NULL */
 };
 
+static bool
+blame_storage(GError **error, const char *id)
+{
+    q_prefix_error(error, "storage '%s': ", id);
+    return q_error_add_reason(error, Q_REASON_STORAGE_FAULT);
+}
+
 static const StoragePlugin *const plugins[] = {
     &storage_dir,         &storage_btrfs, &storage_nfs,     &storage_iscsi,
     &storage_iscsidirect, &storage_lvm,   &storage_lvmthin, &storage_zfspool,
@@ -289,7 +296,7 @@ storage_activate(Storage *storage, GError **error)
     if (no_base != NULL && no_base->code != Q_ERROR_NOT_FOUND) {
         q_prefix_error(error, "%s; ", no_base->message);
     }
-    return q_prefix_error(error, "storage '%s': ", storage->id);
+    return blame_storage(error, storage->id);
 }
 
 void
@@ -412,7 +419,7 @@ storage_list(Storage *storage, const char *content, uint32_t vmid, GError **erro
         return g_steal_pointer(&volumes);
     }
     if (!storage->plugin->list(storage->section, content, vmid, volumes, error)) {
-        q_prefix_error(error, "storage '%s': ", storage->id);
+        blame_storage(error, storage->id);
         return NULL;
     }
     g_ptr_array_sort(volumes, compare_volumes);
@@ -597,7 +604,7 @@ allocate(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const c
         return NULL;
     }
     if (!check_room(storage, name, wanted, size_bytes, error)) {
-        q_prefix_error(error, "storage '%s': ", id);
+        blame_storage(error, id);
         return NULL;
     }
     {
@@ -626,7 +633,7 @@ allocate(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const c
         if (lock != NULL) {
             plugin->free(storage->section, reserved, NULL);
         }
-        q_prefix_error(error, "storage '%s': ", id);
+        blame_storage(error, id);
         return NULL;
     }
     return g_steal_pointer(&volid);

@@ -54,6 +54,7 @@ find_target(StorageSet *set, const StorageUpload *upload, Storage **storage, cha
     if (folder == NULL || !storage_has_content(*storage, upload->content)) {
         q_set_error(error, Q_ERROR_INVALID, "storage '%s' does not support content type '%s'",
                     upload->storage, upload->content);
+        q_error_add_reason(error, Q_REASON_CONTENT_TYPE);
         return NULL;
     }
     *path = g_build_filename(folder, file, NULL);

@@ -361,8 +361,9 @@ storage_check_growth(StorageSet *set, const char *volid, uint64_t from_bytes, ui
     g_autofree char *wanted = g_format_size_full(to_bytes, G_FORMAT_SIZE_IEC_UNITS);
     g_autofree char *there = g_format_size_full(room, G_FORMAT_SIZE_IEC_UNITS);
     if (!status.active) {
-        return q_set_error(error, Q_ERROR_IO, "storage '%s': %s", storage_id(volume.storage),
-                           why != NULL ? why : "is not usable");
+        q_set_error(error, Q_ERROR_IO, "storage '%s': %s", storage_id(volume.storage),
+                    why != NULL ? why : "is not usable");
+        return q_error_add_reason(error, Q_REASON_STORAGE_FAULT);
     }
     return to_bytes <= room
            || q_set_error(error, Q_ERROR_FULL,

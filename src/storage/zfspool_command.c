@@ -155,6 +155,7 @@ zfs_get_existing(const QSection *section, const char *const *names, const char *
         q_set_error(error, Q_ERROR_IO,
                     "storage '%s': ZFS dataset '%s' does not exist, or its pool is not imported",
                     q_section_id(section), zfs_pool(section));
+        q_error_add_reason(error, Q_REASON_STORAGE_FAULT);
         return NULL;
     }
     return g_steal_pointer(&found);
@@ -260,8 +261,8 @@ zfs_insist(const char *verb, const char *first, const char *second, GError **err
             return true;
         }
         bool in_use =
-            strstr(why->message, "busy") != NULL
-            || (strcmp(verb, "rollback") == 0 && strstr(why->message, "I/O error") != NULL);
+            strstr(q_error_quote(why), "busy") != NULL
+            || (strcmp(verb, "rollback") == 0 && strstr(q_error_quote(why), "I/O error") != NULL);
         if (!in_use || try == BUSY_TRIES) {
             g_propagate_error(error, g_steal_pointer(&why));
             return false;

@@ -299,7 +299,7 @@ rename_unmounted(const char *from, const char *to, const GPtrArray *forks, GErro
         if (ZFS(&cause, "rename", from, to)) {
             return true;
         }
-        if (attempt == RENAME_ATTEMPTS || strstr(cause->message, "busy") == NULL) {
+        if (attempt == RENAME_ATTEMPTS || strstr(q_error_quote(cause), "busy") == NULL) {
             return q_propagate_error(error, &cause);
         }
     }

@@ -133,8 +133,9 @@ zfs_discard(const QSection *section, const char *dataset, GError **error)
     if (zfs_destroy(dataset, &cause)) {
         return true;
     }
-    return strstr(cause->message, "dependent clones") != NULL ? park(section, dataset, error)
-                                                              : q_propagate_error(error, &cause);
+    return strstr(q_error_quote(cause), "dependent clones") != NULL
+               ? park(section, dataset, error)
+               : q_propagate_error(error, &cause);
 }
 
 void

@@ -274,8 +274,9 @@ q_run_ok(const char *const *argv, const QRunOptions *options, char **out, GError
         }
         char *last = g_strrstr(g_strchomp(err), "\n");
         const char *why = last != NULL ? last + 1 : err;
-        return q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d%s%s", argv[0], status,
-                           *why != '\0' ? ": " : "", why);
+        q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d%s%s", argv[0], status,
+                    *why != '\0' ? ": " : "", why);
+        return q_error_set_quote(error, why);
     }
     if (out != NULL) {
         *out = g_steal_pointer(&text);

@@ -336,6 +336,7 @@ vncticket_run(ApiCall *call, const void *data, GError **error)
         || !console_ticket_check(args->vncticket, args->authid, args->path, args->port, NULL)
         || !access_holds(cfg, args->authid, args->path, (const char *const *)args->privs, false)) {
         q_set_error(error, Q_ERROR_UNAUTHENTICATED, LOGIN_REFUSED);
+        q_error_add_reason(error, Q_REASON_LOGIN_REFUSED);
         return NULL;
     }
     return q_json_node_null();

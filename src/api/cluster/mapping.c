@@ -136,8 +136,7 @@ check_here(ApiCall *call, const MappingFile *file, const GuestMapping *mapping)
         g_autofree char *text = g_strdup_printf("No mapping for node %s.", call->node);
         add_problem(problems, "warning", text);
     } else if (!guest_devices_check_mappings(file->cfs, guest_config_main(config), &cause)) {
-        size_t skipped = g_str_has_prefix(cause->message, key) ? strlen(key) + strlen(": ") : 0;
-        add_problem(problems, "error", cause->message + skipped);
+        add_problem(problems, "error", q_error_message_without(cause, key));
     }
     return problems;
 }

@@ -58,6 +58,7 @@ open_entry(const FirewallFile *file, const FwSection *set, GError **error)
     if (entry == NULL) {
         api_blame(error, "cidr", "no such IP/Network '%s' in IPSet '%s'", file->args->cidr,
                   set->name);
+        q_error_add_reason(error, Q_REASON_MISSING_OBJECT);
     }
     return entry;
 }

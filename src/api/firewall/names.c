@@ -113,6 +113,7 @@ open_alias(const FirewallFile *file, GError **error)
     const FwItem *alias = alias_named(file->file, file->args->name);
     if (alias == NULL) {
         api_blame(error, "name", "no such alias '%s'", file->args->name);
+        q_error_add_reason(error, Q_REASON_MISSING_OBJECT);
     }
     return alias;
 }

@@ -95,8 +95,11 @@ simulate(const char *config, const char *const *packages, GError **error)
                             "--no-install-recommends", NULL);
     g_strv_builder_addv(words, (const char **)packages);
     g_auto(GStrv) argv = g_strv_builder_end(words);
-    return run_apt((const char *const *)argv, "^E: (.*)", reasons)
-           || q_set_error(error, Q_ERROR_IO, "%s", reasons->str);
+    if (run_apt((const char *const *)argv, "^E: (.*)", reasons)) {
+        return true;
+    }
+    q_set_error(error, Q_ERROR_IO, "%s", reasons->str);
+    return q_error_set_quote(error, reasons->str);
 }
 
 bool

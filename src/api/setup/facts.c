@@ -201,7 +201,7 @@ check_join(Setup *setup, GError **error)
     if (setup_join(setup, facts->link1.text, true, &cause)) {
         return;
     }
-    bool needs_link = strstr(cause->message, "link 1 exists") != NULL;
+    bool needs_link = q_error_has_reason(cause, Q_REASON_LINK1_MISSING);
     for (guint i = 0; needs_link && setup->options.link1 == NULL && i < others->len; i++) {
         g_clear_error(&cause);
         if (setup_join(setup, g_array_index(others, SetupAddress, i).text, true, &cause)) {
@@ -209,7 +209,7 @@ check_join(Setup *setup, GError **error)
             return;
         }
     }
-    facts->clock_differs = strstr(cause->message, "node's clock") != NULL;
+    facts->clock_differs = q_error_has_reason(cause, Q_REASON_CLOCK_SKEW);
     g_autoptr(GString) text = g_string_new(cause->message);
     g_string_replace(text, "An error occurred on the cluster node: ", "", 1);
     g_string_replace(text, "\nCluster join aborted!", "", 1);

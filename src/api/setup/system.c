@@ -212,7 +212,7 @@ check_zfs_packages(Setup *setup)
     api_log(setup->call, "checking that apt's mirror has OpenZFS");
     if (setup_apt_check(APT_DIR, APT_SCRATCH, lacks_contrib(), packages, &error)) {
         setup->apt_is_checked = true;
-    } else if (strstr(error->message, headers.running) != NULL) {
+    } else if (strstr(q_error_quote(error), headers.running) != NULL) {
         setup->facts.missing_headers = headers.running;
     } else {
         setup->facts.apt_problem = setup_keep(setup, g_strdup(error->message));

@@ -44,8 +44,8 @@ new_target(ApiCall *call, const UploadArgs *args, GError **error)
     char *path = set != NULL ? storage_upload_begin(set, &upload, &why) : NULL;
 
     if (why != NULL && why->code == Q_ERROR_INVALID) {
-        api_blame(error, strstr(why->message, "content") != NULL ? "content" : "filename", "%s",
-                  why->message);
+        api_blame(error, q_error_has_reason(why, Q_REASON_CONTENT_TYPE) ? "content" : "filename",
+                  "%s", why->message);
     } else if (why != NULL) {
         g_propagate_error(error, g_steal_pointer(&why));
     }

@@ -597,7 +597,7 @@ start_server(Qmp *qmp, const char *socket, GError **error)
     json_object_set_object_member(address, "data", arguments("path", socket, NULL));
     json_object_set_object_member(object, "addr", address);
     if (command(qmp, "nbd-server-start", object, &refusal)
-        || strstr(refusal->message, "already running") != NULL) {
+        || strstr(q_error_quote(refusal), "already running") != NULL) {
         return true;
     }
     g_propagate_error(error, g_steal_pointer(&refusal));

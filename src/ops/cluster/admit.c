@@ -50,11 +50,13 @@ check_joiner(const ClusterAdmit *args, GError **error)
                            args->version, q_version());
     if (args->join_secret != NULL && args->has_now) {
         int64_t ahead_ms = args->now_ms - q_clock_wall_ms();
-        if (ABS(ahead_ms) > CLOCK_SLACK_MS)
-            return q_set_error(
+        if (ABS(ahead_ms) > CLOCK_SLACK_MS) {
+            q_set_error(
                 error, Q_ERROR_INVALID,
                 "the new node's clock is %.1f s %s this node's; synchronize it first (chrony)",
                 (double)ABS(ahead_ms) / 1000, ahead_ms > 0 ? "ahead of" : "behind");
+            return q_error_add_reason(error, Q_REASON_CLOCK_SKEW);
+        }
     }
     return true;
 }

@@ -318,8 +318,8 @@ set_refusal(GError **error, const GError *why)
         else
             g_string_append_printf(text, "\n! %s: %s", name, complaint);
     }
-    q_set_error(error, why != NULL && why->domain == Q_ERROR ? (QError)why->code : Q_ERROR_IO,
-                "An error occurred on the cluster node: %s\nCluster join aborted!", text->str);
+    q_wrap_error(error, why, why != NULL && why->domain == Q_ERROR ? (QError)why->code : Q_ERROR_IO,
+                 "An error occurred on the cluster node: %s\nCluster join aborted!", text->str);
 }
 
 static JsonObject *
@@ -437,9 +437,8 @@ wait_quorum(Join *join, GError **error)
             return true;
         if (q_clock_mono_ms() >= deadline) {
             g_autofree char *links = missing_links();
-            g_autofree char *reason = g_strdup(strchr(why->message, ':'));
-            return q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum within %d s%s (%s)",
-                               JOIN_QUORUM_MS / 1000, reason != NULL ? reason : "", links);
+            return q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum within %d s: %s (%s)",
+                               JOIN_QUORUM_MS / 1000, q_error_quote(why), links);
         }
         follow_cluster(join);
     }

@@ -162,9 +162,11 @@ cluster_wait_quorum(int timeout_ms, GError **error)
             why = g_strdup(lost->message);
         else if (cfs_quorate(cfs, &why))
             return true;
-        if (q_clock_mono_ms() >= deadline)
-            return q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum within %d s: %s",
-                               timeout_ms / 1000, why);
+        if (q_clock_mono_ms() >= deadline) {
+            q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum within %d s: %s", timeout_ms / 1000,
+                        why);
+            return q_error_set_quote(error, why);
+        }
         g_usleep(POLL_US);
     }
 }

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/error_json.h"
 #include "cfs/queries.h"
 #include "cluster/host_address.h"
 #include "guest/file.h"
@@ -539,14 +540,12 @@ drop_run(Receiver *receiver, GError **error)
 static void
 complain(Receiver *receiver, const GError *error)
 {
-    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(JsonObject) object = q_error_to_json(error);
 
     /* The next attempt follows at once, and waits only briefly for the lock. */
     if (receiver->asks_repeat && receive_work_long(receiver, drop_run, NULL)) {
         json_object_set_boolean_member(object, "repeat", TRUE);
     }
-    json_object_set_string_member(object, "code", q_error_code_name((QError)error->code));
-    json_object_set_string_member(object, "message", error->message);
     replication_send_json(receiver->stream, REPLICATION_FAILED, object, NULL);
 }
 

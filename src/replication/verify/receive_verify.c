@@ -1,5 +1,6 @@
 #include <signal.h>
 #include <string.h>
+#include "base/error_json.h"
 #include "guest/file.h"
 #include "replication/wire/holes.h"
 #include "replication/replica/store.h"
@@ -160,9 +161,8 @@ verify_receive_main(const char *job, const char *source, GIOStream *connection)
     bool done = id != NULL && cfs != NULL && begin(&reader, &error) && serve(&reader, &error);
     replication_image_close(reader.image);
     if (error != NULL) {
-        g_autoptr(JsonObject) failure = q_json_with_string("message", error->message);
+        g_autoptr(JsonObject) failure = q_error_to_json(error);
 
-        json_object_set_string_member(failure, "code", q_error_code_name((QError)error->code));
         replication_send_json(stream, REPLICATION_FAILED, failure, NULL);
     }
     g_free(reader.path);

@@ -2,6 +2,7 @@
 #include <gio/gunixinputstream.h>
 #include <poll.h>
 #include <string.h>
+#include "base/error_json.h"
 #include "cluster/peer_stream.h"
 #include "sys/clock.h"
 
@@ -374,9 +375,8 @@ take_complaint(ReplicationStream *stream, const ReplicationMessage *message, GEr
     g_autoptr(JsonObject) object = replication_payload_json(message, NULL);
 
     stream->asks_repeat = object != NULL && q_json_bool(object, "repeat", false);
-    return q_set_error(
-        error, object != NULL ? q_error_code_parse(q_json_string(object, "code", "")) : Q_ERROR_IO,
-        "%s", object != NULL ? q_json_string(object, "message", "it failed") : "it failed");
+    return object != NULL ? q_error_from_json(error, object, "it failed")
+                          : q_set_error(error, Q_ERROR_IO, "it failed");
 }
 
 bool

@@ -36,10 +36,12 @@ storage_file_name(const char *given, const char *content, GError **error)
                         "wrong file extension or name '%s': files of content '%s' end with one of "
                         "%s",
                         clean, content, kinds[i].endings);
+            q_error_add_reason(error, Q_REASON_CONTENT_TYPE);
             return NULL;
         }
         return g_steal_pointer(&clean);
     }
     q_set_error(error, Q_ERROR_INVALID, "files of content '%s' cannot be uploaded", content);
+    q_error_add_reason(error, Q_REASON_CONTENT_TYPE);
     return NULL;
 }

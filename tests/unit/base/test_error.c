@@ -1,5 +1,6 @@
 #include "base/error.h"
 #include <errno.h>
+#include "base/error_json.h"
 
 static void
 test_names(void)
@@ -41,6 +42,64 @@ test_errno(void)
         g_assert_error(error, Q_ERROR, cases[i].code);
         g_assert_true(g_str_has_prefix(error->message, "opening it: "));
     }
+}
+
+static void
+test_reasons_survive_wrapping(void)
+{
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(GError) error = NULL;
+
+    q_set_error_errno(&cause, ENOENT, "cannot open it");
+    g_assert_false(q_error_add_reason(&cause, Q_REASON_STORAGE_FAULT));
+    g_assert_false(q_error_set_quote(&cause, "busy"));
+    g_assert_false(q_error_has_reason(cause, Q_REASON_MISSING_OBJECT));
+    g_assert_false(q_wrap_error(&error, cause, Q_ERROR_IO, "disk: %s", cause->message));
+
+    g_autoptr(GError) copy = g_error_copy(error);
+    g_clear_error(&error);
+    g_assert_error(copy, Q_ERROR, Q_ERROR_IO);
+    g_assert_true(q_error_has_reason(copy, Q_REASON_STORAGE_FAULT));
+    g_assert_true(q_error_has_reason(copy, Q_REASON_MISSING_OBJECT));
+    g_assert_false(q_error_has_reason(copy, Q_REASON_CLOCK_SKEW));
+    g_assert_cmpint(q_error_errno(copy), ==, ENOENT);
+    g_assert_cmpstr(q_error_quote(copy), ==, "busy");
+    g_assert_cmpstr(q_error_message_without(copy, "disk"), ==, cause->message);
+    g_assert_cmpstr(q_error_message_without(copy, "dis"), ==, copy->message);
+}
+
+static void
+test_reasons_between_nodes(void)
+{
+    for (QReason reason = 0; reason < Q_REASONS; reason++) {
+        g_autoptr(GError) sent = g_error_new(Q_ERROR, Q_ERROR_BUSY, "any words");
+        g_autoptr(GError) received = NULL;
+
+        q_error_add_reason(&sent, reason);
+        g_autoptr(JsonObject) object = q_error_to_json(sent);
+        q_error_from_json(&received, object, "");
+        g_assert_error(received, Q_ERROR, Q_ERROR_BUSY);
+        g_assert_cmpstr(received->message, ==, "any words");
+        for (QReason other = 0; other < Q_REASONS; other++) {
+            g_assert_cmpint(q_error_has_reason(received, other), ==, other == reason);
+        }
+    }
+}
+
+static void
+test_reasons_of_other_releases(void)
+{
+    g_autoptr(JsonObject) old = q_json_with_string(
+        "message", "the new node's clock is 9.0 s behind this node's; synchronize it first");
+    g_autoptr(JsonObject) later =
+        q_json_parse_object("{\"reasons\": [7, \"new\", \"storage-fault\"]}", -1, NULL);
+    g_autoptr(GError) error = NULL;
+
+    q_error_from_json(&error, old, "");
+    g_assert_true(q_error_has_reason(error, Q_REASON_CLOCK_SKEW));
+    g_clear_error(&error);
+    q_error_from_json(&error, later, "");
+    g_assert_true(q_error_has_reason(error, Q_REASON_STORAGE_FAULT));
 }
 
 static void
@@ -86,5 +145,8 @@ main(int argc, char **argv)
     g_test_add_func("/error/errno", test_errno);
     g_test_add_func("/error/status", test_status);
     g_test_add_func("/error/blame", test_blame);
+    g_test_add_func("/error/reasons/wrapping", test_reasons_survive_wrapping);
+    g_test_add_func("/error/reasons/between-nodes", test_reasons_between_nodes);
+    g_test_add_func("/error/reasons/other-releases", test_reasons_of_other_releases);
     return g_test_run();
 }
