@@ -305,8 +305,8 @@ directory_check(const QSection *realm, const char *name, const char *password, G
             break;
         }
     }
-    return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "%s",
-                       why != NULL ? why->message : "the realm has no server");
+    return q_wrap_error(error, why, Q_ERROR_UNAUTHENTICATED, "%s",
+                        why != NULL ? why->message : "the realm has no server");
 }
 
 bool
@@ -322,7 +322,7 @@ directory_try(const QSection *realm, const char *bind_password, GError **error)
                       : bind_to_search(ldap, realm, kept != NULL ? kept : bind_password, &why))) {
         return true;
     }
-    return q_set_error(error, Q_ERROR_UNREACHABLE, "%s", why->message);
+    return q_wrap_error(error, why, Q_ERROR_UNREACHABLE, "%s", why->message);
 }
 
 /* ------------------------------------------------------------------ everybody */
@@ -569,8 +569,8 @@ connect_to_any(const QSection *realm, GError **error)
             return g_steal_pointer(&ldap);
         }
     }
-    q_set_error(error, Q_ERROR_UNREACHABLE, "%s",
-                why != NULL ? why->message : "the realm has no server");
+    q_wrap_error(error, why, Q_ERROR_UNREACHABLE, "%s",
+                 why != NULL ? why->message : "the realm has no server");
     return NULL;
 }
 

@@ -105,9 +105,9 @@ read_public_key(GError **error)
     char *key = q_file_read(Q_PVE_DIR "/" PUBLIC_FILE, KEY_MAX_BYTES, NULL, &cause);
 
     if (key == NULL) {
-        q_set_error(error, Q_ERROR_INTERNAL,
-                    "the credentials cannot be checked (is quorate-cfsd running?): %s",
-                    cause->message);
+        q_wrap_error(error, cause, Q_ERROR_INTERNAL,
+                     "the credentials cannot be checked (is quorate-cfsd running?): %s",
+                     cause->message);
     }
     return key;
 }

@@ -42,7 +42,8 @@ spawn(Call *call, JsonObject *request, GError **error)
         close(input);
     }
     return cause == NULL
-           || q_set_error(error, Q_ERROR_IO, "cannot start the backup helper: %s", cause->message);
+           || q_wrap_error(error, cause, Q_ERROR_IO, "cannot start the backup helper: %s",
+                           cause->message);
 }
 
 static void

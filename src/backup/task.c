@@ -263,8 +263,8 @@ conclude(Run *run, GHashTable *given, const GError *failure, GError **error)
         backup_warn(&run->log, "cannot queue the notification: %s", unsent->message);
     }
     return clean
-           || q_set_error(error, Q_ERROR_IO, "%s",
-                          failure != NULL ? failure->message : "job errors");
+           || q_wrap_error(error, failure, Q_ERROR_IO, "%s",
+                           failure != NULL ? failure->message : "job errors");
 }
 
 bool

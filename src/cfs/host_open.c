@@ -42,10 +42,10 @@ read_own_conf(const CfsHost *host, char **text, GError **error)
     g_autoptr(GError) why = NULL;
     g_autoptr(CorosyncConf) conf = found != NULL ? corosync_conf_parse(found, &why) : NULL;
     if (found != NULL && conf == NULL) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "there is no database yet, and '%s' does not show whether this node is in a "
-                    "cluster: %s; copy the file from another member, or remove it",
-                    CFS_HOST_COROSYNC_CONF, why->message);
+        q_wrap_error(error, why, Q_ERROR_CONFLICT,
+                     "there is no database yet, and '%s' does not show whether this node is in a "
+                     "cluster: %s; copy the file from another member, or remove it",
+                     CFS_HOST_COROSYNC_CONF, why->message);
     }
     if (conf == NULL) {
         return false;

@@ -147,7 +147,8 @@ join_client_call(JoinClient *client, const char *verb, const char *path, JsonObj
         return NULL;
     if (!g_output_stream_write_all(g_io_stream_get_output_stream(tls), request, strlen(request),
                                    NULL, NULL, &why)) {
-        q_set_error(error, Q_ERROR_UNKNOWN, "sending to '%s': %s", client->host, why->message);
+        q_wrap_error(error, why, Q_ERROR_UNKNOWN, "sending to '%s': %s", client->host,
+                     why->message);
         return NULL;
     }
     g_autoptr(HttpResponse) response =
@@ -155,7 +156,7 @@ join_client_call(JoinClient *client, const char *verb, const char *path, JsonObj
     if (response == NULL) {
         if (why->domain != Q_ERROR)
             g_prefix_error(&why, "no answer from '%s': ", client->host);
-        q_set_error(error, Q_ERROR_UNKNOWN, "%s", why->message);
+        q_wrap_error(error, why, Q_ERROR_UNKNOWN, "%s", why->message);
         return NULL;
     }
     gsize length = 0;

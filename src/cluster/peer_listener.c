@@ -67,8 +67,8 @@ peer_listener_new(const char *address, GError **error)
             return g_steal_pointer(&listener);
         }
     }
-    q_set_error(error, Q_ERROR_IO, "cannot listen on a port from %d to %d: %s",
-                Q_TCP_TRANSFER_FIRST, Q_TCP_TRANSFER_LAST, cause->message);
+    q_wrap_error(error, cause, Q_ERROR_IO, "cannot listen on a port from %d to %d: %s",
+                 Q_TCP_TRANSFER_FIRST, Q_TCP_TRANSFER_LAST, cause->message);
     return NULL;
 }
 

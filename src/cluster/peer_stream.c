@@ -478,9 +478,9 @@ peer_stream_connect(const PeerTarget *target, GCancellable *cancel, GError **err
         socket != NULL ? stream_new(socket, target->key, GNUTLS_CLIENT) : NULL;
 
     if (stream == NULL || !prove_key(stream->link, target->unencrypted, cancel, &cause)) {
-        q_set_error(error, Q_ERROR_UNREACHABLE, "cannot connect to %s, port %u: %s",
-                    target->address, target->port,
-                    cause != NULL ? cause->message : "the handshake has failed");
+        q_wrap_error(error, cause, Q_ERROR_UNREACHABLE, "cannot connect to %s, port %u: %s",
+                     target->address, target->port,
+                     cause != NULL ? cause->message : "the handshake has failed");
         return NULL;
     }
     return G_IO_STREAM(g_steal_pointer(&stream));

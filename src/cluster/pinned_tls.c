@@ -31,8 +31,8 @@ show_own(const PinnedPeer *peer, GIOStream *tls, GError **error)
         return true;
     g_autoptr(GTlsCertificate) own = g_tls_certificate_new_from_pem(peer->identity, -1, &why);
     if (own == NULL)
-        return q_set_error(error, Q_ERROR_INVALID, "cannot load the client certificate: %s",
-                           why->message);
+        return q_wrap_error(error, why, Q_ERROR_INVALID, "cannot load the client certificate: %s",
+                            why->message);
     g_tls_connection_set_certificate(G_TLS_CONNECTION(tls), own);
     return true;
 }
@@ -46,15 +46,15 @@ pinned_tls_connect(const PinnedPeer *peer, char **shown, GError **error)
     Look look = { .peer = peer };
 
     if (target == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "address '%s': %s", peer->address, why->message);
+        q_wrap_error(error, why, Q_ERROR_INVALID, "address '%s': %s", peer->address, why->message);
         return NULL;
     }
     g_socket_client_set_enable_proxy(sockets, FALSE);
     g_socket_client_set_timeout(sockets, (guint)peer->connect_timeout_s);
     g_autoptr(GSocketConnection) connection = g_socket_client_connect(sockets, target, NULL, &why);
     if (connection == NULL) {
-        q_set_error(error, Q_ERROR_UNREACHABLE, "cannot reach %s on port %u: %s", peer->name,
-                    g_network_address_get_port(G_NETWORK_ADDRESS(target)), why->message);
+        q_wrap_error(error, why, Q_ERROR_UNREACHABLE, "cannot reach %s on port %u: %s", peer->name,
+                     g_network_address_get_port(G_NETWORK_ADDRESS(target)), why->message);
         return NULL;
     }
     q_tcp_prepare(g_socket_connection_get_socket(connection));
@@ -85,7 +85,7 @@ pinned_tls_connect(const PinnedPeer *peer, char **shown, GError **error)
                     "not %s",
                     peer->name, seen, peer->fingerprint);
     else
-        q_set_error(error, Q_ERROR_UNREACHABLE, "TLS with %s failed: %s", peer->name,
-                    why != NULL ? why->message : "the peer sent no certificate");
+        q_wrap_error(error, why, Q_ERROR_UNREACHABLE, "TLS with %s failed: %s", peer->name,
+                     why != NULL ? why->message : "the peer sent no certificate");
     return NULL;
 }

@@ -59,8 +59,8 @@ connect_to(const char *address, const Offer *offer, bool unencrypted, GError **e
 static GIOStream *
 broken(const GError *cause, GError **error)
 {
-    q_set_error(error, Q_ERROR_UNREACHABLE, "the other node has closed the connection%s%s",
-                cause != NULL ? ": " : "", cause != NULL ? cause->message : "");
+    q_wrap_error(error, cause, Q_ERROR_UNREACHABLE, "the other node has closed the connection%s%s",
+                 cause != NULL ? ": " : "", cause != NULL ? cause->message : "");
     return NULL;
 }
 

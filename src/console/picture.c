@@ -169,7 +169,7 @@ picture_show(Link *picture, const char *const *argv, int width, int height, GErr
     g_autofree char *screen = folder != NULL ? g_build_filename(folder, "vnc", NULL) : NULL;
 
     if (folder == NULL) {
-        q_set_error(error, Q_ERROR_IO, "%s", failed->message);
+        q_wrap_error(error, failed, Q_ERROR_IO, "%s", failed->message);
         link_dismiss(picture, error);
         return false;
     }

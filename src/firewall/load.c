@@ -456,7 +456,7 @@ load_tree(FwInputs *inputs, const char *top, const char *below, GError **error)
     if (entries == NULL) {
         return (*below != '\0'
                 && (cause->code == G_FILE_ERROR_NOENT || cause->code == G_FILE_ERROR_NOTDIR))
-               || q_set_error(error, Q_ERROR_IO, "%s", cause->message);
+               || q_wrap_error(error, cause, Q_ERROR_IO, "%s", cause->message);
     }
     for (const char *name; (name = g_dir_read_name(entries)) != NULL;) {
         g_autofree char *path = g_build_filename(below, name, NULL);

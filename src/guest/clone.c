@@ -310,10 +310,10 @@ reserve(Cloning *cloning, GError **error)
 
     if (owner != NULL || !guest_check_id_unused(cfs, vmid, &failed)
         || !operation_reserve_vm(&cloning->own, "clone", &failed)) {
-        return q_set_error(error, owner != NULL ? Q_ERROR_EXISTS : failed->code,
-                           "unable to create VM %u - %s%s", vmid,
-                           owner != NULL ? "it already exists on node " : failed->message,
-                           owner != NULL ? owner : "");
+        return q_wrap_error(error, failed, owner != NULL ? Q_ERROR_EXISTS : failed->code,
+                            "unable to create VM %u - %s%s", vmid,
+                            owner != NULL ? "it already exists on node " : failed->message,
+                            owner != NULL ? owner : "");
     }
     cloning->made = guest_file_read(cfs, NULL, vmid, error);
     return cloning->made != NULL;

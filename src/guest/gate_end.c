@@ -162,7 +162,7 @@ end_sockets(GateSockets *sockets, int64_t deadline_ms, GError **error)
             return true;
         }
         if (q_clock_mono_ms() >= deadline_ms) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "%s", left->message);
+            return q_wrap_error(error, left, Q_ERROR_TIMEOUT, "%s", left->message);
         }
         g_usleep(GATE_POLL_MS * 1000);
     }

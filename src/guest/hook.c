@@ -114,8 +114,8 @@ guest_hook_arriving(const GuestCall *call, const char *source, const char *phase
         return true;
     }
     if (strcmp(phase, "pre-start") == 0) {
-        return q_set_error(error, Q_ERROR_IO, "hookscript error for %u on %s: %s", call->vmid,
-                           phase, failed->message);
+        return q_wrap_error(error, failed, Q_ERROR_IO, "hookscript error for %u on %s: %s",
+                            call->vmid, phase, failed->message);
     }
     guest_say(call, "WARN: hookscript error for %u on %s: %s", call->vmid, phase, failed->message);
     return true;

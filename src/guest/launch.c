@@ -45,7 +45,7 @@ spawn(const char *const *argv, const char *variable, int fd, const char *log_pat
                                           guest_process_setup_apply, &setup, -1, log, log, &fd,
                                           &helper_fd, fd >= 0 ? 1 : 0, &pid, NULL, NULL, NULL,
                                           &cause)) {
-        q_set_error(error, Q_ERROR_IO, "cannot run %s: %s", argv[0], cause->message);
+        q_wrap_error(error, cause, Q_ERROR_IO, "cannot run %s: %s", argv[0], cause->message);
         pid = -1;
     }
     close(log);

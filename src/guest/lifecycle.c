@@ -394,8 +394,8 @@ shut_down(const GuestCall *call, bool force_stop, GError **error)
 
         if (!guest_power_off(call, file, timeout_s, &failed)) {
             if (!force_stop) {
-                return q_set_error(error, Q_ERROR_TIMEOUT, "VM quit/powerdown failed - %s",
-                                   failed->message);
+                return q_wrap_error(error, failed, Q_ERROR_TIMEOUT, "VM quit/powerdown failed - %s",
+                                    failed->message);
             }
             guest_say(call, "VM quit/powerdown failed - terminating now");
         }

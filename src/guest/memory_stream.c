@@ -81,7 +81,7 @@ memory_stream_new(uint32_t vmid, GIOStream *tunnel, GError **error)
     unlink(stream->path); /* of an earlier one */
     if (stream->socket == NULL || !g_socket_bind(stream->socket, address, FALSE, &failed)
         || !g_socket_listen(stream->socket, &failed)) {
-        q_set_error(error, Q_ERROR_IO, "%s: %s", stream->path, failed->message);
+        q_wrap_error(error, failed, Q_ERROR_IO, "%s: %s", stream->path, failed->message);
         memory_stream_free(stream);
         return NULL;
     }

@@ -200,8 +200,8 @@ write_record(uint32_t vmid, GHashTable *lines, bool replaces, GError **error)
     g_autofree char *text = g_strjoinv("\n", all);
     return q_file_make_dir(RECORDS, 0700, error)
            && (g_file_set_contents(path, text, -1, &failed)
-               || q_set_error(error, Q_ERROR_IO, "cannot record the NFS files of VM %u: %s", vmid,
-                              failed->message));
+               || q_wrap_error(error, failed, Q_ERROR_IO,
+                               "cannot record the NFS files of VM %u: %s", vmid, failed->message));
 }
 
 bool

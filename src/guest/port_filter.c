@@ -130,8 +130,9 @@ guest_filter_confirm(const GuestCall *call, const GuestPort *port, bool warn, GE
         response = request("firewall.attach", call->vmid, index, NETD_TIMEOUT_MS, &cause);
     }
     if (response == NULL) {
-        return q_set_error(error, Q_ERROR_IO, "%s: cannot apply the firewall rules of VM %u: %s",
-                           port->id, call->vmid, cause->message);
+        return q_wrap_error(error, cause, Q_ERROR_IO,
+                            "%s: cannot apply the firewall rules of VM %u: %s", port->id,
+                            call->vmid, cause->message);
     }
     JsonArray *warnings = warn ? q_json_array(response, "warnings") : NULL;
     for (guint i = 0; warnings != NULL && i < json_array_get_length(warnings); i++) {

@@ -702,10 +702,10 @@ roll_back(Work *work, GError **error)
         set_lock(call, NULL, NULL);
         return q_propagate_error(error, &failed);
     }
-    return q_set_error(error, Q_ERROR_IO,
-                       "%s; the disks may be inconsistent or partly rolled back: the VM stays "
-                       "locked until a rollback succeeds",
-                       failed->message);
+    return q_wrap_error(error, failed, Q_ERROR_IO,
+                        "%s; the disks may be inconsistent or partly rolled back: the VM stays "
+                        "locked until a rollback succeeds",
+                        failed->message);
 }
 
 bool

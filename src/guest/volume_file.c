@@ -111,7 +111,7 @@ lend(VolumeFile *file, const char *volume, bool writable, GError **error)
     file->daemon = g_subprocess_launcher_spawn(launcher, &failed, "qemu-storage-daemon",
                                                "--blockdev", node, "--export", export, NULL);
     if (file->daemon == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "'%s': %s", volume, failed->message);
+        q_wrap_error(error, failed, Q_ERROR_NOT_FOUND, "'%s': %s", volume, failed->message);
         return NULL;
     }
     return wait_until_lent(file->daemon, volume, error);

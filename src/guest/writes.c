@@ -33,7 +33,7 @@ end_connections(const GArray *cgroups, int64_t deadline_ms, GError **error)
             }
         }
         if (q_clock_mono_ms() >= deadline_ms) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "%s", failed->message);
+            return q_wrap_error(error, failed, Q_ERROR_TIMEOUT, "%s", failed->message);
         }
         g_usleep(RETRY_MS * 1000UL);
     }

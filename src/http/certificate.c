@@ -18,7 +18,7 @@ from_pem(const char *pem, const char *what, GError **error)
     GTlsCertificate *certificate = g_tls_certificate_new_from_pem(pem, -1, &cause);
 
     if (certificate == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "%s: %s", what, cause->message);
+        q_wrap_error(error, cause, Q_ERROR_INVALID, "%s: %s", what, cause->message);
     }
     return certificate;
 }

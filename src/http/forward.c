@@ -163,8 +163,8 @@ own_certificate(const char *node, GError **error)
     GTlsCertificate *certificate = g_tls_certificate_new_from_files(cert, key, &cause);
 
     if (certificate == NULL) {
-        q_set_error(error, Q_ERROR_UNREACHABLE, "cannot read this node's certificate: %s",
-                    cause->message);
+        q_wrap_error(error, cause, Q_ERROR_UNREACHABLE, "cannot read this node's certificate: %s",
+                     cause->message);
     }
     return certificate;
 }

@@ -100,7 +100,8 @@ user_of_token(const HttpCredentials *token, GError **error)
             return NULL;
         }
         if (q_clock_mono_ms() >= deadline_ms) {
-            q_set_error(error, Q_ERROR_INTERNAL, "the token cannot be checked: %s", cause->message);
+            q_wrap_error(error, cause, Q_ERROR_INTERNAL, "the token cannot be checked: %s",
+                         cause->message);
             return NULL;
         }
         g_usleep((gulong)TOKEN_RETRY_MS * 1000);

@@ -207,8 +207,8 @@ listen_on_address(HttpServer *server, const char *text, guint16 port, GError **e
     return g_socket_listener_add_address(G_SOCKET_LISTENER(server->service), address,
                                          G_SOCKET_TYPE_STREAM, G_SOCKET_PROTOCOL_TCP, NULL, NULL,
                                          &cause)
-           || q_set_error(error, Q_ERROR_IO, "cannot listen on %s, port %u: %s", text, port,
-                          cause->message);
+           || q_wrap_error(error, cause, Q_ERROR_IO, "cannot listen on %s, port %u: %s", text, port,
+                           cause->message);
 }
 
 bool
@@ -222,7 +222,8 @@ http_server_listen_tls(HttpServer *server, const char *address, guint16 port, GE
 
     /* [::] takes IPv4 too; where there is no IPv6, this listens on IPv4 alone. */
     if (!g_socket_listener_add_inet_port(G_SOCKET_LISTENER(server->service), port, NULL, &cause)) {
-        return q_set_error(error, Q_ERROR_IO, "cannot listen on port %u: %s", port, cause->message);
+        return q_wrap_error(error, cause, Q_ERROR_IO, "cannot listen on port %u: %s", port,
+                            cause->message);
     }
     return true;
 }
@@ -250,7 +251,8 @@ http_server_listen_unix(HttpServer *server, const char *path, GError **error)
                                             NULL, &cause);
     umask(before);
     if (!ok) {
-        return q_set_error(error, Q_ERROR_IO, "cannot listen on %s: %s", path, cause->message);
+        return q_wrap_error(error, cause, Q_ERROR_IO, "cannot listen on %s: %s", path,
+                            cause->message);
     }
     if (group != NULL && chown(path, (uid_t)-1, group->gr_gid) != 0) {
         return q_set_error_errno(error, errno, "cannot give %s to group www-data", path);

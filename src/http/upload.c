@@ -153,8 +153,8 @@ read_body(GIOStream *stream, GByteArray *unread, HttpMultipart *multipart, size_
         gssize come = g_input_stream_read(g_io_stream_get_input_stream(stream), buffer,
                                           MIN(length, PIECE_BYTES), NULL, &cause);
         if (come <= 0) {
-            return q_set_error(error, Q_ERROR_IO, "the upload was interrupted: %s",
-                               cause != NULL ? cause->message : "the client has disconnected");
+            return q_wrap_error(error, cause, Q_ERROR_IO, "the upload was interrupted: %s",
+                                cause != NULL ? cause->message : "the client has disconnected");
         }
         got = (size_t)come;
         if (!http_multipart_feed(multipart, buffer, got, error)) {

@@ -13,7 +13,7 @@ story_read(const char *path, GError **error)
     g_autoptr(GError) failure = NULL;
 
     if (!g_file_get_contents(path, &text, &length, &failure)) {
-        q_set_error(error, Q_ERROR_IO, "%s", failure->message);
+        q_wrap_error(error, failure, Q_ERROR_IO, "%s", failure->message);
         return NULL;
     }
     JsonObject *object = q_json_parse_object(text, (gssize)length, error);

@@ -208,7 +208,7 @@ convert_through_nbd(const StorageImageCopy *copy, const char *path, GError **err
         g_subprocess_launcher_spawn(launcher, &cause, "qemu-nbd", "--cache=writeback", "-k", path,
                                     "-f", copy->target_format, copy->target, NULL);
     if (server == NULL) {
-        return q_set_error(error, Q_ERROR_IO, "cannot run 'qemu-nbd': %s", cause->message);
+        return q_wrap_error(error, cause, Q_ERROR_IO, "cannot run 'qemu-nbd': %s", cause->message);
     }
     g_autoptr(GSocket) socket = connect_server(server, path, error);
     if (socket == NULL || !convert(copy, g_socket_get_fd(socket), error)) {
@@ -217,7 +217,7 @@ convert_through_nbd(const StorageImageCopy *copy, const char *path, GError **err
     }
     g_socket_close(socket, NULL); /* the server flushes and exits after its only client */
     return g_subprocess_wait_check(server, NULL, &cause)
-           || q_set_error(error, Q_ERROR_IO, "'qemu-nbd' failed: %s", cause->message);
+           || q_wrap_error(error, cause, Q_ERROR_IO, "'qemu-nbd' failed: %s", cause->message);
 }
 
 bool
@@ -229,7 +229,7 @@ storage_image_copy(const StorageImageCopy *copy, GError **error)
     g_autoptr(GError) cause = NULL;
     g_autofree char *directory = g_dir_make_tmp("quorate-import-XXXXXX", &cause);
     if (directory == NULL) {
-        return q_set_error(error, Q_ERROR_IO, "%s", cause->message);
+        return q_wrap_error(error, cause, Q_ERROR_IO, "%s", cause->message);
     }
     g_autofree char *path = g_build_filename(directory, "nbd", NULL);
     bool copied = convert_through_nbd(copy, path, error);

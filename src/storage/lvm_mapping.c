@@ -67,10 +67,11 @@ lvm_mapping_remove_stale(const char *group, const char *volume, const char *uuid
         return true;
     }
     return storage_command(NULL, &cause, "dmsetup", "remove", "--retry", name, NULL)
-           || q_set_error(error, Q_ERROR_BUSY,
-                          "cannot remove /dev/mapper/%s, the device of an earlier volume with this "
-                          "name: %s",
-                          name, cause->message);
+           || q_wrap_error(
+               error, cause, Q_ERROR_BUSY,
+               "cannot remove /dev/mapper/%s, the device of an earlier volume with this "
+               "name: %s",
+               name, cause->message);
 }
 
 void

@@ -60,8 +60,9 @@ spawn(const char *const *argv, const QRunOptions *options, bool want_out, bool w
             in_fd, out_fd, -1, NULL, NULL, 0, pid, with_input && in_fd < 0 ? &fds[0] : NULL,
             want_out && out_fd < 0 ? &fds[1] : NULL, want_err ? &fds[2] : NULL, &cause)) {
         bool missing = g_error_matches(cause, G_SPAWN_ERROR, G_SPAWN_ERROR_NOENT);
-        return q_set_error(error, missing ? Q_ERROR_NOT_FOUND : Q_ERROR_IO, "cannot run '%s': %s",
-                           argv[0], missing ? "it is not installed" : cause->message);
+        return q_wrap_error(error, cause, missing ? Q_ERROR_NOT_FOUND : Q_ERROR_IO,
+                            "cannot run '%s': %s", argv[0],
+                            missing ? "it is not installed" : cause->message);
     }
     return true;
 }

@@ -56,8 +56,8 @@ witness_call(const WitnessPeer *peer, JsonObject *question, int timeout_s, GErro
     g_autoptr(JsonObject) answer =
         strchr(got->str, '\n') != NULL ? q_json_parse_object(got->str, -1, NULL) : NULL;
     if (answer == NULL) {
-        q_set_error(error, Q_ERROR_UNREACHABLE, "the witness '%s' does not respond: %s",
-                    peer->address, why != NULL ? why->message : "the connection ended");
+        q_wrap_error(error, why, Q_ERROR_UNREACHABLE, "the witness '%s' does not respond: %s",
+                     peer->address, why != NULL ? why->message : "the connection ended");
         return NULL;
     }
     return take_error(answer, error) ? g_steal_pointer(&answer) : NULL;

@@ -64,8 +64,8 @@ check_key(ApiCall *call, const VmRestorePlan *plan, const char *key, GError **er
         return true;
     }
     if (!overridden && g_strcmp0(value, present) != 0 && !qemu_keys.check(key, value, &cause)) {
-        return q_set_error(
-            error, Q_ERROR_INVALID, "the archive's option '%s' is invalid%s: %s", key,
+        return q_wrap_error(
+            error, cause, Q_ERROR_INVALID, "the archive's option '%s' is invalid%s: %s", key,
             backup_key_is_drive(key) ? "" : " (give another value to override it)", cause->message);
     }
     return vm_restore_keeps(plan, key)

@@ -37,8 +37,8 @@ has_guest(CfsClient *cfs, const char *sid, GError **error)
     g_autofree char *node = ha_guest_node(cfs, sid, &cause);
 
     return node != NULL
-           || q_set_error(
-               error, Q_ERROR_NOT_FOUND,
+           || q_wrap_error(
+               error, cause, Q_ERROR_NOT_FOUND,
                "%s: restore its configuration file, or remove the resource: ha-manager remove %s",
                cause->message, sid);
 }

@@ -38,10 +38,10 @@ disk_sharing_check(ApiCall *call, const Disk *disk, bool force, GError **error)
         }
         if (usage == NULL && !force
             && (disk_is_on_san(disk) || disk_users_may_serve(call, disk, node))) {
-            return q_set_error(error, Q_ERROR_BUSY,
-                               "%s may be in use on node '%s', which cannot be asked (%s); if it "
-                               "is not, use --force 1",
-                               disk->path, node, cause != NULL ? cause->message : "it is offline");
+            return q_wrap_error(error, cause, Q_ERROR_BUSY,
+                                "%s may be in use on node '%s', which cannot be asked (%s); if it "
+                                "is not, use --force 1",
+                                disk->path, node, cause != NULL ? cause->message : "it is offline");
         }
     }
     return members != NULL && disk_users_check_lun(call, disk, force, error);

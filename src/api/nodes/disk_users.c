@@ -234,10 +234,10 @@ is_same_lun(const Search *search, const char *volume, bool is_here)
     g_autoptr(GPtrArray) wwids = iscsi_volume_wwids(search->set, volume, &cause);
 
     if (wwids == NULL && *search->unknown == NULL) {
-        q_set_error(search->unknown, Q_ERROR_BUSY,
-                    "%s may be the VM disk '%s', whose target cannot be asked (%s); if it is not, "
-                    "use --force 1",
-                    search->what, volume, cause->message);
+        q_wrap_error(search->unknown, cause, Q_ERROR_BUSY,
+                     "%s may be the VM disk '%s', whose target cannot be asked (%s); if it is not, "
+                     "use --force 1",
+                     search->what, volume, cause->message);
     }
     return wwids != NULL
            && g_ptr_array_find_with_equal_func(wwids, search->wwid, g_str_equal, NULL);

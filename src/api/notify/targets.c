@@ -144,8 +144,9 @@ test_run(ApiCall *call, const void *data, GError **error)
         api_warn(call, "cannot record the result of the test: %s", unrecorded->message);
     }
     if (!sent) {
-        q_set_error(error, Q_ERROR_IO, "cannot send a test notification to target '%s': %s",
-                    args->name, failure->message);
+        q_wrap_error(error, failure, Q_ERROR_IO,
+                     "cannot send a test notification to target '%s': %s", args->name,
+                     failure->message);
         return NULL;
     }
     return q_json_node_null();

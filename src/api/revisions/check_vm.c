@@ -113,7 +113,7 @@ find_volume(const Check *check, const char *storage, const char *volume, GError 
             return true;
         }
     }
-    return cause != NULL ? q_set_error(error, Q_ERROR_UNREACHABLE, "%s", cause->message)
+    return cause != NULL ? q_wrap_error(error, cause, Q_ERROR_UNREACHABLE, "%s", cause->message)
                          : q_set_error(error, Q_ERROR_NOT_FOUND, "it does not exist on node '%s'",
                                        check->node);
 }
@@ -131,8 +131,8 @@ check_volume(const Check *check, const char *volume, GError **error)
     }
     bool is_gone = g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND);
     if (is_gone || !check->write->restores) {
-        return q_set_error(error, Q_ERROR_INVALID, "volume '%s' %s: %s", volume,
-                           is_gone ? "is gone" : "cannot be checked", cause->message);
+        return q_wrap_error(error, cause, Q_ERROR_INVALID, "volume '%s' %s: %s", volume,
+                            is_gone ? "is gone" : "cannot be checked", cause->message);
     }
     /* The keys that this takes may be among the files to restore. */
     g_ptr_array_add(check->revert->warnings,

@@ -301,7 +301,8 @@ ovf_parse(const char *text, GError **error)
 
     if (!g_markup_parse_context_parse(context, text, -1, &cause)
         || !g_markup_parse_context_end_parse(context, &cause)) {
-        q_set_error(error, Q_ERROR_INVALID, "the manifest is not valid XML: %s", cause->message);
+        q_wrap_error(error, cause, Q_ERROR_INVALID, "the manifest is not valid XML: %s",
+                     cause->message);
         return NULL;
     }
     return read_machine(elements, error);

@@ -82,10 +82,10 @@ channels_send(const ChannelsTarget *target, GCancellable *cancel, GError **error
         }
     }
     if (strcmp(response, READY) != 0) {
-        q_set_error(error, Q_ERROR_UNREACHABLE, "%s",
-                    cause != NULL         ? cause->message
-                    : response[0] != '\0' ? response
-                                          : "the relay process has exited");
+        q_wrap_error(error, cause, Q_ERROR_UNREACHABLE, "%s",
+                     cause != NULL         ? cause->message
+                     : response[0] != '\0' ? response
+                                           : "the relay process has exited");
         return NULL;
     }
     return g_steal_pointer(&control);

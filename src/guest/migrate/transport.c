@@ -73,9 +73,9 @@ connect_target(Source *source, GError **error)
         g_socket_set_timeout(socket, CONNECT_S);
     }
     if (socket == NULL || !g_socket_connect(socket, there, source->job->cancel, &cause)) {
-        return q_set_error(error, Q_ERROR_UNREACHABLE, "cannot reach node '%s' at %s, port %d: %s",
-                           source->job->target, address, port,
-                           cause != NULL ? cause->message : "invalid address");
+        return q_wrap_error(error, cause, Q_ERROR_UNREACHABLE,
+                            "cannot reach node '%s' at %s, port %d: %s", source->job->target,
+                            address, port, cause != NULL ? cause->message : "invalid address");
     }
     g_atomic_pointer_set(&source->socket, g_steal_pointer(&socket));
     return true;

@@ -142,7 +142,8 @@ lock_take(const GuestCall *call, const OperationRow *row, LockKind kind, Operati
     const char *other = last != NULL ? last : holder != NULL ? holder : "another operation";
     /* Clients know a timeout of the configuration's lock by its text. */
     if (kind == LOCK_CONFIG) {
-        q_set_error(error, Q_ERROR_BUSY, "%s: VM %u is busy with %s", cause->message, vmid, other);
+        q_wrap_error(error, cause, Q_ERROR_BUSY, "%s: VM %u is busy with %s", cause->message, vmid,
+                     other);
     } else {
         q_set_error(error, Q_ERROR_BUSY, "VM %u is busy with %s: try again when that has finished",
                     vmid, other);

@@ -167,9 +167,9 @@ remove_partial_snapshot(const GuestCall *call)
     json_object_set_string_member(arguments, "vmid", id);
     json_object_set_string_member(arguments, "snapname", name);
     g_autofree char *upid = task_start(&spec, &error);
-    q_set_error(&problem, Q_ERROR_BUSY,
-                "VM %u: creating or deleting snapshot '%s' was interrupted: %s", call->vmid, name,
-                upid != NULL ? "removing its remains" : error->message);
+    q_wrap_error(&problem, error, Q_ERROR_BUSY,
+                 "VM %u: creating or deleting snapshot '%s' was interrupted: %s", call->vmid, name,
+                 upid != NULL ? "removing its remains" : error->message);
     report(call->vmid, "snapshot", problem);
     return false;
 }

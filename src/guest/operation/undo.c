@@ -157,9 +157,9 @@ thaw(const GuestCall *call, const Effect *effect, bool is_own, GError **error)
         return true;
     }
     return thawed != NULL
-           || q_set_error(error, Q_ERROR_UNREACHABLE,
-                          "the file systems are thawed when the agent responds again: %s",
-                          cause->message);
+           || q_wrap_error(error, cause, Q_ERROR_UNREACHABLE,
+                           "the file systems are thawed when the agent responds again: %s",
+                           cause->message);
 }
 
 /* A QEMU that has never run is killed, unless it has the only copy of the VM's memory. */
@@ -360,8 +360,8 @@ undo_journal(const GuestCall *call, Journal *journal, const OperationRow *row, G
         } else if (may_undo && undo_effect(call, effect, false, &cause)) {
             journal_remove(journal, effect);
         } else if (!blocked && (row != NULL ? effect_blocks(effect, row) : may_undo)) {
-            blocked = !q_set_error(error, Q_ERROR_BUSY, "%s",
-                                   cause != NULL ? cause->message : "its cleanup is in progress");
+            blocked = !q_wrap_error(error, cause, Q_ERROR_BUSY, "%s",
+                                    cause != NULL ? cause->message : "its cleanup is in progress");
         }
     }
     return !blocked;
@@ -384,8 +384,8 @@ undo_dead(const GuestCall *call, const OperationRow *row, bool only_run_state, G
         bool had_effects = journal->effects->len > 0;
         if (!undo_journal(call, journal, row, &cause) && done
             && row != operation_row(OPERATION_STOP)) {
-            done = q_set_error(error, Q_ERROR_BUSY, "VM %u is not cleaned up after %s: %s",
-                               call->vmid, what, cause->message);
+            done = q_wrap_error(error, cause, Q_ERROR_BUSY, "VM %u is not cleaned up after %s: %s",
+                                call->vmid, what, cause->message);
         } else if (had_effects && journal->held && journal->effects->len == 0) {
             guest_say(call, "VM %u: cleaned up after %s, which was interrupted", call->vmid, what);
         }

@@ -110,8 +110,9 @@ delete_volume(const Undo *undo, GError **error)
         guest_say(call, "WARN: could not remove disk '%s': %s", volume, cause->message);
         return true;
     }
-    return q_set_error(error, Q_ERROR_IO, "cannot delete '%s' yet, retrying every minute: %s",
-                       undo->effect->volume, cause->message);
+    return q_wrap_error(error, cause, Q_ERROR_IO,
+                        "cannot delete '%s' yet, retrying every minute: %s", undo->effect->volume,
+                        cause->message);
 }
 
 static bool

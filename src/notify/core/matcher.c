@@ -38,7 +38,7 @@ match_regex(const char *pattern, const char *value, GError **error)
     g_autoptr(GRegex) regex = g_regex_new(pattern, 0, 0, &cause);
 
     if (regex == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "%s", cause->message);
+        q_wrap_error(error, cause, Q_ERROR_INVALID, "%s", cause->message);
         return ENTRY_INVALID;
     }
     return value != NULL && g_regex_match(regex, value, 0, NULL);

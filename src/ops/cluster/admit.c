@@ -228,9 +228,9 @@ wait_settled(GError **error)
     g_autoptr(GError) why = NULL;
 
     return cluster_wait_quorum(CLUSTER_SETTLE_MS, &why)
-           || q_set_error(error, Q_ERROR_NO_QUORUM,
-                          "cluster not ready: %s; 'pvecm status' there shows the missing nodes",
-                          why->message);
+           || q_wrap_error(error, why, Q_ERROR_NO_QUORUM,
+                           "cluster not ready: %s; 'pvecm status' there shows the missing nodes",
+                           why->message);
 }
 
 static bool

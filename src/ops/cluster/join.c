@@ -579,10 +579,10 @@ undo(Join *join, bool is_former, GError **error)
         return false;
     said = cluster_join_request(&join->state, "/cluster/config/join-undo", &why);
     if (said == NULL && voted)
-        return q_set_error(error, Q_ERROR_UNREACHABLE,
-                           "cannot determine whether this node already has its vote, because '%s' "
-                           "does not respond: %s; try again: pvecm add --abort",
-                           join->state.host, why->message);
+        return q_wrap_error(error, why, Q_ERROR_UNREACHABLE,
+                            "cannot determine whether this node already has its vote, because '%s' "
+                            "does not respond: %s; try again: pvecm add --abort",
+                            join->state.host, why->message);
     if (g_strcmp0(said, "member") == 0
         && join->state.step >= (join->state.may_replace ? JOIN_VOTE : JOIN_DATABASE)) {
         ops_log(join->ops, "this node is already a voting member: completing the join");

@@ -325,15 +325,15 @@ apply_or_roll_back(Ops *ops, const Apply *apply, int timeout_ms, GError **error)
         || (apply->peers != NULL
             && !network_peers_wait(apply->peers, ops, MAX(timeout_ms, NETWORK_TIMEOUT_S * 1000),
                                    &undo))) {
-        return q_set_error(error, Q_ERROR_IO,
-                           "the network change failed: %s; after the rollback: %s", cause->message,
-                           undo->message);
+        return q_wrap_error(error, cause, Q_ERROR_IO,
+                            "the network change failed: %s; after the rollback: %s", cause->message,
+                            undo->message);
     }
-    return q_set_error(error, Q_ERROR_IO, "the network change was rolled back: %s%s",
-                       cause->message,
-                       cause->code == Q_ERROR_UNREACHABLE
-                           ? "; use --force 1 if that is intended, or --timeout to wait longer"
-                           : "");
+    return q_wrap_error(error, cause, Q_ERROR_IO, "the network change was rolled back: %s%s",
+                        cause->message,
+                        cause->code == Q_ERROR_UNREACHABLE
+                            ? "; use --force 1 if that is intended, or --timeout to wait longer"
+                            : "");
 }
 
 bool

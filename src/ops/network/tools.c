@@ -71,8 +71,8 @@ execute(Ops *ops, const char *const *argv, const QRunOptions *options, GError **
         return true;
     }
     g_autofree char *command = g_strjoinv(" ", (char **)argv);
-    return q_set_error(error, Q_ERROR_IO, "'%s' failed: %s", command,
-                       status < 0 ? cause->message : g_strdelimit(g_strstrip(err), "\n", ' '));
+    return q_wrap_error(error, cause, Q_ERROR_IO, "'%s' failed: %s", command,
+                        status < 0 ? cause->message : g_strdelimit(g_strstrip(err), "\n", ' '));
 }
 
 static void

@@ -179,7 +179,8 @@ spawn(Run *run, const char *command, GError **error)
     fflush(stdout);
     return g_spawn_async(NULL, (char **)argv, env, G_SPAWN_DO_NOT_REAP_CHILD, child_setup, NULL,
                          &run->child, &cause)
-           || q_set_error(error, Q_ERROR_IO, "cannot run the update command: %s", cause->message);
+           || q_wrap_error(error, cause, Q_ERROR_IO, "cannot run the update command: %s",
+                           cause->message);
 }
 
 bool

@@ -206,11 +206,12 @@ await(Turn *turn, Check check, int64_t extra_s, bool (*ends)(gpointer turn), GEr
             return false;
         }
         if (ends(turn)) {
-            return q_set_error(error, Q_ERROR_BUSY, "cancelled while waiting: %s", why->message);
+            return q_wrap_error(error, why, Q_ERROR_BUSY, "cancelled while waiting: %s",
+                                why->message);
         }
         if (now_ms > deadline_ms) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "not healthy after %" PRId64 " s: %s",
-                               limit_s, why->message);
+            return q_wrap_error(error, why, Q_ERROR_TIMEOUT, "not healthy after %" PRId64 " s: %s",
+                                limit_s, why->message);
         }
         g_autofree char *line = g_strconcat("waiting: ", why->message, NULL);
         if (now_ms >= report_at_ms && g_strcmp0(line, reported) != 0) {
@@ -335,8 +336,8 @@ run_command(Turn *turn, GError **error)
         return false;
     }
     if (!update_command_run(&command_watch, command, timeout_s, &cause)) {
-        return q_set_error(error, Q_ERROR_IO, "%s; its output is in the task log of %s",
-                           cause->message, turn->ops->node);
+        return q_wrap_error(error, cause, Q_ERROR_IO, "%s; its output is in the task log of %s",
+                            cause->message, turn->ops->node);
     }
     JsonObject *remember = q_json_with_int("updated", 1);
     if (q_json_bool(turn->state, "reboot", update_needs_reboot())) {

@@ -56,8 +56,8 @@ update_await_task(Ops *ops, const char *node, const char *upid, GError **error)
             if (q_clock_mono_ms() - answered_ms < UNREACHABLE_MAX_MS) {
                 continue;
             }
-            return q_set_error(error, Q_ERROR_UNKNOWN, "the result of task %s is unknown: %s", upid,
-                               cause->message);
+            return q_wrap_error(error, cause, Q_ERROR_UNKNOWN,
+                                "the result of task %s is unknown: %s", upid, cause->message);
         }
         answered_ms = q_clock_mono_ms();
         JsonObject *task = json_node_get_object(response);

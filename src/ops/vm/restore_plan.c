@@ -71,8 +71,8 @@ use_storage(VmRestorePlan *plan, const char *id, GError **error)
         if (plan->args.storage == NULL && error != NULL) {
             g_autoptr(GError) cause = g_steal_pointer(error);
 
-            q_set_error(error, cause->code, "%s: choose another with the option storage",
-                        cause->message);
+            q_wrap_error(error, cause, cause->code, "%s: choose another with the option storage",
+                         cause->message);
         }
         return false;
     }

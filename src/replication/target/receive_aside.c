@@ -400,8 +400,8 @@ check_unused(const Receiver *receiver, const Plan *plan, GError **error)
     g_autoptr(GError) cause = NULL;
 
     return storage_check_unused(receiver->set, plan->from, &cause) || cause->code != Q_ERROR_BUSY
-           || q_set_error(
-               error, Q_ERROR_BUSY,
+           || q_wrap_error(
+               error, cause, Q_ERROR_BUSY,
                "node '%s' has a disk of VM %u that is not its replica, and cannot set it "
                "aside: %s; make those clones independent with 'qm disk move', or "
                "migrate them away",

@@ -168,8 +168,8 @@ open_replica(Run *run, GError **error)
         run->begun = replication_answer_json(run->stream, &cause);
     }
     return cause == NULL
-           || q_set_error(error, (QError)cause->code, "node '%s': %s", run->job->target,
-                          cause->message);
+           || q_wrap_error(error, cause, (QError)cause->code, "node '%s': %s", run->job->target,
+                           cause->message);
 }
 
 /* Holes cost nothing, so a window is measured in blocks with data. Returns: 0 on failure */

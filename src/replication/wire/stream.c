@@ -269,8 +269,8 @@ replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t volum
         || (payload != NULL && length > joined
             && !g_output_stream_write_all(stream->output, payload, length, NULL, stream->cancel,
                                           &cause))) {
-        q_set_error(error, code_of(cause), "the other node has closed the connection: %s",
-                    cause->message);
+        q_wrap_error(error, cause, code_of(cause), "the other node has closed the connection: %s",
+                     cause->message);
         bool of_source =
             kind < REPLICATION_OK || kind == REPLICATION_SNAPSHOT || kind == REPLICATION_TWIN;
         if (of_source && error != NULL && code_of(cause) != Q_ERROR_TIMEOUT) {
@@ -321,8 +321,9 @@ read_all(ReplicationStream *stream, void *buffer, gsize length, GError **error)
         && got == length) {
         return true;
     }
-    return q_set_error(error, code_of(cause), "the stream from the other node has ended%s%s",
-                       cause != NULL ? ": " : "", cause != NULL ? cause->message : "");
+    return q_wrap_error(error, cause, code_of(cause),
+                        "the stream from the other node has ended%s%s", cause != NULL ? ": " : "",
+                        cause != NULL ? cause->message : "");
 }
 
 static bool
