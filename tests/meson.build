@@ -44,6 +44,7 @@ test('torture-predictions', find_program('torture/test-predictions'), suite: 'ho
 test('torture-availability', find_program('torture/test-availability'), suite: 'house', protocol: 'tap')
 test('alerts', find_program('house/test-alerts'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('newest-copy', find_program('house/test-newest-copy'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
+test('error-reasons', find_program('house/test-error-reasons'), suite: 'house', args: [meson.project_source_root()])
 test('release', find_program('house/test-release'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('check', find_program('house/test-check'), suite: 'house', timeout: 120)
 test('shards', find_program('house/test-shards'), suite: 'house', args: [meson.project_build_root()], timeout: 120)
