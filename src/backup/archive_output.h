@@ -14,7 +14,8 @@ void archive_output_free(ArchiveOutput *output);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ArchiveOutput, archive_output_free)
 
 /** archive_output_write: a VmaOutput. */
-bool archive_output_write(gpointer output, const void *bytes, size_t length, GError **error);
+bool archive_output_write(gpointer output, const void *bytes, size_t length,
+                          GError **error) Q_MUST_CHECK;
 
 /** archive_output_finish: waits until all is on disk. Returns: (transfer full): the SHA-256 */
 char *archive_output_finish(ArchiveOutput *output, GError **error);

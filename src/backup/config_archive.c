@@ -153,7 +153,7 @@ config_archive_write(const char *path, GHashTable *files, JsonObject *manifest, 
     bool written = run_tar(scratch, fd, error);
     close(fd);
     if (written && (rename(partial, path) == 0 || q_set_error_errno(error, errno, "rename"))) {
-        q_sync_path(directory, 0, NULL); /* not every network file system can */
+        Q_BEST_EFFORT(q_sync_path(directory, 0, NULL)); /* not every network file system can */
         return true;
     }
     unlink(partial);

@@ -14,7 +14,7 @@ GHashTable *config_archive_new(void); /* (transfer full): path in the archive ->
 /** config_archive_write: replaces @path atomically with a file that only root can read.
  *  @manifest: is completed with the checksums */
 bool config_archive_write(const char *path, GHashTable *files, JsonObject *manifest,
-                          GError **error);
+                          GError **error) Q_MUST_CHECK;
 
 bool config_archive_is_tar(const char *path);
 

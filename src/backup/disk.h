@@ -33,5 +33,5 @@ bool backup_disk_read(BackupDisk *disk, void *buffer, size_t length, uint64_t of
 
 /** backup_disk_write: @bytes: (nullable): NULL writes zeros */
 bool backup_disk_write(BackupDisk *disk, const void *bytes, size_t length, uint64_t offset,
-                       GError **error);
-bool backup_disk_flush(BackupDisk *disk, GError **error);
+                       GError **error) Q_MUST_CHECK;
+bool backup_disk_flush(BackupDisk *disk, GError **error) Q_MUST_CHECK;

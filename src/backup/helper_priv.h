@@ -39,7 +39,7 @@ bool write_archive(Helper *helper, GError **error);
 
 /** target_commit: writes the "log" of "stem", renames "partial" to "path", adds "notes" and
  *  "protected", and applies the retention "prune". */
-bool target_commit(Helper *helper, GError **error);
+bool target_commit(Helper *helper, GError **error) Q_MUST_CHECK;
 
 /** target_finish: deletes "partial" if it is there, and writes the "log" of "stem". */
 bool target_finish(Helper *helper, GError **error);

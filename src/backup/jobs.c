@@ -85,7 +85,8 @@ make_directory(CfsClient *cfs, const char *path)
     CfsTxn *txn = cfs_txn_new();
 
     cfs_txn_mkdir(txn, path);
-    cfs_txn_commit(cfs, txn, NULL, NULL); /* it may exist; otherwise the write reports it */
+    Q_BEST_EFFORT(
+        cfs_txn_commit(cfs, txn, NULL, NULL)); /* it may exist; otherwise the write reports it */
 }
 
 bool

@@ -24,7 +24,7 @@ char *backup_job_state_path(const char *id); /* (transfer full) */
 BackupJobState *backup_job_state_read(CfsClient *cfs, const char *id, uint64_t *version,
                                       GError **error);
 bool backup_job_state_write(CfsClient *cfs, const char *id, const BackupJobState *state,
-                            uint64_t version, GError **error);
+                            uint64_t version, GError **error) Q_MUST_CHECK;
 
 /** backup_job_lock: held by the task of job @id on this node. */
 QFileLock *backup_job_lock(const char *id, int wait_ms, GError **error);

@@ -338,7 +338,7 @@ drop_destroyed_vms(const Schedule *schedule, const char *id, BackupJobState *sta
         }
     }
     if (state->pending->len < before) {
-        backup_job_state_write(schedule->cfs, id, state, version, NULL);
+        Q_BEST_EFFORT(backup_job_state_write(schedule->cfs, id, state, version, NULL));
     }
 }
 
@@ -360,7 +360,7 @@ remove_orphaned_states(const Schedule *schedule)
 
             cfs_txn_if_version(txn, path, entry->version);
             cfs_txn_remove(txn, path);
-            cfs_txn_commit(schedule->cfs, txn, NULL, NULL);
+            Q_BEST_EFFORT(cfs_txn_commit(schedule->cfs, txn, NULL, NULL));
         }
     }
 }

@@ -50,7 +50,7 @@ backup_task_note_remove(void)
 {
     g_autofree char *path = note_path(getpid());
 
-    q_record_remove(Q_RECORD_BACKUP_TASK, path, NULL);
+    Q_BEST_EFFORT(q_record_remove(Q_RECORD_BACKUP_TASK, path, NULL));
 }
 
 static void

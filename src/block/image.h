@@ -92,10 +92,10 @@ bool replication_image_seek(ReplicationImage *image, uint64_t offset, uint8_t fl
 bool replication_image_read(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                             GError **error);
 bool replication_image_write(ReplicationImage *image, const void *buffer, size_t length,
-                             uint64_t offset, GError **error);
+                             uint64_t offset, GError **error) Q_MUST_CHECK;
 bool replication_image_zero(ReplicationImage *image, uint64_t length, uint64_t offset,
                             GError **error);
-bool replication_image_flush(ReplicationImage *image, GError **error);
+bool replication_image_flush(ReplicationImage *image, GError **error) Q_MUST_CHECK;
 
 /** replication_image_sync: what anybody has written to the image at @path is on disk. */
-bool replication_image_sync(const char *path, GError **error);
+bool replication_image_sync(const char *path, GError **error) Q_MUST_CHECK;

@@ -119,14 +119,15 @@ void cfs_txn_mig_clear(CfsTxn *txn, uint32_t vmid); /* fine if there is none */
 /** cfs_txn_commit: @txn (transfer full); @sequence (out) (optional).
  *  Errors: Q_ERROR_CONFLICT names the first condition that failed; Q_ERROR_NO_QUORUM;
  * Q_ERROR_UNKNOWN */
-bool cfs_txn_commit(CfsClient *client, CfsTxn *txn, uint64_t *sequence, GError **error);
+bool cfs_txn_commit(CfsClient *client, CfsTxn *txn, uint64_t *sequence,
+                    GError **error) Q_MUST_CHECK;
 JsonObject *
 cfs_txn_arguments(CfsTxn *txn); /* (transfer full) both: for cfs_client_send() "update" */
 
 /** cfs_write: creates or replaces a file. @expected: a version, CFS_ABSENT, or CFS_ANY. */
 #define CFS_ANY G_MAXUINT64
 bool cfs_write(CfsClient *client, const char *path, const char *text, uint64_t expected,
-               GError **error);
+               GError **error) Q_MUST_CHECK;
 
 /**
  * cfs_modify:
@@ -137,7 +138,7 @@ bool cfs_write(CfsClient *client, const char *path, const char *text, uint64_t e
  */
 typedef char *(*CfsChangeFunc)(const char *text, gpointer data, GError **error);
 bool cfs_modify(CfsClient *client, const char *path, CfsChangeFunc change, gpointer data,
-                GError **error);
+                GError **error) Q_MUST_CHECK;
 
 /* ------------------------------------------------------------------ run and migration records */
 

@@ -43,7 +43,7 @@ write_record(gpointer text, gpointer unused)
         return;
     }
     if (unlink(RECORD_PATH) == 0) {
-        q_sync_path(Q_STATE_DIR, 0, NULL);
+        Q_BEST_EFFORT(q_sync_path(Q_STATE_DIR, 0, NULL));
         if (error != NULL) {
             q_warn("a blackout now would count towards max-loss: %s", error->message);
         }

@@ -61,7 +61,7 @@ cfs_try_mkdir(CfsClient *client, const char *path)
     CfsTxn *txn = cfs_txn_new();
 
     cfs_txn_mkdir(txn, path);
-    cfs_txn_commit(client, txn, NULL, NULL);
+    Q_BEST_EFFORT(cfs_txn_commit(client, txn, NULL, NULL));
 }
 
 const CfsRun *

@@ -80,7 +80,8 @@ cfs_serve(const CfsDaemonSetup *setup, int ready)
         if (!g_error_matches(error, Q_ERROR, Q_ERROR_UNSUPPORTED)) {
             return EXIT_REFUSED;
         }
-        q_file_write_atomic(Q_CFS_REFUSAL_FILE, error->message, strlen(error->message), 0644, NULL);
+        Q_BEST_EFFORT(q_file_write_atomic(Q_CFS_REFUSAL_FILE, error->message,
+                                          strlen(error->message), 0644, NULL));
         return Q_EXIT_NEWER_DATA;
     }
     settle_name(cfs_host_node(daemon->host));

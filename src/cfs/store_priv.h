@@ -18,7 +18,7 @@ bool store_file_load(StoreFile *file, CfsLoaded *loaded, GError **error);
 bool store_file_begin(StoreFile *file, GError **error);
 bool store_file_apply(StoreFile *file, const StoreWrite *write, GError **error);
 /** store_file_commit: fails too if what is now at the path is another file: all is written anew. */
-bool store_file_commit(StoreFile *file, GError **error);
+bool store_file_commit(StoreFile *file, GError **error) Q_MUST_CHECK;
 void store_file_rollback(StoreFile *file);
 
 /**

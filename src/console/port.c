@@ -108,7 +108,7 @@ console_farewell_put(const char *path, const GError *why)
                   || g_error_matches(why, Q_ERROR, Q_ERROR_UNAUTHENTICATED);
     g_autofree char *text = g_strdup_printf("%c%s", denied ? DENIED : FAILED, why->message);
 
-    q_file_write_atomic(file, text, strlen(text), 0600, NULL);
+    Q_BEST_EFFORT(q_file_write_atomic(file, text, strlen(text), 0600, NULL));
 }
 
 char *

@@ -438,5 +438,8 @@ guest_changes_go_on(Qmp *qmp, uint32_t vmid)
     }
     /* For good: what a guest writes may outlast a power cut, and the new times of its file not. */
     guest_changes_forget(vmid, "", NULL);
-    q_sync_path(folder, 0, NULL);
+    g_autoptr(GError) unsynced = NULL;
+    if (!q_sync_path(folder, 0, &unsynced) && unsynced->code != Q_ERROR_NOT_FOUND) {
+        q_warn("VM %u: %s", vmid, unsynced->message);
+    }
 }

@@ -231,7 +231,7 @@ guest_cpu_note(uint32_t vmid, const GuestSection *section, const GuestCommand *c
         g_autofree char *disabled = guest_cpu_disabled(cpu);
 
         /* Without the note HA may try a migration that is then refused. */
-        q_file_write_atomic(path, disabled, strlen(disabled), 0644, NULL);
+        Q_BEST_EFFORT(q_file_write_atomic(path, disabled, strlen(disabled), 0644, NULL));
     }
 }
 

@@ -31,7 +31,7 @@ GuestFile *guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GErr
 
 /** guest_file_write: the configuration as it is now, on condition that the file is as it was read.
  */
-bool guest_file_write(CfsClient *cfs, GuestFile *file, GError **error);
+bool guest_file_write(CfsClient *cfs, GuestFile *file, GError **error) Q_MUST_CHECK;
 
 /* Clients know a lost race by these words: of who changes keys or sizes, and of who moves a disk.
  */

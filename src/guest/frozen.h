@@ -10,7 +10,7 @@
 #define GUEST_FROZEN_NOTE Q_RUN_DIR "/suspended"
 
 HaSuspensionNote *guest_frozen_note(void); /* (transfer full): empty if there is none */
-bool guest_frozen_save(const HaSuspensionNote *note, GError **error);
+bool guest_frozen_save(const HaSuspensionNote *note, GError **error) Q_MUST_CHECK;
 
 /* (nullable): the entry of @vmid, borrowed from @note */
 const HaSuspended *guest_frozen_find(const HaSuspensionNote *note, uint32_t vmid);

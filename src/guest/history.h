@@ -24,7 +24,7 @@ bool guest_history_start(CfsClient *cfs, uint32_t vmid, int64_t *serial, GError 
 /** guest_history_record: adds an event on this node. Does nothing if @vmid has neither a history
  *  nor a replication job. @subject: (nullable) */
 bool guest_history_record(CfsClient *cfs, uint32_t vmid, DiskEventKind kind, const char *subject,
-                          GError **error);
+                          GError **error) Q_MUST_CHECK;
 
 /** guest_created_s: the creation time in the key `meta` of @section; 0: unknown. */
 int64_t guest_created_s(const GuestSection *section);

@@ -166,7 +166,7 @@ guest_host_qemu_version(int *major, int *minor, GError **error)
     }
     if (identity != NULL) {
         g_autofree char *text = g_strdup_printf("%s\n%d.%d\n", identity, *major, *minor);
-        q_file_write_atomic(QEMU_VERSION_FILE, text, strlen(text), 0644, NULL);
+        Q_BEST_EFFORT(q_file_write_atomic(QEMU_VERSION_FILE, text, strlen(text), 0644, NULL));
     }
     return true;
 }
@@ -189,7 +189,7 @@ guest_host_cpu_models(GError **error)
     char *models = guest_cpu_parse_help(out);
     if (identity != NULL) {
         g_autofree char *text = g_strdup_printf("%s\n%s\n", identity, models);
-        q_file_write_atomic(QEMU_CPUS_FILE, text, strlen(text), 0644, NULL);
+        Q_BEST_EFFORT(q_file_write_atomic(QEMU_CPUS_FILE, text, strlen(text), 0644, NULL));
     }
     return models;
 }
@@ -297,7 +297,7 @@ guest_host_cpu_offer(bool kvm, GError **error)
     if (offer != NULL && identity != NULL) {
         g_autofree char *json = q_json_object_text(offer, Q_JSON_COMPACT);
         g_autofree char *text = g_strconcat(identity, "\n", json, NULL);
-        q_file_write_atomic(offer_path(kvm), text, strlen(text), 0644, NULL);
+        Q_BEST_EFFORT(q_file_write_atomic(offer_path(kvm), text, strlen(text), 0644, NULL));
     }
     return offer;
 }

@@ -193,7 +193,8 @@ end_process(const GuestCall *call, const GuestProcess *process, int timeout_s)
         g_autofree char *status = qmp_status(qmp, STATUS_MS, NULL);
 
         /* This waits for no lock, and a stop goes on without the entry. */
-        operation_record(call->vmid, &(Effect){ EFFECT_PAUSED, .subject = status }, NULL);
+        Q_BEST_EFFORT(
+            operation_record(call->vmid, &(Effect){ EFFECT_PAUSED, .subject = status }, NULL));
         guest_changes_keep(qmp, call->vmid, process, timeout_s * 1000);
     }
     if (qmp != NULL && qmp_do(qmp, "quit", NULL, QUIT_MS, &error)

@@ -25,8 +25,9 @@ bool guest_record_read(CfsClient *cfs, uint32_t vmid, GuestRecord *record, GErro
 
 /** guest_record_void: S57: removes a record that was read as dead, on condition that it still is.
  *  Errors: Q_ERROR_CONFLICT: its node has resumed the VM meanwhile */
-bool guest_record_void(CfsClient *cfs, uint32_t vmid, GError **error);
+bool guest_record_void(CfsClient *cfs, uint32_t vmid, GError **error) Q_MUST_CHECK;
 
 /** guest_record_remove: the node's own clearing, after proof of death; on condition that it is
  * still that start. A record that is gone is fine. */
-bool guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id, GError **error);
+bool guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id,
+                         GError **error) Q_MUST_CHECK;

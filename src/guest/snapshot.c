@@ -574,7 +574,7 @@ guest_snapshot_unlock(const GuestCall *call)
     if (file != NULL && guest_get(guest_config_main(file->config), "lock") != NULL
         && guest_snapshot_partial(file->config) != NULL && guest_import_check(call->cfs, NULL)) {
         guest_set(guest_config_main(file->config), "lock", NULL);
-        guest_file_write(call->cfs, file, NULL);
+        Q_BEST_EFFORT(guest_file_write(call->cfs, file, NULL));
     }
 }
 

@@ -14,6 +14,6 @@ typedef struct VolumeFile VolumeFile;
 /** volume_file_open: @path: where the volume is, as storage_path() says it */
 VolumeFile *volume_file_open(const char *path, bool writable, GError **error);
 int volume_file_fd(const VolumeFile *file); /* borrowed from @file */
-bool volume_file_sync(VolumeFile *file, GError **error);
+bool volume_file_sync(VolumeFile *file, GError **error) Q_MUST_CHECK;
 void volume_file_close(VolumeFile *file); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(VolumeFile, volume_file_close)

@@ -102,7 +102,7 @@ report_reset(HaSelfFences *fences)
 
         g_string_append(kept, line);
     }
-    q_file_write_atomic(fences->path, kept->str, kept->len, 0644, NULL);
+    Q_BEST_EFFORT(q_file_write_atomic(fences->path, kept->str, kept->len, 0644, NULL));
     if (cause != NULL) {
         g_autofree char *text = g_strdup_printf("this node was reset by self-fencing; before the "
                                                 "reset: %s",

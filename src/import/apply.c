@@ -370,7 +370,7 @@ undo_directories(CfsClient *cfs, char **lines)
             CfsTxn *txn = cfs_txn_new();
 
             cfs_txn_remove(txn, lines[i] + 2);
-            cfs_txn_commit(cfs, txn, NULL, NULL);
+            Q_BEST_EFFORT(cfs_txn_commit(cfs, txn, NULL, NULL));
         }
     }
 }

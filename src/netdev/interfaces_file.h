@@ -28,7 +28,7 @@ Interfaces *interfaces_file_expand(const char *text);
 bool interfaces_file_begin(const char *text, const char *record, GError **error);
 
 /** interfaces_file_commit: removes the previous file, the plan and the record. */
-bool interfaces_file_commit(GError **error);
+bool interfaces_file_commit(GError **error) Q_MUST_CHECK;
 
 /** interfaces_file_restore: puts back the previous file, if there is one. Needs no free space. */
 bool interfaces_file_restore(GError **error);

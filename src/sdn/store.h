@@ -55,7 +55,7 @@ SdnStore *sdn_store_read_state(CfsClient *cfs, const char *state, GError **error
 CfsTxn *sdn_store_begin(SdnStore *store, GError **error);
 
 /** sdn_store_write: adds `sections[kind]` to @txn if it differs from the file */
-bool sdn_store_write(const SdnStore *store, SdnKind kind, CfsTxn *txn, GError **error);
+bool sdn_store_write(const SdnStore *store, SdnKind kind, CfsTxn *txn, GError **error) Q_MUST_CHECK;
 
 /* ------------------------------------------------------------------ the lock */
 

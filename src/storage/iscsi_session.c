@@ -239,7 +239,7 @@ iscsi_session_open(const IscsiLogin *login, const char *portal, const char *targ
         return works;
     }
     g_autofree char *now = g_strdup_printf("%" G_GINT64_FORMAT, q_clock_mono_ms());
-    q_file_write_atomic(stamp, now, strlen(now), 0600, NULL);
+    Q_BEST_EFFORT(q_file_write_atomic(stamp, now, strlen(now), 0600, NULL));
     bool started = start_logins(login, portal, target, works ? NULL : error);
     return works || (started && wait_for_session(login, portal, target, error));
 }

@@ -12,7 +12,8 @@
 char *storage_label_read(StorageSet *set, const char *volid, GError **error);
 
 /** storage_label_write: @text is on disk when this returns. */
-bool storage_label_write(StorageSet *set, const char *volid, const char *text, GError **error);
+bool storage_label_write(StorageSet *set, const char *volid, const char *text,
+                         GError **error) Q_MUST_CHECK;
 
 /** storage_volume_uuid: what tells the volume from any other that has had its name: the UUID of a
  *  logical volume, or the GUID of a ZFS dataset. A copy has another, even if it has the label.

@@ -11,7 +11,7 @@
 /** storage_move_note_write: @to: the ID of the new volume.
  *  Errors: Q_ERROR_UNSUPPORTED: the storage has no place for it */
 bool storage_move_note_write(StorageSet *set, CfsClient *cfs, const char *volid, const char *to,
-                             int64_t time_s, GError **error);
+                             int64_t time_s, GError **error) Q_MUST_CHECK;
 
 /** storage_move_note_read: (transfer full) (nullable): the new volume of the last move, if that was
  *  at @since_s or later. NULL also if the volume cannot be reached. */

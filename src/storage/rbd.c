@@ -38,7 +38,7 @@ local_conf(const char *id, const char *text)
 
     /* After a failure, rbd() reports that the file is missing. */
     if (g_strcmp0(present, text) != 0 && q_file_make_dir(CONF_DIR, 0700, NULL)) {
-        q_file_write_atomic(path, text, strlen(text), 0600, NULL);
+        Q_BEST_EFFORT(q_file_write_atomic(path, text, strlen(text), 0600, NULL));
     }
     return path;
 }

@@ -134,7 +134,7 @@ bool storage_stage_receive(StorageSet *set, const char *volid, const char *snaps
 
 /** storage_stage_commit: the volume reads as the last snapshot that came, and has all that came; of
  *  its own, those up to the base are sure to stay. Interrupted, it is called again. */
-bool storage_stage_commit(StorageSet *set, const char *volid, GError **error);
+bool storage_stage_commit(StorageSet *set, const char *volid, GError **error) Q_MUST_CHECK;
 
 /** storage_stage_drop: instead of a commit, which must not follow; fine if there is no stage. */
 bool storage_stage_drop(StorageSet *set, const char *volid, GError **error);

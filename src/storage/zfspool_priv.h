@@ -79,7 +79,8 @@ bool zfs_direct_is_possible(const char *what, const char *base);
 bool zfs_direct_begin(const char *what, const char *base, bool *direct, GError **error);
 bool zfs_direct_is_open(const char *what);
 bool zfs_direct_receive(const char *what, const char *snapshot, int fd, GError **error);
-bool zfs_direct_commit(const char *what, GError **error); /* both: fine if it is not open */
+bool zfs_direct_commit(const char *what,
+                       GError **error) Q_MUST_CHECK; /* both: fine if it is not open */
 bool zfs_direct_drop(const QSection *section, const char *name, GError **error);
 
 extern const StorageStage zfs_stage;

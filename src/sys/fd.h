@@ -5,7 +5,7 @@
 bool q_write_all(int fd, const void *data, size_t length);
 
 /** q_sync_path: fsync of the file or directory @path. @flags: for open(), beside O_RDONLY */
-bool q_sync_path(const char *path, int flags, GError **error);
+bool q_sync_path(const char *path, int flags, GError **error) Q_MUST_CHECK;
 
 /** q_raise_file_limit: raises the soft limit of open files, usually 1024, to the hard limit. For
  *  programs that hold descriptors for each VM or client. */

@@ -9,7 +9,7 @@
  * the folder: after a power cut there is the old content or the new one.
  */
 bool q_file_write_atomic(const char *path, const void *data, size_t length, mode_t mode,
-                         GError **error);
+                         GError **error) Q_MUST_CHECK;
 
 /** q_file_forget_attempts: removes what q_file_write_atomic() of a process that was killed left
  *  beside @path. Only for who knows that nobody is writing @path now. */

@@ -51,9 +51,11 @@ QRecordResult q_record_read_text(QRecordKind kind, const char *path, char **text
 
 /* These refuse to change a newer record, and first keep a damaged one in the directory "damaged".
  * A write is atomic and durable. Removing a missing record succeeds. */
-bool q_record_write(QRecordKind kind, const char *path, JsonObject *record, GError **error);
-bool q_record_write_text(QRecordKind kind, const char *path, const char *text, GError **error);
-bool q_record_remove(QRecordKind kind, const char *path, GError **error);
+bool q_record_write(QRecordKind kind, const char *path, JsonObject *record,
+                    GError **error) Q_MUST_CHECK;
+bool q_record_write_text(QRecordKind kind, const char *path, const char *text,
+                         GError **error) Q_MUST_CHECK;
+bool q_record_remove(QRecordKind kind, const char *path, GError **error) Q_MUST_CHECK;
 
 /** q_record_check_not_newer: before an action that depends on the record, or makes it outdated. */
 bool q_record_check_not_newer(QRecordKind kind, const char *path, GError **error);

@@ -27,13 +27,13 @@ const WitnessRegister *witness_store_register(const WitnessStore *store);
 /** witness_store_try: on disk before it says GRANTED. Errors: Q_ERROR_IO; then it may or may not be
  *  set, and nobody must count on it. */
 bool witness_store_try(WitnessStore *store, const WitnessWish *wish, WitnessVerdict *verdict,
-                       GError **error);
-bool witness_store_retire(WitnessStore *store, GError **error);
+                       GError **error) Q_MUST_CHECK;
+bool witness_store_retire(WitnessStore *store, GError **error) Q_MUST_CHECK;
 
 /** A cluster that takes this witness: spends the secret. Q_ERROR_DENIED: it is wrong, or over. */
 bool witness_store_enrol(WitnessStore *store, const char *secret, uint64_t id, uint64_t cluster,
                          const char *ca, const char *cert, const char *key, int64_t now_s,
-                         GError **error);
+                         GError **error) Q_MUST_CHECK;
 
 /**
  * witness_store_setup:

@@ -632,7 +632,8 @@ delete_run(ApiCall *call, const void *data, GError **error)
         CfsTxn *txn = cfs_txn_new();
 
         cfs_txn_remove(txn, path);
-        cfs_txn_commit(api_cfs(call, NULL), txn, NULL, NULL); /* or quorate-schedd removes it */
+        Q_BEST_EFFORT(cfs_txn_commit(api_cfs(call, NULL), txn, NULL,
+                                     NULL)); /* or quorate-schedd removes it */
     }
     return done;
 }

@@ -726,7 +726,7 @@ set_stopped(Firewall *firewall, CfsRequest *request, bool stopped)
     GError *error = NULL;
 
     if (stopped) {
-        q_file_write_atomic(STOPPED_FILE, "", 0, 0600, &error);
+        Q_BEST_EFFORT(q_file_write_atomic(STOPPED_FILE, "", 0, 0600, &error));
     } else if (unlink(STOPPED_FILE) != 0 && errno != ENOENT) {
         q_set_error_errno(&error, errno, "cannot remove " STOPPED_FILE);
     }

@@ -27,7 +27,7 @@ migrate_is_guarded(CfsGeneration generation)
 MigrationFate migrate_fate(const Migration *migration);
 
 /** migrate_commit: COMMIT. @if_dead: on condition that the source's run is proven dead (S34) */
-bool migrate_commit(const Migration *migration, bool if_dead, GError **error);
+bool migrate_commit(const Migration *migration, bool if_dead, GError **error) Q_MUST_CHECK;
 bool migrate_abort(const Migration *migration, GError **error);
 
 /** migrate_tell_cluster: how it has ended without the source's task, whose log cannot say it.

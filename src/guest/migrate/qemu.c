@@ -121,7 +121,7 @@ migrate_tell_broken(uint32_t vmid, bool broken)
     g_autofree char *stopped = migrate_stopped_path(vmid);
     const char *text = broken ? BROKEN : "";
 
-    q_file_write_atomic(stopped, text, strlen(text), 0600, NULL);
+    Q_BEST_EFFORT(q_file_write_atomic(stopped, text, strlen(text), 0600, NULL));
 }
 
 bool

@@ -116,7 +116,7 @@ tell_source(uint32_t vmid, JsonObject *state, const char *word, const char *why)
     json_object_set_string_member(state, "state", word);
     q_json_set_optional(state, "error", why);
     g_autofree char *text = q_json_object_text(state, Q_JSON_COMPACT);
-    q_file_write_atomic(path, text, strlen(text), 0600, NULL);
+    Q_BEST_EFFORT(q_file_write_atomic(path, text, strlen(text), 0600, NULL));
 }
 
 static void

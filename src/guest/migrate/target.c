@@ -94,7 +94,7 @@ target_tell_state(const Target *target, const char *state, const char *error)
         json_object_set_int_member(object, "paused-ms", until_ms - target->completed_ms);
     }
     g_autofree char *text = q_json_object_text(object, Q_JSON_COMPACT);
-    q_file_write_atomic(path, text, strlen(text), 0600, NULL);
+    Q_BEST_EFFORT(q_file_write_atomic(path, text, strlen(text), 0600, NULL));
 }
 
 JsonObject *

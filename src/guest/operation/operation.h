@@ -51,7 +51,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Operation, operation_end)
 /** operation_record: call it before causing @effect, and do not cause it after a failure. The entry
  *  is for the running QEMU, unless @effect names a run. With an owner of "", it belongs to the
  * outermost operation. */
-bool operation_record(uint32_t vmid, const Effect *effect, GError **error);
+bool operation_record(uint32_t vmid, const Effect *effect, GError **error) Q_MUST_CHECK;
 
 /** operation_step: logs in the journal that the operation is about to do @what. */
 bool operation_step(uint32_t vmid, const char *what, GError **error);
@@ -62,7 +62,7 @@ void operation_forget(uint32_t vmid, EffectKind kind,
 bool operation_undo(uint32_t vmid, EffectKind kind, const char *subject, GError **error);
 
 /** operation_record_run_state: operation_record() with QEMU's present status. */
-bool operation_record_run_state(uint32_t vmid, EffectKind kind, GError **error);
+bool operation_record_run_state(uint32_t vmid, EffectKind kind, GError **error) Q_MUST_CHECK;
 
 /** operation_pause: the VM does not run until operation_resume(), whatever its state was. */
 bool operation_pause(uint32_t vmid, GError **error);

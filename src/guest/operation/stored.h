@@ -8,7 +8,7 @@
  */
 
 /** operation_store: commits the entry. Do not cause @effect after a failure. */
-bool operation_store(const GuestCall *call, const Effect *effect, GError **error);
+bool operation_store(const GuestCall *call, const Effect *effect, GError **error) Q_MUST_CHECK;
 
 /** operation_alloc: storage_alloc() of a volume that is deleted unless the configuration comes to
  *  name it. @name: (nullable): the next free one. Returns: (transfer full): the volume ID */
@@ -33,7 +33,7 @@ bool operation_journal_has_changed(CfsClient *cfs, uint32_t vmid, uint64_t versi
 
 /** operation_write: guest_file_write() with @update. */
 bool operation_write(const GuestCall *call, GuestFile *file, OperationUpdate update,
-                     GError **error);
+                     GError **error) Q_MUST_CHECK;
 
 /** operation_reserve_vm: creates the VM's configuration with only `lock: @word`. The VM is removed
  *  unless that lock is removed. */

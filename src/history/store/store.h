@@ -21,7 +21,7 @@ bool history_store_was_damaged(const HistoryStore *store);
 void history_store_rewind(HistoryStore *store, uint64_t lineage, uint64_t number);
 
 /** history_store_save: writes what is unsaved. After an error, a later call tries again. */
-bool history_store_save(HistoryStore *store, GError **error);
+bool history_store_save(HistoryStore *store, GError **error) Q_MUST_CHECK;
 
 /** history_store_sync: makes it durable, and compacts the file if much of it has expired */
-bool history_store_sync(HistoryStore *store, GError **error);
+bool history_store_sync(HistoryStore *store, GError **error) Q_MUST_CHECK;

@@ -27,7 +27,7 @@ HaSections *ha_sections_read(CfsClient *cfs, const char *path, GError **error);
 bool ha_sections_check_digest(const HaSections *sections, const char *digest, GError **error);
 
 /** ha_sections_commit: writes @sections on condition of the version read. */
-bool ha_sections_commit(const HaSections *sections, CfsClient *cfs, GError **error);
+bool ha_sections_commit(const HaSections *sections, CfsClient *cfs, GError **error) Q_MUST_CHECK;
 
 /** ha_make_folder: a cluster that never had a service has no folder ha/. */
 bool ha_make_folder(CfsClient *cfs, GError **error);

@@ -31,7 +31,7 @@ has_vms_to_start(void)
 
     if (shutdown_phase_is(report, "done")) {
         /* Its task may have been killed before it removed the list. */
-        q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL);
+        Q_BEST_EFFORT(q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL));
         return false;
     }
     return report != NULL || guest_cluster_shutdown_is_pending();

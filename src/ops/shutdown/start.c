@@ -621,7 +621,7 @@ shutdown_start_run(Ops *ops, GError **error)
     g_free(start.missing);
     unlink(SHUTDOWN_STARTING_FILE);
     if (done) {
-        q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL);
+        Q_BEST_EFFORT(q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL));
     }
     return true;
 }

@@ -564,7 +564,8 @@ power_off(Ops *ops, JsonObject *request, GError **error)
     if (q_service_has_systemd()) {
         force_power_off_at(ops, time_at_ms(request, 100));
     }
-    q_file_write_atomic(SHUTDOWN_OFF_FILE, "", 0, 0600, NULL); /* else some steps are repeated */
+    Q_BEST_EFFORT(q_file_write_atomic(SHUTDOWN_OFF_FILE, "", 0, 0600,
+                                      NULL)); /* else some steps are repeated */
     if (!q_machine_end(false, error)) {
         unlink(SHUTDOWN_OFF_FILE); /* quorate-schedd retries */
         return false;

@@ -29,7 +29,8 @@ GPtrArray *retained_keys(const QSection *section);
 QSectionConfig *retained_read(CfsClient *cfs, uint32_t vmid, GError **error); /* (transfer full) */
 
 /** retained_store: retained_add() on the VM's file */
-bool retained_store(CfsClient *cfs, uint32_t vmid, const QSection *deleted, GError **error);
+bool retained_store(CfsClient *cfs, uint32_t vmid, const QSection *deleted,
+                    GError **error) Q_MUST_CHECK;
 
 /** retained_forget: removes the section @id, if there is one. */
 bool retained_forget(CfsClient *cfs, uint32_t vmid, const char *id, GError **error);

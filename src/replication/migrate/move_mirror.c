@@ -147,7 +147,7 @@ write_out(const MoveMirror *mirror)
         const LiveDisk *disk = mirror->mirrored->pdata[i];
 
         if (!q_json_bool(disk->cache, "direct", false)) {
-            replication_image_sync(disk->path, NULL);
+            Q_BEST_EFFORT(replication_image_sync(disk->path, NULL));
         }
     }
 }

@@ -344,7 +344,8 @@ delete_later(CfsClient *cfs, uint32_t vmid, const char *volid)
     GuestCall call = replication_call(cfs, vmid);
     g_autoptr(Operation) operation = operation_begin_recovery(&call);
 
-    operation_store(&call, &(Effect){ EFFECT_VOLUME_CREATED, .owner = "", .volume = volid }, NULL);
+    Q_BEST_EFFORT(operation_store(
+        &call, &(Effect){ EFFECT_VOLUME_CREATED, .owner = "", .volume = volid }, NULL));
 }
 
 /* Saved memory fits only the disks as the VM has left them, wherever it is stored. */

@@ -7,7 +7,7 @@
 enum { DAY_LOOKS = 86400 / REPLICA_LOOK_S, KEEP_LOOKS = 7 * DAY_LOOKS };
 
 QFileLock *diverged_lock(GError **error); /* of all records, for diverged_write() */
-bool diverged_write(const char *name, JsonObject *record, GError **error);
+bool diverged_write(const char *name, JsonObject *record, GError **error) Q_MUST_CHECK;
 JsonObject *diverged_new_record(const char *name, uint32_t vmid);
 void diverged_copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to);
 

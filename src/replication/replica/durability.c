@@ -84,7 +84,7 @@ durability_forget(uint32_t vmid, const char *job)
 {
     g_autofree char *path = note_path(vmid, job);
 
-    q_record_remove(Q_RECORD_DURABILITY, path, NULL);
+    Q_BEST_EFFORT(q_record_remove(Q_RECORD_DURABILITY, path, NULL));
 }
 
 /* @required: the volumes whose storage has to respond; NULL: all, unless that was removed

@@ -76,7 +76,7 @@ own_record_forget(uint32_t vmid)
 
     if (q_system_disk_check(path, NULL) && access(path, F_OK) == 0
         && q_record_remove(Q_RECORD_OWN_DISKS, path, NULL) && g_str_has_prefix(path, RECORD_DIR)) {
-        q_sync_path(RECORD_DIR, 0, NULL);
+        Q_BEST_EFFORT(q_sync_path(RECORD_DIR, 0, NULL));
     }
 }
 
@@ -637,6 +637,7 @@ own_disks_finish(CfsClient *cfs, uint32_t vmid, int64_t branch)
     g_autoptr(OwnCopy) own = lock != NULL ? own_copy_read(cfs, NULL, vmid, NULL) : NULL;
 
     if (own != NULL && is_writing(own, branch) && newest_is_writer(own->history, &own->disks)) {
-        own_copy_store(own, data_position_final(branch), NULL); /* else the next run does */
+        Q_BEST_EFFORT(
+            own_copy_store(own, data_position_final(branch), NULL)); /* else the next run does */
     }
 }

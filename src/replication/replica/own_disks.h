@@ -37,7 +37,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(OwnCopy, own_copy_free)
 /** own_copy_lose: sets disks.lost, and `fault` unless there is one. It overrides disks.replaced. */
 void own_copy_lose(OwnCopy *own, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
-bool own_copy_store(OwnCopy *own, DataPosition position, GError **error);
+bool own_copy_store(OwnCopy *own, DataPosition position, GError **error) Q_MUST_CHECK;
 
 /** own_copy_branch: makes the disks the head, on a new branch from their position.
  *  @start_id: (nullable): of the VM's run record, which is a condition
@@ -65,6 +65,6 @@ void own_disks_finish(CfsClient *cfs, uint32_t vmid, int64_t branch);
 /* The record alone. */
 bool own_record_check_not_newer(uint32_t vmid, GError **error);
 Replica *own_record_read(uint32_t vmid); /* (nullable) */
-bool own_record_write(const Replica *record, GError **error);
+bool own_record_write(const Replica *record, GError **error) Q_MUST_CHECK;
 void own_record_forget(uint32_t vmid);
 GArray *own_record_list(void); /* (transfer full) (element-type uint32_t) */

@@ -140,7 +140,10 @@ remove_unlisted_snapshots(CfsClient *cfs, Replica *replica, const ReplicaContext
             g_autoptr(Operation) operation = operation_begin_recovery(&call);
             Effect dropped = { EFFECT_SNAPSHOT_DROPPED, .owner = "", .subject = name,
                                .volume = volid };
-            operation_store(&call, &dropped, NULL);
+            g_clear_error(&error);
+            if (!operation_store(&call, &dropped, &error)) {
+                q_warn("snapshot '%s' of '%s' stays: %s", name, volid, error->message);
+            }
         }
     }
 }

@@ -20,7 +20,7 @@ QFileLock *replica_lock(uint32_t vmid, int wait_ms, GError **error);
 bool replica_check_not_newer(uint32_t vmid, GError **error);
 
 Replica *replica_read(uint32_t vmid, const char *job); /* new if there is none */
-bool replica_write(Replica *replica, GError **error);
+bool replica_write(Replica *replica, GError **error) Q_MUST_CHECK;
 void replica_forget(uint32_t vmid, const char *job);
 
 /** replica_list: (element-type Replica): @vmid 0: all that this node keeps. */

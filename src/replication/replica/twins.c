@@ -196,7 +196,7 @@ twins_forget(uint32_t vmid)
 {
     g_autofree char *path = path_of(vmid);
 
-    q_record_remove(Q_RECORD_TWINS, path, NULL);
+    Q_BEST_EFFORT(q_record_remove(Q_RECORD_TWINS, path, NULL));
 }
 
 static GArray *

@@ -15,8 +15,8 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(UndoFile, undo_file_close)
 /** undo_file_save: before a range of @image is overwritten. @zeroes: with zeroes.
  *  The write must wait for undo_file_flush(). */
 bool undo_file_save(UndoFile *file, ReplicationImage *image, uint64_t offset, uint64_t length,
-                    bool zeroes, GError **error);
-bool undo_file_flush(UndoFile *file, GError **error);
+                    bool zeroes, GError **error) Q_MUST_CHECK;
+bool undo_file_flush(UndoFile *file, GError **error) Q_MUST_CHECK;
 
 /** undo_file_apply: writes the blocks back, durably. It continues after an interruption. The log
  *  shrinks meanwhile, because the image needs the space again that zeroes have freed. */

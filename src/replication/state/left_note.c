@@ -110,7 +110,8 @@ left_forget(CfsClient *cfs, uint32_t vmid)
 
     if (left_is_noted(vmid) && q_record_remove(Q_RECORD_LEFT_DISKS, path, NULL)) {
         cfs_txn_remove(txn, proof);
-        cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, NULL); /* there may be none */
+        Q_BEST_EFFORT(
+            cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, NULL)); /* there may be none */
     }
 }
 

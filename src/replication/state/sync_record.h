@@ -18,12 +18,12 @@ bool sync_node_has_booted(CfsClient *cfs, const char *node);
 
 /** sync_record_begin: Y1: commits @record as in sync, if the stored one still has @version. */
 bool sync_record_begin(CfsClient *cfs, uint32_t vmid, const SyncRecord *record, uint64_t version,
-                       GError **error);
+                       GError **error) Q_MUST_CHECK;
 
 /** sync_record_withdraw: Y3: commits @record as not in sync. @reason: (nullable): the stored one
  *  stays. @version: (out) (optional): for sync_record_begin() */
 bool sync_record_withdraw(CfsClient *cfs, uint32_t vmid, const SyncRecord *record,
-                          const char *reason, uint64_t *version, GError **error);
+                          const char *reason, uint64_t *version, GError **error) Q_MUST_CHECK;
 
 /** sync_job_is_active: whether @job (nullable) is to be kept in sync. */
 bool sync_job_is_active(const ReplicationJob *job);

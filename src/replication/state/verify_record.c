@@ -111,7 +111,7 @@ verify_record_remove(CfsClient *cfs, const char *job)
         CfsTxn *txn = cfs_txn_new();
 
         cfs_txn_remove(txn, path);
-        cfs_txn_commit(cfs, txn, NULL, NULL);
+        Q_BEST_EFFORT(cfs_txn_commit(cfs, txn, NULL, NULL));
     }
 }
 

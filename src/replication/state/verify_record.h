@@ -30,7 +30,7 @@ bool verify_record_awaits_run(CfsClient *cfs, const ReplicationJob *job);
 /** verify_record_update: @edit is called again if another update came first. */
 typedef void (*VerifyEdit)(Verification *record, gpointer data);
 bool verify_record_update(CfsClient *cfs, const ReplicationJob *job, VerifyEdit edit, gpointer data,
-                          GError **error);
+                          GError **error) Q_MUST_CHECK;
 void verify_record_remove(CfsClient *cfs, const char *job); /* a failure is ignored */
 
 /** verify_lock: held while a replica of @vmid is verified. Errors: Q_ERROR_BUSY */

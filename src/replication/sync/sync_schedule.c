@@ -144,7 +144,7 @@ remove_records(CfsClient *cfs, GPtrArray *jobs, GArray *here)
 
             cfs_txn_if_version(txn, path, entry->version);
             cfs_txn_remove(txn, path);
-            cfs_txn_commit(cfs, txn, NULL, NULL); /* the next tick retries */
+            Q_BEST_EFFORT(cfs_txn_commit(cfs, txn, NULL, NULL)); /* the next tick retries */
         }
     }
 }

@@ -193,7 +193,8 @@ static void
 write_out(const SyncSession *session)
 {
     for (guint i = 0; i < session->disks->len; i++) {
-        replication_image_sync(((const LiveDisk *)session->disks->pdata[i])->path, NULL);
+        Q_BEST_EFFORT(
+            replication_image_sync(((const LiveDisk *)session->disks->pdata[i])->path, NULL));
     }
 }
 

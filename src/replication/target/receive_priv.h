@@ -181,7 +181,7 @@ bool receive_keep_previous(Receiver *receiver, GError **error);
 JsonObject *receive_answer_twins(const Receiver *receiver);
 /** receive_next: the next message. What a write replaces has been saved. */
 bool receive_next(Receiver *receiver, ReplicationMessage *message, GError **error);
-bool receive_flush_images(Receiver *receiver, GError **error);
+bool receive_flush_images(Receiver *receiver, GError **error) Q_MUST_CHECK;
 bool receive_twin(Receiver *receiver, const ReplicationMessage *message, GError **error);
 /** receive_end_scan: (transfer full) (nullable): its answer. Cancels one that still runs. */
 JsonObject *receive_end_scan(Receiver *receiver);

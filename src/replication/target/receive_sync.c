@@ -7,6 +7,7 @@
 #include "replication/replica/twins.h"
 #include "storage/zfs_cache.h"
 #include "sys/clock.h"
+#include "sys/log.h"
 
 /*
  * The target of a synchronous session, and of a live migration's mirror. It writes to the replica
@@ -292,7 +293,11 @@ end_session(Receiver *receiver, JsonObject *handover, GError **error)
     bool synced = true;
 
     if (!receive_sync_check_images(receiver, error)) {
-        replica_write(replica, NULL);
+        g_autoptr(GError) cause = NULL;
+
+        if (!replica_write(replica, &cause)) {
+            q_warn("VM %u: cannot record the replica's state: %s", replica->vmid, cause->message);
+        }
         return false;
     }
     for (guint i = 0; i < receiver->volumes->len; i++) {

@@ -10,7 +10,8 @@ ReplicaWriter *replica_writer_new(GPtrArray *volumes);
 void replica_writer_extend(ReplicaWriter *writer); /* a volume was appended to its list */
 void replica_writer_free(ReplicaWriter *writer);   /* NULL is fine */
 
-bool replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message, GError **error);
+bool replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message,
+                          GError **error) Q_MUST_CHECK;
 
 /** replica_writer_flush: all earlier writes are durable when this has succeeded (Y5). */
-bool replica_writer_flush(ReplicaWriter *writer, GError **error);
+bool replica_writer_flush(ReplicaWriter *writer, GError **error) Q_MUST_CHECK;

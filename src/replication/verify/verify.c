@@ -434,7 +434,7 @@ verify_job(const ReplicationRun *run, GError **error)
         q_prefix_error(&cause, "cannot verify job '%s': ", job->id);
         /* If this fails, the record says that it was interrupted. */
         if (replication_check_here(run->cfs, job, NULL)) {
-            verify_record_update(run->cfs, job, record_error, cause->message, NULL);
+            Q_BEST_EFFORT(verify_record_update(run->cfs, job, record_error, cause->message, NULL));
         }
         replication_report_verification(job, false, cause->message);
         return q_propagate_error(error, &cause);

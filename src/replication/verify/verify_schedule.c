@@ -76,8 +76,8 @@ find_due(CfsClient *cfs, GPtrArray *jobs)
             continue;
         }
         if (due == VERIFICATION_RESTART_SCHEDULE) {
-            verify_record_update(cfs, job, restart_schedule, NULL,
-                                 NULL); /* the next tick retries */
+            Q_BEST_EFFORT(verify_record_update(cfs, job, restart_schedule, NULL,
+                                               NULL)); /* the next tick retries */
         } else if (record->scheduled_s < oldest_s && is_ready(cfs, job)) {
             chosen = job;
             oldest_s = record->scheduled_s;

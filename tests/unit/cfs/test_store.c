@@ -95,8 +95,9 @@ put(StoreFile *file, StoreWrite *write)
     g_assert_no_error(error);
     store_file_apply(file, write, &error);
     g_assert_no_error(error);
-    store_file_commit(file, &error);
+    bool written = store_file_commit(file, &error);
     g_assert_no_error(error);
+    g_assert_true(written);
     store_write_free(write);
 }
 

@@ -43,8 +43,9 @@ write_file(CfsClient *cfs, const char *path, const char *text)
 {
     g_autoptr(GError) error = NULL;
 
-    cfs_write(cfs, path, text, CFS_ANY, &error);
+    bool written = cfs_write(cfs, path, text, CFS_ANY, &error);
     g_assert_no_error(error);
+    g_assert_true(written);
 }
 
 static char *
@@ -373,7 +374,7 @@ make_tree(void)
     for (size_t i = 0; i < G_N_ELEMENTS(folders); i++) {
         CfsTxn *txn = cfs_txn_new();
         cfs_txn_mkdir(txn, folders[i]);
-        cfs_txn_commit(cfs, txn, NULL, NULL); /* cfsd may have made it */
+        Q_BEST_EFFORT(cfs_txn_commit(cfs, txn, NULL, NULL)); /* cfsd may have made it */
     }
     write_file(cfs, "storage.cfg",
                "dir: files\n\tpath /var/lib/files\n\tcontent images\n\n"
