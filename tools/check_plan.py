@@ -10,6 +10,7 @@ SOURCE = pathlib.Path(__file__).resolve().parent.parent
 DURATIONS = SOURCE / "tests" / "durations"
 UNKNOWN_DURATION_S = 150
 SHARDS_MAX = 64
+RECORDED_SHARDS = 8  # tests/durations has the shard of each test for this count
 
 
 @dataclasses.dataclass(frozen=True)
@@ -58,12 +59,21 @@ def names_in_order(tests: list[Test]) -> list[str]:
 
 
 def read_durations() -> dict[str, int]:
-    return {name: int(seconds) for name, seconds in read_list(DURATIONS)}
+    return {row[0]: int(row[1]) for row in read_list(DURATIONS)}
 
 
-def record_durations(measured: dict[str, int]) -> None:
+def read_shards() -> dict[str, int]:
+    return {row[0]: int(row[2]) for row in read_list(DURATIONS) if len(row) > 2}
+
+
+def record_durations(tests: list[Test], measured: dict[str, int]) -> None:
+    """Also records the shard of each of these tests, which are all of `make check-more`."""
+    durations = read_durations()
+    parts = split(tests, RECORDED_SHARDS, durations)
+    shards = read_shards() | {test.name: number for number, part in enumerate(parts, 1) for test in part}
+    durations = dict.fromkeys(shards, UNKNOWN_DURATION_S) | durations | measured
     comments = [line for line in DURATIONS.read_text().splitlines() if line.startswith("#")]
-    rows = [f"{name} {seconds}" for name, seconds in sorted((read_durations() | measured).items())]
+    rows = [f"{name} {seconds} {shards.get(name, '')}".rstrip() for name, seconds in sorted(durations.items())]
     DURATIONS.write_text("\n".join(comments + rows) + "\n")
 
 
@@ -81,8 +91,10 @@ def cost_s(test: Test, durations: dict[str, int]) -> float:
 
 
 def split(tests: list[Test], count: int, durations: dict[str, int]) -> list[list[Test]]:
-    """Gives each test, the most costly first, to the shard that is shortest so far."""
-    shards: list[list[Test]] = [[] for _ in range(count)]
-    for test in sorted(tests, key=lambda test: (-cost_s(test, durations), test.name)):
+    """A test keeps its recorded shard. Each other one, the most costly first, goes to the shard that is shortest so far."""
+    recorded = read_shards() if count == RECORDED_SHARDS else {}
+    shards = [[test for test in tests if recorded.get(test.name) == number] for number in range(1, count + 1)]
+    others = [test for test in tests if test.name not in recorded]
+    for test in sorted(others, key=lambda test: (-cost_s(test, durations), test.name)):
         min(shards, key=lambda shard: sum(cost_s(other, durations) for other in shard)).append(test)
     return shards
