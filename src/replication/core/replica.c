@@ -16,6 +16,13 @@ generation_clear(ReplicaGeneration *generation)
     *generation = (ReplicaGeneration){ 0 };
 }
 
+static void
+generation_reset(ReplicaGeneration *generation)
+{
+    generation_clear(generation);
+    generation->volumes = g_ptr_array_new_with_free_func(g_free);
+}
+
 static GPtrArray *
 copy_volumes(GPtrArray *volumes)
 {
@@ -66,7 +73,6 @@ generation_read(JsonObject *object, ReplicaGeneration *generation)
     generation->time_s = q_json_int(object, "time", 0);
     generation->serial = q_json_int(object, "serial", 0);
     generation->position = data_position_parse(q_json_string(object, "position", NULL));
-    generation->volumes = g_ptr_array_new_with_free_func(g_free);
     volumes_read(object, generation->volumes);
     if (q_json_object(object, "staged") != NULL) {
         generation->staged = json_object_ref(q_json_object(object, "staged"));
@@ -92,7 +98,7 @@ generation_json(const ReplicaGeneration *generation)
     if (generation->serial != 0) {
         json_object_set_int_member(object, "serial", generation->serial);
     }
-    for (guint i = 0; generation->volumes != NULL && i < generation->volumes->len; i++) {
+    for (guint i = 0; i < generation->volumes->len; i++) {
         json_array_add_string_element(volumes, generation->volumes->pdata[i]);
     }
     json_object_set_array_member(object, "volumes", volumes);
@@ -127,6 +133,8 @@ replica_record_new(const char *job, uint32_t vmid)
 
     replica->job = g_strdup(job);
     replica->vmid = vmid;
+    generation_reset(&replica->now);
+    generation_reset(&replica->next);
     replica->labels = json_object_new();
     replica->uuids = json_object_new();
     replica->faults = json_object_new();
@@ -374,6 +382,7 @@ replica_inherit(Replica *replica, const Replica *old)
     }
     if (replica->state == REPLICA_EMPTY && old->state == REPLICA_IDLE
         && !has_written_over(replica, old)) {
+        generation_clear(&replica->now);
         replica->now = (ReplicaGeneration){ .seq = old->now.seq,
                                             .id = g_strdup(old->now.id),
                                             .time_s = old->now.time_s,
@@ -394,7 +403,7 @@ replica_inherit(Replica *replica, const Replica *old)
     for (guint i = 0; i < old->partial->len; i++) {
         replica_add_partial(replica, old->partial->pdata[i]);
     }
-    for (guint i = 0; old->now.volumes != NULL && i < old->now.volumes->len; i++) {
+    for (guint i = 0; i < old->now.volumes->len; i++) {
         replica_add_partial(replica, old->now.volumes->pdata[i]);
     }
 }
@@ -459,7 +468,7 @@ replica_dropped(Replica *replica)
     g_assert(replica->state == REPLICA_RECEIVE);
     replica->in_session = replica->in_session && replica->undo == NULL;
     g_clear_pointer(&replica->undo, g_ptr_array_unref);
-    generation_clear(&replica->next);
+    generation_reset(&replica->next);
     replica->state = replica->now.seq > 0 ? REPLICA_IDLE : REPLICA_EMPTY;
 }
 
@@ -488,11 +497,12 @@ replica_applied(Replica *replica)
     g_clear_pointer(&replica->next.staged, json_object_unref);
     replica->now = replica->next;
     replica->next = (ReplicaGeneration){ 0 };
+    generation_reset(&replica->next);
     replica->state = REPLICA_IDLE;
     for (guint i = 0; i < replica->now.volumes->len; i++) {
         take_out(replica->partial, replica->now.volumes->pdata[i]);
     }
-    for (guint i = 0; old.volumes != NULL && i < old.volumes->len; i++) {
+    for (guint i = 0; i < old.volumes->len; i++) {
         replica_add_partial(replica, old.volumes->pdata[i]);
     }
     generation_clear(&old);
@@ -560,7 +570,7 @@ replica_open(Replica *replica)
 {
     g_assert(replica->state == REPLICA_IDLE || replica->state == REPLICA_EMPTY);
     replica->found = false;
-    generation_clear(&replica->now);
+    generation_reset(&replica->now);
     replica->state = REPLICA_EMPTY;
 }
 
@@ -616,7 +626,7 @@ replica_yield(Replica *replica)
     g_assert(replica->state == REPLICA_PROMOTED || replica->state == REPLICA_IDLE);
     set_table(&replica->labels, NULL);
     set_table(&replica->faults, NULL);
-    generation_clear(&replica->now);
+    generation_reset(&replica->now);
     g_ptr_array_set_size(replica->partial, 0);
     g_clear_pointer(&replica->session, g_free);
     replica->in_session = replica->found = replica->accepted = false;

@@ -74,9 +74,7 @@ add_unsent(const Receiver *receiver, GPtrArray *volids, GError **error)
     g_autoptr(Verification) record = read_verification(receiver, error);
     g_autoptr(GPtrArray) here = g_ptr_array_new();
 
-    if (receiver->replica->now.volumes != NULL) { /* else this run has set the replica aside */
-        g_ptr_array_extend(here, receiver->replica->now.volumes, NULL, NULL);
-    }
+    g_ptr_array_extend(here, receiver->replica->now.volumes, NULL, NULL);
     g_ptr_array_extend(here, receiver->replica->partial, NULL, NULL);
     for (guint i = 0; record != NULL && i < here->len; i++) {
         const char *volid = here->pdata[i];
