@@ -87,7 +87,8 @@ flow_sources_set_resources(FlowSources *sources, const char *text)
         const char *value = q_section_get(resource, "probe", NULL);
         g_autoptr(HaProbe) probe = value != NULL ? ha_probe_parse(value, NULL) : NULL;
 
-        if (probe == NULL || (probe->type != HA_PROBE_TCP && probe->type != HA_PROBE_HTTP)) {
+        if (probe == NULL || (probe->type != HA_PROBE_TCP && probe->type != HA_PROBE_HTTP)
+            || q_is_word_of("ignored disabled", q_section_get(resource, "state", "started"))) {
             continue;
         }
         g_autofree char *sid = g_strconcat("vm:", q_section_id(resource), NULL);

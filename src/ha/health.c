@@ -1,13 +1,11 @@
 #include "ha/health.h"
 #include <gio/gio.h>
-#include <netdb.h>
 #include <string.h>
-#include <unistd.h>
 #include "base/flow.h"
 #include "guest/agent.h"
 #include "guest/operation/operation.h"
 #include "guest/qmp.h"
-#include "netd/firewall_client.h"
+#include "ha/probe_path.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -46,8 +44,13 @@ typedef struct {
     bool no_route;   /* this host could not send the request */
     bool http_error; /* the service has responded, with an error */
     bool fs_frozen;
-    /* A packet filter on this node blocks the probe now, or did so at the previous check. */
+    /* Something on this node blocks the probe now, or did so at the previous check. */
     bool is_blocked, was_blocked;
+    char *obstacle; /* (nullable): what does, as it was last logged */
+    /* Bit N stands for netN with link_down. The probe does not need a NIC without which it has
+     * passed. */
+    uint32_t down_nics, down_nics_at_begin, unneeded_nics;
+    uint32_t lost_nics;   /* of the current check, if it has failed */
     Activity before, now; /* at the last two failed looks; the thread of a look sets the second */
 } Patient;
 
@@ -70,6 +73,7 @@ patient_unref(gpointer data)
     g_free(patient->sid);
     g_free(patient->why);
     g_free(patient->failed);
+    g_free(patient->obstacle);
     g_free(patient);
 }
 
@@ -155,43 +159,24 @@ looked(Patient *patient, HaCheckResult result, char *why)
     }
 }
 
-/* Connecting a UDP socket looks up the route, and sends nothing. */
-static bool
-host_has_route(const HaProbe *probe)
-{
-    const struct addrinfo hints = { .ai_socktype = SOCK_DGRAM };
-    struct addrinfo *found = NULL;
-    bool has_route = false;
-
-    if (getaddrinfo(probe->address, "9", &hints, &found) != 0) {
-        return false;
-    }
-    for (const struct addrinfo *at = found; at != NULL && !has_route; at = at->ai_next) {
-        int fd = socket(at->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-
-        has_route = fd >= 0 && connect(fd, at->ai_addr, at->ai_addrlen) == 0;
-        if (fd >= 0) {
-            close(fd);
-        }
-    }
-    freeaddrinfo(found);
-    return has_route;
-}
-
 static void
-check_firewall(Patient *patient)
+check_path(Patient *patient)
 {
-    const HaProbe *probe = patient->probe;
-    g_autofree char *obstacle =
-        patient->no_route || patient->http_error
-            ? NULL
-            : netd_firewall_probe_obstacle(patient->vmid, probe->address, (uint16_t)probe->port);
+    g_autofree char *obstacle = NULL;
 
+    if (!patient->no_route && !patient->http_error) {
+        obstacle = patient->lost_nics != 0 ? g_strdup_printf("net%d has link_down",
+                                                             g_bit_nth_lsf(patient->lost_nics, -1))
+                                           : ha_probe_obstacle(patient->vmid, patient->probe);
+    }
     patient->was_blocked = patient->is_blocked;
     patient->is_blocked = obstacle != NULL;
-    if (patient->is_blocked && !patient->was_blocked) {
-        q_warn("VM %u: the health probe does not count, because it is %s", patient->vmid, obstacle);
+    if (obstacle != NULL
+        && (!patient->was_blocked || g_strcmp0(obstacle, patient->obstacle) != 0)) {
+        q_warn("VM %u: the health probe does not count, because %s", patient->vmid, obstacle);
     }
+    g_free(patient->obstacle);
+    patient->obstacle = g_steal_pointer(&obstacle);
 }
 
 static void
@@ -207,12 +192,12 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
     } else if (patient->probe->address != NULL) {
         bool had_route = !patient->no_route;
 
-        patient->no_route = !host_has_route(patient->probe);
+        patient->no_route = !ha_probe_has_route(patient->probe);
         if (patient->no_route && had_route) {
             q_warn("VM %u: this node has no route to %s, so the health probe does not count",
                    patient->vmid, patient->probe->address);
         }
-        check_firewall(patient);
+        check_path(patient);
     }
     g_task_return_boolean(task, true);
 }
@@ -252,12 +237,15 @@ look_is_over(Patient *patient, char *why)
 {
     if (why == NULL) {
         patient->failed_before = patient->is_blocked = false;
+        patient->unneeded_nics = patient->down_nics & patient->down_nics_at_begin;
         looked(patient, HA_CHECK_PASSED, NULL);
         patient_unref(patient);
         return;
     }
     g_autoptr(GTask) task = g_task_new(NULL, NULL, on_activity, patient);
     patient->failed = why;
+    patient->lost_nics =
+        (patient->down_nics | patient->down_nics_at_begin) & ~patient->unneeded_nics;
     g_task_set_task_data(task, patient, NULL);
     g_task_run_in_thread(task, read_activity);
 }
@@ -420,6 +408,7 @@ look(Patient *patient)
         return;
     }
     patient->port_closed = patient->http_error = false;
+    patient->down_nics_at_begin = patient->down_nics;
     patient->references++;
     if (patient->probe->type != HA_PROBE_AGENT) {
         ask_network(patient);
@@ -513,6 +502,7 @@ ha_health_look(HaHealth *health, const HaWorld *world, HaLocal *local)
         if (patient == NULL) {
             continue;
         }
+        patient->down_nics = config->down_nics;
         patient->locked =
             config->lock != NULL || (config->is_unplugged && patient->probe->address != NULL);
         ha_probe_state_update(&patient->state, patient->probe, guest_state(patient),

@@ -8,7 +8,7 @@ endif
 
 if is_variable('ha_core_dep') and is_variable('guest_dep') and is_variable('cfs_dep') and is_variable('task_dep')
 ha = static_library('ha',
-  'beacon.c', 'commit.c', 'crm_socket.c', 'decisions.c', 'fence_run.c', 'fitness.c', 'health.c', 'host.c', 'host_commit.c', 'host_lease.c', 'host_power.c', 'host_read.c', 'host_times.c', 'jobs.c', 'journal.c',
+  'beacon.c', 'commit.c', 'crm_socket.c', 'decisions.c', 'fence_run.c', 'fitness.c', 'health.c', 'probe_path.c', 'host.c', 'host_commit.c', 'host_lease.c', 'host_power.c', 'host_read.c', 'host_times.c', 'jobs.c', 'journal.c',
   'world_cache.c',
   'block_exemptions.c', 'blocks.c', 'outage_risks.c', 'vm_block.c', 'file_sync.c', 'freezer.c', 'self_fences.c', 'storage_block.c', 'write_paths.c',
   'keeper.c', 'lease_thread.c', 'local_end.c', 'lrm_socket.c', 'mirror.c', 'mirror_fetch.c', 'mirror_store.c', 'notice.c', 'readiness.c', 'watchdog_client.c', 'world.c',

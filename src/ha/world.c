@@ -25,7 +25,7 @@ typedef struct {
     double memory_bytes, pending_bytes; /* 0: no change is pending */
     int order; /* of `startup`, and one more: order=0 is the first; 0: none */
     int up_s;
-    bool is_unplugged;
+    uint32_t nics, down_nics; /* bit N: netN exists, has link_down */
     GuestNeeds *needs;
 } GuestSummary;
 
@@ -55,26 +55,25 @@ note_startup(GuestSummary *facts, const GuestSection *section)
     }
 }
 
-/* It has NICs, and each has link_down. */
-static bool
-is_unplugged(const GuestSection *section)
+static void
+note_nics(GuestSummary *facts, const GuestSection *section)
 {
     g_autoptr(GPtrArray) keys = guest_section_keys(section);
-    bool has_nic = false;
 
     for (guint i = 0; i < keys->len; i++) {
         const char *key = keys->pdata[i];
+        guint64 index = 0;
 
-        if (!g_str_has_prefix(key, "net")) {
+        if (!g_str_has_prefix(key, "net")
+            || !g_ascii_string_to_unsigned(key + strlen("net"), 10, 0, 31, &index, NULL)) {
             continue;
         }
         g_autoptr(QPropertyString) nic = guest_get_properties(section, key, NULL);
-        if (nic == NULL || !q_property_bool(nic, "link_down", false)) {
-            return false;
+        facts->nics |= 1U << index;
+        if (nic != NULL && q_property_bool(nic, "link_down", false)) {
+            facts->down_nics |= 1U << index;
         }
-        has_nic = true;
     }
-    return has_nic;
 }
 
 /* nodes/NODE/qemu-server/VMID.conf, or lxc/ */
@@ -115,7 +114,7 @@ guest_facts(const HaFile *file, const char *path)
         facts->memory_bytes = (double)guest_config_memory_mib(section) * 1024 * 1024;
         facts->pending_bytes = pending_memory_bytes(config);
         note_startup(facts, section);
-        facts->is_unplugged = is_unplugged(section);
+        note_nics(facts, section);
         facts->needs = guest_needs_new(config, ha_sid_vmid(facts->sid));
         ha_file_derive(file, facts, facts_free);
     }
@@ -334,7 +333,8 @@ add_guests(HaWorld *world, const HaMirror *mirror, GHashTable *paths)
         config->has_static = true;
         config->order = facts->order;
         config->up_s = facts->up_s;
-        config->is_unplugged = facts->is_unplugged;
+        config->is_unplugged = facts->nics != 0 && facts->down_nics == facts->nics;
+        config->down_nics = facts->down_nics;
     }
 }
 

@@ -20,10 +20,11 @@ finding() { # CHECK FIELD
 run_remedy() { on "$1" sh -ec "$(finding "$2" remedy | sed 's/^.*[Rr]un: //')"; } # NODE CHECK
 keeps_running() { [ "$(guest_processes 100)" = "$process" ]; }
 # Two failed checks take 6 s.
-is_spared() { # NODE CAUSE NAME
-    soon 60 "*VM 100: the health probe does not count, because it is $2*" "$3" lrm_log "$1"
+is_excused() { # NODE CAUSE NAME
+    soon 60 "*VM 100: the health probe does not count, because $2*" "$3" lrm_log "$1"
     during 8 keeps_running; ok "the VM keeps running"
 }
+is_spared() { is_excused "$1" "it is $2" "$3"; }
 
 for node in node1 node2; do packets_in_background "$node" serve vm100 "$address"; done
 firewall_vm node1 100
@@ -67,6 +68,19 @@ if [ "${2:-}" != short ]; then
     done
     on node2 nft 'add table inet other; add chain inet other pass { type filter hook forward priority 0; }; add rule inet other pass reject'
     check_foreign "the chain pass of the nftables table 'inet other'" "a rule of nftables"
+
+    on node2 iptables-nft -A OUTPUT -p tcp -d "$address" --dport 81 -m conntrack --ctstate NEW -j DROP
+    is_spared node2 "dropped by an output rule" "a probe that another program's output chain drops does not count"
+    on node2 ip link add vmbr7 type bridge && on node2 ip link set vmbr7 up
+    on node2 qm set 100 --net1 virtio,bridge=vmbr7,link_down=1 > /dev/null
+    on node2 sh -c 'touch /run/hang; iptables-nft -F OUTPUT'
+    is_excused node2 "net1 has link_down" "a failure after a NIC has got link_down does not count"
+    on node2 rm /run/hang && probe_passes node2 81
+    on node2 sh -c 'ip link delete vmbr7; touch /run/hang'
+    is_excused node2 "VM 100 net1 has no network: bridge 'vmbr7' does not exist" "nor does one while a bridge is missing"
+    on node2 rm /run/hang && probe_passes node2 81
+    # net1 keeps link_down, and the probe passes without it.
+    on node2 ip link add vmbr7 type bridge && on node2 ip link set vmbr7 up
 
     write node1 firewall/100.fw '[OPTIONS]' 'enable: 1' '[IPSET ipfilter-net0]' 10.77.0.99
     enforced node2 && on node2 ip neighbor flush to "$address"

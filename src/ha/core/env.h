@@ -110,6 +110,7 @@ typedef struct {
     char **no_uplink;    /* nodes on which a bridge of its NICs has lost its uplink, or NULL */
     bool follows_uplink; /* network-loss: it migrates from such a node */
     bool is_unplugged;   /* all its NICs have link_down; only for health probes */
+    uint32_t down_nics;  /* bit N: netN has link_down; likewise */
     bool stays_off;      /* on-poweroff: it is not restarted after its guest has powered off */
     HaDisks disks;
     char *left_to_hook; /* what its node lacks, but its pre-start hook may create; or NULL */
