@@ -46,7 +46,8 @@ typedef struct {
     bool fs_frozen;
     /* Something on this node blocks the probe now, or did so at the previous check. */
     bool is_blocked, was_blocked;
-    char *obstacle; /* (nullable): what does, as it was last logged */
+    GInetAddress *source; /* (nullable): this node's address in the last connection */
+    char *obstacle;       /* (nullable): what does, as it was last logged */
     /* Bit N stands for netN with link_down. The probe does not need a NIC without which it has
      * passed. */
     uint32_t down_nics, down_nics_at_begin, unneeded_nics;
@@ -74,6 +75,7 @@ patient_unref(gpointer data)
     g_free(patient->why);
     g_free(patient->failed);
     g_free(patient->obstacle);
+    g_clear_object(&patient->source);
     g_free(patient);
 }
 
@@ -159,16 +161,30 @@ looked(Patient *patient, HaCheckResult result, char *why)
     }
 }
 
+/* Returns: (transfer full) (nullable): as ha_probe_obstacle() */
+static char *
+find_obstacle(const Patient *patient)
+{
+    if (patient->no_route || patient->http_error) {
+        return NULL;
+    }
+    if (patient->lost_nics != 0) {
+        return g_strdup_printf("net%d has link_down", g_bit_nth_lsf(patient->lost_nics, -1));
+    }
+    char *obstacle = ha_probe_obstacle(patient->vmid, patient->probe);
+    /* A node that has lost its address in the VM's network still has its default route. */
+    if (obstacle == NULL && !patient->port_closed && patient->source != NULL
+        && !ha_probe_is_sent_from(patient->probe, patient->source)) {
+        return g_strdup_printf("this node's route to %s has changed", patient->probe->address);
+    }
+    return obstacle;
+}
+
 static void
 check_path(Patient *patient)
 {
-    g_autofree char *obstacle = NULL;
+    g_autofree char *obstacle = find_obstacle(patient);
 
-    if (!patient->no_route && !patient->http_error) {
-        obstacle = patient->lost_nics != 0 ? g_strdup_printf("net%d has link_down",
-                                                             g_bit_nth_lsf(patient->lost_nics, -1))
-                                           : ha_probe_obstacle(patient->vmid, patient->probe);
-    }
     patient->was_blocked = patient->is_blocked;
     patient->is_blocked = obstacle != NULL;
     if (obstacle != NULL
@@ -359,6 +375,12 @@ on_network_connected(GObject *source, GAsyncResult *result, gpointer data)
             g_error_matches(error, G_IO_ERROR, G_IO_ERROR_CONNECTION_REFUSED);
         question_done(question, network_fault(question->patient, error));
         return;
+    }
+    g_autoptr(GSocketAddress) own =
+        g_socket_connection_get_local_address(question->connection, NULL);
+    if (own != NULL) {
+        g_set_object(&question->patient->source,
+                     g_inet_socket_address_get_address(G_INET_SOCKET_ADDRESS(own)));
     }
     if (probe->type == HA_PROBE_TCP) {
         question_done(question, NULL);

@@ -9,6 +9,7 @@
 #include "guest/port_check.h"
 #include "guest/port_record.h"
 #include "netd/firewall_client.h"
+#include "netdev/interfaces_file.h"
 
 /* Faults with which a port still passes a probe's small packets. */
 #define HARMLESS_FAULTS (GUEST_PORT_SMALL_MTU | GUEST_PORT_NO_RATE)
@@ -55,6 +56,28 @@ ha_probe_has_route(const HaProbe *probe)
 
     for (const AddressList *target = addresses; target != NULL; target = target->ai_next) {
         if (find_source(target, &source)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+ha_probe_is_sent_from(const HaProbe *probe, GInetAddress *own)
+{
+    g_autoptr(AddressList) addresses = resolve(probe);
+    SocketAddress source = { 0 };
+
+    for (const AddressList *target = addresses; target != NULL; target = target->ai_next) {
+        if (!find_source(target, &source)) {
+            continue;
+        }
+        g_autoptr(GInetAddress) found =
+            source.any.sa_family == AF_INET
+                ? g_inet_address_new_from_bytes((const guint8 *)&source.v4.sin_addr,
+                                                G_SOCKET_FAMILY_IPV4)
+                : g_inet_address_new_from_bytes(source.v6.sin6_addr.s6_addr, G_SOCKET_FAMILY_IPV6);
+        if (g_inet_address_equal(found, own)) {
             return true;
         }
     }
@@ -154,8 +177,10 @@ is_dropped_on_output(const AddressList *target, uint16_t port)
 char *
 ha_probe_obstacle(uint32_t vmid, const HaProbe *probe)
 {
+    if (access(INTERFACES_RECORD, F_OK) == 0) {
+        return g_strdup("a change of this node's network is being checked");
+    }
     char *port = find_broken_port(vmid);
-
     if (port != NULL) {
         return port;
     }

@@ -101,6 +101,9 @@ if [ "${2:-}" != short ]; then
     on node2 ip route add 203.0.113.0/24 via 10.77.0.1
     set_probe 203.0.113.5 82
     probe_passes node2 82;                      ok "a probe passes after a detour through a router"
+    on node2 sh -ec 'ip address add 198.51.100.2/24 dev vmbr7; ip route replace 203.0.113.0/24 via 198.51.100.1'
+    is_excused node2 "this node's route to 203.0.113.5 has changed" "a probe that takes a wrong route does not count"
+    on node2 ip route replace 203.0.113.0/24 via 10.77.0.1 && probe_passes node2 82
     keeps_running;                              ok "the VM was never restarted"
 
     on node2 touch /run/hang
