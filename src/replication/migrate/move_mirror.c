@@ -293,7 +293,6 @@ add_mirrors(MoveMirror *mirror, GError **error)
 {
     uint32_t vmid = mirror->run.job->vmid;
 
-    write_out(mirror);
     if (!operation_record(vmid, &(Effect){ EFFECT_FILTER, .subject = MIRROR_MIGRATION }, error)
         || !operation_pause(vmid, error)) {
         return false;
@@ -314,11 +313,20 @@ attach(MoveMirror *mirror, GError **error)
 
     ask.unchanged = g_strcmp0(run->base, run->state.generation) == 0 ? run->state.unchanged : NULL;
     ask.live = true;
+    write_out(mirror);
+    int64_t began_ms = q_clock_mono_ms();
     if (mirror->mirrored->len == 0 || add_mirrors(mirror, error)) {
         mirror->capture = replication_capture(&ask, error);
     }
-    return operation_resume(run->job->vmid, mirror->capture != NULL ? error : NULL)
-           && mirror->capture != NULL;
+    if (!operation_resume(run->job->vmid, mirror->capture != NULL ? error : NULL)
+        || mirror->capture == NULL) {
+        return false;
+    }
+    if (mirror->mirrored->len > 0) {
+        run_sayf(run, "the VM paused for %" G_GINT64_FORMAT " ms while its disks got a mirror",
+                 q_clock_mono_ms() - began_ms);
+    }
+    return true;
 }
 
 static void

@@ -113,6 +113,14 @@ make_points(const ReplicationCapture *capture, GError **error)
 /* ------------------------------------------------------------------ a running guest */
 
 static bool
+hold_disk(uint32_t vmid, const LiveDisk *disk, GError **error)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, error);
+
+    return qmp != NULL && live_hold(qmp, disk, error);
+}
+
+static bool
 hold_all(const ReplicationCapture *capture, GError **error)
 {
     g_autoptr(Qmp) qmp =
@@ -171,6 +179,31 @@ hold(ReplicationCapture *capture, GError **error)
     }
     capture->paused_ms = (running && pauses) || capture->frozen ? q_clock_mono_ms() - since_ms : 0;
     return held;
+}
+
+/* A migration's mirror brings each disk up to date, so they need no common instant. The VM then
+ * pauses for one disk at a time, and only for those with an I/O thread. */
+static bool
+hold_one_by_one(ReplicationCapture *capture, GError **error)
+{
+    uint32_t vmid = capture->ask.vmid;
+
+    capture->time_s = q_clock_wall_s();
+    for (guint i = 0; i < capture->served->len; i++) {
+        const LiveDisk *disk = capture->served->pdata[i];
+        int64_t since_ms = q_clock_mono_ms();
+        bool pauses = disk->thread != NULL;
+        bool held = (!pauses || operation_pause(vmid, error)) && hold_disk(vmid, disk, error);
+
+        if (pauses) {
+            held = operation_resume(vmid, held ? error : NULL) && held;
+            capture->paused_ms = MAX(capture->paused_ms, q_clock_mono_ms() - since_ms);
+        }
+        if (!held) {
+            return false;
+        }
+    }
+    return make_points(capture, error);
 }
 
 /* Old records of this job that lead nowhere only cost memory. */
@@ -309,7 +342,10 @@ capture_running(ReplicationCapture *capture, Qmp **qmp, GError **error)
     }
     if (!capture->ask.live || capture->pointed->len > 0) {
         g_clear_pointer(qmp, qmp_free);
-        *qmp = write_out(capture, error) && (capture->ask.live || hold(capture, error))
+        *qmp = write_out(capture, error)
+                       && (capture->ask.live
+                           || (capture->ask.precedes_mirror ? hold_one_by_one(capture, error)
+                                                            : hold(capture, error)))
                    ? qmp_connect(vmid, MONITOR_MS, error)
                    : NULL;
     }
