@@ -4,7 +4,7 @@
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 [ -d "${1:-}" ] && shift
-cases=${*:-backlog busy killed hung limited replica third}
+cases=${*:-backlog busy slow_switch killed hung limited replica third}
 profile=(--profile steady)
 [ "$cases" != short ] || cases='backlog busy' profile=()
 lab_up 3 "${profile[@]}"
@@ -79,6 +79,16 @@ case_busy() {
     [ "$(on "$here" du -k "$(on "$here" pvesm path "$(volume virtio0)")" | cut -f1)" -lt 32768 ]; ok "the disk is still sparse"
 }
 head_of_disk() { on "$here" sh -c 'head -c 16M "$(pvesm path "$0")" | cksum' "$(volume virtio0)"; }
+
+# QEMU is made to switch over while the rest of the memory needs 20 s, as after a sudden fault of the link.
+case_slow_switch() {
+    slow_link 8mbit && begin --max-downtime 1 && guest qmp migrate-set-parameters '{"downtime-limit": 2000000}' > /dev/null && stays
+    ok "a switchover that exceeds the limit is given up" || log | sed 's/^/# /'
+    fast_link "$here"
+    is "$(log)" "*the VM paused for * ms while its disks got a mirror*" "the log has the pause before the memory"
+    is "$(log)" "*the rest of the memory did not reach node '$there' within 3000 ms*" "and names the limit"
+    is "$(guest qmp query-status)" '*"status": "running"*' "the VM runs again"
+}
 
 case_killed() {
     start_writing && begin && keeps_writing && on "$here" pkill -KILL -f '[t]ask run UPID.*qmigrate' && keeps_writing

@@ -51,6 +51,7 @@ typedef struct {
     bool postcopy;         /* if it does not converge: it may go ahead of its memory (S50) */
     bool insecure;         /* memory is not encrypted, if the target supports that */
     double max_downtime_s; /* up to which the allowed downtime rises */
+    bool has_max_downtime; /* the user has set that, so it also ends a slow switchover */
     int64_t bwlimit_kib_s; /* 0: none */
     GuestPace *pace;       /* how that is divided */
     const char *network;   /* (nullable): CIDR; the stream goes through it */

@@ -250,6 +250,18 @@ report_pause(const Source *source)
     }
 }
 
+/* QEMU does not respond while it sends the rest of the memory, but fails when its stream ends. */
+static void
+limit_switchover(Source *source)
+{
+    int64_t deadline_ms = source->switch_deadline_ms;
+
+    if (deadline_ms != 0 && q_clock_mono_ms() > deadline_ms && !source->is_switch_overdue) {
+        source->is_switch_overdue = true;
+        migrate_hang_up(source);
+    }
+}
+
 /* A signal cannot wake whoever waits for the network in the middle of a copy: a thread does. */
 static gpointer
 watch_interrupt(gpointer data)
@@ -259,6 +271,7 @@ watch_interrupt(gpointer data)
 
     while (!g_atomic_int_get(&watch->over)) {
         report_pause(source);
+        limit_switchover(source);
         if (migrate_interrupted()) {
             g_cancellable_cancel(source->job->cancel);
             if (g_atomic_int_get(&source->ahead)) {

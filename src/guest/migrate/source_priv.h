@@ -38,9 +38,11 @@ typedef struct {
     int64_t asked_ms;       /* when all of it began, not only the stream */
     int64_t memory_bytes_s; /* what QEMU was last allowed */
     int refusals;
-    bool copied;                     /* the disks are on the target as the guest leaves them */
-    bool released;                   /* the VM's writes no longer wait for the target */
-    int ahead;                       /* the task is busy, long before the hand-over (atomic) */
+    bool copied;                        /* the disks are on the target as the guest leaves them */
+    bool released;                      /* the VM's writes no longer wait for the target */
+    int ahead;                          /* the task is busy, long before the hand-over (atomic) */
+    _Atomic int64_t switch_deadline_ms; /* for the rest of the memory; 0: none */
+    _Atomic bool is_switch_overdue;
     _Atomic int64_t paused_since_ms; /* for GuestDowntime; 0: QEMU has responded */
     _Atomic int64_t pause_limit_ms;
     _Atomic bool expects_pause;

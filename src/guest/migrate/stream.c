@@ -190,6 +190,13 @@ judge_convergence(Source *source, Qmp *qmp)
     }
 }
 
+/* QEMU aims at the allowed downtime, and misses it by some. */
+static int64_t
+switch_limit_ms(const Source *source)
+{
+    return MAX(source->convergence.cap_ms + source->convergence.downtime_ms, GUEST_CONFIRM_MS);
+}
+
 /* Nothing goes on for longer than we bear it; a guest that is paused only because the cluster
  * cannot be asked is soon let go. */
 static bool
@@ -200,7 +207,9 @@ is_stalled(const Source *source, int64_t now_ms)
     }
     if (source->view.continued) {
         return source->view.qemu != MIGRATION_QEMU_COMPLETED
-               && now_ms - source->continued_ms > SWITCH_MS + 2 * source->convergence.downtime_ms;
+               && (source->is_switch_overdue
+                   || now_ms - source->continued_ms
+                          > SWITCH_MS + 2 * source->convergence.downtime_ms);
     }
     return (source->view.qemu == MIGRATION_QEMU_ACTIVE && now_ms - source->moved_ms > STALL_MS)
            || (source->view.qemu == MIGRATION_QEMU_PRE_SWITCHOVER
@@ -209,10 +218,23 @@ is_stalled(const Source *source, int64_t now_ms)
 }
 
 static void
+explain_overdue(Source *source)
+{
+    if (source->is_switch_overdue) {
+        migrate_give_reason(
+            source,
+            "the rest of the memory did not reach node '%s' within %" G_GINT64_FORMAT
+            " ms of downtime; check the network, or raise --max-downtime",
+            source->job->target, switch_limit_ms(source));
+    }
+}
+
+static void
 judge_stall(Source *source, int64_t now_ms)
 {
     source->view.stalled = is_stalled(source, now_ms);
     if (source->view.stalled) {
+        explain_overdue(source);
         migrate_give_reason(source, "no progress for %d s: is the network to node '%s' cut?",
                             STALL_MS / 1000, source->job->target);
     }
@@ -240,6 +262,7 @@ explain_failure(Source *source)
         source->channels > 0 && source->socket != NULL ? channels_failure(source->socket) : NULL;
     const char *cause = relayed != NULL ? relayed : source->progress.error;
 
+    explain_overdue(source);
     if (cause != NULL) {
         migrate_give_reason(source, "the stream to node '%s' has failed: %s", source->job->target,
                             cause);
@@ -256,6 +279,9 @@ look_at_qemu(Source *source, Qmp *qmp)
             migration_progress_clear(&source->progress);
             source->progress = progress;
             source->view.qemu = progress.qemu;
+            if (progress.qemu == MIGRATION_QEMU_COMPLETED) {
+                source->switch_deadline_ms = 0;
+            }
             if (progress.qemu == MIGRATION_QEMU_FAILED) {
                 explain_failure(source);
             }
@@ -319,6 +345,9 @@ send_continue(Source *source, Qmp *qmp)
 {
     source->view.continued = true; /* also if no answer comes: it may have been heard */
     source->continued_ms = q_clock_mono_ms();
+    if (source->job->has_max_downtime && !source->view.early) {
+        source->switch_deadline_ms = source->continued_ms + switch_limit_ms(source);
+    }
     if (!migrate_continue(qmp, NULL)) {
         g_usleep(EVENT_MS * 1000);
     }

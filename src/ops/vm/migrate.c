@@ -90,6 +90,14 @@ default_network(CfsClient *cfs, const char *target)
     return configured != NULL ? configured : stream_detour_network(cfs, target);
 }
 
+static bool
+has_cluster_max_downtime(CfsClient *cfs)
+{
+    g_autofree char *given = datacenter_get(cfs, "migration_max_downtime");
+
+    return given != NULL;
+}
+
 /* QEMU checks certificates by the system clock of its node. */
 static void
 blame_clock(CfsClient *cfs, const char *node, GError **error)
@@ -132,6 +140,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
                                           : datacenter_is_insecure(guest->cfs, "migration"),
         .max_downtime_s = options->max_downtime_s > 0 ? options->max_downtime_s
                                                       : datacenter_max_downtime_s(guest->cfs),
+        .has_max_downtime = options->max_downtime_s > 0 || has_cluster_max_downtime(guest->cfs),
         .bwlimit_kib_s = kib_s,
         .pace = &pace,
         .network = network != NULL ? network : fallback,
