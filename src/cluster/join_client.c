@@ -1,5 +1,6 @@
 #include "cluster/join_client.h"
 #include <string.h>
+#include "base/error_json.h"
 #include "cluster/pinned_tls.h"
 #include "sys/http_response.h"
 #include "sys/version.h"
@@ -120,6 +121,7 @@ set_refusal(GError **error, int status, JsonObject *answer, const char *phrase)
         g_strdup(answer != NULL && !blames ? q_json_string(answer, "message", phrase) : phrase);
 
     q_set_error(error, code_of(status), "%s", g_strstrip(message));
+    q_error_read_reasons(error, answer);
     if (!blames)
         return;
     g_autoptr(GList) names = g_list_sort(json_object_get_members(errors), (GCompareFunc)strcmp);
@@ -145,7 +147,8 @@ join_client_call(JoinClient *client, const char *verb, const char *path, JsonObj
         return NULL;
     if (!g_output_stream_write_all(g_io_stream_get_output_stream(tls), request, strlen(request),
                                    NULL, NULL, &why)) {
-        q_set_error(error, Q_ERROR_UNKNOWN, "sending to '%s': %s", client->host, why->message);
+        q_wrap_error(error, why, Q_ERROR_UNKNOWN, "sending to '%s': %s", client->host,
+                     why->message);
         return NULL;
     }
     g_autoptr(HttpResponse) response =
@@ -153,7 +156,7 @@ join_client_call(JoinClient *client, const char *verb, const char *path, JsonObj
     if (response == NULL) {
         if (why->domain != Q_ERROR)
             g_prefix_error(&why, "no answer from '%s': ", client->host);
-        q_set_error(error, Q_ERROR_UNKNOWN, "%s", why->message);
+        q_wrap_error(error, why, Q_ERROR_UNKNOWN, "%s", why->message);
         return NULL;
     }
     gsize length = 0;

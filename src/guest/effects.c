@@ -103,9 +103,9 @@ thaw(const Undo *undo, GError **error)
         return true;
     }
     return thawed != NULL
-           || q_set_error(error, Q_ERROR_UNREACHABLE,
-                          "the file systems are thawed when the agent responds again: %s",
-                          cause->message);
+           || q_wrap_error(error, cause, Q_ERROR_UNREACHABLE,
+                           "the file systems are thawed when the agent responds again: %s",
+                           cause->message);
 }
 
 /* A QEMU that has never run is killed, unless it has the only copy of the VM's memory. */
@@ -244,8 +244,9 @@ delete_volume(const Undo *undo, GError **error)
         guest_say(call, "WARN: could not remove disk '%s': %s", volume, cause->message);
         return true;
     }
-    return q_set_error(error, Q_ERROR_IO, "cannot delete '%s' yet, retrying every minute: %s",
-                       undo->effect->volume, cause->message);
+    return q_wrap_error(error, cause, Q_ERROR_IO,
+                        "cannot delete '%s' yet, retrying every minute: %s", undo->effect->volume,
+                        cause->message);
 }
 
 static bool

@@ -54,8 +54,8 @@ poll_task(Ops *ops, const char *node, const char *upid, const OpsTaskWait *how, 
             return NULL;
         }
         if (!q_wait_pause(&wait, NULL)) {
-            q_set_error(error, Q_ERROR_UNKNOWN, "the result of task %s is unknown: %s", upid,
-                        cause != NULL ? cause->message : "timed out");
+            q_wrap_error(error, cause, Q_ERROR_UNKNOWN, "the result of task %s is unknown: %s",
+                         upid, cause != NULL ? cause->message : "timed out");
             return NULL;
         }
     }

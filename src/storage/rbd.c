@@ -38,7 +38,7 @@ local_conf(const char *id, const char *text)
 
     /* After a failure, rbd() reports that the file is missing. */
     if (g_strcmp0(present, text) != 0 && q_file_make_dir(CONF_DIR, 0700, NULL)) {
-        q_file_write_atomic(path, text, strlen(text), 0600, NULL);
+        Q_BEST_EFFORT(q_file_write_atomic(path, text, strlen(text), 0600, NULL));
     }
     return path;
 }
@@ -260,8 +260,8 @@ read_names(const QSection *section, GError **error)
 static bool
 is_missing_image(const GError *error)
 {
-    return strstr(error->message, "error opening image") != NULL
-           && strstr(error->message, ": (2) ") != NULL;
+    return strstr(q_error_quote(error), "error opening image") != NULL
+           && strstr(q_error_quote(error), ": (2) ") != NULL;
 }
 
 /* @volume: (out): NULL if there is no such image */

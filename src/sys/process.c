@@ -60,8 +60,9 @@ spawn(const char *const *argv, const QRunOptions *options, bool want_out, bool w
             in_fd, out_fd, -1, NULL, NULL, 0, pid, with_input && in_fd < 0 ? &fds[0] : NULL,
             want_out && out_fd < 0 ? &fds[1] : NULL, want_err ? &fds[2] : NULL, &cause)) {
         bool missing = g_error_matches(cause, G_SPAWN_ERROR, G_SPAWN_ERROR_NOENT);
-        return q_set_error(error, missing ? Q_ERROR_NOT_FOUND : Q_ERROR_IO, "cannot run '%s': %s",
-                           argv[0], missing ? "it is not installed" : cause->message);
+        return q_wrap_error(error, cause, missing ? Q_ERROR_NOT_FOUND : Q_ERROR_IO,
+                            "cannot run '%s': %s", argv[0],
+                            missing ? "it is not installed" : cause->message);
     }
     return true;
 }
@@ -274,8 +275,9 @@ q_run_ok(const char *const *argv, const QRunOptions *options, char **out, GError
         }
         char *last = g_strrstr(g_strchomp(err), "\n");
         const char *why = last != NULL ? last + 1 : err;
-        return q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d%s%s", argv[0], status,
-                           *why != '\0' ? ": " : "", why);
+        q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d%s%s", argv[0], status,
+                    *why != '\0' ? ": " : "", why);
+        return q_error_set_quote(error, why);
     }
     if (out != NULL) {
         *out = g_steal_pointer(&text);

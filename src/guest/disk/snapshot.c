@@ -234,7 +234,7 @@ remove_one(const Work *work, const GuestImage *image, GError **error)
         return true;
     }
     /* What is not there is removed. */
-    return strstr(failed->message, "does not exist") != NULL
+    return strstr(q_error_quote(failed), "does not exist") != NULL
            || (g_propagate_error(error, g_steal_pointer(&failed)), false);
 }
 
@@ -559,7 +559,7 @@ guest_snapshot_unlock(const GuestCall *call)
     if (file != NULL && guest_get(guest_config_main(file->config), "lock") != NULL
         && guest_snapshot_partial(file->config) != NULL && guest_import_check(call->cfs, NULL)) {
         guest_set(guest_config_main(file->config), "lock", NULL);
-        guest_file_write(call->cfs, file, NULL);
+        Q_BEST_EFFORT(guest_file_write(call->cfs, file, NULL));
     }
 }
 
@@ -687,10 +687,10 @@ roll_back(Work *work, GError **error)
         set_lock(call, NULL, NULL);
         return q_propagate_error(error, &failed);
     }
-    return q_set_error(error, Q_ERROR_IO,
-                       "%s; the disks may be inconsistent or partly rolled back: the VM stays "
-                       "locked until a rollback succeeds",
-                       failed->message);
+    return q_wrap_error(error, failed, Q_ERROR_IO,
+                        "%s; the disks may be inconsistent or partly rolled back: the VM stays "
+                        "locked until a rollback succeeds",
+                        failed->message);
 }
 
 bool

@@ -8,7 +8,7 @@
  */
 
 /** operation_store: commits the entry. Do not cause @effect after a failure. */
-bool operation_store(const GuestCall *call, const Effect *effect, GError **error);
+bool operation_store(const GuestCall *call, const Effect *effect, GError **error) Q_MUST_CHECK;
 
 /** operation_alloc: storage_alloc() of a volume that is deleted unless the configuration comes to
  *  name it. @name: (nullable): the next free one. Returns: (transfer full): the volume ID */

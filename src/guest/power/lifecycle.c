@@ -171,7 +171,8 @@ end_process(const GuestCall *call, const GuestProcess *process, int timeout_s)
         g_autofree char *status = qmp_status(qmp, STATUS_MS, NULL);
 
         /* This waits for no lock, and a stop goes on without the entry. */
-        operation_record(call->vmid, &(Effect){ EFFECT_PAUSED, .subject = status }, NULL);
+        Q_BEST_EFFORT(
+            operation_record(call->vmid, &(Effect){ EFFECT_PAUSED, .subject = status }, NULL));
         guest_changes_keep(qmp, call->vmid, process, timeout_s * 1000);
     }
     if (qmp != NULL && qmp_do(qmp, "quit", NULL, QUIT_MS, &error)
@@ -362,8 +363,8 @@ shut_down(const GuestCall *call, bool force_stop, GError **error)
 
         if (!guest_power_off(call, file, timeout_s, &failed)) {
             if (!force_stop) {
-                return q_set_error(error, Q_ERROR_TIMEOUT, "VM quit/powerdown failed - %s",
-                                   failed->message);
+                return q_wrap_error(error, failed, Q_ERROR_TIMEOUT, "VM quit/powerdown failed - %s",
+                                    failed->message);
             }
             guest_say(call, "VM quit/powerdown failed - terminating now");
         }

@@ -432,7 +432,7 @@ shutdown_start_run(Ops *ops, GError **error)
     shutdown_reporter_close(&start.reporter);
     unlink(SHUTDOWN_STARTING_FILE);
     if (done) {
-        q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL);
+        Q_BEST_EFFORT(q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL));
     }
     return true;
 }

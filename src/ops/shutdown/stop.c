@@ -384,7 +384,8 @@ power_off(Ops *ops, const ShutdownRequest *request, GError **error)
     if (q_service_has_systemd()) {
         force_power_off_at(ops, request->deadline_ms);
     }
-    q_file_write_atomic(SHUTDOWN_OFF_FILE, "", 0, 0600, NULL); /* else some steps are repeated */
+    Q_BEST_EFFORT(q_file_write_atomic(SHUTDOWN_OFF_FILE, "", 0, 0600,
+                                      NULL)); /* else some steps are repeated */
     if (!q_machine_end(false, error)) {
         unlink(SHUTDOWN_OFF_FILE); /* quorate-schedd retries */
         return false;

@@ -155,7 +155,8 @@ await(Task *task, Check check, int64_t extra_s, bool (*ends)(gpointer task), GEr
             return false;
         }
         if (ends(task)) {
-            return q_set_error(error, Q_ERROR_BUSY, "cancelled while waiting: %s", why->message);
+            return q_wrap_error(error, why, Q_ERROR_BUSY, "cancelled while waiting: %s",
+                                why->message);
         }
         g_autofree char *line = g_strconcat("waiting: ", why->message, NULL);
         if (!wait.expired && now_ms >= report_at_ms && g_strcmp0(line, reported) != 0) {
@@ -167,8 +168,8 @@ await(Task *task, Check check, int64_t extra_s, bool (*ends)(gpointer task), GEr
             report_at_ms = now_ms + REPORT_MS;
         }
         if (!q_wait_pause(&wait, NULL)) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "not healthy after %" PRId64 " s: %s",
-                               limit_s, why->message);
+            return q_wrap_error(error, why, Q_ERROR_TIMEOUT, "not healthy after %" PRId64 " s: %s",
+                                limit_s, why->message);
         }
         g_clear_pointer(&task->ops->cfs, cfs_client_free); /* cfsd may have restarted */
     }

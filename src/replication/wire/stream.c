@@ -2,6 +2,7 @@
 #include <gio/gunixinputstream.h>
 #include <poll.h>
 #include <string.h>
+#include "base/error_json.h"
 #include "cluster/peer_stream.h"
 #include "sys/clock.h"
 
@@ -268,8 +269,8 @@ replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t volum
         || (payload != NULL && length > joined
             && !g_output_stream_write_all(stream->output, payload, length, NULL, stream->cancel,
                                           &cause))) {
-        q_set_error(error, code_of(cause), "the other node has closed the connection: %s",
-                    cause->message);
+        q_wrap_error(error, cause, code_of(cause), "the other node has closed the connection: %s",
+                     cause->message);
         bool of_source =
             kind < REPLICATION_OK || kind == REPLICATION_SNAPSHOT || kind == REPLICATION_TWIN;
         if (of_source && error != NULL && code_of(cause) != Q_ERROR_TIMEOUT) {
@@ -320,8 +321,9 @@ read_all(ReplicationStream *stream, void *buffer, gsize length, GError **error)
         && got == length) {
         return true;
     }
-    return q_set_error(error, code_of(cause), "the stream from the other node has ended%s%s",
-                       cause != NULL ? ": " : "", cause != NULL ? cause->message : "");
+    return q_wrap_error(error, cause, code_of(cause),
+                        "the stream from the other node has ended%s%s", cause != NULL ? ": " : "",
+                        cause != NULL ? cause->message : "");
 }
 
 static bool
@@ -374,9 +376,8 @@ take_complaint(ReplicationStream *stream, const ReplicationMessage *message, GEr
     g_autoptr(JsonObject) object = replication_payload_json(message, NULL);
 
     stream->asks_repeat = object != NULL && q_json_bool(object, "repeat", false);
-    return q_set_error(
-        error, object != NULL ? q_error_code_parse(q_json_string(object, "code", "")) : Q_ERROR_IO,
-        "%s", object != NULL ? q_json_string(object, "message", "it failed") : "it failed");
+    return object != NULL ? q_error_from_json(error, object, "it failed")
+                          : q_set_error(error, Q_ERROR_IO, "it failed");
 }
 
 bool

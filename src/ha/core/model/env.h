@@ -111,6 +111,7 @@ typedef struct {
     bool follows_uplink;      /* network-loss: it migrates from such a node */
     bool leaves_lost_storage; /* storage-loss; the core sees its effect in `leaves` */
     bool is_unplugged;        /* all its NICs have link_down; only for health probes */
+    uint32_t down_nics;       /* bit N: netN has link_down; likewise */
     bool stays_off;           /* on-poweroff: it is not restarted after its guest has powered off */
     HaDisks disks;
     char *left_to_hook; /* what its node lacks, but its pre-start hook may create; or NULL */
