@@ -160,7 +160,7 @@ typedef struct {
     /* Instead of .columns, if they come from another table. api_method_columns() returns either. */
     const ApiColumn *(*get_columns)(void);
 
-    /* Who may (interfaces.md 6 of the design): perm(PATH, P, …) all of, any(PATH, P, …), all,
+    /* Who may: perm(PATH, P, …) all of, any(PATH, P, …), all,
      * world, root, self(userid), realm(userid), group(P, …), modify(PATH), and(…), or(…); {x} in
      * PATH is a parameter, x?perm(…) asks only if x is given; a trailing +: run checks more. */
     const char *access;

@@ -2,7 +2,7 @@
 #include "cfs/core/replica_priv.h"
 
 /*
- * The folders below priv/lock (cfs.md 6): advice, not promises (S25). How old a lock is, each node
+ * The folders below priv/lock: advice, not promises (S25). How old a lock is, each node
  * knows by its own clock; the lowest id of the view judges when somebody asks, and removes it by
  * an ordinary update, on condition that it is still the same one.
  */

@@ -49,7 +49,7 @@
 #define WITNESS_LOOK_MS 30000 /* how often it is told of an epoch, and */
 #define WITNESS_TELL_MS 10000 /* of one that exists by its word */
 #define DISK_AGAIN_MS 1000    /* S16: next try to write a new database */
-#define UNLOCK_AGE_MS 120000  /* cfs.md 6 */
+#define UNLOCK_AGE_MS 120000  /* safety.md S25 */
 #define UNLOCK_ASK_MS 1000
 #define FETCH_SLICE (192 * 1024)      /* bulk bytes in flight to one node (S15: 256 KiB) */
 #define STREAM_MAX (64 * 1024 * 1024) /* what a learner holds back while it fetches */

@@ -110,6 +110,6 @@ typedef struct {
     int64_t sent_ms;       /* of a renewal heard: as the holder gave it */
 } UpdateResult;
 
-int update_code_errno(UpdateCode code); /* as at the mount (interfaces.md 3, cfs.md 4) */
+int update_code_errno(UpdateCode code); /* as at the mount */
 QError update_code_error(UpdateCode code);
 const char *update_code_text(UpdateCode code); /* "no such file or folder" */

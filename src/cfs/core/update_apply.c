@@ -2,7 +2,7 @@
 #include "cfs/core/diff.h"
 #include "cfs/core/state.h"
 
-/* Changes of the tree: what is allowed, and with which errno not (cfs.md 4 to 6). */
+/* Changes of the tree: what is allowed, and with which errno not. */
 
 typedef struct {
     const TreeEntry *parent;
@@ -304,7 +304,7 @@ apply_rename(Edit *edit, const UpdateChange *change, const UpdateEnvelope *envel
     return UPDATE_DONE;
 }
 
-/* A lock (cfs.md 6) is refreshed by its maker only; 0 asks for it to go, which is decided
+/* A lock is refreshed by its maker only; 0 asks for it to go, which is decided
  * elsewhere. */
 static UpdateCode
 apply_mtime(Edit *edit, const UpdateChange *change, const UpdateEnvelope *envelope, uint32_t writer)

@@ -96,7 +96,7 @@ renew_all_known(CfsMount *mount)
 
 /* ------------------------------------------------------------------ attributes */
 
-/* Nobody stores modes: where an entry stands decides (cfs.md of the specification, section 3). */
+/* Nobody stores modes: where an entry stands decides. */
 static bool
 is_private(const CfsMount *mount, const TreeEntry *entry)
 {

@@ -2,7 +2,7 @@
 #include "sim/cfs/world.h"
 
 /*
- * The invariants of safety.md section 5 that concern the filesystem and its leases (3 to 18, 26,
+ * The invariants of safety.md that concern the filesystem and its leases (3 to 18, 26,
  * 27, 30), judged from outside: from what disks hold, what readers see, what callers were told.
  */
 void sim_check_new(SimWorld *world);

@@ -3,7 +3,7 @@
 #include <string.h>
 
 /*
- * The invariants of safety.md section 5 that HA answers for, looked at from outside: from what the
+ * The invariants of safety.md that HA answers for, looked at from outside: from what the
  * simulated processes, devices and committed records really are, never from what a manager thinks.
  */
 

@@ -4,7 +4,7 @@
 #include "ha/core/rules/motion.h"
 #include <string.h>
 
-/* The queue of commands (ha.md 10). */
+/* The queue of commands (docs/internals/ha.md). */
 
 static void
 set_command(HaService *service, const char *action, const char *node, int timeout_s)

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "ha/core/crm/crm_invariants.h"
 
-/* The states of the cluster manager (ha.md 4), and how a round is committed. */
+/* The states of the cluster manager (docs/internals/ha.md), and how a round is committed. */
 
 static const char *const state_names[] = { "wait_for_quorum", "slave", "master",
                                            "lost_manager_lock" };

@@ -3,7 +3,7 @@
 
 /*
  * The cluster resource manager: one per node, one of them is master by lease. Decides; carries out
- * nothing (ha.md 4 to 11).
+ * nothing (docs/internals/ha.md).
  */
 typedef struct Crm Crm;
 

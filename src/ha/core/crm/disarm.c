@@ -3,9 +3,9 @@
 #include "ha/core/model/shutdown_mode.h"
 
 /*
- * HA switched off for a while, watchdogs too (ha.md 14). What is under way is brought to its end
- * first. Until then the record says "deferred", and the local managers work on as ever: a move that
- * was interrupted is taken up again, and what has arrived is started.
+ * HA switched off for a while, watchdogs too (docs/internals/ha.md). What is under way is brought
+ * to its end first. Until then the record says "deferred", and the local managers work on as ever:
+ * a move that was interrupted is taken up again, and what has arrived is started.
  */
 
 static bool

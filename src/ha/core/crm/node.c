@@ -2,7 +2,7 @@
 #include "base/sorted.h"
 #include <string.h>
 
-/* What the master thinks of the nodes (ha.md 6), and when one counts as lost. */
+/* What the master thinks of the nodes (docs/internals/ha.md), and when one counts as lost. */
 
 /* How long its lease has not been renewed; -1: not known. A lost master is noticed late. */
 static int

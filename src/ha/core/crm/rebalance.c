@@ -2,7 +2,7 @@
 #include "ha/core/crm/crm_priv.h"
 #include "ha/core/placement/planned_move_priv.h"
 
-/* Automatic rebalancing: one motion at a time, when the imbalance lasts (ha.md 11.5). */
+/* Automatic rebalancing: one motion at a time, when the imbalance lasts (docs/internals/ha.md). */
 
 typedef struct {
     const char *leader;

@@ -1,7 +1,7 @@
 #include "ha/core/crm/crm_priv.h"
 #include <string.h>
 
-/* One round of the master (ha.md 5.2): a snapshot in, one commit and its events out. */
+/* One round of the master (docs/internals/ha.md): a snapshot in, one commit and its events out. */
 
 /* Step 4: services that are configured and not managed, and the other way round. */
 static void

@@ -7,7 +7,7 @@
 #include "ha/core/placement/view.h"
 #include <string.h>
 
-/* The states of a service on the master's side (ha.md 7). */
+/* The states of a service on the master's side (docs/internals/ha.md). */
 
 /* clang-format off */
 static const HaServiceMove moves[] = {

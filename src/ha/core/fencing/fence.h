@@ -1,7 +1,8 @@
 #pragma once
 #include "base/json.h"
 
-/* ha/fence.cfg: devices, and which outlet of which device a node hangs on (ha.md 16). */
+/* ha/fence.cfg: devices, and which outlet of which device a node hangs on (docs/guide/fencing.md).
+ */
 typedef struct HaFenceConfig HaFenceConfig;
 
 typedef struct {

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "ha/core/lrm/lrm_invariants.h"
 
-/* The states of the local manager (ha.md 12), and what each of them does. */
+/* The states of the local manager (docs/internals/ha.md), and what each of them does. */
 
 static const char *const state_names[] = { "wait_for_agent_lock", "active", "lost_agent_lock",
                                            "maintenance" };
@@ -316,7 +316,7 @@ needs_lease(Lrm *lrm, HaEnv *env, const HaWorld *world)
            && !ha_status_awaits_fencing(lrm->view, env->node);
 }
 
-/* ------------------------------------------------------------------ transitions (12.2) */
+/* ------------------------------------------------------------------ transitions */
 
 /* What has begun is brought to its end; what waits is dropped: the master has frozen it. */
 static bool
@@ -405,7 +405,7 @@ transition(Lrm *lrm, HaEnv *env, const HaWorld *world)
     }
 }
 
-/* ------------------------------------------------------------------ work (12.3) */
+/* ------------------------------------------------------------------ work */
 
 /* While it restarts, the master freezes its services; not so once HA is being disarmed, when it
  * does nothing for them any more. */
@@ -677,7 +677,7 @@ lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
     lrm_step(lrm, env);
 }
 
-/* ------------------------------------------------------------------ shutdown (12.6) */
+/* ------------------------------------------------------------------ shutdown */
 
 static void
 plan_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world)

@@ -1,7 +1,7 @@
 #include "ha/core/lrm/lrm_priv.h"
 #include <string.h>
 
-/* What is done with services (ha.md 12.4, 12.5). */
+/* What is done with services (docs/internals/ha.md). */
 
 void
 worker_free(gpointer data)

@@ -1,8 +1,7 @@
 #pragma once
 #include "ha/core/model/lrm_waits.h"
 
-/* The documents of the managers: manager_status and nodes/NODE/lrm_status (interfaces.md, ha.md
- * 16). */
+/* The documents of the managers: manager_status and nodes/NODE/lrm_status (docs/guide/files.md). */
 
 #define HA_MANAGER_LEASE "ha_manager_lock"
 char *ha_agent_lease(const char *node); /* (transfer full) "ha_agent_NODE_lock" */
@@ -131,7 +130,7 @@ HaService *ha_service_from_json(const char *sid, JsonObject *object, GError **er
 typedef struct {
     char *sid;
     HaState state; /* the command that it answers */
-    int rc;        /* ha.md 1: result codes */
+    int rc;        /* result codes */
     char *why;     /* it failed, or NULL */
     GArray *ends;  /* int64_t, wall clock: it runs, and ended lately (ends.h); NULL: never */
 } HaResult;

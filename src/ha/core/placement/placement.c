@@ -3,7 +3,7 @@
 #include "ha/core/fencing/unkillable.h"
 #include <string.h>
 
-/* Where one service goes (ha.md 8), and the tables that this needs in a round (9.4, 9.5, 11.1). */
+/* Where one service goes (docs/internals/ha.md), and the tables that this needs in a round. */
 
 static bool
 contains(GPtrArray *names, const char *name)

@@ -2,7 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Legacy groups: they act as node rules, and are converted into such once all nodes can (ha.md 15).
+/* Legacy groups: they act as node rules, and are converted into such once all nodes can
+ * (docs/internals/ha.md).
  */
 
 #define MINIMUM_VERSION "9.0.0~16"

@@ -2,8 +2,9 @@
 #include "ha/core/model/env.h"
 
 /*
- * Which service loads which node, and what one more would do to it (ha.md 11). Three modes: basic
- * counts services; static adds up what guests may use; dynamic takes what nodes do use.
+ * Which service loads which node, and what one more would do to it (docs/internals/ha.md). Three
+ * modes: basic counts services; static adds up what guests may use; dynamic takes what nodes do
+ * use.
  */
 typedef enum { HA_USAGE_BASIC, HA_USAGE_STATIC, HA_USAGE_DYNAMIC } HaUsageMode;
 typedef struct HaUsage HaUsage;

@@ -3,8 +3,8 @@
 #include "ha/core/rules/rules.h"
 
 /*
- * Whom a move by hand concerns (ha.md 10): the master asks before it carries one out, and who asks
- * for it is told at once.
+ * Whom a move by hand concerns (docs/internals/ha.md): the master asks before it carries one out,
+ * and who asks for it is told at once.
  */
 
 /** ha_motion_blockers: (transfer container) (element-type utf8): services that @sid must be apart

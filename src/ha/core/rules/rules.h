@@ -2,7 +2,8 @@
 #include "base/error.h"
 #include "base/section_config.h"
 
-/* Node and resource affinity: rules.cfg read, checked, pruned, transformed and compiled (ha.md 9).
+/* Node and resource affinity: rules.cfg read, checked, pruned, transformed and compiled
+ * (docs/internals/ha.md).
  */
 
 typedef enum { HA_RULE_NODE, HA_RULE_RESOURCE } HaRuleType;

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "bench.h"
 
-/* Errno of every change (cfs.md 4 to 6), decided in order: one table, one replica. */
+/* Errno of every change, decided in order: one table, one replica. */
 
 typedef enum { MKDIR, CREATE, EXCL, WRITE, REMOVE, RENAME, RENAME_NEW, MTIME, PATCH } What;
 

@@ -1,7 +1,7 @@
 #include "ha/core/crm/crm_priv.h"
 
 /*
- * ha.md 21: basic placement with the non-strict rule "vm:111 on node1", on a table from which nodes
+ * Basic placement with the non-strict rule "vm:111 on node1", on a table from which nodes
  * come and go; each call moves the service.
  */
 typedef struct {

@@ -15,7 +15,7 @@ three_nodes(void)
     return list;
 }
 
-/* ha.md 11.4: a single loaded node of three gives 1.41; none, and equal ones, 0. */
+/* A single loaded node of three gives 1.41; none, and equal ones, 0. */
 static void
 test_imbalance(void)
 {
