@@ -237,7 +237,8 @@ bool api_check_digest(const char *given, const char *actual, GError **error);
 /** api_log: a line for the user: the task's log, or standard error of a command (standard output if
  *  its row talks); else dropped. */
 void api_log(ApiCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);
-void api_say(const char *line, gpointer call); /* the same as a callback (guest/power/lifecycle.h) */
+void api_say(const char *line,
+             gpointer call); /* the same as a callback (guest/power/lifecycle.h) */
 
 /** api_warn: as api_log() with "WARN: " before; a task with warnings ends "WARNINGS: N". */
 void api_warn(ApiCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);

@@ -181,8 +181,7 @@ keep_found(Replica *replica, StorageSet *set)
 {
     bool exists = false;
 
-    for (guint i = 0; i < replica->now.volumes->len && !exists;
-         i++) {
+    for (guint i = 0; i < replica->now.volumes->len && !exists; i++) {
         if (!replica_find(set, replica->now.volumes->pdata[i], &exists, NULL)) {
             exists = true;
         }
