@@ -1,6 +1,7 @@
 #include "ha/health.h"
 #include <gio/gio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include "base/flow.h"
 #include "guest/device/agent.h"
 #include "guest/operation/operation.h"

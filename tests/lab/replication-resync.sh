@@ -116,6 +116,8 @@ ok "a scheduled job to a third node"
 cheap "a live migration to the target" node2 'qm migrate 100 node2 --online'
 is "$said" "*the replica is in sync, so nothing needs to be sent*" "stays in sync until the switchover"
 echo "# $(grep downtime <<< "$said")"
+guest_runs_on 100 node2; ok "the VM runs there" || {
+    on node2 sh -c 'tail -n 20 /var/log/pve/tasks/*/*:qmincoming:100:* /run/qemu-server/100.log' | sed 's/^/# /'; exit; }
 was_protected node2
 is "$(job_log node2)" "*incremental sync*" "the way back needs no comparison"
 io node2 'write -q -P 92 5M 1M'
