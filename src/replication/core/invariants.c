@@ -51,12 +51,13 @@ const char *
 replica_record_broken_invariant(const Replica *replica)
 {
     bool is_receiving = replica->state == REPLICA_RECEIVE || replica->state == REPLICA_APPLY;
-    bool is_complete = replica->state == REPLICA_IDLE || replica->state == REPLICA_PROMOTED;
+    bool has_next = replica->next.seq > 0 || replica->next.volumes->len > 0;
+    bool has_now = replica->now.seq > 0 || replica->now.id != NULL || replica->now.volumes->len > 0;
 
-    if (is_receiving != (replica->next.volumes != NULL)) {
+    if (has_next && !is_receiving) {
         return "the next generation does not match the state";
     }
-    if ((is_complete || replica->now.seq > 0) && replica->now.volumes == NULL) {
+    if (replica->state == REPLICA_IDLE && !has_now) {
         return "the complete generation is missing";
     }
     if (replica->state == REPLICA_EMPTY && replica->now.seq > 0) {

@@ -59,8 +59,11 @@ test_record(void)
         const char *text, *broken;
     } cases[] = {
         { "{'state':'idle'," NOW ",'partial':{'volumes':['b']}}", NULL },
-        { "{'state':'receive'}", "the next generation does not match the state" },
-        { "{'state':'idle'," NOW ",'next':{}}", "the next generation does not match the state" },
+        { "{'state':'receive'}", NULL }, /* of a VM without local disks */
+        { "{'state':'empty','next':{'volumes':['b']}}",
+          "the next generation does not match the state" },
+        { "{'state':'idle'," NOW ",'next':{'seq':2}}",
+          "the next generation does not match the state" },
         { "{'state':'idle'}", "the complete generation is missing" },
         { "{'state':'empty'," NOW "}", "an empty replica has a complete generation" },
         { "{'state':'idle'," NOW ",'partial':{'volumes':['a']}}",
