@@ -318,10 +318,41 @@ static const ApiParam create_params[] = {
     { 0 },
 };
 
+/* HA may have started the VM with a safe cache mode, which its configuration does not show. This
+ * removes the option from each drive of @section that QEMU has opened with O_DIRECT. */
+static void
+omit_overridden_caches(ApiCall *call, const char *node, uint32_t vmid, GuestSection *section)
+{
+    Ops *ops = api_ops(call);
+    g_autofree char *path = g_strdup_printf("/nodes/%s/qemu/%u/monitor", node, vmid);
+    g_autoptr(JsonObject) parameters = q_json_with_string("command", "info block");
+    g_autoptr(JsonNode) response =
+        ops->host->call_node(ops->data, node, "POST", path, parameters, NULL);
+    const char *text =
+        response != NULL && JSON_NODE_HOLDS_VALUE(response) ? json_node_get_string(response) : NULL;
+    g_autoptr(GRegex) direct =
+        g_regex_new("^drive-(\\w+):.*\n(?: .*\n)*? +Cache mode: +\\w+, direct\r?$",
+                    G_REGEX_MULTILINE | G_REGEX_RAW, G_REGEX_MATCH_NEWLINE_LF, NULL);
+    g_autoptr(GRegex) option = g_regex_new(",cache=\\w+", G_REGEX_RAW, 0, NULL);
+    g_autoptr(GMatchInfo) match = NULL;
+
+    for (g_regex_match(direct, text != NULL ? text : "", 0, &match); g_match_info_matches(match);
+         g_match_info_next(match, NULL)) {
+        g_autofree char *key = g_match_info_fetch(match, 1);
+        const char *drive = guest_get(section, key);
+
+        if (drive != NULL) {
+            g_autofree char *plain = g_regex_replace_literal(option, drive, -1, 0, "", 0, NULL);
+
+            guest_set(section, key, plain);
+        }
+    }
+}
+
 /* A guest that runs already is only guarded later, as it is: what writes through a page cache to a
  * shared disk must not come so far (S30). */
 static bool
-disks_fit(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
+disks_fit(ApiCall *call, CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
 {
     g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, error);
     g_autoptr(StorageSet) storages = file != NULL ? storage_set_read(cfs, error) : NULL;
@@ -330,8 +361,28 @@ disks_fit(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
     if (storages == NULL) {
         return false;
     }
-    return guest_disks_fit_ha(cfs, storages, vmid, guest_config_main(file->config), &cause)
+    GuestSection *section = guest_config_main(file->config);
+    if (guest_disks_fit_ha(cfs, storages, vmid, section, NULL)) {
+        return true;
+    }
+    omit_overridden_caches(call, node, vmid, section);
+    return guest_disks_fit_ha(cfs, storages, vmid, section, &cause)
            || api_blame(error, "sid", "%s", cause->message);
+}
+
+static bool
+is_ignored(const QSection *section)
+{
+    return strcmp(q_section_get(section, "state", "started"), "ignored") == 0;
+}
+
+/* HA takes over a VM that it has ignored, like one that is added. */
+static bool
+check_takeover(ApiCall *call, CfsClient *cfs, const char *sid, GError **error)
+{
+    g_autofree char *node = g_str_has_prefix(sid, "vm:") ? ha_guest_node(cfs, sid, NULL) : NULL;
+
+    return node == NULL || disks_fit(call, cfs, node, ha_sid_vmid(sid), error);
 }
 
 /* Hardware is the guest's own matter; without that device such a probe finds it well for ever. */
@@ -418,7 +469,7 @@ create_run(ApiCall *call, const void *data, GError **error)
         g_propagate_error(error, g_steal_pointer(&cause));
         return NULL;
     }
-    if (!container && !disks_fit(cfs, node, vmid, error)) {
+    if (!container && !disks_fit(call, cfs, node, vmid, error)) {
         return NULL;
     }
     g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, error);
@@ -510,6 +561,7 @@ update_run(ApiCall *call, const void *data, GError **error)
         cfs != NULL ? ha_sections_read(cfs, HA_RESOURCES_FILE, error) : NULL;
     QSection *section = resources != NULL ? ha_find_resource(resources, sid, error) : NULL;
     bool was_to_run = section != NULL && is_to_run(section);
+    bool was_ignored = section != NULL && is_ignored(section);
 
     if (section == NULL || !ha_sections_check_digest(resources, args->digest, error)
         || !check_comment(args, error) || !check_group(cfs, args, error)
@@ -518,6 +570,9 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(cfs, args, section);
+    if (was_ignored && is_to_run(section) && !check_takeover(call, cfs, sid, error)) {
+        return NULL;
+    }
     warn_of_deaf_probe(call, cfs, args, sid);
     if (!was_to_run && is_to_run(section)) {
         accept_replaced_disks(call, cfs, sid);
