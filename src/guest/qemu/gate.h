@@ -2,7 +2,6 @@
 #include <sys/types.h>
 #include "base/cfs_generation.h"
 #include "base/error.h"
-#include "cfs/client/client.h"
 
 /*
  * The gate of safety rule S41: a cgroup (v2) named by the lease generation under which a guest may
