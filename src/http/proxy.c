@@ -437,7 +437,7 @@ retry_or_fail(Relay *relay, const char *message)
     if (relay->tries++ < JUDGE_TRIES) {
         g_timeout_add(JUDGE_AGAIN_MS, on_judge_again, relay);
     } else {
-        finish_error(relay, Q_ERROR_INTERNAL, 500, message);
+        finish_error(relay, Q_ERROR_UNREACHABLE, 500, message);
     }
 }
 

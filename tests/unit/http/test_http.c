@@ -1,3 +1,4 @@
+#include <errno.h>
 #include <string.h>
 #include "http/answer.h"
 #include "http/callers.h"
@@ -439,12 +440,16 @@ test_outages(void)
         const char *message;
         QError code;
         bool reads_as_deleted;
+        enum { NO_CAUSE, MISSING_FILE, STORAGE_FAULT } cause;
     } cases[] = {
-        { "cannot open '/etc/pve/priv/authkey.key'" ENOENT_TEXT, Q_ERROR_NOT_FOUND, false },
-        { "cannot be checked: /etc/pve/authkey.pub" ENOENT_TEXT, Q_ERROR_INTERNAL, false },
+        { "cannot open '/etc/pve/priv/authkey.key'" ENOENT_TEXT, Q_ERROR_NOT_FOUND, false,
+          MISSING_FILE },
+        { "cannot be checked: /etc/pve/authkey.pub" ENOENT_TEXT, Q_ERROR_INTERNAL, false,
+          MISSING_FILE },
         { "cannot connect" ENOENT_TEXT, Q_ERROR_UNREACHABLE, false },
         { "storage 'a' is offline: '/mnt/a' does not exist", Q_ERROR_BUSY, false },
-        { "storage 'a': dataset 'b' does not exist, or is not imported", Q_ERROR_IO, false },
+        { "storage 'a': dataset 'b' does not exist, or is not imported", Q_ERROR_IO, false,
+          STORAGE_FAULT },
         { "storage 'a' does not exist", Q_ERROR_NOT_FOUND, true },
         { "volume 'a:b' does not exist", Q_ERROR_IO, true },          /* of a task */
         { "pool 'a' does not exist", Q_ERROR_INTERNAL, true },        /* of an older node */
@@ -452,7 +457,16 @@ test_outages(void)
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_autoptr(GError) error = g_error_new_literal(Q_ERROR, cases[i].code, cases[i].message);
+        g_autoptr(GError) cause = NULL;
+        g_autoptr(GError) error = NULL;
+
+        if (cases[i].cause == MISSING_FILE) {
+            q_set_error_errno(&cause, ENOENT, "cannot open it");
+        }
+        q_wrap_error(&error, cause, cases[i].code, "%s", cases[i].message);
+        if (cases[i].cause == STORAGE_FAULT) {
+            q_error_add_reason(&error, Q_REASON_STORAGE_FAULT);
+        }
         HttpAnswer answer = http_answer_error(HTTP_JSON, error);
         g_autofree char *all = g_strconcat(answer.phrase, answer.body, NULL);
 
