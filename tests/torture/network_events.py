@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import subprocess
 import threading
+import time
 
 import settle
 from availability import holds_within
@@ -10,6 +11,8 @@ from events import event
 from model import EVENT_ADDRESS
 
 FLOWS_S = 30  # TCP retransmits after 0.2 s and doubles that, so a gap of 12 s can last 25 s
+DROPPED_PORT = 9
+REPORT_S = 2  # until the hosts have applied a change, and the observers have reported what they saw before
 CLIENT_ADDRESS = "10.77.0.203/24"
 ADD_CLIENT = """ip netns add client; mtu=$(cat "/sys/class/net/$0/mtu")
 ip link add client0 mtu "$mtu" master "$0" up type veth peer name eth0 mtu "$mtu" netns client
@@ -80,13 +83,28 @@ class Changes:
     def add_vm_rule(self):
         self.change_vm("POST", "firewall/rules", type="in", action="DROP", proto="tcp", dport=25, enable=1)
 
+    @contextlib.contextmanager
+    def unfiltered(self, vmids):
+        """Packets that pass a DROP rule while the firewall is off are no violation. Earlier ones stay on record."""
+        packets, keys = self.run.world.observers.packets, [(vmid, DROPPED_PORT) for vmid in vmids]
+        earlier = {key: packets[key] for key in keys if key in packets}
+        try:
+            yield
+        finally:
+            time.sleep(REPORT_S)
+            for key in keys:
+                packets.pop(key, None)
+            packets.update(earlier)
+
     def restart_vm_firewall(self):
-        for enable in (0, 1):
-            self.change_vm("PUT", "firewall/options", enable=enable)
+        with self.unfiltered([self.vmid]):
+            for enable in (0, 1):
+                self.change_vm("PUT", "firewall/options", enable=enable)
 
     def restart_cluster_firewall(self):
-        for enable in (0, 1):
-            self.run.change("PUT", "/cluster/firewall/options", enable=enable)
+        with self.unfiltered(list(self.run.world.vms)):
+            for enable in (0, 1):
+                self.run.change("PUT", "/cluster/firewall/options", enable=enable)
 
     def restart_network_daemon(self):
         self.run.change("POST", f"/nodes/{self.node}/services/pve-firewall/restart")
