@@ -66,7 +66,9 @@ placeholder_volumes(const Vm *vm, const GuestSection *section)
     for (guint i = 0; i < images->len; i++) {
         const GuestImage *image = images->pdata[i];
 
-        add_placeholder(vm, volumes, image->key, image->volume, false);
+        if (!g_hash_table_contains(volumes, image->key)) {
+            add_placeholder(vm, volumes, image->key, image->volume, false);
+        }
     }
     return volumes;
 }
@@ -102,6 +104,15 @@ check_command(const Vm *vm, GError **error)
     }
     g_autoptr(GuestCommand) command =
         mapped != NULL ? guest_qemu_command(vm->guest->vmid, section, &host, error) : NULL;
+    for (guint i = 0; command != NULL && i < command->ports->len; i++) {
+        const GuestPort *port = command->ports->pdata[i];
+
+        if (port->tag == 0 && port->trunks != NULL) {
+            import_report_add(vm->check->report, IMPORT_UNCHECKED, vm->subject,
+                              "%s has trunks, so bridge '%s' must be VLAN-aware", port->id,
+                              port->bridge);
+        }
+    }
     for (guint i = 0; command != NULL && i < command->notes->len; i++) {
         const char *note = command->notes->pdata[i];
 

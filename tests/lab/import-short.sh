@@ -16,12 +16,16 @@ has_no_vms; ok "and imports nothing"
 on node1 sh -ec 'mkdir -p $0/nodes/node1/qemu-server $0/ha; cd $0
     printf "dir: shared\n\tpath /mnt/shared\n\tshared 1\n\ndir: far\n\tpath /mnt/shared\n\tnodes node2\n\n" > storage.cfg
     printf "rbd: ceph\n\tmonhost 127.0.0.1\n" >> storage.cfg
-    printf "vm: 100\n\nvm: 102\n" > ha/resources.cfg
+    printf "vm: 100\n\nvm: 102\n\nvm: 104\n" > ha/resources.cfg
     for vm in 100:shared:100/a.raw 101:shared:101/a.raw 102:ceph:vm-102-disk-0 103:far:103/a.raw; do
         echo "virtio0: ${vm#*:},cache=writeback" > nodes/node1/qemu-server/${vm%%:*}.conf
-    done' /tmp/cached
+    done
+    echo "scsi1: /mnt/shared/lun.raw,shared=1,cache=writeback" > nodes/node1/qemu-server/104.conf
+    echo "net0: virtio=02:00:00:00:01:05,bridge=vmbr0,trunks=5" > nodes/node1/qemu-server/105.conf' /tmp/cached
 report=$(import /tmp/cached --dry-run)
-is "$(grep cache= <<< "$report")" "  VM 100: virtio0: cache=writeback*uses cache=none" "the report names the one disk whose cache mode HA changes"
+same "$(sed -n 's/: cache=writeback.*uses cache=none$//p' <<< "$report" | xargs)" "VM 100: virtio0 VM 104: scsi1" \
+    "the report names the disks whose cache mode HA changes"
+is "$report" "*VM 105: net0 has trunks, so bridge 'vmbr0' must be VLAN-aware*" "and what it cannot check of a bridge"
 is "$report" "*VM 103: virtio0: storage 'far' is not available on node 'node1'*Changes:*" "and what the check of a start refuses"
 is "$(import $old/config.db)" "*Imported * files*" "an import"
 import --abort > /dev/null && has_no_vms; ok "is undone by --abort"
