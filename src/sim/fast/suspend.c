@@ -3,7 +3,7 @@
 /*
  * Suspension (S53 to S59): the steps that ha/suspend/freezer.c carries out on a real host, and
  * invariants 2 and 33 to 35 for them. A write that was not drained stays pending until its VM is
- * resumed, its socket is destroyed or its host stands still, and it arrives at the worst moment
+ * resumed, its socket is destroyed or its host is halted, and it arrives at the worst moment
  * without a block. So does a write in a connection that QEMU has closed, and some QEMUs get no CPU
  * time at all.
  */

@@ -3,8 +3,8 @@
 #include "ha/core/rules/rules.h"
 
 /*
- * Whom a move by hand concerns (docs/internals/ha.md): the master asks before it carries one out,
- * and who asks for it is told at once.
+ * The resources that a manual migration affects (docs/internals/ha.md). The master checks this
+ * before it migrates, and the API reports it to the caller.
  */
 
 /** ha_motion_blockers: (transfer container) (element-type utf8): services that @sid must be apart
