@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "guest/core/block_address.h"
 #include "block/libnbd_loader.h"
+#include "block/server.h"
 #include "storage/deadline.h"
 #include "sys/clock.h"
 #include "sys/space.h"
@@ -29,7 +30,8 @@ enum {
 
 struct ReplicationImage {
     struct nbd_handle *nbd;
-    char *bitmap; /* "qemu:dirty-bitmap:NAME", or NULL */
+    BlockServer *server; /* (nullable) */
+    char *bitmap;        /* "qemu:dirty-bitmap:NAME", or NULL */
     uint64_t size;
     bool maps; /* tells holes */
     bool borrowed;
@@ -151,13 +153,8 @@ replication_image_open(const char *path, const char *format, bool writable, GErr
     if (image == NULL) {
         return NULL;
     }
-    if (libnbd.connect_systemd_socket_activation(image->nbd,
-                                                 (char **)(writable ? to_write : to_read))
-        != 0) {
-        fail(error, path);
-        return NULL;
-    }
-    return look(image, error) ? g_steal_pointer(&image) : NULL;
+    image->server = block_server_connect(image->nbd, writable ? to_write : to_read, path, error);
+    return image->server != NULL && look(image, error) ? g_steal_pointer(&image) : NULL;
 }
 
 bool
@@ -171,10 +168,8 @@ replication_image_take_changes(ReplicationImage *image, const char *path, const 
     if (changes == NULL) {
         return false;
     }
-    if (libnbd.connect_systemd_socket_activation(changes->nbd, (char **)argv) != 0) {
-        return fail(error, path);
-    }
-    if (!look(changes, error)) {
+    changes->server = block_server_connect(changes->nbd, argv, path, error);
+    if (changes->server == NULL || !look(changes, error)) {
         return false;
     }
     if (changes->size != image->size) {
@@ -215,6 +210,7 @@ replication_image_close(ReplicationImage *image)
             }
             libnbd.close(image->nbd); /* and waits for a server of our own */
         }
+        block_server_free(image->server);
         replication_image_close(image->changes);
         replication_image_close(image->saved);
         replication_image_close(image->finder);
