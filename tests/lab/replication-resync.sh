@@ -145,6 +145,25 @@ isnt "$said$(on node2 pvesr log 101-0)" "*@(first writes|not confirmed)*" "and c
 is "$(on node2 pvesr log 101-0)" "*incremental sync '$(on node2 qm config 101 | sed -n 's/^virtio0: \([^,]*\).*/\1/p')'*" "its disk needs no comparison"
 on node2 qm stop 101 > /dev/null
 
+# --- another program has the replica open for writing, so the target's QEMU cannot lock it --------
+if [ "$kind" = local ]; then
+    guest_create_idle node1 102 --virtio0 local:0.015625 > /dev/null
+    on node1 sh -c 'qm start 102 && pvesr create-local-job 102-0 node2 --schedule yearly' > /dev/null 2>&1
+    within 60 job_copied_since node1 102-0 0
+    hold() { on "$1" qemu-nbd --fork --persistent --pid-file /run/holder.pid -k /run/holder -f raw /var/lib/vz/images/102/vm-102-disk-0.raw; }
+    release() { on "$1" sh -c 'kill "$(cat /run/holder.pid)"'; }
+    hold node2
+    { within 60 on node2 test -e /etc/pve/nodes/node2/qemu-server/102.conf; sleep 2; release node2; } &
+    said=$(on node1 qm migrate 102 node2 --online 2>&1) && wait $! && guest_runs_on 102 node2
+    ok "the VM continues on the target when the lock is released" || echo "# ${said//$'\n'/$'\n# '}"
+    hold node1
+    ! said=$(on node2 qm migrate 102 node1 --online 2>&1); ok "a migration fails if the lock stays"
+    is "$said" "*could not continue there*lock*start it there*" "it says why, and what to do"
+    release node1
+    within 60 on node1 qm start 102; ok "the VM then starts there"
+    on node1 qm stop 102 > /dev/null
+fi
+
 # --- the old source is repaired in place ---------------------------------------------------------
 if [ "$storage" = zfs ]; then
     for node in node1 node2; do on $node sh -c 'zfs set quota=$(($(zfs get -Hp -o value used tank) + 40 * 1024 * 1024)) tank'; done

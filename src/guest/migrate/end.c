@@ -62,7 +62,7 @@ watch_target(gpointer data)
 }
 
 static int64_t
-ask_until_it_runs(Source *source, GCancellable *over)
+ask_until_it_runs(Source *source, GCancellable *over, char **failure)
 {
     while (!g_cancellable_is_cancelled(over)) {
         g_autoptr(JsonObject) answer = migrate_ask_task(source, NULL);
@@ -73,6 +73,9 @@ ask_until_it_runs(Source *source, GCancellable *over)
             return q_json_int(task, "paused-ms", 0);
         }
         if (strcmp(state, "failed") == 0) {
+            if (strcmp(q_json_string(task, "id", ""), source->id) == 0) {
+                *failure = g_strdup(q_json_string(task, "error", "no reason is known"));
+            }
             break;
         }
         g_usleep(TARGET_POLL_MS * 1000);
@@ -81,16 +84,17 @@ ask_until_it_runs(Source *source, GCancellable *over)
 }
 
 /* Until the target says that the guest runs there; how long it stood still. A target that is lost
- * is not waited for: HA recovers the guest only when this task has ended. */
+ * is not waited for: HA recovers the guest only when this task has ended.
+ * @failure: (out): set if the target reports that the VM cannot continue */
 static int64_t
-wait_until_it_runs(Source *source)
+wait_until_it_runs(Source *source, char **failure)
 {
     g_autoptr(GCancellable) over = g_cancellable_new();
     Patience patience = { source->job->target, over };
     GThread *watch = g_thread_new("target", watch_target, &patience);
 
     g_cancellable_push_current(over);
-    int64_t paused_ms = ask_until_it_runs(source, over);
+    int64_t paused_ms = ask_until_it_runs(source, over, failure);
     g_cancellable_pop_current(over);
     g_cancellable_cancel(over);
     g_thread_join(watch);
@@ -188,7 +192,15 @@ end_here(Source *source, GError **error)
                            source->prepared ? "migration problems: " : "",
                            source->why != NULL ? source->why : "the VM was recovered meanwhile");
     }
-    int64_t paused_ms = wait_until_it_runs(source);
+    g_autofree char *failure = NULL;
+    int64_t paused_ms = wait_until_it_runs(source, &failure);
+    if (failure != NULL) {
+        migrate_say_duration(source, false);
+        return q_set_error(error, Q_ERROR_UNKNOWN,
+                           "VM %u was handed over to node '%s', but could not continue there (%s): "
+                           "start it there",
+                           call->vmid, source->job->target, failure);
+    }
     say_figures(source, paused_ms);
     if (paused_ms < 0) {
         guest_say(call, "WARN: node '%s' has the VM, but has not confirmed that it runs there",

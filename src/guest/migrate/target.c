@@ -12,6 +12,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/tcp.h"
+#include "sys/wait.h"
 
 /*
  * The side to which a guest comes. It enters its gate first, like any start (S41), and waits there,
@@ -25,6 +26,7 @@
 #define CLOSE_MS 2000 /* after "completed" the COMMIT is looked for at short intervals */
 #define ASK_AFTER_MS 1500 /* of silence after "completed" until the source is asked */
 #define ASK_EACH_MS 500
+#define RETRY_RUN_MS 10000 /* the source waits 15 s for the result */
 #define MEMBERS_EACH_MS 2000
 #define LOST_LOOKS 4
 #define STATE_MAX 65536
@@ -523,6 +525,27 @@ target_wait_a_little(Target *target)
     }
 }
 
+/* The VM is complete and ours. A lost connection to QEMU, or a program that has one of its images
+ * open for a moment, must not cost the guest its memory. */
+static bool
+retry_run(Target *target, GError **error)
+{
+    uint32_t vmid = target->job->call.vmid;
+
+    for (QWait wait = q_wait_begin(RETRY_RUN_MS, EVENT_MS);;) {
+        g_autoptr(GError) cause = NULL;
+
+        g_clear_pointer(&target->qmp, qmp_free);
+        target->qmp = qmp_connect(vmid, QMP_CONNECT_MS, &cause);
+        if (target->qmp != NULL && migrate_let_run(target->qmp, target->job->paused, &cause)) {
+            return true;
+        }
+        if (!guest_running(vmid) || !q_wait_pause(&wait, NULL)) {
+            return q_propagate_error(error, &cause);
+        }
+    }
+}
+
 /* Returns: true if the guest runs here */
 static bool
 let_run(Target *target, GError **error)
@@ -543,13 +566,9 @@ let_run(Target *target, GError **error)
     if (target->view.qemu != MIGRATION_QEMU_COMPLETED) {
         migrate_tls_stop(target->qmp, NULL); /* the last moment when QEMU surely answers */
     }
-    if (target->qmp == NULL || !migrate_let_run(target->qmp, target->job->paused, NULL)) {
-        /* It is complete and ours: a lost conversation must not cost the guest its memory. */
-        g_clear_pointer(&target->qmp, qmp_free);
-        target->qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
-        if (target->qmp == NULL || !migrate_let_run(target->qmp, target->job->paused, error)) {
-            return false;
-        }
+    if ((target->qmp == NULL || !migrate_let_run(target->qmp, target->job->paused, NULL))
+        && !retry_run(target, error)) {
+        return false;
     }
     target->ran_ms = q_clock_mono_ms();
     target_tell_state(target, "running", NULL);
