@@ -133,6 +133,18 @@ job_status_put(JobStatusReader *reader, const ReplicationJob *job, const Replica
 
 /* ------------------------------------------------------------------ the status key */
 
+/* A verification changes nothing else in the row, and only a changed row becomes an event. */
+static void
+put_verification(JobStatusReader *reader, const ReplicationJob *job, JsonObject *row)
+{
+    g_autoptr(Verification) record = verify_record_read(reader->cfs, job, NULL);
+
+    if (record != NULL && verification_state(record) != NULL) {
+        json_object_set_string_member(row, "verify-state", verification_state(record));
+        json_object_set_int_member(row, "last-verify", record->started_s);
+    }
+}
+
 static JsonObject *
 published_row(JobStatusReader *reader, const ReplicationJob *job)
 {
@@ -153,14 +165,16 @@ published_row(JobStatusReader *reader, const ReplicationJob *job)
         json_object_set_string_member(row, "error", begin);
     }
     job_status_put(reader, job, &state, row);
+    put_verification(reader, job, row);
     return row;
 }
 
 static void
 remove_messages(JsonArray *rows, guint index, JsonNode *row, gpointer data)
 {
-    static const char *const names[] = { "error", "replica-problem", "sync-reason", "verify-error",
-                                         "not-durable" };
+    static const char *const names[] = { "error",        "replica-problem", "sync-reason",
+                                         "verify-error", "not-durable",     "verify-state",
+                                         "last-verify" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(names); i++) {
         json_object_remove_member(json_node_get_object(row), names[i]);
