@@ -200,6 +200,12 @@ replica_parse(const char *text, GError **error)
         volumes_read(q_json_object(object, "undo"), replica->undo);
         state = state_names[REPLICA_RECEIVE];
     }
+    const ReplicaGeneration *next = &replica->next;
+    if (strcmp(state, state_names[REPLICA_APPLY]) == 0 && next->seq <= 0 && next->id == NULL
+        && next->volumes->len == 0) {
+        q_set_error(error, Q_ERROR_INVALID, "the generation to apply is missing");
+        return NULL;
+    }
     for (size_t i = 0; i < G_N_ELEMENTS(state_names); i++) {
         if (strcmp(state_names[i], state) == 0) {
             replica->state = (ReplicaState)i;

@@ -256,7 +256,9 @@ test_nobodys(void)
 static void
 test_damaged(void)
 {
-    static const char *const cases[] = { "", "{", "[]", "{}", "{\"state\":\"ready\"}" };
+    static const char *const cases[] = {
+        "", "{", "[]", "{}", "{\"state\":\"ready\"}", "{\"state\":\"apply\",\"now\":{\"seq\":1}}"
+    };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_autoptr(GError) error = NULL;
