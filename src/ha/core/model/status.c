@@ -288,7 +288,12 @@ ha_service_from_json(const char *sid, JsonObject *object, GError **error)
                     q_json_string(object, "state", ""));
         return NULL;
     }
-    HaService *service = ha_service_new(sid, state, q_json_string(object, "node", NULL));
+    const char *node = q_json_string(object, "node", NULL);
+    if (node == NULL) {
+        q_set_error(error, Q_ERROR_INVALID, "manager_status: service '%s' has no node", sid);
+        return NULL;
+    }
+    HaService *service = ha_service_new(sid, state, node);
     service->uid = g_strdup(q_json_string(object, "uid", NULL));
     service->target = g_strdup(q_json_string(object, "target", NULL));
     service->timeout_s = (int)q_json_int(object, "timeout", -1);

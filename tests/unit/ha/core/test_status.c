@@ -27,8 +27,10 @@ test_round_trip(void)
 static void
 test_bad(void)
 {
-    static const char *const cases[] = { "[]", "{",
+    static const char *const cases[] = { "[]",
+                                         "{",
                                          "{\"service_status\":{\"vm:1\":{\"state\":\"odd\"}}}",
+                                         "{\"service_status\":{\"vm:1\":{\"state\":\"started\"}}}",
                                          "{\"service_status\":{\"vm:1\":3}}",
                                          "{\"service_status\":{\"groups\":[[{}]]}}" };
 
