@@ -18,6 +18,7 @@
 #define LET_GO_MS 15000 /* a guest's answer to the wish to take a device out */
 #define ASK_MS 200
 #define MEDIUM_MS 10000
+#define TRAY_TRIES 5
 
 #define DRIVE_KEY "(ide|sata|scsi|virtio)\\d+"
 
@@ -328,16 +329,38 @@ is_medium_change(const GuestSection *before, const GuestSection *after, const ch
     return was != NULL && now != NULL && was->cdrom && now->cdrom;
 }
 
+/* The guest can close the tray at any time, as firmware does when it resets the drive.
+ * @arguments: (transfer full) */
+static bool
+with_open_tray(Plug *plug, const char *key, const char *command, JsonObject *arguments,
+               GError **error)
+{
+    g_autoptr(JsonObject) owned = arguments;
+
+    for (int tries = 1;; tries++) {
+        JsonObject *open = q_json_with_string("id", key);
+
+        json_object_set_boolean_member(open, "force", TRUE);
+        if (!qmp_do(plug->qmp, "blockdev-open-tray", open, MEDIUM_MS, error)) {
+            return false;
+        }
+        bool is_last = tries == TRAY_TRIES;
+        if (qmp_do(plug->qmp, command, json_object_ref(owned), MEDIUM_MS, is_last ? error : NULL)) {
+            return true;
+        }
+        if (is_last) {
+            return false;
+        }
+    }
+}
+
 static bool
 take_medium_out(Plug *plug, const char *key, GError **error)
 {
     g_autofree char *node = g_strdup_printf("drive-%s", key);
-    JsonObject *open = q_json_with_string("id", key);
 
-    json_object_set_boolean_member(open, "force", TRUE);
-    if (!qmp_do(plug->qmp, "blockdev-open-tray", open, MEDIUM_MS, error)
-        || !qmp_do(plug->qmp, "blockdev-remove-medium", q_json_with_string("id", key), MEDIUM_MS,
-                   error)) {
+    if (!with_open_tray(plug, key, "blockdev-remove-medium", q_json_with_string("id", key),
+                        error)) {
         return false;
     }
     qmp_do(plug->qmp, "blockdev-del", q_json_with_string("node-name", node), MEDIUM_MS,
@@ -362,7 +385,7 @@ put_medium_in(Plug *plug, const GuestCommand *after, const char *key, GError **e
         json_object_set_string_member(insert, "node-name", node);
         if (!qmp_do(plug->qmp, "blockdev-add", q_json_parse_object(medium, -1, NULL), MEDIUM_MS,
                     error)
-            || !qmp_do(plug->qmp, "blockdev-insert-medium", insert, MEDIUM_MS, error)) {
+            || !with_open_tray(plug, key, "blockdev-insert-medium", insert, error)) {
             return false;
         }
     }
