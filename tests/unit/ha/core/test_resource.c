@@ -51,6 +51,12 @@ test_rows(void)
         g_assert_true(field->values == NULL || g_strv_contains(field->values, field->standard));
         g_assert_nonnull(field->doc);
         g_assert_nonnull(field->summary);
+
+        /* Only a key that base/section_syntax.c lists is read without its indentation. */
+        g_autofree char *text = g_strdup_printf("vm: 100\n%s 1\n", field->name);
+        g_autoptr(QSectionConfig) file = q_section_config_parse(text);
+        g_assert_cmpstr(q_section_get(q_section_config_sections(file)->pdata[0], field->name, NULL),
+                        ==, "1");
     }
 }
 
