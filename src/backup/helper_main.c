@@ -114,6 +114,7 @@ backup_helper_main(void)
     g_autofree char *text = q_file_read("/dev/stdin", REQUEST_MAX_BYTES, &length, &error);
 
     signal(SIGPIPE, SIG_IGN);
+    files_set_nfs_timeout(2 * BACKUP_STALL_MS); /* the worker decides when the target has hung */
     helper.request = text != NULL ? q_json_parse_object(text, (gssize)length, &error) : NULL;
     helper.vmid = helper.request != NULL ? (uint32_t)q_json_int(helper.request, "vmid", 0) : 0;
     helper.result = json_object_new();

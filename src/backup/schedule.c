@@ -2,6 +2,7 @@
 #include <string.h>
 #include <syslog.h>
 #include "access/core/user_cfg.h"
+#include "backup/ages.h"
 #include "backup/cancel.h"
 #include "backup/config_job.h"
 #include "backup/jobs.h"
@@ -165,6 +166,33 @@ missing_vms(GPtrArray *guests, GHashTable *options)
     return vmids;
 }
 
+/* Fails the VMs that a job for one node names, but that have left that node. Clusters with a job
+ * for each node list such a VM in several. Returns: (transfer full): their IDs */
+static GArray *
+fail_departed(const Schedule *schedule, BackupJobState *state, GHashTable *options)
+{
+    const char *node = g_hash_table_lookup(options, "node");
+    g_autoptr(GArray) named =
+        backup_vmid_list(node != NULL ? g_hash_table_lookup(options, "vmid") : NULL);
+    g_autoptr(GPtrArray) ages = named->len > 0 ? backup_ages(schedule->cfs, NULL) : NULL;
+    GArray *departed = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+
+    for (guint i = 0; ages != NULL && i < named->len; i++) {
+        const BackupAge *vm = backup_ages_find(ages, g_array_index(named, uint32_t, i));
+
+        if (vm != NULL && !vm->is_selected) {
+            g_autofree char *failure = g_strdup_printf(
+                "it is on node '%s', but the job is only for node '%s': remove the job's option "
+                "'node'",
+                vm->node, node);
+
+            backup_job_state_add_failure(state, vm->vmid, failure);
+            g_array_append_val(departed, vm->vmid);
+        }
+    }
+    return departed;
+}
+
 /* The conditional write decides which node begins the run. */
 static void
 begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, uint64_t version)
@@ -184,6 +212,7 @@ begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, 
         backup_job_state_add_failure(state, g_array_index(missing, uint32_t, i),
                                      "there is no such VM: remove it from the job");
     }
+    g_autoptr(GArray) departed = fail_departed(schedule, state, options);
     g_autoptr(GArray) missed = fail_missed(schedule, job, state, guests, state->run_s, false);
     g_autofree char *failure = vmids->len == 0 ? missing_selection(schedule->cfs, options) : NULL;
     if (failure != NULL) {
@@ -194,6 +223,7 @@ begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, 
         report_vms(schedule, job, "is due again, but its previous run has not backed up VM",
                    overdue);
         report_vms(schedule, job, "lists IDs for which there is no VM:", missing);
+        report_vms(schedule, job, "is only for one node, and so has not backed up VM", departed);
         report_vms(schedule, job, MISSED, missed);
         if (failure != NULL) {
             report_failure(schedule, job, failure);

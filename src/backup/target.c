@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "backup/helper_priv.h"
+#include "backup/identity.h"
 #include "backup/sha256.h"
 #include "storage/core/prune.h"
 #include "storage/plugin.h"
@@ -78,19 +79,36 @@ is_protected(Files *files, const char *path)
     return files_exist(files, marker);
 }
 
+static bool
+is_of_other_vm(const Helper *helper, const char *path)
+{
+    JsonObject *request = helper->request;
+    const char *id = q_json_string(request, "storage", NULL);
+    g_autofree char *node = q_node_name(), *name = g_path_get_basename(path);
+    g_autofree char *volid = id != NULL ? g_strdup_printf("%s:backup/%s", id, name) : NULL;
+    g_autoptr(StorageSet) set =
+        id != NULL ? storage_set_parse(q_json_string(request, "storage-cfg", NULL), node) : NULL;
+
+    return backup_is_of_other_vm(set, id != NULL ? volid : path,
+                                 q_json_object(request, "identity"));
+}
+
 /* ------------------------------------------------------------------ before the backup */
 
 static bool
 check_counts(const Helper *helper, Files *files, const char *directory, GError **error)
 {
     g_autoptr(GPtrArray) archives = archives_of_vm(files, directory, helper->vmid);
-    int64_t count_max = q_json_int(helper->request, "count-max", -1);
+    int64_t count_max = q_json_int(helper->request, "count-max", -1), count = 0;
     int64_t protected_max = q_json_int(helper->request, "protected-max", -1), protected = 0;
 
     for (guint i = 0; i < archives->len; i++) {
-        protected += is_protected(files, archives->pdata[i]);
+        bool has_protection = is_protected(files, archives->pdata[i]);
+
+        protected += has_protection;
+        count += count_max >= 0 && !has_protection && !is_of_other_vm(helper, archives->pdata[i]);
     }
-    if (count_max >= 0 && archives->len - protected >= count_max) {
+    if (count_max >= 0 && count >= count_max) {
         return q_set_error(error, Q_ERROR_FULL,
                            "There is a max backup limit of %" PRId64 " enforced by the target "
                            "storage or the vzdump parameters: delete an archive, or use remove=1",
@@ -269,11 +287,16 @@ prune(Helper *helper, Files *files, const char *directory, const char *retention
         const StorageBackup *backup = backups->pdata[i];
 
         /* Never the new archive, even if one of the next minute has taken its place. */
-        if (strcmp(backup->mark, "remove") == 0
-            && strcmp(backup->volid, q_json_string(helper->request, "path", "")) != 0) {
-            removed += remove_archive(files, backup->volid);
-            helper->ticks++;
+        if (strcmp(backup->mark, "remove") != 0
+            || strcmp(backup->volid, q_json_string(helper->request, "path", "")) == 0) {
+            continue;
         }
+        if (is_of_other_vm(helper, backup->volid)) {
+            helper_log("info", "keeping '%s': it is of another VM that had this ID", backup->volid);
+        } else {
+            removed += remove_archive(files, backup->volid);
+        }
+        helper->ticks++;
     }
     helper_log("info", "pruned %d backup(s)", removed);
 }

@@ -4,10 +4,12 @@
 #include "backup/capture.h"
 #include "backup/core/progress.h"
 #include "backup/helper.h"
+#include "backup/identity.h"
 #include "backup/options.h"
 #include "backup/sha256.h"
 #include "backup/vm_config.h"
 #include "base/text_lines.h"
+#include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
@@ -39,6 +41,7 @@ typedef struct {
     GPtrArray *volumes;
     BackupCapture *capture;
     int64_t ha_polled_ms;
+    char *partial; /* (nullable): the volume of its entry in the VM's journal */
 } Backup;
 
 void
@@ -54,6 +57,7 @@ static void
 backup_clear(Backup *backup)
 {
     backup_capture_free(backup->capture);
+    g_free(backup->partial);
     g_clear_pointer(&backup->volumes, g_ptr_array_unref);
     g_clear_pointer(&backup->target, json_object_unref);
     storage_set_free(backup->set);
@@ -130,6 +134,8 @@ check_vm(Backup *backup, GError **error)
                    : q_set_error(error, Q_ERROR_BUSY, "VM %u is on node '%s' now", vmid, node);
     }
     backup->result->name = guest_config_name(guest_config_main(file->config), vmid);
+    json_object_set_object_member(backup->target, "identity",
+                                  backup_identity(guest_config_main(file->config)));
     backup->hook.name = backup->result->name;
     backup->hook.mode = guest_running(vmid) ? backup->hook.mode : "stop";
     backup_info(backup->log, "VM Name: %s", backup->result->name);
@@ -398,14 +404,46 @@ unlock_confirming(Backup *backup, GError **error)
     }
 }
 
+/* If this node fails, the VM's next node deletes the partial archive. */
+static bool
+record_partial(Backup *backup, GError **error)
+{
+    const char *storage = q_json_string(backup->target, "storage", NULL);
+    const char *path = q_json_string(backup->target, "partial", NULL);
+
+    if (storage == NULL || path == NULL || !cluster_version_at_least(backup->call.cfs, 5)) {
+        return true;
+    }
+    g_autofree char *name = g_path_get_basename(path);
+    backup->partial = g_strdup_printf("%s:backup/%s", storage, name);
+    return operation_store(
+        &backup->call,
+        &(Effect){ EFFECT_ARCHIVE_BEGUN, .volume = backup->partial, .subject = name }, error);
+}
+
+/* Without quorum the entry stays, and finds its file renamed or deleted later. */
+static void
+forget_partial(Backup *backup)
+{
+    if (backup->partial != NULL) {
+        Q_BEST_EFFORT(stored_remove(backup->call.cfs, backup->call.vmid, EFFECT_ARCHIVE_BEGUN,
+                                    backup->partial, NULL));
+        g_clear_pointer(&backup->partial, g_free);
+    }
+}
+
 static bool
 copy(Backup *backup, GError **error)
 {
     g_autoptr(Operation) operation = operation_begin(&backup->call, OPERATION_BACKUP, error);
-    bool copied = operation != NULL && lock_vm(backup, error) && copy_locked(backup, error)
+    bool copied = operation != NULL && lock_vm(backup, error) && record_partial(backup, error)
+                  && copy_locked(backup, error)
                   && (backup_capture_is_live(backup->capture) || unlock_confirming(backup, error));
 
     g_clear_pointer(&backup->capture, backup_capture_free);
+    if (copied) {
+        forget_partial(backup); /* an entry that outlives its operation is undone */
+    }
     return copied;
 }
 
@@ -454,6 +492,7 @@ finish(Backup *backup)
         backup_warn(backup->log, "cannot write the log file: %s", error->message);
         return;
     }
+    forget_partial(backup);
     g_autofree char *file = g_strconcat(q_json_string(backup->target, "stem", ""), ".log", NULL);
     BackupHook hook = backup->hook;
     hook.log_file = file;

@@ -15,6 +15,7 @@
 #include "guest/volume/disks.h"
 #include "guest/volume/release.h"
 #include "storage/core/volume_id.h"
+#include "storage/partial.h"
 #include "sys/clock.h"
 
 enum {
@@ -275,6 +276,19 @@ delete_dropped(const Undo *undo, GError **error)
                : report_volume(undo, error);
 }
 
+static bool
+delete_archive(const Undo *undo, GError **error)
+{
+    const Effect *effect = undo->effect;
+    g_autofree char *storage = g_strndup(effect->volume, strcspn(effect->volume, ":"));
+
+    return storage_partial_remove(undo->set, storage, effect->subject, error)
+           || q_prefix_error(error,
+                             "cannot delete the partial archive '%s' yet, retrying every "
+                             "minute: ",
+                             effect->volume);
+}
+
 /* ------------------------------------------------------------------ in the configuration */
 
 static bool
@@ -405,6 +419,7 @@ const UndoTable guest_effects = {
         [EFFECT_VOLUME_REPORTED]   = { .in_storage = report_volume },
         [EFFECT_ROLLED_BACK]       = { .in_config  = report_rollback },
         [EFFECT_SNAPSHOT_DROPPED]  = { .in_config  = delete_snapshot },
+        [EFFECT_ARCHIVE_BEGUN]     = { .in_storage = delete_archive },
     },
     .start_vm = guest_start_by_task, /* for EFFECT_REBOOT */
     .unlock_snapshot = guest_snapshot_unlock,

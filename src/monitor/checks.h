@@ -23,5 +23,7 @@ bool monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *finding
 bool monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "unfinished/": what interrupted operations have left; only for the doctor */
 bool monitor_check_operations(const MonitorCluster *cluster, NotifyFindings *findings);
+/* "backup/": VMs whose last backup is older than the period of their job */
+bool monitor_check_backups(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "certificate/" */
 bool monitor_check_certificates(const MonitorCluster *cluster, NotifyFindings *findings);

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/datacenter.h"
+#include "backup/ages.h"
 #include "backup/core/selection.h"
 #include "base/node_condition.h"
 #include "base/property_string.h"
@@ -409,8 +410,16 @@ check_vms(Doctor *doctor)
     g_autofree char *text = notify_store_read(cfs, BACKUP_SUCCESS_FILE, NULL, NULL);
     g_autoptr(JsonObject) successes = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
     g_autoptr(BackupCoverage) coverage = backup_coverage_new(jobs);
-    VmList unprotected = { 0 }, uncovered = { 0 }, unsaved = { 0 };
+    VmList unprotected = { 0 }, uncovered = { 0 }, unsaved = { 0 }, overdue = { 0 };
+    g_autoptr(GPtrArray) ages = backup_ages(cfs, NULL);
 
+    for (guint i = 0; ages != NULL && i < ages->len; i++) {
+        const BackupAge *age = ages->pdata[i];
+
+        if (age->overdue_job != NULL && age->last_s != 0) {
+            list_add(&overdue, age->vmid);
+        }
+    }
     for (guint i = 0; i < doctor->vms->len; i++) {
         const ViewSample *vm = doctor->vms->pdata[i];
         g_autofree char *id = g_strdup_printf("%u", vm->vmid);
@@ -429,6 +438,9 @@ check_vms(Doctor *doctor)
                 "Protect a VM with: ha-manager protect VMID");
     list_report(doctor, &uncovered, "backup", "VMs that no backup job selects",
                 "Add them to a job, or create one: pvesh create /cluster/backup");
+    list_report(doctor, &overdue, "backup-age",
+                "VMs whose last backup is older than their job's period",
+                "Read the job's last result, and run it again: pvesh get /cluster/backup");
     list_report(doctor, &unsaved, "backup", "VMs without a successful backup",
                 "Wait for their job, or run it now and read its log.");
 }

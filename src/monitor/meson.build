@@ -1,6 +1,7 @@
 monitor_deps = [history_dep, validate_dep, notify_dep, view_dep, ha_dep, replication_dep, storage_dep, backup_core_dep, cluster_conf_dep, cluster_pki_dep,
   cluster_heartbeat_dep, shutdown_core_dep, update_core_dep]
 monitor = static_library('monitor',
+  'checks_backup.c',
   'planned_work.c',
   'doctor_shutdown.c',
   'checks.c', 'checks_ha.c', 'checks_lock.c', 'checks_node.c', 'doctor.c', 'exposition.c', 'facts.c', 'full_size.c', 'host_conditions.c', 'metrics.c', 'observer.c', 'samples.c',

@@ -1,6 +1,7 @@
 #include "monitor/metrics.h"
 #include <inttypes.h>
 #include <string.h>
+#include "backup/ages.h"
 #include "backup/core/selection.h"
 #include "cfs/client/clocks.h"
 #include "cfs/client/conditions.h"
@@ -9,6 +10,7 @@
 #include "monitor/facts.h"
 #include "notify/store.h"
 #include "storage/state.h"
+#include "sys/clock.h"
 #include "view/samples.h"
 
 enum { TOLERANCE_VALID_S = 150, NUMBER_BYTES = 24 };
@@ -23,7 +25,8 @@ enum {
     M_JOB_LAST_TRY, M_JOB_NEXT_SYNC, M_UNCOVERED_TOTAL, M_UNCOVERED_INFO, M_VOTES, M_EXPECTED_VOTES,
     M_NODE_CONDITION, M_VM_EXECUTING, M_VM_PAUSED,
     M_NEEDED_VOTES, M_HA_ARMED, M_HA_TOLERATED, M_PENDING, M_FAILED, M_DROPPED, M_HA_MASTER, M_LAST_FENCE,
-    M_CLOCK_OFFSET, M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_REPLICA_USABLE, M_IN_SYNC, M_MAX_LOSS, M_LAST_BACKUP, METRICS
+    M_CLOCK_OFFSET, M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_REPLICA_USABLE, M_IN_SYNC, M_MAX_LOSS, M_LAST_BACKUP,
+    M_BACKUP_AGE, M_BACKUP_OVERDUE, METRICS
 };
 
 static const ExpositionMetric metrics[METRICS] = {
@@ -84,6 +87,8 @@ static const ExpositionMetric metrics[METRICS] = {
     [M_IN_SYNC] = { "quorate_replica_in_sync", "1 if the VM's synchronous replica on the node has every completed write." },
     [M_MAX_LOSS] = { "quorate_replica_max_loss_seconds", "Greatest age of a replica that HA uses without confirmation." },
     [M_LAST_BACKUP] = { "quorate_backup_last_success_timestamp_seconds", "Time of the VM's last successful backup." },
+    [M_BACKUP_AGE] = { "quorate_backup_age_seconds", "Age of the VM's last successful backup." },
+    [M_BACKUP_OVERDUE] = { "quorate_backup_overdue", "Whether that age exceeds the period of a job that selects the VM." },
 };
 
 static const char *const vm_states[] = { "stopped", "request_stop", "request_start", "request_start_balance", "started",
@@ -504,18 +509,29 @@ put_vm(Exposition *out, const ViewSample *vm)
     exposition_put(out, M_RECOVERY_HELD, vm->ha_state != NULL ? held : -1);
 }
 
+/* @age: (nullable) */
+static void
+put_backup(Exposition *out, const BackupAge *age)
+{
+    if (age != NULL && age->last_s != 0) {
+        exposition_put(out, M_LAST_BACKUP, (double)age->last_s);
+        exposition_put(out, M_BACKUP_AGE, (double)MAX(q_clock_wall_s() - age->last_s, 0));
+    }
+    if (age != NULL && age->is_selected) {
+        exposition_put(out, M_BACKUP_OVERDUE, age->overdue_job != NULL);
+    }
+}
+
 static bool
 put_vms(const Scrape *scrape, GError **error)
 {
     CfsClient *cfs = scrape->cluster->cfs;
     g_autofree char *jobs = notify_store_read(cfs, BACKUP_JOBS_FILE, NULL, error);
-    g_autofree char *text =
-        jobs != NULL ? notify_store_read(cfs, BACKUP_SUCCESS_FILE, NULL, error) : NULL;
+    g_autoptr(GPtrArray) ages = jobs != NULL ? backup_ages(cfs, error) : NULL;
 
-    if (text == NULL) {
+    if (ages == NULL) {
         return false;
     }
-    g_autoptr(JsonObject) successes = q_json_parse_object(text, -1, NULL);
     g_autoptr(GPtrArray) vms = view_samples(scrape->view);
     BackupCoverage *coverage = backup_coverage_new(jobs);
     int uncovered = 0;
@@ -526,7 +542,7 @@ put_vms(const Scrape *scrape, GError **error)
         g_snprintf(id, sizeof id, "%u", vm->vmid);
         exposition_object(scrape->out, vm->type, id);
         put_vm(scrape->out, vm);
-        exposition_put(scrape->out, M_LAST_BACKUP, number_of(successes, id));
+        put_backup(scrape->out, backup_ages_find(ages, vm->vmid));
         if (!backup_coverage_has(coverage, vm->vmid, vm->node, vm->pool)) {
             exposition_put(scrape->out, M_UNCOVERED_INFO, 1);
             uncovered++;

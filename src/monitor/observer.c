@@ -27,6 +27,7 @@ static const struct {
     { "paused/", 5000, monitor_check_paused },
     { "locked/", 10000, monitor_check_locks },
     { "replica/", 2000, monitor_check_replicas },
+    { "backup/", 10000, monitor_check_backups },
     { "certificate/", 10000, monitor_check_certificates },
     { "redundancy", 10000, monitor_check_redundancy },
 };

@@ -67,5 +67,9 @@ void files_set_immutable(const char *path, bool on);
 /** files_address: (transfer full): where QEMU opens it: the path, or "nfs://…" */
 char *files_address(const QSection *section, const char *path);
 
+/** files_set_nfs_timeout: for a process that may wait long for a reply. Call it before any other
+ *  function, and before the first thread starts. */
+void files_set_nfs_timeout(int timeout_ms);
+
 /** files_by_nfs: whether a storage is used through libnfs. */
 bool files_by_nfs(const QSection *section);

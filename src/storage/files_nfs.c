@@ -25,6 +25,14 @@ struct NfsFiles {
     char *path; /* of the storage: what paths begin with */
 };
 
+static int reply_ms = REPLY_MS;
+
+void
+files_set_nfs_timeout(int timeout_ms)
+{
+    reply_ms = timeout_ms;
+}
+
 static gpointer
 look_for_client(gpointer data)
 {
@@ -114,7 +122,7 @@ nfs_files_open(const QSection *section, GError **error)
     NfsFiles *files = g_new0(NfsFiles, 1);
     files->context = nfs_init_context();
     files->path = storage_section_path(section);
-    nfs_set_timeout(files->context, REPLY_MS);
+    nfs_set_timeout(files->context, reply_ms);
     nfs_set_autoreconnect(files->context, 0);
     if (nfs_mount(files->context, server, export) != 0) {
         q_set_error(error, Q_ERROR_IO, "cannot use %s:%s: %s", server, export,
@@ -240,7 +248,7 @@ nfs_files_remove(NfsFiles *files, const char *path)
 {
     nfs_set_timeout(files->context, REMOVE_MS);
     int result = -nfs_unlink(files->context, remote(files, path));
-    nfs_set_timeout(files->context, REPLY_MS);
+    nfs_set_timeout(files->context, reply_ms);
     return result;
 }
 

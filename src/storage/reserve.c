@@ -141,15 +141,39 @@ is_configured(VolumeResolver *resolver, const char *config, const char *volid)
     return false;
 }
 
+static char *
+read_config_of(CfsClient *cfs, const char *node, uint32_t vmid)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s/qemu-server/%u.conf", node, vmid);
+
+    return cfs_read(cfs, path, NULL, NULL, NULL);
+}
+
+/* Returns: (transfer full) (nullable): of the VM on this node, or of one that a restore takes over
+ * from an offline node */
+static char *
+read_config(CfsClient *cfs, uint32_t vmid)
+{
+    char *config = read_config_of(cfs, cfs_client_node(cfs), vmid);
+    g_autoptr(GPtrArray) nodes = config == NULL ? cfs_list(cfs, "nodes", NULL) : NULL;
+
+    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+        const char *node = ((const CfsEntry *)nodes->pdata[i])->name;
+        g_autofree char *other = read_config_of(cfs, node, vmid);
+
+        if (other != NULL) {
+            return cfs_node_is_away(cfs, node, CFS_TIMEOUT_MS) ? g_steal_pointer(&other) : NULL;
+        }
+    }
+    return config;
+}
+
 char *
 storage_next_name(Storage *storage, CfsClient *cfs, uint32_t vmid, GError **error)
 {
     g_autoptr(GPtrArray) journal = storage_journal_entries(cfs, error);
     g_autoptr(GPtrArray) all = journal != NULL ? used_names(storage, vmid, error) : NULL;
-    g_autofree char *path =
-        cfs != NULL ? g_strdup_printf("nodes/%s/qemu-server/%u.conf", cfs_client_node(cfs), vmid)
-                    : NULL;
-    g_autofree char *config = path != NULL ? cfs_read(cfs, path, NULL, NULL, NULL) : NULL;
+    g_autofree char *config = cfs != NULL ? read_config(cfs, vmid) : NULL;
     g_autoptr(VolumeResolver) resolver = volume_resolver_new(storage_set_of(storage));
 
     for (int n = 0; all != NULL; n++) {

@@ -160,3 +160,17 @@ n pvesh delete /cluster/backup/often && within 60 lab_says "" worker_pid node1
 kept() { local left; left=$(n ls $dump | grep '^vzdump-qemu-200-.*\.\(vma\|dat\)$'); echo "$(wc -l <<< "$left") $left"; }
 soon 60 "3 *2021_01_01-00_00_00.vma*" "the storage's retention keeps two and the protected one, and no stale partial archive" kept
 soon 60 "*\"job-id\":\"stale\"*vzdump backup status (*): backup failed*" "failures are notified" n pvesh get /cluster/notifications/history --output-format json
+
+# --- the age of backups, and a reused ID --------------------------------------------------------------
+age() { n pvesh get /cluster/backup-info/last-backups --output-format json | jq -c ".[] | select(.vmid == $1)"; }
+n pvesh create /cluster/backup --id broken --schedule '*:*:0/20' --vmid 200 --dumpdir /missing
+n qm create 300 --memory 32 && n vzdump 300 --quiet && earlier=$(newest node1 local 300) && n qm destroy 300
+n qm create 300 --memory 32 && n vzdump 300 --quiet --remove 0 --maxfiles 1 && n vzdump 300 --quiet --prune-backups keep-last=1
+is "$(archives node1 local 300 | xargs) $(archives node1 local 300 | wc -l)" "$earlier * 2" "a new VM's retention spares the archive of a destroyed one"
+n pvesm prune-backups local --keep-last 1 --vmid 300 > /dev/null
+same "$(archives node1 local 300 | wc -l)" 2 "and so does pvesm prune-backups"
+own=$(newest node1 local 300) && n qm destroy 300 && n qmrestore "$own" 300 > /dev/null && n vzdump 300 --quiet --prune-backups keep-last=1
+isnt "$(archives node1 local 300)" "*$own*" "a VM that was destroyed and restored prunes its own archives"
+is "$(age 300)" '{"age":*,"last-backup":*,"overdue":0,"vmid":300}' "the age of its last backup is known"
+soon 90 '*"job":"broken"*"overdue":1*' "a VM whose job fails is overdue" age 200
+soon 60 "*VM 200 was last backed up on *job 'broken' has been due since*" "which is notified" n pvesh get /cluster/notifications/history --output-format json

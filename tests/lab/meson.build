@@ -61,7 +61,7 @@ more_lab_tests = [
   'many-vms', 'ha-many-resources',
   'config-backup', 'config-mistakes',
   'limited-users',
-  'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
+  'backup-jobs', 'backup-lost-node', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness', 'ha-protect',
   'ha-replica-limits', 'witness-distant',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',

@@ -1,9 +1,11 @@
 #include "api/backup/backup_priv.h"
 #include "api/index.h"
+#include "backup/ages.h"
 #include "backup/jobs.h"
 #include "backup/vm_config.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
+#include "sys/clock.h"
 
 /* What the backup jobs cover, and what they do not. */
 
@@ -74,6 +76,57 @@ static const ApiMethod not_backed_up = {
     .access = "perm(/, Sys.Audit)",
     .as_root = true,
     .run = uncovered_run,
+};
+
+/* ------------------------------------------------------------------ the last backup of each VM */
+
+static JsonNode *
+ages_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GPtrArray) ages = cfs != NULL ? backup_ages(cfs, error) : NULL;
+
+    if (ages == NULL) {
+        return NULL;
+    }
+    JsonArray *rows = json_array_new();
+    for (guint i = 0; i < ages->len; i++) {
+        const BackupAge *age = ages->pdata[i];
+
+        if (!api_require(call, "VM.Audit", NULL, "/vms/%u", age->vmid)) {
+            continue;
+        }
+        JsonObject *row = q_json_with_int("vmid", age->vmid);
+        if (age->last_s != 0) {
+            json_object_set_int_member(row, "last-backup", age->last_s);
+            json_object_set_int_member(row, "age", MAX(q_clock_wall_s() - age->last_s, 0));
+        }
+        json_object_set_int_member(row, "overdue", age->overdue_job != NULL);
+        q_json_set_optional(row, "job", age->overdue_job);
+        json_array_add_object_element(rows, row);
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiColumn age_columns[] = {
+    { "vmid", API_INTEGER, .doc = "The VM." },
+    { "last-backup", API_INTEGER, .optional = true, .renderer = "timestamp",
+      .doc = "Start of its last successful backup." },
+    { "age", API_INTEGER, .optional = true, .renderer = "duration", .doc = "Seconds since then." },
+    { "overdue", API_BOOLEAN, .doc = "The age exceeds the period of a job that selects the VM." },
+    { "job", API_STRING, .optional = true, .doc = "That job." },
+    { 0 },
+};
+
+static const ApiMethod last_backups = {
+    .verb = API_GET,
+    .path = "/cluster/backup-info/last-backups",
+    .doc = "List the time of each VM's last successful backup.",
+    .returns = API_ROWS,
+    .columns = age_columns,
+    .access = "perm(/, Sys.Audit)",
+    .as_root = true,
+    .run = ages_run,
 };
 
 /* ------------------------------------------------------------------ the volumes of a job */
@@ -178,8 +231,5 @@ static const ApiMethod included_volumes = {
 };
 
 const ApiMethod *const api_backup_info_methods[] = {
-    &info_index,
-    &not_backed_up,
-    &included_volumes,
-    NULL,
+    &info_index, &not_backed_up, &last_backups, &included_volumes, NULL,
 };

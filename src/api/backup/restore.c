@@ -46,6 +46,8 @@ check_vm_privileges(ApiCall *call, const ApiRestore *restore, const GuestFile *p
 
     return (replaces || require_on_vm(call, args, present, "VM.Allocate", error))
            && (!changes_pool || qemu_check_pool(call, args->pool, error))
+           && (!vm_restore_takes_over(api_ops(call), present)
+               || require_on_vm(call, args, present, "VM.Migrate", error))
            && (!restore->start || require_on_vm(call, args, present, "VM.PowerMgmt", error));
 }
 

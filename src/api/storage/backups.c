@@ -1,6 +1,8 @@
 #include <string.h>
 #include "api/files.h"
 #include "api/storage/storage_priv.h"
+#include "backup/identity.h"
+#include "guest/config/file.h"
 #include "guest/volume/release.h"
 #include "storage/backup.h"
 #include "storage/core/prune.h"
@@ -95,9 +97,43 @@ static const ApiColumn prune_columns[] = {
     { 0 },
 };
 
+/* @volid: borrowed from one of @volumes */
+static const StorageVolume *
+volume_of(GPtrArray *volumes, const char *volid)
+{
+    guint i = 0;
+
+    while (((StorageVolume *)volumes->pdata[i])->volid != volid) {
+        i++;
+    }
+    return volumes->pdata[i];
+}
+
+/* The retention of a VM does not apply to a destroyed VM that had its ID. */
+static void
+keep_those_of_other_vms(CfsClient *cfs, StorageSet *set, GPtrArray *volumes, GPtrArray *backups)
+{
+    for (guint i = 0; i < backups->len; i++) {
+        StorageBackup *backup = backups->pdata[i];
+
+        if (strcmp(backup->mark, "remove") != 0) {
+            continue;
+        }
+        uint32_t vmid = volume_of(volumes, backup->volid)->vmid;
+        g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+        g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
+        g_autoptr(JsonObject) identity =
+            file != NULL ? backup_identity(guest_config_main(file->config)) : NULL;
+        if (backup_is_of_other_vm(set, backup->volid, identity)) {
+            backup->mark = "keep";
+        }
+    }
+}
+
 /* @volumes (out): what the marks' names are borrowed from. Returns: (element-type StorageBackup) */
 static GPtrArray *
-mark_backups(StorageSet *set, const PruneArgs *args, GPtrArray **volumes, GError **error)
+mark_backups(CfsClient *cfs, StorageSet *set, const PruneArgs *args, GPtrArray **volumes,
+             GError **error)
 {
     Storage *storage = storage_get(set, args->storage, error);
     const QSection *section =
@@ -128,19 +164,8 @@ mark_backups(StorageSet *set, const PruneArgs *args, GPtrArray **volumes, GError
     }
     g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(q_clock_wall_s());
     storage_prune(&prune, backups, now);
+    keep_those_of_other_vms(cfs, set, *volumes, backups);
     return backups;
-}
-
-/* @volid: borrowed from one of @volumes */
-static const StorageVolume *
-volume_of(GPtrArray *volumes, const char *volid)
-{
-    guint i = 0;
-
-    while (((StorageVolume *)volumes->pdata[i])->volid != volid) {
-        i++;
-    }
-    return volumes->pdata[i];
 }
 
 static JsonNode *
@@ -148,7 +173,8 @@ prune_list_run(ApiCall *call, const void *data, GError **error)
 {
     g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autoptr(GPtrArray) volumes = NULL;
-    g_autoptr(GPtrArray) backups = set != NULL ? mark_backups(set, data, &volumes, error) : NULL;
+    g_autoptr(GPtrArray) backups =
+        set != NULL ? mark_backups(api_cfs(call, NULL), set, data, &volumes, error) : NULL;
 
     if (backups == NULL) {
         return NULL;
@@ -198,7 +224,8 @@ prune_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(GPtrArray) volumes = NULL;
-    g_autoptr(GPtrArray) backups = set != NULL ? mark_backups(set, data, &volumes, error) : NULL;
+    g_autoptr(GPtrArray) backups =
+        set != NULL ? mark_backups(api_cfs(call, NULL), set, data, &volumes, error) : NULL;
     int failed = 0;
 
     for (guint i = 0; backups != NULL && i < backups->len; i++) {

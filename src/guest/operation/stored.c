@@ -101,6 +101,21 @@ operation_store(const GuestCall *call, const Effect *effect, GError **error)
     return stamped != NULL && stored_replace(call->cfs, call->vmid, NULL, stamped, error);
 }
 
+bool
+stored_remove(CfsClient *cfs, uint32_t vmid, EffectKind kind, const char *volume, GError **error)
+{
+    g_autoptr(GPtrArray) effects = stored_read(cfs, vmid, NULL, error);
+
+    for (guint i = 0; effects != NULL && i < effects->len; i++) {
+        const Effect *effect = effects->pdata[i];
+
+        if (effect->kind == kind && g_strcmp0(effect->volume, volume) == 0) {
+            return stored_replace(cfs, vmid, effect->id, NULL, error);
+        }
+    }
+    return effects != NULL;
+}
+
 /* S14: an update whose result is unknown may still be committed, but it is conditional on the
  * journal that it has read. */
 bool

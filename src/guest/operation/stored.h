@@ -47,6 +47,10 @@ GPtrArray *stored_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError 
 bool stored_replace(CfsClient *cfs, uint32_t vmid, const char *id, const Effect *with,
                     GError **error);
 
+/** stored_remove: removes the entry of @kind for @volume, without undoing it. */
+bool stored_remove(CfsClient *cfs, uint32_t vmid, EffectKind kind, const char *volume,
+                   GError **error) Q_MUST_CHECK;
+
 /** stored_abandon: no update can name the new @volume from now on. Fine if it has no entry. */
 bool stored_abandon(CfsClient *cfs, uint32_t vmid, const char *volume, GError **error);
 

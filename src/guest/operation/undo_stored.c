@@ -118,8 +118,10 @@ undo_stored(const GuestCall *call, const char *owner, bool deletes, GError **err
         const Effect *effect = effects->pdata[i];
         g_autoptr(GError) cause = NULL;
 
+        /* A backup leaves its target, which may hang, to its helper process. */
         if (!is_due(call, effect, owner, deletes)
-            || (owner != NULL && effect->kind == EFFECT_ROLLED_BACK)) {
+            || (owner != NULL
+                && (effect->kind == EFFECT_ROLLED_BACK || effect->kind == EFFECT_ARCHIVE_BEGUN))) {
             continue;
         }
         /* Without quorum, this node's copy of /etc/pve may be old. */

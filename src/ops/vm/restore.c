@@ -225,8 +225,14 @@ commit(const Restore *restore, const char *path, uint64_t version, GError **erro
     g_autofree char *firewall = g_strdup_printf("firewall/%u.fw", restore->guest.vmid);
     g_autofree char *text = guest_config_checked_text(contents->config, error);
     g_autoptr(CfsTxn) txn = cfs_txn_new();
+    g_autofree char *own_path = guest_file_path(restore->ops->node, restore->guest.vmid);
 
     cfs_txn_if_version(txn, path, version);
+    if (vm_restore_takes_over(restore->ops, restore->plan->present)) {
+        cfs_txn_if_mig(txn, restore->guest.vmid, NULL);
+        cfs_txn_if_dead(txn, restore->guest.vmid);
+        cfs_txn_rename(txn, path, own_path);
+    }
     if (text == NULL
         || (contents->firewall != NULL
             && !cluster_tree_make_dirs(restore->guest.cfs, txn, "firewall", error))) {
@@ -235,7 +241,7 @@ commit(const Restore *restore, const char *path, uint64_t version, GError **erro
     if (contents->firewall != NULL) {
         cfs_txn_write(txn, firewall, contents->firewall);
     }
-    cfs_txn_write(txn, path, text);
+    cfs_txn_write(txn, own_path, text);
     if (!operation_amend(restore->guest.cfs, txn, restore->guest.vmid, text,
                          (OperationUpdate){ restore->obsolete }, NULL, error)
         || !cfs_txn_commit(restore->guest.cfs, g_steal_pointer(&txn), NULL, error)) {
@@ -284,6 +290,30 @@ is_obsolete(const VmRestorePlan *plan, GPtrArray *references, const char *volume
     return generated && !has_data;
 }
 
+static bool
+is_on_offline_node(const Restore *restore, const char *volume)
+{
+    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+    const QSection *section = storage_set_section(restore->plan->set, id, NULL);
+
+    return vm_restore_takes_over(restore->ops, restore->plan->present)
+           && (section == NULL || !storage_section_is_shared(section));
+}
+
+/* A volume of the same name on this node is a replica, which may be newer than the archive. */
+static void
+leave_volume(const Restore *restore, const char *volume)
+{
+    const VmRestorePlan *plan = restore->plan;
+    g_autoptr(StorageVolume) replica = storage_volume_stat(plan->set, volume, NULL);
+
+    ops_log(restore->ops, "the old disk '%s' stays on node '%s'%s", volume, plan->present->node,
+            replica != NULL ? "; its copy on this node becomes an unused disk" : "");
+    if (replica != NULL) {
+        guest_keep_volume(plan->contents->config, volume, plan->args.vmid);
+    }
+}
+
 /* Each old volume is either still in use, obsolete, or becomes an unused disk. */
 static bool
 sort_old_volumes(Restore *restore, GError **error)
@@ -299,7 +329,9 @@ sort_old_volumes(Restore *restore, GError **error)
     for (guint i = 0; i < old->len; i++) {
         g_autofree char *use = guest_volume_use(plan->contents->config, old->pdata[i]);
 
-        if (use == NULL && is_obsolete(plan, references, old->pdata[i])) {
+        if (use == NULL && is_on_offline_node(restore, old->pdata[i])) {
+            leave_volume(restore, old->pdata[i]);
+        } else if (use == NULL && is_obsolete(plan, references, old->pdata[i])) {
             g_ptr_array_add(restore->obsolete, g_strdup(old->pdata[i]));
         } else if (use == NULL) {
             guest_keep_volume(plan->contents->config, old->pdata[i], vmid);
@@ -322,6 +354,7 @@ remove_old_snapshot(const Restore *restore, const char *name)
         const char *volume = volumes->pdata[i];
 
         ok = g_ptr_array_find_with_equal_func(restore->obsolete, volume, g_str_equal, NULL)
+             || is_on_offline_node(restore, volume)
              || !storage_can(plan->set, volume, STORAGE_CAN_SNAPSHOT, NULL)
              || storage_snapshot_remove(plan->set, volume, name, &error);
     }
@@ -359,8 +392,12 @@ switch_volumes(Restore *restore, const GuestFile *file, GError **error)
     if (!commit(restore, file->path, file->version, error)) {
         return false;
     }
+    /* A VM that was taken over has had no run record on this node so far. */
+    bool needs_hold = is_tracked && vm_restore_takes_over(restore->ops, file);
+    g_autoptr(GuestHold) hold = needs_hold ? guest_hold_take(&restore->guest, &cause) : NULL;
+
     /* Only now: a restore that fails must not make the old disks count as the newest. */
-    if (is_tracked && !own_disks_replace(cfs, file->vmid, from, &cause)) {
+    if (is_tracked && (cause != NULL || !own_disks_replace(cfs, file->vmid, from, &cause))) {
         ops_warn(restore->ops, "%s; if the VM does not start, run: pvesr accept-copy %u",
                  cause->message, file->vmid);
     }
@@ -371,8 +408,8 @@ switch_volumes(Restore *restore, const GuestFile *file, GError **error)
 static GuestFile *
 read_unchanged(const Restore *restore, GError **error)
 {
-    g_autoptr(GuestFile) file =
-        guest_file_read(restore->guest.cfs, NULL, restore->guest.vmid, error);
+    g_autoptr(GuestFile) file = guest_file_read(restore->guest.cfs, restore->plan->present->node,
+                                                restore->guest.vmid, error);
 
     return file != NULL
                    && guest_file_check_digest(file, restore->plan->present->digest,
@@ -388,16 +425,23 @@ replace_vm(Restore *restore, GError **error)
     g_autoptr(GPtrArray) made = g_ptr_array_new_with_free_func(g_free);
     g_autoptr(Operation) operation = operation_begin(guest, OPERATION_RESTORE, error);
     restore->guest.replaces_disks = true;
+    /* The VM of an offline node stays that node's until the new disks are complete. */
+    bool takes_over = vm_restore_takes_over(restore->ops, restore->plan->present);
     g_autoptr(GuestHold) hold =
-        operation != NULL && replica_settle_own(guest->cfs, guest->vmid, error)
+        operation != NULL && !takes_over && replica_settle_own(guest->cfs, guest->vmid, error)
             ? guest_hold_take(guest, error)
             : NULL;
-    g_autoptr(GuestFile) file = hold != NULL ? read_unchanged(restore, error) : NULL;
+    g_autoptr(GuestFile) file =
+        hold != NULL || (operation != NULL && takes_over) ? read_unchanged(restore, error) : NULL;
 
     restore->made = made;
     if (file == NULL || !prepare_config(restore, error) || !sort_old_volumes(restore, error)
         || !restore_disks(restore, error) || !switch_volumes(restore, file, error)) {
         return false;
+    }
+    if (takes_over) {
+        ops_log(restore->ops, "VM %u has moved from the offline node '%s' to this node",
+                guest->vmid, file->node);
     }
     remove_old_state(restore);
     return true;

@@ -32,6 +32,10 @@ typedef struct {
  *  Errors: the VM exists and cannot be replaced now */
 bool vm_restore_find_present(Ops *ops, const VmRestore *args, GuestFile **present, GError **error);
 
+/** vm_restore_takes_over: whether @present (nullable) is on an offline node, and moves to this one.
+ */
+bool vm_restore_takes_over(const Ops *ops, const GuestFile *present);
+
 /** vm_restore_plan: reads the archive's header; changes nothing. @present: (transfer full) */
 VmRestorePlan *vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **error);
 void vm_restore_plan_free(VmRestorePlan *plan);

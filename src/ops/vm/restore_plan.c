@@ -9,6 +9,25 @@
 #include "ops/vm/restore.h"
 #include "storage/core/storage_key.h"
 
+/* The restore's update proves again that the VM has stopped (S34). */
+static bool
+check_takeover(CfsClient *cfs, const GuestFile *file, GError **error)
+{
+    g_autoptr(GPtrArray) runs = cfs_runs(cfs, file->vmid, error);
+    const CfsRun *run = runs != NULL && runs->len > 0 ? runs->pdata[0] : NULL;
+    const char *lock = guest_get(guest_config_main(file->config), "lock");
+
+    if (run != NULL && !run->dead) {
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "it may still run on node '%s'. If that node is off, first run: "
+                           "qm recover %u --node-is-off %s",
+                           run->node, file->vmid, run->node);
+    }
+    return runs != NULL
+           && (lock == NULL || operation_lock_is_cleared(lock)
+               || guest_file_check_lock(file, false, error));
+}
+
 static bool
 check_replaceable(CfsClient *cfs, const GuestFile *file, GError **error)
 {
@@ -16,6 +35,9 @@ check_replaceable(CfsClient *cfs, const GuestFile *file, GError **error)
 
     if (guest_get_bool(guest_config_main(file->config), "protection", false)) {
         return q_set_error(error, Q_ERROR_CONFLICT, "protection mode enabled");
+    }
+    if (strcmp(file->node, cfs_client_node(cfs)) != 0) {
+        return check_takeover(cfs, file, error);
     }
     if (guest_running(file->vmid)) {
         return q_set_error(error, Q_ERROR_BUSY, "VM is running");
@@ -35,13 +57,14 @@ vm_restore_find_present(Ops *ops, const VmRestore *args, GuestFile **present, GE
     if (owner == NULL) {
         return cfs != NULL && vm_check_vacant(ops, args->vmid, error);
     }
-    if (!args->force || strcmp(owner, ops->node) != 0) {
+    if (!args->force
+        || (strcmp(owner, ops->node) != 0 && !cfs_node_is_away(cfs, owner, CFS_TIMEOUT_MS))) {
         return q_set_error(error, Q_ERROR_EXISTS,
                            "unable to restore VM %u - VM %u already exists on node '%s': %s",
                            args->vmid, args->vmid, owner,
                            args->force ? "restore it there" : "use force to replace it");
     }
-    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, args->vmid, error);
+    g_autoptr(GuestFile) file = guest_file_read(cfs, owner, args->vmid, error);
     if (file == NULL || !check_replaceable(cfs, file, error)) {
         return q_prefix_error(error, "unable to restore VM %u - ", args->vmid);
     }
@@ -240,6 +263,12 @@ vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **er
         }
     }
     return g_steal_pointer(&plan);
+}
+
+bool
+vm_restore_takes_over(const Ops *ops, const GuestFile *present)
+{
+    return present != NULL && strcmp(present->node, ops->node) != 0;
 }
 
 bool

@@ -8,6 +8,7 @@ import { Ago, At, State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { watch } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+import { LastBackups } from './backup-ages.tsx';
 import { uncoveredText, useUncovered } from './backup-coverage.tsx';
 import { backupDefaults, backupFields } from './backup-options.ts';
 import type { Choice } from './choices.ts';
@@ -326,6 +327,7 @@ export function BackupJobs() {
                 )}
             </Show>
             <Uncovered jobs={jobs.data} />
+            <LastBackups jobs={jobs.data?.map((job) => `${job['last-run']} ${job.pending}`).join()} />
         </>
     );
 }

@@ -2,6 +2,10 @@
 export const deBackup: Record<string, string> = {
     '{n} {n:VM is|VMs are} not in any backup job': '{n} {n:VM ist|VMs sind} in keinem Sicherungsauftrag',
     'No storage has the content type backup.': 'Kein Speicher hat den Inhaltstyp backup.',
+    'Last backup of each VM': 'Letzte Sicherung jeder VM',
+    'Last backup': 'Letzte Sicherung',
+    'No backup': 'Keine Sicherung',
+    'Overdue for job {id}': 'Überfällig für Auftrag {id}',
     'Backup mode': 'Sicherungsmodus',
     'Snapshot: the VM keeps running': 'Snapshot: Die VM läuft weiter',
     'Suspend: the VM is paused for a moment': 'Pause: Die VM wird kurz angehalten',

@@ -30,6 +30,7 @@ static const struct { const char *name; unsigned flags; } kinds[EFFECT_KINDS] = 
     [EFFECT_VOLUME_REPORTED]   = { "volume-reported",   EFFECT_DELETES },
     [EFFECT_ROLLED_BACK]       = { "rolled-back" },
     [EFFECT_SNAPSHOT_DROPPED]  = { "snapshot-dropped",  EFFECT_NEEDS_CONFIG | EFFECT_DELETES },
+    [EFFECT_ARCHIVE_BEGUN]     = { "archive-begun",     EFFECT_DELETES },
 };
 
 #define FIELD(name) { #name, offsetof(Effect, name) }

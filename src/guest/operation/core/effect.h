@@ -31,6 +31,7 @@ typedef enum {
     EFFECT_VOLUME_REPORTED,   /* from a note of 0.3.0: never deleted */
     EFFECT_ROLLED_BACK,       /* subject: the snapshot */
     EFFECT_SNAPSHOT_DROPPED,  /* subject: a deleted snapshot that volume still has */
+    EFFECT_ARCHIVE_BEGUN,     /* subject: the file name of a partial backup archive */
     EFFECT_KINDS
 } EffectKind;
 

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "backup/core/age.h"
 #include "backup/core/job_state.h"
 #include "backup/core/selection.h"
 
@@ -220,6 +221,42 @@ test_failed_run(void)
     g_assert_cmpstr(state->result, ==, "OK");
 }
 
+static int64_t
+every_thousand(int64_t after_s, gpointer data)
+{
+    return (after_s / 1000 + 1) * 1000;
+}
+
+static void
+test_age(void)
+{
+    static const struct {
+        int64_t last_s, created_s, now_s;
+        const char *state;
+        bool is_overdue;
+    } cases[] = {
+        { 1050, 0, 1999, "{\"run\":1000}", false },
+        { 1050, 0, 2005, "{\"run\":1000}", false }, /* the run has not begun */
+        { 1050, 0, 2500, "{\"run\":2000,\"pending\":[100]}", false },
+        { 1050, 0, 2500, "{\"run\":2000}", true },                   /* its backup has failed */
+        { 1050, 0, 2500, "{\"run\":1000}", true },                   /* the run was missed */
+        { 1050, 0, 3500, "{\"run\":3000,\"pending\":[100]}", true }, /* it never gets its turn */
+        { 0, 500, 900, "{}", false },
+        { 0, 500, 1500, "{\"run\":1000,\"pending\":[100]}", false },
+        { 0, 500, 1500, "{\"run\":1000}", true },
+        { 0, 1200, 1500, "{\"run\":1000}", false }, /* newer than the last run */
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(BackupJobState) state = backup_job_state_parse(cases[i].state);
+        BackupJobClock clock = { .next = every_thousand, .now_s = cases[i].now_s };
+        BackupVmTimes vm = { 100, cases[i].last_s, cases[i].created_s };
+
+        g_test_message("case %zu", i);
+        g_assert_cmpint(backup_is_overdue(&vm, state, &clock), ==, cases[i].is_overdue);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -232,5 +269,6 @@ main(int argc, char **argv)
     g_test_add_func("/backup/overdue", test_overdue);
     g_test_add_func("/backup/missed-vms", test_missed_vms);
     g_test_add_func("/backup/failed-run", test_failed_run);
+    g_test_add_func("/backup/age", test_age);
     return g_test_run();
 }

@@ -1,0 +1,112 @@
+#include "backup/ages.h"
+#include <stdlib.h>
+#include "backup/core/age.h"
+#include "backup/jobs.h"
+#include "cfs/client/queries.h"
+#include "guest/config/file.h"
+#include "guest/config/history.h"
+#include "sys/clock.h"
+
+static void
+age_free(gpointer data)
+{
+    BackupAge *age = data;
+
+    g_free(age->node);
+    g_free(age->overdue_job);
+    g_free(age);
+}
+
+static int64_t
+next_time(int64_t after_s, gpointer schedule)
+{
+    return backup_job_next(schedule, after_s);
+}
+
+static int64_t
+created_s(CfsClient *cfs, const BackupGuest *guest)
+{
+    g_autoptr(GuestFile) file = guest_file_read(cfs, guest->node, guest->vmid, NULL);
+
+    return file != NULL ? guest_created_s(guest_config_main(file->config)) : 0;
+}
+
+/* @ages: in the order of @guests */
+static bool
+mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *ages,
+             GError **error)
+{
+    const char *id = q_section_id(job), *schedule = q_section_get(job, "schedule", "");
+    g_autoptr(BackupJobState) state = backup_job_state_read(cfs, id, NULL, error);
+    g_autoptr(GHashTable) options = backup_job_options(job);
+    g_autoptr(BackupSelection) selection = backup_selection_new(options);
+    BackupJobClock clock = { .next = next_time,
+                             .data = (char *)schedule,
+                             .now_s = q_clock_wall_s() };
+
+    for (guint i = 0; state != NULL && i < guests->len; i++) {
+        const BackupGuest *guest = guests->pdata[i];
+        BackupAge *age = ages->pdata[i];
+        BackupVmTimes vm = { guest->vmid, age->last_s };
+
+        if (!backup_selection_has(selection, guest->vmid, guest->node, guest->pool)) {
+            continue;
+        }
+        age->is_selected = true;
+        if (age->overdue_job != NULL || !backup_is_overdue(&vm, state, &clock)) {
+            continue;
+        }
+        vm.created_s = vm.last_s == 0 ? created_s(cfs, guest) : 0; /* costs a read */
+        age->overdue_job = backup_is_overdue(&vm, state, &clock) ? g_strdup(id) : NULL;
+    }
+    return state != NULL;
+}
+
+GPtrArray *
+backup_ages(CfsClient *cfs, GError **error)
+{
+    g_autoptr(QSectionConfig) config = backup_jobs_read(cfs, error);
+    g_autoptr(GPtrArray) guests = config != NULL ? backup_guests(cfs, error) : NULL;
+    g_autofree char *text =
+        guests != NULL ? cfs_read_or_empty(cfs, BACKUP_SUCCESS_FILE, NULL, error) : NULL;
+
+    if (text == NULL) {
+        return NULL;
+    }
+    g_autoptr(JsonObject) successes = q_json_parse_object(text, -1, NULL);
+    g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
+    g_autoptr(GPtrArray) ages = g_ptr_array_new_with_free_func(age_free);
+    for (guint i = 0; i < guests->len; i++) {
+        const BackupGuest *guest = guests->pdata[i];
+        g_autofree char *id = g_strdup_printf("%u", guest->vmid);
+        BackupAge age = { guest->vmid, g_strdup(guest->node),
+                          successes != NULL ? q_json_int(successes, id, 0) : 0 };
+
+        g_ptr_array_add(ages, g_memdup2(&age, sizeof age));
+    }
+    for (guint i = 0; i < jobs->len; i++) {
+        if (q_section_get_bool(jobs->pdata[i], "enabled", true)
+            && !mark_overdue(cfs, jobs->pdata[i], guests, ages, error)) {
+            return NULL;
+        }
+    }
+    return g_steal_pointer(&ages);
+}
+
+static int
+compare_vmid(const void *vmid, const void *age)
+{
+    uint32_t wanted = *(const uint32_t *)vmid, found = (*(const BackupAge *const *)age)->vmid;
+
+    return (wanted > found) - (wanted < found);
+}
+
+const BackupAge *
+backup_ages_find(const GPtrArray *ages, uint32_t vmid)
+{
+    const BackupAge *const *found =
+        ages->len > 0 ? bsearch(&vmid, ages->pdata, ages->len, sizeof(gpointer), compare_vmid)
+                      : NULL;
+
+    return found != NULL ? *found : NULL;
+}

@@ -1,0 +1,16 @@
+#pragma once
+#include "cfs/client/client.h"
+
+/* The time of each VM's last successful backup, compared with the jobs that select the VM. */
+
+typedef struct {
+    uint32_t vmid;
+    char *node;
+    int64_t last_s;    /* 0: it has no backup */
+    bool is_selected;  /* by an enabled job */
+    char *overdue_job; /* (nullable): an enabled job that should have made a newer backup */
+} BackupAge;
+
+/** backup_ages: (transfer full) (element-type BackupAge): of all VMs, by rising ID */
+GPtrArray *backup_ages(CfsClient *cfs, GError **error);
+const BackupAge *backup_ages_find(const GPtrArray *ages, uint32_t vmid); /* (nullable) */

@@ -1,0 +1,18 @@
+#pragma once
+#include "backup/core/job_state.h"
+
+typedef struct {
+    uint32_t vmid;
+    int64_t last_s;    /* the start of its last successful backup; 0: it has none */
+    int64_t created_s; /* matters only without a backup; 0: unknown */
+} BackupVmTimes;
+
+/**
+ * backup_is_overdue: whether the VM's last backup is older than the period of a job that selects
+ * it.
+ *
+ * That is so once the job has been due again. A VM that waits for its turn in that run is not
+ * overdue until the job is due a second time.
+ */
+bool backup_is_overdue(const BackupVmTimes *vm, const BackupJobState *state,
+                       const BackupJobClock *clock);

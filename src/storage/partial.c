@@ -1,0 +1,58 @@
+#include "storage/partial.h"
+#include <errno.h>
+#include "base/property_string.h"
+#include "storage/deadline.h"
+#include "storage/files.h"
+#include "storage/plugin.h"
+
+enum { REMOVE_MS = 5000 };
+
+typedef struct {
+    Files *files;
+    char *path;
+    int result;
+} Removal;
+
+static void
+remove_file(gpointer data)
+{
+    Removal *removal = data;
+
+    removal->result = files_remove(removal->files, removal->path);
+}
+
+static void
+removal_free(gpointer data)
+{
+    Removal *removal = data;
+
+    files_close(removal->files);
+    g_free(removal->path);
+    g_free(removal);
+}
+
+bool
+storage_partial_remove(StorageSet *set, const char *id, const char *name, GError **error)
+{
+    Storage *storage = storage_get(set, id, error);
+
+    if (storage == NULL || !storage_activate(storage, error)) {
+        return false;
+    }
+    g_autofree char *directory = storage_section_folder(storage_section(storage), "backup");
+    if (directory == NULL || !q_matches("vzdump-[-\\w.]+\\.dat", name)) {
+        return true;
+    }
+    Files *files = files_open(storage_section(storage), error);
+    if (files == NULL) {
+        return false;
+    }
+    Removal *removal = g_new(Removal, 1);
+    *removal = (Removal){ files, g_build_filename(directory, name, NULL), 0 };
+    if (!storage_within(REMOVE_MS, remove_file, removal, removal_free)) {
+        return q_set_error(error, Q_ERROR_TIMEOUT, "storage '%s' is still deleting it", id);
+    }
+    int result = removal->result;
+    removal_free(removal);
+    return result == 0 || result == ENOENT || q_set_error_errno(error, result, "storage '%s'", id);
+}
