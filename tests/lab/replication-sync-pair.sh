@@ -12,6 +12,8 @@ snapshots() { # NODE
         sed -n '/__replicate/d; s/.*vm-100-disk-0@//p' | sort | xargs
 }
 tpm_path() { on "$1" pvesm path "$(on "$1" cat /etc/pve/nodes/node1/qemu-server/100.conf | sed -n 's/^tpmstate0: \([^,]*\).*/\1/p' | head -n 1)"; }
+# swtpm's file ends within a sector, which a write through QEMU fills with zeros.
+tpm_sum() { on "$1" sh -c 'dd if="$0" bs=512 conv=sync status=none | cksum' "$(tpm_path "$1")"; }
 
 read -r switch _ < "$directory/switch.pid"
 witness=(nsenter --target "$switch" --net "$QUORATE_BUILD/quorate-witnessd" --state "$directory/witness")
@@ -27,7 +29,7 @@ session=$(sync_session node1)
 on node1 qm snapshot 100 one > /dev/null && within 60 records_flow; ok "a snapshot"
 same "$(sync_session node1) $(snapshots node2)" "$session one" "is on the target at once, in the same session"
 on node1 qm snapshot 100 two --vmstate 1 > /dev/null && within 60 records_flow && during 2 in_sync node1; ok "a snapshot with memory"
-same "$(sync_session node1) $(on node2 cksum "$(tpm_path node2)")" "$session $(on node1 cksum "$(tpm_path node1)")" "keeps the session, and its TPM state is copied"
+same "$(sync_session node1) $(tpm_sum node2)" "$session $(tpm_sum node1)" "keeps the session, and its TPM state is copied"
 same "$(snapshots node2)" "one two" "both are on the target"
 resyncs node1 "one is deleted" on node1 qm delsnapshot 100 two
 same "$(snapshots node2)" one "on the target too"

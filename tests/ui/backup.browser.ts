@@ -72,6 +72,14 @@ journey('the job is run at once, and a second backup is made of one VM', async (
     await it.getByRole('row', { name: /protected.*before the upgrade/ }).waitFor();
     await shoot(it, 'backups');
     await isAccessible(it);
+
+    await go(it, '/dc/backup');
+    await it
+        .getByRole('table', { name: 'Last backup of each VM' })
+        .getByRole('row', { name: /100 web.*OK.*(ago|just now)/ })
+        .waitFor();
+    await shoot(it, 'backup-ages');
+    await go(it, '/guest/100/backups');
 });
 
 journey('a backup is restored as a new VM, and in the place of its own', async (it) => {

@@ -3,7 +3,7 @@
 #include <sys/wait.h>
 #include "block/image.h"
 #include "sys/process.h"
-#include "sys/wait.h"
+#include "sys/wait.h" /* NOLINT(readability-duplicate-include): not the C library's */
 
 enum { IMAGE_BYTES = 1 << 20, WAIT_MS = 60000, POLL_MS = 10 };
 
