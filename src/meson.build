@@ -5,7 +5,7 @@ folders = [
   'ha/core/model', 'ha/core/fencing', 'ha/core/rules', 'ha/core/round', 'ha/core/placement', 'ha/core/crm', 'ha/core/lrm', 'ha/core/insight', 'ha/core',
   'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core',
-  'ops/shutdown/core', 'ops/update/core',
+  'ops/shutdown/core', 'ops/update/core', 'ops/keys/core',
   'needs', 'setup', 'sim',
   'sys',
   'lab',

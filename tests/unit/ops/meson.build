@@ -6,5 +6,7 @@ test('shutdown-order', executable('test-shutdown-order', 'test_shutdown_order.c'
   suite: 'unit', env: test_env, protocol: 'tap')
 test('update-steps', executable('test-update-steps', 'test_update_steps.c', kwargs: test_build, dependencies: update_core_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('rotation-steps', executable('test-rotation-steps', 'test_rotation_steps.c', kwargs: test_build, dependencies: rotation_core_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 test('shutdown-steps', executable('test-shutdown-steps', 'test_shutdown_steps.c', kwargs: test_build, dependencies: shutdown_core_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)

@@ -1,0 +1,82 @@
+#include "ops/keys/core/state.h"
+#include "base/json_fields.h"
+#include "base/section_config.h"
+
+static const char *const phase_words[] = { "",       "stage",  "switch", "trust",
+                                           "revoke", "finish", "done",   NULL };
+G_STATIC_ASSERT(G_N_ELEMENTS(phase_words) == ROTATION_UNKNOWN + 1);
+
+/* clang-format off */
+static const QJsonField fields[] = {
+    Q_JSON_FIELD(RotationState, phase,        "phase",          Q_FIELD_ENUM, .words = phase_words),
+    Q_JSON_FIELD(RotationState, serial,       "serial",         Q_FIELD_INT),
+    Q_JSON_FIELD(RotationState, node,         "node",           Q_FIELD_TEXT),
+    Q_JSON_FIELD(RotationState, run,          "run",            Q_FIELD_TEXT),
+    Q_JSON_FIELD(RotationState, conf_version, "config-version", Q_FIELD_INT),
+    Q_JSON_FIELD(RotationState, key_id,       "key-id",         Q_FIELD_TEXT),
+    Q_JSON_FIELD(RotationState, missed,       "missed",         Q_FIELD_TEXT),
+    Q_JSON_FIELD(RotationState, witness_ca,   "witness-ca",     Q_FIELD_STRING),
+    { 0 },
+};
+/* clang-format on */
+
+RotationState *
+rotation_state_parse(const char *text)
+{
+    JsonObject *object = *text != '\0' ? q_json_parse_object(text, -1, NULL) : json_object_new();
+
+    if (object == NULL) {
+        return NULL;
+    }
+    RotationState *state = g_new0(RotationState, 1);
+    q_json_fields_read(fields, object, state);
+    state->stored = object;
+    return state;
+}
+
+char *
+rotation_state_format(const RotationState *state)
+{
+    g_autoptr(JsonObject) object = q_json_fields_write(fields, state, state->stored);
+
+    return q_json_object_text(object, Q_JSON_PRETTY);
+}
+
+void
+rotation_state_free(RotationState *state)
+{
+    if (state != NULL) {
+        q_json_fields_clear(fields, state);
+        json_object_unref(state->stored);
+        g_free(state);
+    }
+}
+
+bool
+rotation_is_unfinished(const RotationState *state)
+{
+    return state->phase != ROTATION_NONE && state->phase != ROTATION_DONE;
+}
+
+bool
+rotation_has_missed(const RotationState *state, const char *node)
+{
+    g_auto(GStrv) nodes = q_split_list(state->missed);
+
+    return g_strv_contains((const char *const *)nodes, node);
+}
+
+void
+rotation_set_missed(RotationState *state, const char *node, bool has_missed)
+{
+    g_auto(GStrv) nodes = q_split_list(state->missed);
+    GString *list = g_string_new(has_missed ? node : "");
+
+    for (char **other = nodes; *other != NULL; other++) {
+        if (!g_str_equal(*other, node)) {
+            g_string_append_printf(list, "%s%s", list->len > 0 ? "," : "", *other);
+        }
+    }
+    g_free(state->missed);
+    state->missed = g_string_free(list, FALSE);
+}

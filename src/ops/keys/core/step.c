@@ -1,0 +1,180 @@
+#include "ops/keys/core/step.h"
+
+enum { ACTIONS_MAX = 7 };
+
+/* clang-format off */
+static const RotationAction plans[ROTATION_DONE][ACTIONS_MAX] = {
+    [ROTATION_STAGE] = {
+        { ROTATION_DO_ANNOUNCE_KEY,     ROTATION_STAGE },
+        { ROTATION_DO_STAGE_KEY },
+        { ROTATION_DO_ENTER_SWITCH,     ROTATION_SWITCH },
+    },
+    [ROTATION_SWITCH] = {
+        { ROTATION_DO_STAGE_KEY }, /* a node may have come online */
+        { ROTATION_DO_INSTALL_KEY },
+        { ROTATION_DO_RELOAD },
+        { ROTATION_DO_END_SWITCH,       ROTATION_TRUST },
+    },
+    [ROTATION_TRUST] = {
+        { ROTATION_DO_TRUST_CA,         ROTATION_TRUST },
+        { ROTATION_DO_AWAIT_NODES },
+        { ROTATION_DO_AWAIT_MIGRATIONS },
+        /* Late, because a second ticket key is accepted only for five minutes. */
+        { ROTATION_DO_TRUST_TICKET_KEY, ROTATION_TRUST },
+        { ROTATION_DO_AWAIT_NODES },
+        { ROTATION_DO_SIGN,             ROTATION_REVOKE },
+    },
+    [ROTATION_REVOKE] = {
+        { ROTATION_DO_AWAIT_NODES },
+        { ROTATION_DO_AWAIT_MIGRATIONS },
+        { ROTATION_DO_REVOKE,           ROTATION_FINISH },
+    },
+    [ROTATION_FINISH] = {
+        { ROTATION_DO_AWAIT_NODES },
+        { ROTATION_DO_REVOKE_AT_WITNESS },
+        { ROTATION_DO_END,              ROTATION_DONE },
+    },
+};
+/* clang-format on */
+
+static const RotationAction exit_action = { ROTATION_DO_EXIT };
+
+void
+rotation_run_clear(RotationRun *run)
+{
+    g_clear_pointer(&run->online, g_free);
+    g_clear_error(&run->failure);
+}
+
+static void
+begin_phase(RotationRun *run, RotationPhase phase, const RotationFacts *facts)
+{
+    run->failures = phase == run->phase ? run->failures : 0;
+    run->phase = phase;
+    run->next = 0;
+    g_free(run->online);
+    run->online = g_strdup(facts->online);
+}
+
+/* Another attempt helps after a change of the membership, but not after a refusal. */
+static RotationAction
+handle_failure(RotationRun *run, const GError *failure)
+{
+    bool is_refusal = g_error_matches(failure, Q_ERROR, Q_ERROR_INVALID)
+                      || g_error_matches(failure, Q_ERROR, Q_ERROR_UNSUPPORTED)
+                      || g_error_matches(failure, Q_ERROR, Q_ERROR_BUSY);
+
+    if (is_refusal || ++run->failures >= ROTATION_TRIES) {
+        run->failure = g_error_copy(failure);
+        return exit_action;
+    }
+    run->next = 0;
+    return (RotationAction){ ROTATION_DO_PAUSE };
+}
+
+/* A host that has left since the rotation began may know the new keys. */
+static bool
+is_outdated(const RotationState *state, const RotationFacts *facts)
+{
+    return state->phase != ROTATION_SWITCH && state->conf_version != facts->conf_version;
+}
+
+static RotationAction
+claim_from_start(RotationRun *run, const RotationFacts *facts)
+{
+    run->next = 0;
+    return (RotationAction){ ROTATION_DO_CLAIM,
+                             facts->conf_version > 0 ? ROTATION_STAGE : ROTATION_TRUST };
+}
+
+static RotationAction
+claim(RotationRun *run, const RotationState *state, const RotationFacts *facts)
+{
+    bool is_switch = state->phase == ROTATION_SWITCH;
+
+    if (!rotation_is_unfinished(state)) {
+        return claim_from_start(run, facts);
+    }
+    if (facts->is_owner_running || (is_switch && !facts->has_key && facts->others_have_key)) {
+        /* quorate-apid completes an interrupted switch within seconds. */
+        if (is_switch && !run->only_switch && ++run->failures < ROTATION_TRIES) {
+            return (RotationAction){ ROTATION_DO_PAUSE };
+        }
+        q_set_error(&run->failure, Q_ERROR_BUSY, "a key rotation is running on node '%s'",
+                    state->node);
+        return exit_action;
+    }
+    if (is_outdated(state, facts) || (is_switch && !facts->has_key)) {
+        return claim_from_start(run, facts);
+    }
+    return (RotationAction){ ROTATION_DO_CLAIM, state->phase };
+}
+
+RotationAction
+rotation_step(RotationRun *run, const RotationState *state, const RotationFacts *facts)
+{
+    bool is_owner = g_str_equal(state->run, run->id);
+
+    if (state->phase == ROTATION_UNKNOWN) {
+        q_set_error(&run->failure, Q_ERROR_UNSUPPORTED,
+                    "a newer release has begun a key rotation: complete it on an upgraded node");
+        return exit_action;
+    }
+    if ((is_owner && state->phase == ROTATION_DONE)
+        || (run->only_switch && state->phase != ROTATION_SWITCH)) {
+        return exit_action;
+    }
+    if (run->has_claimed && !is_owner) {
+        q_set_error(&run->failure, Q_ERROR_BUSY, "node '%s' has taken over the key rotation",
+                    state->node);
+        return exit_action;
+    }
+    run->has_claimed = is_owner;
+    if (facts->failure != NULL) {
+        return handle_failure(run, facts->failure);
+    }
+    if (!is_owner) {
+        return claim(run, state, facts);
+    }
+    if (is_outdated(state, facts)) {
+        return claim_from_start(run, facts);
+    }
+    /* The reload would exclude a node that has come online without the key. */
+    if (run->phase != state->phase
+        || (state->phase <= ROTATION_SWITCH && g_strcmp0(run->online, facts->online) != 0)) {
+        begin_phase(run, state->phase, facts);
+    }
+    g_assert(run->next < ACTIONS_MAX && plans[run->phase][run->next].kind != ROTATION_DO_EXIT);
+    return plans[run->phase][run->next++];
+}
+
+static void
+set_text(char **member, const char *text)
+{
+    g_free(*member);
+    *member = g_strdup(text);
+}
+
+void
+rotation_apply(const RotationRun *run, RotationAction action, const RotationFacts *facts,
+               RotationState *state)
+{
+    g_assert(action.commits != ROTATION_NONE);
+    if (action.kind == ROTATION_DO_CLAIM) {
+        set_text(&state->node, run->node);
+        set_text(&state->run, run->id);
+        if (action.commits != ROTATION_SWITCH) {
+            state->conf_version = facts->conf_version;
+        }
+    }
+    state->phase = action.commits;
+    state->serial++;
+}
+
+bool
+rotation_must_load(const RotationState *state, const char *staged_id,
+                   const char *const *installed_ids)
+{
+    return (state->phase >= ROTATION_SWITCH && g_str_equal(state->key_id, staged_id))
+           || g_strv_contains(installed_ids, staged_id);
+}
