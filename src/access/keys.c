@@ -203,6 +203,46 @@ keys_replace(CfsTxn *txn, GError **error)
     return true;
 }
 
+char *
+keys_accept_new(CfsClient *cfs, CfsTxn *txn, GError **error)
+{
+    uint64_t version;
+    g_autofree char *present = cfs_read(cfs, PUBLIC_FILE, &version, NULL, error);
+    g_autofree char *key = present != NULL ? pki_key_new(KEY_BITS, error) : NULL;
+    g_autofree char *public_key = key != NULL ? pki_public_key(key, error) : NULL;
+
+    if (public_key == NULL) {
+        return NULL;
+    }
+    cfs_txn_if_version(txn, PUBLIC_FILE, version);
+    cfs_txn_write(txn, OLD_FILE, public_key);
+    cfs_txn_write(txn, PUBLIC_FILE, present); /* its time limits the use of OLD_FILE */
+    return g_steal_pointer(&key);
+}
+
+bool
+keys_change(CfsClient *cfs, CfsTxn *txn, const char *key, GError **error)
+{
+    uint64_t version;
+    g_autofree char *present = cfs_read(cfs, PUBLIC_FILE, &version, NULL, error);
+    g_autofree char *public_key = present != NULL ? pki_public_key(key, error) : NULL;
+
+    if (public_key == NULL) {
+        return false;
+    }
+    cfs_txn_if_version(txn, PUBLIC_FILE, version);
+    cfs_txn_write(txn, OLD_FILE, present);
+    cfs_txn_write(txn, KEY_FILE, key);
+    cfs_txn_write(txn, PUBLIC_FILE, public_key);
+    return true;
+}
+
+void
+keys_revoke_previous(CfsTxn *txn)
+{
+    cfs_txn_write(txn, OLD_FILE, "");
+}
+
 bool
 keys_rotate(CfsClient *cfs, GError **error)
 {

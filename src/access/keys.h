@@ -55,5 +55,13 @@ bool keys_rotate(CfsClient *cfs, GError **error);
  *  could still sign what looks like made before. Everybody has to log in again. */
 bool keys_replace(CfsTxn *txn, GError **error);
 
+/*
+ * The same in three updates, between which no request of a node is refused: a new key, which is
+ * returned (transfer full), is accepted too; it signs; the one before it is no longer accepted.
+ */
+char *keys_accept_new(CfsClient *cfs, CfsTxn *txn, GError **error);
+bool keys_change(CfsClient *cfs, CfsTxn *txn, const char *key, GError **error);
+void keys_revoke_previous(CfsTxn *txn);
+
 /** keys_csrf_secret: (transfer full): NULL with Q_ERROR_NOT_FOUND before a cluster has its keys */
 char *keys_csrf_secret(GError **error);

@@ -4,6 +4,7 @@
 #include "api/backup/config.h"
 #include "api/cluster/config.h"
 #include "api/cluster/cpu.h"
+#include "api/cluster/keys.h"
 #include "api/cluster/metrics.h"
 #include "api/cluster/rolling_update.h"
 #include "api/cluster/setup.h"
@@ -116,6 +117,8 @@ static const CliCommand commands[] = {
     { "expected", &api_pvecm_expected, CLI_WORDS("expected") },
     { "token", &api_pvecm_token },
     { "leave", &api_pvecm_leave },
+    { "rotate-keys", &api_cluster_config_rotate_keys },
+    { "fetch-keys", &api_pvecm_fetch_keys, CLI_WORDS("hostname") },
     { "updatecerts", &api_pvecm_updatecerts },
     { "keygen", &api_pvecm_keygen, CLI_WORDS("file") },
     { "apiver", &api_cluster_config_apiversion },

@@ -19,6 +19,7 @@
 #define ASIDE_DIR Q_DB_DIR "/before-join"
 #define BACKUP_DIR Q_DB_DIR "/backup"
 #define BACKUPS_KEPT 10
+#define HISTORY_PATH Q_DB_DIR "/history.log"
 #define DATABASE "config.db" /* and what SQLite keeps beside it */
 
 static const char *const step_names[] = { "none", "request", "files", "database", "vote" };
@@ -60,6 +61,7 @@ join_state_load(JoinState *state, GError **error)
     state->had_corosync = q_json_bool(file, "had-corosync", false);
     state->may_replace = q_json_bool(file, "may-replace", false);
     state->leaves = q_json_bool(file, "leaves", false);
+    state->rotates_keys = q_json_bool(file, "rotates-keys", false);
     return true;
 }
 
@@ -78,6 +80,7 @@ join_state_enter(JoinState *state, JoinStep step, GError **error)
     json_object_set_boolean_member(file, "had-corosync", state->had_corosync);
     json_object_set_boolean_member(file, "may-replace", state->may_replace);
     json_object_set_boolean_member(file, "leaves", state->leaves);
+    json_object_set_boolean_member(file, "rotates-keys", state->rotates_keys);
     q_json_set_optional(file, "origin", state->origin);
     if (!q_file_make_dir(Q_STATE_DIR, 0755, error)
         || !q_record_write(Q_RECORD_JOIN, STATE_PATH, file, error))
@@ -247,12 +250,22 @@ join_stop_services(JoinState *state, GError **error)
     return q_service_stop(CFSD_SERVICE, error) && q_service_stop(COROSYNC_SERVICE, error);
 }
 
+/* The history has the cluster's secrets too. */
+static bool
+remove_received_history(GError **error)
+{
+    if (!join_database_exists() || join_database_is_unreplaced())
+        return true;
+    q_file_forget_attempts(HISTORY_PATH);
+    return remove_path(HISTORY_PATH, error);
+}
+
 bool
 join_undo_files(JoinState *state, GError **error)
 {
     if (state->step >= JOIN_DATABASE) {
-        if (!remove_all(Q_DB_DIR, error) || !link_all(ASIDE_DIR, Q_DB_DIR, error)
-            || !join_state_enter(state, JOIN_FILES, error))
+        if (!remove_received_history(error) || !remove_all(Q_DB_DIR, error)
+            || !link_all(ASIDE_DIR, Q_DB_DIR, error) || !join_state_enter(state, JOIN_FILES, error))
             return false;
     }
     if (state->step >= JOIN_FILES) {

@@ -22,6 +22,7 @@ typedef struct {
     bool had_corosync;        /* it was running */
     bool may_replace;         /* the cluster may have an entry of this name from before the join */
     bool leaves;              /* the record is of `pvecm leave` */
+    bool rotates_keys;        /* the cluster is to replace its keys after this leave */
 } JoinState;
 
 #define JOIN_STATE_FILE "join.json" /* in Q_STATE_DIR */
@@ -64,7 +65,8 @@ bool join_undo_files(JoinState *state, GError **error);
 /** join_back_up_database: the database that was set aside becomes a backup; 10 are kept. */
 bool join_back_up_database(JoinSay say, gpointer data, GError **error);
 
-/** join_back_up_new_database: likewise the one that join_undo_files() would delete. */
+/** join_back_up_new_database: likewise the one that join_undo_files() would delete, if it is
+ *  not the cluster's. */
 bool join_back_up_new_database(const JoinState *state, JoinSay say, gpointer data, GError **error);
 
 /** join_finish: the old database becomes a backup, the old files go. */

@@ -32,6 +32,6 @@ cluster_deps = [sys_dep, cluster_conf_dep, cluster_pki_dep, cluster_heartbeat_de
   dependency('libquorum'), dependency('libcmap'), dependency('libcfg'),
   dependency('libcorosync_common')]
 cluster = static_library('cluster',
-  'host_address.c', 'join_client.c', 'join_state.c', 'join_token.c', 'probe.c', 'quorum_status.c', 'quorum_text.c',
+  'corosync_key.c', 'host_address.c', 'join_client.c', 'join_state.c', 'join_token.c', 'probe.c', 'quorum_status.c', 'quorum_text.c',
   dependencies: cluster_deps)
 cluster_dep = declare_dependency(link_with: cluster, dependencies: cluster_deps)

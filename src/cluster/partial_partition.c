@@ -151,6 +151,11 @@ follow_corosync(PartialPartition *partition, const Sight *sight)
     uint16_t port = (uint16_t)(sight->ports[0] - 1);
     g_autoptr(GError) error = NULL;
 
+    /* A new socket would lose probes, which looks like a faulty link. */
+    if (sight->key != NULL && partition->socket != NULL && port == partition->port) {
+        ping_socket_set_keys(partition->socket, sight->key, sight->other_key);
+        return;
+    }
     if (sight->key == NULL
         || (port == partition->port && g_bytes_equal(sight->key, partition->key))) {
         return;
@@ -165,7 +170,9 @@ follow_corosync(PartialPartition *partition, const Sight *sight)
         q_warn("cannot use UDP port %u: %s; partial partitions and faulty links cannot be handled "
                "without it",
                port, error->message);
+        return;
     }
+    ping_socket_set_keys(partition->socket, sight->key, sight->other_key);
 }
 
 /* ------------------------------------------------------------------ looking */
@@ -305,6 +312,12 @@ partial_partition_changed(PartialPartition *partition)
 {
     partition->sent_ms = 0;
     look_in(partition, LOOK_MS);
+}
+
+void
+partial_partition_reread_keys(PartialPartition *partition)
+{
+    look_in(partition, 0);
 }
 
 PartialPartition *

@@ -19,6 +19,9 @@ void partial_partition_free(PartialPartition *partition); /* NULL is fine */
 void partial_partition_quorum(PartialPartition *partition, bool quorate);
 void partial_partition_changed(PartialPartition *partition); /* nodes have come or gone */
 
+/** partial_partition_reread_keys: a key rotation has changed the files of Corosync's key. */
+void partial_partition_reread_keys(PartialPartition *partition);
+
 /* The ring stands still when a message was sent, and then nothing is delivered. Both are cheap. */
 void partial_partition_sent(PartialPartition *partition);
 void partial_partition_delivered(PartialPartition *partition);

@@ -21,7 +21,7 @@ enum {
 
 struct PingSocket {
     uint16_t port;
-    GBytes *key;
+    GBytes *key, *other_key;
     GSocket *sockets[FAMILIES]; /* IPv4, IPv6; NULL: the host has no such */
     GSource *sources[FAMILIES];
     PingReceived received;
@@ -158,6 +158,23 @@ ping_decode_probe(LinkProbe *probe, const void *data, size_t length, GBytes *key
 
 /* ------------------------------------------------------------------ the socket */
 
+static bool
+deliver(PingSocket *pings, size_t length, GBytes *key)
+{
+    LinkProbe probe;
+    Ping ping;
+
+    if (ping_decode_probe(&probe, pings->datagram, length, key)) {
+        pings->received.probe(&probe, pings->data);
+        return true;
+    }
+    if (length <= PING_MAX_BYTES && ping_decode(&ping, pings->datagram, length, key)) {
+        pings->received.ping(&ping, pings->data);
+        return true;
+    }
+    return false;
+}
+
 /* In limited batches: a busy main loop must not lose probes, and a flood must not starve it. */
 static gboolean
 on_readable(GSocket *socket, GIOCondition condition, gpointer data)
@@ -167,17 +184,12 @@ on_readable(GSocket *socket, GIOCondition condition, gpointer data)
     for (int i = 0; i < BATCH_MAX; i++) {
         ssize_t length =
             recv(g_socket_get_fd(socket), pings->datagram, sizeof pings->datagram, MSG_DONTWAIT);
-        LinkProbe probe;
-        Ping ping;
 
         if (length < 0) {
             break;
         }
-        if (ping_decode_probe(&probe, pings->datagram, (size_t)length, pings->key)) {
-            pings->received.probe(&probe, pings->data);
-        } else if (length <= PING_MAX_BYTES
-                   && ping_decode(&ping, pings->datagram, (size_t)length, pings->key)) {
-            pings->received.ping(&ping, pings->data);
+        if (!deliver(pings, (size_t)length, pings->key) && pings->other_key != NULL) {
+            deliver(pings, (size_t)length, pings->other_key);
         }
     }
     return G_SOURCE_CONTINUE;
@@ -246,7 +258,17 @@ ping_socket_free(PingSocket *pings)
         g_clear_object(&pings->sockets[i]);
     }
     g_bytes_unref(pings->key);
+    g_bytes_unref(pings->other_key);
     g_free(pings);
+}
+
+void
+ping_socket_set_keys(PingSocket *pings, GBytes *key, GBytes *other)
+{
+    g_bytes_unref(pings->key);
+    g_bytes_unref(pings->other_key);
+    pings->key = g_bytes_ref(key);
+    pings->other_key = other != NULL ? g_bytes_ref(other) : NULL;
 }
 
 static void

@@ -32,6 +32,9 @@ PingSocket *ping_socket_new(uint16_t port, GBytes *key, PingReceived received, g
                             GError **error);
 void ping_socket_free(PingSocket *pings); /* NULL is fine */
 
+/** ping_socket_set_keys: signs with @key from now on, and also accepts @other (nullable). */
+void ping_socket_set_keys(PingSocket *pings, GBytes *key, GBytes *other);
+
 /** ping_socket_send: never waits; a ping that cannot be sent is a lost one. */
 void ping_socket_send(PingSocket *pings, const Ping *ping, GInetAddress *address);
 void ping_socket_send_probe(PingSocket *pings, const LinkProbe *probe, GInetAddress *address);

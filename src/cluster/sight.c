@@ -1,7 +1,7 @@
 #include "cluster/sight.h"
 #include <corosync/cfg.h>
 #include <string.h>
-#include "cluster/cluster_paths.h"
+#include "cluster/corosync_key.h"
 #include "cluster/connect.h"
 #include "cluster/heartbeat.h"
 #include "cluster/knet_mtu.h"
@@ -178,19 +178,31 @@ count_token_losses(Reader *reader)
 }
 
 static GBytes *
-read_key(void)
+read_key(const char *path)
 {
     g_autofree char *key = NULL;
     gsize length = 0;
 
-    g_file_get_contents(COROSYNC_KEY_FILE, &key, &length, NULL);
+    g_file_get_contents(path, &key, &length, NULL);
     return length > 0 ? g_bytes_new(key, length) : NULL;
+}
+
+/* In this order, an installation of the staged key between the reads hides neither key. */
+static void
+see_keys(Sight *sight)
+{
+    g_autoptr(GBytes) staged = read_key(COROSYNC_STAGED_KEY_FILE);
+
+    sight->key = read_key(COROSYNC_KEY_FILE);
+    sight->other_key = staged != NULL && sight->key != NULL && !g_bytes_equal(staged, sight->key)
+                           ? g_steal_pointer(&staged)
+                           : read_key(COROSYNC_PREVIOUS_KEY_FILE);
 }
 
 static void
 see_settings(Sight *sight, Reader *reader)
 {
-    sight->key = read_key();
+    see_keys(sight);
     has_read(reader, link_mode_read(reader->map, &sight->uses_all_links));
     sight->overhead_bytes = overhead_bytes(reader);
     sight->heartbeat_bytes = sight->overhead_bytes + KNET_PADDING_BYTES; /* it has no data */
@@ -247,6 +259,7 @@ sight_free(Sight *sight)
     if (sight != NULL) {
         g_array_unref(sight->peers);
         g_clear_pointer(&sight->key, g_bytes_unref);
+        g_clear_pointer(&sight->other_key, g_bytes_unref);
         g_free(sight);
     }
 }

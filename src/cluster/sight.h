@@ -24,9 +24,10 @@ typedef struct {
     uint32_t heartbeat_bytes;    /* upper bound of a ping or pong; below a token's size */
     bool uses_all_links;         /* it runs with `link_mode: active` */
     uint64_t token_losses;       /* see RingSample */
-    GBytes *key;      /* that it signs its packets with; NULL: it has none in the usual file */
-    GArray *peers;    /* SightPeer */
-    bool is_complete; /* Corosync has responded to every request */
+    GBytes *key;       /* that it signs its packets with; NULL: it has none in the usual file */
+    GBytes *other_key; /* (nullable): that other nodes may sign with during a key rotation */
+    GArray *peers;     /* SightPeer */
+    bool is_complete;  /* Corosync has responded to every request */
 } Sight;
 
 /** sight_take: some forty questions, and each waits for a stopped Corosync: for a thread.

@@ -16,6 +16,7 @@
 #include "http/form.h"
 #include "http/forward.h"
 #include "http/gzip.h"
+#include "http/key_upkeep.h"
 #include "http/call_priv.h"
 #include "http/server.h"
 #include "http/splice.h"
@@ -493,6 +494,7 @@ http_apid_main(void)
         return 1;
     }
     on_house_time(&apid);
+    http_key_upkeep_start(apid.node);
     q_notify("READY=1");
     return q_loop_run();
 }

@@ -30,10 +30,24 @@ read_pair(const char *node, const char *name, const char *key_file, GError **err
     g_autofree char *key_path = key_file != NULL
                                     ? g_strdup(key_file)
                                     : g_strdup_printf("%s/nodes/%s/%s.key", Q_PVE_DIR, node, name);
-    g_autofree char *cert = q_file_read(cert_path, PEM_MAX_BYTES, NULL, error);
-    g_autofree char *key = cert != NULL ? q_file_read(key_path, PEM_MAX_BYTES, NULL, error) : NULL;
+    g_autofree char *earlier = q_file_read(cert_path, PEM_MAX_BYTES, NULL, error);
+    g_autofree char *key =
+        earlier != NULL ? q_file_read(key_path, PEM_MAX_BYTES, NULL, error) : NULL;
+    g_autofree char *cert = key != NULL ? q_file_read(cert_path, PEM_MAX_BYTES, NULL, error) : NULL;
 
-    return key != NULL ? g_strdup_printf("%s\n%s", key, cert) : NULL;
+    if (cert != NULL && !g_str_equal(cert, earlier)) { /* a key rotation has replaced both */
+        g_free(key);
+        key = q_file_read(key_path, PEM_MAX_BYTES, NULL, error);
+    }
+    return cert != NULL && key != NULL ? g_strdup_printf("%s\n%s", key, cert) : NULL;
+}
+
+GTlsCertificate *
+http_certificate_of_member(const char *node, GError **error)
+{
+    g_autofree char *pem = read_pair(node, "pve-ssl", NULL, error);
+
+    return pem != NULL ? from_pem(pem, "pve-ssl.pem", error) : NULL;
 }
 
 GTlsCertificate *

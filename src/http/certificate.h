@@ -11,6 +11,9 @@
  *  @key_file: (nullable): of pveproxy-ssl.pem, if its key lies elsewhere */
 GTlsCertificate *http_certificate_of_node(const char *node, const char *key_file, GError **error);
 
+/** http_certificate_of_member: (transfer full): pve-ssl.{pem,key}, for requests to other nodes */
+GTlsCertificate *http_certificate_of_member(const char *node, GError **error);
+
 /** http_certificate_of_machine: (transfer full): made and kept if there is none yet (as root). */
 GTlsCertificate *http_certificate_of_machine(const char *node, GError **error);
 

@@ -15,6 +15,7 @@
 #include "http/seen.h"
 #include "http/upgrade.h"
 #include "sys/clock.h"
+#include "sys/file.h"
 #include "sys/http_response.h"
 #include "sys/paths.h"
 #include "sys/tcp.h"
@@ -28,6 +29,7 @@ enum {
     ANSWER_MAX_BYTES = 64 * 1024 * 1024,
 };
 
+#define CA_DATA "quorate-ca" /* of a kept connection: the CA file when it was made */
 #define LAST_CALL "Connection: close\r\n"
 
 static bool
@@ -157,10 +159,8 @@ connect_to(const char *node, const GPtrArray *addresses, GError **error)
 static GTlsCertificate *
 own_certificate(const char *node, GError **error)
 {
-    g_autofree char *cert = g_strdup_printf("%s/nodes/%s/pve-ssl.pem", Q_PVE_DIR, node);
-    g_autofree char *key = g_strdup_printf("%s/nodes/%s/pve-ssl.key", Q_PVE_DIR, node);
     g_autoptr(GError) cause = NULL;
-    GTlsCertificate *certificate = g_tls_certificate_new_from_files(cert, key, &cause);
+    GTlsCertificate *certificate = http_certificate_of_member(node, &cause);
 
     if (certificate == NULL) {
         q_wrap_error(error, cause, Q_ERROR_UNREACHABLE, "cannot read this node's certificate: %s",
@@ -381,6 +381,19 @@ ask_again_by(GIOStream *tls, const GString *request, const char *node, GError **
     return NULL;
 }
 
+/* After a key rotation, the other node refuses the certificate that a connection was made with. */
+static GIOStream *
+take_kept(HttpKept *kept, const char *node, const char *ca)
+{
+    GIOStream *tls = NULL;
+
+    while ((tls = http_kept_take(kept, node)) != NULL
+           && g_strcmp0(g_object_get_data(G_OBJECT(tls), CA_DATA), ca) != 0) {
+        g_object_unref(tls);
+    }
+    return tls;
+}
+
 /* Returns: (transfer full): the answer to a GET */
 static HttpResponse *
 ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char *path,
@@ -391,7 +404,8 @@ ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char
     g_autoptr(GString) request = addresses != NULL ? request_text(session, node, member, API_GET,
                                                                   path, parameters, lines, error)
                                                    : NULL;
-    g_autoptr(GIOStream) tls = request != NULL ? http_kept_take(kept, node) : NULL;
+    g_autofree char *ca = q_file_read_or_empty(Q_PVE_DIR "/pve-root-ca.pem");
+    g_autoptr(GIOStream) tls = request != NULL ? take_kept(kept, node, ca) : NULL;
     g_autoptr(GError) failed = NULL;
     HttpResponse *answer = tls != NULL ? ask_again_by(tls, request, node, &failed) : NULL;
 
@@ -411,6 +425,7 @@ ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char
         answer = tls != NULL ? read_response(tls, node, false, error) : NULL;
     }
     if (answer != NULL && !answer->close) {
+        g_object_set_data_full(G_OBJECT(tls), CA_DATA, g_steal_pointer(&ca), g_free);
         http_kept_put(kept, node, g_steal_pointer(&tls));
     }
     return answer;

@@ -17,6 +17,7 @@
 #include "monitor/checks.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
+#include "monitor/doctor_keys.h"
 #include "monitor/doctor_network.h"
 #include "monitor/doctor_ports.h"
 #include "monitor/doctor_records.h"
@@ -649,6 +650,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     }
     check_membership(&doctor);
     doctor_check_records(&doctor);
+    doctor_check_keys(&doctor);
     doctor_check_shutdown(&doctor);
     check_conditions(&doctor);
     doctor_check_ports(&doctor);

@@ -1,12 +1,14 @@
 ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, ha_dep, backup_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
   cfs_dep, sys_dep, cc.find_library('crypt')]
 ops_deps += [notify_dep, sdn_dep, firewall_dep, monitor_dep, shutdown_core_dep, update_core_dep]
+ops_deps += [rotation_core_dep]
 ops_deps += [setup_dep, ha_watchdog_dep]
 ops = static_library('ops',
   'bandwidth.c', 'config_backup.c', 'ops.c', 'stream_network.c',
   'cluster/admit.c', 'cluster/certs.c', 'cluster/create.c', 'cluster/delete.c', 'cluster/join.c', 'cluster/leave.c',
   'cluster/add_link.c', 'cluster/recover.c', 'cluster/tree.c', 'cluster/witness.c',
   'cluster/replace.c',
+  'keys/checks.c', 'keys/fetch.c', 'keys/node.c', 'keys/report.c', 'keys/rotate.c', 'keys/upkeep.c',
   'ha/actions.c', 'ha/failback.c', 'ha/fence.c', 'ha/files.c', 'ha/migrate.c', 'ha/request.c', 'ha/tasks.c',
   'ha/detach.c', 'ha/node_down.c', 'ha/times.c', 'ha/watchdog.c', 'ha/protection.c', 'ha/protect.c', 'ha/protect_room.c',
   'ha/recover.c',

@@ -173,6 +173,18 @@ answer_enrol(WitnessDesk *desk, JsonObject *question, GError **error)
 }
 
 static JsonObject *
+answer_trust(WitnessDesk *desk, JsonObject *question, GError **error)
+{
+    bool only = q_json_bool(question, "only", false);
+
+    if (!witness_store_trust(desk->store, text_of(question, "ca"), only, error)
+        || !load_tls(desk, error))
+        return NULL;
+    q_notice("accepts %s certificate of the cluster", only ? "only the new" : "a new");
+    return answer_status(desk);
+}
+
+static JsonObject *
 answer_question(WitnessDesk *desk, gnutls_session_t session, JsonObject *question, GError **error)
 {
     const char *op = text_of(question, "op");
@@ -188,9 +200,12 @@ answer_question(WitnessDesk *desk, gnutls_session_t session, JsonObject *questio
         return answer_try(desk, question, error);
     if (strcmp(op, "status") == 0)
         return answer_status(desk);
+    if (strcmp(op, "trust") == 0)
+        return answer_trust(desk, question, error);
     if (strcmp(op, "retire") == 0)
         return witness_store_retire(desk->store, error) ? answer_status(desk) : NULL;
-    q_set_error(error, Q_ERROR_INVALID, "op '%s': expected enrol, try, status or retire", op);
+    q_set_error(error, Q_ERROR_INVALID, "op '%s': expected enrol, try, status, trust or retire",
+                op);
     return NULL;
 }
 

@@ -217,6 +217,23 @@ witness_store_enrol(WitnessStore *store, const char *secret, uint64_t id, uint64
     return true;
 }
 
+bool
+witness_store_trust(WitnessStore *store, const char *ca, bool only, GError **error)
+{
+    g_autoptr(PkiInfo) info = pki_info(ca, error);
+
+    if (info == NULL)
+        return false;
+    g_autofree char *present = only ? g_strdup("") : read_file(store->folder, "ca.pem", error);
+    if (present == NULL)
+        return false;
+    g_autofree char *text = g_strconcat(present, ca, NULL);
+    if (strlen(text) > FILE_MAX_BYTES)
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "too many unfinished key rotations: set this witness up again");
+    return write_file(store->folder, "ca.pem", text, error);
+}
+
 /* ------------------------------------------------------------------ setting up, as root */
 
 static bool

@@ -30,6 +30,11 @@ bool witness_store_try(WitnessStore *store, const WitnessWish *wish, WitnessVerd
                        GError **error) Q_MUST_CHECK;
 bool witness_store_retire(WitnessStore *store, GError **error) Q_MUST_CHECK;
 
+/** witness_store_trust: adds @ca to the CAs of the members, or with @only replaces them by it.
+ *  Errors: Q_ERROR_INVALID: it is not a certificate */
+bool witness_store_trust(WitnessStore *store, const char *ca, bool only,
+                         GError **error) Q_MUST_CHECK;
+
 /** A cluster that takes this witness: spends the secret. Q_ERROR_DENIED: it is wrong, or over. */
 bool witness_store_enrol(WitnessStore *store, const char *secret, uint64_t id, uint64_t cluster,
                          const char *ca, const char *cert, const char *key, int64_t now_s,

@@ -17,7 +17,7 @@ shared_labs = {
   'one-node': ['1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'],
   'one-node-life': ['1', 'storage-read-only', 'guest-life-short', 'node-disks-short', 'config-backup-short', 'stored-records'],
   'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'firewall-api', 'firewall-flows short'],
-  'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
+  'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges', 'key-rotation-short'],
   'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'migrate-pause short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
@@ -30,6 +30,8 @@ test('replication-short', find_program('replication.sh'), args: [meson.project_b
   priority: 2, timeout: 900)
 test('daemon-restarts-alone', find_program('daemon-restarts.sh'), args: [meson.project_build_root(), '1'], suite: 'lab-more',
   timeout: 900)
+test('key-rotation-members', find_program('key-rotation.sh'), args: [meson.project_build_root(), 'members'], suite: 'lab-more',
+  timeout: 1200)
 test('guest-life', find_program('guest-life.sh'), args: [meson.project_build_root()], suite: ['lab-more', 'lab-smoke'],
   timeout: 900)
 test('notify', find_program('notify.sh'), args: [meson.project_build_root()], suite: 'lab-more',
@@ -66,7 +68,7 @@ more_lab_tests = [
   'ha-replica-limits', 'witness-distant',
   'watchdog-close', 'guest-process', 'guest-cpu', 'lab-delays',
   'streams', 'migrate-throttle', 'migrate-catch-up', 'migrate-pause',
-  'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal',
+  'pvecm-replace', 'replace-guide', 'replace-pair', 'replace-disks', 'ca-renewal', 'key-rotation',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair', 'replication-resync',
   'replication-resync-faults', 'storage-writeback',
   'discards-during-copy', 'replication-discards', 'replication-durability', 'replication-zfs-replay',

@@ -6,6 +6,7 @@
 #include "ops/cluster/certs.h"
 #include "ops/cluster/tree.h"
 #include "api/index.h"
+#include "api/cluster/keys.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/host_address.h"
 #include "cluster/join_token.h"
@@ -529,6 +530,12 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_cluster_config_join,
     &api_pvecm_add,
     &api_pvecm_leave,
+    &api_cluster_config_rotate_keys,
+    &api_nodes_key_rotation,
+    &api_cluster_config_key_id,
+    &api_cluster_config_member_key,
+    &api_cluster_config_token_member_key,
+    &api_pvecm_fetch_keys,
     &api_cluster_status,
     &api_cluster_links,
     &api_nodes_addresses,

@@ -1,5 +1,6 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
+#include "api/cluster/keys.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "ops/cluster/tree.h"
@@ -134,12 +135,22 @@ const ApiMethod api_cluster_config_token_join = {
 
 typedef struct {
     char *node, *join_secret;
+    bool rotate_keys;
 } UndoArgs;
 
+/* clang-format off */
+#define PENDING_PARAMS \
+    API_PARAM(UndoArgs, node, API_STRING, .doc = "Name of the node that wanted to join."), \
+    API_PARAM(UndoArgs, join_secret, API_STRING, API_NAME("join-secret"), .secret = true, \
+              .min_length = 32, .max_length = 128, .doc = "The secret with which it was added.")
+/* clang-format on */
+
+static const ApiParam join_conf_params[] = { PENDING_PARAMS, { 0 } };
 static const ApiParam undo_params[] = {
-    API_PARAM(UndoArgs, node, API_STRING, .doc = "Name of the node that wanted to join."),
-    API_PARAM(UndoArgs, join_secret, API_STRING, API_NAME("join-secret"), .secret = true,
-              .min_length = 32, .max_length = 128, .doc = "The secret with which it was added."),
+    PENDING_PARAMS,
+    API_PARAM(UndoArgs, rotate_keys, API_BOOLEAN, API_NAME("rotate-keys"), .optional = true,
+              .def = "0", .since = 5,
+              .doc = "Start a key rotation when the node is removed, and then return 'rotating'."),
     { 0 },
 };
 
@@ -167,7 +178,7 @@ const ApiMethod api_cluster_config_join_conf = {
     .verb = API_POST,
     .path = "/cluster/config/join-conf",
     .doc = "The current corosync.conf, for a joining node.",
-    .params = undo_params,
+    .params = join_conf_params,
     .returns = API_STRING,
     .access = "world",
     .as_root = true,
@@ -183,7 +194,13 @@ undo_run(ApiCall *call, const void *data, GError **error)
 
     if (cfs == NULL || !cluster_drop_pending(cfs, args->node, args->join_secret, &state, error))
         return NULL;
-    return q_json_node_string(state);
+    /* Only "removed" proves that the caller knew the secret. */
+    g_autoptr(JsonNode) task =
+        args->rotate_keys && g_str_equal(state, "removed")
+                && cluster_wait_quorum(CLUSTER_SETTLE_MS, NULL)
+            ? api_as_node(call, call->node, API_POST, API_ROTATE_KEYS_PATH, NULL, NULL)
+            : NULL;
+    return q_json_node_string(task != NULL ? "rotating" : state);
 }
 
 const ApiMethod api_cluster_config_join_undo = {

@@ -1,4 +1,9 @@
 #include "api/cluster/config_priv.h"
+#include <unistd.h>
+#include "api/cluster/keys.h"
+#include "cfs/client/cluster_version.h"
+#include "ops/cluster/tree.h"
+#include "ops/keys/report.h"
 
 /* Taking nodes out of the cluster. */
 
@@ -7,15 +12,32 @@
     API_PARAM(ClusterDelete, force, API_BOOLEAN, .optional = true, .def = "0", \
               .doc = "Remove it even if VMs, HA rules or replication jobs still refer to it, or " \
                      "if it has the newest copy of a VM's disks."), \
+    API_PARAM(ClusterDelete, rotate_keys, API_BOOLEAN, API_NAME("rotate-keys"), .optional = true, \
+              .def = "0", .since = 5, \
+              .doc = "Afterwards replace the keys that the node knows, as 'pvecm rotate-keys' " \
+                     "does. On a terminal, the command asks unless this is given."), \
     CLUSTER_DRY_RUN_PARAM(ClusterDelete)
 /* clang-format on */
+
+static bool
+may_ask(ApiCall *call, const ClusterDelete *args)
+{
+    if (!call->is_cli || call->caller != API_CALLER_COMMAND || args->dry_run
+        || api_given(call, "rotate-keys") || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO))
+        return false;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
+    return cfs != NULL && cluster_version_at_least(cfs, 5);
+}
 
 static const ApiParam leave_params[] = { REMOVAL_PARAMS, { 0 } };
 
 static JsonNode *
 leave_run(ApiCall *call, const void *data, GError **error)
 {
-    return cluster_leave(api_ops(call), data, error) ? q_json_node_null() : NULL;
+    ClusterDelete args = *(const ClusterDelete *)data;
+
+    args.may_ask = may_ask(call, &args);
+    return cluster_leave(api_ops(call), &args, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_cluster_config_leave = {
@@ -46,10 +68,36 @@ static const ApiParam delete_params[] = {
     { 0 },
 };
 
+/* A command follows the task. An HTTP client finds it in the list of tasks. */
+static bool
+rotate_keys(ApiCall *call, GError **error)
+{
+    if (!cluster_wait_quorum(CLUSTER_SETTLE_MS, error))
+        return false;
+    if (call->is_cli)
+        return ops_post(api_ops(call), call->node, API_ROTATE_KEYS_PATH, NULL,
+                        &(OpsTaskWait){ .prints_log = true }, error);
+    g_autoptr(JsonNode) task =
+        api_on_node(call, call->node, API_POST, API_ROTATE_KEYS_PATH, NULL, error);
+    return task != NULL;
+}
+
 static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
 {
-    return cluster_delete_node(api_ops(call), data, error) ? q_json_node_null() : NULL;
+    const ClusterDelete *args = data;
+
+    if (!cluster_delete_node(api_ops(call), args, error))
+        return NULL;
+    if (args->dry_run)
+        return q_json_node_null();
+    if (!args->rotate_keys && !(may_ask(call, args) && rotation_offer(args->node))) {
+        rotation_advise(api_ops(call), args->node);
+    } else if (!rotate_keys(call, error)) {
+        q_prefix_error(error, "node '%s' is removed, but 'pvecm rotate-keys' failed: ", args->node);
+        return NULL;
+    }
+    return q_json_node_null();
 }
 
 const ApiMethod api_cluster_config_delete_node = {

@@ -1,6 +1,7 @@
 #include <errno.h>
 #include <unistd.h>
 #include "cfs/host/host_priv.h"
+#include "ops/keys/core/state.h"
 #include "sys/file.h"
 #include "sys/log.h"
 
@@ -101,6 +102,21 @@ send_to(ClusterCpg *group, GBytes *message)
     return group != NULL;
 }
 
+/* The link probes are signed with Corosync's key. */
+static void
+follow_key_rotation(CfsHost *host, const ReplicaEffect *effect)
+{
+    if (host->partial_partition == NULL || effect->visible.all) {
+        return;
+    }
+    for (guint i = 0; i < effect->visible.paths->len; i++) {
+        if (g_str_equal(g_array_index(effect->visible.paths, VisiblePath, i).path,
+                        ROTATION_STATE_PATH)) {
+            partial_partition_reread_keys(host->partial_partition);
+        }
+    }
+}
+
 void
 cfs_host_carry_out(CfsHost *host, ReplicaEffect *effect)
 {
@@ -124,6 +140,7 @@ cfs_host_carry_out(CfsHost *host, ReplicaEffect *effect)
         cfs_shown_write(host->shown_fd, replica_shown(host->replica));
         cfs_host_note_cluster(host);
         cfs_host_follow_config(host);
+        follow_key_rotation(host, effect);
         if (host->events.visible != NULL) {
             host->events.visible(effect, host->events.data);
         }

@@ -196,18 +196,32 @@ write_group(const char *folder, GError **error)
     return q_file_write_atomic(path, dh_group, strlen(dh_group), 0600, error);
 }
 
+/* A key rotation may replace both files between the two copies. */
 static bool
-fill_folder(CfsClient *cfs, const char *folder, bool server, GError **error)
+copy_identity(CfsClient *cfs, const char *folder, bool server, GError **error)
 {
     const char *node = cfs_client_node(cfs);
     g_autofree char *cert = g_strdup_printf("nodes/%s/pve-ssl.pem", node);
     g_autofree char *key = g_strdup_printf("nodes/%s/pve-ssl.key", node);
+    const char *key_name = server ? "server-key.pem" : "client-key.pem";
+    g_autofree char *earlier = cfs_read(cfs, key, NULL, NULL, NULL);
 
+    if (!copy_into(cfs, cert, folder, server ? "server-cert.pem" : "client-cert.pem", error)
+        || !copy_into(cfs, key, folder, key_name, error)) {
+        return false;
+    }
+    g_autofree char *later = cfs_read(cfs, key, NULL, NULL, NULL);
+    return g_strcmp0(earlier, later) == 0
+           || (copy_into(cfs, cert, folder, server ? "server-cert.pem" : "client-cert.pem", error)
+               && copy_into(cfs, key, folder, key_name, error));
+}
+
+static bool
+fill_folder(CfsClient *cfs, const char *folder, bool server, GError **error)
+{
     q_dir_remove(folder);
     return q_file_make_dir(folder, 0700, error) && write_authorities(cfs, folder, error)
-           && copy_into(cfs, cert, folder, server ? "server-cert.pem" : "client-cert.pem", error)
-           && copy_into(cfs, key, folder, server ? "server-key.pem" : "client-key.pem", error)
-           && (!server || write_group(folder, error));
+           && copy_identity(cfs, folder, server, error) && (!server || write_group(folder, error));
 }
 
 static bool

@@ -1,6 +1,7 @@
 #include "ops/cluster/certs.h"
 #include <string.h>
 #include "ops/cluster/tree.h"
+#include "cfs/client/queries.h"
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
 #include "sys/clock.h"
@@ -10,6 +11,7 @@
 #define TICKET_KEY "priv/authkey.key"
 #define TICKET_PUBLIC "authkey.pub"
 #define WWW_KEY "pve-www.key"
+#define CERT_BEGIN "-----BEGIN CERTIFICATE-----"
 
 enum { TRIES = 5 };
 
@@ -80,6 +82,34 @@ ensure_dirs(const Certs *certs, bool *again, GError **error)
 
 /* ------------------------------------------------------------------ the CA */
 
+/* Returns: (transfer full): the first @count certificates of @pem other than @except (nullable) */
+static char *
+first_certificates(const char *pem, int count, const char *except)
+{
+    g_auto(GStrv) parts = g_strsplit(pem, CERT_BEGIN, -1);
+    GString *text = g_string_new(NULL);
+
+    for (int i = 1; count > 0 && parts[0] != NULL && parts[i] != NULL; i++) {
+        g_autofree char *cert = g_strconcat(CERT_BEGIN, g_strchomp(parts[i]), "\n", NULL);
+
+        if (g_strcmp0(cert, except) != 0) {
+            g_string_append(text, cert);
+            count--;
+        }
+    }
+    return g_string_free(text, FALSE);
+}
+
+bool
+cluster_certs_new_ca(char **cert, char **key, GError **error)
+{
+    g_autofree char *new_key = pki_key_new(PKI_CA_BITS, error);
+
+    *cert = new_key != NULL ? pki_ca_new(new_key, q_clock_wall_s(), error) : NULL;
+    *key = *cert != NULL ? g_steal_pointer(&new_key) : NULL;
+    return *cert != NULL;
+}
+
 /* A new CA signs from now on; the one before it stays trusted, for the other nodes' certificates. A
  * node that has just started may have a clock that is years off: by that one it judges no CA, for
  * what it made instead would be valid to nobody. */
@@ -102,16 +132,11 @@ ensure_ca(const Certs *certs, bool *again, GError **error)
         if (why == NULL)
             return true;
     }
-    g_autofree char *new_key = pki_key_new(PKI_CA_BITS, error);
-    g_autofree char *new_cert =
-        new_key != NULL ? pki_ca_new(new_key, q_clock_wall_s(), error) : NULL;
-    if (new_cert == NULL)
+    g_autofree char *new_cert = NULL, *new_key = NULL;
+    if (!cluster_certs_new_ca(&new_cert, &new_key, error))
         return false;
     /* A third generation would only trust what has long been replaced. */
-    const char *second = cert != NULL ? strstr(cert + 1, "-----BEGIN CERTIFICATE-----") : NULL;
-    g_autofree char *old = cert == NULL     ? g_strdup("")
-                           : second != NULL ? g_strndup(cert, second - cert)
-                                            : g_strdup(cert);
+    g_autofree char *old = first_certificates(cert != NULL ? cert : "", 1, NULL);
     g_autofree char *both = g_strconcat(new_cert, old, NULL);
     CfsTxn *txn = cfs_txn_new();
     cfs_txn_if_version(txn, CA_CERT, cert_version);
@@ -203,9 +228,9 @@ ensure_node_cert(const Certs *certs, bool *again, GError **error)
 {
     g_autofree char *cert_path = g_strdup_printf("nodes/%s/pve-ssl.pem", certs->node);
     g_autofree char *key_path = g_strdup_printf("nodes/%s/pve-ssl.key", certs->node);
-    uint64_t cert_version, key_version;
+    uint64_t ca_version, cert_version, key_version;
     g_autoptr(GError) lost = NULL;
-    g_autofree char *ca = cfs_read(certs->cfs, CA_CERT, NULL, NULL, error);
+    g_autofree char *ca = cfs_read(certs->cfs, CA_CERT, &ca_version, NULL, error);
     g_autofree char *ca_key = ca != NULL ? cfs_read(certs->cfs, CA_KEY, NULL, NULL, error) : NULL;
     g_autofree char *cert = cluster_tree_text(certs->cfs, cert_path, &cert_version, &lost);
     g_autofree char *key =
@@ -237,6 +262,7 @@ ensure_node_cert(const Certs *certs, bool *again, GError **error)
     if (new_cert == NULL)
         return false;
     CfsTxn *txn = cfs_txn_new();
+    cfs_txn_if_version(txn, CA_CERT, ca_version);
     cfs_txn_if_version(txn, cert_path, cert_version);
     cfs_txn_if_version(txn, key_path, key_version);
     if (probe == NULL)
@@ -284,4 +310,108 @@ cluster_certs_fingerprint(CfsClient *cfs, const char *node, GError **error)
     if (pem == NULL)
         pem = cfs_read(cfs, ours, NULL, NULL, error);
     return pem != NULL ? pki_fingerprint(pem, error) : NULL;
+}
+
+/* ------------------------------------------------------------------ a key rotation */
+
+/* Writes the CA file: @before, its first @count certificates, and @after. */
+static bool
+rewrite_cas(CfsClient *cfs, CfsTxn *txn, const char *before, int count, const char *after,
+            GError **error)
+{
+    uint64_t version;
+    g_autofree char *present = cfs_read(cfs, CA_CERT, &version, NULL, error);
+
+    if (present == NULL)
+        return false;
+    g_autofree char *kept = first_certificates(present, count, *before != '\0' ? before : after);
+    g_autofree char *text = g_strconcat(before, kept, after, NULL);
+    cfs_txn_if_version(txn, CA_CERT, version);
+    cfs_txn_write(txn, CA_CERT, text);
+    return true;
+}
+
+bool
+cluster_certs_trust_ca(CfsClient *cfs, CfsTxn *txn, const char *ca, GError **error)
+{
+    return rewrite_cas(cfs, txn, "", 2, ca, error);
+}
+
+bool
+cluster_certs_revoke_old_cas(CfsClient *cfs, CfsTxn *txn, GError **error)
+{
+    return rewrite_cas(cfs, txn, "", 1, "", error);
+}
+
+/* The names are those of the old certificate, because only the node itself knows all of them. */
+static char *
+reissue(const PkiInfo *old, const char *node, const char *ca, const char *ca_key, const char *key,
+        GError **error)
+{
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+    PkiSubject subject = { .node = node };
+
+    for (char **name = old->names; *name != NULL; name++) {
+        if (host_address_is_numeric(*name))
+            g_strv_builder_add(builder, *name);
+        else if (!g_str_equal(*name, "localhost") && !g_str_equal(*name, node))
+            subject.fqdn = *name;
+    }
+    g_auto(GStrv) addresses = g_strv_builder_end(builder);
+    subject.addresses = (const char *const *)addresses;
+    return pki_cert_new(ca, ca_key, key, &subject, q_clock_wall_s(), error);
+}
+
+static bool
+replace_node_cert(CfsClient *cfs, CfsTxn *txn, const char *node, bool is_member, const char *ca,
+                  const char *ca_key, GError **error)
+{
+    g_autofree char *cert_path = g_strdup_printf("nodes/%s/pve-ssl.pem", node);
+    g_autofree char *key_path = g_strdup_printf("nodes/%s/pve-ssl.key", node);
+    uint64_t cert_version, key_version;
+    g_autofree char *old_cert = cfs_read_or_empty(cfs, cert_path, &cert_version, error);
+    g_autofree char *old_key =
+        old_cert != NULL ? cfs_read_or_empty(cfs, key_path, &key_version, error) : NULL;
+
+    if (old_key == NULL)
+        return false;
+    cfs_txn_if_version(txn, cert_path, cert_version);
+    cfs_txn_if_version(txn, key_path, key_version);
+    g_autoptr(PkiInfo) info = is_member ? pki_info(old_cert, NULL) : NULL;
+    if (info == NULL) { /* a node of that name would use the old key for its next certificate */
+        if (cert_version != CFS_ABSENT)
+            cfs_txn_remove(txn, cert_path);
+        if (key_version != CFS_ABSENT)
+            cfs_txn_remove(txn, key_path);
+        return true;
+    }
+    g_autofree char *key = pki_key_new(PKI_NODE_BITS, error);
+    g_autofree char *cert = key != NULL ? reissue(info, node, ca, ca_key, key, error) : NULL;
+    if (cert == NULL)
+        return false;
+    cfs_txn_write(txn, key_path, key);
+    cfs_txn_write(txn, cert_path, cert);
+    return true;
+}
+
+bool
+cluster_certs_change_ca(CfsClient *cfs, CfsTxn *txn, const CorosyncConf *conf, const char *ca,
+                        const char *ca_key, GError **error)
+{
+    g_autoptr(GPtrArray) nodes = cfs_list(cfs, "nodes", error);
+    g_autofree char *www_key = nodes != NULL ? pki_key_new(PKI_NODE_BITS, error) : NULL;
+
+    if (www_key == NULL)
+        return false;
+    for (guint i = 0; i < nodes->len; i++) {
+        const CfsEntry *node = nodes->pdata[i];
+        bool is_member = conf != NULL ? corosync_conf_node(conf, node->name, NULL)
+                                      : g_str_equal(node->name, cfs_client_node(cfs));
+
+        if (node->is_dir && !replace_node_cert(cfs, txn, node->name, is_member, ca, ca_key, error))
+            return false;
+    }
+    cfs_txn_write(txn, WWW_KEY, www_key);
+    cfs_txn_write(txn, CA_KEY, ca_key);
+    return rewrite_cas(cfs, txn, ca, 2, "", error);
 }

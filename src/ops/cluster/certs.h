@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "cluster/corosync_conf.h"
 
 /*
  * The files that a node and its cluster need beside guests: folders, the cluster's CA, ticket keys,
@@ -27,3 +28,16 @@ bool cluster_certs_ensure(CfsClient *cfs, const char *node, const ClusterCertsOp
 /** cluster_certs_fingerprint: (transfer full): of the certificate that @node shows on port 8006:
  *  its pveproxy-ssl.pem, else its pve-ssl.pem. */
 char *cluster_certs_fingerprint(CfsClient *cfs, const char *node, GError **error);
+
+/** cluster_certs_new_ca: @cert, @key: (out) (transfer full) */
+bool cluster_certs_new_ca(char **cert, char **key, GError **error);
+
+/*
+ * The three updates of a key rotation, which these add to @txn: the nodes trust @ca too; @ca signs,
+ * and every member of @conf (nullable) gets a new key and certificate; only the signing CA is
+ * trusted. The second one also replaces the key for CSRF tokens.
+ */
+bool cluster_certs_trust_ca(CfsClient *cfs, CfsTxn *txn, const char *ca, GError **error);
+bool cluster_certs_change_ca(CfsClient *cfs, CfsTxn *txn, const CorosyncConf *conf, const char *ca,
+                             const char *ca_key, GError **error);
+bool cluster_certs_revoke_old_cas(CfsClient *cfs, CfsTxn *txn, GError **error);

@@ -1,7 +1,6 @@
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
-#include "cluster/cluster_paths.h"
+#include "cluster/corosync_key.h"
 #include "cluster/host_address.h"
 #include "cluster/join_state.h"
 #include "ops/cluster/certs.h"
@@ -54,18 +53,13 @@ cluster_check_own_name(Ops *ops, GError **error)
                           ops->node);
 }
 
-/* No byte is zero: the key travels as a JSON string, one character a byte. */
 bool
 cluster_write_key(const char *path, GError **error)
 {
-    unsigned char key[COROSYNC_KEY_BYTES];
-
     if (access(path, F_OK) == 0)
         return q_set_error(error, Q_ERROR_EXISTS, "key file '%s' already exists", path);
-    for (size_t i = 0; i < sizeof key;)
-        if (getrandom(&key[i], 1, 0) == 1 && key[i] != 0)
-            i++;
-    return q_file_write_atomic(path, key, sizeof key, 0400, error);
+    g_autoptr(GBytes) key = corosync_key_new();
+    return corosync_key_write(path, key, error);
 }
 
 static bool

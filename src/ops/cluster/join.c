@@ -264,6 +264,16 @@ login(Join *join, GError **error)
                           args->hostname, version, CLUSTER_JOIN_API);
 }
 
+JoinClient *
+cluster_join_login(Ops *ops, const ClusterJoin *args, GError **error)
+{
+    g_auto(Join) join = { .ops = ops,
+                          .args = args,
+                          .client = join_client_new(args->hostname, args->fingerprint) };
+
+    return login(&join, error) ? g_steal_pointer(&join.client) : NULL;
+}
+
 /* ------------------------------------------------------------------ the request */
 
 static JsonObject *
@@ -496,6 +506,8 @@ cluster_join_request(const JoinState *state, const char *path, GError **error)
 
     json_object_set_string_member(parameters, "node", state->node);
     json_object_set_string_member(parameters, "join-secret", state->secret);
+    if (state->rotates_keys)
+        json_object_set_int_member(parameters, "rotate-keys", 1);
     g_autoptr(JsonNode) answer = join_client_call(client, "POST", path, parameters, error);
     if (answer != NULL && json_node_get_value_type(answer) != G_TYPE_STRING) {
         q_set_error(error, Q_ERROR_IO, "unexpected response to %s", path);
@@ -555,6 +567,20 @@ cluster_record_discard(Ops *ops, JoinState *state, GError **error)
     return true;
 }
 
+/* Whether the database is one that this node has filled by itself, after the administrator has
+ * cleared it. A database that only the cluster has written to has corosync.conf, or nothing yet. */
+static bool
+may_have_own_database(void)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", NULL);
+    bool has_conf = false, has_nodes = false;
+
+    if (cfs == NULL || !cluster_tree_has(cfs, CLUSTER_CONF_PATH, &has_conf, NULL)
+        || !cluster_tree_has(cfs, "nodes", &has_nodes, NULL))
+        return true;
+    return has_nodes && !has_conf;
+}
+
 /**
  * Both sides as they were before. While our vote may have been given, only the cluster can tell,
  * and if it has been, the join is completed instead.
@@ -575,6 +601,8 @@ undo(Join *join, bool is_former, GError **error)
         return q_set_error(error, Q_ERROR_BUSY, UNFINISHED_LEAVE);
     if (join->state.step == JOIN_DATABASE && !cluster_check_no_local_vms(error))
         return false;
+    bool has_received = join->state.step >= JOIN_FILES;
+    bool keeps_database = is_former && may_have_own_database();
     if (!voted && !join_stop_services(&join->state, error))
         return false;
     said = cluster_join_request(&join->state, "/cluster/config/join-undo", &why);
@@ -593,13 +621,17 @@ undo(Join *join, bool is_former, GError **error)
         && (!join_state_enter(&join->state, JOIN_DATABASE, error)
             || !cluster_check_no_local_vms(error) || !join_stop_services(&join->state, error)))
         return false;
-    if ((is_former && !join_back_up_new_database(&join->state, ops_say, join->ops, error))
+    if ((keeps_database && !join_back_up_new_database(&join->state, ops_say, join->ops, error))
         || !join_undo_files(&join->state, error) || !join_state_end(error))
         return false;
     if (said == NULL)
         ops_log(join->ops,
                 "cannot remove this node's entry on '%s': %s; it expires within 10 minutes",
                 join->state.host, why->message);
+    if (has_received && join->ops->warn != NULL)
+        fputs("deleted the keys and the configuration that this host had received; if it is not "
+              "trusted, run 'pvecm rotate-keys' on a member\n",
+              join->ops->warn);
     ops_log(join->ops, "the join is undone: this node is as it was before");
     return true;
 }

@@ -5,8 +5,9 @@
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
+#include "ops/keys/report.h"
 #include "cfs/client/join_record.h"
-#include "cluster/cluster_paths.h"
+#include "cluster/corosync_key.h"
 #include "cluster/join_client.h"
 #include "cluster/join_state.h"
 #include "cluster/join_token.h"
@@ -122,6 +123,8 @@ become_alone(Ops *ops, JoinState *state, GError **error)
     if ((unlink(COROSYNC_CONF_FILE) != 0 && errno != ENOENT)
         || (unlink(COROSYNC_KEY_FILE) != 0 && errno != ENOENT))
         return q_set_error_errno(error, errno, "removing the files in " COROSYNC_DIR);
+    unlink(COROSYNC_STAGED_KEY_FILE);
+    unlink(COROSYNC_PREVIOUS_KEY_FILE);
     return q_service_start(CFSD_SERVICE, error) && join_finish(state, ops_say, ops, error)
            && cluster_wait_quorum(ALONE_QUORUM_MS, error);
 }
@@ -157,9 +160,14 @@ begin_leave(Ops *ops, const ClusterDelete *args, JoinState *state, GError **erro
         state->fingerprint = g_strdup("");
         return cluster_check_removal(ops, conf, &self, args, error);
     }
-    return find_member(cfs, conf, ops->node, state, error)
-           && cluster_check_removal(ops, conf, &self, args, error)
-           && (args->dry_run || give_up_vote(ops, cfs, state, error));
+    if (!find_member(cfs, conf, ops->node, state, error)
+        || !cluster_check_removal(ops, conf, &self, args, error))
+        return false;
+    state->rotates_keys = args->rotate_keys || (args->may_ask && rotation_offer(ops->node));
+    /* The answer may have taken long, and a VM may have arrived. */
+    if (args->may_ask && !cluster_check_removal(ops, conf, &self, args, error))
+        return false;
+    return args->dry_run || give_up_vote(ops, cfs, state, error);
 }
 
 /* The interrupted leave, or the administrator, has already cleared the node. */
@@ -234,6 +242,7 @@ cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
         return true;
     if (!resumes && !become_alone(ops, &state, error))
         return false;
+    state.rotates_keys |= args->rotate_keys;
     /* The member changes the keys only now, so that this node does not receive the new ones. */
     g_autofree char *said = *state.host != '\0'
                                 ? cluster_join_request(&state, "/cluster/config/join-undo", &why)
@@ -241,6 +250,13 @@ cluster_leave(Ops *ops, const ClusterDelete *args, GError **error)
     if (said == NULL && why != NULL)
         ops_warn(ops, "cannot remove its entry on '%s': %s; it expires within 10 minutes",
                  state.host, why->message);
+    if (g_strcmp0(said, "rotating") == 0)
+        ops_log(ops, "'%s' is replacing the cluster's keys: see the log of its task 'rotatekeys'",
+                state.host);
+    else if (state.rotates_keys && *state.host != '\0')
+        ops_warn(ops, "the cluster's keys are not replaced: run 'pvecm rotate-keys' on a member");
+    else if (*state.host != '\0')
+        rotation_advise(ops, ops->node);
     g_autoptr(CfsClient) alone = cfs_client_connect("pvecm", error);
     if (alone == NULL || !cluster_certs_ensure(alone, ops->node, NULL, error))
         return false;

@@ -1,5 +1,6 @@
 #pragma once
 #include "cluster/corosync_conf.h"
+#include "cluster/join_client.h"
 #include "cluster/join_state.h"
 #include "ops/ops.h"
 
@@ -56,7 +57,8 @@ void cluster_warn_single_link(Ops *ops);
 
 typedef struct {
     char *node;
-    bool force, dry_run;
+    bool force, dry_run, rotate_keys;
+    bool may_ask; /* on the terminal, whether to rotate the keys */
 } ClusterDelete;
 
 /** cluster_leave: takes this node out of the cluster, or completes that. Ignores @args->node. */
@@ -76,6 +78,10 @@ ClusterUpkeep *cluster_upkeep_new(void);
 void cluster_upkeep(ClusterUpkeep *upkeep, CfsClient *cfs, const char *node);
 
 /* ------------------------------------------------------------------ steps that they share */
+
+/** cluster_join_login: (transfer full): a client of the member in @args, whose certificate is
+ *  accepted. It is logged in as root unless @args has a token. */
+JoinClient *cluster_join_login(Ops *ops, const ClusterJoin *args, GError **error);
 
 /** cluster_join_request: posts the node and secret of @state to @path on the member in @state.
  *  Returns: (transfer full): the response, a string */

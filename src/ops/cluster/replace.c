@@ -5,6 +5,7 @@
 #include "ops/cluster/certs.h"
 #include "ops/cluster/delete.h"
 #include "ops/cluster/tree.h"
+#include "ops/keys/node.h"
 #include "sys/log.h"
 
 /* Returns: (transfer full): the configuration that @node borrows from */
@@ -52,6 +53,9 @@ check_unreachable(CfsClient *cfs, const CorosyncNode *old, const CorosyncNode *j
                   GError **error)
 {
     g_autofree char *expected = cluster_certs_fingerprint(cfs, old->name, NULL);
+    g_autoptr(RotationState) rotation = rotation_state_read(cfs, NULL, NULL);
+    /* Its certificate is then an old one, which the cluster no longer has. */
+    bool is_outdated = rotation != NULL && rotation_has_missed(rotation, old->name);
 
     for (int link = 0; expected != NULL && link < COROSYNC_LINKS; link++) {
         if (old->addr[link] == NULL || g_strcmp0(old->addr[link], joiner->addr[link]) == 0) {
@@ -60,7 +64,7 @@ check_unreachable(CfsClient *cfs, const CorosyncNode *old, const CorosyncNode *j
         g_autoptr(JoinClient) client = join_client_new(old->addr[link], NULL);
         g_autofree char *shown = join_client_look(client, NULL);
 
-        if (g_strcmp0(shown, expected) == 0) {
+        if (shown != NULL && (is_outdated || g_str_equal(shown, expected))) {
             return q_set_error(error, Q_ERROR_BUSY,
                                "node '%s' still responds at %s; power it off permanently first",
                                old->name, old->addr[link]);

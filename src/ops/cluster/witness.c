@@ -4,6 +4,7 @@
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "cluster/pki.h"
+#include "cluster/pki_verify.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/wait.h"
@@ -274,6 +275,56 @@ cluster_witness_setup(Ops *ops, const ClusterWitnessSetup *args, GError **error)
         return false;
     ops_log(ops, "the witness decides even splits from now on");
     return true;
+}
+
+/* ------------------------------------------------------------------ a key rotation */
+
+static bool
+send_ca(CfsClient *cfs, const char *node, const char *ca, bool only, GError **error)
+{
+    g_auto(WitnessConf) conf = { 0 };
+    g_autofree char *identity = identity_of(cfs, node, error);
+    g_autoptr(JsonObject) request = q_json_with_string("op", "trust");
+
+    if (identity == NULL)
+        return false;
+    if (!read_conf(cfs, &conf, NULL))
+        return q_set_error(error, Q_ERROR_INVALID, WITNESS_FILE " cannot be read");
+    json_object_set_string_member(request, "ca", ca);
+    json_object_set_boolean_member(request, "only", only);
+    WitnessPeer peer = { conf.address, conf.fingerprint, identity };
+    g_autoptr(JsonObject) response = witness_call(&peer, request, CALL_S, error);
+    return response != NULL;
+}
+
+bool
+cluster_witness_trust_new(CfsClient *cfs, const char *node, char **ca, char **identity,
+                          GError **error)
+{
+    g_autofree char *ca_key = pki_key_new(PKI_NODE_BITS, error);
+    g_autofree char *new_ca = ca_key != NULL ? pki_ca_new(ca_key, q_clock_wall_s(), error) : NULL;
+    g_autofree char *cert = NULL, *key = NULL;
+
+    if (new_ca == NULL
+        || !make_pair(new_ca, ca_key, &(PkiSubject){ .node = "member" }, &cert, &key, error)
+        || !send_ca(cfs, node, new_ca, false, error))
+        return false;
+    *ca = g_steal_pointer(&new_ca);
+    *identity = g_strconcat(cert, key, NULL);
+    return true;
+}
+
+bool
+cluster_witness_trust_only(CfsClient *cfs, const char *node, const char *ca, GError **error)
+{
+    g_auto(Files) files = { 0 };
+
+    if (!read_files(cfs, &files, error))
+        return false;
+    if (files.conf == NULL || files.identity == NULL
+        || !pki_verify_node(files.identity, ca, NULL, q_clock_wall_s()))
+        return true;
+    return send_ca(cfs, node, ca, true, error);
 }
 
 /* ------------------------------------------------------------------ remove */

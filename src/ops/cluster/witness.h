@@ -22,3 +22,12 @@ char *cluster_witness_text(CfsClient *cfs, const char *node, bool *decides);
 /** cluster_witness_answers: one is in force, and @node, this one, reaches it: half of the votes may
  *  go on. */
 bool cluster_witness_answers(CfsClient *cfs, const char *node);
+
+/** cluster_witness_trust_new: the witness also accepts a new identity for the members.
+ *  @ca, @identity: (out) (transfer full): its CA, and the content for WITNESS_MEMBER_FILE */
+bool cluster_witness_trust_new(CfsClient *cfs, const char *node, char **ca, char **identity,
+                               GError **error);
+
+/** cluster_witness_trust_only: the witness accepts only @ca. Does nothing if the witness has been
+ *  removed or set up again since. */
+bool cluster_witness_trust_only(CfsClient *cfs, const char *node, const char *ca, GError **error);

@@ -54,6 +54,7 @@ const TYPES: Record<string, string> = {
     clusterjoin: later('Join cluster'),
     clusterleave: later('Leave cluster'),
     clusteraddlink: later('Add a link'),
+    rotatekeys: later('Rotate the keys'),
     witnesssetup: later('Set up a witness'),
     witnessremove: later('Remove the witness'),
     fencetest: later('Test the fence device of'),

@@ -5,6 +5,7 @@ export const deAdmin: Record<string, string> = {
     'qcow2 (allows snapshots)': 'qcow2 (erlaubt Snapshots)',
     'Address of {node}': 'Adresse von {node}',
     'Add a link': 'Link hinzufügen',
+    'Rotate the keys': 'Schlüssel erneuern',
     'Every node must be online, and have an address in the new network: add it under Network first.':
         'Jeder Knoten muss online sein und eine Adresse im neuen Netz haben: Legen Sie sie zuerst unter Netzwerk an.',
     Priority: 'Priorität',

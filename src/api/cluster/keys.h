@@ -1,0 +1,9 @@
+#pragma once
+#include "api/method.h"
+
+/* The rotation of the cluster's keys. */
+#define API_ROTATE_KEYS_PATH "/cluster/config/rotate-keys"
+
+extern const ApiMethod api_cluster_config_rotate_keys, api_nodes_key_rotation,
+    api_cluster_config_key_id, api_cluster_config_member_key, api_cluster_config_token_member_key,
+    api_pvecm_fetch_keys;

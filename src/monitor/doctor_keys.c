@@ -1,0 +1,55 @@
+#include "monitor/doctor_keys.h"
+#include "cfs/client/queries.h"
+#include "ops/keys/core/state.h"
+#include "sys/file.h"
+
+enum { ADDRESS_MAX_BYTES = 256 };
+
+static void
+add_missed(Doctor *doctor, Severity severity, const char *node, const char *member)
+{
+    g_autofree char *remedy =
+        g_strdup_printf("Run 'pvecm fetch-keys %s' on node '%s'.", member, node);
+    JsonObject *row =
+        finding_add(doctor, severity, "keys", remedy,
+                    "Node '%s' was offline during a key rotation, and cannot rejoin", node);
+
+    json_object_set_string_member(row, "node", node);
+}
+
+void
+doctor_check_keys(Doctor *doctor)
+{
+    CfsClient *cfs = doctor->cluster->cfs;
+    const char *own = cfs_client_node(cfs);
+    g_autofree char *member = q_file_read(ROTATION_MISSED_FILE, ADDRESS_MAX_BYTES, NULL, NULL);
+    g_autofree char *text = cfs_read_or_empty(cfs, ROTATION_STATE_PATH, NULL, NULL);
+    g_autoptr(RotationState) state = text != NULL ? rotation_state_parse(text) : NULL;
+
+    if (member != NULL && !cfs_quorate(cfs, NULL)) {
+        add_missed(doctor, FAULT, own, member);
+        return; /* its copy of the state is outdated */
+    }
+    if (state == NULL) {
+        if (text != NULL) {
+            finding_add(doctor, FAULT, "keys", "Remove the file, and run 'pvecm rotate-keys'.",
+                        "/etc/pve/" ROTATION_STATE_PATH " is damaged");
+        }
+        return;
+    }
+    if (rotation_is_unfinished(state)) {
+        finding_add(doctor, WARNING, "keys",
+                    "Unless its task is still running, complete it with 'pvecm rotate-keys'.",
+                    "The key rotation on node '%s' is unfinished, so old keys are still valid",
+                    state->node);
+    }
+    for (guint i = 0; i < doctor->cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(doctor->cluster->nodes, MonitorNode, i);
+
+        if (!node->online && rotation_has_missed(state, node->name)) {
+            g_autofree char *address = cfs_node_address(cfs, own);
+
+            add_missed(doctor, WARNING, node->name, address != NULL ? address : own);
+        }
+    }
+}
