@@ -1,6 +1,7 @@
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/config/record.h"
+#include "guest/core/monitor_command.h"
 #include "guest/effects.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
@@ -93,8 +94,8 @@ static const ApiParam monitor_params[] = {
     { 0 },
 };
 
-/* QEMU runs as root, and its monitor starts programs and opens files: what is more than a look
- * needs a right on the hosts, not one on the guest. */
+/* A command that changes something needs a right on the hosts, not one on the VM. One that can open
+ * a file or start a program needs root. */
 static JsonNode *
 monitor_run(ApiCall *call, const void *data, GError **error)
 {
@@ -104,6 +105,9 @@ monitor_run(ApiCall *call, const void *data, GError **error)
 
     if (!only_looks && !api_may(call, "/", "Sys.Modify")) {
         q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/, Sys.Modify)");
+        return NULL;
+    }
+    if (!api_has_root_rights(call) && !guest_monitor_check(args->command, error)) {
         return NULL;
     }
     /* A QEMU that is not the one on record may only be ended (S49). */
