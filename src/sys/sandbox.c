@@ -10,6 +10,7 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "sys/progress.h"
 
 /* All restrictions here apply to the calling thread and its children, so a thread is started to
  * carry them. Source: the kernel's userspace-api/landlock and seccomp_filter. */
@@ -37,7 +38,16 @@ typedef struct {
     char **out, **err;
     GError **error;
     int status;
+    const QRunOptions *given;        /* (nullable): the caller's; @options has our callbacks */
+    GAsyncQueue *requests, *replies; /* Request; the Run itself ends the requests */
 } Run;
+
+/* A callback of the confined thread, which the caller's thread runs without the restrictions. */
+typedef struct {
+    const char *out; /* for tick(); NULL: for progress() */
+    pid_t child;
+    uint64_t result;
+} Request;
 
 static bool
 allow(int ruleset, const char *path, uint64_t access, GError **error)
@@ -58,6 +68,17 @@ allow(int ruleset, const char *path, uint64_t access, GError **error)
 }
 
 static bool
+allow_all(int ruleset, char *const *paths, uint64_t access, GError **error)
+{
+    for (; paths != NULL && *paths != NULL; paths++) {
+        if (!allow(ruleset, *paths, access, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool
 add_rules(int ruleset, const Run *run, uint64_t write_access, GError **error)
 {
     static const char *const libraries[] = { "/usr/lib", "/usr/lib64", "/lib", "/lib64" };
@@ -73,7 +94,10 @@ add_rules(int ruleset, const Run *run, uint64_t write_access, GError **error)
     allow(ruleset, "/etc/ld.so.cache", ACCESS_READ, NULL);
     return allow(ruleset, "/dev/null", ACCESS_WRITE, error)
            && allow(ruleset, program, ACCESS_RUN, error)
-           && allow(ruleset, run->sandbox->input, ACCESS_READ, error)
+           && allow_all(ruleset, run->sandbox->inputs, ACCESS_READ, error)
+           && allow_all(ruleset, run->sandbox->outputs, write_access, error)
+           && (run->sandbox->input == NULL
+               || allow(ruleset, run->sandbox->input, ACCESS_READ, error))
            && (run->sandbox->output == NULL
                || allow(ruleset, run->sandbox->output, write_access, error));
 }
@@ -145,15 +169,88 @@ run_confined(gpointer data)
         && restrict_files(run, run->error) && restrict_sockets(run, run->error)) {
         run->status = q_run(run->argv, run->options, run->out, run->err, run->error);
     }
+    g_async_queue_push(run->requests, run);
     return NULL;
+}
+
+static uint64_t
+send_request(Run *run, Request request)
+{
+    g_async_queue_push(run->requests, &request);
+    g_async_queue_pop(run->replies);
+    return request.result;
+}
+
+static bool
+forward_tick(const char *out, gpointer run)
+{
+    return send_request(run, (Request){ .out = out }) != 0;
+}
+
+static uint64_t
+forward_progress(pid_t child, gpointer run)
+{
+    return send_request(run, (Request){ .child = child });
+}
+
+/* The confined thread cannot read /proc either, so the child's I/O is counted here. */
+static void
+serve_requests(Run *run)
+{
+    const QRunOptions *given = run->given;
+
+    for (gpointer next; (next = g_async_queue_pop(run->requests)) != run;) {
+        Request *request = next;
+
+        if (request->out != NULL) {
+            request->result = given->tick(request->out, given->data);
+        } else {
+            request->result =
+                q_progress_of_process(request->child) + q_progress_in_kernel(request->child)
+                + (given->progress != NULL ? given->progress(request->child, given->data) : 0);
+        }
+        g_async_queue_push(run->replies, request);
+    }
+}
+
+char *
+q_sandbox_name(const char *path)
+{
+    char *target =
+        g_pattern_match_simple("/proc/*/fd/*", path) ? g_file_read_link(path, NULL) : NULL;
+
+    return target != NULL ? target : g_strdup(path);
 }
 
 int
 q_sandbox_run(const QSandbox *sandbox, const char *const *argv, const QRunOptions *options,
               char **out, char **err, GError **error)
 {
-    Run run = { sandbox, argv, options, out, err, error, .status = -1 };
+    g_auto(GStrv) words = g_new0(char *, g_strv_length((char **)argv) + 1);
+    g_autoptr(GAsyncQueue) requests = g_async_queue_new(), replies = g_async_queue_new();
+    QRunOptions own = { 0 };
+    Run run = { sandbox,
+                (const char *const *)words,
+                &own,
+                out,
+                err,
+                error,
+                .status = -1,
+                .given = options != NULL ? options : &own,
+                .requests = requests,
+                .replies = replies };
 
-    g_thread_join(g_thread_new("sandbox", run_confined, &run));
+    for (size_t i = 0; argv[i] != NULL; i++) {
+        words[i] = q_sandbox_name(argv[i]);
+    }
+    if (options != NULL) {
+        own = *options;
+        own.tick = options->tick != NULL ? forward_tick : NULL;
+        own.progress = forward_progress;
+        own.data = &run;
+    }
+    GThread *thread = g_thread_new("sandbox", run_confined, &run);
+    serve_requests(&run);
+    g_thread_join(thread);
     return run.status;
 }
