@@ -8,6 +8,7 @@
 #include "backup/sha256.h"
 #include "backup/vm_config.h"
 #include "storage/dir_priv.h"
+#include "storage/open.h"
 
 enum { LOG_TAIL_BYTES = 256 * 1024 };
 
@@ -107,8 +108,11 @@ open_file(BackupArchive *archive, StorageSet *set, const char *name, GError **er
     if (failed == ENOENT) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "archive '%s' does not exist", name);
     }
-    if (failed == EINVAL) {
+    if (failed == EINVAL || failed == ENODEV) {
         return q_set_error(error, Q_ERROR_INVALID, "archive '%s' is not a regular file", name);
+    }
+    if (failed == EXDEV) {
+        return storage_open_error(error, failed, name);
     }
     if (failed != 0) {
         return q_set_error_errno(error, failed, "cannot open archive '%s'", name);

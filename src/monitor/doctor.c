@@ -17,6 +17,7 @@
 #include "monitor/checks.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
+#include "monitor/doctor_links.h"
 #include "monitor/doctor_network.h"
 #include "monitor/doctor_ports.h"
 #include "monitor/doctor_records.h"
@@ -654,6 +655,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     doctor_check_ports(&doctor);
     doctor_check_waits(&doctor);
     doctor_check_files(&doctor);
+    doctor_check_storage_links(&doctor);
     doctor_check_network(&doctor);
     check_fencing(&doctor);
     doctor_check_planned_work(&doctor);

@@ -10,7 +10,7 @@ enum { ACTIVATION_TRIES = 5 };
 struct StorageUse {
     Storage *storage; /* NULL for an absolute path */
     VolumeId *id;
-    char *path;
+    StorageHandle *handle;
     int fd; /* keeps the device active, or -1 */
 };
 
@@ -59,15 +59,17 @@ storage_use(StorageSet *set, const char *volid, GError **error)
     use->storage = use->id != NULL ? storage_get(set, volume_id_storage(use->id), NULL) : NULL;
     /* A parallel clone of the same template may end, and deactivate it, before it is opened. */
     for (int try = 0; try < ACTIVATION_TRIES; try++) {
-        g_free(use->path);
-        use->path = storage_open_path(set, volid, NULL, NULL, error);
-        if (use->path == NULL) {
+        g_autofree char *path = storage_open_path(set, volid, NULL, NULL, error);
+
+        storage_handle_free(use->handle);
+        use->handle = path != NULL ? storage_handle_of(set, volid, error) : NULL;
+        if (use->handle == NULL) {
             return NULL;
         }
-        if (!needs_closing(use->storage) || use->path[0] != '/') {
+        if (!needs_closing(use->storage) || path[0] != '/') {
             return g_steal_pointer(&use);
         }
-        use->fd = open(use->path, O_RDONLY | O_CLOEXEC);
+        use->fd = open(path, O_RDONLY | O_CLOEXEC);
         if (use->fd >= 0) {
             return g_steal_pointer(&use);
         }
@@ -79,7 +81,13 @@ storage_use(StorageSet *set, const char *volid, GError **error)
 const char *
 storage_use_path(const StorageUse *use)
 {
-    return use->path;
+    return storage_handle_address(use->handle);
+}
+
+const StorageHandle *
+storage_use_handle(const StorageUse *use)
+{
+    return use->handle;
 }
 
 void
@@ -94,6 +102,6 @@ storage_use_end(StorageUse *use)
             ->close(storage_section(use->storage), 0, volume_id_name(use->id));
     }
     volume_id_free(use->id);
-    g_free(use->path);
+    storage_handle_free(use->handle);
     g_free(use);
 }

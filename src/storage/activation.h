@@ -1,5 +1,5 @@
 #pragma once
-#include "storage/storage.h"
+#include "storage/handle.h"
 
 /*
  * Activation of volumes on this node. storage_path() only computes a name; code that reads or
@@ -22,7 +22,8 @@ typedef struct StorageUse StorageUse;
 
 /** storage_use: @set must outlive the result. */
 StorageUse *storage_use(StorageSet *set, const char *volid, GError **error);
-const char *storage_use_path(const StorageUse *use);
+const char *storage_use_path(const StorageUse *use); /* as storage_handle_address() */
+const StorageHandle *storage_use_handle(const StorageUse *use);
 /** storage_use_end: deactivates the volume as storage_close() does. NULL is fine. */
 void storage_use_end(StorageUse *use);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageUse, storage_use_end)

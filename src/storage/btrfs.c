@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include "storage/btrfs_priv.h"
 #include "storage/folder.h"
+#include "storage/open.h"
 #include "sys/process.h"
 
 /*
@@ -30,7 +31,19 @@ btrfs_subvolume_clear(Subvolume *subvolume)
     g_free(subvolume->path);
 }
 
-/* Names the subvolume of a raw image; false without an error for volumes of other kinds. */
+static bool
+stays_beneath(const QSection *section, const Subvolume *subvolume)
+{
+    g_autofree char *root = storage_untrusted_root(section);
+    g_autofree char *disk = g_build_filename(subvolume->path, BTRFS_DISK_FILE, NULL);
+    g_auto(StoragePin) pin = { 0 };
+    int failed = storage_pin(root, disk, &pin);
+
+    return failed == 0 || failed == ENOENT;
+}
+
+/* Names the subvolume of a raw image; false without an error for volumes of other kinds, and for a
+ * link that leads out of an untrusted storage. */
 bool
 btrfs_locate(const QSection *section, const char *name, Subvolume *found)
 {
@@ -43,7 +56,7 @@ btrfs_locate(const QSection *section, const char *name, Subvolume *found)
     found->folder = g_path_get_dirname(file);
     found->path = g_strndup(file, strlen(file) - strlen(".raw"));
     found->stem = g_path_get_basename(found->path);
-    return true;
+    return stays_beneath(section, found);
 }
 
 static bool

@@ -7,6 +7,8 @@
 #include "storage/core/volume_id.h"
 #include "storage/dir_priv.h"
 #include "storage/folder.h"
+#include "storage/handle.h"
+#include "storage/open.h"
 #include "storage/plugin.h"
 #include "sys/process.h"
 #include "sys/space.h"
@@ -110,7 +112,10 @@ stat_file(Files *files, const char *id, const char *name, const FileVolume *pars
         if (failed == ENOENT) {
             q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist", id, name);
         } else {
-            q_set_error_errno(error, failed, "volume '%s:%s'", id, name);
+            g_autofree char *volid = g_strdup_printf("%s:%s", id, name);
+
+            storage_open_error(error, failed, volid);
+            q_prefix_error(error, "volume ");
         }
         return NULL;
     }
@@ -314,6 +319,9 @@ dir_make_folder(Files *files, const char *path, GError **error)
 {
     int failed = files_make_folder(files, path);
 
+    if (failed == EXDEV) {
+        return storage_open_error(error, failed, path);
+    }
     return failed == 0 || q_set_error_errno(error, failed, "cannot create '%s'", path);
 }
 
@@ -321,15 +329,22 @@ dir_make_folder(Files *files, const char *path, GError **error)
 static int
 make_subvol(const QSection *section, const char *path)
 {
-    return files_by_nfs(section) ? ENOTSUP : mkdir(path, 0740) == 0 ? 0 : errno;
+    g_autofree char *root = storage_untrusted_root(section);
+    g_auto(StoragePin) entry = { 0 };
+    int failed = files_by_nfs(section) ? ENOTSUP : storage_pin_entry(root, path, &entry);
+
+    return failed == 0 && mkdir(entry.path, 0740) != 0 ? errno : failed;
 }
 
 static int
-remove_subvol(const char *path)
+remove_subvol(const QSection *section, const char *path)
 {
-    const char *const argv[] = { "rm", "-rf", "--one-file-system", "--", path, NULL };
+    g_autofree char *root = storage_untrusted_root(section);
+    g_auto(StoragePin) entry = { 0 };
+    int failed = storage_pin_entry(root, path, &entry);
+    const char *const argv[] = { "rm", "-rf", "--one-file-system", "--", entry.path, NULL };
 
-    return q_run_ok(argv, NULL, NULL, NULL) ? 0 : EIO;
+    return failed == 0 && !q_run_ok(argv, NULL, NULL, NULL) ? EIO : failed;
 }
 
 char *
@@ -421,14 +436,17 @@ dir_make(const QSection *section, const char *name, const char *format, uint64_t
     if (strcmp(format, "raw") == 0) {
         return make_raw(section, path, size_bytes, error);
     }
-    const char *argv[] = {
-        "qemu-img", "create", "-q", "-f", format, address, size, NULL, NULL, NULL
-    };
+    g_autoptr(StorageHandle) image = storage_handle_open(section, path, "raw", error);
+    if (image == NULL) {
+        return false;
+    }
+    const char *argv[] = { "qemu-img", "create", "-q", "-f", format, storage_handle_address(image),
+                           size,       NULL,     NULL, NULL };
     if (strcmp(format, "qcow2") == 0) {
         argv[7] = "-o";
         argv[8] = option;
     }
-    return q_run_ok(argv, &options, NULL, error);
+    return storage_handle_run(argv, &options, NULL, image, NULL, error);
 }
 
 /* "vzdump-….vma.zst" has its notes and "vzdump-….log" beside it. */
@@ -471,8 +489,8 @@ dir_free(const QSection *section, const char *name, GError **error)
     FileInfo info;
     bool is_subvol = strcmp(parsed.format, "subvol") == 0 && files_stat(files, path, &info) == 0
                      && info.is_folder;
-    int failed =
-        is_subvol && !files_by_nfs(section) ? remove_subvol(path) : files_remove(files, path);
+    int failed = is_subvol && !files_by_nfs(section) ? remove_subvol(section, path)
+                                                     : files_remove(files, path);
     if (failed != 0) {
         return failed == ENOENT
                    ? q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist", id,

@@ -1,9 +1,12 @@
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include "base/json.h"
 #include "base/property_string.h"
 #include "storage/dir_priv.h"
+#include "storage/handle.h"
+#include "storage/open.h"
 #include "sys/process.h"
 #include "sys/space.h"
 
@@ -15,7 +18,8 @@ typedef struct {
     Files *files;
     FileVolume parsed;
     char *path;
-    char *address; /* for qemu-img */
+    char *address;         /* by which QEMU knows it */
+    StorageHandle *handle; /* for qemu-img, after open_image() */
 } Image;
 
 static void
@@ -25,6 +29,7 @@ image_clear(Image *image)
     file_volume_clear(&image->parsed);
     g_free(image->path);
     g_free(image->address);
+    storage_handle_free(image->handle);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Image, image_clear)
 
@@ -37,15 +42,31 @@ find(const QSection *section, const char *name, Image *image, GError **error)
     }
     image->path = dir_volume_path(section, &image->parsed);
     image->address = files_address(section, image->path);
-    return files_exist(image->files, image->path)
+    FileInfo info;
+    int failed = files_stat(image->files, image->path, &info);
+    if (failed == EXDEV) {
+        return storage_open_error(error, failed, image->path);
+    }
+    return failed == 0
            || q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist",
                           q_section_id(section), name);
 }
 
 static bool
-qemu_img(const char *const *argv, char **out, GError **error)
+open_image(const QSection *section, const char *name, Image *image, GError **error)
 {
-    return q_run_ok(argv, &(QRunOptions){ .stall_ms = QEMU_IMG_MS }, out, error);
+    if (find(section, name, image, error)) {
+        image->handle = storage_handle_open(section, image->path, image->parsed.format, error);
+    }
+    return image->handle != NULL;
+}
+
+static bool
+qemu_img(const char *const *argv, const StorageHandle *input, const StorageHandle *output,
+         char **out, GError **error)
+{
+    return storage_handle_run(argv, &(QRunOptions){ .stall_ms = QEMU_IMG_MS }, input, output, out,
+                              error);
 }
 
 /* ------------------------------------------------------------------ snapshots */
@@ -56,14 +77,21 @@ dir_snapshots(const QSection *section, const char *name, GPtrArray *found, GErro
     g_auto(Image) image = { 0 };
     g_autofree char *text = NULL;
 
-    if (!find(section, name, &image, error)) {
+    if (!open_image(section, name, &image, error)) {
         return false;
     }
     /* -U: a running guest may have it open. */
-    const char *const argv[] = { "qemu-img",          "info",        "-U", "--output=json", "-f",
-                                 image.parsed.format, image.address, NULL };
-    g_autoptr(JsonObject) info =
-        qemu_img(argv, &text, error) ? q_json_parse_object(text, -1, error) : NULL;
+    const char *const argv[] = { "qemu-img",
+                                 "info",
+                                 "-U",
+                                 "--output=json",
+                                 "-f",
+                                 image.parsed.format,
+                                 storage_handle_address(image.handle),
+                                 NULL };
+    g_autoptr(JsonObject) info = qemu_img(argv, image.handle, NULL, &text, error)
+                                     ? q_json_parse_object(text, -1, error)
+                                     : NULL;
     if (info == NULL) {
         return false;
     }
@@ -85,11 +113,13 @@ change_snapshot(const QSection *section, const char *name, const char *verb, con
 {
     g_auto(Image) image = { 0 };
 
-    if (!find(section, name, &image, error)) {
+    if (!open_image(section, name, &image, error)) {
         return false;
     }
-    const char *const argv[] = { "qemu-img", "snapshot", verb, snapshot, image.address, NULL };
-    return qemu_img(argv, NULL, error);
+    const char *const argv[] = {
+        "qemu-img", "snapshot", verb, snapshot, storage_handle_address(image.handle), NULL
+    };
+    return qemu_img(argv, NULL, image.handle, NULL, error);
 }
 
 bool
@@ -132,7 +162,7 @@ dir_resize(const QSection *section, const char *name, uint64_t size_bytes, GErro
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, size_bytes);
     g_auto(Image) image = { 0 };
 
-    if (!find(section, name, &image, error)) {
+    if (!open_image(section, name, &image, error)) {
         return false;
     }
     struct stat info;
@@ -144,9 +174,16 @@ dir_resize(const QSection *section, const char *name, uint64_t size_bytes, GErro
     /* "metadata" is for qcow2 alone, and there growth needs none of it. */
     g_autofree char *option = g_strdup_printf(
         "--preallocation=%s", strcmp(preallocation, "metadata") == 0 ? "off" : preallocation);
-    const char *const argv[] = { "qemu-img", "resize",      "-q", "-f", image.parsed.format,
-                                 option,     image.address, size, NULL };
-    return qemu_img(argv, NULL, error);
+    const char *const argv[] = { "qemu-img",
+                                 "resize",
+                                 "-q",
+                                 "-f",
+                                 image.parsed.format,
+                                 option,
+                                 storage_handle_address(image.handle),
+                                 size,
+                                 NULL };
+    return qemu_img(argv, NULL, image.handle, NULL, error);
 }
 
 /* ------------------------------------------------------------------ templates and names */
@@ -237,7 +274,7 @@ dir_clone(const QSection *section, const char *name, const char *snapshot, uint3
     g_autofree char *folder = g_strdup_printf("%s/%u", images, vmid);
     g_auto(Image) image = { 0 };
 
-    if (!find(section, name, &image, error) || !dir_make_folder(image.files, folder, error)) {
+    if (!open_image(section, name, &image, error) || !dir_make_folder(image.files, folder, error)) {
         return NULL;
     }
     g_autofree char *file = dir_free_name(image.files, folder, vmid, "qcow2", error);
@@ -250,7 +287,13 @@ dir_clone(const QSection *section, const char *name, const char *snapshot, uint3
                                    ? g_strdup(image.address)
                                    : g_strdup_printf("../%u/%s", image.parsed.vmid, base_file);
     g_autofree char *path = g_build_filename(folder, file, NULL);
-    g_autofree char *address = files_address(section, path);
+    int failed = files_create(image.files, path);
+    if (failed != 0) {
+        q_set_error_errno(error, failed, "cannot create '%s'", path);
+        return NULL;
+    }
+    g_autoptr(StorageHandle) clone = storage_handle_open(section, path, "raw", error);
+    const char *address = clone != NULL ? storage_handle_address(clone) : NULL;
     const char *const argv[] = { "qemu-img",
                                  "create",
                                  "-q",
@@ -264,7 +307,8 @@ dir_clone(const QSection *section, const char *name, const char *snapshot, uint3
                                  "cluster_size=128k,extended_l2=on",
                                  address,
                                  NULL };
-    if (!qemu_img(argv, NULL, error)) {
+    if (clone == NULL || !qemu_img(argv, image.handle, clone, NULL, error)) {
+        files_remove(image.files, path);
         return NULL;
     }
     return g_strdup_printf("%u/%s/%u/%s", image.parsed.vmid, base_file, vmid, file);

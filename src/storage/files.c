@@ -8,6 +8,8 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "storage/open.h"
+#include "sys/fd.h"
 #include "sys/file.h"
 
 #define FOLDER_MODE 0740
@@ -25,6 +27,7 @@ files_open(const QSection *section, GError **error)
     }
     Files *files = g_new0(Files, 1);
     files->nfs = nfs;
+    files->root = storage_untrusted_root(section);
     return files;
 }
 
@@ -33,6 +36,7 @@ files_close(Files *files)
 {
     if (files != NULL) {
         nfs_files_close(files->nfs);
+        g_free(files->root);
         g_free(files);
     }
 }
@@ -45,8 +49,10 @@ files_stat(Files *files, const char *path, FileInfo *info)
     if (files->nfs != NULL) {
         return nfs_files_stat(files->nfs, path, info);
     }
-    if (stat(path, &st) < 0) {
-        return errno;
+    g_auto(StoragePin) pin = { 0 };
+    int failed = storage_pin(files->root, path, &pin);
+    if (failed != 0 || stat(pin.path, &st) < 0) {
+        return failed != 0 ? failed : errno;
     }
     *info = (FileInfo){ S_ISDIR(st.st_mode), st.st_size, (uint64_t)st.st_blocks * 512, st.st_ctime,
                         st.st_mtime };
@@ -71,7 +77,9 @@ GPtrArray *
 files_names(Files *files, const char *folder)
 {
     GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
-    DIR *dir = files->nfs == NULL ? opendir(folder) : NULL;
+    g_auto(StoragePin) pin = { 0 };
+    DIR *dir = files->nfs == NULL && storage_pin(files->root, folder, &pin) == 0 ? opendir(pin.path)
+                                                                                 : NULL;
 
     if (files->nfs != NULL) {
         nfs_files_names(files->nfs, folder, names);
@@ -93,7 +101,7 @@ files_read(Files *files, const char *path, void *into, size_t length, uint64_t o
     if (files->nfs != NULL) {
         return nfs_files_read(files->nfs, path, into, length, offset);
     }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = storage_open_beneath(files->root, path, O_RDONLY, 0);
     ssize_t got = fd >= 0 ? pread(fd, into, length, offset) : -1;
     if (fd >= 0) {
         close(fd);
@@ -107,7 +115,12 @@ files_make_folder(Files *files, const char *path)
     if (files->nfs != NULL) {
         return nfs_files_make_folder(files->nfs, path);
     }
-    return mkdir(path, FOLDER_MODE) == 0 || errno == EEXIST ? 0 : errno;
+    g_auto(StoragePin) entry = { 0 }, made = { 0 };
+    int failed = storage_pin_entry(files->root, path, &entry);
+    if (failed == 0 && mkdir(entry.path, FOLDER_MODE) != 0) {
+        failed = errno == EEXIST ? storage_pin(files->root, path, &made) : errno;
+    }
+    return failed;
 }
 
 int
@@ -116,7 +129,7 @@ files_create(Files *files, const char *path)
     if (files->nfs != NULL) {
         return nfs_files_create(files->nfs, path);
     }
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, FILE_MODE);
+    int fd = storage_open_beneath(files->root, path, O_WRONLY | O_CREAT | O_EXCL, FILE_MODE);
     if (fd < 0) {
         return errno;
     }
@@ -131,7 +144,7 @@ files_set_size(Files *files, const char *path, uint64_t size_bytes, bool allocat
         return nfs_files_set_size(files->nfs, path, size_bytes);
     }
     /* Where fallocate() is unsupported, as on NFSv3, posix_fallocate() reads and writes. */
-    int fd = open(path, O_RDWR | O_CLOEXEC);
+    int fd = storage_open_beneath(files->root, path, O_RDWR, 0);
     if (fd < 0) {
         return errno;
     }
@@ -146,11 +159,34 @@ files_set_size(Files *files, const char *path, uint64_t size_bytes, bool allocat
     return failed;
 }
 
+/* q_file_write_atomic() would follow a link that waits under the name of its temporary file. */
+static int
+write_beneath(Files *files, const char *path, const char *text)
+{
+    g_autofree char *directory = g_path_get_dirname(path), *id = g_uuid_string_random();
+    g_autofree char *draft = g_strdup_printf("%s/.%s.tmp", directory, id);
+    int fd = storage_open_beneath(files->root, draft, O_WRONLY | O_CREAT | O_EXCL, FILE_MODE);
+
+    if (fd < 0) {
+        return errno;
+    }
+    int failed = q_write_all(fd, text, strlen(text)) && fsync(fd) == 0 ? 0 : errno;
+    close(fd);
+    failed = failed != 0 ? failed : files_rename(files, draft, path);
+    if (failed != 0) {
+        files_remove(files, draft);
+    }
+    return failed != 0 ? failed : files_sync_name(files, path);
+}
+
 int
 files_write(Files *files, const char *path, const char *text)
 {
     if (files->nfs != NULL) {
         return nfs_files_write(files->nfs, path, text);
+    }
+    if (files->root != NULL) {
+        return write_beneath(files, path, text);
     }
     return q_file_write_atomic(path, text, strlen(text), FILE_MODE, NULL) ? 0 : EIO;
 }
@@ -161,7 +197,10 @@ files_rename(Files *files, const char *from, const char *to)
     if (files->nfs != NULL) {
         return nfs_files_rename(files->nfs, from, to);
     }
-    return rename(from, to) < 0 ? errno : 0;
+    g_auto(StoragePin) old = { 0 }, new = { 0 };
+    int failed = storage_pin_entry(files->root, from, &old);
+    failed = failed != 0 ? failed : storage_pin_entry(files->root, to, &new);
+    return failed == 0 && rename(old.path, new.path) < 0 ? errno : failed;
 }
 
 int
@@ -170,7 +209,9 @@ files_remove(Files *files, const char *path)
     if (files->nfs != NULL) {
         return nfs_files_remove(files->nfs, path);
     }
-    return unlink(path) < 0 ? errno : 0;
+    g_auto(StoragePin) entry = { 0 };
+    int failed = storage_pin_entry(files->root, path, &entry);
+    return failed == 0 && unlink(entry.path) < 0 ? errno : failed;
 }
 
 int
@@ -179,7 +220,9 @@ files_remove_folder(Files *files, const char *path)
     if (files->nfs != NULL) {
         return nfs_files_remove_folder(files->nfs, path);
     }
-    return rmdir(path) < 0 ? errno : 0;
+    g_auto(StoragePin) entry = { 0 };
+    int failed = storage_pin_entry(files->root, path, &entry);
+    return failed == 0 && rmdir(entry.path) < 0 ? errno : failed;
 }
 
 void
@@ -205,14 +248,19 @@ files_protect(Files *files, const char *path, bool on)
     if (files->nfs != NULL) {
         return nfs_files_chmod(files->nfs, path, mode);
     }
-    if (!on) {
-        files_set_immutable(path, false);
+    g_auto(StoragePin) pin = { 0 };
+    failed = storage_pin(files->root, path, &pin);
+    if (failed != 0) {
+        return failed;
     }
-    if (chmod(path, mode) < 0) {
+    if (!on) {
+        files_set_immutable(pin.path, false);
+    }
+    if (chmod(pin.path, mode) < 0) {
         failed = errno;
     }
     if (on) {
-        files_set_immutable(path, true);
+        files_set_immutable(pin.path, true);
     }
     return failed;
 }

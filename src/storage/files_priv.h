@@ -6,7 +6,11 @@ typedef struct NfsFiles NfsFiles;
 
 struct Files {
     NfsFiles *nfs; /* NULL: the node's own file system */
+    char *root;    /* (nullable): of an untrusted storage (open.h) */
 };
+
+/** files_sync_name: makes the entry @path of a mounted directory durable. Returns: 0 or an errno */
+int files_sync_name(Files *files, const char *path);
 
 NfsFiles *nfs_files_open(const QSection *section, GError **error);
 void nfs_files_close(NfsFiles *files);

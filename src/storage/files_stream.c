@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 #include "storage/files_priv.h"
+#include "storage/open.h"
 #include "sys/space.h"
 
 enum {
@@ -36,16 +37,16 @@ files_stream_of(int fd)
 }
 
 static int
-open_local(const char *path, bool create, FileStream **result)
+open_local(const char *root, const char *path, bool create, FileStream **result)
 {
     /* Without O_NONBLOCK, opening a FIFO would wait. */
     int flags = create ? O_WRONLY | O_CREAT | O_EXCL : O_RDONLY | O_NONBLOCK | O_NOCTTY;
     struct stat info;
 
-    if (!create && stat(path, &info) == 0 && !S_ISREG(info.st_mode)) {
+    if (!create && root == NULL && stat(path, &info) == 0 && !S_ISREG(info.st_mode)) {
         return S_ISDIR(info.st_mode) ? EISDIR : EINVAL; /* opening a device can have effects */
     }
-    int fd = open(path, flags | O_CLOEXEC, FILE_MODE);
+    int fd = storage_open_beneath(root, path, flags, FILE_MODE);
     if (fd < 0) {
         return errno;
     }
@@ -60,7 +61,7 @@ files_stream_open(Files *files, const char *path, bool create, FileStream **stre
     struct nfsfh *file = NULL;
 
     if (files->nfs == NULL) {
-        return open_local(path, create, stream);
+        return open_local(files->root, path, create, stream);
     }
     int failed = nfs_file_open(files->nfs, path, create, &file);
     if (failed == 0) {
@@ -186,10 +187,20 @@ files_stream_sync(FileStream *stream)
 static int
 rename_new(Files *files, const char *from, const char *to)
 {
-    if (files->nfs == NULL && renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) {
+    const char *root = files->nfs == NULL ? files->root : NULL;
+    g_auto(StoragePin) old = { 0 }, new = { 0 };
+    int failed = storage_pin_entry(root, from, &old);
+
+    failed = failed != 0 ? failed : storage_pin_entry(root, to, &new);
+    if (failed != 0) {
+        return failed;
+    }
+    if (files->nfs == NULL
+        && renameat2(AT_FDCWD, old.path, AT_FDCWD, new.path, RENAME_NOREPLACE) == 0) {
         return 0;
     }
-    if (files->nfs != NULL ? nfs_files_link(files->nfs, from, to) == 0 : link(from, to) == 0) {
+    if (files->nfs != NULL ? nfs_files_link(files->nfs, from, to) == 0
+                           : link(old.path, new.path) == 0) {
         files_remove(files, from);
         return 0;
     }
@@ -204,9 +215,15 @@ files_publish(Files *files, const char *from, const char *to)
     if (failed != 0 || files->nfs != NULL) {
         return failed; /* an NFS server has stored the name when it responds */
     }
-    g_autofree char *directory = g_path_get_dirname(to);
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    failed = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL) ? 0 : errno;
+    return files_sync_name(files, to);
+}
+
+int
+files_sync_name(Files *files, const char *path)
+{
+    g_autofree char *directory = g_path_get_dirname(path);
+    int fd = storage_open_beneath(files->root, directory, O_RDONLY | O_DIRECTORY, 0);
+    int failed = fd >= 0 && (fsync(fd) == 0 || errno == EINVAL) ? 0 : errno;
     if (fd >= 0) {
         close(fd);
     }

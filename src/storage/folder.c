@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "base/property_string.h"
 #include "storage/deadline.h"
+#include "storage/open.h"
 #include "sys/file.h"
 
 #define LOOK_MS 2000 /* a path that does not answer within this is not usable */
@@ -138,10 +139,23 @@ look(const char *path, GError **error)
     return found;
 }
 
+/* @root: (nullable): as in open.h */
+static bool
+make_directory(const char *root, const char *path, GError **error)
+{
+    if (root == NULL) {
+        return q_file_make_dir(path, 0755, error);
+    }
+    int failed = storage_make_directories(root, path);
+    /* One directory that leads outside leaves the others usable. */
+    return failed == 0 || failed == EXDEV || storage_open_error(error, failed, path);
+}
+
 bool
 storage_folder_activate(const QSection *section, GError **error)
 {
     g_autofree char *path = storage_section_path(section);
+    g_autofree char *root = storage_untrusted_root(section);
     bool old = q_section_get_bool(section, "mkdir", true);
 
     if (path == NULL || path[0] != '/') {
@@ -155,13 +169,19 @@ storage_folder_activate(const QSection *section, GError **error)
     if (found == NULL && missing->code == Q_ERROR_NOT_FOUND
         && q_section_get_bool(section, "create-base-path", old)) {
         g_clear_error(&missing);
-        found = q_file_make_dir(path, 0755, &missing) ? look(path, &missing) : NULL;
+        found = make_directory(root, root != NULL ? root : path, &missing) ? look(path, &missing)
+                                                                           : NULL;
     }
     if (found == NULL) {
         g_propagate_error(error, g_steal_pointer(&missing));
         return false;
     }
     look_free(found);
+    g_auto(StoragePin) pin = { 0 };
+    int failed = storage_pin(root, path, &pin);
+    if (failed != 0) {
+        return storage_open_error(error, failed, path);
+    }
     g_auto(GStrv) contents = storage_section_content(section);
     for (int i = 0; q_section_get_bool(section, "create-subdirs", old) && contents[i] != NULL;
          i++) {
@@ -170,7 +190,7 @@ storage_folder_activate(const QSection *section, GError **error)
         /* A read-only storage is used with the directories that it has. */
         if (folder != NULL && access(folder, F_OK) < 0
             && (access(path, W_OK) == 0 || errno != EROFS)
-            && !q_file_make_dir(folder, 0755, error)) {
+            && !make_directory(root, folder, error)) {
             return false;
         }
     }

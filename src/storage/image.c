@@ -125,8 +125,9 @@ bool
 storage_image_look(const char *path, const char *format, StorageImage *image, GError **error)
 {
     g_autoptr(JsonObject) info = read_info(path, format, error);
+    g_autofree char *name = q_sandbox_name(path);
 
-    if (info == NULL || !check_alone(info, path, error)) {
+    if (info == NULL || !check_alone(info, name, error)) {
         return false;
     }
     const char *found = q_json_string(info, "format", "raw");

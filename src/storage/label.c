@@ -4,6 +4,7 @@
 #include <sys/xattr.h>
 #include "storage/command.h"
 #include "storage/core/volume_id.h"
+#include "storage/handle.h"
 #include "storage/zfspool_priv.h"
 #include "sys/fd.h"
 
@@ -29,7 +30,9 @@ locate(StorageSet *set, const char *volid, GError **error)
         q_set_error(error, Q_ERROR_UNSUPPORTED, "'%s' cannot have a label", volid);
         return NULL;
     }
-    return g_steal_pointer(&path);
+    return path != NULL && storage_check_beneath(set, volid, path, "raw", error)
+               ? g_steal_pointer(&path)
+               : NULL;
 }
 
 /* EPERM: the base image of a template is immutable. */

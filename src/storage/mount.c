@@ -4,12 +4,15 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/property_string.h"
 #include "storage/command.h"
 #include "storage/core/mount_command.h"
+#include "storage/core/mount_table.h"
 #include "storage/core/secret.h"
 #include "storage/core/type.h"
 #include "storage/dir_priv.h"
 #include "storage/folder.h"
+#include "storage/open.h"
 #include "storage/reach.h"
 #include "storage/scan.h"
 #include "sys/file.h"
@@ -20,6 +23,28 @@
 
 enum { REACH_MS = 2000, MOUNT_MS = 30000, SCAN_MS = 20000 };
 
+/* mount(8) follows links, and those on a share can change after any check. */
+static bool
+make_untrusted_point(const char *root, GError **error)
+{
+    g_autofree char *mounts = q_file_read_or_empty("/proc/self/mountinfo");
+    g_autofree char *plain = g_canonicalize_filename(root, "/");
+    g_auto(MountEntry) around = { 0 };
+
+    if (mount_table_find(mounts, plain, &around)
+        && q_matches("nfs4?|cifs|smb3|ceph|fuse\\.ceph.*", around.type)) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "an untrusted storage cannot be mounted inside the share at '%s'",
+                           around.point);
+    }
+    bool is_new = access(root, F_OK) < 0;
+    int failed = storage_make_directories(root, root);
+    if (failed == 0 && is_new) {
+        files_set_immutable(root, true);
+    }
+    return failed == 0 || storage_open_error(error, failed, root);
+}
+
 bool
 storage_mount(const QSection *section, const char *const *argv, GError **error)
 {
@@ -29,6 +54,10 @@ storage_mount(const QSection *section, const char *const *argv, GError **error)
 
     if (lock == NULL || storage_folder_is_mounted(path)) {
         return lock != NULL;
+    }
+    g_autofree char *root = storage_untrusted_root(section);
+    if (root != NULL && !make_untrusted_point(root, error)) {
+        return false;
     }
     if (access(path, F_OK) < 0) {
         if (!q_file_make_dir(path, 0755, error)) {

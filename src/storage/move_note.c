@@ -4,7 +4,9 @@
 #include <unistd.h>
 #include "storage/command.h"
 #include "storage/core/volume_id.h"
+#include "storage/files.h"
 #include "storage/lock.h"
+#include "storage/open.h"
 #include "storage/rbd_meta.h"
 #include "storage/zfspool_priv.h"
 #include "sys/fd.h"
@@ -69,13 +71,22 @@ note_path(const char *image)
 }
 
 static bool
-write_to_file(const char *image, const char *note, GError **error)
+write_to_file(const Place *place, const char *note, GError **error)
 {
-    g_autofree char *path = note_path(image);
+    g_autofree char *path = note_path(place->name);
+    g_autofree char *root = storage_untrusted_root(storage_section(place->storage));
+    g_auto(StoragePin) image = { 0 };
+    int failed = storage_pin(root, place->name, &image);
 
-    return setxattr(image, ATTRIBUTE, note, strlen(note), 0) == 0
-               ? q_sync_path(image, 0, error)
-               : q_file_write_atomic(path, note, strlen(note), 0644, error);
+    if (failed != 0) {
+        return storage_open_error(error, failed, place->name);
+    }
+    if (setxattr(image.path, ATTRIBUTE, note, strlen(note), 0) == 0) {
+        return q_sync_path(image.path, 0, error);
+    }
+    g_autoptr(Files) files = files_open(storage_section(place->storage), error);
+    failed = files != NULL ? files_write(files, path, note) : 0;
+    return files != NULL && (failed == 0 || storage_open_error(error, failed, path));
 }
 
 static bool
@@ -98,7 +109,7 @@ storage_move_note_write(StorageSet *set, CfsClient *cfs, const char *volid, cons
 
     switch (place.kind) {
     case PLACE_FILE:
-        return write_to_file(place.name, note, error);
+        return write_to_file(&place, note, error);
     case PLACE_ZFS:
         return ZFS(error, "set", assignment, place.name);
     case PLACE_LVM:
@@ -112,14 +123,20 @@ storage_move_note_write(StorageSet *set, CfsClient *cfs, const char *volid, cons
 }
 
 static char *
-read_from_file(const char *image)
+read_from_file(const Place *place)
 {
-    g_autofree char *path = note_path(image);
+    g_autofree char *path = note_path(place->name);
+    g_autofree char *root = storage_untrusted_root(storage_section(place->storage));
+    g_auto(StoragePin) image = { 0 }, beside = { 0 };
     char buffer[NOTE_MAX_BYTES] = "";
 
-    return getxattr(image, ATTRIBUTE, buffer, sizeof buffer - 1) > 0
-               ? g_strdup(buffer)
-               : q_file_read(path, NOTE_MAX_BYTES, NULL, NULL);
+    if (storage_pin(root, place->name, &image) == 0
+        && getxattr(image.path, ATTRIBUTE, buffer, sizeof buffer - 1) > 0) {
+        return g_strdup(buffer);
+    }
+    return storage_pin(root, path, &beside) == 0
+               ? q_file_read(beside.path, NOTE_MAX_BYTES, NULL, NULL)
+               : NULL;
 }
 
 /* Each move adds a tag. */
@@ -147,7 +164,7 @@ read_note(const Place *place)
 {
     switch (place->kind) {
     case PLACE_FILE:
-        return read_from_file(place->name);
+        return read_from_file(place);
     case PLACE_ZFS:
         return zfs_get_one(place->name, PROPERTY, NULL);
     case PLACE_LVM:
@@ -181,8 +198,9 @@ storage_move_note_forget(StorageSet *set, const char *volid)
 {
     g_auto(Place) place = locate(set, volid);
     g_autofree char *path = place.kind == PLACE_FILE ? note_path(place.name) : NULL;
+    g_autoptr(Files) files = path != NULL ? files_open(storage_section(place.storage), NULL) : NULL;
 
-    if (path != NULL) {
-        unlink(path);
+    if (files != NULL) {
+        files_remove(files, path);
     }
 }

@@ -1,6 +1,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/statvfs.h>
+#include "storage/core/mount_command.h"
 #include "storage/dir_priv.h"
 #include "storage/folder.h"
 #include "storage/mount.h"
@@ -19,10 +20,9 @@ mount_export(const QSection *section, const char *path, GError **error)
 {
     g_autofree char *source = g_strdup_printf("%s:%s", q_section_get(section, "server", ""),
                                               q_section_get(section, "export", ""));
-    const char *given = q_section_get(section, "options", NULL);
     /* An NFSv3 server keeps a dead node's locks until that node is back, and they would stop
      * qemu-img on every other node (S60). A later "lock" overrides this; NFSv4 ignores it. */
-    g_autofree char *options = g_strjoin(",", "nolock", given, NULL);
+    g_autofree char *options = mount_command_options(section, "nolock");
     const char *argv[] = { "mount", "-t", "nfs", source, path, "-o", options, NULL };
 
     return storage_reach(q_section_get(section, "server", ""), NFS_PORT, REACH_MS, error)

@@ -6,6 +6,7 @@
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/deadline.h"
+#include "storage/handle.h"
 #include "storage/lock.h"
 #include "storage/move_note.h"
 #include "storage/plugin.h"
@@ -490,7 +491,7 @@ storage_open(StorageSet *set, const char *volid, GError **error)
     g_autoptr(VolumeId) id = NULL;
     Storage *storage = open_volume(set, volid, &id, error);
 
-    return storage != NULL
+    return storage != NULL && storage_check_beneath(set, volid, NULL, NULL, error)
            && (storage->plugin->open == NULL
                || storage->plugin->open(storage->section, volume_id_name(id), error)
                || q_prefix_error(error, "volume '%s': ", volid));

@@ -83,7 +83,7 @@ GPtrArray *storage_list(Storage *storage, const char *content, uint32_t vmid, GE
 StorageVolume *storage_volume_stat(StorageSet *set, const char *volid, GError **error);
 
 /** storage_open: makes a volume usable on this node, before QEMU opens it: some types map or mount
- * it (idempotent; nothing for files). */
+ * it (idempotent). A file on an untrusted storage is checked as in handle.h. */
 bool storage_open(StorageSet *set, const char *volid, GError **error);
 
 /** storage_open_locks: whether storage_open() waits for a lock that storage_take() would break. */

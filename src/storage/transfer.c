@@ -7,6 +7,7 @@
 #include "base/property_string.h"
 #include "storage/command.h"
 #include "storage/core/volume_id.h"
+#include "storage/handle.h"
 #include "storage/image.h"
 #include "storage/plugin.h"
 #include "storage/transfer_folder.h"
@@ -111,9 +112,10 @@ open_spool(char *path, GError **error)
 
 /* @exists: @to is not created. @zeroed: it exists and reads as zero */
 static bool
-convert(const char *from_format, const char *from, const char *to_format, const char *to,
-        bool exists, bool zeroed, GError **error)
+convert(const char *from_format, const StorageHandle *input, const char *to_format,
+        const StorageHandle *output, bool exists, bool zeroed, GError **error)
 {
+    const char *from = storage_handle_address(input), *to = storage_handle_address(output);
     const char *const words[] = { "qemu-img",           "convert", "-t",      "writeback", "-f",
                                   from_format,          "-O",      to_format, from,        to,
                                   exists ? "-n" : NULL, NULL };
@@ -127,7 +129,7 @@ convert(const char *from_format, const char *from, const char *to_format, const 
     }
     storage_add_secrets(argv, from, to);
     g_ptr_array_add(argv, NULL);
-    return q_space_run((const char *const *)argv->pdata, NULL, to, 0, error);
+    return storage_handle_write((const char *const *)argv->pdata, NULL, input, output, 0, error);
 }
 
 /* ------------------------------------------------------------------ out */
@@ -152,9 +154,10 @@ send_file(const char *path, uint64_t disk_bytes, int fd, GError **error)
 }
 
 static bool
-send_image(const char *path, const char *format, const char *wanted, uint64_t disk_bytes, int fd,
-           GError **error)
+send_image(const StorageHandle *image, const char *format, const char *wanted, uint64_t disk_bytes,
+           int fd, GError **error)
 {
+    const char *path = storage_handle_address(image);
     char spool[] = SPOOL;
 
     if (path[0] == '/' && strcmp(format, wanted) == 0) {
@@ -165,7 +168,8 @@ send_image(const char *path, const char *format, const char *wanted, uint64_t di
         return false;
     }
     close(made);
-    bool ok = convert(format, path, wanted, spool, false, false, error)
+    g_autoptr(StorageHandle) copy = storage_handle_open(NULL, spool, wanted, NULL);
+    bool ok = convert(format, image, wanted, copy, false, false, error)
               && send_file(spool, disk_bytes, fd, error);
     unlink(spool);
     return ok;
@@ -277,15 +281,19 @@ storage_export(StorageSet *set, const char *volid, const StorageTransfer *transf
         return q_set_error(error, Q_ERROR_INVALID,
                            "snapshots can be exported only inside qcow2 images, as qcow2+size");
     }
+    g_autoptr(StorageHandle) handle = storage_handle_of(set, volid, error);
+    if (handle == NULL) {
+        return false;
+    }
     if (strcmp(wanted, "tar") == 0) {
-        return send_folder(path, fd, error);
+        return send_folder(storage_handle_address(handle), fd, error);
     }
     /* ISO images and the like are files of their own formats. */
     if (strcmp(content, "images") != 0) {
-        return send_file(path, 0, fd, error);
+        return send_file(storage_handle_address(handle), 0, fd, error);
     }
     g_autoptr(StorageVolume) stat = storage_volume_stat(set, volid, error);
-    return stat != NULL && send_image(path, format, wanted, stat->size_bytes, fd, error);
+    return stat != NULL && send_image(handle, format, wanted, stat->size_bytes, fd, error);
 }
 
 /* ------------------------------------------------------------------ in */
@@ -318,9 +326,10 @@ reserve(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t size_bytes,
 }
 
 static bool
-receive_image(const char *path, const char *format, bool zeroed, uint64_t length, int fd,
+receive_image(const StorageHandle *image, const char *format, bool zeroed, uint64_t length, int fd,
               GError **error)
 {
+    const char *path = storage_handle_address(image);
     char spool[] = SPOOL;
     bool direct = path[0] == '/' && strcmp(format, "raw") == 0;
     int to = direct ? open(path, O_WRONLY | O_CLOEXEC) : open_spool(spool, error);
@@ -337,7 +346,9 @@ receive_image(const char *path, const char *format, bool zeroed, uint64_t length
     }
     close(to);
     if (!direct) {
-        ok = ok && convert("raw", spool, format, path, true, zeroed, error);
+        g_autoptr(StorageHandle) copy = storage_handle_open(NULL, spool, "raw", NULL);
+
+        ok = ok && convert("raw", copy, format, image, true, zeroed, error);
         unlink(spool);
     }
     return ok;
@@ -433,11 +444,13 @@ receive_into(StorageSet *set, const char *made, const char *given, uint64_t leng
              GError **error)
 {
     g_autofree char *format = NULL;
-    g_autofree char *path = storage_path(set, made, &format, NULL, NULL, error);
+    g_autofree char *address = storage_path(set, made, &format, NULL, NULL, error);
+    g_autoptr(StorageHandle) handle = address != NULL ? storage_handle_of(set, made, error) : NULL;
 
-    if (path == NULL) {
+    if (handle == NULL) {
         return false;
     }
+    const char *path = storage_handle_address(handle);
     if (strcmp(given, "tar") == 0) {
         return transfer_receive_folder(path, fd, error);
     }
@@ -445,7 +458,7 @@ receive_into(StorageSet *set, const char *made, const char *given, uint64_t leng
         return receive_file(path, given, length, fd, error);
     }
     bool zeroed = storage_can(set, made, STORAGE_CAN_SPARSE, NULL);
-    return receive_image(path, format, zeroed, length, fd, error) && check_end(fd, error);
+    return receive_image(handle, format, zeroed, length, fd, error) && check_end(fd, error);
 }
 
 static char *

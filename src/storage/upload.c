@@ -11,11 +11,13 @@
 #include "storage/dir_priv.h"
 #include "storage/files.h"
 #include "storage/image.h"
+#include "storage/open.h"
 #include "storage/plugin.h"
 #include "sys/cluster_time.h"
 #include "sys/process.h"
+#include "sys/space.h"
 
-#define SPOOL "/var/tmp" /* where the storage's file system is not this node's */
+#define SPOOL "/var/tmp" /* where the storage's file system is not this node's, or is untrusted */
 #define OLD_S (24 * 3600)
 #define FILE_MODE 0644
 
@@ -79,8 +81,11 @@ storage_upload_begin(StorageSet *set, const StorageUpload *upload, GError **erro
     if (files == NULL || !check_free(files, upload, path, error)) {
         return NULL;
     }
-    g_autofree char *folder =
-        files_by_nfs(storage_section(storage)) ? g_strdup(SPOOL) : g_path_get_dirname(path);
+    /* On an untrusted storage, the file could be exchanged while it is written and checked. */
+    const QSection *section = storage_section(storage);
+    g_autofree char *folder = files_by_nfs(section) || !storage_is_trusted(section)
+                                  ? g_strdup(SPOOL)
+                                  : g_path_get_dirname(path);
     g_autofree char *id = g_uuid_string_random();
     remove_old(folder);
     return g_strdup_printf("%s/" STORAGE_UPLOAD_MARK "%s", folder, id);
@@ -120,8 +125,13 @@ storage_upload_is_there(StorageSet *set, const StorageUpload *upload)
     g_autofree char *name =
         upload->checksum != NULL ? find_target(set, upload, &storage, &path, NULL) : NULL;
 
-    return name != NULL && !files_by_nfs(storage_section(storage)) && access(path, F_OK) == 0
-           && storage_upload_check_sum(upload, path, NULL);
+    if (name == NULL || files_by_nfs(storage_section(storage))) {
+        return false;
+    }
+    g_autofree char *root = storage_untrusted_root(storage_section(storage));
+    g_auto(StoragePin) pin = { 0 };
+    return storage_pin(root, path, &pin) == 0 && access(pin.path, F_OK) == 0
+           && storage_upload_check_sum(upload, pin.path, NULL);
 }
 
 static bool
@@ -176,6 +186,37 @@ sync_file(const char *path, GError **error)
     return ok;
 }
 
+/* Copies the spooled file @from to a hidden name beside @to, and renames it. */
+static bool
+put_beneath(const char *root, Files *files, const char *from, const char *to, GError **error)
+{
+    g_autofree char *folder = g_path_get_dirname(to), *name = g_path_get_basename(from);
+    g_autofree char *draft = g_build_filename(folder, name, NULL);
+    const char *const argv[] = { "cat", "--", from, NULL };
+    g_auto(StoragePin) directory = { 0 };
+    int failed = storage_pin(root, folder, &directory);
+
+    if (failed != 0) {
+        return storage_open_error(error, failed, folder);
+    }
+    remove_old(directory.path);
+    int fd = storage_open_beneath(root, draft, O_WRONLY | O_CREAT | O_EXCL, FILE_MODE);
+    if (fd < 0) {
+        return storage_open_error(error, errno, to);
+    }
+    bool copied = q_space_run(argv, &(QRunOptions){ .output_fd = fd, .stall_ms = SUM_MS },
+                              directory.path, 0, error);
+    failed = copied && (fchmod(fd, FILE_MODE) != 0 || fsync(fd) != 0) ? errno : 0;
+    close(fd);
+    if (copied && failed == 0) {
+        failed = files_rename(files, draft, to);
+    }
+    if (!copied || failed != 0) {
+        files_remove(files, draft);
+    }
+    return copied && (failed == 0 || q_set_error_errno(error, failed, "cannot create '%s'", to));
+}
+
 static bool
 put(Storage *storage, Files *files, const char *from, const char *to, GError **error)
 {
@@ -186,6 +227,10 @@ put(Storage *storage, Files *files, const char *from, const char *to, GError **e
         const char *const argv[] = { "qemu-img", "convert", "-f",    "raw", "-O",
                                      "raw",      from,      address, NULL };
         return q_run_ok(argv, &(QRunOptions){ .stall_ms = SUM_MS }, NULL, error);
+    }
+    g_autofree char *root = storage_untrusted_root(section);
+    if (root != NULL) {
+        return put_beneath(root, files, from, to, error);
     }
     int failed = sync_file(from, error) ? files_rename(files, from, to) : -1;
     return failed == 0

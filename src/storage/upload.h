@@ -28,8 +28,8 @@ bool storage_upload_size(StorageSet *set, const char *volid, uint64_t *size_byte
 bool storage_upload_check_sum(const StorageUpload *upload, const char *path, GError **error);
 
 /** storage_upload_begin: Returns: (transfer full): a path that does not exist yet, on the storage's
- *  own file system where it has one. Errors: what can be refused before a byte has come. Left-overs
- *  of others that are older than a day are removed. */
+ *  own file system if that is mounted and trusted. Errors: what can be refused before a byte has
+ * come. Left-overs of others that are older than a day are removed. */
 char *storage_upload_begin(StorageSet *set, const StorageUpload *upload, GError **error);
 
 /** storage_upload_finish: @path is gone afterwards, also after an error.

@@ -11,7 +11,6 @@
 #include "storage/plugin.h"
 #include "storage/reserve.h"
 #include "sys/process.h"
-#include "sys/space.h"
 
 /* A volume, found in its storage. */
 typedef struct {
@@ -498,7 +497,7 @@ typedef struct {
 } Progress;
 
 typedef struct {
-    const char *path;
+    const StorageHandle *handle;
     const char *snapshot; /* (nullable): inside the image */
     bool is_in_use, is_direct;
 } CopySource;
@@ -518,11 +517,12 @@ on_tick(const char *out, gpointer data)
 /* qemu-img ignores a failure of its last flush. Linux reports that error only to the descriptors
  * that were open at the time. */
 static bool
-run_and_flush(const char *const *argv, const QRunOptions *options, const char *target,
-              uint64_t size_bytes, GError **error)
+run_and_flush(const char *const *argv, const QRunOptions *options, const StorageHandle *from,
+              const StorageHandle *to, uint64_t size_bytes, GError **error)
 {
+    const char *target = storage_handle_address(to);
     int fd = target[0] == '/' ? open(target, O_RDONLY | O_CLOEXEC) : -1;
-    bool ok = q_space_run(argv, options, target, size_bytes, error);
+    bool ok = storage_handle_write(argv, options, from, to, size_bytes, error);
 
     if (fd >= 0) {
         ok = ok
@@ -534,7 +534,7 @@ run_and_flush(const char *const *argv, const QRunOptions *options, const char *t
 }
 
 static bool
-convert(const Volume *from, const CopySource *source, const Volume *to, const char *target,
+convert(const Volume *from, const CopySource *source, const Volume *to, const StorageHandle *target,
         int64_t kib_s, Progress *progress, GError **error)
 {
     g_autoptr(GPtrArray) argv = g_ptr_array_new_with_free_func(g_free);
@@ -565,12 +565,13 @@ convert(const Volume *from, const CopySource *source, const Volume *to, const ch
         g_ptr_array_add(argv, g_strdup("-T"));
         g_ptr_array_add(argv, g_strdup("none"));
     }
-    storage_add_secrets(argv, source->path, target);
-    g_ptr_array_add(argv, g_strdup(source->path));
-    g_ptr_array_add(argv, g_strdup(target));
+    storage_add_secrets(argv, storage_handle_address(source->handle),
+                        storage_handle_address(target));
+    g_ptr_array_add(argv, g_strdup(storage_handle_address(source->handle)));
+    g_ptr_array_add(argv, g_strdup(storage_handle_address(target)));
     g_ptr_array_add(argv, NULL);
-    return run_and_flush((const char *const *)argv->pdata, &options, target, progress->size_bytes,
-                         error);
+    return run_and_flush((const char *const *)argv->pdata, &options, source->handle, target,
+                         progress->size_bytes, error);
 }
 
 bool
@@ -589,19 +590,24 @@ storage_copy(StorageSet *set, const char *from, const char *snapshot, const char
     g_autoptr(StorageUse) writing = stat != NULL ? storage_use(set, to, error) : NULL;
     g_autoptr(StorageUse) reading =
         writing != NULL && snapshot == NULL ? storage_use(set, from, error) : NULL;
-    if (reading != NULL) {
-        read_at = g_strdup(storage_use_path(reading));
-    } else if (writing != NULL && snapshot != NULL) {
+    if (writing != NULL && snapshot != NULL) {
         read_at =
             source.plugin->open_snapshot(source.section, source.name, snapshot, &inside, error);
     }
-    if (read_at == NULL) {
+    if (reading == NULL && read_at == NULL) {
         return false;
     }
-    const char *write_at = storage_use_path(writing);
+    g_autoptr(StorageHandle) earlier = NULL;
+    if (reading == NULL) {
+        earlier = inside != NULL
+                      ? storage_handle_of(set, from, error)
+                      : storage_handle_open(source.section, read_at, source.format, error);
+    }
+    CopySource copied = { reading != NULL ? storage_use_handle(reading) : earlier, inside };
     Progress told = { stat->size_bytes, progress, data };
     bool ok =
-        convert(&source, &(CopySource){ read_at, inside }, &target, write_at, kib_s, &told, error)
+        (copied.handle != NULL
+         && convert(&source, &copied, &target, storage_use_handle(writing), kib_s, &told, error))
         || q_prefix_error(error, "copying '%s' to '%s': ", from, to);
     if (snapshot != NULL && source.plugin->close_snapshot != NULL) {
         source.plugin->close_snapshot(source.section, source.name, snapshot);
@@ -625,12 +631,14 @@ storage_copy_in_use(StorageSet *set, const char *from, bool is_direct, const cha
         stat != NULL ? storage_open_path(set, from, NULL, NULL, error) : NULL;
     g_autofree char *write_at =
         read_at != NULL ? storage_open_path(set, to, NULL, NULL, error) : NULL;
-    if (write_at == NULL) {
+    g_autoptr(StorageHandle) input = write_at != NULL ? storage_handle_of(set, from, error) : NULL;
+    g_autoptr(StorageHandle) output = input != NULL ? storage_handle_of(set, to, error) : NULL;
+    if (output == NULL) {
         return false;
     }
     Progress told = { stat->size_bytes, progress, data };
-    CopySource reading = { read_at, .is_in_use = true, .is_direct = is_direct };
-    return convert(&source, &reading, &target, write_at, kib_s, &told, error)
+    CopySource reading = { input, .is_in_use = true, .is_direct = is_direct };
+    return convert(&source, &reading, &target, output, kib_s, &told, error)
            || q_prefix_error(error, "copying '%s' to '%s': ", from, to);
 }
 

@@ -50,7 +50,7 @@ write_atomic(const char *path, const void *data, size_t length, mode_t mode, GEr
     g_autofree char *name = g_path_get_basename(path);
     /* Of this thread: another one may write the same file at the same time. */
     g_autofree char *temp = g_strdup_printf("%s/.%s.tmp.%d", folder, name, (int)gettid());
-    int fd = open(temp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
+    int fd = open(temp, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, mode);
 
     if (fd < 0) {
         return q_set_error_errno(error, errno, "cannot write '%s'", path);

@@ -12,6 +12,8 @@
 #include "guest/device/efi_keys.h"
 #include "ops/vm/create.h"
 #include "storage/image.h"
+#include "storage/open.h"
+#include "storage/plugin.h"
 #include "sys/file.h"
 #include "sys/process.h"
 #include "sys/space.h"
@@ -31,6 +33,9 @@ typedef struct {
 
 typedef struct {
     char *path; /* of the manifest or the archive */
+    char *root; /* (nullable): of its storage, if that is untrusted (storage/open.h) */
+    StoragePin source;
+    GArray *pins; /* (nullable): StoragePin, of the disks beside a manifest */
     bool is_archive;
     OvfMachine *machine;
     GPtrArray *images; /* char *: the path of each of the machine's disks */
@@ -47,6 +52,9 @@ appliance_clear(Appliance *appliance)
         rmdir(appliance->unpacked);
     }
     g_free(appliance->path);
+    g_free(appliance->root);
+    storage_pin_clear(&appliance->source);
+    g_clear_pointer(&appliance->pins, g_array_unref);
     g_free(appliance->unpacked);
     ovf_machine_free(appliance->machine);
     g_ptr_array_unref(appliance->images);
@@ -55,7 +63,7 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Appliance, appliance_clear)
 
 /* (transfer full): the absolute path of a file, or of a volume such as "local:import/web.ova" */
 static char *
-find_source(ApiCall *call, const char *source, GError **error)
+find_source(ApiCall *call, const char *source, char **root, GError **error)
 {
     if (source[0] == '/' || strchr(source, ':') == NULL) {
         return g_canonicalize_filename(source, NULL);
@@ -64,6 +72,7 @@ find_source(ApiCall *call, const char *source, GError **error)
     g_autofree char *id = g_strndup(source, strcspn(source, ":"));
     Storage *storage = set != NULL ? storage_get(set, id, error) : NULL;
 
+    *root = storage != NULL ? storage_untrusted_root(storage_section(storage)) : NULL;
     return storage != NULL && storage_activate(storage, error)
                ? storage_path(set, source, NULL, NULL, NULL, error)
                : NULL;
@@ -72,13 +81,13 @@ find_source(ApiCall *call, const char *source, GError **error)
 static bool
 read_manifest(Appliance *appliance, GError **error)
 {
-    const char *const extract[] = { "tar",         "-xOf",           appliance->path,
+    const char *const extract[] = { "tar",         "-xOf",           appliance->source.path,
                                     "--wildcards", "--occurrence=1", "*.ovf",
                                     NULL };
     g_autofree char *text = NULL;
 
     if (!appliance->is_archive) {
-        text = q_file_read(appliance->path, MANIFEST_MAX_BYTES, NULL, error);
+        text = q_file_read(appliance->source.path, MANIFEST_MAX_BYTES, NULL, error);
     } else if (!q_run_ok(extract, NULL, &text, error)) {
         return false;
     }
@@ -91,11 +100,12 @@ read_manifest(Appliance *appliance, GError **error)
 static bool
 unpack_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
 {
-    const char *const argv[] = { "tar",      "-xOf", appliance->path, "--occurrence=1", "--",
+    const char *const argv[] = { "tar",      "-xOf", appliance->source.path, "--occurrence=1", "--",
                                  disk->file, NULL };
 
     if (appliance->unpacked == NULL) {
-        g_autofree char *parent = g_path_get_dirname(appliance->path);
+        g_autofree char *parent =
+            appliance->root != NULL ? g_strdup("/var/tmp") : g_path_get_dirname(appliance->path);
         g_autofree char *directory = g_build_filename(parent, ".unpacked-XXXXXX", NULL);
 
         if (g_mkdtemp(directory) == NULL) {
@@ -120,7 +130,7 @@ unpack_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
 
 /* A link must not lead out of the manifest's directory: the VM would get a file of the host. */
 static bool
-locate_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
+locate_disk(Appliance *appliance, const OvfDisk *disk, bool is_plan, GError **error)
 {
     g_autofree char *parent = g_path_get_dirname(appliance->path);
     g_autofree char *named = g_build_filename(parent, disk->file, NULL);
@@ -140,14 +150,20 @@ locate_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
     if (strchr(real, ',') != NULL) { /* it would start another option of the drive */
         return q_set_error(error, Q_ERROR_INVALID, "'%s' leads to a path with a comma", disk->file);
     }
-    g_ptr_array_add(appliance->images, g_strdup(real));
+    StoragePin pin = { 0 };
+    int failed = storage_pin(appliance->root, appliance->root != NULL ? named : real, &pin);
+    if (failed != 0) {
+        return storage_open_error(error, failed, disk->file);
+    }
+    g_array_append_val(appliance->pins, pin);
+    g_ptr_array_add(appliance->images, g_strdup(is_plan ? real : pin.path));
     return true;
 }
 
 static bool
 open_appliance(ApiCall *call, const ImportArgs *args, Appliance *appliance, GError **error)
 {
-    appliance->path = find_source(call, args->source, error);
+    appliance->path = find_source(call, args->source, &appliance->root, error);
     if (appliance->path == NULL) {
         return false;
     }
@@ -155,6 +171,12 @@ open_appliance(ApiCall *call, const ImportArgs *args, Appliance *appliance, GErr
     if (strchr(appliance->path, ',') != NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "the path must not contain a comma");
     }
+    int failed = storage_pin(appliance->root, appliance->path, &appliance->source);
+    if (failed != 0) {
+        return storage_open_error(error, failed, args->source);
+    }
+    appliance->pins = g_array_new(FALSE, FALSE, sizeof(StoragePin));
+    g_array_set_clear_func(appliance->pins, (GDestroyNotify)storage_pin_clear);
     if (!read_manifest(appliance, error)) {
         return false;
     }
@@ -162,7 +184,7 @@ open_appliance(ApiCall *call, const ImportArgs *args, Appliance *appliance, GErr
         const OvfDisk *disk = appliance->machine->disks->pdata[i];
 
         if (!appliance->is_archive) {
-            if (!locate_disk(appliance, disk, error)) {
+            if (!locate_disk(appliance, disk, args->dryrun, error)) {
                 return false;
             }
         } else if (args->dryrun) {

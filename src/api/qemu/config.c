@@ -5,6 +5,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/cautions.h"
 #include "base/sorted.h"
+#include "guest/device/hook_script.h"
 #include "guest/volume/attach.h"
 #include "guest/core/cloudinit.h"
 #include "guest/core/empty_value.h"
@@ -382,6 +383,11 @@ set_keys(Setting *setting, GError **error)
             qemu_prepare_value(api_ops(setting->call), setting->set, setting->args->vmid, arch,
                                name, value, setting->made, error);
         if (prepared == NULL) {
+            return false;
+        }
+        /* qemu_check_key() has refused everybody but root. */
+        if (strcmp(name, "hookscript") == 0
+            && !hook_script_approve(api_cfs(setting->call, NULL), prepared, error)) {
             return false;
         }
         if (strcmp(name, "tpmstate0") == 0 && present != NULL

@@ -7,6 +7,7 @@
 #include "base/sorted.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/pending.h"
+#include "guest/device/hook_script.h"
 #include "ops/ha/files.h"
 #include "ops/vm/create.h"
 #include "ops/vm/destroy.h"
@@ -204,8 +205,14 @@ create_run(ApiCall *call, const void *data, GError **error)
     VmCreate create = { args->vmid, args->keys, args->pool, start_here,
                         .base_images = api_compat_level(call) >= 2 };
     ApiRestore restore = restore_of(args);
+    const char *hook = g_hash_table_lookup(args->keys, "hookscript");
 
     restore.start = create.start;
+    if (hook != NULL && *hook != '\0' && api_is_root(call)
+        && (api_cfs(call, error) == NULL
+            || !hook_script_approve(api_cfs(call, NULL), hook, error))) {
+        return NULL;
+    }
     if (!(args->archive != NULL ? api_restore_run(call, &restore, error)
                                 : vm_create(api_ops(call), &create, error))) {
         return NULL;

@@ -3,6 +3,7 @@
 #include "api/replication/removal.h"
 #include "api/storage/reserved.h"
 #include "api/storage/storage_priv.h"
+#include "api/storage/trust.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/core/references.h"
@@ -45,6 +46,7 @@ describe(size_t n, ApiParam *param)
         .has_max = key->type == STORAGE_INT,
         .min = key->min,
         .max = key->max,
+        .since = key->since,
     };
     return true;
 }
@@ -230,6 +232,11 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
             }
             return q_propagate_error(error, &failed);
         }
+        bool loses_trust = false;
+        if (!api_storage_limit_trust(call, before, file.config, args->storage, &loses_trust,
+                                     error)) {
+            return false;
+        }
         g_autofree char *text = storage_config_checked_text(file.config, error);
         if (text == NULL || !api_storage_check_reserved(call, before, text, error)) {
             return false;
@@ -239,6 +246,13 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
         cfs_txn_write(txn, STORAGE_CFG, text);
         change->more(cfs, txn, file.config, args);
         if (cfs_txn_commit(cfs, txn, NULL, &failed)) {
+            if (loses_trust) {
+                api_warn(call,
+                         "storage '%s' is now untrusted, because its files come from another "
+                         "place: links that lead outside it and changed hook scripts are refused "
+                         "until root runs 'pvesm set %s --trusted 1'",
+                         args->storage, args->storage);
+            }
             return true;
         }
         if (failed->code != Q_ERROR_CONFLICT || try == TRIES) {
@@ -362,6 +376,12 @@ create_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GError) failed = NULL;
 
+    if (g_strcmp0(g_hash_table_lookup(args->keys, "trusted"), "1") == 0
+        && !api_has_root_rights(call)) {
+        q_set_error(error, Q_ERROR_DENIED, "only root can make storage '%s' trusted",
+                    args->storage);
+        return NULL;
+    }
     if (cfs == NULL || !change_file(call, cfs, args, &to_add, error)) {
         return NULL;
     }

@@ -1,11 +1,13 @@
 #include "api/storage/reserved.h"
 #include <stdlib.h>
 #include <string.h>
+#include "api/storage/trust.h"
 #include "backup/core/selection.h"
 #include "backup/jobs.h"
 #include "base/sorted.h"
 #include "guest/core/mapping.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/core/trust.h"
 #include "storage/core/type.h"
 #include "sys/paths.h"
 
@@ -14,7 +16,8 @@
     "/(bin|boot|dev|etc|lib(32|64|x32)?|proc|root|run|sbin|sys|usr)|/home/[^/]+/\\.[^/]+"          \
     "|/var/(backups|cache|lock|log|mail|run|spool)|" Q_DB_DIR "|" Q_STATE_DIR "[^/]*"              \
     "|/var/lib/(apt|ceph|corosync|dkms|dpkg|iscsi|nfs|pam|private|samba|sss|systemd)"
-#define RESERVED "(" SYSTEM_TREES ")(/.*)?|/|/var(/lib)?|/home(/[^/]+)?|(/var)?/tmp"
+#define SYSTEM_PARENTS "/|/var(/lib)?|/home"
+#define RESERVED "(" SYSTEM_TREES ")(/.*)?|" SYSTEM_PARENTS "|/home/[^/]+|(/var)?/tmp"
 /* A mount here would hide other storages, and a mapping would expose them. */
 #define STORAGE_PARENTS "/mnt(/pve)?|/var/lib/vz"
 /* These make mount(8) or its helpers use a file, directory or program of the host. */
@@ -66,6 +69,14 @@ resolve(const char *path)
     return g_steal_pointer(&whole);
 }
 
+static bool
+refuse_directory(const char *directory, GError **error)
+{
+    return q_set_error(error, Q_ERROR_DENIED,
+                       "only root can use the directory '%s': it may hold system files or keys",
+                       directory);
+}
+
 /* @directory, @stored: (nullable): the new and the present value
  * @is_tree: its subdirectories are affected too, as by a mount or a mapping */
 static bool
@@ -79,9 +90,7 @@ check_directory(const char *directory, const char *stored, bool is_tree, const G
     /* After a symbolic link such as /var/run, ".." does not lead where normalize() assumes. */
     if (q_matches(".*/\\.\\.(/.*)?", directory) || is_reserved(directory, is_tree, jobs)
         || is_reserved(real, is_tree, jobs)) {
-        return q_set_error(error, Q_ERROR_DENIED,
-                           "only root can use the directory '%s': it may hold system files or keys",
-                           directory);
+        return refuse_directory(directory, error);
     }
     return true;
 }
@@ -106,14 +115,57 @@ check_mount(const QSection *section, const QSection *stored, const GPtrArray *jo
                            error);
 }
 
+static const char *const contents[] = { "images",   "iso",    "vztmpl", "backup",
+                                        "snippets", "import", "rootdir" };
+
+/* A share over a directory of a trusted storage, or inside one, would replace its hook scripts. */
+static bool
+check_covers_none(const QSection *section, const StorageConfig *config, GError **error)
+{
+    g_autofree char *point = resolve(q_section_get(section, "path", ""));
+    g_autoptr(GPtrArray) ids = storage_config_ids(config);
+
+    for (guint i = 0; i < ids->len; i++) {
+        const QSection *other = storage_config_find(config, ids->pdata[i], NULL);
+        /* A share that does not respond would block realpath(). */
+        bool is_share = storage_type_of(other)->client == STORAGE_CLIENT_MOUNT;
+
+        for (size_t n = 0;
+             other != section && storage_is_trusted(other) && n < G_N_ELEMENTS(contents); n++) {
+            g_autofree char *given = storage_section_folder(other, contents[n]);
+            g_autofree char *folder = given == NULL ? NULL
+                                      : is_share    ? normalize(given)
+                                                    : resolve(given);
+
+            if (folder != NULL
+                && (storage_path_beneath(point, folder) != NULL
+                    || storage_path_beneath(folder, point) != NULL)) {
+                return q_set_error(
+                    error, Q_ERROR_DENIED,
+                    "only root can mount a share at '%s': it would replace files of storage '%s'",
+                    point, q_section_id(other));
+            }
+        }
+    }
+    return true;
+}
+
 /* @stored: (nullable) */
 static bool
 check_storage(const QSection *section, const QSection *stored, const GPtrArray *jobs,
               GError **error)
 {
-    static const char *const contents[] = { "images",   "iso",    "vztmpl", "backup",
-                                            "snippets", "import", "rootdir" };
+    const char *root = storage_type_of(section)->layout == STORAGE_LAYOUT_FILES
+                           ? q_section_get(section, "path", NULL)
+                           : NULL;
+    bool is_new =
+        root != NULL && (stored == NULL || strcmp(root, q_section_get(stored, "path", "")) != 0);
+    g_autofree char *real = is_new ? resolve(root) : NULL;
 
+    /* A link may lead anywhere beneath the storage's own directory. */
+    if (is_new && q_matches(SYSTEM_PARENTS, real)) {
+        return refuse_directory(root, error);
+    }
     for (size_t i = 0; i < G_N_ELEMENTS(contents); i++) {
         g_autofree char *new = storage_section_folder(section, contents[i]);
         g_autofree char *old = stored != NULL ? storage_section_folder(stored, contents[i]) : NULL;
@@ -141,8 +193,14 @@ api_storage_check_reserved(ApiCall *call, const char *before, const char *after,
     g_autoptr(StorageConfig) old = storage_config_parse(before), new = storage_config_parse(after);
     g_autoptr(GPtrArray) ids = storage_config_ids(new);
     for (guint i = 0; i < ids->len; i++) {
-        if (!check_storage(storage_config_find(new, ids->pdata[i], NULL),
-                           storage_config_find(old, ids->pdata[i], NULL), jobs, error)) {
+        const QSection *section = storage_config_find(new, ids->pdata[i], NULL);
+        const QSection *stored = storage_config_find(old, ids->pdata[i], NULL);
+        bool mounts_anew = storage_type_of(section)->client == STORAGE_CLIENT_MOUNT
+                           && storage_has_other_files(stored, section);
+
+        if (!check_storage(section, stored, jobs, error)
+            || (mounts_anew && !check_covers_none(section, new, error))
+            || !api_storage_check_trust(cfs, stored, section, error)) {
             return false;
         }
     }

@@ -78,7 +78,7 @@ read_custom(StorageSet *set, const GuestSection *section, Surroundings *around, 
                    && q_set_error(error, Q_ERROR_INVALID, "cicustom: '%s' is not a snippet",
                                   volume);
         }
-        around->texts[i] = q_file_read(path, SNIPPET_MAX, NULL, error);
+        around->texts[i] = storage_read_volume(set, volume, SNIPPET_MAX, NULL, error);
         if (around->texts[i] == NULL) {
             return q_prefix_error(error, "cicustom: %s: ", names[i]);
         }
@@ -152,22 +152,20 @@ write_image(const GuestCall *call, StorageSet *set, const GuestSection *section,
             const char *volume, GError **error)
 {
     g_autofree char *iso = g_strconcat(folder, ".iso", NULL);
-    g_autofree char *format = NULL;
     g_autofree char *path = make_volume(call, set, volume, error)
-                                ? storage_open_path(set, volume, &format, NULL, error)
+                                ? storage_open_path(set, volume, NULL, NULL, error)
                                 : NULL;
     const char *const make[] = { "genisoimage", "-quiet", "-R",
                                  "-J",          "-V",     guest_cloudinit_label(section),
                                  "-o",          iso,      folder,
                                  NULL };
-    const char *const copy[] = { "qemu-img", "convert", "-n",   "-t", "writeback", "-f",
-                                 "raw",      "-O",      format, iso,  path,        NULL };
     QRunOptions options = { .timeout_ms = TOOL_MS };
 
     if (path == NULL) {
         return false;
     }
-    bool done = q_run_ok(make, &options, NULL, error) && q_run_ok(copy, &options, NULL, error);
+    bool done = q_run_ok(make, &options, NULL, error)
+                && storage_handle_fill(set, volume, iso, &options, error);
     g_unlink(iso);
     return done;
 }

@@ -36,28 +36,35 @@ read_store(const char *path, GError **error)
 }
 
 static bool
-run_tool(const char *const *argv, GError **error)
+run_tool(const char *const *argv, const StorageHandle *input, const StorageHandle *output,
+         GError **error)
 {
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = TOOL_MS, .outlives = true }, NULL, error);
+    return storage_handle_run(argv, &(QRunOptions){ .timeout_ms = TOOL_MS, .outlives = true },
+                              input, output, NULL, error);
 }
 
 /* @copy: a temporary file. Returns: (nullable): the new value of `ms-cert` */
 static const char *
-enroll_in_image(const GuestCall *call, const char *path, const char *format,
+enroll_in_image(const GuestCall *call, const StorageHandle *image, const char *format,
                 const GByteArray *template, const char *copy, GError **error)
 {
+    const char *path = storage_handle_address(image);
+    g_autoptr(StorageHandle) raw = storage_handle_open(NULL, copy, "raw", NULL);
     const char *const load[] = {
         "qemu-img", "convert", "-f", format, "-O", "raw", path, copy, NULL
     };
     const char *const save[] = { "qemu-img", "convert", "-n", "-t",   "writethrough", "-S", "0",
                                  "-f",       "raw",     "-O", format, copy,           path, NULL };
-    g_autoptr(GByteArray) store = run_tool(load, error) ? read_store(copy, error) : NULL;
+    g_autoptr(GByteArray) store =
+        q_file_write_atomic(copy, "", 0, 0600, error) && run_tool(load, image, raw, error)
+            ? read_store(copy, error)
+            : NULL;
     int added = store != NULL ? efi_vars_enroll(store, template, error) : -1;
 
     if (added < 0
         || (added > 0
             && !(q_file_write_atomic(copy, store->data, store->len, 0600, error)
-                 && run_tool(save, error)))) {
+                 && run_tool(save, raw, image, error)))) {
         return NULL;
     }
     guest_say(call, "efidisk0: %d certificates were added", added);
@@ -91,7 +98,8 @@ enroll(const GuestCall *call, GuestFile *file, QPropertyString *disk, GError **e
     if (path == NULL || !q_file_make_dir(Q_GUEST_RUN_DIR, 0755, error)) {
         return false;
     }
-    const char *level = enroll_in_image(call, path, format, template, copy, error);
+    const char *level =
+        enroll_in_image(call, storage_use_handle(use), format, template, copy, error);
     unlink(copy);
     if (level == NULL) {
         return q_prefix_error(error, "'%s': ", volume);

@@ -4,6 +4,7 @@
 #include "guest/operation/stored.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/import.h"
+#include "storage/handle.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -33,13 +34,7 @@ guest_firmware_start(const GuestCall *call, const GuestCommand *command, GError 
 static bool
 fill_vars(StorageSet *set, const char *volume, const char *vars, GError **error)
 {
-    g_autofree char *format = NULL;
-    g_autofree char *path = storage_path(set, volume, &format, NULL, NULL, error);
-    const char *const argv[] = { "qemu-img", "convert", "-n",   "-t", "writeback", "-f",
-                                 "raw",      "-O",      format, vars, path,        NULL };
-    QRunOptions options = { .timeout_ms = TOOL_MS };
-
-    return path != NULL && q_run_ok(argv, &options, NULL, error);
+    return storage_handle_fill(set, volume, vars, &(QRunOptions){ .timeout_ms = TOOL_MS }, error);
 }
 
 char *

@@ -2,10 +2,6 @@
 #include "guest/config/call.h"
 #include "storage/storage.h"
 
-/** guest_hook_path: (transfer full): the script that @volume is. Errors: Q_ERROR_INVALID if it is
- * no snippet, not there or not executable */
-char *guest_hook_path(StorageSet *set, const char *volume, GError **error);
-
 /** guest_hook: runs the guest's `hookscript`, if it has one: SCRIPT VMID PHASE, with PHASE
  * pre-start, post-start, pre-stop or post-stop. What it prints is said. Only the result of
  * pre-start counts. Errors: Q_ERROR_IO "hookscript error for 100 on pre-start: …" */

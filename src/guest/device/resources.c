@@ -8,7 +8,7 @@
 #include "guest/device/cpu.h"
 #include "guest/device/devices.h"
 #include "guest/device/folders.h"
-#include "guest/device/hook.h"
+#include "guest/device/hook_script.h"
 #include "guest/operation/stored.h"
 #include "guest/qemu/process_setup.h"
 #include "guest/volume/disks.h"
@@ -287,7 +287,8 @@ check_hook(const Lookup *lookup, const char *volume, GError **error)
     if (!find_volume(lookup, volume, &path, error)) {
         return false;
     }
-    g_autofree char *script = path != NULL ? guest_hook_path(lookup->set, volume, error) : NULL;
+    g_autoptr(HookScript) script =
+        path != NULL ? hook_script_open(lookup->cfs, lookup->set, volume, error) : NULL;
     return path == NULL || script != NULL;
 }
 

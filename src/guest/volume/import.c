@@ -76,7 +76,8 @@ find_image(StorageSet *set, const char *source, Image *image, GError **error)
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
                            "'%s' is an archive: unpack it, and import the disk in it", source);
     }
-    return look_at(path, source, q_is_word_of("qcow2 vmdk", named) ? named : "raw", image, error);
+    return look_at(storage_use_path(image->use), source,
+                   q_is_word_of("qcow2 vmdk", named) ? named : "raw", image, error);
 }
 
 typedef struct {
@@ -141,7 +142,7 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
     }
     q_stop_hold();
     bool done = path != NULL
-                && copy(call, &image, path, made,
+                && copy(call, &image, storage_use_path(target), made,
                         storage_can(set, volume, STORAGE_CAN_SPARSE, NULL), error);
     q_stop_release();
     g_clear_pointer(&target, storage_use_end);

@@ -10,7 +10,7 @@
 #include "guest/volume/disks.h"
 #include "guest/effects.h"
 #include "guest/device/firmware.h"
-#include "guest/device/hook.h"
+#include "guest/device/hook_script.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/own_start.h"
 #include "replication/sync/sync_start.h"
@@ -110,8 +110,7 @@ qemu_prepare_value(Ops *ops, StorageSet *set, uint32_t vmid, const char *arch, c
         g_autoptr(GPtrArray) words = guest_shell_split(value, &cause);
         prepared = words != NULL ? g_strdup(value) : NULL;
     } else if (strcmp(key, "hookscript") == 0) {
-        g_autofree char *path = guest_hook_path(set, value, &cause);
-        prepared = path != NULL ? g_strdup(value) : NULL;
+        prepared = hook_script_check(set, value, &cause) ? g_strdup(value) : NULL;
     } else {
         prepared = guest_key_check(row, value, Q_PROPERTY_STRICT, &cause);
     }

@@ -22,6 +22,7 @@
 #include "replication/replica/twins.h"
 #include "replication/replica/undo.h"
 #include "replication/state/volumes.h"
+#include "storage/handle.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -173,6 +174,10 @@ replica_image(StorageSet *set, const char *volid, char **changes, char **format,
         *changes = is_file(path) ? g_strdup_printf("%s/.%s.in", folder, name)
                                  : g_strdup_printf(REPLICA_DIR "/%.*s:%s.in",
                                                    (int)strcspn(volid, ":"), volid, name);
+        if (is_file(path) && !storage_check_beneath(set, volid, *changes, "raw", error)) {
+            g_clear_pointer(changes, g_free);
+            g_clear_pointer(&path, g_free);
+        }
     }
     return path;
 }
@@ -299,7 +304,8 @@ apply_volume(const Replica *replica, StorageSet *set, const char *volid, bool *t
      * has to last through a power cut, too. */
     if (*there && !*old
         && ((access(changes, F_OK) == 0
-             && (!q_run_ok(argv, NULL, NULL, error) || !cut_to(path, format, changes, error)))
+             && ((is_file(path) && !storage_check_beneath(set, volid, changes, "qcow2", error))
+                 || !q_run_ok(argv, NULL, NULL, error) || !cut_to(path, format, changes, error)))
             || !replication_image_seal(path, error))) {
         return q_prefix_error(error, "applying the new replica of '%s': ", volid);
     }

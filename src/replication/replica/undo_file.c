@@ -114,7 +114,8 @@ undo_file_new(StorageSet *set, const char *volid, const char *path, uint64_t siz
     if (device != NULL && !lvm_undo_reserve(set, volid, GROWTH_MIN_BYTES, error)) {
         return NULL;
     }
-    g_autoptr(UndoFile) file = open_log(path, device != NULL ? 0 : O_CREAT | O_TRUNC, error);
+    int flags = device != NULL ? 0 : O_CREAT | O_TRUNC | O_NOFOLLOW;
+    g_autoptr(UndoFile) file = open_log(path, flags, error);
     if (file == NULL || !commit_end(file, error) || !q_sync_path(directory, 0, error)) {
         return NULL;
     }

@@ -1,6 +1,7 @@
 #include "storage/core/mount_command.h"
 #include <string.h>
 #include "base/network_fs.h"
+#include "storage/core/trust.h"
 
 /* A comma in a value would start another option. */
 static bool
@@ -16,11 +17,19 @@ add_option(GString *options, const char *name, const char *value, GError **error
 }
 
 /* The storage's own `options` come last, and so override ours. */
+char *
+mount_command_options(const QSection *section, const char *defaults)
+{
+    g_autofree char *options =
+        g_strjoin(",", defaults, q_section_get(section, "options", NULL), NULL);
+
+    return g_strconcat(options, storage_is_trusted(section) ? NULL : ",nodev,nosuid", NULL);
+}
+
 static char **
 mount_words(const QSection *section, const char *type, const char *source, const GString *options)
 {
-    g_autofree char *all =
-        g_strjoin(",", options->str, q_section_get(section, "options", NULL), NULL);
+    g_autofree char *all = mount_command_options(section, options->str);
     g_autoptr(GStrvBuilder) words = g_strv_builder_new();
 
     g_strv_builder_add_many(words, "mount", "-t", type, "-o", all, "--", source,

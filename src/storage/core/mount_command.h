@@ -16,3 +16,7 @@ char **mount_command_cephfs(const QSection *section, const MountFiles *files, GE
  * can be that of @section. A storage that was removed stays mounted, and its ID may be used again.
  */
 bool mount_command_matches(const QSection *section, const char *source, const char *filesystem);
+
+/** mount_command_options: (transfer full): @defaults, then the storage's `options`. An untrusted
+ *  share also gets nodev and nosuid, which those cannot override. */
+char *mount_command_options(const QSection *section, const char *defaults);

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "storage/core/prune.h"
+#include "storage/core/trust.h"
 #include "storage/core/volume_id.h"
 
 #define PATHS "/[-/a-zA-Z0-9_.@]*"
@@ -70,6 +71,7 @@ const StorageKey storage_keys[] = {
     { "tagged_only",               STORAGE_BOOL,   .doc = "Use only volumes that are tagged for a VM." },
     { "target",                    STORAGE_STRING, .doc = "iSCSI target." },
     { "thinpool",                  STORAGE_STRING, .pattern = NAME, .doc = "Thin pool: its name." },
+    { "trusted",                   STORAGE_BOOL,   .standard = "1", .since = STORAGE_TRUST_SINCE, .doc = "Follow links that lead outside the storage, and run its hook scripts unchecked. Only root can turn it on; a storage that another user defines has 0." },
     { "username",                  STORAGE_STRING, .doc = "User; for iSCSI, the CHAP name." },
     { "vgname",                    STORAGE_STRING, .pattern = NAME, .doc = "Volume group: its name." },
     { "zfs-base-path",             STORAGE_STRING, .pattern = PATHS, .doc = "Where the target finds its volumes: /dev/zvol." },

@@ -75,7 +75,7 @@ const StorageType storage_types[] = {
         .required = "path",
         .optional = "bwlimit content-dirs create-base-path create-subdirs format is_mountpoint "
                     "max-protected-backups mkdir preallocation prune-backups shared "
-                    "snapshot-as-volume-chain",
+                    "snapshot-as-volume-chain trusted",
         .contents = "images rootdir vztmpl iso backup snippets import none",
         .standard = "images,rootdir", .formats = "raw qcow2 vmdk subvol",
         .layout = STORAGE_LAYOUT_FILES, .abilities = file_abilities,
@@ -84,7 +84,7 @@ const StorageType storage_types[] = {
         .type = "btrfs",
         .required = "path",
         .optional = "create-base-path create-subdirs format is_mountpoint max-protected-backups "
-                    "mkdir nocow preallocation prune-backups shared",
+                    "mkdir nocow preallocation prune-backups shared trusted",
         .contents = "images rootdir vztmpl iso backup snippets import none",
         .standard = "images,rootdir", .formats = "raw subvol",
         .layout = STORAGE_LAYOUT_FILES, .abilities = btrfs_abilities,
@@ -94,7 +94,7 @@ const StorageType storage_types[] = {
         .required = "export path server",
         .optional = "bwlimit content-dirs create-base-path create-subdirs format "
                     "max-protected-backups mkdir options preallocation prune-backups "
-                    "snapshot-as-volume-chain",
+                    "snapshot-as-volume-chain trusted",
         .contents = "images rootdir vztmpl iso backup snippets import",
         .standard = "images", .formats = "raw qcow2 vmdk",
         .layout = STORAGE_LAYOUT_FILES, .abilities = file_abilities,
@@ -106,7 +106,7 @@ const StorageType storage_types[] = {
         .required = "path server share",
         .optional = "bwlimit content-dirs create-base-path create-subdirs domain format "
                     "max-protected-backups mkdir options password preallocation prune-backups "
-                    "smbversion snapshot-as-volume-chain subdir username",
+                    "smbversion snapshot-as-volume-chain subdir trusted username",
         .contents = "images rootdir vztmpl iso backup snippets import",
         .standard = "images", .formats = "raw qcow2 vmdk",
         .layout = STORAGE_LAYOUT_FILES, .abilities = file_abilities, .uring = STORAGE_URING_HANGS,
@@ -117,7 +117,7 @@ const StorageType storage_types[] = {
         .type = "cephfs", .always_shared = true,
         .required = "path",
         .optional = "bwlimit content-dirs format fs-name fuse keyring max-protected-backups monhost "
-                    "options preallocation prune-backups subdir username",
+                    "options preallocation prune-backups subdir trusted username",
         .contents = "images vztmpl iso backup snippets import",
         .standard = "backup", .formats = "raw qcow2 vmdk",
         .layout = STORAGE_LAYOUT_FILES, .abilities = file_abilities, .uring = STORAGE_URING_HANGS,

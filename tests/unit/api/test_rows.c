@@ -235,6 +235,7 @@ static const struct {
     { "POST /nodes/{node}/replication/{id}/repair", NULL, "likewise" },
     { "PUT /storage/{storage}", "force", "overrides the protection of a VM's newest copy" },
     { "DELETE /storage/{storage}", "force", "likewise" },
+    { NULL, "trusted", "whether a storage's links and hook scripts may reach the host" },
     { "DELETE /nodes/{node}/storage/{storage}/content/{volume}", "force", "likewise" },
     { NULL, "storage-loss", "whether a service leaves a node that has lost its storage" },
     { NULL, "on-poweroff", "whether a guest that powers itself off stays off" },

@@ -1,0 +1,50 @@
+#include "api/storage/trust.h"
+#include "cfs/client/cluster_version.h"
+#include "storage/core/trust.h"
+
+/* An unknown version counts as the newer one: the change then fails, or is the safer one. */
+static bool
+knows_trust(CfsClient *cfs)
+{
+    g_autoptr(ClusterVersion) versions = cluster_version_read(cfs, NULL);
+
+    return versions == NULL || versions->version >= STORAGE_TRUST_SINCE;
+}
+
+bool
+api_storage_limit_trust(ApiCall *call, const char *before, StorageConfig *config, const char *id,
+                        bool *loses_trust, GError **error)
+{
+    g_autoptr(StorageConfig) old = storage_config_parse(before);
+    const QSection *stored = storage_config_find(old, id, NULL);
+    const QSection *section = storage_config_find(config, id, NULL);
+
+    *loses_trust = false;
+    if (api_has_root_rights(call) || section == NULL || !storage_is_trusted(section)
+        || (stored != NULL && !storage_is_trusted(stored))
+        || !storage_has_other_files(stored, section) || !knows_trust(api_cfs(call, NULL))) {
+        return true;
+    }
+    g_autoptr(GHashTable) values = g_hash_table_new(g_str_hash, g_str_equal);
+    g_hash_table_insert(values, (char *)"trusted", (char *)"0");
+    *loses_trust = stored != NULL;
+    return storage_config_set(config, id, values, NULL, NULL, error);
+}
+
+bool
+api_storage_check_trust(CfsClient *cfs, const QSection *stored, const QSection *section,
+                        GError **error)
+{
+    if (!storage_is_trusted(section)) {
+        return true;
+    }
+    if (stored != NULL && !storage_is_trusted(stored)) {
+        return q_set_error(error, Q_ERROR_DENIED, "only root can make storage '%s' trusted",
+                           q_section_id(section));
+    }
+    return !storage_has_other_files(stored, section) || !knows_trust(cfs)
+           || q_set_error(error, Q_ERROR_DENIED,
+                          "only root can restore the trusted storage '%s': add or change it "
+                          "instead, which makes it untrusted",
+                          q_section_id(section));
+}

@@ -1,0 +1,5 @@
+#pragma once
+#include "monitor/findings.h"
+
+/** doctor_check_storage_links: symbolic links that lead outside the storages of this node */
+void doctor_check_storage_links(Doctor *doctor);

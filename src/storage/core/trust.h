@@ -1,0 +1,29 @@
+#pragma once
+#include "storage/core/storage_cfg.h"
+
+/*
+ * Whoever can write to the files of a trusted storage is trusted like root: its links are followed,
+ * and its hook scripts run as they are. A storage is trusted unless it has `trusted 0`, which it
+ * gets when another user than root decides where its files come from.
+ */
+
+enum { STORAGE_TRUST_SINCE = 5 }; /* the cluster version that knows the key */
+
+/** storage_is_trusted: true also for a type that has no files */
+bool storage_is_trusted(const QSection *section);
+
+/** storage_untrusted_root: (transfer full) (nullable): the storage's directory without a trailing
+ *  slash; NULL if @section is NULL or trusted */
+char *storage_untrusted_root(const QSection *section);
+
+/** storage_untrusted_root_of: likewise, for a caller that has only the @path of a volume. The
+ *  innermost storage that contains @path decides; of several on one directory, an untrusted one. */
+char *storage_untrusted_root_of(const StorageConfig *config, const char *path);
+
+/** storage_has_other_files: whether @after may show other files than @before did, such as those of
+ *  another server. @before: (nullable): NULL for a new storage. False for a type without files. */
+bool storage_has_other_files(const QSection *before, const QSection *after);
+
+/** storage_path_beneath: (nullable): the rest of @path after the directory @root, by their text
+ *  alone; "" for @root itself. Borrowed from @path. */
+const char *storage_path_beneath(const char *root, const char *path);

@@ -1,0 +1,339 @@
+#include "storage/handle.h"
+#include <errno.h>
+#include <string.h>
+#include "storage/core/image_names.h"
+#include "storage/dir_priv.h"
+#include "storage/open.h"
+#include "sys/file.h"
+#include "sys/sandbox.h"
+#include "sys/space.h"
+
+enum { FILES_MAX = 256 }; /* of one image; it also ends a loop of backing files */
+
+typedef struct {
+    StoragePin pin;
+    bool is_read_only;
+} Part;
+
+struct StorageHandle {
+    char *address;
+    GArray *parts; /* Part, the image first; empty unless it is a file on an untrusted storage */
+};
+
+/* The walk from an image to the files that it names. */
+typedef struct {
+    const QSection *section;
+    const char *root;
+    Files *nfs; /* (nullable): if libnfs reaches the storage */
+    GArray *parts;
+    guint count;
+} Walk;
+
+static void
+part_clear(gpointer part)
+{
+    storage_pin_clear(&((Part *)part)->pin);
+}
+
+void
+storage_handle_free(StorageHandle *handle)
+{
+    if (handle != NULL) {
+        g_array_unref(handle->parts);
+        g_free(handle->address);
+        g_free(handle);
+    }
+}
+
+/* ------------------------------------------------------------------ what an image names */
+
+/* Through libnfs an absolute path is the host's, and a linked clone has the URL of its base. */
+static char *
+locate_on_nfs(const Walk *walk, const char *directory, const char *name)
+{
+    g_autofree char *export = files_address(walk->section, walk->root);
+    const char *below = storage_path_beneath(export, name);
+    g_autofree char *relative = below != NULL ? g_uri_unescape_string(below, NULL) : NULL;
+
+    if (relative == NULL && (name[0] == '/' || strchr(name, ':') != NULL)) {
+        return NULL;
+    }
+    g_autofree char *path = relative != NULL ? g_build_filename(walk->root, relative, NULL)
+                                             : g_build_filename(directory, name, NULL);
+    g_autofree char *plain = g_canonicalize_filename(path, NULL);
+    return storage_path_beneath(walk->root, plain) != NULL ? g_steal_pointer(&plain) : NULL;
+}
+
+/* Returns: (transfer full) (nullable): the path that QEMU opens for @named; NULL if it is none */
+static char *
+locate(const Walk *walk, const char *image, const ImageName *named)
+{
+    g_autofree char *directory = g_path_get_dirname(image);
+    const char *name = named->name;
+
+    /* QEMU looks for a data file in its working directory, not in that of the image. */
+    if (named->role == IMAGE_DATA_FILE && name[0] != '/') {
+        return NULL;
+    }
+    if (walk->nfs != NULL) {
+        return locate_on_nfs(walk, directory, name);
+    }
+    if (name[strcspn(name, ":/")] == ':') { /* a protocol: "nbd:", "json:" */
+        return NULL;
+    }
+    return name[0] == '/' ? g_strdup(name) : g_build_filename(directory, name, NULL);
+}
+
+static GPtrArray *
+read_names(const Walk *walk, const char *path, const char *format, GError **error)
+{
+    if (!q_is_word_of("qcow2 vmdk", format)) {
+        return g_ptr_array_new();
+    }
+    g_autoptr(Files) host = files_open(NULL, NULL);
+    g_autofree uint8_t *head = g_malloc(IMAGE_HEAD_MAX_BYTES);
+    ssize_t length =
+        files_read(walk->nfs != NULL ? walk->nfs : host, path, head, IMAGE_HEAD_MAX_BYTES, 0);
+    if (length < 0) {
+        q_set_error(error, Q_ERROR_IO, "cannot be read");
+        return NULL;
+    }
+    return image_names_parse(format, head, (size_t)length, error);
+}
+
+/* Returns: 0 or an errno. @readable: (out): a borrowed name to read the file by */
+static int
+add_part(Walk *walk, const char *path, bool is_read_only, const char **readable)
+{
+    Part part = { .is_read_only = is_read_only };
+    FileInfo info;
+    int failed = walk->nfs != NULL ? files_stat(walk->nfs, path, &info)
+                                   : storage_pin(walk->root, path, &part.pin);
+
+    if (part.pin.path != NULL) {
+        g_array_append_val(walk->parts, part);
+    }
+    *readable = part.pin.path != NULL ? part.pin.path : path;
+    return failed;
+}
+
+static bool
+// NOLINTNEXTLINE(misc-no-recursion): FILES_MAX bounds it
+add_named(Walk *walk, const char *path, const char *readable, const char *format, bool is_read_only,
+          GError **error)
+{
+    static const char *const roles[] = { [IMAGE_BACKING_FILE] = "a backing file",
+                                         [IMAGE_DATA_FILE] = "a data file",
+                                         [IMAGE_EXTENT] = "an extent" };
+    g_autoptr(GPtrArray) names = read_names(walk, readable, format, error);
+
+    if (names == NULL) {
+        return q_prefix_error(error, "the image '%s' ", path);
+    }
+    for (guint i = 0; i < names->len; i++) {
+        const ImageName *name = names->pdata[i];
+        bool stays_unwritten = is_read_only || name->role == IMAGE_BACKING_FILE;
+        g_autofree char *other = locate(walk, path, name);
+        const char *opened = NULL;
+
+        if (++walk->count >= FILES_MAX) {
+            return q_set_error(error, Q_ERROR_INVALID, "the image '%s' names too many files", path);
+        }
+        int failed = other != NULL ? add_part(walk, other, stays_unwritten, &opened) : EXDEV;
+        if (failed != 0) {
+            return q_set_error(error, Q_ERROR_INVALID, "the image '%s' names %s that %s", path,
+                               roles[name->role],
+                               failed == EXDEV    ? "is outside its storage"
+                               : failed == ENOENT ? "does not exist"
+                                                  : "cannot be opened");
+        }
+        if (!add_named(walk, other, opened, name->format, stays_unwritten, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ opening */
+
+StorageHandle *
+storage_handle_open(const QSection *section, const char *path, const char *format, GError **error)
+{
+    g_autoptr(StorageHandle) handle = g_new0(StorageHandle, 1);
+    g_autofree char *root = storage_untrusted_root(section);
+    g_autoptr(Files) nfs = NULL;
+    const char *readable = NULL;
+
+    handle->address =
+        section != NULL && path[0] == '/' ? files_address(section, path) : g_strdup(path);
+    handle->parts = g_array_new(FALSE, FALSE, sizeof(Part));
+    g_array_set_clear_func(handle->parts, part_clear);
+    if (root == NULL) {
+        return g_steal_pointer(&handle);
+    }
+    if (files_by_nfs(section) && (nfs = files_open(section, error)) == NULL) {
+        return NULL;
+    }
+    Walk walk = { section, root, nfs, handle->parts };
+    int failed = add_part(&walk, path, false, &readable);
+    if (failed != 0) {
+        storage_open_error(error, failed, path);
+        return NULL;
+    }
+    return add_named(&walk, path, readable, format, false, error) ? g_steal_pointer(&handle) : NULL;
+}
+
+/* Returns: (nullable): the section of @volid, if that storage is untrusted */
+static const QSection *
+untrusted_section(StorageSet *set, const char *volid)
+{
+    g_autoptr(VolumeId) id = volid[0] != '/' ? volume_id_parse(volid, NULL) : NULL;
+    const QSection *section =
+        id != NULL ? storage_set_section(set, volume_id_storage(id), NULL) : NULL;
+
+    return section != NULL && !storage_is_trusted(section) ? section : NULL;
+}
+
+StorageHandle *
+storage_handle_of(StorageSet *set, const char *volid, GError **error)
+{
+    const QSection *section = untrusted_section(set, volid);
+    g_autofree char *format = NULL;
+    g_autofree char *path = storage_path(set, volid, &format, NULL, NULL, error);
+    g_auto(FileVolume) parsed = { 0 };
+
+    if (path == NULL) {
+        return NULL;
+    }
+    if (section != NULL && files_by_nfs(section)) {
+        if (!file_volume_parse(strchr(volid, ':') + 1, &parsed, error)) {
+            return NULL;
+        }
+        g_free(path);
+        path = dir_volume_path(section, &parsed);
+    }
+    return storage_handle_open(section, path, format, error);
+}
+
+const char *
+storage_handle_address(const StorageHandle *handle)
+{
+    return handle->parts->len == 1 ? g_array_index(handle->parts, Part, 0).pin.path
+                                   : handle->address;
+}
+
+bool
+storage_check_beneath(StorageSet *set, const char *volid, const char *path, const char *format,
+                      GError **error)
+{
+    const QSection *section = untrusted_section(set, volid);
+    g_autoptr(GError) cause = NULL;
+
+    if (section == NULL) {
+        return true;
+    }
+    g_autoptr(StorageHandle) handle = path != NULL
+                                          ? storage_handle_open(section, path, format, &cause)
+                                          : storage_handle_of(set, volid, &cause);
+    return handle != NULL || cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);
+}
+
+char *
+storage_read_volume(StorageSet *set, const char *volid, size_t max_bytes, size_t *length,
+                    GError **error)
+{
+    g_autoptr(StorageHandle) handle = storage_handle_of(set, volid, error);
+
+    return handle != NULL ? q_file_read(storage_handle_address(handle), max_bytes, length, error)
+                          : NULL;
+}
+
+/* ------------------------------------------------------------------ tools */
+
+static bool
+is_untrusted(const StorageHandle *handle)
+{
+    return handle != NULL && handle->parts->len > 0;
+}
+
+static bool
+needs_network(const StorageHandle *handle)
+{
+    return handle != NULL && handle->address[0] != '/';
+}
+
+/* @writes: (nullable): NULL if @handle is only read */
+static void
+allow(const StorageHandle *handle, GStrvBuilder *reads, GStrvBuilder *writes)
+{
+    if (handle != NULL && handle->parts->len == 0) {
+        g_strv_builder_add(writes != NULL ? writes : reads, handle->address);
+    }
+    for (guint i = 0; handle != NULL && i < handle->parts->len; i++) {
+        const Part *part = &g_array_index(handle->parts, Part, i);
+
+        g_strv_builder_add(writes != NULL && !part->is_read_only ? writes : reads, part->pin.path);
+    }
+}
+
+bool
+storage_handle_run(const char *const *argv, const QRunOptions *options, const StorageHandle *input,
+                   const StorageHandle *output, char **out, GError **error)
+{
+    if (!(is_untrusted(input) || is_untrusted(output)) || needs_network(input)
+        || needs_network(output)) {
+        return q_run_ok(argv, options, out, error);
+    }
+    g_autoptr(GStrvBuilder) reads = g_strv_builder_new(), writes = g_strv_builder_new();
+    allow(input, reads, NULL);
+    allow(output, reads, writes);
+
+    g_auto(GStrv) inputs = g_strv_builder_end(reads), outputs = g_strv_builder_end(writes);
+    g_autofree char *text = NULL, *complaint = NULL;
+    int status = q_sandbox_run(&(QSandbox){ .inputs = inputs, .outputs = outputs }, argv, options,
+                               &text, &complaint, error);
+    if (status > 0) {
+        const char *last = strrchr(g_strchomp(complaint), '\n');
+
+        return q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d: %s", argv[0], status,
+                           last != NULL ? last + 1 : complaint);
+    }
+    if (status == 0 && out != NULL) {
+        *out = g_steal_pointer(&text);
+    }
+    return status == 0;
+}
+
+bool
+storage_handle_write(const char *const *argv, const QRunOptions *options,
+                     const StorageHandle *input, const StorageHandle *output, uint64_t size_bytes,
+                     GError **error)
+{
+    QRunOptions watched = options != NULL ? *options : (QRunOptions){ 0 };
+    g_autoptr(GError) failure = NULL;
+    QSpaceWatch watch;
+
+    if (!q_space_watch_begin(&watch, &watched, storage_handle_address(output), size_bytes, error)) {
+        return false;
+    }
+    bool ran = storage_handle_run(argv, &watched, input, output, NULL, &failure);
+    return q_space_watch_end(&watch, error) && (ran || q_propagate_error(error, &failure));
+}
+
+bool
+storage_handle_fill(StorageSet *set, const char *volid, const char *source,
+                    const QRunOptions *options, GError **error)
+{
+    g_autofree char *format = NULL;
+    g_autofree char *path = storage_path(set, volid, &format, NULL, NULL, error);
+    g_autoptr(StorageHandle) to = path != NULL ? storage_handle_of(set, volid, error) : NULL;
+
+    if (to == NULL) {
+        return false;
+    }
+    g_autoptr(StorageHandle) from = storage_handle_open(NULL, source, "raw", NULL);
+    const char *target = storage_handle_address(to);
+    const char *const argv[] = { "qemu-img", "convert", "-n",   "-t",   "writeback", "-f",
+                                 "raw",      "-O",      format, source, target,      NULL };
+    return storage_handle_run(argv, options, from, to, NULL, error);
+}

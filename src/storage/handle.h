@@ -1,0 +1,61 @@
+#pragma once
+#include "storage/storage.h"
+#include "sys/process.h"
+
+/*
+ * A volume for another program, such as qemu-img. On an untrusted storage (core/trust.h), a handle
+ * holds the volume's file open, with every file that its header names: backing files, a data file
+ * or extents. All of them have passed storage_open_beneath(). Elsewhere it is only the address.
+ */
+typedef struct StorageHandle StorageHandle;
+
+/**
+ * storage_handle_open:
+ * @section: (nullable): NULL for a file of the host
+ * @path: as for files.h; for a storage without files, the volume's address
+ * @format: as which it will be opened
+ *
+ * Errors: only on an untrusted storage. Q_ERROR_NOT_FOUND if @path does not exist; Q_ERROR_INVALID
+ *   if it or a file that it names is outside the storage.
+ */
+StorageHandle *storage_handle_open(const QSection *section, const char *path, const char *format,
+                                   GError **error);
+/** storage_handle_of: likewise. @volid: or an absolute path */
+StorageHandle *storage_handle_of(StorageSet *set, const char *volid, GError **error);
+void storage_handle_free(StorageHandle *handle); /* NULL is fine */
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageHandle, storage_handle_free)
+
+/** storage_handle_address: borrowed. On an untrusted storage this names the open descriptor, unless
+ *  the image names other files, which QEMU finds by the image's own path. */
+const char *storage_handle_address(const StorageHandle *handle);
+
+/**
+ * storage_handle_run: as q_run_ok(), for a tool whose @argv has the addresses of the two handles
+ * @input, @output: (nullable): what it reads, and what it writes
+ *
+ * An image on an untrusted storage can get another header while the tool starts. So the tool runs
+ * in a sandbox (sys/sandbox.h) in which it can open only the files of the handles, unless it needs
+ * the network for one of them.
+ */
+bool storage_handle_run(const char *const *argv, const QRunOptions *options,
+                        const StorageHandle *input, const StorageHandle *output, char **out,
+                        GError **error);
+
+/** storage_handle_write: likewise, as q_space_run() for @output */
+bool storage_handle_write(const char *const *argv, const QRunOptions *options,
+                          const StorageHandle *input, const StorageHandle *output,
+                          uint64_t size_bytes, GError **error);
+
+/** storage_handle_fill: copies the host's raw file @source into the existing image @volid.
+ *  @options: for qemu-img */
+bool storage_handle_fill(StorageSet *set, const char *volid, const char *source,
+                         const QRunOptions *options, GError **error);
+
+/** storage_check_beneath: whether storage_handle_open() accepts @path, a file on the storage of
+ *  @volid, or it does not exist. @path: (nullable): NULL for the volume itself */
+bool storage_check_beneath(StorageSet *set, const char *volid, const char *path, const char *format,
+                           GError **error);
+
+/** storage_read_volume: as q_file_read(), for a small volume such as a snippet */
+char *storage_read_volume(StorageSet *set, const char *volid, size_t max_bytes, size_t *length,
+                          GError **error);
