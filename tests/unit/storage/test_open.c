@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "storage/core/image_names.h"
+#include "storage/core/trust.h"
 #include "storage/files.h"
 #include "storage/handle.h"
 #include "storage/open.h"
