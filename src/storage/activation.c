@@ -62,7 +62,7 @@ storage_use(StorageSet *set, const char *volid, GError **error)
         g_autofree char *path = storage_open_path(set, volid, NULL, NULL, error);
 
         storage_handle_free(use->handle);
-        use->handle = path != NULL ? storage_handle_of(set, volid, error) : NULL;
+        use->handle = path != NULL ? storage_handle_at(set, volid, path, error) : NULL;
         if (use->handle == NULL) {
             return NULL;
         }

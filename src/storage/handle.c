@@ -215,6 +215,13 @@ storage_handle_of(StorageSet *set, const char *volid, GError **error)
     return storage_handle_open(section, path, format, error);
 }
 
+StorageHandle *
+storage_handle_at(StorageSet *set, const char *volid, const char *address, GError **error)
+{
+    return untrusted_section(set, volid) != NULL ? storage_handle_of(set, volid, error)
+                                                 : storage_handle_open(NULL, address, "raw", error);
+}
+
 const char *
 storage_handle_address(const StorageHandle *handle)
 {
@@ -326,7 +333,7 @@ storage_handle_fill(StorageSet *set, const char *volid, const char *source,
 {
     g_autofree char *format = NULL;
     g_autofree char *path = storage_path(set, volid, &format, NULL, NULL, error);
-    g_autoptr(StorageHandle) to = path != NULL ? storage_handle_of(set, volid, error) : NULL;
+    g_autoptr(StorageHandle) to = path != NULL ? storage_handle_at(set, volid, path, error) : NULL;
 
     if (to == NULL) {
         return false;

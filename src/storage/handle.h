@@ -22,6 +22,10 @@ StorageHandle *storage_handle_open(const QSection *section, const char *path, co
                                    GError **error);
 /** storage_handle_of: likewise. @volid: or an absolute path */
 StorageHandle *storage_handle_of(StorageSet *set, const char *volid, GError **error);
+/** storage_handle_at: likewise, for a caller that has the volume's @address. Finding that again
+ *  would run commands on some storages. */
+StorageHandle *storage_handle_at(StorageSet *set, const char *volid, const char *address,
+                                 GError **error);
 void storage_handle_free(StorageHandle *handle); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageHandle, storage_handle_free)
 

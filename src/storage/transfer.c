@@ -281,7 +281,7 @@ storage_export(StorageSet *set, const char *volid, const StorageTransfer *transf
         return q_set_error(error, Q_ERROR_INVALID,
                            "snapshots can be exported only inside qcow2 images, as qcow2+size");
     }
-    g_autoptr(StorageHandle) handle = storage_handle_of(set, volid, error);
+    g_autoptr(StorageHandle) handle = storage_handle_at(set, volid, path, error);
     if (handle == NULL) {
         return false;
     }
@@ -445,7 +445,8 @@ receive_into(StorageSet *set, const char *made, const char *given, uint64_t leng
 {
     g_autofree char *format = NULL;
     g_autofree char *address = storage_path(set, made, &format, NULL, NULL, error);
-    g_autoptr(StorageHandle) handle = address != NULL ? storage_handle_of(set, made, error) : NULL;
+    g_autoptr(StorageHandle) handle =
+        address != NULL ? storage_handle_at(set, made, address, error) : NULL;
 
     if (handle == NULL) {
         return false;

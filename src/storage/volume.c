@@ -600,7 +600,7 @@ storage_copy(StorageSet *set, const char *from, const char *snapshot, const char
     g_autoptr(StorageHandle) earlier = NULL;
     if (reading == NULL) {
         earlier = inside != NULL
-                      ? storage_handle_of(set, from, error)
+                      ? storage_handle_at(set, from, read_at, error)
                       : storage_handle_open(source.section, read_at, source.format, error);
     }
     CopySource copied = { reading != NULL ? storage_use_handle(reading) : earlier, inside };
@@ -631,8 +631,10 @@ storage_copy_in_use(StorageSet *set, const char *from, bool is_direct, const cha
         stat != NULL ? storage_open_path(set, from, NULL, NULL, error) : NULL;
     g_autofree char *write_at =
         read_at != NULL ? storage_open_path(set, to, NULL, NULL, error) : NULL;
-    g_autoptr(StorageHandle) input = write_at != NULL ? storage_handle_of(set, from, error) : NULL;
-    g_autoptr(StorageHandle) output = input != NULL ? storage_handle_of(set, to, error) : NULL;
+    g_autoptr(StorageHandle) input =
+        write_at != NULL ? storage_handle_at(set, from, read_at, error) : NULL;
+    g_autoptr(StorageHandle) output =
+        input != NULL ? storage_handle_at(set, to, write_at, error) : NULL;
     if (output == NULL) {
         return false;
     }
