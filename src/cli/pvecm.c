@@ -111,6 +111,7 @@ static const CliCommand commands[] = {
     { "history", &api_revisions_list, CLI_WORDS("path"), .show = cli_show_history },
     { "diff", &api_revisions_diff, CLI_WORDS("revision", "path"), .show = cli_show_diff },
     { "revert", &api_revisions_revert, CLI_WORDS("revision", "path"), .show = cli_show_revert, .prepare = cli_prepare_revert },
+    { "erase-history", &api_revisions_erase, CLI_WORDS("path"), .show = cli_show_erasure },
     { "nodes", &api_pvecm_nodes, .show = show_text },
     { "cpu", &api_cluster_cpu_baseline, .show = show_cpu },
     { "expected", &api_pvecm_expected, CLI_WORDS("expected") },

@@ -79,6 +79,19 @@ cli_show_revert(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
+int
+cli_show_erasure(const CliCall *call, JsonNode *answer)
+{
+    JsonObject *result = json_node_get_object(answer);
+
+    printf("erased the earlier versions of %s on", q_json_string(result, "file", ""));
+    print_each(q_json_array(result, "erased"), " ", "");
+    putchar('\n');
+    print_each(q_json_array(result, "pending"), "WARN: node '",
+               "' still has them, and erases them when it is online and can write its history\n");
+    return 0;
+}
+
 bool
 cli_prepare_revert(JsonObject *raw, GError **error)
 {

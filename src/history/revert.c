@@ -4,8 +4,8 @@
 #include "access/core/user_cfg.h"
 #include "base/section_config.h"
 #include "base/sorted.h"
-#include "history/core/merge.h"
-#include "history/core/secrets.h"
+
+enum { CAUSES_SEARCHED_MAX = 32, CAUSES_SEARCHED_BYTES = 2 << 20 };
 
 static void
 write_free(HistoryWrite *write)
@@ -64,27 +64,59 @@ history_plan_find(const HistoryPlan *plan, const char *key)
 }
 
 bool
-undo_conflict(const Undo *undo, const char *option, GError **error)
+undo_refuse(const Undo *undo, const HistoryRefusal *refusal, const HistoryChange *cause,
+            GError **error)
 {
-    bool several = undo->last + 1 < undo->newest;
+    bool several = cause == NULL && undo->last + 1 < undo->newest;
+    const HistoryChange *change = cause != NULL ? cause : several ? undo->last + 1 : undo->newest;
+    g_autofree char *revision = g_strdup_printf("revision %" PRIu64 "%s", change->after->revision,
+                                                several ? " or later" : "");
+    const char *object = refusal->object;
 
+    if (refusal->obstacle == HISTORY_ORPHAN) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "%s would be left without %s, so a later change conflicts (%s); revert "
+                           "that first",
+                           object, refusal->parent, revision);
+    }
+    if (refusal->obstacle == HISTORY_UNSTABLE) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "%s would get another meaning, so a later change conflicts (%s); revert "
+                           "that first, or edit the file",
+                           object, revision);
+    }
     return q_set_error(error, Q_ERROR_INVALID,
-                       "a later change%s%s conflicts (revision %" PRIu64 "%s); revert that first",
-                       option != NULL ? " of " : "", option != NULL ? option : "",
-                       (several ? undo->last + 1 : undo->newest)->after->revision,
-                       several ? " or later" : "");
+                       "a later change%s%s conflicts (%s); revert that first",
+                       object != NULL ? " of " : "", object != NULL ? object : "", revision);
 }
 
-char *
-undo_keep_secrets(const Undo *undo, const char *text)
+bool
+undo_conflict(const Undo *undo, const char *option, GError **error)
 {
-    g_autofree char *latest = history_text(undo->latest);
-    char *kept = history_keep_secrets(history_kind(undo->write->key), text, latest);
+    return undo_refuse(undo, &(HistoryRefusal){ HISTORY_CONFLICT, (char *)option }, NULL, error);
+}
 
-    if (strcmp(kept, text) != 0) {
-        history_plan_skip(undo->plan, undo->write->path, SECRET_STAYS);
+/* Returns: (nullable): the newest change before which the merge was still possible */
+static const HistoryChange *
+find_cause(const Undo *undo, const char *old, const char *made)
+{
+    ptrdiff_t limit = MIN(CAUSES_SEARCHED_MAX, CAUSES_SEARCHED_BYTES / (strlen(made) + 1));
+
+    for (const HistoryChange *change = undo->newest;
+         change > undo->last && undo->newest - change < limit; change--) {
+        g_autoptr(GBytes) content = NULL;
+        g_auto(HistoryRefusal) refusal = { 0 };
+
+        if (!history_log_content(undo->log, change->before, &content, NULL)) {
+            break;
+        }
+        g_autofree char *text = history_text(content);
+        g_autofree char *merged = history_objects_undo(undo->write->key, old, made, text, &refusal);
+        if (merged != NULL) {
+            return change;
+        }
     }
-    return kept;
+    return NULL;
 }
 
 /* A new token of the same name must not inherit the permissions of one that stays revoked. */
@@ -147,7 +179,7 @@ with_present_jobs(const Undo *undo, const char *text)
 }
 
 static char *
-adjust(const Undo *undo, const char *merged)
+adjust(const Undo *undo, const char *merged, GError **error)
 {
     const char *key = undo->write->key;
     bool is_one_edit = undo->first == undo->last && undo->first->after->source == HISTORY_BY_HAND;
@@ -158,8 +190,8 @@ adjust(const Undo *undo, const char *merged)
     if (strcmp(key, "replication.cfg") == 0 && !is_one_edit) {
         return with_present_jobs(undo, merged);
     }
-    g_autofree char *kept = undo_keep_secrets(undo, merged);
-    return history_kind(key) == HISTORY_USERS && strcmp(kept, merged) != 0
+    g_autofree char *kept = undo_keep_secrets(undo, merged, error);
+    return kept != NULL && history_kind(key) == HISTORY_USERS && strcmp(kept, merged) != 0
                ? without_revoked_permissions(kept)
                : g_steal_pointer(&kept);
 }
@@ -186,11 +218,15 @@ undo_text(const Undo *undo, GBytes **result, GError **error)
     }
     g_autofree char *old = history_text(before), *made = history_text(after),
                     *now = history_text(current);
-    g_autofree char *merged = history_merge(history_kind(undo->write->key), old, made, now);
+    g_auto(HistoryRefusal) refusal = { 0 };
+    g_autofree char *merged = history_objects_undo(undo->write->key, old, made, now, &refusal);
     if (merged == NULL) {
-        return undo_conflict(undo, NULL, error);
+        return undo_refuse(undo, &refusal, find_cause(undo, old, made), error);
     }
-    g_autofree char *adjusted = adjust(undo, merged);
+    g_autofree char *adjusted = adjust(undo, merged, error);
+    if (adjusted == NULL) {
+        return false;
+    }
     g_autofree char *restricted = undo_disable_users_without_factors(undo, adjusted);
     g_autofree char *text = undo_without_earlier_vms(undo, restricted);
     *result = before == NULL && *text == '\0' ? NULL : history_bytes(g_steal_pointer(&text));
@@ -202,22 +238,15 @@ static const char *
 reason_to_skip(const Undo *undo, HistoryKind kind)
 {
     const HistoryVersion *newest = undo->newest->after;
-    bool is_lost = undo->last == undo->newest && newest->absent
-                   && (kind == HISTORY_REVOCABLE_SECRET ? newest->source == HISTORY_BY_HAND
-                                                        : newest->source != HISTORY_BY_COMMAND);
+    bool is_lost =
+        undo->last == undo->newest && newest->absent && newest->source != HISTORY_BY_COMMAND;
 
     if (kind == HISTORY_MEMBERSHIP) {
         return "a revert never changes the membership or the witness; use pvecm";
     }
-    if (kind < HISTORY_APPLIED || is_lost) {
-        return NULL;
-    }
-    if (kind == HISTORY_APPLIED) {
-        return "it follows the SDN configuration when that is applied";
-    }
-    return history_version_exists(undo->first->before)
-               ? SECRET_STAYS
-               : "a file of passwords or keys is not removed";
+    return kind == HISTORY_APPLIED && !is_lost
+               ? "it follows the SDN configuration when that is applied"
+               : NULL;
 }
 
 /* Returns: the deletion by hand after which only quorate-apid has written @key; else zeros */
@@ -330,6 +359,17 @@ latest_version(const GArray *changes, HistoryKind kind)
     return version;
 }
 
+static bool
+undo_file(const Undo *undo, HistoryKind kind, GError **error)
+{
+    GBytes **result = &undo->write->result;
+
+    if (kind >= HISTORY_SECRET) {
+        return undo_secret_file(undo, result, error);
+    }
+    return kind == HISTORY_VM ? undo_vm(undo, result, error) : undo_text(undo, result, error);
+}
+
 bool
 history_plan_add(HistoryPlan *plan, const HistoryLog *log, const HistoryRequest *request,
                  GError **error)
@@ -348,7 +388,7 @@ history_plan_add(HistoryPlan *plan, const HistoryLog *log, const HistoryRequest 
     }
     const HistoryVersion *newest = undo.newest->after;
     const HistoryVersion *original = kind == HISTORY_SECRET ? original_key(&undo) : NULL;
-    const char *reason = original == NULL ? reason_to_skip(&undo, kind) : NULL;
+    const char *reason = reason_to_skip(&undo, kind);
     if (reason != NULL) {
         if (!history_version_same(undo.first->before, newest)) {
             history_plan_skip(plan, newest->path, "%s", reason);
@@ -364,9 +404,9 @@ history_plan_add(HistoryPlan *plan, const HistoryLog *log, const HistoryRequest 
         return false;
     }
     undo.latest = latest;
-    if (kind >= HISTORY_APPLIED) {
+    if (kind == HISTORY_APPLIED || original != NULL) {
         write->result = g_steal_pointer(&latest);
-    } else if (!(kind == HISTORY_VM ? undo_vm : undo_text)(&undo, &write->result, error)) {
+    } else if (!undo_file(&undo, kind, error)) {
         return false;
     }
     if (!history_bytes_equal(write->current, write->result)) {

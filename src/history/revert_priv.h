@@ -1,4 +1,5 @@
 #pragma once
+#include "history/objects.h"
 #include "history/revert.h"
 
 #define SECRET_STAYS "a password, token or key that was revoked or replaced is not brought back"
@@ -17,8 +18,18 @@ typedef struct {
 /** undo_conflict: @option: (nullable). Returns: false */
 bool undo_conflict(const Undo *undo, const char *option, GError **error);
 
-/** undo_keep_secrets: history_keep_secrets() that reports what it skips */
-char *undo_keep_secrets(const Undo *undo, const char *text);
+/** undo_refuse: sets @error from @refusal. @cause: (nullable): the change in the way. Returns:
+ * false */
+bool undo_refuse(const Undo *undo, const HistoryRefusal *refusal, const HistoryChange *cause,
+                 GError **error);
+
+/** undo_may_revoke: whether a secret that @version has removed or replaced is gone for good */
+bool undo_may_revoke(const HistoryVersion *version);
+
+/** undo_keep_secrets: (transfer full): @text without revoked secrets, which are reported */
+char *undo_keep_secrets(const Undo *undo, const char *text, GError **error);
+
+bool undo_secret_file(const Undo *undo, GBytes **result, GError **error);
 
 /** undo_without_earlier_vms: (transfer full): @text without the returning entries for reused IDs */
 char *undo_without_earlier_vms(const Undo *undo, const char *text);

@@ -29,8 +29,12 @@ has_lost_factors(const Undo *undo, const char *userid)
 
     for (guint i = 0; i < changes->len; i++) {
         const HistoryChange *change = &g_array_index(changes, HistoryChange, i);
+        uint64_t revision = change->after->revision, first = undo->first->after->revision;
+        /* What a revert has removed returns with the user. */
+        bool returns =
+            history_is_revert(change->after) && (revision == first || undo->request->and_later);
 
-        if (change->after->revision >= undo->first->after->revision && !change->after->absent
+        if (revision >= first && !change->after->absent && !returns
             && has_factors(undo->log, change->before, userid, true)
             && !has_factors(undo->log, change->after, userid, false)) {
             return true;

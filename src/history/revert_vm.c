@@ -4,7 +4,6 @@
 #include <string.h>
 #include "guest/core/cloudinit.h"
 #include "guest/core/volumes.h"
-#include "history/core/merge.h"
 
 typedef enum { BY_TEXT, BY_OPTION, BY_OPTION_UNATTRIBUTED, OPERATION, DELETION } Method;
 
@@ -59,6 +58,37 @@ is_own_volume(const Run *run, const char *volume)
     return volume != NULL && guest_volume_is_owned(volume, run->change.vmid);
 }
 
+static char *
+effective_value(const Undo *undo, const HistoryVersion *version, const char *key)
+{
+    g_autoptr(GBytes) content = NULL;
+
+    if (!history_log_content(undo->log, version, &content, NULL)) {
+        return g_strdup_printf("unknown %p", (const void *)version);
+    }
+    g_autofree char *text = history_text(content);
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    g_autoptr(GuestConfig) effective = guest_config_effective(config);
+    return g_strdup(guest_get(guest_config_main(effective), key));
+}
+
+/* Whether a command has removed or replaced the secret in @key since the first undone change. */
+static bool
+is_revoked(const Undo *undo, const char *key)
+{
+    for (const HistoryChange *change = undo->first; change <= undo->newest; change++) {
+        if (!undo_may_revoke(change->after) || change->after->absent) {
+            continue;
+        }
+        g_autofree char *old = effective_value(undo, change->before, key);
+        g_autofree char *new = effective_value(undo, change->after, key);
+        if (g_strcmp0(old, new) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns: (nullable): why @key stays */
 static const char *
 reason_to_keep(const Run *run, const char *key, const char *wanted, const char *made)
@@ -69,7 +99,7 @@ reason_to_keep(const Run *run, const char *key, const char *wanted, const char *
     bool may_have_moved = run->method == BY_OPTION_UNATTRIBUTED && is_own_volume(run, old)
                           && is_own_volume(run, new) && g_strcmp0(old, new) != 0;
 
-    if (wanted != NULL && q_is_word_of("cipassword sshkeys", key)) {
+    if (wanted != NULL && q_is_word_of("cipassword sshkeys", key) && is_revoked(run->undo, key)) {
         return SECRET_STAYS;
     }
     if (run->method == OPERATION || may_have_moved || g_strcmp0(wanted, made) == 0
@@ -193,9 +223,18 @@ undo_run(const Undo *undo, Method method, HistoryChange change, const char *text
         history_plan_skip(undo->plan, undo->write->path,
                           "a revert never moves a VM; use 'qm migrate'");
     }
-    g_autofree char *merged = method == BY_TEXT ? history_merge(HISTORY_VM, old, made, text) : NULL;
-    return merged != NULL ? undo_keep_secrets(undo, merged)
-                          : undo_options(undo, method, old, made, text, error);
+    g_auto(HistoryRefusal) refusal = { 0 };
+    g_autofree char *merged =
+        method == BY_TEXT ? history_objects_undo(undo->write->key, old, made, text, &refusal)
+                          : NULL;
+    if (merged != NULL) {
+        return undo_keep_secrets(undo, merged, error);
+    }
+    if (refusal.obstacle != HISTORY_CONFLICT) {
+        undo_refuse(undo, &refusal, NULL, error);
+        return NULL;
+    }
+    return undo_options(undo, method, old, made, text, error);
 }
 
 /* Sets @text to NULL if the VM is not to exist. */

@@ -9,11 +9,12 @@
 #include "history/core/diff.h"
 #include "history/core/files.h"
 #include "history/lookup.h"
+#include "history/reader.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
-#include "validate/validate.h"
+#include "validate/origin.h"
 
-/* Each lookup reads the history, and one deleted storage can be named on thousands of lines. */
+/* The search validates the faulty files at each earlier revision. */
 enum { REVISION_SEARCH_MS = 5000 };
 enum { COROSYNC_TESTS_MAX = 8 };
 
@@ -21,7 +22,6 @@ typedef struct {
     Doctor *doctor;
     CfsClient *cfs;
     ConfigTree *tree;
-    int64_t lookups_end_ms;
 } FileCheck;
 
 /* Returns: (transfer full): "/etc/pve/storage.cfg, line 3 (revision 17): @text" */
@@ -41,21 +41,32 @@ with_place(JsonObject *row, const char *text)
     return g_string_free(out, FALSE);
 }
 
+/* Returns: (transfer full). @cause: its `after` is NULL if it is not known */
+static char *
+remedy_for(const char *path, const ConfigProblem *problem, HistoryChange cause)
+{
+    if (problem->kind == CONFIG_DANGLING) {
+        return g_strdup("Remove the reference, or restore what it names: see 'pvecm history'.");
+    }
+    /* Undoing the creation of a file would remove all of it. */
+    if (cause.after == NULL || history_kind(cause.after->key) >= HISTORY_MEMBERSHIP
+        || cause.before == NULL || cause.before->size_bytes == 0) {
+        return g_strdup_printf("Correct " Q_PVE_DIR "/%s.", path);
+    }
+    g_autofree char *key = history_key(path);
+    bool is_own = strcmp(cause.after->key, key) == 0;
+    return g_strdup_printf("Correct the line, or undo the change that made it faulty: pvecm revert "
+                           "%" PRIu64 "%s%s",
+                           cause.after->revision, is_own ? " " : "", is_own ? path : "");
+}
+
 static void
-report_problem(FileCheck *check, const char *path, const ConfigProblem *problem)
+report_problem(FileCheck *check, const char *path, const ConfigProblem *problem, uint64_t revision,
+               const char *remedy)
 {
     bool dangling = problem->kind == CONFIG_DANGLING;
     bool is_fault =
         problem->kind == CONFIG_INVALID || (dangling && strstr(path, "/qemu-server/") != NULL);
-    uint64_t revision = problem->line > 0 && q_clock_mono_ms() < check->lookups_end_ms
-                            ? history_line_revision(check->cfs, path, problem->line)
-                            : 0;
-    g_autofree char *remedy =
-        dangling ? g_strdup("Remove the reference, or restore what it names: see 'pvecm history'.")
-        : revision != 0 && history_kind(path) < HISTORY_MEMBERSHIP
-            ? g_strdup_printf("Correct the line, or undo its change: pvecm revert %" PRIu64 " %s",
-                              revision, path)
-            : g_strdup_printf("Correct " Q_PVE_DIR "/%s.", path);
     const char *name = strcmp(path, "ha/fence.cfg") == 0 ? "fence-device"
                        : dangling                        ? "config-reference"
                                                          : "config-file";
@@ -71,6 +82,46 @@ report_problem(FileCheck *check, const char *path, const ConfigProblem *problem)
     }
     g_autofree char *text = with_place(row, problem->text);
     json_object_set_string_member(row, "text", text);
+}
+
+static void
+check_contents(FileCheck *check)
+{
+    g_autoptr(GPtrArray) paths = config_tree_paths(check->tree);
+    g_autoptr(GPtrArray) lists = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
+    g_autoptr(GArray) origins = g_array_new(FALSE, FALSE, sizeof(ConfigOrigin));
+    g_autoptr(ConfigTree) past = config_tree_copy(check->tree);
+
+    for (guint i = 0; i < paths->len; i++) {
+        GPtrArray *problems = config_validate(check->tree, paths->pdata[i]);
+
+        g_ptr_array_add(lists, problems);
+        for (guint k = 0; k < problems->len; k++) {
+            g_array_append_vals(origins, &(ConfigOrigin){ paths->pdata[i], problems->pdata[k] }, 1);
+        }
+    }
+    g_autofree char *gap = NULL;
+    g_autoptr(HistoryStore) store = origins->len > 0 ? history_read(check->cfs, &gap, NULL) : NULL;
+    if (store != NULL && gap == NULL) {
+        config_find_origins(past, history_store_log(store), origins,
+                            q_clock_mono_ms() + REVISION_SEARCH_MS);
+    }
+    for (guint i = 0; i < origins->len; i++) {
+        const ConfigOrigin *origin = &g_array_index(origins, ConfigOrigin, i);
+        g_autofree char *remedy = remedy_for(origin->path, origin->problem, origin->cause);
+
+        report_problem(check, origin->path, origin->problem,
+                       origin->cause.after != NULL ? origin->cause.after->revision : 0, remedy);
+    }
+}
+
+/* Only Corosync can judge its file, so the revision is that which brought the line. */
+static void
+report_corosync(FileCheck *check, const ConfigProblem *problem)
+{
+    report_problem(check, "corosync.conf", problem,
+                   history_line_revision(check->cfs, "corosync.conf", problem->line),
+                   "Correct " Q_PVE_DIR "/corosync.conf.");
 }
 
 static bool
@@ -145,17 +196,16 @@ check_corosync(FileCheck *check)
     int line = 0;
 
     if (text != NULL && !passes_corosync(text, own, &line, &error)) {
-        report_problem(check, "corosync.conf",
-                       &(ConfigProblem){
-                           line, error->code == Q_ERROR_INVALID ? CONFIG_INVALID : CONFIG_UNKNOWN,
-                           error->message });
+        report_corosync(check, &(ConfigProblem){ line,
+                                                 error->code == Q_ERROR_INVALID ? CONFIG_INVALID
+                                                                                : CONFIG_UNKNOWN,
+                                                 error->message });
     } else if (text != NULL && g_str_has_prefix(own, COROSYNC_FALLBACK_MARK)) {
         char message[] = "Corosync did not start with this file; the first new option is here";
 
         line = find_corosync_line(text, own, NULL);
         if (line > 0) {
-            report_problem(check, "corosync.conf",
-                           &(ConfigProblem){ line, CONFIG_UNKNOWN, message });
+            report_corosync(check, &(ConfigProblem){ line, CONFIG_UNKNOWN, message });
         }
     }
     if (g_str_has_prefix(own, COROSYNC_FALLBACK_MARK)) {
@@ -237,7 +287,7 @@ doctor_check_files(Doctor *doctor)
     g_autoptr(GError) error = NULL;
     g_autoptr(ConfigTree) tree = config_tree_read(cfs, &error);
     g_autoptr(GPtrArray) runs = tree != NULL ? cfs_runs(cfs, 0, &error) : NULL;
-    FileCheck check = { doctor, cfs, tree, q_clock_mono_ms() + REVISION_SEARCH_MS };
+    FileCheck check = { doctor, cfs, tree };
 
     if (runs == NULL) {
         finding_add(doctor, WARNING, "config-file",
@@ -248,14 +298,7 @@ doctor_check_files(Doctor *doctor)
     for (guint i = 0; i < runs->len; i++) {
         check_run(&check, runs->pdata[i]);
     }
-    g_autoptr(GPtrArray) paths = config_tree_paths(tree);
-    for (guint i = 0; i < paths->len; i++) {
-        g_autoptr(GPtrArray) problems = config_validate(tree, paths->pdata[i]);
-
-        for (guint k = 0; k < problems->len; k++) {
-            report_problem(&check, paths->pdata[i], problems->pdata[k]);
-        }
-    }
+    check_contents(&check);
     check_corosync(&check);
     check_backup(&check);
 }

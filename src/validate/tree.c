@@ -20,6 +20,20 @@ config_tree_new(void)
     return tree;
 }
 
+ConfigTree *
+config_tree_copy(const ConfigTree *tree)
+{
+    ConfigTree *copy = config_tree_new();
+    GHashTableIter iter;
+    gpointer path, text;
+
+    copy->node = g_strdup(tree->node);
+    for (g_hash_table_iter_init(&iter, tree->files); g_hash_table_iter_next(&iter, &path, &text);) {
+        config_tree_set(copy, path, text);
+    }
+    return copy;
+}
+
 static void
 clear_derived(ConfigTree *tree)
 {

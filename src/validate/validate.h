@@ -19,6 +19,7 @@ typedef struct {
 typedef struct ConfigTree ConfigTree;
 
 ConfigTree *config_tree_new(void);
+ConfigTree *config_tree_copy(const ConfigTree *tree);
 void config_tree_free(ConfigTree *tree);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ConfigTree, config_tree_free)
 

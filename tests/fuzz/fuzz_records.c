@@ -1,9 +1,9 @@
 #include <string.h>
 #include "fuzz.h"
 #include "guest/operation/core/effect.h"
-#include "history/core/merge.h"
 #include "history/core/secrets.h"
 #include "history/core/version.h"
+#include "history/objects.h"
 #include "replication/core/verification.h"
 #include "setup/files.h"
 #include "validate/validate.h"
@@ -72,8 +72,10 @@ run_config_file(const char *input, size_t length)
         history_show((HistorySide){ path, before }, (HistorySide){ path, after });
 
     g_assert(g_utf8_validate(shown, -1, NULL));
-    g_free(history_keep_secrets(kind, text, half));
-    g_free(history_merge(kind, half, text, text + strlen(text) / 4));
+    g_autoptr(GHashTable) valid = history_secrets_of(kind, half);
+    g_auto(HistoryRefusal) refusal = { 0 };
+    g_free(history_keep_secrets(kind, text, valid));
+    g_free(history_objects_undo(key, half, text, text + strlen(text) / 4, &refusal));
 }
 
 static void

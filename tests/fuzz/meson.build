@@ -11,7 +11,7 @@ fuzz_deps = {
   'storage': [storage_core_dep],
   'network': [sdn_core_dep, network_core_dep],
   'import': [import_dep, backup_dep, stats_dep],
-  'records': [validate_dep, history_core_dep, operation_core_dep, replication_core_dep, setup_dep],
+  'records': [validate_dep, history_dep, operation_core_dep, replication_core_dep, setup_dep],
   'cfs': [cfs_dep, cfs_core_dep],
 }
 foreach name, deps : fuzz_deps

@@ -49,7 +49,7 @@ n pveum acl modify /vms --users ada@pve --roles PVEVMAdmin
 is "$(as_ada "" -d "revision=$(newest replication.cfg)")" "*Datastore.AllocateSpace* 403" "a replication job needs the right to allocate space"
 
 n pveum user add bob@pam
-is "$(revert "$(newest)" --dry-run 1)" "*'bob@pam' is removed; no revert*" "the loss of a user's secrets is announced"
+is "$(revert "$(newest)" --dry-run 1)" "*'bob@pam' is removed with its password*" "the loss of a user's secrets is announced"
 n pveum user delete bob@pam
 is "$(revert "$(newest user.cfg)")" "*'bob@pam' returns, but without second factors*" "and so is a user without second factors"
 is "$(n cat /etc/pve/user.cfg)" "*user:bob@pam:1:*" "a user who had none is enabled"

@@ -56,7 +56,7 @@ more_lab_tests = [
   'ha-freeze', 'pvecm-kill', 'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
-  'config-history', 'config-history-faults', 'config-history-guards', 'config-history-sync',
+  'config-history', 'config-history-faults', 'config-history-guards', 'config-history-objects', 'config-history-sync',
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
   'many-vms', 'ha-many-resources',
   'config-backup', 'config-mistakes',

@@ -9,6 +9,7 @@
 #include "guest/core/references.h"
 #include "ha/core/rules/rules.h"
 #include "history/core/secrets.h"
+#include "netd/firewall_revert.h"
 #include "storage/core/storage_cfg.h"
 #include "validate/new_options.h"
 #include "validate/validate.h"
@@ -220,6 +221,25 @@ check_budget(const Revert *revert, const HistoryWrite *write, GError **error)
     return fw_budget_check_file(file->inputs, file->cfs, write->path, &file->scope, &after, error);
 }
 
+/* An unconfirmed change is rolled back to the text before it, which would undo the revert too. */
+static bool
+check_no_timer(const Revert *revert, GError **error)
+{
+    g_autoptr(GPtrArray) timers = netd_reverts_read(revert->cfs, error);
+
+    for (guint i = 0; timers != NULL && i < timers->len; i++) {
+        const NetdRevert *timer = timers->pdata[i];
+
+        if (timer->node == NULL && history_plan_find(revert->plan, timer->path) != NULL) {
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "cannot revert %s: it has an unconfirmed change, whose rollback "
+                               "would undo the revert; wait for it, or run 'pve-firewall confirm'",
+                               timer->path);
+        }
+    }
+    return timers != NULL;
+}
+
 static bool
 check_firewall(const Revert *revert, GError **error)
 {
@@ -325,5 +345,5 @@ revert_check_files(Revert *revert, GError **error)
     return check_no_new_problem(revert, error) && check_new_options(revert, error)
            && check_rules(revert, error) && check_sdn_lock(revert, error)
            && check_copies(revert, error) && check_mappings(revert, error)
-           && check_firewall(revert, error);
+           && check_no_timer(revert, error) && check_firewall(revert, error);
 }

@@ -5,6 +5,7 @@
 #include "access/realms.h"
 #include "api/storage/storage_priv.h"
 #include "base/section_config.h"
+#include "base/sorted.h"
 #include "storage/core/secret.h"
 #include "storage/core/type.h"
 
@@ -39,7 +40,7 @@ remove_secret(Revert *revert, const char *path)
 {
     if (plan_write(revert, path, NULL)) {
         g_ptr_array_add(revert->warnings,
-                        g_strdup_printf("%s is removed; no revert brings it back", path));
+                        g_strdup_printf("%s is removed; undoing this revert brings it back", path));
     }
 }
 
@@ -104,14 +105,9 @@ static bool
 was_removed(const Selection *selection, const char *key, const char *id)
 {
     g_autoptr(GArray) changes = history_log_changes(selection->log, key);
-    uint64_t first = UINT64_MAX;
+    uint64_t first = selection_first(selection, key);
     bool was_present = true;
 
-    for (guint i = 0; i < selection->changes->len; i++) {
-        const HistoryVersion *version = g_array_index(selection->changes, HistoryChange, i).after;
-
-        first = strcmp(version->key, key) == 0 ? MIN(first, version->revision) : first;
-    }
     for (guint i = 0; i < changes->len; i++) {
         const HistoryVersion *version = g_array_index(changes, HistoryChange, i).after;
         g_autoptr(GBytes) content = NULL;
@@ -162,6 +158,55 @@ revert_add_companions(Revert *revert, const Selection *selection)
 {
     follow_sections(revert, selection, "storage.cfg", follow_storage);
     follow_sections(revert, selection, REALMS_FILE, follow_realm);
+}
+
+/* Returns: (nullable): the file with the objects whose secrets are in the file @key */
+static const char *
+owner_file(const char *key)
+{
+    if (q_matches("priv/(shadow|shadow-changed|token|tfa)\\.cfg", key)) {
+        return "user.cfg";
+    }
+    if (q_matches("priv/(storage|ceph)/.*", key)) {
+        return "storage.cfg";
+    }
+    return g_str_has_prefix(key, "priv/realm/") ? REALMS_FILE : NULL;
+}
+
+static bool
+add_secret(Revert *revert, const Selection *selection, const char *key, uint64_t first,
+           GError **error)
+{
+    g_autoptr(GArray) changes = history_log_changes(selection->log, key);
+    HistoryRequest request = { key, .and_later = revert->args->since != NULL,
+                               .only_reverts = true };
+
+    for (guint i = 0; i < changes->len && request.revision == 0; i++) {
+        uint64_t revision = g_array_index(changes, HistoryChange, i).after->revision;
+
+        if (revision == first || (request.and_later && revision > first)) {
+            request.revision = revision;
+        }
+    }
+    return request.revision == 0 || history_plan_add(revert->plan, selection->log, &request, error);
+}
+
+bool
+revert_add_secrets(Revert *revert, const Selection *selection, GError **error)
+{
+    g_autoptr(GPtrArray) keys = q_sorted_keys(selection->log->files);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        const char *owner = history_kind(key) >= HISTORY_SECRET ? owner_file(key) : NULL;
+
+        if (owner != NULL && history_plan_find(revert->plan, owner) != NULL
+            && selection_first(selection, key) == UINT64_MAX
+            && !add_secret(revert, selection, key, selection_first(selection, owner), error)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static void

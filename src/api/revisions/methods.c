@@ -195,5 +195,7 @@ const ApiMethod api_revisions_revert = {
     .run = revert_run,
 };
 
-const ApiMethod *const api_revisions_methods[] = { &api_revisions_list, &api_revisions_diff,
-                                                   &api_revisions_revert, NULL };
+const ApiMethod *const api_revisions_methods[] = {
+    &api_revisions_list,  &api_revisions_diff,          &api_revisions_revert,
+    &api_revisions_erase, &api_revisions_erase_on_node, NULL
+};

@@ -1,5 +1,6 @@
 /* The steps of a revert: plan, check, commit, and what the API does after such changes. */
 #include "api/revisions/revisions_priv.h"
+#include <inttypes.h>
 #include <string.h>
 #include "api/access/access_priv.h"
 #include "api/firewall/firewall_priv.h"
@@ -23,6 +24,41 @@ revert_text_after(const Revert *revert, const char *path)
 
     return write != NULL ? history_text(write->result)
                          : cfs_read(revert->cfs, path, NULL, NULL, NULL);
+}
+
+/* A part of a change must not be undone unasked, such as the removal of a storage without that of
+ * the permissions which hid it. Secrets follow their objects. */
+static bool
+check_whole_change(const Revert *revert, const Selection *selection, GError **error)
+{
+    const RevisionArgs *args = revert->args;
+    g_autoptr(GPtrArray) keys = q_sorted_keys(selection->log->files);
+    g_autoptr(GHashTable) revisions = g_hash_table_new(g_int64_hash, g_int64_equal);
+
+    if (api_is_root(revert->call) || args->path != NULL || args->vmid != 0) {
+        return true;
+    }
+    for (guint i = 0; i < selection->changes->len; i++) {
+        g_hash_table_add(revisions,
+                         &g_array_index(selection->changes, HistoryChange, i).after->revision);
+    }
+    for (guint i = 0; i < keys->len; i++) {
+        g_autoptr(GArray) changes = history_log_changes(selection->log, keys->pdata[i]);
+
+        for (guint k = 0; k < changes->len; k++) {
+            const HistoryVersion *version = g_array_index(changes, HistoryChange, k).after;
+
+            if (g_hash_table_contains(revisions, &version->revision)
+                && history_kind(version->key) < HISTORY_MEMBERSHIP
+                && !revisions_may_read(revert->call, version->key)) {
+                return q_set_error(error, Q_ERROR_DENIED,
+                                   "revision %" PRIu64 " has also changed files that you may not "
+                                   "read; ask root@pam, or name the path to revert",
+                                   version->revision);
+            }
+        }
+    }
+    return true;
 }
 
 static bool
@@ -59,6 +95,10 @@ make_plan(Revert *revert, const Selection *selection, GError **error)
         if (!revisions_check_write(revert->call, revert->plan->writes->pdata[i], error)) {
             return false;
         }
+    }
+    if (!revert_check_lasting(revert, selection, error)
+        || !revert_add_secrets(revert, selection, error)) {
+        return false;
     }
     revert_add_companions(revert, selection);
     return true;
@@ -110,7 +150,8 @@ warn_of_users(Revert *revert)
     g_autofree char *old = history_text(write->current), *new = history_text(write->result);
     g_autoptr(UserCfg) before = user_cfg_parse(old), after = user_cfg_parse(new);
     warn_of_difference(revert, before, after,
-                       "is removed; no revert brings back its password, tokens and second factors");
+                       "is removed with its password, tokens and second factors; undoing this "
+                       "revert brings them back");
     warn_of_difference(revert, after, before,
                        "returns, but without second factors if a command had deleted it");
 }
@@ -215,6 +256,7 @@ revert_run(ApiCall *call, const void *data, GError **error)
     if (!make_plan(&revert, selection, error)
         || (plan->writes->len > 0
             && !(revert_check_vms(&revert, error) && revert_check_files(&revert, error)
+                 && check_whole_change(&revert, selection, error)
                  && revert_commit(&revert, error)))) {
         return NULL;
     }

@@ -24,6 +24,14 @@ Selection *selection_read(ApiCall *call, const RevisionArgs *args, GError **erro
 void selection_free(Selection *selection);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Selection, selection_free)
 
+/** selection_first: the first selected revision of the file @key; UINT64_MAX: none */
+uint64_t selection_first(const Selection *selection, const char *key);
+
+/** selection_parse_path: (transfer full): a key, or a directory; "" for everything */
+char *selection_parse_path(const char *given, const char *node, GError **error);
+
+extern const ApiMethod api_revisions_erase_on_node; /* erase.c */
+
 /* rights.c */
 bool revisions_may_read(ApiCall *call, const char *key);
 bool revisions_check_write(ApiCall *call, const HistoryWrite *write, GError **error);
@@ -45,9 +53,16 @@ bool revert_check_files(Revert *revert, GError **error);               /* check.
 bool revert_check_vms(Revert *revert, GError **error);                 /* check_vm.c */
 bool revert_commit(Revert *revert, GError **error);                    /* commit.c */
 
+/* check_lasting.c */
+bool revert_check_lasting(const Revert *revert, const Selection *selection, GError **error);
+
 /** revert_text_after: (transfer full) (nullable): the file @path as it will be */
 char *revert_text_after(const Revert *revert, const char *path);
 const CfsRun *revert_run_of(const Revert *revert, const char *key); /* (nullable) */
+
+/** revert_add_secrets: adds the secrets that an earlier revert has removed with the plan's users,
+ *  storages and realms, even if the caller cannot read them or has named one file. */
+bool revert_add_secrets(Revert *revert, const Selection *selection, GError **error);
 
 /** revert_add_companions: adds the files in priv/ of the plan's storages and realms to it. */
 void revert_add_companions(Revert *revert, const Selection *selection);

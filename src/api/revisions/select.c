@@ -45,9 +45,8 @@ is_within(const char *path, const char *prefix)
            || (strncmp(path, prefix, length) == 0 && (path[length] == '\0' || path[length] == '/'));
 }
 
-/* Returns: (transfer full): a key, or a directory; "" for everything */
-static char *
-parse_path(const char *given, const char *node, GError **error)
+char *
+selection_parse_path(const char *given, const char *node, GError **error)
 {
     g_autofree char *absolute = g_canonicalize_filename(given != NULL ? given : "", Q_PVE_DIR);
 
@@ -119,7 +118,7 @@ Selection *
 selection_read(ApiCall *call, const RevisionArgs *args, GError **error)
 {
     g_autoptr(Selection) selection = g_new0(Selection, 1);
-    g_autofree char *path = parse_path(args->path, call->node, error);
+    g_autofree char *path = selection_parse_path(args->path, call->node, error);
     Filter filter = { args, path, INT64_MIN };
 
     selection->changes = g_array_new(FALSE, FALSE, sizeof(HistoryChange));
@@ -157,6 +156,19 @@ selection_read(ApiCall *call, const RevisionArgs *args, GError **error)
         return NULL;
     }
     return g_steal_pointer(&selection);
+}
+
+uint64_t
+selection_first(const Selection *selection, const char *key)
+{
+    for (guint i = 0; i < selection->changes->len; i++) {
+        const HistoryVersion *version = g_array_index(selection->changes, HistoryChange, i).after;
+
+        if (strcmp(version->key, key) == 0) {
+            return version->revision;
+        }
+    }
+    return UINT64_MAX;
 }
 
 void

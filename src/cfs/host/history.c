@@ -387,7 +387,14 @@ cfs_history_flush(CfsHistory *history, CfsRequest *request)
         on_flushed(request, "the disk does not keep up", history);
         return;
     }
+    JsonObject *arguments = cfs_request_arguments(request);
+    const char *erased = q_json_string(arguments, "erase", NULL);
+
     cfs_history_follow(history, NULL);
+    if (erased != NULL) {
+        history_recorder_erase(history->recorder, erased,
+                               (uint64_t)q_json_int(arguments, "number", 0));
+    }
     history_recorder_flush(history->recorder, request);
 }
 

@@ -25,5 +25,6 @@ typedef struct {
 void cfs_history_update(CfsHistory *history, CfsWriter writer, Update *update, CfsOutcomeFunc done,
                         gpointer data, uint64_t *call);
 
-/** cfs_history_flush: responds to @request when the file has all that was observed so far. */
+/** cfs_history_flush: responds to @request when the file has all that was observed so far.
+ *  With the arguments "erase" and "number", it first erases that file's earlier versions. */
 void cfs_history_flush(CfsHistory *history, CfsRequest *request);

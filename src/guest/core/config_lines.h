@@ -16,3 +16,6 @@ typedef void (*GuestMappingLineFunc)(int line, const char *node, const char *pro
 /** guest_mapping_visit: @file: the path of @text. Does nothing unless that is a mapping file. */
 void guest_mapping_visit(const char *file, const char *text, GuestMappingLineFunc visit,
                          gpointer data);
+
+/** guest_mapping_is_header: whether @lines[@at], of q_text_lines(), ends the mapping above it */
+bool guest_mapping_is_header(char **lines, int at);

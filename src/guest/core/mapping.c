@@ -89,8 +89,8 @@ map_value(const char *text)
 
 /* Whether @lines[@at] ends the mapping above: a name, a name that is commented out, or any comment
  * that starts a paragraph. A comment that is indented like the next line does not. */
-static bool
-is_header(char **lines, int at)
+bool
+guest_mapping_is_header(char **lines, int at)
 {
     const char *line = lines[at], *text = line + strspn(line, "# \t");
     bool is_word = *text != '\0' && strpbrk(text, " \t=") == NULL;
@@ -125,7 +125,7 @@ find_lines(const char *text, const char *name, const char *node, bool *known, in
     for (int i = 0; lines[i] != NULL; i++) {
         const char *line = lines[i] + strspn(lines[i], " \t");
 
-        if (is_header(lines, i)) {
+        if (guest_mapping_is_header(lines, i)) {
             size_t length = strcspn(line, " \t:");
 
             cut_off = (inside || cut_off) && *line == '#';
@@ -330,7 +330,7 @@ guest_mapping_list(const char *text)
     GuestMapping *current = NULL;
 
     for (int i = 0; lines[i] != NULL; i++) {
-        if (!is_header(lines, i)) {
+        if (!guest_mapping_is_header(lines, i)) {
             if (current != NULL) {
                 read_option(current, lines[i]);
             }
@@ -378,7 +378,7 @@ guest_mapping_visit(const char *file, const char *text, GuestMappingLineFunc vis
     for (int i = 0; row < G_N_ELEMENTS(kinds) && lines[i] != NULL; i++) {
         char first = lines[i][strspn(lines[i], " \t")];
 
-        if (is_header(lines, i)) {
+        if (guest_mapping_is_header(lines, i)) {
             inside = first != '#';
         } else if (first != '\0' && first != '#' && inside) {
             visit_option(row, lines[i], i + 1, visit, data);
@@ -418,7 +418,7 @@ guest_mapping_replace(const char *text, const char *id, const GuestMapping *mapp
     for (int i = 0; lines[i] != NULL && (*lines[i] != '\0' || lines[i + 1] != NULL); i++) {
         bool keep;
 
-        if (is_header(lines, i)) {
+        if (guest_mapping_is_header(lines, i)) {
             g_autofree char *name = header_name(lines[i]);
 
             inside = g_strcmp0(name, id) == 0;

@@ -1,5 +1,6 @@
 #include "history/core/author.h"
 #include <string.h>
+#include "base/property_string.h"
 
 enum { ACTORS_MAX = 1024, SAVE_S = 10 };
 
@@ -74,6 +75,13 @@ version_made(const HistoryLog *log, const char *key, const HistoryClaim *claim)
     return found;
 }
 
+/* Unlike a shell or an editor, such a program makes one change, however many files it writes. */
+static bool
+is_one_command(const char *program)
+{
+    return q_is_word_of("cp install mv patch perl rsync sed tar tee truncate", program);
+}
+
 static bool
 extends_revision(const HistoryLog *log, const HistoryVersion *version, const HistoryClaim *claim,
                  const Actor *actor)
@@ -88,8 +96,9 @@ extends_revision(const HistoryLog *log, const HistoryVersion *version, const His
         return true;
     }
     return version->time_s - actor->time_s <= SAVE_S
-           && (version->absent ? actor->deleted
-                               : is_own && (claim->continues || previous->size_bytes == 0));
+           && (is_one_command(claim->command)
+               || (version->absent ? actor->deleted
+                                   : is_own && (claim->continues || previous->size_bytes == 0)));
 }
 
 GPtrArray *

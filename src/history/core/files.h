@@ -12,8 +12,8 @@ typedef enum {
     HISTORY_FENCE,
     HISTORY_VM,
     HISTORY_MEMBERSHIP, /* never reverted */
-    /* The rest are only restored after a deletion, with their last content. */
-    HISTORY_APPLIED,
+    HISTORY_APPLIED,    /* only restored after a deletion, with its last content */
+    /* What a command has changed in the rest stays. */
     HISTORY_SECRET,           /* no command deletes the file */
     HISTORY_REVOCABLE_SECRET, /* a command revokes it by deleting the file */
 } HistoryKind;

@@ -120,6 +120,8 @@ history_log_modified(HistoryLog *log, HistoryVersion *version)
     if (version->is_oldest) {
         GPtrArray *versions = g_hash_table_lookup(log->files, version->key);
 
+        /* The mark outlives its version, for a node that is still offline. */
+        version->is_erased |= ((HistoryVersion *)versions->pdata[0])->is_erased;
         drop(log, versions, 0, count_up_to(versions, version->number) - 1);
     }
 }
@@ -130,6 +132,9 @@ history_log_add(HistoryLog *log, HistoryVersion *version)
     HistoryVersion *known = history_log_find(log, version->key, version->number);
     GPtrArray *versions = g_hash_table_lookup(log->files, version->key);
 
+    if (version->is_erased && !has_expired(log, version)) {
+        log->must_purge |= known == NULL || !known->is_erased;
+    }
     if (known != NULL || has_expired(log, version)) {
         if (known != NULL && history_version_merge(known, version)) {
             history_log_modified(log, known);
@@ -156,6 +161,22 @@ history_log_observe(HistoryLog *log, HistoryVersion *version)
     }
     version->is_creation &= previous == NULL;
     history_log_add(log, version);
+}
+
+bool
+history_log_erase(HistoryLog *log, const char *key, uint64_t number)
+{
+    const GPtrArray *versions = g_hash_table_lookup(log->files, key);
+    HistoryVersion *first = versions != NULL ? versions->pdata[0] : NULL;
+    HistoryVersion *kept = first != NULL && first->is_oldest && first->number > number
+                               ? first
+                               : history_log_find(log, key, number);
+
+    if (kept != NULL) {
+        kept->is_oldest = kept->is_erased = log->must_purge = true;
+        history_log_modified(log, kept);
+    }
+    return kept != NULL;
 }
 
 void

@@ -10,6 +10,7 @@ typedef struct {
     GHashTable *files;    /* key -> GPtrArray of HistoryVersion, oldest first; never empty */
     GHashTable *unsaved;  /* a set of HistoryVersion that are new or changed */
     uint64_t serial;      /* counts modifications */
+    bool must_purge;      /* versions were erased, and the store may still have their bytes */
     HistoryLoadFunc load; /* reads content that is not in memory */
     gpointer load_data;
 } HistoryLog;
@@ -39,6 +40,10 @@ void history_log_observe(HistoryLog *log, HistoryVersion *version);
 
 /** history_log_modified: call it after changing a field of @version */
 void history_log_modified(HistoryLog *log, HistoryVersion *version);
+
+/** history_log_erase: drops the versions of @key before the one at @number, here and, through the
+ *  exchange, on all nodes. Returns: false if that version is not known yet */
+bool history_log_erase(HistoryLog *log, const char *key, uint64_t number);
 
 /** history_log_truncate: drops the versions of @key after @number */
 void history_log_truncate(HistoryLog *log, const char *key, uint64_t number);

@@ -9,7 +9,7 @@ overlap(const HistoryHunk *a, const HistoryHunk *b)
 {
     bool both_insert = a->old_start == a->old_end && b->old_start == b->old_end;
 
-    /* The order of firewall rules matters, and that of two insertions at one place is unknown. */
+    /* The order of two insertions at one place is unknown. */
     return both_insert ? a->old_start == b->old_start
                        : a->old_start < b->old_end && b->old_start < a->old_end;
 }
@@ -43,8 +43,8 @@ is_same_edit(HistoryHunk a, const GPtrArray *a_lines, HistoryHunk b, const GPtrA
     return same;
 }
 
-static char *
-merge_lines(const char *before, const char *after, const char *current)
+char *
+history_merge_lines(const char *before, const char *after, const char *current)
 {
     g_autoptr(GPtrArray) base = history_lines(after);
     g_autoptr(GPtrArray) old = history_lines(before), now = history_lines(current);
@@ -125,163 +125,4 @@ history_line_names(HistoryKind kind, const GPtrArray *lines)
         g_ptr_array_add(names, g_strconcat(section, option, NULL));
     }
     return names;
-}
-
-/* ------------------------------------------------------------------ by name */
-
-/* The sections of a file, or the options of a section. Lines of the same name are one part. */
-typedef struct {
-    GPtrArray *names;  /* in order */
-    GHashTable *texts; /* name -> GString */
-} Parts;
-
-static void
-parts_clear(Parts *parts)
-{
-    g_hash_table_unref(parts->texts);
-    g_ptr_array_unref(parts->names);
-}
-G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Parts, parts_clear)
-
-static void
-string_free(gpointer string)
-{
-    g_string_free(string, TRUE);
-}
-
-static void
-parts_add(Parts *parts, const char *name, const char *line)
-{
-    if (!g_hash_table_contains(parts->texts, name)) {
-        char *copy = g_strdup(name);
-
-        g_ptr_array_add(parts->names, copy);
-        g_hash_table_insert(parts->texts, copy, g_string_new(NULL));
-    }
-    append_line(g_hash_table_lookup(parts->texts, name), line);
-}
-
-static const char *
-parts_get(const Parts *parts, const char *name)
-{
-    const GString *text = g_hash_table_lookup(parts->texts, name);
-
-    return text != NULL ? text->str : NULL;
-}
-
-/* "acl:PROPAGATE:PATH:SUBJECTS:ROLES:" becomes one part for each subject and role. */
-static bool
-add_permissions(Parts *parts, const char *line)
-{
-    g_auto(GStrv) fields = g_strsplit_set(line, ":\n", -1);
-
-    if (g_strv_length(fields) < 5 || strcmp(fields[0], "acl") != 0) {
-        return false;
-    }
-    g_auto(GStrv) subjects = g_strsplit(fields[3], ",", -1), roles = g_strsplit(fields[4], ",", -1);
-    for (char **subject = subjects; *subject != NULL; subject++) {
-        for (char **role = roles; *role != NULL; role++) {
-            g_autofree char *name = g_strjoin(":", fields[2], *subject, *role, NULL);
-            g_autofree char *single = g_strdup_printf("acl:%s:%s:", fields[1], name);
-
-            parts_add(parts, name, single);
-        }
-    }
-    return true;
-}
-
-static Parts
-split(HistoryKind kind, const char *text, bool by_section)
-{
-    g_autoptr(GPtrArray) lines = history_lines(text);
-    Parts parts = { g_ptr_array_new_with_free_func(g_free),
-                    g_hash_table_new_full(g_str_hash, g_str_equal, NULL, string_free) };
-    const char *section = "";
-
-    for (guint i = 0; i < lines->len; i++) {
-        const char *line = lines->pdata[i];
-        g_autofree char *option = option_name(kind, line);
-        /* What follows an empty line, such as a disabled section, must not join the one above. */
-        bool follows_gap =
-            kind == HISTORY_SECTIONS && i > 0 && *(char *)lines->pdata[i - 1] == '\n';
-
-        section = is_header(kind, line) || follows_gap ? line : section;
-        if (line[0] != '\n' && (kind != HISTORY_USERS || !add_permissions(&parts, line))) {
-            parts_add(&parts, by_section ? section : option, line);
-        }
-    }
-    return parts;
-}
-
-/* Returns: (transfer container): the names of @now, and those of only @old at their old place */
-static GPtrArray *
-merged_order(const Parts *old, const Parts *now)
-{
-    GPtrArray *names = g_ptr_array_new();
-    g_autoptr(GHashTable) following = g_hash_table_new(g_str_hash, g_str_equal);
-
-    for (guint i = 0; i < old->names->len; i++) {
-        g_hash_table_insert(following, old->names->pdata[i], GUINT_TO_POINTER(i + 1));
-    }
-    for (guint i = 0, next = 0;; i++) {
-        while (next < old->names->len && parts_get(now, old->names->pdata[next]) == NULL) {
-            g_ptr_array_add(names, old->names->pdata[next++]);
-        }
-        if (i == now->names->len) {
-            return names;
-        }
-        g_ptr_array_add(names, now->names->pdata[i]);
-        next = GPOINTER_TO_UINT(g_hash_table_lookup(following, now->names->pdata[i]));
-        next = next != 0 ? next : G_MAXUINT;
-    }
-}
-
-static char *
-merge_parts(HistoryKind kind, const char *before, const char *after, const char *current,
-            bool by_section)
-{
-    g_auto(Parts) old = split(kind, before, by_section), base = split(kind, after, by_section);
-    g_auto(Parts) now = split(kind, current, by_section);
-    g_autoptr(GPtrArray) names = merged_order(&old, &now);
-    g_autoptr(GString) out = g_string_new(NULL);
-
-    for (guint i = 0; i < names->len; i++) {
-        const char *wanted = parts_get(&old, names->pdata[i]);
-        const char *made = parts_get(&base, names->pdata[i]);
-        const char *text = parts_get(&now, names->pdata[i]);
-        g_autofree char *merged = NULL;
-
-        if (g_strcmp0(text, made) == 0) {
-            text = wanted;
-        } else if (g_strcmp0(wanted, made) != 0 && g_strcmp0(wanted, text) != 0) {
-            bool in_all = wanted != NULL && made != NULL && text != NULL;
-
-            text = merged =
-                by_section && in_all ? merge_parts(kind, wanted, made, text, false) : NULL;
-            if (merged == NULL) {
-                return NULL;
-            }
-        }
-        if (text != NULL) {
-            g_string_append(out, by_section && out->len > 0 ? "\n" : "");
-            g_string_append(out, text);
-        }
-    }
-    if (by_section && out->len > 0 && g_str_has_suffix(current, "\n\n")) {
-        g_string_append_c(out, '\n');
-    }
-    return g_strdup(out->str);
-}
-
-char *
-history_merge(HistoryKind kind, const char *before, const char *after, const char *current)
-{
-    if (strcmp(current, after) == 0 || strcmp(current, before) == 0) {
-        return g_strdup(before);
-    }
-    if (kind == HISTORY_LINES || kind == HISTORY_FENCE) {
-        return merge_lines(before, after, current);
-    }
-    return merge_parts(kind, before, after, current,
-                       kind == HISTORY_SECTIONS || kind == HISTORY_VM);
 }

@@ -13,8 +13,11 @@
 #define GENERAL WHOLE_LINE(NAME "|header") "|[ \\t,]" NAME "=" WORD "|" IN_URL
 #define FENCE_NAME "(?:[\\w-]{0,40}(?:pass|secret|token|key|community|credential)[\\w-]*|p|c)"
 #define FENCE                                                                                      \
-    "[ \\t][\"']-{0,2}" FENCE_NAME "=(.+)|[ \\t](?:-{0,2}" FENCE_NAME                              \
-    "[ \\t]*=[ \\t]*|--" FENCE_NAME "[ \\t]+|-[pc][ \\t]*)" WORD "|" IN_URL
+    "[ \\t](?:-{0,2}" FENCE_NAME "[ \\t]*=[ \\t]*|--" FENCE_NAME "[ \\t]+|-[pc][ \\t]*)" WORD      \
+    "|" IN_URL
+/* A quoted option is masked up to the end of its line, in case a quote is missing. */
+#define FENCE_MASKED "[ \\t][\"']-{0,2}" FENCE_NAME "=(.+)|" FENCE
+#define FENCE_KEPT "[ \\t](?=[\"']-{0,2}" FENCE_NAME "=)" WORD "|" FENCE
 #define USER_KEYS "^[^\\w]*+user:(?:[^:]*:){7}\\K([^:\\n]*)"
 #define ONLY_MASKED WHOLE_LINE("url|body") "|^args:[ \\t]*(?=.*(?:passw|secret))(.+)"
 #define ONLY_KEPT WHOLE_LINE("sshkeys")
@@ -22,10 +25,11 @@
 static GRegex *
 secrets_of(HistoryKind kind, bool to_mask)
 {
-    const char *pattern = kind == HISTORY_USERS   ? USER_KEYS
-                          : kind == HISTORY_FENCE ? "(?|" FENCE ")"
-                          : to_mask               ? "(?|" ONLY_MASKED "|" GENERAL ")"
-                                                  : "(?|" ONLY_KEPT "|" GENERAL ")";
+    const char *pattern = kind == HISTORY_USERS ? USER_KEYS
+                          : kind == HISTORY_FENCE
+                              ? (to_mask ? "(?|" FENCE_MASKED ")" : "(?|" FENCE_KEPT ")")
+                          : to_mask ? "(?|" ONLY_MASKED "|" GENERAL ")"
+                                    : "(?|" ONLY_KEPT "|" GENERAL ")";
 
     return g_regex_new(pattern, G_REGEX_CASELESS | G_REGEX_RAW, 0, NULL);
 }
@@ -143,10 +147,10 @@ put_once(const GMatchInfo *match, GString *out, gpointer secrets)
     return FALSE;
 }
 
-/* Returns: (transfer full): the name of each line -> the secrets in all lines of that name */
-static GHashTable *
-secrets_by_name(const GRegex *secrets, HistoryKind kind, const char *text)
+GHashTable *
+history_secrets_of(HistoryKind kind, const char *text)
 {
+    g_autoptr(GRegex) secrets = secrets_of(kind, false);
     g_autoptr(GPtrArray) lines = history_lines(text);
     g_autoptr(GPtrArray) names = history_line_names(kind, lines);
     GHashTable *found = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -161,12 +165,23 @@ secrets_by_name(const GRegex *secrets, HistoryKind kind, const char *text)
     return found;
 }
 
+/* Commands and merges quote the options of a fence device in their own way. */
+static bool
+is_same_secret(HistoryKind kind, const char *a, const char *b)
+{
+    g_auto(GStrv) a_words = NULL, b_words = NULL;
+
+    return g_strcmp0(a, b) == 0
+           || (kind == HISTORY_FENCE && a != NULL && g_shell_parse_argv(a, NULL, &a_words, NULL)
+               && g_shell_parse_argv(b, NULL, &b_words, NULL)
+               && g_strv_equal((const char *const *)a_words, (const char *const *)b_words));
+}
+
 char *
-history_keep_secrets(HistoryKind kind, const char *text, const char *last)
+history_keep_secrets(HistoryKind kind, const char *text, GHashTable *valid)
 {
     g_autoptr(GRegex) secrets = secrets_of(kind, false);
-    g_autoptr(GHashTable) valid = secrets_by_name(secrets, kind, last);
-    g_autoptr(GHashTable) wanted = secrets_by_name(secrets, kind, text);
+    g_autoptr(GHashTable) wanted = history_secrets_of(kind, text);
     g_autoptr(GPtrArray) lines = history_lines(text);
     g_autoptr(GPtrArray) names = history_line_names(kind, lines);
     GString *out = g_string_new(NULL);
@@ -179,7 +194,7 @@ history_keep_secrets(HistoryKind kind, const char *text, const char *last)
         if (kind == HISTORY_USERS && kept == NULL && g_str_has_prefix(name, "\ntoken:")) {
             continue;
         }
-        if (line[0] == '#' || g_strcmp0(kept, g_hash_table_lookup(wanted, name)) == 0) {
+        if (line[0] == '#' || is_same_secret(kind, kept, g_hash_table_lookup(wanted, name))) {
             g_string_append(out, line);
             continue;
         }

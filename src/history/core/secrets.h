@@ -1,7 +1,7 @@
 #pragma once
 #include "history/core/files.h"
 
-/* Secrets, also those inside ordinary files: they are never shown, and never brought back. */
+/* Secrets, also those inside ordinary files: they are never shown, and stay revoked. */
 
 typedef struct {
     const char *path;
@@ -13,11 +13,14 @@ char *history_show(HistorySide before, HistorySide after);
 
 char *history_mask(HistoryKind kind, const char *line); /* (transfer full): likewise */
 
+/** history_secrets_of: (transfer full): the name of each option -> the secrets in its lines */
+GHashTable *history_secrets_of(HistoryKind kind, const char *text);
+
 /**
  * history_keep_secrets:
- * @last: the newest text of the file
+ * @valid: as history_secrets_of() returns it. Its values are used up.
  *
- * Returns: (transfer full): @text, in which each secret that @last does not have in the same option
- *   is replaced by the one that it has, or removed. API tokens that @last lacks are removed.
+ * Returns: (transfer full): @text, in which each secret that @valid does not have in the same
+ *   option is replaced by the one that it has, or removed. API tokens that it lacks are removed.
  */
-char *history_keep_secrets(HistoryKind kind, const char *text, const char *last);
+char *history_keep_secrets(HistoryKind kind, const char *text, GHashTable *valid);

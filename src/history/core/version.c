@@ -2,7 +2,7 @@
 #include <string.h>
 #include "history/core/files.h"
 
-enum { FLAG_ABSENT = 1, FLAG_CREATION = 2, FLAG_OLDEST = 4 };
+enum { FLAG_ABSENT = 1, FLAG_CREATION = 2, FLAG_OLDEST = 4, FLAG_ERASED = 8 };
 
 static uint64_t
 hash_of(GBytes *content)
@@ -60,7 +60,8 @@ history_version_encode(const HistoryVersion *version, GByteArray *bytes)
     q_put_text(bytes, version->path);
     q_put_var(bytes, version->number);
     q_put_u8(bytes, (version->absent ? FLAG_ABSENT : 0) | (version->is_creation ? FLAG_CREATION : 0)
-                        | (version->is_oldest ? FLAG_OLDEST : 0));
+                        | (version->is_oldest ? FLAG_OLDEST : 0)
+                        | (version->is_erased ? FLAG_ERASED : 0));
     q_put_var(bytes, version->size_bytes);
     q_put_u64(bytes, version->hash);
     q_put_var(bytes, version->identity);
@@ -85,6 +86,7 @@ history_version_decode(QReader *reader)
     version->absent = (flags & FLAG_ABSENT) != 0;
     version->is_creation = (flags & FLAG_CREATION) != 0;
     version->is_oldest = (flags & FLAG_OLDEST) != 0;
+    version->is_erased = (flags & FLAG_ERASED) != 0;
     version->size_bytes = (uint32_t)q_get_var_max(reader, HISTORY_CONTENT_MAX);
     version->hash = q_get_u64(reader);
     version->identity = q_get_var(reader);
@@ -139,6 +141,7 @@ history_version_merge(HistoryVersion *version, const HistoryVersion *other)
 
     version->is_creation |= other->is_creation;
     version->is_oldest |= other->is_oldest;
+    version->is_erased |= other->is_erased;
     if (knows_origin_better(other, version)) {
         version->source = other->source;
         version->revision = other->revision;

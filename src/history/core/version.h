@@ -27,6 +27,7 @@ typedef struct {
 
     bool is_creation; /* the file is known not to have existed before */
     bool is_oldest;   /* all earlier versions have expired */
+    bool is_erased;   /* and none of them may stay on a disk; needs cluster version 5 */
 
     HistorySource source;
     uint64_t revision; /* the lowest number of all versions that belong to the same change */

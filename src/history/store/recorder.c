@@ -16,7 +16,15 @@ enum {
     FETCH_WAIT_MS = 3000,
 };
 
-typedef enum { JOB_OBSERVE, JOB_CLAIM, JOB_MESSAGE, JOB_MEMBERS, JOB_FLUSH, JOB_STOP } JobKind;
+typedef enum {
+    JOB_OBSERVE,
+    JOB_CLAIM,
+    JOB_MESSAGE,
+    JOB_MEMBERS,
+    JOB_ERASE,
+    JOB_FLUSH,
+    JOB_STOP
+} JobKind;
 
 typedef struct {
     JobKind kind;
@@ -25,6 +33,7 @@ typedef struct {
     uint32_t sender;  /* of a message */
     int64_t until_ms; /* of a flush */
     char *problem;    /* likewise */
+    uint64_t number;  /* of an erasure */
 } Job;
 
 struct HistoryRecorder {
@@ -201,6 +210,11 @@ run_job(HistoryRecorder *recorder, Job *job)
         take_claim(recorder, job->data);
     } else if (job->kind == JOB_MEMBERS && recorder->exchange != NULL) {
         history_exchange_restart(recorder->exchange);
+    } else if (job->kind == JOB_ERASE) {
+        if (recorder->store != NULL) {
+            history_log_erase(history_store_log(recorder->store), job->data, job->number);
+        }
+        g_free(job->data);
     } else if (job->kind == JOB_MESSAGE) {
         if (recorder->exchange != NULL) {
             history_exchange_receive(recorder->exchange, job->sender, job->data);
@@ -404,4 +418,10 @@ void
 history_recorder_flush(HistoryRecorder *recorder, gpointer request)
 {
     submit(recorder, (Job){ JOB_FLUSH, request, .until_ms = q_clock_mono_ms() + FETCH_WAIT_MS });
+}
+
+void
+history_recorder_erase(HistoryRecorder *recorder, const char *key, uint64_t number)
+{
+    submit(recorder, (Job){ JOB_ERASE, g_strdup(key), .number = number });
 }

@@ -49,3 +49,6 @@ void history_recorder_members_changed(HistoryRecorder *recorder);
 
 /** history_recorder_flush: reports @request as flushed when the file has all that came before */
 void history_recorder_flush(HistoryRecorder *recorder, gpointer request);
+
+/** history_recorder_erase: history_log_erase(), if the version is known. A flush confirms it. */
+void history_recorder_erase(HistoryRecorder *recorder, const char *key, uint64_t number);

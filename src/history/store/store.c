@@ -101,6 +101,7 @@ read_file(HistoryStore *store, bool verifies, GError **error)
     fclose(file);
     store->was_damaged |= store->end != size;
     store->needs_rewrite = store->was_damaged;
+    store->log->must_purge = false; /* only a rewrite stores a new erasure */
     g_hash_table_remove_all(store->log->unsaved);
     return !failed || q_set_error_errno(error, EIO, "cannot read '%s'", store->path);
 }
@@ -281,7 +282,7 @@ rewrite(HistoryStore *store, GError **error)
     }
     store->fd = fd;
     store->end = store->synced_end = end;
-    store->needs_rewrite = false;
+    store->needs_rewrite = store->log->must_purge = false;
     g_hash_table_remove_all(store->log->unsaved);
     return q_sync_path(directory, O_DIRECTORY, error);
 }
@@ -292,7 +293,7 @@ history_store_save(HistoryStore *store, GError **error)
     GHashTableIter iter;
     gpointer each;
 
-    if (store->needs_rewrite) {
+    if (store->needs_rewrite || store->log->must_purge) {
         return rewrite(store, error);
     }
     g_hash_table_iter_init(&iter, store->log->unsaved);

@@ -256,6 +256,8 @@ static const struct {
     { "GET /cluster/revisions", NULL, "for pvecm history" },
     { "GET /cluster/revisions/{revision}", NULL, "for pvecm diff" },
     { "POST /cluster/revisions", NULL, "for pvecm revert" },
+    { "DELETE /cluster/revisions", NULL, "for pvecm erase-history" },
+    { "DELETE /nodes/{node}/revisions", NULL, "its part on one node" },
     { "PUT /cluster/options", "history", "limits of the configuration history" },
     { "GET /cluster/history", NULL, "who changed what" },
     { "GET /nodes/{node}/history", NULL, "its part on one node" },

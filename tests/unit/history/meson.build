@@ -1,4 +1,4 @@
-foreach name : ['log', 'revert']
+foreach name : ['log', 'meaning', 'revert', 'verdicts']
   test('history-' + name, executable('test-history-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: history_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach

@@ -1,4 +1,5 @@
 #include <glib/gstdio.h>
+#include <string.h>
 #include <unistd.h>
 #include "base/random.h"
 #include "history/core/exchange.h"
@@ -180,6 +181,76 @@ test_exchange(void)
     }
 }
 
+static bool
+file_has(const char *path, const char *word)
+{
+    g_autofree char *content = NULL;
+    gsize length = 0;
+
+    g_assert_true(g_file_get_contents(path, &content, &length, NULL));
+    return memmem(content, length, word, strlen(word)) != NULL;
+}
+
+static void
+record_text(HistoryLog *log, uint64_t number, const char *text)
+{
+    g_autoptr(GBytes) content = history_bytes(g_strdup(text));
+
+    history_log_add(log, history_version_new("notes.txt", number, content, (int64_t)number, "a"));
+}
+
+/* The last node is offline from before the password is removed until after it is erased. With
+ * @expires, even the version that bears the mark is gone by then. */
+static void
+test_erasure(gconstpointer expires)
+{
+    g_autofree char *directory = g_dir_make_tmp("history-XXXXXX", NULL);
+    HistoryStore *stores[NODES];
+    char *paths[NODES];
+    Node nodes[NODES] = { 0 };
+    QRandom random;
+
+    q_random_seed(&random, 1);
+    for (uint32_t n = 0; n < NODES; n++) {
+        paths[n] = g_strdup_printf("%s/%u", directory, n);
+        stores[n] = history_store_open(paths[n], true, NULL);
+        history_store_rewind(stores[n], 7, 0);
+        nodes[n].log = history_store_log(stores[n]);
+        nodes[n].exchange = history_exchange_new(nodes[n].log, 7, n + 1, on_send, &nodes[n]);
+        record_text(nodes[n].log, 1, "the password");
+        record(nodes[n].log, "other.cfg", 2, 10, "ada@pve");
+        g_assert_true(history_store_save(stores[n], NULL) && file_has(paths[n], "password"));
+    }
+    record_text(nodes[0].log, 3, "clean");
+    record_text(nodes[1].log, 3, "clean");
+    g_assert_false(history_log_erase(nodes[2].log, "notes.txt", 3));
+    g_assert_true(history_log_erase(nodes[0].log, "notes.txt", 3));
+    if (expires != NULL) {
+        record_text(nodes[0].log, 4, "cleaner");
+        history_expire(nodes[0].log, (HistoryLimits){ 1, 1 << 20 }, 100);
+    }
+    for (int64_t now_ms = 0; step_all(nodes, now_ms, &random, 0); now_ms += 100) {
+        g_assert_cmpint(now_ms, <, 100000);
+    }
+    for (uint32_t n = 0; n < NODES; n++) {
+        g_assert_true(history_store_save(stores[n], NULL));
+        g_assert_false(file_has(paths[n], "password"));
+        g_assert_true(file_has(paths[n], "clean"));
+        g_autoptr(HistoryStore) reopened = history_store_open(paths[n], true, NULL);
+        record_text(history_store_log(reopened), 1, "the password");
+        g_assert_cmpuint(checked_digest(history_store_log(reopened)), ==,
+                         checked_digest(nodes[0].log));
+        g_assert_nonnull(history_log_find(nodes[n].log, "other.cfg", 2));
+    }
+    for (uint32_t n = 0; n < NODES; n++) {
+        history_exchange_free(nodes[n].exchange);
+        history_store_free(stores[n]);
+        g_unlink(paths[n]);
+        g_free(paths[n]);
+    }
+    g_rmdir(directory);
+}
+
 /* A power cut may end the file at any byte. */
 static void
 test_torn_file(void)
@@ -233,6 +304,8 @@ main(int argc, char **argv)
     g_test_add_func("/history/ignored", test_ignored);
     g_test_add_func("/history/expiry", test_expiry);
     g_test_add_func("/history/exchange", test_exchange);
+    g_test_add_data_func("/history/erasure", NULL, test_erasure);
+    g_test_add_data_func("/history/expired-erasure", "", test_erasure);
     g_test_add_func("/history/torn-file", test_torn_file);
     g_test_add_func("/history/newer-file", test_newer_file);
     return g_test_run();

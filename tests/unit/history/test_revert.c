@@ -1,13 +1,11 @@
 #include <string.h>
 #include "base/random.h"
-#include "base/sorted.h"
 #include "history/core/diff.h"
 #include "history/core/secrets.h"
+#include "history/objects.h"
 #include "history/revert.h"
 
 #define VM "nodes/a/qemu-server/100.conf"
-
-enum { OPTIONS = 6, STEPS = 40, SEEDS = 100 };
 
 static void
 record(HistoryLog *log, const char *path, uint64_t number, const char *text, HistorySource source)
@@ -36,119 +34,7 @@ revert(const HistoryLog *log, const char *path, HistoryRequest request)
     return result != NULL ? history_text(result) : g_strdup("absent");
 }
 
-/* ------------------------------------------------------------------ random changes */
-
-/* The model of a file: a value for each option; 0: it is not set. */
-typedef struct {
-    int values[OPTIONS];
-} Model;
-
-typedef struct {
-    const char *path;
-    const char *fixed[OPTIONS], *options[OPTIONS]; /* lines before each option, and its name */
-} Format;
-
-static const Format formats[] = {
-    { VM,
-      { "acpi: 1\n" },
-      { "cores: ", "cpuunits: ", "memory: 10", "name: n", "shares: ", "sockets: " } },
-    { "datacenter.cfg", { "#note\n" }, { "a: ", "b: ", "c: ", "d: ", "e: ", "f: " } },
-    { "storage.cfg",
-      { "dir: x\n", [3] = "\ndir: y\n" },
-      { "\ta x", "\tb x", "\tc x", "\ta y", "\tb y", "\tc y" } },
-    { "user.cfg",
-      { "#note\n" },
-      { "group:a::", "group:b::", "pool:a:", "pool:b:", "role:a:", "role:b:" } },
-    { "firewall/100.fw",
-      { "#a\n", "#b\n", "#c\n", "#d\n", "#e\n", "#f\n" },
-      { "A", "B", "C", "D", "E", "F" } },
-};
-
-static char *
-render(const Format *format, const Model *model)
-{
-    GString *text = g_string_new(NULL);
-
-    for (int i = 0; i < OPTIONS; i++) {
-        g_string_append(text, format->fixed[i] != NULL ? format->fixed[i] : "");
-        if (model->values[i] != 0) {
-            g_string_append_printf(text, "%s%d\n", format->options[i], model->values[i]);
-        }
-    }
-    return g_string_free(text, FALSE);
-}
-
-/* The order of options within a section has no meaning. */
-static char *
-sort_sections(const char *text)
-{
-    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-
-    for (size_t start = 0, end = 0; lines[end] != NULL; end++) {
-        if (lines[end][0] == '\0' || lines[end][0] == '#') {
-            qsort((void *)(lines + start), end - start, sizeof *lines, q_strcmp_ptr);
-            start = end + 1;
-        }
-    }
-    return g_strjoinv("\n", lines);
-}
-
-/* Reverts a random revision before @now, alone or with all later ones, in models[now]. */
-static void
-check_random_revert(const HistoryLog *log, const Format *format, Model *models, int now,
-                    QRandom *random)
-{
-    int revision = (int)q_random_between(random, 2, now - 1);
-    const Model *before = &models[revision - 1], *after = &models[revision];
-    bool and_later = q_random_chance(random, 0.3) && memcmp(before, after, sizeof(Model)) != 0;
-    bool conflicts = false;
-    Model expected = and_later ? *before : models[now];
-
-    for (int i = 0; !and_later && i < OPTIONS; i++) {
-        if (before->values[i] != after->values[i]) {
-            conflicts |=
-                expected.values[i] != after->values[i] && expected.values[i] != before->values[i];
-            expected.values[i] = before->values[i];
-        }
-    }
-    g_autofree char *result =
-        revert(log, format->path, (HistoryRequest){ NULL, revision, and_later });
-    g_assert_cmpint(result == NULL, ==, conflicts);
-    if (result != NULL) {
-        g_autofree char *text = render(format, &expected);
-        g_autofree char *got = sort_sections(result), *wanted = sort_sections(text);
-
-        g_assert_cmpstr(got, ==, wanted);
-        models[now] = expected;
-    }
-}
-
-static void
-test_random_changes(void)
-{
-    for (uint64_t seed = 0; seed < SEEDS; seed++) {
-        const Format *format = &formats[seed % G_N_ELEMENTS(formats)];
-        g_autoptr(HistoryLog) log = history_log_new();
-        Model models[STEPS] = { 0 };
-        QRandom random;
-
-        g_test_message("seed %u", (unsigned)seed);
-        q_random_seed(&random, seed);
-        for (int now = 1; now < STEPS; now++) {
-            models[now] = models[now - 1];
-            if (now > 2 && q_random_chance(&random, 0.5)) {
-                check_random_revert(log, format, models, now, &random);
-            } else {
-                int value = (int)q_random_below(&random, 4);
-
-                models[now].values[q_random_below(&random, OPTIONS)] = value;
-            }
-            g_autofree char *text = render(format, &models[now]);
-            record(log, format->path, now, text,
-                   q_random_chance(&random, 0.5) ? HISTORY_BY_HAND : HISTORY_BY_COMMAND);
-        }
-    }
-}
+/* ------------------------------------------------------------------ diffs */
 
 static void
 test_random_diffs(void)
@@ -228,6 +114,153 @@ test_cases(void)
     }
 }
 
+#define FW "firewall/cluster.fw"
+#define ADA "user:ada@pve:1:0::::::\n"
+#define BOB "user:bob@pve:1:0::::::\n"
+#define TOKEN "token:ada@pve!ci:0:1::\n"
+
+static void
+test_objects(void)
+{
+    /* Before the change, after it, now, and the result; or "!" and the object that is refused. */
+    /* clang-format off */
+    static const char *const cases[][5] = {
+        { FW, "[IPSET ok]\n10.0.0.1\n", "[IPSET ok]\n10.0.0.1\n\n[IPSET ban]\n", "[IPSET ok]\n10.0.0.1\n\n[IPSET ban]\n10.6.6.6\n",
+          "!entry '10.6.6.6' without IP set 'ban'" },
+        { FW, "[IPSET ok]\n\n[IPSET ban]\n10.6.6.6\n", "[IPSET ok]\n\n[IPSET ban]\n", "[IPSET ok]\n", "!entry '10.6.6.6' without IP set 'ban'" },
+        { FW, "[RULES]\n", "[RULES]\n\n[group open]\n", "[RULES]\n\n[group open]\nIN ACCEPT\n", "!rule 'IN ACCEPT' without security group 'open'" },
+        { FW, "[IPSET aa]\n10.0.0.1\n", "[IPSET bb]\n10.0.0.1\n", "[IPSET bb]\n10.0.0.1\n10.0.0.2\n", "!entry '10.0.0.2' without IP set 'bb'" },
+        { FW, "", "[RULES]\nIN DROP\n", "[RULES]\nIN REJECT\nIN DROP\n", "[RULES]\nIN REJECT\n" },
+        { FW, "[RULES]\nIN DROP\n", "", "[IPSET aa]\n", "[RULES]\nIN DROP\n\n[IPSET aa]\n" },
+        { FW, "[RULES]\nIN DROP\n", "[RULES]\n", "[RULES]\nIN ACCEPT\n", "!rule 'IN DROP' of [RULES]" },
+        { FW, "[RULES]\n", "[RULES]\nIN ACCEPT\n", "[RULES]\nIN ACCEPT -p tcp\n", "!rule 'IN ACCEPT' of [RULES]" },
+        { FW, "[RULES]\nIN DROP\nIN ACCEPT\n", "[RULES]\nIN ACCEPT\nIN DROP\n", "[RULES]\nIN DROP\n", "!rule 'IN ACCEPT' of [RULES]" },
+        { FW, "[RULES]\nOUT DROP\nIN DROP\n", "[RULES]\nIN DROP\nOUT DROP\nIN DROP\n", "[RULES]\nIN DROP\nOUT DROP\n", "!rule 'IN DROP' of [RULES]" },
+        { FW, "[RULES]\n", "[RULES]\n\n[IPSET aa]\n", "[RULES]\n\n[IPSET aa]\n# note\n", "[RULES]\n\n# note\n" },
+        { FW, "[RULES]\n", "[RULES]\n[IPSET\n", "[RULES]\n[IPSET\nIN ACCEPT\n", "!an unknown line without an invalid section" },
+        { FW, "[RULES]\n", "", "IN ACCEPT\n", "![RULES]" },
+        { "storage.cfg", "dir: a\n\tpath /a\n", "dir: a\n\tpath /b\n", "# mine\nDIR: a\n\tPath: /b\n\tshared 1 # yes\n\t???\n",
+          "# mine\nDIR: a\n\tpath /a\n\tshared 1 # yes\n\t???\n" },
+        { "storage.cfg", "dir: a\n\tshared 1\n", "dir: a\n", "nfs: a\n", "!section 'a'" },
+        { "jobs.cfg", "vzdump: a\n\tvmid 100,101\n", "vzdump: a\n\tvmid 100\n", "vzdump: a\n\tvmid 100,102\n", "vzdump: a\n\tvmid 100,102,101\n" },
+        { "jobs.cfg", "vzdump: a\n\tvmid 100\n", "vzdump: a\n\tvmid 100,101\n", "vzdump: a\n\tvmid 101\n", "!option 'vmid' of section 'a'" },
+        { "notifications.cfg", "matcher: m\n\ttarget a\n\ttarget b\n", "matcher: m\n\ttarget b\n", "matcher: m\n\ttarget b\n\ttarget c\n",
+          "matcher: m\n\ttarget a\n\ttarget b\n\ttarget c\n" },
+        { "user.cfg", "", ADA, ADA TOKEN, "!token 'ada@pve!ci' without user 'ada@pve'" },
+        { "user.cfg", "", "pool:a::::\n", "pool:a::::\npool:a/b::::\n", "!pool 'a/b' without pool 'a'" },
+        { "user.cfg", "pool:a::100::\n", "pool:a::::\n", "pool:a::::\npool:b::100::\n", "!VM '100'" },
+        { "user.cfg", "group:g:::\n", ADA "group:g:ada@pve::\n", ADA BOB "group:g:ada@pve,bob@pve::\n", BOB "group:g:bob@pve::\n" },
+        { "user.cfg", "", "user:root@pam:1:0::::::\n" ADA, "user:root@pam:1:0:::r@x:::\n" ADA, "user:root@pam:1:0:::r@x:::\n" },
+        { "ha/fence.cfg", "", "device a x\n", "device a x\nconnect a node=n\n", "!the connection of 'n' to 'a' without device 'a'" },
+        { "datacenter.cfg", "#one\n", "#two\n", "#three\n", "!a comment" },
+        { "ceph.conf", "[a]\n", "[a]\n[b]\n", "[a]\n[b]\nx = 1\n", "!option 'x' without section 'b'" },
+        { "qemu-server/100.conf", "cores: 1\n", "cores: 1\n\n[a]\nsnaptime: 1\n", "cores: 1\nparent: a\n\n[a]\nsnaptime: 1\n",
+          "!option 'parent' without section [a]" },
+        { "qemu-server/100.conf", "cores: 1\n", "cores: 1\n\n[PENDING]\ncores: 2\n", "cores: 1\n\n[PENDING]\ncores: 2\nsockets: 2\n",
+          "cores: 1\n\n[PENDING]\nsockets: 2\n" },
+        { "qemu-server/100.conf", "cores: 1\n", "cores: 2\n", "cores: 2\n\n#[a]\ncores: 2\nsnaptime: 1\n", "cores: 1\n\n#[a]\ncores: 2\nsnaptime: 1\n" },
+        { "notes.txt", "a\nb\nc\n", "x\nb\nc\n", "x\nb\ny\n", "a\nb\ny\n" },
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_auto(HistoryRefusal) refusal = { 0 };
+        g_autofree char *result =
+            history_objects_undo(cases[i][0], cases[i][1], cases[i][2], cases[i][3], &refusal);
+
+        g_test_message("case %zu", i);
+        if (result == NULL) {
+            result = g_strconcat("!", refusal.object, refusal.parent != NULL ? " without " : NULL,
+                                 refusal.parent, NULL);
+        }
+        g_assert_cmpstr(result, ==, cases[i][4]);
+    }
+}
+
+/* @author: 'h' by hand, 'c' a command, 'r' a revert, '?' unknown */
+static void
+record_by(HistoryLog *log, const char *path, uint64_t number, const char *text, char author)
+{
+    g_autofree char *key = history_key(path);
+
+    record(log, path, number, text,
+           author == 'h'   ? HISTORY_BY_HAND
+           : author == '?' ? HISTORY_SEEN
+                           : HISTORY_BY_COMMAND);
+    if (author == 'r') {
+        HistoryVersion *version = history_log_find(log, key, number);
+
+        g_free(version->command);
+        version->command = g_strdup("pvecm revert");
+    }
+}
+
+static void
+test_secrets(void)
+{
+    /* Each text after the first has a letter in `authors`. The first change is reverted, and with
+     * "+" the later ones too. */
+    /* clang-format off */
+    static const struct {
+        const char *path, *authors, *texts[4], *expected;
+    } cases[] = {
+        { "user.cfg", "h", { ADA TOKEN, ADA }, ADA TOKEN },
+        { "user.cfg", "r", { ADA TOKEN, NULL }, ADA TOKEN },
+        { "user.cfg", "hc", { ADA TOKEN, NULL, BOB }, ADA TOKEN BOB },
+        { "user.cfg", "hrc", { ADA TOKEN, ADA, ADA TOKEN, ADA }, "user:ada@pve:1:0::::::\nuser:root@pam:1:0::::::\n\n\n\n\n" },
+        { "ha/fence.cfg", "h", { "device a x password=p\n", "#\n" }, "device a x password=p\n" },
+        { "ha/fence.cfg", "ch+", { "device a x password=old\n", "device a x password=new\n", "device a x password=ne\n" },
+          "device a x password=new\n" },
+        { "ha/fence.cfg", "cc", { "device a x password='a b' ip=1\n", "device a x 'password=a b' ip=2\n", "device a x 'password=a b' ip=2 y=1\n" },
+          "device a x 'password=a b' ip=1 y=1\n" },
+        { "priv/token.cfg", "h", { "a 1\nb 2\n", "b 2\n" }, "a 1\nb 2\n" },
+        { "priv/token.cfg", "?", { "a 1\nb 2\n", "b 2\n" }, "b 2\n" },
+        { "priv/token.cfg", "hc", { "a 1\nb 2\n", "b 2\n", "c 3\n" }, "a 1\nc 3\n" },
+        { "priv/shadow.cfg", "hc", { "a:1:\nb:2:\n", NULL, "a:3:\n" }, "a:3:\nb:2:\n" },
+        { "priv/shadow.cfg", "rc+", { "a:1:\nb:2:\n", "b:2:\n", "" }, "a:1:\n" },
+        { "priv/tfa.cfg", "rc", { "{\"users\":{\"a\":{}}}", "{\"users\":{}}", "{\"users\":{\"b\":{}}}" }, "{\"users\":{\"a\":{},\"b\":{}}}" },
+        { "priv/tfa.cfg", "h", { "{\"users\":{\"a\":{}}}", "{\"users\"" }, "{\"users\":{\"a\":{}}}" },
+        { "priv/notifications.cfg", "hc", { "gotify: a\n\ttoken 1\n", "", "gotify: b\n\ttoken 2\n" },
+          "gotify: a\n\ttoken 1\n\ngotify: b\n\ttoken 2\n\n" },
+        { "priv/storage/nas.pw", "h", { "old", "slip" }, "old" },
+        { "priv/storage/nas.pw", "r", { "old", NULL }, "old" },
+        { "priv/storage/nas.pw", "hc", { "old", "slip", "new" }, "new" },
+        { "priv/storage/nas.pw", "cr+", { "old", "other", NULL }, "absent" },
+        { VM, "h", { "cipassword: old\ncores: 1\n", "cores: 1\n" }, "cipassword: old\ncores: 1\n" },
+        { VM, "r", { "cipassword: old\ncores: 1\n", "cores: 1\n" }, "cipassword: old\ncores: 1\n" },
+        { VM, "c", { "cipassword: old\ncores: 1\n", "cores: 1\n" }, "cores: 1\n" },
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(HistoryLog) log = history_log_new();
+        const char *authors = cases[i].authors;
+
+        g_test_message("case %zu", i);
+        record_by(log, cases[i].path, 1, cases[i].texts[0], 'c');
+        for (size_t k = 0; k < strcspn(authors, "+"); k++) {
+            record_by(log, cases[i].path, k + 2, cases[i].texts[k + 1], authors[k]);
+        }
+        g_autofree char *result =
+            revert(log, cases[i].path, (HistoryRequest){ NULL, 2, strchr(authors, '+') != NULL });
+        g_assert_cmpstr(result, ==, cases[i].expected);
+    }
+}
+
+/* Deleting a user also revokes the secrets that an editor had removed before. */
+static void
+test_deleted_user(void)
+{
+    g_autoptr(HistoryLog) log = history_log_new();
+
+    record_by(log, "user.cfg", 1, ADA BOB, 'c');
+    record_by(log, "priv/shadow.cfg", 1, "ada:1:\nbob:2:\n", 'c');
+    record_by(log, "priv/shadow.cfg", 2, "", 'h');
+    record_by(log, "user.cfg", 3, BOB, 'c');
+    g_autofree char *result = revert(log, "priv/shadow.cfg", (HistoryRequest){ .revision = 2 });
+    g_assert_cmpstr(result, ==, "bob:2:\n");
+}
+
 /* Generated keys give way to the originals only if ordinary files were deleted with them. */
 static void
 test_generated_keys(void)
@@ -298,6 +331,8 @@ main(int argc, char **argv)
     g_test_add_func("/revert/secrets-are-masked", test_secrets_are_masked);
     g_test_add_func("/revert/generated-keys", test_generated_keys);
     g_test_add_func("/revert/random-diffs", test_random_diffs);
-    g_test_add_func("/revert/random-changes", test_random_changes);
+    g_test_add_func("/revert/objects", test_objects);
+    g_test_add_func("/revert/secrets", test_secrets);
+    g_test_add_func("/revert/deleted-user", test_deleted_user);
     return g_test_run();
 }
