@@ -156,15 +156,44 @@ warn_of_users(Revert *revert)
                        "returns, but without second factors if a command had deleted it");
 }
 
-/* Any change through the API makes the VM's node hot-plug what is pending and renew the cloud-init
- * image. This one changes nothing else, because `lock` is never pending. */
+/* The API hot-plugs only what a request names, so this one repeats the changes that the revert has
+ * made pending. `lock` is never pending: it keeps the request from being empty. */
+static JsonObject *
+hotplug_request(const HistoryWrite *write, const char *text, const GuestConfig *config)
+{
+    g_autofree char *old = history_text(write->current), *digest = guest_config_digest(text);
+    g_autoptr(GuestConfig) before = guest_config_parse(old);
+    g_autoptr(GPtrArray) keys = guest_section_keys(guest_config_pending(config));
+    g_autoptr(GPtrArray) deletions = q_sorted_keys(guest_deletions(config));
+    g_autoptr(GString) deleted = g_string_new(NULL);
+    JsonObject *request = q_json_with_string("revert", "lock");
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i], *value = guest_get(guest_config_pending(config), key);
+
+        if (g_strcmp0(value, guest_get(guest_config_pending(before), key)) != 0
+            && !q_is_word_of("cipassword sshkeys", key)) {
+            json_object_set_string_member(request, key, value);
+        }
+    }
+    for (guint i = 0; i < deletions->len; i++) {
+        if (!g_hash_table_contains(guest_deletions(before), deletions->pdata[i])) {
+            g_string_append_printf(deleted, ",%s", (char *)deletions->pdata[i]);
+        }
+    }
+    q_json_set_optional(request, "delete", deleted->len > 0 ? deleted->str + 1 : NULL);
+    json_object_set_string_member(request, "digest", digest);
+    return request;
+}
+
+/* The request also makes the VM's node renew the cloud-init image. */
 static void
 apply_to_running_vm(Revert *revert, const HistoryWrite *write, const CfsRun *run)
 {
     g_autofree char *text = history_text(write->result);
     g_autoptr(GuestConfig) config = guest_config_parse(text);
     g_autofree char *path = g_strdup_printf("/nodes/%s/qemu/%u/config", run->node, run->vmid);
-    g_autoptr(JsonObject) parameters = q_json_with_string("revert", "lock");
+    g_autoptr(JsonObject) parameters = hotplug_request(write, text, config);
     g_autoptr(GError) error = NULL;
 
     if (strstr(text, "\n[PENDING]") == NULL && !guest_cloudinit_is_due(config)) {
