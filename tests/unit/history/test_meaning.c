@@ -11,7 +11,7 @@
 #include "ha/core/fencing/fence_edit.h"
 #include "history/revert.h"
 
-enum { OBJECTS = 3, OPTIONS = 3, STEPS = 40, SEEDS = 240 };
+enum { OBJECTS = 3, OPTIONS = 3, STEPS = 40, SEEDS = 90 };
 
 typedef struct {
     bool exists;

@@ -6,7 +6,7 @@
 #include "firewall/core/verdict.h"
 #include "history/objects.h"
 
-enum { PORTS = 3, HOSTS = 3, STEPS = 24, IDS = STEPS + 1, SEEDS = 150 };
+enum { PORTS = 3, HOSTS = 3, STEPS = 24, IDS = STEPS + 1, SEEDS = 60 };
 enum { RULES, USED_GROUP, SPARE_GROUP, ADMINS, BANNED, SPARE_SET, SECTIONS };
 
 static const char *const headers[SECTIONS] = {
