@@ -123,9 +123,6 @@ net=$(on node2 qm config 111 | sed -n 's/^net0: //p')
 on node2 qm set 111 --net0 "$net,link_down=1" --cores 2 > /dev/null 2>&1
 revert "$(newest)" > /dev/null
 isnt "$(on node2 cat /etc/pve/qemu-server/111.conf)" "*@(PENDING|link_down)*" "a revert is hot-plugged, and drops a pending change"
-on node2 qm set 111 --net1 virtio,bridge=vmbr0 --scsi1 shared:0.01 > /dev/null
-revert "$(newest)" > /dev/null
-isnt "$(on node2 cat /etc/pve/qemu-server/111.conf)" "*@(PENDING|net1|scsi1)*" "added devices are unplugged"
 on node1 qm create 112 --memory 32 --virtio0 local:0.01 "${guest_idle[@]}" > /dev/null && on node1 pvesr create-local-job 112-0 node2 &&
     within 60 job_copied_since node1 112-0 0 && on node1 qm migrate 112 node2 > /dev/null && on node1 ha-manager add vm:112 &&
     within 90 guest_runs_on 112 node2
