@@ -1,5 +1,6 @@
 /* The steps of a revert: plan, check, commit, and what the API does after such changes. */
 #include "api/revisions/revisions_priv.h"
+#include <inttypes.h>
 #include <string.h>
 #include "api/access/access_priv.h"
 #include "api/firewall/firewall_priv.h"
@@ -23,6 +24,41 @@ revert_text_after(const Revert *revert, const char *path)
 
     return write != NULL ? history_text(write->result)
                          : cfs_read(revert->cfs, path, NULL, NULL, NULL);
+}
+
+/* A part of a change must not be undone unasked, such as the removal of a storage without that of
+ * the permissions which hid it. Secrets follow their objects. */
+static bool
+check_whole_change(const Revert *revert, const Selection *selection, GError **error)
+{
+    const RevisionArgs *args = revert->args;
+    g_autoptr(GPtrArray) keys = q_sorted_keys(selection->log->files);
+    g_autoptr(GHashTable) revisions = g_hash_table_new(g_int64_hash, g_int64_equal);
+
+    if (api_is_root(revert->call) || args->path != NULL || args->vmid != 0) {
+        return true;
+    }
+    for (guint i = 0; i < selection->changes->len; i++) {
+        g_hash_table_add(revisions,
+                         &g_array_index(selection->changes, HistoryChange, i).after->revision);
+    }
+    for (guint i = 0; i < keys->len; i++) {
+        g_autoptr(GArray) changes = history_log_changes(selection->log, keys->pdata[i]);
+
+        for (guint k = 0; k < changes->len; k++) {
+            const HistoryVersion *version = g_array_index(changes, HistoryChange, k).after;
+
+            if (g_hash_table_contains(revisions, &version->revision)
+                && history_kind(version->key) < HISTORY_MEMBERSHIP
+                && !revisions_may_read(revert->call, version->key)) {
+                return q_set_error(error, Q_ERROR_DENIED,
+                                   "revision %" PRIu64 " has also changed files that you may not "
+                                   "read; ask root@pam, or name the path to revert",
+                                   version->revision);
+            }
+        }
+    }
+    return true;
 }
 
 static bool
@@ -59,6 +95,10 @@ make_plan(Revert *revert, const Selection *selection, GError **error)
         if (!revisions_check_write(revert->call, revert->plan->writes->pdata[i], error)) {
             return false;
         }
+    }
+    if (!revert_check_lasting(revert, selection, error)
+        || !revert_add_secrets(revert, selection, error)) {
+        return false;
     }
     revert_add_companions(revert, selection);
     return true;
@@ -110,20 +150,50 @@ warn_of_users(Revert *revert)
     g_autofree char *old = history_text(write->current), *new = history_text(write->result);
     g_autoptr(UserCfg) before = user_cfg_parse(old), after = user_cfg_parse(new);
     warn_of_difference(revert, before, after,
-                       "is removed; no revert brings back its password, tokens and second factors");
+                       "is removed with its password, tokens and second factors; undoing this "
+                       "revert brings them back");
     warn_of_difference(revert, after, before,
                        "returns, but without second factors if a command had deleted it");
 }
 
-/* Any change through the API makes the VM's node hot-plug what is pending and renew the cloud-init
- * image. This one changes nothing else, because `lock` is never pending. */
+/* The API hot-plugs only what a request names, so this one repeats the changes that the revert has
+ * made pending. `lock` is never pending: it keeps the request from being empty. */
+static JsonObject *
+hotplug_request(const HistoryWrite *write, const char *text, const GuestConfig *config)
+{
+    g_autofree char *old = history_text(write->current), *digest = guest_config_digest(text);
+    g_autoptr(GuestConfig) before = guest_config_parse(old);
+    g_autoptr(GPtrArray) keys = guest_section_keys(guest_config_pending(config));
+    g_autoptr(GPtrArray) deletions = q_sorted_keys(guest_deletions(config));
+    g_autoptr(GString) deleted = g_string_new(NULL);
+    JsonObject *request = q_json_with_string("revert", "lock");
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i], *value = guest_get(guest_config_pending(config), key);
+
+        if (g_strcmp0(value, guest_get(guest_config_pending(before), key)) != 0
+            && !q_is_word_of("cipassword sshkeys", key)) {
+            json_object_set_string_member(request, key, value);
+        }
+    }
+    for (guint i = 0; i < deletions->len; i++) {
+        if (!g_hash_table_contains(guest_deletions(before), deletions->pdata[i])) {
+            g_string_append_printf(deleted, ",%s", (char *)deletions->pdata[i]);
+        }
+    }
+    q_json_set_optional(request, "delete", deleted->len > 0 ? deleted->str + 1 : NULL);
+    json_object_set_string_member(request, "digest", digest);
+    return request;
+}
+
+/* The request also makes the VM's node renew the cloud-init image. */
 static void
 apply_to_running_vm(Revert *revert, const HistoryWrite *write, const CfsRun *run)
 {
     g_autofree char *text = history_text(write->result);
     g_autoptr(GuestConfig) config = guest_config_parse(text);
     g_autofree char *path = g_strdup_printf("/nodes/%s/qemu/%u/config", run->node, run->vmid);
-    g_autoptr(JsonObject) parameters = q_json_with_string("revert", "lock");
+    g_autoptr(JsonObject) parameters = hotplug_request(write, text, config);
     g_autoptr(GError) error = NULL;
 
     if (strstr(text, "\n[PENDING]") == NULL && !guest_cloudinit_is_due(config)) {
@@ -215,6 +285,7 @@ revert_run(ApiCall *call, const void *data, GError **error)
     if (!make_plan(&revert, selection, error)
         || (plan->writes->len > 0
             && !(revert_check_vms(&revert, error) && revert_check_files(&revert, error)
+                 && check_whole_change(&revert, selection, error)
                  && revert_commit(&revert, error)))) {
         return NULL;
     }
