@@ -36,6 +36,7 @@ struct ReadAhead {
 
 /* ------------------------------------------------------------------ QEMU's sockets */
 
+/* The socket of a confined QEMU was bound with a suffix, and renamed. */
 static bool
 is_our_connection(int fd, const char *server)
 {
@@ -44,7 +45,7 @@ is_our_connection(int fd, const char *server)
     socklen_t address_size = sizeof address - 1, peer_size = sizeof peer;
 
     return getsockname(fd, (struct sockaddr *)&address, &address_size) == 0
-           && address.sun_family == AF_UNIX && strcmp(address.sun_path, server) == 0
+           && address.sun_family == AF_UNIX && g_str_has_prefix(address.sun_path, server)
            && getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_size) == 0
            && peer.pid == getpid();
 }

@@ -5,6 +5,7 @@
 #include "api/sdn/methods.h"
 #include "base/round_trip.h"
 #include "cfs/client/datacenter.h"
+#include "guest/core/confine_rule.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/mapping.h"
 #include "guest/core/drive.h"
@@ -52,6 +53,7 @@ describe(size_t n, ApiParam *param)
         .words = key->words,
         .properties = key->properties,
         .secret = strcmp(key->name, "cipassword") == 0,
+        .since = strcmp(key->name, "confine") == 0 ? 5 : 0,
     };
     if (key->pattern != NULL && guest_key_unset_by_empty(key)) {
         g_autofree char *or_empty = g_strdup_printf("(%s)?", key->pattern);
@@ -608,6 +610,9 @@ qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *name,
     if (key == NULL || key->privilege == NULL || qemu_uses_host_device(name, value)
         || qemu_uses_host_device(name, present)) {
         return q_set_error(error, Q_ERROR_DENIED, "only root can set '%s' config", name);
+    }
+    if (strcmp(name, "confine") == 0 && guest_confine_may_weaken(present, value)) {
+        return q_set_error(error, Q_ERROR_DENIED, "only root can reduce the confinement of a VM");
     }
     /* Who deletes a disk acts on its volume; who deletes `cicustom` does nothing to the snippets.
      */

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "api/qemu/qemu_priv.h"
 #include "cfs/client/queries.h"
+#include "guest/power/confine.h"
 #include "ops/stream_network.h"
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
@@ -25,6 +26,7 @@ typedef struct {
     bool postcopy;
     bool insecure;
     int64_t channels;
+    bool psk;
     char *generation;
     char *migration_network;
     char *volumes;
@@ -101,6 +103,19 @@ add_cpu_offer(JsonObject *answer, const IncomingArgs *args)
     }
 }
 
+/* A confined QEMU must not get the node's TLS key, so the source then asks for `psk`. */
+static void
+add_confinement(JsonObject *answer, CfsClient *cfs, const IncomingArgs *args)
+{
+    g_autoptr(GuestFile) file =
+        args->source != NULL ? guest_file_read(cfs, args->source, args->vmid, NULL) : NULL;
+
+    if (file != NULL && cluster_version_at_least(cfs, 5)) {
+        json_object_set_boolean_member(
+            answer, "confines", guest_will_be_confined(cfs, guest_config_main(file->config)));
+    }
+}
+
 static JsonNode *
 state_run(ApiCall *call, const void *data, GError **error)
 {
@@ -123,6 +138,7 @@ state_run(ApiCall *call, const void *data, GError **error)
         json_object_set_array_member(answer, "reasons", reasons_json(cfs, args));
         add_cpu_offer(answer, args);
         json_object_set_int_member(answer, "channels", channels_of_this_node());
+        add_confinement(answer, cfs, args);
     }
     if (task != NULL) {
         json_object_set_object_member(answer, "task", task);
@@ -167,6 +183,8 @@ static const ApiParam incoming_params[] = {
               .doc = "Number of parallel connections (multifd); 0: a single stream."),
     API_PARAM(IncomingArgs, insecure, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "The single stream has no TLS."),
+    API_PARAM(IncomingArgs, psk, API_BOOLEAN, .optional = true, .def = "0", .since = 5,
+              .doc = "The TLS of the single stream uses a key for this migration alone."),
     API_PARAM(IncomingArgs, volumes, API_STRING, .optional = true, .max_length = 65536,
               .doc = "Volume names on this node: OLD=NEW OLD=NEW."),
     { 0 },
@@ -250,6 +268,7 @@ incoming_run(ApiCall *call, const void *data, GError **error)
         .postcopy = args->postcopy,
         .channels = (int)args->channels,
         .insecure = args->insecure,
+        .psk = args->psk,
         .volumes = args->volumes,
         .ask_source = ask_source,
         .data = &asker,

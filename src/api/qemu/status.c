@@ -3,6 +3,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "api/qemu/qemu_priv.h"
+#include "guest/confine/confinement.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
 #include "guest/operation/operation.h"
@@ -106,6 +107,16 @@ add_pressure(JsonObject *object, uint32_t vmid, bool running)
 }
 
 static void
+add_confinement(JsonObject *object, uint32_t vmid)
+{
+    g_autofree char *reason = NULL;
+    ConfinementLevel level = confinement_status(vmid, &reason);
+
+    json_object_set_string_member(object, "confinement", confinement_level_name(level));
+    q_json_set_optional(object, "confinement-reason", reason);
+}
+
+static void
 add_process(JsonObject *object, uint32_t vmid, pid_t pid, int64_t memory)
 {
     int64_t resident = process_counter(pid, "status", "VmRSS") * 1024;
@@ -116,6 +127,7 @@ add_process(JsonObject *object, uint32_t vmid, pid_t pid, int64_t memory)
     json_object_set_int_member(object, "diskread", process_counter(pid, "io", "read_bytes"));
     json_object_set_int_member(object, "diskwrite", process_counter(pid, "io", "write_bytes"));
     add_traffic(object, vmid);
+    add_confinement(object, vmid);
 }
 
 /* Only a guest with a lower bound takes part in automatic ballooning. */
@@ -261,6 +273,8 @@ static const ApiParam list_params[] = {
     { "uptime", API_INTEGER, .optional = true, .renderer = "duration", .doc = "Uptime in seconds." }, \
     { "qmpstatus", API_STRING, .optional = true, .doc = "Run state according to QEMU." }, \
     { "suspension", API_STRING, .optional = true, .doc = "With qmpstatus ha-suspended: since when, and what happens next." }, \
+    { "confinement", API_STRING, .optional = true, .doc = "Of a running VM: full, partial or none." }, \
+    { "confinement-reason", API_STRING, .optional = true, .doc = "Why the confinement is not full." }, \
     { "serial", API_BOOLEAN, .optional = true, .doc = "Has a serial port." }, \
     { "template", API_BOOLEAN, .optional = true, .doc = "Is a template." }, \
     { "tags", API_STRING, .optional = true, .doc = "Tags." }, \

@@ -135,6 +135,7 @@ guest_snapshot_restore(GuestConfig *config, const char *name, const char *genera
     g_autoptr(GPtrArray) volumes = guest_section_volumes(main, change->vmid);
     g_autoptr(GPtrArray) keys = guest_section_keys(main);
     bool protected = guest_get_bool(main, "protection", false);
+    g_autofree char *confine = g_strdup(guest_get(main, "confine"));
 
     for (guint i = 0; i < keys->len; i++) {
         if (!stays_out(keys->pdata[i])) {
@@ -145,6 +146,7 @@ guest_snapshot_restore(GuestConfig *config, const char *name, const char *genera
     if (protected) {
         guest_set(main, "protection", "1");
     }
+    guest_set(main, "confine", confine); /* a rollback needs fewer rights than this option */
     guest_set(main, "snaptime", NULL);
     guest_set(main, "parent", name);
     const char *present = guest_get(main, "vmgenid");

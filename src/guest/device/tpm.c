@@ -3,7 +3,10 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <unistd.h>
+#include "guest/confine/confinement.h"
+#include "guest/confine/passing.h"
 #include "guest/core/block_address.h"
 #include "guest/core/volumes.h"
 #include "guest/qemu/launch.h"
@@ -41,11 +44,12 @@ run_tool(const char *const *argv, GError **error)
 }
 
 static bool
-run_daemon(uint32_t vmid, const char *const *argv, GError **error)
+run_daemon(uint32_t vmid, const char *const *argv, Restriction *restriction, GError **error)
 {
     g_autofree char *log_path = qmp_socket_path(vmid, "tpm.log");
 
-    return guest_launch_daemon(argv, log_path, TOOL_MS, error) || q_prefix_error(error, "TPM: ");
+    return guest_launch_daemon(argv, restriction, log_path, TOOL_MS, error)
+           || q_prefix_error(error, "TPM: ");
 }
 
 /* Without locks, like the file that swtpm opens itself: clones and replication read the volume. */
@@ -90,7 +94,7 @@ grow(Qmp *qmp, GError **error)
 /* swtpm truncates a file to the bytes that it needs, and fails if QEMU rounds that down. If the
  * file cannot be truncated, it uses it as it is. A volume that was such a file once is grown. */
 static bool
-add_export(Qmp *qmp, const char *path, GError **error)
+add_export(Qmp *qmp, const char *path, bool for_other_user, GError **error)
 {
     if (!add_fixed_node(qmp, NULL) && !(grow(qmp, error) && add_fixed_node(qmp, error))) {
         return false;
@@ -100,7 +104,7 @@ add_export(Qmp *qmp, const char *path, GError **error)
     json_object_set_string_member(export, "id", "state");
     json_object_set_string_member(export, "node-name", TOP_NODE);
     json_object_set_string_member(export, "mountpoint", path);
-    json_object_set_string_member(export, "allow-other", "off");
+    json_object_set_string_member(export, "allow-other", for_other_user ? "on" : "off");
     json_object_set_boolean_member(export, "writable", TRUE);
     return qmp_do(qmp, "block-export-add", export, QMP_COMMAND_MS, error);
 }
@@ -119,11 +123,11 @@ export_state(uint32_t vmid, const GuestCommand *command, GError **error)
     };
 
     if (blockdev == NULL || !q_file_write_atomic(path, "", 0, 0600, error)
-        || !run_daemon(vmid, argv, error)) {
+        || !run_daemon(vmid, argv, NULL, error)) {
         return NULL;
     }
     g_autoptr(Qmp) qmp = guest_tpm_connect(vmid, error);
-    if (qmp == NULL || !add_export(qmp, path, error)) {
+    if (qmp == NULL || !add_export(qmp, path, confinement_is_active(vmid), error)) {
         q_prefix_error(error, "TPM: ");
         return NULL;
     }
@@ -171,17 +175,78 @@ initialize_export(const char *path, const char *version, GError **error)
     return done;
 }
 
+/* swtpm opens its state by name. So it gets the export, whose owner is not that of the volume.
+ * Returns: (transfer full): the value of --ctrl */
+static char *
+restrict_swtpm(uint32_t vmid, Restriction *restriction, const char *state, const char *socket,
+               GError **error)
+{
+    g_autofree char *pid_path = g_strconcat(socket, ".pid", NULL);
+    uid_t id = CONFINEMENT_TPM_IDS + vmid;
+    int fd = passing_bind(socket, error);
+
+    if (fd < 0) {
+        return NULL;
+    }
+    if (listen(restriction_pass(restriction, fd), 1) != 0 || chown(state, id, id) != 0) {
+        q_set_error_errno(error, errno, "TPM: cannot give swtpm its socket and state");
+        return NULL;
+    }
+    restriction_allow(restriction, state, RESTRICTION_WRITE);
+    return restriction_create_file(restriction, pid_path, error)
+               ? g_strdup_printf("type=unixio,fd=%d", fd)
+               : NULL;
+}
+
+static bool
+run_swtpm(uint32_t vmid, const char *state, const char *version, bool confined, GError **error)
+{
+    g_autofree char *backend = g_strdup_printf("backend-uri=file://%s,mode=0600", state);
+    g_autofree char *socket = qmp_socket_path(vmid, "swtpm");
+    g_autofree char *pid = g_strdup_printf("file=%s.pid", socket);
+    g_autoptr(Restriction) restriction =
+        confined ? restriction_new(CONFINEMENT_TPM_IDS + vmid) : NULL;
+
+    unlink(socket);
+    g_autofree char *control = confined ? restrict_swtpm(vmid, restriction, state, socket, error)
+                                        : g_strdup_printf("type=unixio,path=%s,mode=0600", socket);
+    const char *const run[] = { "swtpm", "socket", "--tpmstate",  backend,    "--ctrl", control,
+                                "--pid", pid,      "--terminate", "--daemon", version,  NULL };
+    return control != NULL && run_daemon(vmid, run, restriction, error);
+}
+
+/* A raw file or device is exported only for a confined swtpm, and is used directly if that fails.
+ * Returns: (transfer full): the path for swtpm */
+static char *
+open_state(uint32_t vmid, const GuestCommand *command, GError **error)
+{
+    bool is_plain = command->tpm_state[0] == '/' && strcmp(command->tpm_format, "raw") == 0;
+    g_autofree char *mount_point = qmp_socket_path(vmid, "tpmstate");
+    g_autoptr(GError) cause = NULL;
+
+    if (is_plain && !confinement_is_active(vmid)) {
+        return g_strdup(command->tpm_state);
+    }
+    char *path = export_state(vmid, command, is_plain ? &cause : error);
+    if (path != NULL || !is_plain) {
+        return path;
+    }
+    unlink(mount_point);
+    confinement_add_limit(vmid, "swtpm runs as root, because its state cannot be exported (%s)",
+                          cause->message);
+    return g_strdup(command->tpm_state);
+}
+
 bool
 guest_tpm_start(const GuestCall *call, const GuestCommand *command, GError **error)
 {
-    bool is_plain = command->tpm_state[0] == '/' && strcmp(command->tpm_format, "raw") == 0;
     const char *version = command->tpm_old ? NULL : "--tpm2";
-    g_autofree char *path =
-        is_plain ? g_strdup(command->tpm_state) : export_state(call->vmid, command, error);
+    g_autofree char *path = open_state(call->vmid, command, error);
 
     if (path == NULL) {
         return false;
     }
+    bool is_plain = strcmp(path, command->tpm_state) == 0;
     if (is_blank(path)) {
         guest_say(call, "the VM gets a new TPM");
         if (!(is_plain ? initialize(path, version, error)
@@ -189,14 +254,8 @@ guest_tpm_start(const GuestCall *call, const GuestCommand *command, GError **err
             return false;
         }
     }
-    g_autofree char *backend = g_strdup_printf("backend-uri=file://%s,mode=0600", path);
-    g_autofree char *socket = qmp_socket_path(call->vmid, "swtpm");
-    g_autofree char *control = g_strdup_printf("type=unixio,path=%s,mode=0600", socket);
-    g_autofree char *pid = g_strdup_printf("file=%s.pid", socket);
-    const char *const run[] = { "swtpm", "socket", "--tpmstate",  backend,    "--ctrl", control,
-                                "--pid", pid,      "--terminate", "--daemon", version,  NULL };
-    unlink(socket);
-    return run_daemon(call->vmid, run, error);
+    return run_swtpm(call->vmid, path, version, !is_plain && confinement_is_active(call->vmid),
+                     error);
 }
 
 Qmp *

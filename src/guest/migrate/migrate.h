@@ -109,6 +109,7 @@ typedef struct {
     bool postcopy;         /* it may come ahead of its memory */
     int channels;          /* as in channels.h; 0: QEMU listens itself, for one connection */
     bool insecure;         /* that connection has no TLS */
+    bool psk;              /* its TLS uses a key for this migration, not the nodes' certificates */
     const char *volumes;   /* (nullable): as in GuestMigrate */
     GuestSourceState (*ask_source)(gpointer data);
     gpointer data;

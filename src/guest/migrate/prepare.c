@@ -93,6 +93,8 @@ ask(Source *source, bool begin, GError **error)
             json_object_set_int_member(parameters, "channels", source->channels);
         } else if (source->insecure) {
             json_object_set_boolean_member(parameters, "insecure", TRUE);
+        } else if (source->psk) {
+            json_object_set_boolean_member(parameters, "psk", TRUE);
         }
         q_json_set_optional(parameters, "migration_network", job->network);
     }
@@ -141,6 +143,8 @@ look_once(Source *source, bool *ready, GError **error)
                               source->job->target);
     }
     source->target_channels = (int)q_json_int(answer, "channels", 0);
+    source->target_has_psk = json_object_has_member(answer, "confines");
+    source->target_confines = q_json_bool(answer, "confines", false);
     take_boot(source, answer);
     *ready = !migrate_is_guarded(source->own_generation)
              || (cfs_generation_parse(q_json_string(answer, "generation", ""),

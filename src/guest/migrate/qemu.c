@@ -1,8 +1,11 @@
+#include <errno.h>
 #include <glib/gstdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 #include "cluster/pki_verify.h"
+#include "guest/confine/confinement.h"
 #include "guest/migrate/migrate_priv.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -153,7 +156,8 @@ migrate_let_run(Qmp *qmp, bool paused, GError **error)
 static char *
 tls_folder(uint32_t vmid)
 {
-    return g_strdup_printf(Q_RUN_DIR "/migrate-%u", vmid);
+    return confinement_is_active(vmid) ? confinement_path(vmid, CONFINEMENT_TLS)
+                                       : g_strdup_printf(Q_RUN_DIR "/migrate-%u", vmid);
 }
 
 static bool
@@ -189,11 +193,11 @@ static const char dh_group[] = "-----BEGIN DH PARAMETERS-----\n"
                                "-----END DH PARAMETERS-----\n";
 
 static bool
-write_group(const char *folder, GError **error)
+write_group(const char *folder, mode_t mode, GError **error)
 {
     g_autofree char *path = g_build_filename(folder, "dh-params.pem", NULL);
 
-    return q_file_write_atomic(path, dh_group, strlen(dh_group), 0600, error);
+    return q_file_write_atomic(path, dh_group, strlen(dh_group), mode, error);
 }
 
 static bool
@@ -207,7 +211,7 @@ fill_folder(CfsClient *cfs, const char *folder, bool server, GError **error)
     return q_file_make_dir(folder, 0700, error) && write_authorities(cfs, folder, error)
            && copy_into(cfs, cert, folder, server ? "server-cert.pem" : "client-cert.pem", error)
            && copy_into(cfs, key, folder, server ? "server-key.pem" : "client-key.pem", error)
-           && (!server || write_group(folder, error));
+           && (!server || write_group(folder, 0600, error));
 }
 
 static bool
@@ -217,18 +221,13 @@ delete_object(Qmp *qmp, const char *id, GError **error)
     return qmp_do(qmp, "object-del", q_json_with_string("id", id), QMP_COMMAND_MS, error);
 }
 
-bool
-migrate_tls_add(Qmp *qmp, CfsClient *cfs, uint32_t vmid, bool server, GError **error)
+static bool
+add_credentials(Qmp *qmp, const char *type, const char *folder, bool server, GError **error)
 {
-    g_autofree char *folder = tls_folder(vmid);
-    JsonObject *arguments;
+    JsonObject *arguments = json_object_new();
 
-    if (!fill_folder(cfs, folder, server, error)) {
-        return false;
-    }
     delete_object(qmp, MIGRATE_OBJECT, NULL); /* of an earlier try, perhaps with an older key */
-    arguments = json_object_new();
-    json_object_set_string_member(arguments, "qom-type", "tls-creds-x509");
+    json_object_set_string_member(arguments, "qom-type", type);
     json_object_set_string_member(arguments, "id", MIGRATE_OBJECT);
     json_object_set_string_member(arguments, "endpoint", server ? "server" : "client");
     json_object_set_string_member(arguments, "dir", folder);
@@ -237,9 +236,44 @@ migrate_tls_add(Qmp *qmp, CfsClient *cfs, uint32_t vmid, bool server, GError **e
      * return path reads at that moment. ChaCha20 needs no new key. */
     json_object_set_string_member(arguments, "priority",
                                   "NORMAL:-AES-256-GCM:-AES-128-GCM:-AES-128-CCM");
-    bool added = qmp_do(qmp, "object-add", arguments, QMP_COMMAND_MS, error);
+    return qmp_do(qmp, "object-add", arguments, QMP_COMMAND_MS, error);
+}
+
+bool
+migrate_tls_add(Qmp *qmp, CfsClient *cfs, uint32_t vmid, bool server, GError **error)
+{
+    g_autofree char *folder = tls_folder(vmid);
+
+    /* With the node's key, a QEMU could call the other nodes as this node. */
+    if (confinement_is_active(vmid)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "VM %u is confined, which the other node's release does not support",
+                           vmid);
+    }
+    if (!fill_folder(cfs, folder, server, error)) {
+        return false;
+    }
+    bool added = add_credentials(qmp, "tls-creds-x509", folder, server, error);
     q_dir_remove(folder); /* QEMU has read them */
     return added;
+}
+
+/* The server reads the key at the handshake, so the file stays until migrate_tls_remove(). */
+bool
+migrate_tls_add_key(Qmp *qmp, uint32_t vmid, const char *key, bool server, GError **error)
+{
+    g_autofree char *folder = tls_folder(vmid);
+    g_autofree char *path = g_build_filename(folder, "keys.psk", NULL);
+    g_autofree char *line = g_strdup_printf("qemu:%s\n", key);
+    mode_t mode = confinement_is_active(vmid) ? 0755 : 0700; /* the VM's directory is private */
+
+    q_dir_remove(folder);
+    return q_file_make_dir(folder, mode, error)
+           && (chmod(folder, mode) == 0
+               || q_set_error_errno(error, errno, "cannot create '%s'", folder))
+           && q_file_write_atomic(path, line, strlen(line), 0644, error)
+           && (!server || write_group(folder, 0644, error))
+           && add_credentials(qmp, "tls-creds-psk", folder, server, error);
 }
 
 void

@@ -1,5 +1,7 @@
+#include <errno.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 #include "guest/config/sync.h"
 #include "guest/core/volumes.h"
@@ -38,6 +40,7 @@ target_clear(Target *target)
     qmp_free(target->qmp);
     qmp_free(target->urgent);
     channels_receiver_free(target->channels);
+    g_free(target->psk);
     g_free(target->outside);
     q_file_unlock(target->expected);
     g_free(target->source_start);
@@ -82,6 +85,8 @@ target_tell_state(const Target *target, const char *state, const char *error)
     json_object_set_int_member(object, "port", target->port);
     if (target->channels != NULL && strcmp(state, "listening") == 0) {
         json_object_set_string_member(object, "key", channels_receiver_key(target->channels));
+    } else if (target->psk != NULL && strcmp(state, "listening") == 0) {
+        json_object_set_string_member(object, "key", target->psk);
     }
     json_object_set_int_member(object, "offers", target->offers);
     json_object_set_boolean_member(object, "stays-paused", target->job->paused);
@@ -226,7 +231,10 @@ run_qemu(Target *target, GError **error)
     if (g_atomic_int_get(&target->given_up)) {
         return over(target, error); /* nothing needs to be made that only has to go again */
     }
-    return guest_run_qemu(&job->call, section, command, job->id, false, error);
+    bool uses_node_key = job->channels == 0 && !job->insecure && !job->psk;
+    GuestRunFlags flags =
+        (job->postcopy ? GUEST_RUN_POSTCOPY : 0) | (uses_node_key ? GUEST_RUN_NODE_KEY : 0);
+    return guest_run_qemu(&job->call, section, command, job->id, flags, error);
 }
 
 /* Who may connect: the one whose certificate the source has. */
@@ -278,11 +286,34 @@ take_stream(Target *target, GError **error)
                                 Q_TCP_TRANSFER_LAST);
 }
 
+enum { PSK_BYTES = 32 };
+
+/* The source gets the key over the nodes' authenticated connection. */
+static bool
+require_psk(Target *target, GError **error)
+{
+    uint8_t bytes[PSK_BYTES];
+    GString *key = g_string_new(NULL);
+    bool is_random = getrandom(bytes, sizeof bytes, 0) == sizeof bytes;
+
+    for (size_t i = 0; is_random && i < sizeof bytes; i++) {
+        g_string_append_printf(key, "%02x", bytes[i]);
+    }
+    target->psk = g_string_free(key, FALSE);
+    return (is_random || q_set_error_errno(error, errno, "cannot generate a key"))
+           && migrate_tls_add_key(target->qmp, target->job->call.vmid, target->psk, true, error)
+           && qmp_do(target->qmp, "migrate-set-parameters",
+                     q_json_with_string("tls-creds", MIGRATE_OBJECT), QMP_COMMAND_MS, error);
+}
+
 static bool
 require_tls(Target *target, GError **error)
 {
     const GuestIncoming *job = target->job;
 
+    if (job->psk) {
+        return require_psk(target, error);
+    }
     if (!migrate_tls_add(target->qmp, job->call.cfs, job->call.vmid, true, error)
         || !admit_source(target->qmp, job->source_dn, error)) {
         return false;

@@ -18,6 +18,7 @@ typedef struct {
     Operation *lock;
     Qmp *qmp;
     int port;
+    char *psk;                  /* (nullable) */
     ChannelsReceiver *channels; /* (nullable) */
     MigrationView view;
     int64_t began_ms, completed_ms, asked_ms, members_ms;

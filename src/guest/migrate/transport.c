@@ -1,6 +1,7 @@
 #include <glib-unix.h>
 #include <string.h>
 #include <sys/socket.h>
+#include "guest/confine/confinement.h"
 #include "guest/migrate/channels.h"
 #include "guest/migrate/source_priv.h"
 
@@ -35,6 +36,8 @@ migrate_choose_transport(Source *source)
 
     source->channels = parallel ? MIN(source->target_channels, channels_of_this_node()) : 0;
     source->insecure = job->insecure;
+    source->psk = source->target_has_psk
+                  && (source->target_confines || confinement_is_active(job->call.vmid));
 }
 
 static bool
@@ -113,7 +116,9 @@ set_tls(const Source *source, Qmp *qmp, GError **error)
     const GuestCall *call = &source->job->call;
     bool by_qemu = source->channels == 0 && !source->insecure;
 
-    if (by_qemu && !migrate_tls_add(qmp, call->cfs, call->vmid, false, error)) {
+    if (by_qemu
+        && !(source->psk ? migrate_tls_add_key(qmp, call->vmid, source->key, false, error)
+                         : migrate_tls_add(qmp, call->cfs, call->vmid, false, error))) {
         return false;
     }
     JsonObject *parameters = q_json_with_string("tls-creds", by_qemu ? MIGRATE_OBJECT : "");

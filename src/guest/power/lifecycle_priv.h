@@ -57,10 +57,28 @@ bool guest_suspend_settle(const GuestCall *call, GError **error);
  */
 void guest_share_cpu(const GuestCall *call, const GuestSection *section);
 
-/** guest_run_qemu: ports, then QEMU, stopped, with @start_id in its environment. @urgent: see
- * guest_launch(). */
+typedef enum {
+    GUEST_RUN_URGENT = 1 << 0,   /* see guest_launch() */
+    GUEST_RUN_POSTCOPY = 1 << 1, /* the VM may arrive ahead of its memory */
+    GUEST_RUN_NODE_KEY = 1 << 2, /* QEMU must read the node's TLS key, so it cannot be confined */
+} GuestRunFlags;
+
+typedef struct {
+    const GuestSection *section;
+    const GuestCommand *command;
+    const char *variable; /* as in guest_launch() */
+    int timeout_ms;
+    GuestRunFlags flags;
+} GuestLaunch;
+
+/** guest_launch_confined: starts the helpers and QEMU, with as much confinement as is configured
+ *  and possible. @output: as in guest_launch() */
+bool guest_launch_confined(const GuestCall *call, const GuestLaunch *launch, char **output,
+                           GError **error);
+
+/** guest_run_qemu: ports, then QEMU, stopped, with @start_id in its environment. */
 bool guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCommand *command,
-                    const char *start_id, bool urgent, GError **error);
+                    const char *start_id, GuestRunFlags flags, GError **error);
 /** guest_watch_memory: has the guest's balloon driver tell regularly how full its memory is; fine
  * if it has none. */
 void guest_watch_memory(Qmp *qmp);

@@ -11,8 +11,6 @@
 #include "guest/device/cloudinit.h"
 #include "guest/device/cpu.h"
 #include "guest/device/devices.h"
-#include "guest/device/firmware.h"
-#include "guest/device/folders.h"
 #include "guest/device/hook.h"
 #include "guest/device/pci.h"
 #include "guest/device/ports.h"
@@ -25,7 +23,6 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/gate_notes.h"
-#include "guest/qemu/launch.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
@@ -382,27 +379,17 @@ start_timeout_s(const GuestCall *call, const GuestSection *section, const GuestC
 
 bool
 guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCommand *command,
-               const char *start_id, bool urgent, GError **error)
+               const char *start_id, GuestRunFlags flags, GError **error)
 {
     g_autofree char *variable = g_strdup_printf(GUEST_START_ENV "=%s", start_id);
-    g_autoptr(GPtrArray) argv = g_ptr_array_new();
+    GuestLaunch launch = { section, command, variable,
+                           start_timeout_s(call, section, command) * 1000, flags };
     g_autofree char *said = NULL;
 
     if (!q_file_make_dir(Q_GUEST_RUN_DIR, 0755, error)
         || !guest_huge_pages_ready(section, guest_config_memory_mib(section), error)
-        || !guest_ports_make(call, command->ports, error)) {
-        return false;
-    }
-    for (guint i = 0; i < command->argv->len; i++) {
-        g_ptr_array_add(argv, command->argv->pdata[i]);
-    }
-    g_ptr_array_add(argv, NULL);
-    guest_remove_run_files(call->vmid);
-    guest_cpu_note(call->vmid, section, command);
-    if (!guest_firmware_start(call, command, error)
-        || !guest_folders_start(call->vmid, command, error)
-        || !guest_launch(call->vmid, (const char *const *)argv->pdata, variable,
-                         start_timeout_s(call, section, command) * 1000, urgent, &said, error)) {
+        || !guest_ports_make(call, command->ports, error)
+        || !guest_launch_confined(call, &launch, &said, error)) {
         return false;
     }
     if (*said != '\0') {
@@ -627,12 +614,13 @@ run(Start *start, GError **error)
     }
     guest_addresses_prepare(start->call);
     take_disks(start);
-    bool done = operation_record(start->call->vmid,
-                                 &(Effect){ EFFECT_STARTED, .run = start->start_id }, error)
-                && open_deferred(start, error) && write_cloudinit(start, error)
-                && guest_pci_bind("", start->call->vmid, error)
-                && guest_run_qemu(start->call, guest_config_main(start->config),
-                                  start->build.command, start->start_id, start->prioritized, error);
+    bool done =
+        operation_record(start->call->vmid, &(Effect){ EFFECT_STARTED, .run = start->start_id },
+                         error)
+        && open_deferred(start, error) && write_cloudinit(start, error)
+        && guest_pci_bind("", start->call->vmid, error)
+        && guest_run_qemu(start->call, guest_config_main(start->config), start->build.command,
+                          start->start_id, start->prioritized ? GUEST_RUN_URGENT : 0, error);
     /* G8: until here, a failure leaves every replica as current as it was. */
     done = done
            && (start->call->begin_writes == NULL

@@ -17,9 +17,10 @@
 
 /* Standard input from nowhere, both outputs into a file that outlives the task: what QEMU says
  * later, of a failing disk perhaps, must have somewhere to go.
- * @variable: (nullable). @fd: -1: none is handed over */
+ * @variable, @restriction: (nullable). @fd: -1: none is handed over */
 static pid_t
-spawn(const char *const *argv, const char *variable, int fd, const char *log_path, GError **error)
+spawn(const char *const *argv, const char *variable, int fd, Restriction *restriction,
+      const char *log_path, GError **error)
 {
     g_auto(GStrv) env = guest_process_environment(variable);
     g_autofree char *program = guest_program_path(argv[0]);
@@ -40,6 +41,7 @@ spawn(const char *const *argv, const char *variable, int fd, const char *log_pat
     }
     g_autoptr(GError) cause = NULL;
     guest_process_setup_init(&setup);
+    setup.restriction = restriction;
     if (!g_spawn_async_with_pipes_and_fds("/", argv, (const char *const *)env,
                                           G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_SEARCH_PATH_FROM_ENVP,
                                           guest_process_setup_apply, &setup, -1, log, log, &fd,
@@ -76,14 +78,15 @@ ended(pid_t pid, const char *log_path, GError **error)
 }
 
 bool
-guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int timeout_ms,
-             bool urgent, char **output, GError **error)
+guest_launch(uint32_t vmid, const char *const *argv, const char *variable, Restriction *restriction,
+             int timeout_ms, bool urgent, char **output, GError **error)
 {
     g_autofree char *log_path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.log", vmid);
     g_autofree char *socket_path = qmp_socket_path(vmid, "qmp-own");
     QWait wait = q_wait_begin(timeout_ms, POLL_MS);
-    pid_t pid = spawn(argv, variable, -1, log_path, error);
+    pid_t pid = spawn(argv, variable, -1, restriction, log_path, error);
 
+    restriction_free(restriction);
     if (pid < 0) {
         return q_prefix_error(error, "start failed: ");
     }
@@ -114,14 +117,15 @@ guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int t
 bool
 guest_launch_helper(const char *const *argv, int fd, const char *log_path, GError **error)
 {
-    return spawn(argv, NULL, fd, log_path, error) >= 0;
+    return spawn(argv, NULL, fd, NULL, log_path, error) >= 0;
 }
 
 bool
-guest_launch_daemon(const char *const *argv, const char *log_path, int timeout_ms, GError **error)
+guest_launch_daemon(const char *const *argv, Restriction *restriction, const char *log_path,
+                    int timeout_ms, GError **error)
 {
     QWait wait = q_wait_begin(timeout_ms, POLL_MS);
-    pid_t pid = spawn(argv, NULL, -1, log_path, error);
+    pid_t pid = spawn(argv, NULL, -1, restriction, log_path, error);
     int status = -1;
 
     if (pid < 0) {

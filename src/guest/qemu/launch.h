@@ -1,11 +1,12 @@
 #pragma once
 #include <glib.h>
-#include "base/error.h"
+#include "guest/confine/restriction.h"
 
 /**
  * guest_launch:
  * @argv: NULL-terminated
  * @variable: "NAME=value" added to QEMU's environment
+ * @restriction: (transfer full) (nullable): its descriptors are closed here once QEMU has them
  * @urgent: QEMU's session has a higher CPU weight until it responds
  * @output: (out) (transfer full): what QEMU printed while it came up, "" if nothing
  *
@@ -17,8 +18,9 @@
  * Returns: false with Q_ERROR_IO and QEMU's own words if it ended, Q_ERROR_TIMEOUT if it does not
  *   answer: it has been killed then
  */
-bool guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int timeout_ms,
-                  bool urgent, char **output, GError **error);
+bool guest_launch(uint32_t vmid, const char *const *argv, const char *variable,
+                  Restriction *restriction, int timeout_ms, bool urgent, char **output,
+                  GError **error);
 
 #define GUEST_HELPER_FD 3
 
@@ -27,6 +29,6 @@ bool guest_launch(uint32_t vmid, const char *const *argv, const char *variable, 
 bool guest_launch_helper(const char *const *argv, int fd, const char *log_path, GError **error);
 
 /** guest_launch_daemon: likewise runs a program that daemonizes, and waits until it has done so.
- *  Errors: Q_ERROR_IO with its output, Q_ERROR_TIMEOUT */
-bool guest_launch_daemon(const char *const *argv, const char *log_path, int timeout_ms,
-                         GError **error);
+ *  @restriction: (nullable). Errors: Q_ERROR_IO with its output, Q_ERROR_TIMEOUT */
+bool guest_launch_daemon(const char *const *argv, Restriction *restriction, const char *log_path,
+                         int timeout_ms, GError **error);

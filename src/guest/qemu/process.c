@@ -6,6 +6,7 @@
 #include <sys/mount.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "guest/confine/confinement.h"
 #include "guest/core/schema.h"
 #include "guest/qemu/kill_mark.h"
 #include "sys/clock.h"
@@ -219,6 +220,7 @@ guest_remove_run_files(uint32_t vmid)
         unlink(path);
     }
     remove_tpm_files(vmid);
+    confinement_remove(vmid);
     for (int n = 0; n < guest_key_find("virtiofs0", NULL)->count; n++) {
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.virtiofs%d", vmid, n);
         unlink(path);

@@ -22,6 +22,7 @@ guest_process_setup_init(GuestProcessSetup *setup)
 {
     /* Those of init: all CPUs except the ones that isolcpus= or systemd's CPUAffinity= exclude. */
     setup->has_cpus = sched_getaffinity(1, sizeof setup->cpus, &setup->cpus) == 0;
+    setup->restriction = NULL;
 }
 
 static void
@@ -90,6 +91,9 @@ guest_process_setup_apply(gpointer data)
     prctl(PR_SET_TIMERSLACK, TIMER_SLACK_NS, 0, 0, 0);
     q_realtime_leave_child();
     set_limits();
+    if (setup->restriction != NULL) {
+        restriction_apply(setup->restriction);
+    }
 }
 
 char **

@@ -1,6 +1,6 @@
 #pragma once
 #include <sched.h>
-#include "base/error.h"
+#include "guest/confine/restriction.h"
 
 /* The environment, limits and priorities of a VM's processes. Nothing of them is inherited, so they
  * are the same for a start by qm, the API, HA, a backup or a migration. */
@@ -8,6 +8,7 @@
 typedef struct {
     cpu_set_t cpus;
     bool has_cpus;
+    const Restriction *restriction; /* (nullable): applied last */
 } GuestProcessSetup;
 
 void guest_process_setup_init(GuestProcessSetup *setup);

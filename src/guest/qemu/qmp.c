@@ -5,6 +5,8 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "guest/confine/confinement.h"
+#include "guest/qemu/confined_qmp.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
@@ -26,6 +28,7 @@ struct Qmp {
     bool wakes;    /* a signal ends the wait for an event */
     bool idle;     /* that is what it does now */
     bool urgent;   /* commands go past those that QEMU is at */
+    bool confined; /* QEMU needs descriptors instead of paths */
     int64_t number;
 };
 
@@ -287,18 +290,6 @@ read_answer(Qmp *qmp, const char *command, int timeout_ms, GError **error)
     }
 }
 
-JsonNode *
-qmp_command(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms, GError **error)
-{
-    if (!is_open(qmp, error) || !graph_permit_check(qmp->vmid, command, error)) {
-        g_clear_pointer(&arguments, json_object_unref);
-        return NULL;
-    }
-    return send_command(qmp, command, arguments, error)
-               ? read_answer(qmp, command, timeout_ms, error)
-               : NULL;
-}
-
 uint64_t
 qmp_progress(const Qmp *qmp)
 {
@@ -311,21 +302,47 @@ qmp_progress(const Qmp *qmp)
 }
 
 JsonNode *
-qmp_command_long(Qmp *qmp, const char *command, JsonObject *arguments, int stall_ms, GError **error)
+qmp_exchange(Qmp *qmp, const char *command, JsonObject *arguments, int fd, QmpLimit limit,
+             GError **error)
 {
-    QProgress progress = q_progress_start(stall_ms);
+    QProgress progress = q_progress_start(limit.stall_ms);
     g_autoptr(GError) cause = NULL;
-    JsonNode *answer = qmp_command(qmp, command, arguments, PROGRESS_POLL_MS, &cause);
+    JsonNode *answer = send_command_fd(qmp, command, arguments, fd, &cause)
+                           ? read_answer(qmp, command, limit.timeout_ms, &cause)
+                           : NULL;
 
-    while (g_error_matches(cause, Q_ERROR, Q_ERROR_TIMEOUT)
+    while (limit.stall_ms > 0 && g_error_matches(cause, Q_ERROR, Q_ERROR_TIMEOUT)
            && !q_progress_is_stalled(&progress, qmp_progress(qmp))) {
         g_clear_error(&cause);
-        answer = read_answer(qmp, command, PROGRESS_POLL_MS, &cause);
+        answer = read_answer(qmp, command, limit.timeout_ms, &cause);
     }
     if (answer == NULL) {
         q_propagate_error(error, &cause);
     }
     return answer;
+}
+
+static JsonNode *
+run_command(Qmp *qmp, const char *command, JsonObject *arguments, QmpLimit limit, GError **error)
+{
+    if (!is_open(qmp, error) || !graph_permit_check(qmp->vmid, command, error)) {
+        g_clear_pointer(&arguments, json_object_unref);
+        return NULL;
+    }
+    return qmp->confined ? confined_qmp_command(qmp, qmp->vmid, command, arguments, limit, error)
+                         : qmp_exchange(qmp, command, arguments, -1, limit, error);
+}
+
+JsonNode *
+qmp_command(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms, GError **error)
+{
+    return run_command(qmp, command, arguments, (QmpLimit){ timeout_ms }, error);
+}
+
+JsonNode *
+qmp_command_long(Qmp *qmp, const char *command, JsonObject *arguments, int stall_ms, GError **error)
+{
+    return run_command(qmp, command, arguments, (QmpLimit){ PROGRESS_POLL_MS, stall_ms }, error);
 }
 
 bool
@@ -454,6 +471,7 @@ converse(uint32_t vmid, const char *kind, JsonObject *wishes, int timeout_ms, GE
         || !qmp_do(qmp, "qmp_capabilities", g_steal_pointer(&arguments), timeout_ms, error)) {
         return NULL;
     }
+    qmp->confined = confinement_is_active(vmid);
     return g_steal_pointer(&qmp);
 }
 
@@ -481,7 +499,12 @@ qmp_yield(Qmp *qmp, int pause_ms, int timeout_ms, GError **error)
 Qmp *
 qmp_connect_helper(uint32_t vmid, const char *kind, GError **error)
 {
-    return converse(vmid, kind, NULL, QMP_CONNECT_MS, error);
+    Qmp *qmp = converse(vmid, kind, NULL, QMP_CONNECT_MS, error);
+
+    if (qmp != NULL) {
+        qmp->confined = false;
+    }
+    return qmp;
 }
 
 Qmp *

@@ -1,6 +1,7 @@
 #include "replication/sync/sync_mirror.h"
 #include <string.h>
 #include "guest/config/sync.h"
+#include "guest/confine/confinement.h"
 #include "guest/core/volumes.h"
 #include "guest/disk/graph_cleanup.h"
 #include "guest/qemu/mirror.h"
@@ -26,7 +27,12 @@ enum {
 char *
 sync_mirror_socket(uint32_t vmid, SyncMirrorOwner owner)
 {
-    return guest_sync_path(vmid, names[owner].socket_suffix);
+    const char *suffix = names[owner].socket_suffix;
+    g_autofree char *name = g_strconcat("mirror", suffix, NULL);
+
+    /* QEMU reconnects by this path, so a descriptor would not do. */
+    return confinement_is_active(vmid) ? confinement_path(vmid, name)
+                                       : guest_sync_path(vmid, suffix);
 }
 
 static bool

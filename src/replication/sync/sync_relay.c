@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "guest/confine/confinement.h"
 #include "replication/sync/sync_nbd.h"
 #include "sys/clock.h"
 
@@ -422,6 +423,10 @@ sync_relay_new(const SyncRelayOptions *options, GError **error)
     int listener = listen_at(options->socket, error);
 
     if (listener < 0) {
+        return NULL;
+    }
+    if (!confinement_share_socket(options->vmid, options->socket, error)) {
+        close(listener);
         return NULL;
     }
     SyncRelay *relay = g_new0(SyncRelay, 1);

@@ -221,6 +221,7 @@ static const struct {
     { NULL, "depends", "what has to be up before a service" },
     { NULL, "max-loss", "how much a service may lose by going on from a copy of its disks" },
     { NULL, "sync", "synchronous replication" },
+    { NULL, "confine", "ours: QEMU without root" },
     { NULL, "config-dir", "backup of the configuration" },
     { "GET /nodes/{node}/host-files", NULL, "for pvecm backup" },
     { "GET /nodes/{node}/copy-position", NULL, "for pvecm import" },

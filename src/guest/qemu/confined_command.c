@@ -1,0 +1,563 @@
+#include "guest/qemu/confined_command.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/capability.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "base/property_string.h"
+#include "guest/confine/confinement.h"
+#include "guest/confine/passing.h"
+#include "guest/core/shell_split.h"
+#include "guest/qemu/launch.h"
+#include "sys/fd.h"
+#include "sys/file.h"
+
+#define SANDBOX "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny"
+#define ANY_OWNER "QEMU keeps CAP_DAC_OVERRIDE, and can connect to the sockets of other VMs"
+
+enum { FIRST_FDSET = 1000 }; /* above those that `args` may add */
+
+struct ConfinedCommand {
+    Passing passing; /* first */
+    const ConfineOptions *options;
+    ConfineAttempt attempt;
+    Restriction *restriction; /* NULL: QEMU runs as root */
+    GPtrArray *argv;
+    guint option_at;    /* in it, the option that is being rewritten */
+    GHashTable *labels; /* as in passing_restore_paths() */
+    char *vnc;          /* the socket that QEMU creates */
+    bool has_vfio;
+};
+
+/* Before the option that needs it. */
+static void
+add_option(ConfinedCommand *command, const char *option, char *value)
+{
+    g_ptr_array_insert(command->argv, (gint)command->option_at++, g_strdup(option));
+    g_ptr_array_insert(command->argv, (gint)command->option_at++, value);
+}
+
+/* ------------------------------------------------------------------ "type,name=value,…" */
+
+/* A comma inside of a value is doubled. Returns: (transfer full): the parts, with single commas */
+static GPtrArray *
+parts_split(const char *text)
+{
+    GPtrArray *parts = g_ptr_array_new_with_free_func(g_free);
+    GString *part = g_string_new(NULL);
+
+    for (const char *at = text; *at != '\0'; at++) {
+        if (*at == ',' && at[1] != ',') {
+            g_ptr_array_add(parts, g_string_free(part, FALSE));
+            part = g_string_new(NULL);
+        } else {
+            g_string_append_c(part, *at);
+            at += *at == ',';
+        }
+    }
+    g_ptr_array_add(parts, g_string_free(part, FALSE));
+    return parts;
+}
+
+static char *
+parts_join(const GPtrArray *parts)
+{
+    GString *text = g_string_new(NULL);
+
+    for (guint i = 0; i < parts->len; i++) {
+        g_autoptr(GString) part = g_string_new(parts->pdata[i]);
+
+        g_string_replace(part, ",", ",,", 0);
+        g_string_append_printf(text, "%s%s", i > 0 ? "," : "", part->str);
+    }
+    return g_string_free(text, FALSE);
+}
+
+/* Returns: borrowed; "on" for a name without a value. @index: (out) (optional) */
+static const char *
+parts_find(const GPtrArray *parts, const char *name, guint *index)
+{
+    for (guint i = 1; i < parts->len; i++) {
+        const char *part = parts->pdata[i];
+
+        if (g_str_has_prefix(part, name) && strchr("=", part[strlen(name)]) != NULL) {
+            if (index != NULL) {
+                *index = i;
+            }
+            return part[strlen(name)] == '=' ? part + strlen(name) + 1 : "on";
+        }
+    }
+    return NULL;
+}
+
+static bool
+parts_have(const GPtrArray *parts, const char *name, const char *value)
+{
+    return g_strcmp0(parts_find(parts, name, NULL), value) == 0;
+}
+
+/* @value: NULL removes it */
+static void
+parts_set(GPtrArray *parts, const char *name, const char *value)
+{
+    char *part = value != NULL ? g_strconcat(name, "=", value, NULL) : NULL;
+    guint index;
+
+    if (parts_find(parts, name, &index) != NULL) {
+        g_ptr_array_remove_index(parts, index);
+    }
+    if (part != NULL) {
+        g_ptr_array_add(parts, part);
+    }
+}
+
+/* ------------------------------------------------------------------ descriptors */
+
+static char *
+add_fd(Passing *passing, int fd, GError **error)
+{
+    return g_strdup_printf("%d", restriction_pass(((ConfinedCommand *)passing)->restriction, fd));
+}
+
+static int64_t
+add_fdset(Passing *passing, int fd, const char *label, GError **error)
+{
+    ConfinedCommand *command = (ConfinedCommand *)passing;
+    guint id = FIRST_FDSET + g_hash_table_size(command->labels);
+    g_autoptr(GPtrArray) parts = g_ptr_array_new_with_free_func(g_free);
+
+    g_ptr_array_add(parts, g_strdup_printf("fd=%d", restriction_pass(command->restriction, fd)));
+    g_ptr_array_add(parts, g_strdup_printf("set=%u", id));
+    parts_set(parts, "opaque", label);
+    add_option(command, "-add-fd", parts_join(parts));
+    g_hash_table_insert(command->labels, g_strdup_printf("%u", id), g_strdup(label));
+    return id;
+}
+
+static bool
+add_node(Passing *passing, JsonObject *node, GError **error)
+{
+    add_option((ConfinedCommand *)passing, "-blockdev", q_json_object_text(node, Q_JSON_COMPACT));
+    return true;
+}
+
+/* Replaces the path in the part @name. */
+static bool
+pass_device(ConfinedCommand *command, GPtrArray *parts, const char *name, int flags, GError **error)
+{
+    const char *path = parts_find(parts, name, NULL);
+    int fd = path != NULL ? open(path, flags | O_NOCTTY | O_CLOEXEC) : -1;
+
+    if (fd < 0) {
+        return path == NULL || q_set_error_errno(error, errno, "cannot open '%s'", path);
+    }
+    g_autofree char *fdset = passing_fd(&command->passing, NULL, path, fd, error);
+    parts_set(parts, name, fdset);
+    return fdset != NULL;
+}
+
+static void
+keep_any_owner(ConfinedCommand *command, const char *cause)
+{
+    restriction_keep_capability(command->restriction, CAP_DAC_OVERRIDE);
+    confinement_add_limit(command->passing.vmid, "%s: " ANY_OWNER, cause);
+}
+
+static void
+allow_directory(Passing *passing, const char *directory)
+{
+    ConfinedCommand *command = (ConfinedCommand *)passing;
+
+    restriction_allow(command->restriction, directory, RESTRICTION_WRITE);
+    keep_any_owner(command, "a VMDK image has several files");
+}
+
+/* ------------------------------------------------------------------ options */
+
+static bool
+rewrite_chardev(ConfinedCommand *command, GPtrArray *parts, GError **error)
+{
+    const char *path = parts_find(parts, "path", NULL);
+
+    if (q_is_word_of("serial parallel", parts->pdata[0])) {
+        return pass_device(command, parts, "path", O_RDWR | O_NONBLOCK, error);
+    }
+    if (strcmp(parts->pdata[0], "socket") != 0 || path == NULL) {
+        return true;
+    }
+    bool is_server = parts_have(parts, "server", "on");
+    int fd = is_server ? passing_bind(path, error) : q_unix_connect(path, SOCK_STREAM);
+    if (fd < 0) {
+        return !is_server && q_set_error_errno(error, errno, "cannot connect to '%s'", path);
+    }
+    g_autofree char *number = add_fd(&command->passing, fd, error);
+    parts_set(parts, "path", NULL);
+    parts_set(parts, "fd", number);
+    return true;
+}
+
+static void
+set_part(JsonObject *object, const char *name, JsonNode *value, gpointer parts)
+{
+    parts_set(parts, name, json_node_get_string(value));
+}
+
+static bool
+rewrite_netdev(ConfinedCommand *command, GPtrArray *parts, GError **error)
+{
+    static const char *const replaced[] = { "ifname", "script", "downscript", "queues", "vhost" };
+    const char *ifname = parts_find(parts, "ifname", NULL);
+    const char *queues = parts_find(parts, "queues", NULL);
+
+    if (ifname == NULL || !parts_have(parts, "script", "no")) {
+        return true;
+    }
+    g_autoptr(JsonObject) fds = passing_tap(
+        &command->passing, ifname, queues != NULL ? (int)g_ascii_strtoll(queues, NULL, 10) : 1,
+        parts_have(parts, "vhost", "on"), error);
+    if (fds == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(replaced); i++) {
+        parts_set(parts, replaced[i], NULL);
+    }
+    json_object_foreach_member(fds, set_part, parts);
+    return true;
+}
+
+/* Several VMs open the file of `ivshmem` by its name, so it gets a group that they all have. */
+static bool
+share_memory(ConfinedCommand *command, const char *path, GError **error)
+{
+    int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    bool shared = (fd >= 0 && fchown(fd, -1, CONFINEMENT_QEMU_IDS) == 0 && fchmod(fd, 0660) == 0)
+                  || q_set_error_errno(error, errno, "cannot create '%s'", path);
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    restriction_add_group(command->restriction, CONFINEMENT_QEMU_IDS);
+    restriction_allow(command->restriction, path, RESTRICTION_WRITE);
+    return shared;
+}
+
+static bool
+rewrite_object(ConfinedCommand *command, GPtrArray *parts, GError **error)
+{
+    if (parts_have(parts, "id", "shmmem-ivshmem") && parts_find(parts, "mem-path", NULL) != NULL) {
+        return share_memory(command, parts_find(parts, "mem-path", NULL), error);
+    }
+    return strcmp(parts->pdata[0], "rng-random") != 0
+           || pass_device(command, parts, "filename", O_RDONLY | O_NONBLOCK, error);
+}
+
+/* QEMU takes no descriptor for an IOMMU group. Its device node is this VM's alone, and disappears
+ * when the device is released. If this does not suffice, the start tries again. */
+static void
+allow_vfio(ConfinedCommand *command, const char *address)
+{
+    g_autofree char *link =
+        g_strdup_printf("/sys/bus/pci/devices/%s%s/iommu_group",
+                        q_matches("[0-9a-fA-F]{4,}:.*", address) ? "" : "0000:", address);
+    g_autofree char *target = g_file_read_link(link, NULL);
+    g_autofree char *group = target != NULL ? g_path_get_basename(target) : NULL;
+    g_autofree char *node = group != NULL ? g_build_filename("/dev/vfio", group, NULL) : NULL;
+
+    command->has_vfio = true;
+    restriction_allow(command->restriction, "/dev/vfio/vfio", RESTRICTION_WRITE);
+    if (node != NULL && chown(node, CONFINEMENT_QEMU_IDS + command->passing.vmid, -1) == 0) {
+        restriction_allow(command->restriction, node, RESTRICTION_WRITE);
+    }
+}
+
+/* libusb looks for a device whenever it is plugged in, and it then has a new node. */
+static bool
+allow_usb(ConfinedCommand *command, GError **error)
+{
+    g_autofree char *mark = confinement_write(command->passing.vmid, CONFINEMENT_USB, "", 0, error);
+
+    restriction_allow(command->restriction, "/dev/bus/usb", RESTRICTION_WRITE);
+    restriction_allow(command->restriction, "/run/udev", RESTRICTION_READ);
+    keep_any_owner(command, "a USB device of the host is passed through");
+    return mark != NULL;
+}
+
+static bool
+rewrite_device(ConfinedCommand *command, GPtrArray *parts, GError **error)
+{
+    const char *driver = parts->pdata[0], *host = parts_find(parts, "host", NULL);
+
+    if (strcmp(driver, "vfio-pci") == 0) {
+        allow_vfio(command, host != NULL ? host : "");
+    } else if (q_is_word_of("scsi-block scsi-generic", driver)) {
+        restriction_keep_capability(command->restriction, CAP_SYS_RAWIO);
+        confinement_add_limit(command->passing.vmid,
+                              "a SCSI device is passed through: QEMU keeps CAP_SYS_RAWIO");
+    }
+    return strcmp(driver, "usb-host") != 0 || allow_usb(command, error);
+}
+
+/* QEMU takes a descriptor for /dev/kvm only since version 9. */
+static bool
+rewrite_accelerator(ConfinedCommand *command, GPtrArray *parts, GError **error)
+{
+    const mode_t by_group = S_IRGRP | S_IWGRP, by_all = S_IROTH | S_IWOTH;
+    struct stat device;
+
+    if (strcmp(parts->pdata[0], "kvm") != 0 || stat("/dev/kvm", &device) != 0) {
+        return true;
+    }
+    restriction_allow(command->restriction, "/dev/kvm", RESTRICTION_WRITE);
+    if (device.st_gid != 0 && (device.st_mode & by_group) == by_group) {
+        restriction_add_group(command->restriction, device.st_gid);
+    } else if ((device.st_mode & by_all) != by_all) {
+        keep_any_owner(command, "only root can open /dev/kvm, which should have the group kvm");
+    }
+    return true;
+}
+
+static bool
+rewrite_vnc(ConfinedCommand *command, GPtrArray *parts, GError **error)
+{
+    if (command->vnc == NULL && g_str_has_prefix(parts->pdata[0], "unix:")) {
+        command->vnc = g_strdup((char *)parts->pdata[0] + strlen("unix:"));
+        g_autofree char *place = confinement_socket_place(command->passing.vmid, command->vnc);
+
+        g_free(parts->pdata[0]);
+        parts->pdata[0] = g_strconcat("unix:", place, NULL);
+    }
+    return true;
+}
+
+static bool
+rewrite_pid_file(ConfinedCommand *command, GPtrArray *parts, GError **error)
+{
+    return restriction_create_file(command->restriction, parts->pdata[0], error);
+}
+
+/* QEMU loads these without fdsets. By this name it needs no access to their directories. */
+static bool
+rewrite_boot_file(ConfinedCommand *command, GPtrArray *parts, GError **error)
+{
+    const char *path = parts->pdata[0];
+    int fd = parts->len == 1 && path[0] == '/' ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+
+    if (fd >= 0) {
+        restriction_allow(command->restriction, path, RESTRICTION_READ);
+        g_free(parts->pdata[0]);
+        parts->pdata[0] =
+            g_strdup_printf("/proc/self/fd/%d", restriction_pass(command->restriction, fd));
+    }
+    return true;
+}
+
+static char *
+rewrite_json(ConfinedCommand *command, const char *option, const char *value, GError **error)
+{
+    g_autoptr(JsonObject) object = q_json_parse_object(value, -1, error);
+    bool done =
+        object != NULL
+        && (strcmp(option, "-blockdev") == 0 ? passing_block_node(&command->passing, object, error)
+                                             : passing_object(&command->passing, object, error));
+
+    return done ? q_json_object_text(object, Q_JSON_COMPACT) : NULL;
+}
+
+/* Returns: (transfer full): @word, which follows @option, as the confined QEMU needs it */
+static char *
+rewrite_word(ConfinedCommand *command, const char *option, const char *word, GError **error)
+{
+    static const struct {
+        const char *options;
+        bool (*rewrite)(ConfinedCommand *command, GPtrArray *parts, GError **error);
+    } rules[] = {
+        { "-chardev", rewrite_chardev },   { "-netdev", rewrite_netdev },
+        { "-object", rewrite_object },     { "-device", rewrite_device },
+        { "-accel", rewrite_accelerator }, { "-vnc", rewrite_vnc },
+        { "-pidfile", rewrite_pid_file },  { "-kernel -initrd -dtb", rewrite_boot_file },
+    };
+
+    if (word[0] == '{') {
+        return q_is_word_of("-blockdev -object", option)
+                   ? rewrite_json(command, option, word, error)
+                   : g_strdup(word);
+    }
+    for (size_t i = 0; option[0] == '-' && i < G_N_ELEMENTS(rules); i++) {
+        if (q_is_word_of(rules[i].options, option)) {
+            g_autoptr(GPtrArray) parts = parts_split(word);
+
+            return rules[i].rewrite(command, parts, error) ? parts_join(parts) : NULL;
+        }
+    }
+    return g_strdup(word);
+}
+
+/* ------------------------------------------------------------------ the whole command */
+
+static void
+allow_path_of_args(ConfinedCommand *command, const char *path, bool only_reads)
+{
+    if (only_reads || g_file_test(path, G_FILE_TEST_EXISTS)) {
+        restriction_allow(command->restriction, path,
+                          only_reads ? RESTRICTION_READ : RESTRICTION_CREATE);
+    } else if (command->attempt == CONFINE_ANY_OWNER) {
+        g_autofree char *directory = g_path_get_dirname(path);
+
+        restriction_allow(command->restriction, directory, RESTRICTION_CREATE);
+    }
+}
+
+/* Root has written them, so QEMU may open the absolute paths in them. */
+static void
+allow_args(ConfinedCommand *command)
+{
+    const char *args = command->options->args;
+    g_autoptr(GPtrArray) words = args != NULL ? guest_shell_split(args, NULL) : NULL;
+
+    for (guint i = 1; words != NULL && i < words->len; i++) {
+        const char *option = words->pdata[i - 1];
+        g_auto(GStrv) pieces = g_strsplit_set(words->pdata[i], ",=:\"", -1);
+
+        for (char **piece = pieces; strcmp(option, "-append") != 0 && *piece != NULL; piece++) {
+            if ((*piece)[0] == '/' && g_ascii_isalnum((*piece)[1])) {
+                allow_path_of_args(command, *piece,
+                                   q_is_word_of("-kernel -initrd -dtb -bios -L -cdrom", option));
+            }
+        }
+    }
+}
+
+static void
+add_allowances(ConfinedCommand *command)
+{
+    uint32_t vmid = command->passing.vmid;
+    g_autofree char *directory = confinement_path(vmid, "");
+    g_autofree char *sockets = confinement_path(vmid, CONFINEMENT_SOCKETS);
+    g_autofree char *userfaultfd = q_file_read_or_empty("/proc/sys/vm/unprivileged_userfaultfd");
+
+    restriction_allow(command->restriction, directory, RESTRICTION_READ);
+    restriction_allow(command->restriction, sockets, RESTRICTION_SOCKETS);
+    allow_args(command);
+    if (command->attempt == CONFINE_ANY_OWNER) {
+        restriction_keep_capability(command->restriction, CAP_DAC_OVERRIDE);
+        confinement_add_limit(vmid, ANY_OWNER);
+    }
+    if (command->passing.has_nfs) { /* most servers require a source port below 1024 */
+        restriction_keep_capability(command->restriction, CAP_NET_BIND_SERVICE);
+    }
+    if (command->options->postcopy && userfaultfd[0] != '1') {
+        restriction_keep_capability(command->restriction, CAP_SYS_PTRACE);
+        confinement_add_limit(vmid, "it was migrated with post-copy allowed: QEMU keeps "
+                                    "CAP_SYS_PTRACE for userfaultfd");
+    }
+    if (!restriction_has_landlock(command->restriction)) {
+        confinement_add_limit(vmid, "the kernel has no Landlock: QEMU can open what all users can");
+    }
+}
+
+static void
+add_filter(ConfinedCommand *command)
+{
+    if (prctl(PR_GET_SECCOMP) < 0) {
+        confinement_add_limit(command->passing.vmid, "the kernel has no seccomp");
+        return;
+    }
+    add_option(command, "-sandbox", g_strdup(SANDBOX));
+    if (command->attempt == CONFINE_FILTER) {
+        confinement_note_filter(command->passing.vmid);
+    }
+}
+
+static bool
+build(ConfinedCommand *command, GError **error)
+{
+    const GPtrArray *argv = command->options->argv;
+
+    for (guint i = 0; i < argv->len; i++) {
+        command->option_at = MAX(command->argv->len, 1) - 1;
+        char *word = i > 0 && command->restriction != NULL
+                         ? rewrite_word(command, argv->pdata[i - 1], argv->pdata[i], error)
+                         : g_strdup(argv->pdata[i]);
+
+        if (word == NULL) {
+            return false;
+        }
+        g_ptr_array_add(command->argv, word);
+    }
+    command->option_at = command->argv->len;
+    if (command->restriction != NULL) {
+        add_allowances(command);
+    }
+    if (command->attempt != CONFINE_NOTHING) {
+        add_filter(command);
+    }
+    g_ptr_array_add(command->argv, NULL);
+    return true;
+}
+
+ConfinedCommand *
+confined_command_new(const ConfineOptions *options, ConfineAttempt attempt)
+{
+    ConfinedCommand *command = g_new0(ConfinedCommand, 1);
+
+    command->passing = (Passing){ options->vmid, add_fdset, add_fd, add_node, allow_directory };
+    command->options = options;
+    command->attempt = attempt;
+    command->argv = g_ptr_array_new_with_free_func(g_free);
+    command->labels = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    if (attempt < CONFINE_FILTER) {
+        q_raise_file_limit();
+        command->restriction = restriction_new(CONFINEMENT_QEMU_IDS + options->vmid);
+    }
+    return command;
+}
+
+void
+confined_command_free(ConfinedCommand *command)
+{
+    if (command != NULL) {
+        restriction_free(command->restriction);
+        g_ptr_array_unref(command->argv);
+        g_hash_table_unref(command->labels);
+        g_free(command->vnc);
+        g_free(command);
+    }
+}
+
+bool
+confined_command_launch(ConfinedCommand *command, const char *variable, int timeout_ms, bool urgent,
+                        char **output, GError **error)
+{
+    uint32_t vmid = command->passing.vmid;
+    g_autoptr(GError) failure = NULL;
+
+    if (!build(command, error)) {
+        return q_prefix_error(error, "start failed: ");
+    }
+    if (!guest_launch(vmid, (const char *const *)command->argv->pdata, variable,
+                      g_steal_pointer(&command->restriction), timeout_ms, urgent, output,
+                      &failure)) {
+        g_autofree char *message = passing_restore_paths(failure->message, command->labels);
+
+        return q_wrap_error(error, failure, failure->code, "%s", message);
+    }
+    return command->vnc == NULL || confinement_take_socket(vmid, command->vnc, error);
+}
+
+/* A QEMU must not get rid of its confinement by damaging its image. So only `args` can lead to a
+ * start as root, and not beside an image that may name any file, as a VMDK descriptor can. */
+bool
+confined_command_may_retry(const ConfinedCommand *command, const GError *failure)
+{
+    if (failure->code == Q_ERROR_TIMEOUT || failure->code == Q_ERROR_DENIED) {
+        return false;
+    }
+    if (command->attempt == CONFINE_STRICT) {
+        return command->options->args != NULL || command->has_vfio;
+    }
+    return command->attempt != CONFINE_NOTHING && command->options->args != NULL
+           && !command->passing.has_unchecked;
+}

@@ -1,0 +1,430 @@
+#include "guest/qemu/confined_qmp.h"
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include "base/property_string.h"
+#include "guest/confine/confinement.h"
+#include "guest/confine/passing.h"
+
+#define UNIX_URI "unix:"
+
+/* These can close a block node, and these report file names. */
+#define CLOSING "blockdev-del block-job-dismiss"
+#define REPORTING "query-block query-named-block-nodes human-monitor-command"
+
+/* Before version 9.1, a paused QEMU lists a removed fdset until the VM runs again. */
+enum { REMOVALS_MAX = 64 };
+
+typedef struct {
+    Passing passing; /* first */
+    Qmp *qmp;
+    QmpLimit limit;
+    GArray *fdsets;   /* int64_t: added for this command */
+    GPtrArray *names; /* of the descriptors that were sent for it */
+    /* A socket that gets its usual path when the command has succeeded */
+    char *socket;
+    char *bound; /* where root has bound it; NULL: QEMU creates it */
+} Request;
+
+static void
+request_clear(Request *request)
+{
+    g_array_unref(request->fdsets);
+    g_ptr_array_unref(request->names);
+    g_free(request->socket);
+    g_free(request->bound);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Request, request_clear)
+
+static JsonNode *
+exchange(const Request *request, const char *command, JsonObject *arguments, GError **error)
+{
+    return qmp_exchange(request->qmp, command, arguments, -1, request->limit, error);
+}
+
+/* ------------------------------------------------------------------ descriptors */
+
+static int64_t
+add_fdset(Passing *passing, int fd, const char *label, GError **error)
+{
+    Request *request = (Request *)passing;
+    g_autoptr(JsonNode) added = qmp_exchange(
+        request->qmp, "add-fd", q_json_with_string("opaque", label), fd, request->limit, error);
+
+    close(fd);
+    if (added == NULL) {
+        return -1;
+    }
+    int64_t id =
+        JSON_NODE_HOLDS_OBJECT(added) ? q_json_int(json_node_get_object(added), "fdset-id", 0) : 0;
+    id = MAX(id, 0);
+    g_array_append_val(request->fdsets, id);
+    return id;
+}
+
+static char *
+add_fd(Passing *passing, int fd, GError **error)
+{
+    Request *request = (Request *)passing;
+    char *name = g_strdup_printf("passed%u", request->names->len);
+
+    g_ptr_array_add(request->names, name);
+    g_autoptr(JsonNode) added = qmp_exchange(
+        request->qmp, "getfd", q_json_with_string("fdname", name), fd, request->limit, error);
+    close(fd);
+    return added != NULL ? g_strdup(name) : NULL;
+}
+
+static bool
+add_node(Passing *passing, JsonObject *node, GError **error)
+{
+    g_autoptr(JsonNode) added =
+        exchange((Request *)passing, "blockdev-add", json_object_ref(node), error);
+
+    return added != NULL;
+}
+
+static void
+remove_fdset(const Request *request, int64_t id)
+{
+    g_autoptr(JsonNode) removed =
+        exchange(request, "remove-fd", q_json_with_int("fdset-id", id), NULL);
+}
+
+static JsonObject *
+row_at(JsonArray *rows, guint index)
+{
+    JsonNode *row = rows != NULL && index < json_array_get_length(rows)
+                        ? json_array_get_element(rows, index)
+                        : NULL;
+
+    return row != NULL && JSON_NODE_HOLDS_OBJECT(row) ? json_node_get_object(row) : NULL;
+}
+
+/* Returns: (transfer full): the ID of each fdset, as a string -> its label */
+static GHashTable *
+query_labels(const Request *request, GError **error)
+{
+    g_autoptr(JsonNode) response = exchange(request, "query-fdsets", NULL, error);
+    JsonObject *set;
+
+    if (response == NULL) {
+        return NULL;
+    }
+    GHashTable *labels = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    for (guint i = 0; (set = row_at(q_json_rows(response), i)) != NULL; i++) {
+        JsonObject *first = row_at(q_json_array(set, "fds"), 0);
+
+        if (first != NULL) {
+            g_hash_table_insert(
+                labels, g_strdup_printf("%" G_GINT64_FORMAT, q_json_int(set, "fdset-id", -1)),
+                g_strdup(q_json_string(first, "opaque", "")));
+        }
+    }
+    return labels;
+}
+
+static bool
+has_node(JsonArray *nodes, const char *name)
+{
+    JsonObject *node;
+
+    for (guint i = 0; (node = row_at(nodes, i)) != NULL; i++) {
+        if (strcmp(q_json_string(node, "name", ""), name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int
+compare_descending(gconstpointer a, gconstpointer b)
+{
+    int64_t x = g_ascii_strtoll(a, NULL, 10), y = g_ascii_strtoll(b, NULL, 10);
+
+    return (x < y) - (x > y);
+}
+
+/* QEMU refuses to delete one that is still in use. */
+static void
+remove_unused_bases(const Request *request, JsonArray *nodes)
+{
+    JsonObject *node;
+
+    for (guint i = 0; (node = row_at(nodes, i)) != NULL; i++) {
+        const char *name = q_json_string(node, "name", "");
+
+        if (q_matches(PASSING_BASE "[0-9a-f]{16}", name)) {
+            g_autoptr(JsonNode) removed =
+                exchange(request, "blockdev-del", q_json_with_string("node-name", name), NULL);
+        }
+    }
+}
+
+/* An fdset stays as long as its node, which may reopen the file. Afterwards it would keep a device
+ * busy, or the space of a deleted file. This query of the graph waits for no storage. */
+static void
+remove_unused_fdsets(const Request *request)
+{
+    g_autoptr(JsonNode) graph = exchange(request, "x-debug-query-block-graph", NULL, NULL);
+    JsonArray *nodes = graph != NULL && JSON_NODE_HOLDS_OBJECT(graph)
+                           ? q_json_array(json_node_get_object(graph), "nodes")
+                           : NULL;
+    g_autoptr(GHashTable) labels = nodes != NULL ? query_labels(request, NULL) : NULL;
+    g_autoptr(GList) ids =
+        labels != NULL ? g_list_sort(g_hash_table_get_keys(labels), compare_descending) : NULL;
+    int removals = 0;
+
+    remove_unused_bases(request, nodes);
+    for (GList *id = ids; id != NULL && removals < REMOVALS_MAX; id = id->next) {
+        g_autofree char *node = passing_label_node(g_hash_table_lookup(labels, id->data));
+
+        if (node != NULL && !has_node(nodes, node)) {
+            remove_fdset(request, g_ascii_strtoll(id->data, NULL, 10));
+            removals++;
+        }
+    }
+}
+
+/* ------------------------------------------------------------------ commands */
+
+static bool
+prepare_block_node(Request *request, JsonObject *arguments, GError **error)
+{
+    return passing_block_node(&request->passing, arguments, error);
+}
+
+static bool
+prepare_object(Request *request, JsonObject *arguments, GError **error)
+{
+    return passing_object(&request->passing, arguments, error);
+}
+
+static void
+copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
+{
+    json_object_set_member(to, name, json_node_copy(value));
+}
+
+static bool
+prepare_netdev(Request *request, JsonObject *arguments, GError **error)
+{
+    static const char *const replaced[] = { "ifname", "script", "downscript", "queues", "vhost" };
+
+    if (!json_object_has_member(arguments, "ifname")) {
+        return true;
+    }
+    g_autoptr(JsonObject) fds = passing_tap(
+        &request->passing, q_json_string(arguments, "ifname", ""),
+        (int)q_json_int(arguments, "queues", 1), q_json_bool(arguments, "vhost", false), error);
+    if (fds == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(replaced); i++) {
+        json_object_remove_member(arguments, replaced[i]);
+    }
+    json_object_foreach_member(fds, copy_member, arguments);
+    return true;
+}
+
+/* QEMU would accept the device, and then fail to open it without a word. */
+static bool
+prepare_device(Request *request, JsonObject *arguments, GError **error)
+{
+    g_autofree char *mark = confinement_path(request->passing.vmid, CONFINEMENT_USB);
+
+    return strcmp(q_json_string(arguments, "driver", ""), "usb-host") != 0
+           || access(mark, F_OK) == 0
+           || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                          "a confined VM gets its first USB device at its next start");
+}
+
+/* The socket of a server that is running already must stay, so this one is bound beside it. */
+static bool
+prepare_nbd_server(Request *request, JsonObject *arguments, GError **error)
+{
+    JsonObject *address = q_json_object(arguments, "addr");
+    JsonObject *data = address != NULL ? q_json_object(address, "data") : NULL;
+
+    if (data == NULL || !json_object_has_member(data, "path")) {
+        return true;
+    }
+    request->socket = g_strdup(q_json_string(data, "path", ""));
+    request->bound = g_strconcat(request->socket, ".new", NULL);
+    int fd = passing_bind(request->bound, error);
+    g_autofree char *name = fd >= 0 ? add_fd(&request->passing, fd, error) : NULL;
+    if (name != NULL) {
+        json_object_set_string_member(address, "type", "fd");
+        json_object_set_object_member(address, "data", q_json_with_string("str", name));
+    }
+    return name != NULL;
+}
+
+static const char *
+unix_path(JsonObject *arguments)
+{
+    const char *uri = q_json_string(arguments, "uri", "");
+
+    return g_str_has_prefix(uri, UNIX_URI) ? uri + strlen(UNIX_URI) : NULL;
+}
+
+/* A migration makes several connections, so one descriptor would not do. */
+static bool
+prepare_outgoing(Request *request, JsonObject *arguments, GError **error)
+{
+    const char *path = unix_path(arguments);
+
+    return path == NULL || confinement_share_socket(request->passing.vmid, path, error);
+}
+
+static bool
+prepare_incoming(Request *request, JsonObject *arguments, GError **error)
+{
+    request->socket = g_strdup(unix_path(arguments));
+    if (request->socket != NULL) {
+        g_autofree char *place = confinement_socket_place(request->passing.vmid, request->socket);
+        g_autofree char *uri = g_strconcat(UNIX_URI, place, NULL);
+
+        json_object_set_string_member(arguments, "uri", uri);
+    }
+    return true;
+}
+
+static const struct {
+    const char *command;
+    bool (*prepare)(Request *request, JsonObject *arguments, GError **error);
+} preparations[] = {
+    { "blockdev-add", prepare_block_node },     { "object-add", prepare_object },
+    { "netdev_add", prepare_netdev },           { "device_add", prepare_device },
+    { "nbd-server-start", prepare_nbd_server }, { "migrate", prepare_outgoing },
+    { "migrate-incoming", prepare_incoming },   { "migrate-recover", prepare_incoming },
+};
+
+/* @arguments: (inout): replaced by a copy, because callers keep using theirs */
+static bool
+prepare(Request *request, const char *command, JsonObject **arguments, GError **error)
+{
+    for (size_t i = 0; *arguments != NULL && i < G_N_ELEMENTS(preparations); i++) {
+        if (strcmp(command, preparations[i].command) == 0) {
+            g_autofree char *text = q_json_object_text(*arguments, Q_JSON_COMPACT);
+
+            json_object_unref(*arguments);
+            *arguments = q_json_parse_object(text, -1, error);
+            return *arguments != NULL && preparations[i].prepare(request, *arguments, error);
+        }
+    }
+    return true;
+}
+
+static bool
+publish_socket(const Request *request, GError **error)
+{
+    if (request->socket == NULL) {
+        return true;
+    }
+    if (request->bound == NULL) {
+        return confinement_take_socket(request->passing.vmid, request->socket, error);
+    }
+    return rename(request->bound, request->socket) == 0
+           || q_set_error_errno(error, errno, "cannot create '%s'", request->socket);
+}
+
+static void
+roll_back(const Request *request)
+{
+    for (guint i = 0; i < request->fdsets->len; i++) {
+        remove_fdset(request, g_array_index(request->fdsets, int64_t, i));
+    }
+    for (guint i = 0; i < request->names->len; i++) {
+        g_autoptr(JsonNode) closed = exchange(
+            request, "closefd", q_json_with_string("fdname", request->names->pdata[i]), NULL);
+    }
+    if (request->bound != NULL) {
+        unlink(request->bound);
+    }
+}
+
+/* ------------------------------------------------------------------ responses */
+
+static void
+restore_paths(JsonNode *node, GHashTable *labels)
+{
+    if (JSON_NODE_HOLDS_VALUE(node) && json_node_get_value_type(node) == G_TYPE_STRING) {
+        g_autofree char *text = passing_restore_paths(json_node_get_string(node), labels);
+
+        json_node_set_string(node, text);
+        return;
+    }
+    g_autoptr(GList) children =
+        JSON_NODE_HOLDS_OBJECT(node)  ? json_object_get_values(json_node_get_object(node))
+        : JSON_NODE_HOLDS_ARRAY(node) ? json_array_get_elements(json_node_get_array(node))
+                                      : NULL;
+    for (GList *child = children; child != NULL; child = child->next) {
+        restore_paths(child->data, labels);
+    }
+}
+
+static bool
+restore_response(const Request *request, JsonNode *response, GError **error)
+{
+    g_autoptr(GHashTable) labels = query_labels(request, error);
+
+    if (labels != NULL) {
+        restore_paths(response, labels);
+    }
+    return labels != NULL;
+}
+
+static void
+restore_message(const Request *request, GError *failure)
+{
+    g_autoptr(GHashTable) labels =
+        strstr(q_error_quote(failure), PASSING_FDSET) != NULL ? query_labels(request, NULL) : NULL;
+
+    if (labels != NULL) {
+        char *message = passing_restore_paths(failure->message, labels);
+
+        g_free(failure->message);
+        failure->message = message;
+    }
+}
+
+JsonNode *
+confined_qmp_command(Qmp *qmp, uint32_t vmid, const char *command, JsonObject *arguments,
+                     QmpLimit limit, GError **error)
+{
+    g_autoptr(JsonObject) owned = arguments;
+    g_autoptr(GError) failure = NULL;
+    g_auto(Request) request = { .passing = { vmid, add_fdset, add_fd, add_node },
+                                .qmp = qmp,
+                                .limit = limit,
+                                .fdsets = g_array_new(FALSE, FALSE, sizeof(int64_t)),
+                                .names = g_ptr_array_new_with_free_func(g_free) };
+    g_autoptr(JsonNode) response =
+        prepare(&request, command, &owned, &failure)
+            ? exchange(&request, command, g_steal_pointer(&owned), &failure)
+            : NULL;
+
+    /* After a timeout QEMU may still run the command, and needs the descriptors. */
+    if (g_error_matches(failure, Q_ERROR, Q_ERROR_TIMEOUT)) {
+        q_propagate_error(error, &failure);
+        return NULL;
+    }
+    if (response == NULL) {
+        restore_message(&request, failure);
+        roll_back(&request);
+    }
+    /* Also after a failure: an interrupted predecessor may have closed the node. */
+    if (q_is_word_of(CLOSING, command)) {
+        remove_unused_fdsets(&request);
+    }
+    if (response == NULL) {
+        q_propagate_error(error, &failure);
+        return NULL;
+    }
+    bool done =
+        publish_socket(&request, error)
+        && (!q_is_word_of(REPORTING, command) || restore_response(&request, response, error));
+    return done ? g_steal_pointer(&response) : NULL;
+}
