@@ -15,6 +15,7 @@
 #include "ha/world/mirror.h"
 #include "ha/watchdog/watchdog_report.h"
 #include "monitor/checks.h"
+#include "monitor/doctor_confinement.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
 #include "monitor/doctor_network.h"
@@ -664,6 +665,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_replication(&doctor);
     check_targets(&doctor);
     doctor_check_encryption(&doctor);
+    doctor_check_confinement(&doctor);
     check_versions(&doctor);
     return result_of(&doctor);
 }

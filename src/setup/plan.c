@@ -312,6 +312,16 @@ plan_storage(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fac
     }
 }
 
+static void
+plan_confinement(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
+{
+    if (options->sets_confine && (!facts->has_confine || facts->confine != options->confine)) {
+        plan->steps[SETUP_STEP_CONFINE] =
+            g_strdup(options->confine ? "confine the cluster's VMs from their next start"
+                                      : "leave the cluster's VMs unconfined");
+    }
+}
+
 SetupPlan *
 setup_plan_new(const SetupOptions *options, const SetupFacts *facts)
 {
@@ -331,6 +341,7 @@ setup_plan_new(const SetupOptions *options, const SetupFacts *facts)
     }
     plan_watchdog(plan, options, facts);
     plan_storage(plan, options, facts);
+    plan_confinement(plan, options, facts);
     return plan;
 }
 

@@ -9,6 +9,7 @@ typedef struct {
     char **zfs;
     int64_t pve_compat;
     bool bridge, wipe, accept_virtual, yes, dry_run;
+    bool confine, sets_confine; /* the second: the first was given */
 } SetupOptions;
 
 typedef struct {
@@ -44,6 +45,7 @@ typedef struct {
     bool has_token_host;         /* the token is from a node of that cluster */
     const char *cluster_refusal; /* of the checks of create or join */
     bool clock_differs;          /* that is the reason */
+    bool has_confine, confine;   /* the cluster's option is set; its value */
 
     SetupZfs zfs;
     const char *missing_headers; /* the package for the running kernel, if apt lacks it */
@@ -70,6 +72,7 @@ typedef enum {
     SETUP_STEP_WIPE,
     SETUP_STEP_POOL,
     SETUP_STEP_STORAGE,
+    SETUP_STEP_CONFINE,
     SETUP_STEPS,
 } SetupStep;
 

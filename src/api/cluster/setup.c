@@ -62,6 +62,7 @@ static const ApiParam setup_params[] = {
            .doc = "Allow HA on a host that is a virtual machine. It must never be paused, saved or migrated."),
     OPTION(pve_compat, API_INTEGER, API_NAME("pve-compat"), .def = "1", API_MIN(0), API_MAX(2),
            .doc = "The option pve-compat of a new cluster. Use 2 for Terraform."),
+    OPTION(confine, API_BOOLEAN, .doc = "Set the cluster option confine, which confines the QEMU of each VM."),
     OPTION(yes, API_BOOLEAN, .def = "0", .doc = "Ask no questions."),
     OPTION(dry_run, API_BOOLEAN, API_NAME("dry-run"), .def = "0", .doc = "Print the plan, and change nothing."),
     { 0 },

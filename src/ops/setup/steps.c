@@ -203,6 +203,13 @@ add_storage(Setup *setup, GError **error)
                                          : q_propagate_error(error, &cause);
 }
 
+static bool
+set_confine(Setup *setup, GError **error)
+{
+    return request(setup, "PUT", "/cluster/options",
+                   SETUP_ARGV("confine", setup->options.confine ? "1" : "0"), error);
+}
+
 bool
 setup_run_step(Setup *setup, SetupStep step, GError **error)
 {
@@ -212,7 +219,7 @@ setup_run_step(Setup *setup, SetupStep step, GError **error)
         [SETUP_STEP_VIRTUAL] = accept_virtual, [SETUP_STEP_CLUSTER] = enter_cluster,
         [SETUP_STEP_ARC] = setup_limit_arc,    [SETUP_STEP_ZFS] = setup_install_zfs,
         [SETUP_STEP_WIPE] = wipe_disks,        [SETUP_STEP_POOL] = create_pool,
-        [SETUP_STEP_STORAGE] = add_storage,
+        [SETUP_STEP_STORAGE] = add_storage,    [SETUP_STEP_CONFINE] = set_confine,
     };
 
     return steps[step](setup, error);
