@@ -16,7 +16,7 @@ endforeach
 shared_labs = {
   'one-node': ['1', 'api-cluster', 'api-clients', 'privileges', 'volumes-in-use', 'edited-files'],
   'one-node-life': ['1', 'storage-read-only', 'guest-life-short', 'node-disks-short', 'config-backup-short', 'stored-records'],
-  'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'firewall-api', 'firewall-flows short'],
+  'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'confinement-short', 'firewall-api', 'firewall-flows short'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges'],
   'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'migrate-pause short', 'notify-short',
@@ -61,6 +61,7 @@ more_lab_tests = [
   'many-vms', 'ha-many-resources',
   'config-backup', 'config-mistakes',
   'limited-users',
+  'confinement',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks', 'api-terraform',
   'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight', 'ha-readiness', 'ha-protect',
   'ha-replica-limits', 'witness-distant',
@@ -112,6 +113,8 @@ foreach part : [['beside'], ['switchover'], ['operations'], ['load', 'shared'], 
   test('soak-ha-outage-' + '-'.join(part), find_program('ha-outage.sh'), args: [meson.project_build_root(), part],
     suite: 'soak', is_parallel: false, timeout: 3600)
 endforeach
+test('soak-confinement-rbd', find_program('confinement.sh'), args: [meson.project_build_root(), 'rbd'],
+  suite: 'soak', is_parallel: false, timeout: 900)
 test('soak-ha-stall-bound', find_program('ha-stall.sh'), args: [meson.project_build_root(), 'bound'],
   suite: 'soak', is_parallel: false, timeout: 900)
 # 50 starts and 50 migrations, each with 1,000 idle connections.

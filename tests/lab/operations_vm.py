@@ -8,6 +8,7 @@ import socket
 import subprocess
 import threading
 import time
+import zlib
 from pathlib import Path
 
 IDLE = ["--args", "-boot reboot-timeout=-1", "--vga", "none", "--tablet", "0", "--balloon", "0"]
@@ -60,6 +61,7 @@ class Vm:
 
     def __init__(self, vmid, storage="local"):
         self.id, self.other, self.storage = vmid, vmid + 1, storage
+        self.is_confined = int(os.environ.get("CONFINE") or zlib.crc32(str(vmid).encode()) % 4 > 0) == 1
         self.value = 1
         self.values = {1}  # that a disk may have at 1 MiB: all have the same
         self.has_job = self.has_session = False
@@ -123,6 +125,7 @@ class Vm:
     def create_words(self, vmid):
         options = "" if self.storage == "btrfs" else ",format=qcow2"
         return ["qm", "create", vmid, "--memory", 32, "--scsihw", "virtio-scsi-pci", *IDLE,
+                "--confine", int(self.is_confined),
                 *(word for key in DISKS for word in (f"--{key}", f"{self.storage}:0.004{options}"))]
 
     def create(self):
@@ -164,6 +167,14 @@ class Vm:
                 f"the block graph is {names}")
         for query in ("query-block-jobs", "query-block-exports"):
             expect(not self.qmp(query), f"{query}: {self.qmp(query)}")
+        self.check_confinement(keys)
+
+    def check_confinement(self, keys):
+        uid = os.stat(f"/proc/{self.pid()}").st_uid
+        expect((uid != 0) == self.is_confined, f"QEMU runs as user {uid}")
+        if self.is_confined and self.state() == "running":  # a paused QEMU 7.2 keeps removed descriptors
+            passed = [fd["opaque"] for fdset in self.qmp("query-fdsets") for fd in fdset["fds"]]
+            expect(len(passed) == len(keys), f"QEMU has descriptors for {passed}")
 
     def check_volumes(self, vmid):
         text = self.text(vmid)

@@ -50,6 +50,7 @@ class World:
         self.observers = self.traffic = self.witness = self.master = None
 
     vm_options = staticmethod(setup.vm_options)
+    confines = False
 
     def up(self):
         self.cluster.lab("down", check=False)

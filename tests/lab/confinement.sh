@@ -1,0 +1,150 @@
+#!/bin/bash
+# Confined VMs with what needs special care: backing files, image locks, TPM and EFI, args, post-copy, and QEMU's own
+# storage clients. `confinement.sh BUILD PART…` runs some parts; `rbd` runs only by name.
+# shellcheck disable=SC2016 # the hosts expand these
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/lab/confinement-lib.sh
+. "$(dirname "$0")/confinement-lib.sh"
+parts=("${@:2}")
+[ ${#parts[@]} -gt 0 ] || parts=(backing vmdk locks firmware args folders postcopy nfs iscsi)
+servers=$(printf '%s\n' "${parts[@]}" | grep -xE 'nfs|iscsi|rbd' | paste -sd ,)
+lab_up 2 ${servers:+--storage "$servers"}
+on node1 pvesh set /cluster/options --confine 1
+
+create() { on node1 qm create "$1" --memory 32 --vga none --scsihw virtio-scsi-pci --startup down=1 "${@:2}" > /dev/null; }
+idle() { create "$@" "${guest_idle[@]}" --confine 1; }
+quietly() { # NODE COMMAND…: prints the output only of a failure
+    local said
+    said=$(on "$@" 2>&1) || { echo "# ${said//$'\n'/$'\n# '}"; return 1; }
+}
+io() { on "$1" qm monitor "$2" "qemu-io -d scsi0 \"$3\"" 2>&1; } # NODE VMID COMMAND
+path_of() { on node1 pvesm path "$(on node1 qm config "$1" | sed -n 's/^scsi0: \([^,]*\).*/\1/p')"; }
+
+part_backing() {
+    local image
+    idle 100 --scsi0 local:0.01,format=qcow2 && on node1 qemu-io -c 'write -q -P 7 0 64k' "$(path_of 100)" &&
+        quietly node1 sh -ec 'qm template 100; qm clone 100 101; qm start 101'
+    ok "a linked clone starts"
+    same "$(confinement node1 101) $(open_images node1 101)" "full base-100-disk-0.qcow2 vm-101-disk-0.qcow2" "confined, with its base"
+    quietly node1 sh -ec 'qm snapshot 101 one --vmstate 1; qm rollback 101 one; qm clone 101 102 --full 1; qm stop 101'
+    ok "it has a snapshot with memory, and a full clone"
+    same "$(on node1 qemu-io -r -c 'read -q -P 7 0 64k' "$(path_of 102)" 2>&1)" "" "which has the base's data"
+
+    image=$(path_of 101)
+    for file in /etc/pve/priv/authkey.key "$(path_of 102)"; do
+        on node1 qemu-img rebase -u -F raw -b "$file" "$image"
+        is "$(on node1 qm start 101 2>&1)" "*refers to '$file'*" "root does not open $file because a header names it"
+    done
+    on node1 sh -c 'truncate -s 1M /mnt/shared/base.raw; chmod 644 /mnt/shared/base.raw' &&
+        on node1 qemu-img rebase -u -F raw -b /mnt/shared/base.raw "$image" && quietly node1 qm start 101
+    ok "a backing file that all users can read is accepted"
+    quietly node1 sh -ec 'qm stop 101; truncate -s 1M /var/lib/vz/images/golden.raw
+        qemu-img rebase -u -F raw -b ../golden.raw "$0"; qm start 101; qm stop 101' "$image"
+    ok "and so is an image of the storage that belongs to no VM"
+}
+
+part_vmdk() {
+    idle 105 --scsi0 local:0.01,format=vmdk && quietly node1 qm start 105
+    same "$(confinement node1 105)" full "a VM with a VMDK image is confined"
+    quietly node1 sh -ec 'qm stop 105; qemu-img create -q -f vmdk -o subformat=monolithicFlat "$0" 10M; qm start 105' "$(path_of 105)"
+    is "$(confinement node1 105)" "partial a VMDK image has several files*" "with a flat extent it starts, less confined"
+    quietly node1 qm stop 105
+}
+
+part_locks() {
+    local image
+    idle 110 --scsi0 local:0.01,format=qcow2 --scsi1 local:0.01,format=qcow2 && quietly node1 qm start 110; ok "a VM has local disks"
+    image=$(path_of 110)
+    is "$(on node1 qemu-io -c 'write 0 1k' "$image" 2>&1)" "*lock*" "they are locked"
+    quietly node1 sh -ec 'qm suspend 110; qm disk move 110 scsi0 shared'; ok "one moves while the VM is paused"
+    quietly node1 qemu-io -c 'write 0 1k' "$image"; ok "which releases its lock"
+    quietly node1 qm resume 110
+    soon 10 "vm-110-disk-0.qcow2 vm-110-disk-1.qcow2" "when the VM runs, QEMU has two images" open_images node1 110
+    isnt "$(on node1 ls -l "/proc/$(qemu_pid node1 110)/fd")" "*$image*" "and not the old one"
+    quietly node1 qm stop 110
+}
+
+part_firmware() {
+    idle 120 --bios ovmf --efidisk0 local:1,efitype=4m --tpmstate0 local:1,version=v2.0,format=raw --scsi0 local:0.01 \
+        --ide2 local:cloudinit --vga std --memory 64 && quietly node1 sh -ec 'qm start 120; qm suspend 120'
+    ok "a VM has EFI, a TPM and cloud-init"
+    same "$(confinement node1 120)" full "it is confined"
+    is "$(privileges node1 "$(on node1 cat /run/qemu-server/120.swtpm.pid)")" "3000000120 0000000000000000 1 *" "and so is swtpm"
+    same "$(on node1 find /var/lib/vz/images/120 ! -uid 0)" "" "no volume has changed its owner"
+    is "$(on node1 python3 -c 'import socket; s = socket.socket(socket.AF_UNIX); s.connect("/run/qemu-server/120.vnc"); print(s.recv(12))')" \
+        "*RFB*" "its console responds"
+    quietly node1 sh -ec 'qm set 120 --ciuser anna; qm cloudinit update 120; vzdump 120 --dumpdir /var/lib/vz --compress 0'
+    ok "its cloud-init drive changes, and it is backed up"
+    quietly node1 qm migrate 120 node2 --online 1 --with-local-disks 1; ok "it migrates with its disks"
+    quietly node2 sh -ec 'qm suspend 120 --todisk 1; qm start 120; qm stop 120'; ok "it hibernates and resumes"
+    isnt "$(on node2 qm start 120 2>&1; on node2 qm stop 120)" "*new TPM*" "it has kept its TPM"
+}
+
+part_args() {
+    on node1 sh -c 'mkdir -m 700 /var/lib/vz/private; truncate -s 1M /var/lib/vz/private/disk.raw'
+    create 130 --confine 1 --tpmstate0 local:1,version=v2.0 --args '-drive file=/var/lib/vz/private/disk.raw,format=raw,if=virtio' &&
+        quietly node1 qm start 130
+    ok "a VM starts whose args name a file of root"
+    is "$(confinement node1 130)" "partial args does not work*Permission denied*CAP_DAC_OVERRIDE*" "the status says what it keeps"
+    quietly node1 sh -ec 'qm stop 130; qm set 130 --args "-netdev tap,id=own,script=/bin/true,downscript=no"; qm start 130'
+    ok "it starts with args that need root and a script"
+    is "$(confinement node1 130)" "none args does not work*" "unconfined"
+    quietly node1 sh -ec 'qm stop 130; qm set 130 --delete args,confine; qm start 130'
+    same "$(confinement node1 130)" full "without args, the cluster's option confines it"
+    quietly node1 sh -ec 'qm stop 130; qm set 130 --args "-device usb-host,vendorid=0x1234,productid=0x5678" --confine 1
+        qm start 130'
+    is "$(confinement node1 130)" "partial a USB device*" "a USB device limits the confinement"
+    quietly node1 sh -ec 'qm stop 130; qm set 130 --confine 0; qm start 130'
+    is "$(confinement node1 130) $(privileges node1 "$(qemu_pid node1 130)")" "none *confine: 0* 0 * 0 0" "its own option turns it off"
+    quietly node1 qm stop 130
+}
+
+part_folders() {
+    on node1 sh -ec 'mkdir /var/lib/vz/share; pvesh create /cluster/mapping/dir --id share --map node=node1,path=/var/lib/vz/share' &&
+        idle 135 --virtiofs0 share --numa 1 --affinity 0 && quietly node1 qm start 135
+    ok "a VM starts with a shared directory and a CPU affinity"
+    same "$(confinement node1 135)" full "confined"
+    quietly node1 qm stop 135
+}
+
+part_postcopy() {
+    guest_create node1 140 --confine 1 --virtio0 shared:0.0625 > /dev/null && quietly node1 qm start 140 && guest_write 140 "paid 17 EUR"
+    ok "a confined Linux guest writes to its disk"
+    same "$(confinement node1 140)" full "with a kernel in its args"
+    quietly node1 qm migrate 140 node2 --online 1 --postcopy 1; ok "it migrates with post-copy allowed"
+    [ "$(sysctl -n vm.unprivileged_userfaultfd)" = 1 ] || is "$(confinement node2 140)" "partial *post-copy*" "which needs a capability"
+    quietly node2 qm migrate 140 node1 --online 1; ok "it migrates back over parallel connections"
+    same "$(confinement node1 140) $(guest_read 140)" "full paid 17 EUR" "fully confined, with its data"
+    quietly node1 qm stop 140
+}
+
+with_client() { # VMID VOLUME NAME
+    idle "$1" --scsi0 "$2" && quietly node1 qm start "$1"; ok "a VM starts on $3" || return
+    io node1 "$1" "write -P 9 0 64k" > /dev/null
+    [[ $(on node1 qm monitor "$1" 'info block') == *'"driver": "file"'* ]] ||
+        is "$(confinement node1 "$1")" "partial *$3 client*" "the status names QEMU's client"
+    quietly node1 qm migrate "$1" node2 --online 1; ok "it migrates"
+    quietly node2 qm disk move "$1" scsi0 shared --format raw; ok "its disk moves away"
+    same "$(on node2 od -An -tu1 -N 1 "/mnt/shared/images/$1/vm-$1-disk-0.raw" | xargs)" 9 "with its data"
+    quietly node2 sh -ec 'qm stop "$0"; qm start "$0"; qm set "$0" --scsi1 "$1"' "$1" "$2"; ok "such a disk is plugged into a running VM"
+    quietly node2 qm stop "$1"
+}
+part_nfs() {
+    with_client 150 nfs:0.01,format=qcow2 NFS
+    idle 151 --scsi0 nfs:0.01,format=qcow2 && quietly node1 sh -ec 'qm template 151; qm clone 151 152; qm start 152'
+    ok "a linked clone starts on NFS"
+    quietly node1 sh -ec 'qm set 152 --scsi1 nfs:0.01; qm set 152 --delete scsi1; qm migrate 152 node2 --online 1' &&
+        quietly node2 qm disk move 152 scsi0 shared
+    ok "it migrates, and its disk moves away"
+    isnt "$(on node2 qm monitor 152 'info block -n')" "*base-151*" "its base is closed"
+    quietly node2 qm stop 152
+}
+part_iscsi() { with_client 160 iscsi:0.0.1.lun1 iSCSI; }
+part_rbd() {
+    for node in node1 node2; do within 300 on "$node" sh -c 'pvesm status --storage rbd | grep -qw active'; done
+    with_client 170 rbd:0.01 Ceph
+}
+
+for part in "${parts[@]}"; do "part_$part"; done
+same "$(lab history --overlaps)" "" "no VM ran twice"
