@@ -4,7 +4,7 @@ folders = [
   'cfs/core', 'cluster/core', 'guest/operation/core',
   'ha/core/model', 'ha/core/fencing', 'ha/core/rules', 'ha/core/round', 'ha/core/placement', 'ha/core/crm', 'ha/core/lrm', 'ha/core/insight', 'ha/core',
   'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
-  'backup/core',
+  'backup/core', 'storage/restic/core',
   'ops/shutdown/core', 'ops/update/core',
   'needs', 'setup', 'sim',
   'sys',

@@ -15,3 +15,5 @@ if is_variable('socket_world')
     args: ['root', executable('test-storage-lock', 'test_lock.c', kwargs: test_build, dependencies: [storage_dep, cfs_host_dep], link_with: socket_world)],
     suite: 'unit', env: test_env, protocol: 'tap')
 endif
+test('storage-restic-format', executable('test-storage-restic-format', 'test_restic_format.c', kwargs: test_build, dependencies: restic_core_dep),
+  suite: 'unit', env: test_env, protocol: 'tap')

@@ -1,0 +1,35 @@
+#pragma once
+#include "base/json.h"
+#include "storage/restic/core/crypto.h"
+
+/* Compresses and seals the blobs of packs, and the files that hold JSON: indexes, snapshots and
+ * locks. */
+
+/* Holds the compressor's state and the last result. For one thread at a time. */
+typedef struct ResticSealer ResticSealer;
+
+typedef struct {
+    ResticId id;
+    const uint8_t *sealed; /* borrowed from the sealer, until its next use */
+    uint32_t sealed_bytes;
+    uint32_t plain_bytes; /* 0: stored without compression */
+} ResticBlob;
+
+ResticSealer *restic_sealer_new(const ResticKey *key);
+void restic_sealer_free(ResticSealer *sealer);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticSealer, restic_sealer_free)
+
+/** restic_sealer_seal: @id: of @plain, which is shorter than 4 GiB */
+ResticBlob restic_sealer_seal(ResticSealer *sealer, ResticNonce nonce, const ResticId *id,
+                              const void *plain, size_t length);
+
+GBytes *restic_file_new(const ResticKey *key, ResticNonce nonce, const char *json);
+
+/* These return (transfer full), or NULL with Q_ERROR_INVALID. */
+JsonObject *restic_file_parse(const ResticKey *key, GBytes *file, GError **error);
+JsonObject *restic_json_parse(GBytes *text, GError **error);
+
+GBytes *restic_compress(GBytes *plain); /* (transfer full) */
+GBytes *restic_decompress(GBytes *packed, size_t max_bytes, GError **error);
+
+bool restic_is_zero(const uint8_t *bytes, size_t length);

@@ -1,0 +1,112 @@
+#include "storage/restic/core/pack.h"
+
+enum { TYPE_COMPRESSED = 2, PACK_BLOBS = RESTIC_INDEX_BLOBS / 2 };
+
+struct ResticPack {
+    ResticBlobType type;
+    GByteArray *bytes;
+    GArray *blobs; /* ResticBlob, without its bytes */
+};
+
+ResticPack *
+restic_pack_new(ResticBlobType type)
+{
+    ResticPack *pack = g_new0(ResticPack, 1);
+
+    pack->type = type;
+    pack->bytes = g_byte_array_new();
+    pack->blobs = g_array_new(FALSE, FALSE, sizeof(ResticBlob));
+    return pack;
+}
+
+void
+restic_pack_free(ResticPack *pack)
+{
+    if (pack != NULL) {
+        g_clear_pointer(&pack->bytes, g_byte_array_unref);
+        g_array_unref(pack->blobs);
+        g_free(pack);
+    }
+}
+
+void
+restic_pack_add(ResticPack *pack, const ResticBlob *blob)
+{
+    ResticBlob entry = *blob;
+
+    entry.sealed = NULL;
+    g_byte_array_append(pack->bytes, blob->sealed, blob->sealed_bytes);
+    g_array_append_val(pack->blobs, entry);
+}
+
+bool
+restic_pack_is_full(const ResticPack *pack)
+{
+    return pack->bytes->len >= RESTIC_PACK_BYTES || pack->blobs->len >= PACK_BLOBS;
+}
+
+static void
+append_length(GByteArray *bytes, size_t length)
+{
+    uint32_t little = GUINT32_TO_LE((uint32_t)length);
+
+    g_byte_array_append(bytes, (const uint8_t *)&little, sizeof little);
+}
+
+GBytes *
+restic_pack_finish(ResticPack *pack, const ResticKey *key, ResticNonce nonce)
+{
+    g_autoptr(GByteArray) header = g_byte_array_new();
+
+    for (guint i = 0; i < pack->blobs->len; i++) {
+        const ResticBlob *blob = &g_array_index(pack->blobs, ResticBlob, i);
+        uint8_t type = (uint8_t)(pack->type | (blob->plain_bytes != 0 ? TYPE_COMPRESSED : 0));
+
+        g_byte_array_append(header, &type, 1);
+        append_length(header, blob->sealed_bytes);
+        if (blob->plain_bytes != 0) {
+            append_length(header, blob->plain_bytes);
+        }
+        g_byte_array_append(header, blob->id.bytes, RESTIC_ID_BYTES);
+    }
+    g_autoptr(GBytes) sealed = restic_seal_bytes(key, nonce, header->data, header->len);
+    size_t length = g_bytes_get_size(sealed);
+    g_byte_array_append(pack->bytes, g_bytes_get_data(sealed, NULL), (guint)length);
+    append_length(pack->bytes, length);
+    return g_byte_array_free_to_bytes(g_steal_pointer(&pack->bytes));
+}
+
+void
+restic_index_add(ResticIndex *index, const ResticPack *pack, const ResticId *id)
+{
+    uint64_t offset = 0;
+
+    index->packs =
+        index->packs != NULL ? g_string_append_c(index->packs, ',') : g_string_new("{\"packs\":[");
+    g_string_append_printf(index->packs, "{\"id\":\"%s\",\"blobs\":[", restic_id_text(id).text);
+    for (guint i = 0; i < pack->blobs->len; i++) {
+        const ResticBlob *blob = &g_array_index(pack->blobs, ResticBlob, i);
+
+        g_string_append_printf(
+            index->packs,
+            "%s{\"id\":\"%s\",\"type\":\"%s\",\"offset\":%" G_GUINT64_FORMAT ",\"length\":%u",
+            i > 0 ? "," : "", restic_id_text(&blob->id).text,
+            pack->type == RESTIC_TREE ? "tree" : "data", offset, blob->sealed_bytes);
+        if (blob->plain_bytes != 0) {
+            g_string_append_printf(index->packs, ",\"uncompressed_length\":%u", blob->plain_bytes);
+        }
+        g_string_append_c(index->packs, '}');
+        offset += blob->sealed_bytes;
+    }
+    g_string_append(index->packs, "]}");
+    index->blobs += pack->blobs->len;
+}
+
+char *
+restic_index_take(ResticIndex *index)
+{
+    GString *text = g_steal_pointer(&index->packs);
+
+    index->blobs = 0;
+    return text != NULL ? g_string_free(g_string_append(text, "]}\n"), FALSE) : NULL;
+}

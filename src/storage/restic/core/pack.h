@@ -1,0 +1,36 @@
+#pragma once
+#include "storage/restic/core/blob.h"
+
+/* A pack is a file of sealed blobs of one type, followed by a sealed header that lists them. An
+ * index lists the blobs of several packs. */
+
+enum {
+    RESTIC_PACK_BYTES = 32 << 20,
+    RESTIC_INDEX_BLOBS = 20000, /* keeps an index below restic's limit of 8 MiB */
+};
+
+typedef enum { RESTIC_DATA, RESTIC_TREE, RESTIC_BLOB_TYPES } ResticBlobType;
+
+typedef struct ResticPack ResticPack;
+
+ResticPack *restic_pack_new(ResticBlobType type);
+void restic_pack_free(ResticPack *pack); /* NULL is fine */
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticPack, restic_pack_free)
+
+void restic_pack_add(ResticPack *pack, const ResticBlob *blob);
+bool restic_pack_is_full(const ResticPack *pack);
+
+/** restic_pack_finish: call it once. Returns: (transfer full): the file */
+GBytes *restic_pack_finish(ResticPack *pack, const ResticKey *key, ResticNonce nonce);
+
+/* Zero it at first. */
+typedef struct {
+    GString *packs;
+    size_t blobs;
+} ResticIndex;
+
+/** restic_index_add: @id: of the pack's file, which must be durable */
+void restic_index_add(ResticIndex *index, const ResticPack *pack, const ResticId *id);
+
+/** restic_index_take: empties @index. Returns: (transfer full) (nullable): its JSON, if any */
+char *restic_index_take(ResticIndex *index);

@@ -1,0 +1,118 @@
+#include "storage/restic/core/snapshot.h"
+#include <string.h>
+#include "storage/restic/core/name.h"
+
+ResticSnapshot *
+restic_snapshot_new(const ResticId *tree, int64_t time_s, const char *host)
+{
+    ResticSnapshot *snapshot = g_new0(ResticSnapshot, 1);
+    g_autofree char *time = restic_time_text(time_s);
+    JsonArray *paths = json_array_new();
+
+    snapshot->tree = *tree;
+    snapshot->time_s = time_s;
+    snapshot->json = q_json_with_string("time", time);
+    json_array_add_string_element(paths, "/");
+    json_object_set_array_member(snapshot->json, "paths", paths);
+    json_object_set_string_member(snapshot->json, "tree", restic_id_text(tree).text);
+    json_object_set_string_member(snapshot->json, "hostname", host);
+    json_object_set_string_member(snapshot->json, "username", "root");
+    return snapshot;
+}
+
+ResticSnapshot *
+restic_snapshot_parse(const ResticId *id, JsonObject *json, GError **error)
+{
+    ResticSnapshot parsed = { .id = *id };
+
+    if (!restic_id_parse(q_json_string(json, "tree", ""), &parsed.tree)
+        || !restic_time_parse(q_json_string(json, "time", ""), &parsed.time_s)) {
+        q_set_error(error, Q_ERROR_INVALID, "the snapshot has no tree or no time");
+        return NULL;
+    }
+    parsed.json = json_object_ref(json);
+    return g_memdup2(&parsed, sizeof parsed);
+}
+
+void
+restic_snapshot_free(ResticSnapshot *snapshot)
+{
+    if (snapshot != NULL) {
+        json_object_unref(snapshot->json);
+        g_free(snapshot);
+    }
+}
+
+/* Returns: (nullable): the escaped value of @tag, if it has that @name */
+static const char *
+value_of(const char *tag, const char *name)
+{
+    const char *rest = g_str_has_prefix(tag, name) ? tag + strlen(name) : NULL;
+
+    return rest == NULL || *rest == '\0' ? rest : *rest == '=' ? rest + 1 : NULL;
+}
+
+char *
+restic_snapshot_tag(const ResticSnapshot *snapshot, const char *name)
+{
+    JsonArray *tags = q_json_array(snapshot->json, "tags");
+
+    for (guint i = 0; tags != NULL && i < json_array_get_length(tags); i++) {
+        const char *value = value_of(q_json_string_at(tags, i), name);
+
+        if (value != NULL) {
+            g_autofree char *text = g_uri_unescape_string(value, NULL);
+
+            return g_utf8_make_valid(text != NULL ? text : value, -1);
+        }
+    }
+    return NULL;
+}
+
+bool
+restic_snapshot_has_tag(const ResticSnapshot *snapshot, const char *name)
+{
+    g_autofree char *value = restic_snapshot_tag(snapshot, name);
+
+    return value != NULL;
+}
+
+uint64_t
+restic_snapshot_number(const ResticSnapshot *snapshot, const char *name)
+{
+    g_autofree char *value = restic_snapshot_tag(snapshot, name);
+    guint64 number = 0;
+
+    if (value != NULL) {
+        g_ascii_string_to_unsigned(value, 10, 0, INT64_MAX, &number, NULL);
+    }
+    return number;
+}
+
+void
+restic_snapshot_set_tag(ResticSnapshot *snapshot, const char *name, const char *value)
+{
+    JsonArray *old = q_json_array(snapshot->json, "tags"), *tags = json_array_new();
+
+    for (guint i = 0; old != NULL && i < json_array_get_length(old); i++) {
+        if (value_of(q_json_string_at(old, i), name) == NULL) {
+            json_array_add_string_element(tags, q_json_string_at(old, i));
+        }
+    }
+    if (value != NULL) {
+        /* restic's options separate tags with commas. */
+        g_autofree char *escaped = g_uri_escape_string(value, " !#$&'()*+/:;=?@[]", TRUE);
+        g_autofree char *tag = g_strconcat(name, *value != '\0' ? "=" : "", escaped, NULL);
+
+        json_array_add_string_element(tags, tag);
+    }
+    json_object_set_array_member(snapshot->json, "tags", tags);
+}
+
+void
+restic_snapshot_set_number(ResticSnapshot *snapshot, const char *name, uint64_t value)
+{
+    g_autofree char *text = g_strdup_printf("%" G_GUINT64_FORMAT, value);
+
+    restic_snapshot_set_tag(snapshot, name, text);
+}

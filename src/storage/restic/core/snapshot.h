@@ -1,0 +1,35 @@
+#pragma once
+#include "base/json.h"
+#include "storage/restic/core/crypto.h"
+
+/* A snapshot names a tree and a time. All else that Quorate knows of a backup is in its tags:
+ * "NAME" or "NAME=VALUE". */
+
+#define RESTIC_TAG_PROTECTED "protected"
+#define RESTIC_TAG_NOTES "notes"
+#define RESTIC_TAG_SIZE "size" /* of the disks, in bytes */
+#define RESTIC_TAG_DATA "data" /* of their chunks that are not zero */
+
+typedef struct {
+    ResticId id; /* of the file that it was read from */
+    ResticId tree;
+    int64_t time_s;
+    JsonObject *json; /* with the members that only restic knows */
+} ResticSnapshot;
+
+/** restic_snapshot_new: @host: restic groups snapshots by it */
+ResticSnapshot *restic_snapshot_new(const ResticId *tree, int64_t time_s, const char *host);
+
+/** restic_snapshot_parse: Errors: Q_ERROR_INVALID */
+ResticSnapshot *restic_snapshot_parse(const ResticId *id, JsonObject *json, GError **error);
+void restic_snapshot_free(ResticSnapshot *snapshot);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticSnapshot, restic_snapshot_free)
+
+/** restic_snapshot_tag: (transfer full) (nullable): the value; "" for a tag without one */
+char *restic_snapshot_tag(const ResticSnapshot *snapshot, const char *name);
+bool restic_snapshot_has_tag(const ResticSnapshot *snapshot, const char *name);
+uint64_t restic_snapshot_number(const ResticSnapshot *snapshot, const char *name); /* or 0 */
+
+/** restic_snapshot_set_tag: @value: any UTF-8 text; NULL removes the tag */
+void restic_snapshot_set_tag(ResticSnapshot *snapshot, const char *name, const char *value);
+void restic_snapshot_set_number(ResticSnapshot *snapshot, const char *name, uint64_t value);

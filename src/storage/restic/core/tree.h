@@ -1,0 +1,29 @@
+#pragma once
+#include "storage/restic/core/crypto.h"
+
+/* A tree is the JSON text of one directory. A disk's entry lists millions of chunks, so trees are
+ * written and read without a JSON library, and only trees in the writer's own layout are read. */
+
+typedef struct {
+    char *name; /* letters, digits, dots and hyphens */
+    uint64_t size_bytes;
+    ResticId *chunks; /* of a file */
+    size_t chunk_count;
+    bool is_directory;
+    ResticId subtree;
+} ResticNode;
+
+GPtrArray *restic_tree_new(void); /* (transfer full) (element-type ResticNode) */
+
+/* These return the new node, which @tree owns. The chunks of a file are left to the caller. */
+ResticNode *restic_tree_add_file(GPtrArray *tree, const char *name, uint64_t size_bytes,
+                                 size_t chunk_count);
+ResticNode *restic_tree_add_directory(GPtrArray *tree, const char *name, const ResticId *subtree);
+
+const ResticNode *restic_tree_find(const GPtrArray *tree, const char *name); /* or NULL */
+
+/** restic_tree_text: sorts @tree. Equal content gives equal text. Returns: (transfer full) */
+GBytes *restic_tree_text(GPtrArray *tree);
+
+/** restic_tree_parse: as restic_tree_new(). Errors: Q_ERROR_INVALID */
+GPtrArray *restic_tree_parse(GBytes *text, GError **error);
