@@ -5,9 +5,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "backup/archive_input.h"
+#include "backup/restic/reader.h"
 #include "backup/sha256.h"
 #include "backup/vm_config.h"
 #include "storage/dir_priv.h"
+#include "storage/restic/store.h"
 
 enum { LOG_TAIL_BYTES = 256 * 1024 };
 
@@ -17,6 +19,7 @@ struct BackupArchive {
     ArchiveInput *input;
     VmaReader *reader;
     char *sha256;
+    ResticReader *restic; /* instead of all the above */
 };
 
 char *
@@ -130,7 +133,16 @@ BackupArchive *
 backup_archive_open(StorageSet *set, const char *name, GError **error)
 {
     g_autoptr(BackupArchive) archive = g_new0(BackupArchive, 1);
+    g_autoptr(VolumeId) id = set != NULL ? volume_id_parse(name, NULL) : NULL;
+    Storage *storage = id != NULL ? storage_get(set, volume_id_storage(id), NULL) : NULL;
 
+    if (storage != NULL && restic_is_storage(storage_section(storage))) {
+        archive->restic =
+            storage_activate(storage, error)
+                ? restic_reader_open(storage_section(storage), volume_id_name(id), error)
+                : NULL;
+        return archive->restic != NULL ? g_steal_pointer(&archive) : NULL;
+    }
     if (!(backup_is_stream_path(name) ? open_stream(archive, name, error)
                                       : open_file(archive, set, name, error))) {
         return NULL;
@@ -144,6 +156,7 @@ void
 backup_archive_close(BackupArchive *archive)
 {
     if (archive != NULL) {
+        restic_reader_close(archive->restic);
         vma_reader_free(archive->reader);
         archive_input_free(archive->input);
         files_stream_close(archive->stream);
@@ -162,7 +175,21 @@ backup_archive_reader(const BackupArchive *archive)
 const VmaHeader *
 backup_archive_header(const BackupArchive *archive)
 {
-    return vma_reader_header(archive->reader);
+    return archive->restic != NULL ? restic_reader_header(archive->restic)
+                                   : vma_reader_header(archive->reader);
+}
+
+bool
+backup_archive_is_restic(const BackupArchive *archive)
+{
+    return archive->restic != NULL;
+}
+
+bool
+backup_archive_read(BackupArchive *archive, VmaContent content, gpointer data, GError **error)
+{
+    return archive->restic != NULL ? restic_reader_run(archive->restic, content, data, error)
+                                   : vma_reader_run(archive->reader, content, data, error);
 }
 
 bool

@@ -19,6 +19,10 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(BackupArchive, backup_archive_close)
 VmaReader *backup_archive_reader(const BackupArchive *archive); /* borrowed */
 const VmaHeader *backup_archive_header(const BackupArchive *archive);
 bool backup_archive_has_sha256(const BackupArchive *archive); /* in its log */
+bool backup_archive_is_restic(const BackupArchive *archive);  /* it then has no VmaReader */
+
+/** backup_archive_read: as vma_reader_run(), for either kind of backup */
+bool backup_archive_read(BackupArchive *archive, VmaContent content, gpointer data, GError **error);
 
 /** backup_archive_config: (transfer full): the stored VM configuration of archive @name */
 char *backup_archive_config(StorageSet *set, const char *name, GError **error);

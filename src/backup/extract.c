@@ -134,7 +134,7 @@ backup_extract(BackupArchive *archive, const BackupExtract *extract, GError **er
     };
 
     if (!each_destination(&extraction, header, open_destination, error)
-        || !vma_reader_run(backup_archive_reader(archive), store, &extraction, error)
+        || !backup_archive_read(archive, store, &extraction, error)
         || !each_destination(&extraction, header, finish_destination, error)) {
         return false;
     }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "backup/helper_priv.h"
 #include "backup/queue.h"
+#include "backup/restic/steps.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 
@@ -11,11 +12,12 @@ enum { REQUEST_MAX_BYTES = 64 * 1024 * 1024, REPORT_US = 250 * 1000 };
 static const struct {
     const char *name;
     bool (*run)(Helper *helper, GError **error);
+    bool (*run_restic)(Helper *helper, GError **error);
 } steps[] = {
-    { "prepare", target_prepare },
-    { "write", write_archive },
-    { "commit", target_commit },
-    { "finish", target_finish },
+    { "prepare", target_prepare, restic_step_prepare },
+    { "write", write_archive, write_archive },
+    { "commit", target_commit, restic_step_commit },
+    { "finish", target_finish, restic_step_finish },
 };
 
 static GMutex output_lock; /* of standard output */
@@ -88,6 +90,9 @@ report_progress(gpointer helper)
         g_usleep(REPORT_US);
     }
     discard_partial(helper);
+    if (restic_steps_apply(helper)) {
+        restic_step_finish(helper, NULL);
+    }
     _exit(1);
 }
 
@@ -99,7 +104,7 @@ run_step(Helper *helper, GError **error)
     for (size_t i = 0; i < G_N_ELEMENTS(steps); i++) {
         if (strcmp(steps[i].name, step) == 0) {
             g_thread_unref(backup_thread_new("report", report_progress, helper));
-            return steps[i].run(helper, error);
+            return (restic_steps_apply(helper) ? steps[i].run_restic : steps[i].run)(helper, error);
         }
     }
     return q_set_error(error, Q_ERROR_INVALID, "backup-helper is started by vzdump, not by hand");

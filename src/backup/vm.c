@@ -1,5 +1,6 @@
 #include "backup/vm.h"
 #include <string.h>
+#include <unistd.h>
 #include "backup/cancel.h"
 #include "backup/capture.h"
 #include "backup/core/progress.h"
@@ -9,11 +10,14 @@
 #include "backup/vm_config.h"
 #include "base/text_lines.h"
 #include "cfs/client/queries.h"
+#include "guest/config/history.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "storage/core/prune.h"
 #include "storage/files.h"
 #include "storage/plugin.h"
+#include "storage/restic/core/name.h"
+#include "storage/restic/store.h"
 #include "sys/clock.h"
 
 enum {
@@ -31,6 +35,7 @@ typedef struct {
     GuestCall call;
     BackupResult *result;
     BackupHook hook;
+    ResticName first_repository;
 
     StorageSet *set;
     JsonObject *target; /* the request to the helper, which grows with each step */
@@ -66,12 +71,18 @@ has_mode(const Backup *backup, const char *mode)
     return strcmp(backup_option(backup->options, "mode"), mode) == 0;
 }
 
+static bool
+is_restic(const Backup *backup)
+{
+    return json_object_has_member(backup->target, "series");
+}
+
 static int
 zstd_threads(const Backup *backup)
 {
     int threads = (int)backup_option_int(backup->options, "zstd");
 
-    if (strcmp(backup_option(backup->options, "compress"), "0") == 0) {
+    if (strcmp(backup_option(backup->options, "compress"), "0") == 0 && !is_restic(backup)) {
         return 0;
     }
     return threads > 0 ? threads : (int)(g_get_num_processors() + 1) / 2;
@@ -109,6 +120,50 @@ run_step(Backup *backup, const char *step, GError **error)
     return backup_helper_call(step, backup->target, &watch, error);
 }
 
+/* ------------------------------------------------------------------ a storage of the type restic
+ */
+
+static void
+describe_repository(Backup *backup, const char *storage)
+{
+    const QSection *section = storage_set_section(backup->set, storage, NULL);
+
+    if (section != NULL && restic_is_storage(section)) {
+        json_object_set_string_member(backup->target, "series", backup->first_repository.series);
+        json_object_set_int_member(backup->target, "worker", getpid());
+        json_object_set_int_member(backup->target, "lockwait",
+                                   backup_option_int(backup->options, "lockwait"));
+    }
+}
+
+static void
+pass_on(JsonObject *result, const char *name, JsonNode *value, gpointer request)
+{
+    json_object_set_member(request, name, json_node_copy(value));
+}
+
+static void
+log_upload(Backup *backup, JsonObject *result)
+{
+    g_autofree char *data = backup_size_text((uint64_t)q_json_int(result, "data", 0));
+    g_autofree char *size = backup_size_text(backup->result->size_bytes);
+
+    backup_info(backup->log, "the backup has %s of data; uploaded %s", data, size);
+}
+
+/* A lock that stays becomes stale when this process exits. */
+static void
+unlock_repository(Backup *backup)
+{
+    BackupWatch watch = { backup->log, FINISH_STALL_MS };
+    g_autoptr(GError) error = NULL;
+    g_autoptr(JsonObject) result = backup_helper_call("finish", backup->target, &watch, &error);
+
+    if (result == NULL) {
+        backup_info(backup->log, "cannot unlock the repository: %s", error->message);
+    }
+}
+
 /* ------------------------------------------------------------------ before the VM is locked */
 
 static bool
@@ -131,6 +186,10 @@ check_vm(Backup *backup, GError **error)
     }
     backup->result->name = guest_config_name(guest_config_main(file->config), vmid);
     backup->hook.name = backup->result->name;
+    const char *cluster = cfs_client_cluster(backup->call.cfs);
+    backup->first_repository =
+        restic_name_first(*cluster != '\0' ? cluster : cfs_client_node(backup->call.cfs), vmid,
+                          guest_created_s(guest_config_main(file->config)));
     backup->hook.mode = guest_running(vmid) ? backup->hook.mode : "stop";
     backup_info(backup->log, "VM Name: %s", backup->result->name);
     backup_info(backup->log, "status = %s", guest_running(vmid) ? "running" : "stopped");
@@ -164,6 +223,7 @@ describe_target(Backup *backup, GError **error)
     } else if (storage != NULL) {
         json_object_set_string_member(backup->target, "storage", storage);
         json_object_set_string_member(backup->target, "storage-cfg", text);
+        describe_repository(backup, storage);
     } else {
         json_object_set_string_member(backup->target, "dumpdir",
                                       backup_option(backup->options, "dumpdir"));
@@ -186,6 +246,11 @@ prepare_target(Backup *backup, GError **error)
     g_autoptr(JsonObject) result = run_step(backup, "prepare", error);
     if (result == NULL) {
         return false;
+    }
+    if (is_restic(backup)) {
+        json_object_foreach_member(result, pass_on, backup->target);
+        backup->hook.archive = q_json_string(backup->target, "path", NULL);
+        return true;
     }
     const char *stem = q_json_string(result, "stem", "");
     bool compresses = zstd_threads(backup) > 0;
@@ -321,7 +386,10 @@ write_data(Backup *backup, GError **error)
     json_object_set_int_member(target, "threads", zstd_threads(backup));
     json_object_set_int_member(target, "bwlimit", backup_option_int(backup->options, "bwlimit"));
     json_object_set_int_member(target, "ionice", backup_option_int(backup->options, "ionice"));
-    if (path != NULL) {
+    if (is_restic(backup)) {
+        backup_info(backup->log, "creating backup '%s' in repository '%s'", path,
+                    q_json_string(target, "repository", ""));
+    } else if (path != NULL) {
         backup_info(backup->log, "creating vzdump archive '%s'", path);
     } else {
         backup_info(backup->log, "sending the archive to standard output");
@@ -333,6 +401,11 @@ write_data(Backup *backup, GError **error)
         return false;
     }
     backup->result->size_bytes = (uint64_t)q_json_int(result, "size", 0);
+    if (is_restic(backup)) {
+        json_object_foreach_member(result, pass_on, target);
+        log_upload(backup, result);
+        return true;
+    }
     g_autofree char *size = backup_size_text(backup->result->size_bytes);
     g_autofree char *sha256 =
         backup_sha256_line(q_json_string(result, "sha256", ""), path != NULL ? path : "-");
@@ -510,6 +583,9 @@ backup_vm(const BackupRequest *request, uint32_t vmid)
         result->size_bytes = 0;
         backup_error(request->log, "Backup of VM %u failed - %s", vmid, error->message);
         backup_hook_notify(&backup.hook, "backup-abort");
+    }
+    if (result->path == NULL && json_object_has_member(backup.target, "repository")) {
+        unlock_repository(&backup);
     }
     if (json_object_has_member(backup.target, "stem")) {
         finish(&backup);

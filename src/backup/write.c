@@ -10,6 +10,7 @@
 #include "backup/disk.h"
 #include "backup/helper_priv.h"
 #include "backup/read_ahead.h"
+#include "backup/restic/steps.h"
 #include "backup/vm_config.h"
 #include "sys/clock.h"
 
@@ -30,6 +31,7 @@ typedef struct {
     GPtrArray *disks; /* BackupDisk, for each row; NULL while a captured one is not connected */
     VmaHeader *header;
     VmaWriter *writer;
+    ResticWriter *chunks; /* instead of @writer */
     int64_t kib_s, started_ms;
     uint64_t read_bytes;
 } Writing;
@@ -108,6 +110,32 @@ keep_to_limit(Writing *writing)
     }
 }
 
+/* @room: (out): in clusters */
+static uint8_t *
+output_buffer(Writing *writing, size_t *room)
+{
+    if (writing->chunks == NULL) {
+        return vma_writer_buffer(writing->writer, room);
+    }
+    uint8_t *buffer = restic_writer_buffer(writing->chunks, room);
+    *room = (*room + VMA_CLUSTER_BYTES - 1) / VMA_CLUSTER_BYTES;
+    return buffer;
+}
+
+static bool
+output_add(Writing *writing, const VmaDevice *device, uint64_t first, size_t length, bool has_data,
+           GError **error)
+{
+    size_t clusters = (length + VMA_CLUSTER_BYTES - 1) / VMA_CLUSTER_BYTES;
+
+    if (writing->chunks != NULL) {
+        return has_data ? restic_writer_add_data(writing->chunks, length, error)
+                        : restic_writer_add_zeros(writing->chunks, length, error);
+    }
+    return (has_data ? vma_writer_add_data : vma_writer_add_holes)(writing->writer, device, first,
+                                                                   clusters, error);
+}
+
 /* Adds up to @count clusters from @first on, all of one kind. Returns: how many; 0 on failure */
 static size_t
 add_run(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t first,
@@ -115,7 +143,7 @@ add_run(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t fi
 {
     bool has_data = (flags[0] & REPLICATION_HAS_DATA) != 0;
     size_t room = 0, run = 1;
-    uint8_t *buffer = vma_writer_buffer(writing->writer, &room);
+    uint8_t *buffer = output_buffer(writing, &room);
     size_t limit = has_data ? MIN(count, MIN(room, READ_CLUSTERS)) : count;
     uint64_t offset = first * VMA_CLUSTER_BYTES;
 
@@ -127,8 +155,7 @@ add_run(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t fi
         q_prefix_error(error, "%s: ", device->name);
         return 0;
     }
-    if (!(has_data ? vma_writer_add_data : vma_writer_add_holes)(writing->writer, device, first,
-                                                                 run, error)) {
+    if (!output_add(writing, device, first, length, has_data, error)) {
         return 0;
     }
     backup_disk_passed(disk, offset + length);
@@ -240,9 +267,13 @@ add_disks(Writing *writing, GError **error)
     for (guint i = 0; ok && i < writing->disks->len; i++) {
         const VmaDevice *device = writing->header->devices->pdata[i];
 
-        ok = row_text(writing, i, "path") != NULL
-                 ? add_disk(writing, writing->disks->pdata[i], device, true, error)
-                 : add_captured_disk(writing, i, device, error);
+        ok = (writing->chunks == NULL
+              || restic_writer_begin_disk(writing->chunks, row_text(writing, i, "key"),
+                                          device->size_bytes, error))
+             && (row_text(writing, i, "path") != NULL
+                     ? add_disk(writing, writing->disks->pdata[i], device, true, error)
+                     : add_captured_disk(writing, i, device, error))
+             && (writing->chunks == NULL || restic_writer_end_disk(writing->chunks, error));
     }
     return ok;
 }
@@ -299,6 +330,25 @@ write_to_command(Writing *writing, const char *path, GError **error)
     return stream != NULL && write_to(writing, stream, error);
 }
 
+static bool
+write_to_repository(Writing *writing, GError **error)
+{
+    Helper *helper = writing->helper;
+    g_autoptr(ResticUpload) upload = restic_upload_begin(helper, error);
+
+    if (upload == NULL) {
+        return false;
+    }
+    writing->chunks = restic_upload_writer(upload);
+    writing->started_ms = q_clock_mono_ms();
+    helper->total_bytes = vma_header_total_bytes(writing->header);
+    if (!add_disks(writing, error) || !restic_upload_finish(upload, error)) {
+        return false;
+    }
+    helper->done_bytes = helper->total_bytes;
+    return true;
+}
+
 bool
 write_archive(Helper *helper, GError **error)
 {
@@ -311,8 +361,9 @@ write_archive(Helper *helper, GError **error)
 
     set_io_priority(q_json_int(helper->request, "ionice", 0)); /* threads and children inherit it */
     bool ok = make_header(&writing, error) && connect_disks(&writing, error)
-              && (command != NULL ? write_to_command(&writing, command, error)
-                                  : write_to_target(&writing, error));
+              && (command != NULL              ? write_to_command(&writing, command, error)
+                  : restic_steps_apply(helper) ? write_to_repository(&writing, error)
+                                               : write_to_target(&writing, error));
     vma_header_free(writing.header);
     return ok;
 }

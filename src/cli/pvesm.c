@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "api/storage/methods.h"
+#include "api/storage/restic.h"
 #include "storage/core/storage_cfg.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -220,6 +221,8 @@ static const CliCommand commands[] = {
     { "export",        &api_storage_export,       CLI_WORDS("volume", "format", "filename"), .show = cli_show_nothing },
     { "import",        &api_storage_import,       CLI_WORDS("volume", "format", "filename"), .show = show_imported },
     { "prune-backups", &api_storage_prune_command, CLI_WORDS("storage"), .show = show_marks },
+    { "verify",        &api_storage_verify,       CLI_WORDS("storage"), CLI_ON_THIS_NODE },
+    { "compact",       &api_storage_compact,      CLI_WORDS("storage"), CLI_ON_THIS_NODE },
     { "apiinfo",       &api_storage_api_version,  CLI_WORDS(NULL), .show = show_version },
     { 0 },
 };

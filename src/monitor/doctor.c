@@ -20,6 +20,7 @@
 #include "monitor/doctor_network.h"
 #include "monitor/doctor_ports.h"
 #include "monitor/doctor_records.h"
+#include "monitor/doctor_restic.h"
 #include "monitor/doctor_shutdown.h"
 #include "monitor/doctor_waits.h"
 #include "monitor/findings.h"
@@ -664,6 +665,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_replication(&doctor);
     check_targets(&doctor);
     doctor_check_encryption(&doctor);
+    doctor_check_restic(&doctor);
     check_versions(&doctor);
     return result_of(&doctor);
 }

@@ -10,6 +10,7 @@ monitor = static_library('monitor',
   'doctor_network.c',
   'doctor_ports.c',
   'doctor_records.c',
+  'doctor_restic.c',
   'doctor_waits.c',
   dependencies: monitor_deps)
 monitor_dep = declare_dependency(link_with: monitor, dependencies: monitor_deps)

@@ -2,6 +2,7 @@
  * replication and backup jobs, watches storages, sends notifications. */
 #include <stdlib.h>
 #include <string.h>
+#include "backup/restic/upkeep.h"
 #include "backup/schedule.h"
 #include "cfs/client/read_cache.h"
 #include "guest/device/facts.h"
@@ -47,6 +48,7 @@ main(int argc, char **argv)
     g_autoptr(StatsSampler) sampler = stats_sampler_new("quorate-schedd");
     replication_schedule_new(); /* as long as the process */
     backup_schedule_start("quorate-schedd");
+    restic_compaction_schedule_start("quorate-schedd");
     update_service_start("quorate-schedd");
     shutdown_service_start("quorate-schedd");
     monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));

@@ -4,6 +4,7 @@
 #include "storage/core/volume_id.h"
 #include "storage/dir_priv.h"
 #include "storage/plugin.h"
+#include "storage/restic/backups.h"
 
 #define NO_LIMIT (-1)
 
@@ -40,9 +41,17 @@ find_beside(StorageSet *set, const char *volid, const char *ending, Files **file
 static bool
 put(StorageSet *set, const char *volid, const char *ending, const char *text, GError **error)
 {
+    g_autoptr(VolumeId) id = volume_id_parse(volid, NULL);
+    Storage *storage = id != NULL ? storage_get(set, volume_id_storage(id), NULL) : NULL;
+
+    if (storage != NULL && restic_is_storage(storage_section(storage))) {
+        /* Its tags are named like the endings of these files. */
+        return storage_activate(storage, error)
+               && restic_backup_set_tag(storage_section(storage), volume_id_name(id), ending + 1,
+                                        text, error);
+    }
     Files *files = NULL;
     g_autofree char *path = find_beside(set, volid, ending, &files, error);
-
     if (path == NULL) {
         return false;
     }

@@ -193,6 +193,21 @@ storage_folder_status(const QSection *section, StorageStatus *status)
 }
 
 void
+storage_folder_status_of(const char *path, StorageStatus *status)
+{
+    g_autoptr(GError) error = NULL;
+    Look *found = look(path, &error);
+
+    if (found == NULL) {
+        status->why = g_strdup(error->message);
+        return;
+    }
+    storage_folder_fill_status(&found->fs, status);
+    status->active = true; /* some file systems report no size */
+    look_free(found);
+}
+
+void
 storage_folder_fill_status(const struct statvfs *fs, StorageStatus *status)
 {
     status->active = fs->f_blocks > 0;

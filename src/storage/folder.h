@@ -14,5 +14,6 @@ char **storage_folder_mount(const char *path);
  *  that `is_mountpoint` wants mounted and is not. */
 bool storage_folder_activate(const QSection *section, GError **error);
 void storage_folder_status(const QSection *section, StorageStatus *status);
+void storage_folder_status_of(const char *path, StorageStatus *status);
 
 void storage_folder_fill_status(const struct statvfs *fs, StorageStatus *status);

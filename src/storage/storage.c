@@ -11,6 +11,7 @@
 #include "storage/plugin.h"
 #include "storage/probe.h"
 #include "storage/reserve.h"
+#include "storage/restic/backups.h"
 #include "storage/stage.h"
 #include "storage/state.h"
 #include "storage/types.h"
@@ -43,7 +44,7 @@ blame_storage(GError **error, const char *id)
 static const StoragePlugin *const plugins[] = {
     &storage_dir,         &storage_btrfs, &storage_nfs,     &storage_iscsi,
     &storage_iscsidirect, &storage_lvm,   &storage_lvmthin, &storage_zfspool,
-    &storage_rbd,         &storage_cifs,  &storage_cephfs
+    &storage_rbd,         &storage_cifs,  &storage_cephfs,  &storage_restic
 };
 
 static void

@@ -19,6 +19,7 @@
 #include "storage/core/block_name.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
+#include "storage/restic/core/name.h"
 
 /* ------------------------------------------------------------------ keys as parameters */
 
@@ -267,6 +268,10 @@ qemu_volume_owner(const char *volume)
     }
     if (file_volume_parse(volume_id_name(id), &file, NULL)) {
         return file.vmid;
+    }
+    uint32_t owner = 0;
+    if (restic_volume_parse(volume_id_name(id), &owner, &(int64_t){ 0 }, NULL)) {
+        return owner;
     }
     return block_name_parse(volume_id_name(id), &block, NULL) ? block.vmid : 0;
 }

@@ -4,6 +4,7 @@
 #include "guest/volume/release.h"
 #include "storage/backup.h"
 #include "storage/core/prune.h"
+#include "storage/restic/backups.h"
 #include "sys/clock.h"
 
 /* Backups on a storage: notes, protection, and which of them go. */
@@ -111,6 +112,19 @@ mark_backups(StorageSet *set, const PruneArgs *args, GPtrArray **volumes, GError
                                 &prune, error)
         || (*volumes = storage_list(storage, "backup", args->vmid, error)) == NULL) {
         return NULL;
+    }
+    if (restic_is_storage(section) && g_strcmp0(args->type, "lxc") != 0) {
+        /* Nothing may be announced for removal that the cluster cannot remove. */
+        bool is_fixed = q_section_get_bool(section, "append-only", false)
+                        || q_section_get_bool(section, "read-only", false);
+
+        if (is_fixed && args->prune_backups != NULL) {
+            q_set_error(error, Q_ERROR_DENIED,
+                        "storage '%s' is append-only or read-only: retention runs on its server",
+                        args->storage);
+            return NULL;
+        }
+        return restic_backups_mark(&prune, *volumes, q_clock_wall_s());
     }
     GPtrArray *backups = g_ptr_array_new_with_free_func(g_free);
     for (guint i = 0; i < (*volumes)->len; i++) {

@@ -2,6 +2,7 @@
 #include "api/nodes/disk_users.h"
 #include "api/replication/removal.h"
 #include "api/storage/reserved.h"
+#include "api/storage/restic.h"
 #include "api/storage/storage_priv.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
@@ -37,10 +38,11 @@ describe(size_t n, ApiParam *param)
         .kind = kinds[key->type],
         .optional = true,
         .def = key->standard,
-        .max_length = q_is_word_of("domain password", key->name) ? 256 : 0,
+        .max_length = q_is_word_of("domain password server-secret", key->name) ? 256 : 0,
         .words = key->words,
         .pattern = key->pattern,
         .secret = key->secret,
+        .since = key->since,
         .has_min = key->type == STORAGE_INT,
         .has_max = key->type == STORAGE_INT,
         .min = key->min,
@@ -234,6 +236,10 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
         if (text == NULL || !api_storage_check_reserved(call, before, text, error)) {
             return false;
         }
+        if (!api_storage_check_restic(call, storage_config_find(file.config, args->storage, NULL),
+                                      args->type != NULL, args->keys, args->delete, error)) {
+            return false;
+        }
         CfsTxn *txn = cfs_txn_new();
         cfs_txn_if_version(txn, STORAGE_CFG, file.version);
         cfs_txn_write(txn, STORAGE_CFG, text);
@@ -311,10 +317,10 @@ static const Change to_undo = { remove_storage, drop_secrets }; /* rights were t
 
 static const ApiParam create_params[] = {
     PARAM_STORAGE,
-    API_PARAM(
-        ConfigArgs, type, API_STRING,
-        .doc =
-            "Type: dir, btrfs, nfs, cifs, cephfs, zfspool, lvm, lvmthin, iscsi, iscsidirect, rbd."),
+    API_PARAM(ConfigArgs, type, API_STRING,
+              .doc =
+                  "Type: dir, btrfs, nfs, cifs, cephfs, zfspool, lvm, lvmthin, iscsi, iscsidirect, "
+                  "rbd, restic."),
     API_PARAM(ConfigArgs, keys, API_SPLICE, .splice = &storage_splice),
     { 0 },
 };

@@ -3,6 +3,7 @@
 #include "api/compat.h"
 #include "api/files.h"
 #include "api/replication/removal.h"
+#include "api/storage/restic.h"
 #include "api/storage/storage_priv.h"
 #include "guest/effects.h"
 #include "guest/config/file.h"
@@ -310,6 +311,10 @@ static const ApiColumn content_columns[] = {
     { "parent", API_STRING, .optional = true, .doc = "Image that it is based on." },
     { "notes", API_STRING, .optional = true, .doc = "Notes of a backup." },
     { "protected", API_BOOLEAN, .optional = true, .doc = "It cannot be deleted." },
+    { "subtype", API_STRING, .optional = true, .doc = "qemu, for a backup on a restic storage." },
+    { "encrypted", API_STRING, .optional = true, .doc = "1 if the backup is encrypted." },
+    { "verification", API_OBJECT, .optional = true,
+      .doc = "The last verification of its repository: `state` (ok or failed) and `upid`." },
     { 0 },
 };
 
@@ -340,6 +345,7 @@ volume_json(const StorageVolume *volume)
     if (volume->is_protected) {
         json_object_set_int_member(row, "protected", 1);
     }
+    api_storage_describe_restic(volume, row);
     return row;
 }
 
@@ -774,5 +780,6 @@ const ApiMethod *const api_storage_methods[] = {
     &api_storage_scan_zfs,      &api_storage_scan_cifs,
     &api_storage_export,        &api_storage_import,
     &api_storage_api_version,   &api_storage_extract_config,
-    &api_storage_types,         NULL,
+    &api_storage_types,         &api_storage_verify,
+    &api_storage_compact,       NULL,
 };

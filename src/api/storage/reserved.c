@@ -113,7 +113,12 @@ check_storage(const QSection *section, const QSection *stored, const GPtrArray *
 {
     static const char *const contents[] = { "images",   "iso",    "vztmpl", "backup",
                                             "snippets", "import", "rootdir" };
+    const char *repository = q_section_get(section, "repository", "");
 
+    if (repository[0] == '/'
+        && (stored == NULL || strcmp(repository, q_section_get(stored, "repository", "")) != 0)) {
+        return q_set_error(error, Q_ERROR_DENIED, "only root can use a path as the repository");
+    }
     for (size_t i = 0; i < G_N_ELEMENTS(contents); i++) {
         g_autofree char *new = storage_section_folder(section, contents[i]);
         g_autofree char *old = stored != NULL ? storage_section_folder(stored, contents[i]) : NULL;

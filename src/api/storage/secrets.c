@@ -3,6 +3,7 @@
 #include "api/storage/storage_priv.h"
 #include "cfs/client/queries.h"
 #include "storage/core/secret.h"
+#include "storage/restic/state.h"
 
 /* What belongs to a storage and stands elsewhere than in storage.cfg: keys, rights, pools. */
 
@@ -67,7 +68,7 @@ storage_keep_secrets(CfsClient *cfs, CfsTxn *txn, const QSection *section, GHash
                      char **removed)
 {
     const char *type = q_section_type(section), *id = q_section_id(section);
-    static const char *const secrets[] = { "password", "keyring" };
+    static const char *const secrets[] = { "password", "server-secret", "keyring" };
     bool is_keyed = false, is_requested = g_hash_table_contains(keys, "monhost");
 
     for (size_t i = 0; i < G_N_ELEMENTS(secrets); i++) {
@@ -97,7 +98,9 @@ void
 storage_drop_secrets(CfsClient *cfs, CfsTxn *txn, const char *id)
 {
     g_auto(GStrv) paths = storage_secret_paths(id);
+    g_autofree char *restic_state = restic_state_path(id);
 
+    remove_file(cfs, txn, restic_state);
     for (int i = 0; paths[i] != NULL; i++) {
         remove_file(cfs, txn, paths[i]);
     }

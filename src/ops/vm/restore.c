@@ -411,7 +411,8 @@ log_archive(Ops *ops, const char *verb, const char *name, const BackupArchive *a
     const VmaHeader *header = backup_archive_header(archive);
     g_autofree char *size = backup_size_text(vma_header_total_bytes(header));
 
-    ops_log(ops, "%s vma archive: %s (%u disks, %s)", verb,
+    ops_log(ops, "%s %s: %s (%u disks, %s)", verb,
+            backup_archive_is_restic(archive) ? "restic backup" : "vma archive",
             backup_is_stream_path(name) ? "standard input" : name, header->devices->len, size);
 }
 
@@ -460,6 +461,10 @@ vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, GError **error)
     if (!backup_extract(archive, &(BackupExtract){ .kib_s = kib_s, .say = ops_say, .data = ops },
                         error)) {
         return false;
+    }
+    if (backup_archive_is_restic(archive)) {
+        ops_log(ops, "the backup is intact (every chunk of data matches its SHA-256)");
+        return true;
     }
     ops_log(ops, "the archive is intact (%s)",
             backup_archive_has_sha256(archive) ? "its SHA-256 matches its log"

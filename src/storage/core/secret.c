@@ -15,6 +15,9 @@ storage_secret_path(const char *type, const char *key, const char *id)
 {
     const StorageType *found = storage_type_find(type);
 
+    if (found != NULL && g_strcmp0(found->second_secret.key, key) == 0) {
+        return path_of(&found->second_secret, id);
+    }
     return found != NULL && g_strcmp0(found->secret.key, key) == 0 ? path_of(&found->secret, id)
                                                                    : NULL;
 }
@@ -45,6 +48,9 @@ storage_secret_paths(const char *id)
 
         if (path != NULL && !g_ptr_array_find_with_equal_func(paths, path, g_str_equal, NULL)) {
             g_ptr_array_add(paths, g_steal_pointer(&path));
+        }
+        if (type->second_secret.key != NULL) {
+            g_ptr_array_add(paths, path_of(&type->second_secret, id));
         }
     }
     g_ptr_array_add(paths, storage_ceph_conf_path(id));

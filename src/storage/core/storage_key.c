@@ -6,6 +6,8 @@
 
 #define PATHS "/[-/a-zA-Z0-9_.@]*"
 #define SERVER "[A-Za-z0-9]([A-Za-z0-9.\\-:]*[A-Za-z0-9])?"
+#define URL_HOST "([A-Za-z0-9][-A-Za-z0-9.]*|\\[[0-9a-fA-F:.]+\\])(:[0-9]{1,5})?"
+#define URL_PART "/[A-Za-z0-9_][-A-Za-z0-9_.]*"
 #define NAME "[A-Za-z][A-Za-z0-9\\-_.]*[A-Za-z0-9]"
 #define NODE_LIST                                                                                  \
     "[a-zA-Z0-9]([a-zA-Z0-9\\-]*[a-zA-Z0-9])?([,; "                                                \
@@ -13,6 +15,7 @@
 
 /* clang-format off */
 const StorageKey storage_keys[] = {
+    { "append-only",               STORAGE_BOOL,   .since = 5, .standard = "0", .doc = "The cluster never changes or deletes a backup; retention runs on the server." },
     { "authsupported",             STORAGE_STRING, .doc = "Deprecated; Ceph ignores it." },
     { "base",                      STORAGE_STRING, .doc = "iSCSI volume of the volume group. A group that does not exist is created on it." },
     { "blocksize",                 STORAGE_STRING, .pattern = "\\d{1,9}[kKmM]?", .doc = "Block size: a power of two from 512 to 16m." },
@@ -49,17 +52,22 @@ const StorageKey storage_keys[] = {
     { "nodes",                     STORAGE_STRING, .common = true, .pattern = NODE_LIST, .doc = "Nodes that have this storage: node1,node2. All by default." },
     { "nowritecache",              STORAGE_BOOL,   .doc = "No write cache on the target." },
     { "options",                   STORAGE_STRING, .pattern = "\\S+", .doc = "Mount options, no blanks: soft,vers=4.2." },
-    { "password",                  STORAGE_STRING, .secret = true, .doc = "Password of the user; for iSCSI, the CHAP secret." },
+    { "password",                  STORAGE_STRING, .secret = true, .doc = "Password of the user; for iSCSI, the CHAP secret; for restic, the password that encrypts the backups." },
+    { "password-saved",            STORAGE_BOOL,   .since = 5, .standard = "0", .doc = "Confirms that the password is stored outside the cluster." },
     { "path",                      STORAGE_STRING, .pattern = "/[^;()]*", .doc = "Absolute path of the directory: /srv/vms." },
     { "pool",                      STORAGE_STRING, .doc = "Pool." },
     { "port",                      STORAGE_INT,    .min = 1, .max = 65535, .doc = "Port." },
     { "portal",                    STORAGE_STRING, .doc = "iSCSI portal." },
     { "preallocation",             STORAGE_STRING, .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images. Unless this is set, qcow2 images above 8 GiB get none, because it slows down their snapshots." },
     { "prune-backups",             STORAGE_STRING, .doc = "Backup retention." },
+    { "read-only",                 STORAGE_BOOL,   .since = 5, .standard = "0", .doc = "The cluster only lists, verifies and restores backups." },
+    { "region",                    STORAGE_STRING, .since = 5, .pattern = "[A-Za-z0-9_-]{1,64}", .standard = "us-east-1", .doc = "Region of the S3 bucket." },
+    { "repository",                STORAGE_STRING, .since = 5, .doc = "Where the restic repositories are: /PATH, rest:https://HOST/PATH or s3:https://HOST/BUCKET/PATH." },
     { "saferemove",                STORAGE_BOOL,   .doc = "Zero removed volumes." },
     { "saferemove-stepsize",       STORAGE_STRING, .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB to zero in one step." },
     { "saferemove_throughput",     STORAGE_STRING, .doc = "Throughput of zeroing." },
     { "server",                    STORAGE_STRING, .pattern = SERVER, .doc = "Server: its address or name." },
+    { "server-secret",             STORAGE_STRING, .since = 5, .secret = true, .doc = "Password of the user on the REST server, or the secret key for S3." },
     { "share",                     STORAGE_STRING, .doc = "Share." },
     { "shared",                    STORAGE_BOOL,   .doc = "The storage has the same content on all nodes." },
     { "skip-cert-verification",    STORAGE_BOOL,   .standard = "0", .doc = "Do not check the certificate." },
@@ -70,7 +78,7 @@ const StorageKey storage_keys[] = {
     { "tagged_only",               STORAGE_BOOL,   .doc = "Use only volumes that are tagged for a VM." },
     { "target",                    STORAGE_STRING, .doc = "iSCSI target." },
     { "thinpool",                  STORAGE_STRING, .pattern = NAME, .doc = "Thin pool: its name." },
-    { "username",                  STORAGE_STRING, .doc = "User; for iSCSI, the CHAP name." },
+    { "username",                  STORAGE_STRING, .doc = "User; for iSCSI, the CHAP name; for S3, the access key." },
     { "vgname",                    STORAGE_STRING, .pattern = NAME, .doc = "Volume group: its name." },
     { "zfs-base-path",             STORAGE_STRING, .pattern = PATHS, .doc = "Where the target finds its volumes: /dev/zvol." },
     { NULL },
@@ -185,6 +193,25 @@ check_folders(const char *value, GError **error)
     return true;
 }
 
+/* The message never repeats a URL, which may contain a password. */
+static bool
+check_repository(const StorageType *type, const char *value, GError **error)
+{
+    if (value[0] == '/') {
+        return check_path(type, value, error);
+    }
+    if (strchr(value, '@') != NULL) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "the URL is visible to other users: give the credentials as the options "
+                           "username and server-secret");
+    }
+    return q_matches("(rest:https?://" URL_HOST "|s3:(https?://)?" URL_HOST URL_PART ")(" URL_PART
+                     ")*/?",
+                     value)
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "expected /PATH, rest:https://HOST/PATH or s3:https://HOST/BUCKET/PATH");
+}
+
 /* What a pattern cannot say. */
 static bool
 check_more(const StorageType *type, const char *key, const char *value, GError **error)
@@ -196,6 +223,9 @@ check_more(const StorageType *type, const char *key, const char *value, GError *
     }
     if (strcmp(key, "prune-backups") == 0) {
         return storage_prune_parse(value, &rules, error);
+    }
+    if (strcmp(key, "repository") == 0) {
+        return check_repository(type, value, error);
     }
     if (strcmp(key, "blocksize") == 0) {
         return check_block_size(value, error);

@@ -15,6 +15,7 @@ typedef struct {
     bool secret; /* stands in a file of its own (secret.h), never in storage.cfg */
     const char *doc;
     const char *standard; /* what holds without it, for the reference */
+    int since;            /* the cluster version that it needs; 0: none */
 } StorageKey;
 
 extern const StorageKey storage_keys[]; /* ends with a row without name */

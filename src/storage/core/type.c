@@ -198,6 +198,16 @@ const StorageType storage_types[] = {
         .secret = { "password", "priv/storage", ".pw", "", "\n" },
     },
     {
+        .type = "restic", .always_shared = true,
+        .required = "repository",
+        .optional = "append-only bwlimit max-protected-backups password password-saved prune-backups "
+                    "read-only region server-secret username",
+        .contents = "backup",
+        .standard = "backup", .formats = "",
+        .secret = { "password", "priv/storage", ".pw", "", "\n" },
+        .second_secret = { "server-secret", "priv/storage", ".secret", "", "\n" },
+    },
+    {
         .type = "esxi",
         .required = "server",
         .optional = "fingerprint password port shared skip-cert-verification username",

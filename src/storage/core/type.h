@@ -50,7 +50,7 @@ typedef struct {
     bool always_shared;
     StorageLayout layout;
     const StorageTypeAbility *abilities; /* (nullable) */
-    StorageTypeSecret secret;
+    StorageTypeSecret secret, second_secret;
 
     StorageClient client;
     bool qemu_fallback;     /* QEMU is the client if the kernel has none */

@@ -35,7 +35,8 @@ test_secrets_have_files(void)
     for (const StorageType *type = storage_types; type->type != NULL; type++) {
         for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
             if (key->secret && storage_key_is_of(key, type->type)) {
-                g_assert_cmpstr(type->secret.key, ==, key->name);
+                g_assert_true(g_strcmp0(type->secret.key, key->name) == 0
+                              || g_strcmp0(type->second_secret.key, key->name) == 0);
             }
         }
     }

@@ -1,0 +1,18 @@
+#pragma once
+#include "backup/core/vma_reader.h"
+#include "base/section_config.h"
+
+/* Reads a backup through `restic mount`, and presents it as a VMA archive would be. restic checks
+ * every chunk. Use a reader in the thread that opened it. */
+typedef struct ResticReader ResticReader;
+
+/** restic_reader_open: @name: "backup/vm/100/TIME" on the storage of @section */
+ResticReader *restic_reader_open(const QSection *section, const char *name, GError **error);
+void restic_reader_close(ResticReader *reader); /* NULL is fine */
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticReader, restic_reader_close)
+
+const VmaHeader *restic_reader_header(const ResticReader *reader); /* borrowed */
+
+/** restic_reader_run: as vma_reader_run(). Chunks of zeros are not read.
+ *  Errors: also Q_ERROR_BUSY after q_stop_take() */
+bool restic_reader_run(ResticReader *reader, VmaContent content, gpointer data, GError **error);

@@ -1,0 +1,28 @@
+#pragma once
+#include "base/section_config.h"
+#include "cfs/client/client.h"
+
+/* Verification and compaction: `restic check` and `restic prune` for each repository of a storage,
+ * in a task. A repository that fails does not keep the others from their turn. */
+
+#define RESTIC_COMPACT_PATH "/nodes/{node}/storage/{storage}/compact"
+#define RESTIC_COMPACT_TASK "compact"
+
+typedef struct {
+    CfsClient *cfs;
+    const QSection *section;
+    uint32_t vmid; /* 0: all */
+    bool full;     /* a verification reads all data, not the next thirtieth */
+    void (*say)(const char *line, gpointer data);
+    void (*warn)(const char *line, gpointer data);
+    gpointer data;
+} ResticUpkeep;
+
+/** restic_verify: records each result. A failed repository is never a parent again (B7). */
+bool restic_verify(const ResticUpkeep *upkeep, GError **error);
+
+/** restic_compact: frees the data that no backup uses. */
+bool restic_compact(const ResticUpkeep *upkeep, GError **error);
+
+/** restic_compaction_schedule_start: a thread of quorate-schedd that starts the weekly tasks */
+void restic_compaction_schedule_start(const char *program);

@@ -1,0 +1,112 @@
+#include "backup/restic/uploader.h"
+
+struct ResticUploader {
+    const ResticRepository *repository;
+    GMutex lock; /* of all that follows; never held during I/O */
+    GHashTable *known[RESTIC_BLOB_TYPES];
+    ResticPack *packs[RESTIC_BLOB_TYPES];
+    ResticIndex index;
+    uint64_t stored_bytes;
+};
+
+ResticUploader *
+restic_uploader_new(const ResticRepository *repository)
+{
+    ResticUploader *uploader = g_new0(ResticUploader, 1);
+
+    uploader->repository = repository;
+    g_mutex_init(&uploader->lock);
+    for (int type = 0; type < RESTIC_BLOB_TYPES; type++) {
+        uploader->known[type] = g_hash_table_new(restic_id_hash, restic_id_equal);
+    }
+    return uploader;
+}
+
+void
+restic_uploader_free(ResticUploader *uploader)
+{
+    for (int type = 0; type < RESTIC_BLOB_TYPES; type++) {
+        g_hash_table_unref(uploader->known[type]);
+        restic_pack_free(uploader->packs[type]);
+    }
+    g_free(restic_index_take(&uploader->index));
+    g_mutex_clear(&uploader->lock);
+    g_free(uploader);
+}
+
+/* Returns: whether it was unknown */
+static bool
+learn(ResticUploader *uploader, ResticBlobType type, const ResticId *id)
+{
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&uploader->lock);
+
+    return g_hash_table_add(uploader->known[type], (ResticId *)id);
+}
+
+void
+restic_uploader_know(ResticUploader *uploader, ResticBlobType type, const ResticId *id)
+{
+    learn(uploader, type, id);
+}
+
+/* @json: (transfer full) (nullable) */
+static bool
+save_index(const ResticUploader *uploader, char *json, GError **error)
+{
+    g_autofree char *owned = json;
+
+    return json == NULL || restic_repository_save(uploader->repository, "index", json, NULL, error);
+}
+
+/* @full: (transfer full) (nullable) */
+static bool
+save_pack(ResticUploader *uploader, ResticPack *full, GError **error)
+{
+    g_autoptr(ResticPack) pack = full;
+    ResticId id;
+    size_t size = 0;
+
+    if (pack == NULL
+        || !restic_repository_save_pack(uploader->repository, pack, &id, &size, error)) {
+        return pack == NULL;
+    }
+    g_mutex_lock(&uploader->lock);
+    uploader->stored_bytes += size;
+    restic_index_add(&uploader->index, pack, &id);
+    char *json =
+        uploader->index.blobs >= RESTIC_INDEX_BLOBS ? restic_index_take(&uploader->index) : NULL;
+    g_mutex_unlock(&uploader->lock);
+    return save_index(uploader, json, error);
+}
+
+bool
+restic_uploader_add(ResticUploader *uploader, ResticSealer *sealer, ResticBlobType type,
+                    const ResticId *id, const void *bytes, size_t length, GError **error)
+{
+    if (!learn(uploader, type, id)) {
+        return true;
+    }
+    ResticBlob blob = restic_sealer_seal(sealer, restic_nonce(), id, bytes, length);
+    ResticPack **pack = &uploader->packs[type];
+
+    g_mutex_lock(&uploader->lock);
+    *pack = *pack != NULL ? *pack : restic_pack_new(type);
+    restic_pack_add(*pack, &blob);
+    ResticPack *full = restic_pack_is_full(*pack) ? g_steal_pointer(pack) : NULL;
+    g_mutex_unlock(&uploader->lock);
+    return save_pack(uploader, full, error);
+}
+
+bool
+restic_uploader_flush(ResticUploader *uploader, GError **error)
+{
+    return save_pack(uploader, g_steal_pointer(&uploader->packs[RESTIC_DATA]), error)
+           && save_pack(uploader, g_steal_pointer(&uploader->packs[RESTIC_TREE]), error)
+           && save_index(uploader, restic_index_take(&uploader->index), error);
+}
+
+uint64_t
+restic_uploader_stored_bytes(const ResticUploader *uploader)
+{
+    return uploader->stored_bytes;
+}

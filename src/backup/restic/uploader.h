@@ -1,0 +1,23 @@
+#pragma once
+#include "storage/restic/repository.h"
+
+/* Stores blobs that the repository does not have yet: it seals them, fills packs, and lists each
+ * pack in an index once the pack is durable (B1). Any thread may call it. */
+typedef struct ResticUploader ResticUploader;
+
+ResticUploader *restic_uploader_new(const ResticRepository *repository);
+void restic_uploader_free(ResticUploader *uploader);
+
+/** restic_uploader_know: the repository has this blob. @id: must outlive @uploader */
+void restic_uploader_know(ResticUploader *uploader, ResticBlobType type, const ResticId *id);
+
+/** restic_uploader_add: @sealer: of this thread. @id: of @bytes; must outlive @uploader. After a
+ *  failure, @uploader can only be freed. */
+bool restic_uploader_add(ResticUploader *uploader, ResticSealer *sealer, ResticBlobType type,
+                         const ResticId *id, const void *bytes, size_t length,
+                         GError **error) Q_MUST_CHECK;
+
+/** restic_uploader_flush: when no other call is running. All blobs are then durable and indexed. */
+bool restic_uploader_flush(ResticUploader *uploader, GError **error) Q_MUST_CHECK;
+
+uint64_t restic_uploader_stored_bytes(const ResticUploader *uploader); /* of its packs */

@@ -1,0 +1,267 @@
+#include "storage/restic/backups.h"
+#include <string.h>
+#include <unistd.h>
+#include "base/sorted.h"
+#include "storage/restic/shared_lock.h"
+#include "sys/log.h"
+
+const ResticBackup *
+restic_backup_of(const StorageVolume *volume)
+{
+    return g_strcmp0(volume->format, RESTIC_FORMAT) == 0 ? (const ResticBackup *)volume : NULL;
+}
+
+/* ------------------------------------------------------------------ listing */
+
+static ResticBackup *
+backup_new(const ResticStore *store, const ResticEntry *entry, const ResticSnapshot *snapshot)
+{
+    ResticBackup *backup = g_new0(ResticBackup, 1);
+    g_autofree char *name = restic_volume_name(entry->name.vmid, snapshot->time_s);
+
+    backup->volume = (StorageVolume){
+        .volid = g_strconcat(store->id, ":", name, NULL),
+        .content = g_strdup("backup"),
+        .format = g_strdup(RESTIC_FORMAT),
+        .vmid = entry->name.vmid,
+        .size_bytes = restic_snapshot_number(snapshot, RESTIC_TAG_SIZE),
+        .used_bytes = restic_snapshot_number(snapshot, RESTIC_TAG_DATA),
+        .ctime_s = snapshot->time_s,
+        .notes = restic_snapshot_tag(snapshot, RESTIC_TAG_NOTES),
+        .is_protected = restic_snapshot_has_tag(snapshot, RESTIC_TAG_PROTECTED),
+    };
+    backup->name = entry->name;
+    backup->snapshot = snapshot->id;
+    if (entry->verification.failed || entry->verification.time_s >= snapshot->time_s) {
+        backup->verification = entry->verification;
+    }
+    return backup;
+}
+
+static bool
+list_repository(ResticStore *store, const ResticEntry *entry, GPtrArray *volumes, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(ResticRepository) repository = restic_repository_open(store, entry->text, &cause);
+
+    if (repository == NULL) {
+        if (!restic_repository_is_lost(cause) && cause->code != Q_ERROR_UNAUTHENTICATED) {
+            return q_propagate_error(error, &cause);
+        }
+        if (!entry->verification.failed) {
+            q_warn("storage '%s': leaving out the backups of VM %u: %s", store->id,
+                   entry->name.vmid, cause->message);
+        }
+        return true;
+    }
+    g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(repository, error);
+    ResticBackup *last = NULL;
+    for (guint i = 0; snapshots != NULL && i < snapshots->len; i++) {
+        const ResticSnapshot *snapshot = snapshots->pdata[i];
+
+        /* An interrupted change of tags leaves two snapshots of one backup. */
+        if (last != NULL && last->volume.ctime_s == snapshot->time_s) {
+            last->volume.is_protected |= restic_snapshot_has_tag(snapshot, RESTIC_TAG_PROTECTED);
+        } else {
+            last = backup_new(store, entry, snapshot);
+            g_ptr_array_add(volumes, last);
+        }
+    }
+    return snapshots != NULL;
+}
+
+bool
+restic_backups_list(const ResticCatalog *catalog, uint32_t vmid, GPtrArray *volumes, GError **error)
+{
+    for (guint i = 0; i < catalog->entries->len; i++) {
+        const ResticEntry *entry = catalog->entries->pdata[i];
+
+        if ((vmid == 0 || entry->name.vmid == vmid)
+            && !list_repository(catalog->repository->store, entry, volumes, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+StorageVolume *
+restic_backup_find(const ResticCatalog *catalog, const char *name, GError **error)
+{
+    g_autoptr(GPtrArray) volumes =
+        g_ptr_array_new_with_free_func((GDestroyNotify)storage_volume_free);
+    g_autoptr(StorageVolume) found = NULL;
+    const char *storage = catalog->repository->store->id;
+    uint32_t vmid = 0;
+    int64_t time_s = 0;
+
+    if (!restic_volume_parse(name, &vmid, &time_s, error)
+        || !restic_backups_list(catalog, vmid, volumes, error)) {
+        return NULL;
+    }
+    for (guint i = volumes->len; i > 0; i--) {
+        if (((StorageVolume *)volumes->pdata[i - 1])->ctime_s != time_s) {
+            continue;
+        }
+        if (found != NULL) {
+            q_set_error(error, Q_ERROR_CONFLICT,
+                        "'%s:%s' is ambiguous: two clusters have backed up a VM %u in that second; "
+                        "remove one of the snapshots with restic",
+                        storage, name, vmid);
+            return NULL;
+        }
+        found = g_ptr_array_steal_index(volumes, i - 1);
+    }
+    if (found == NULL) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist", storage, name);
+    }
+    return g_steal_pointer(&found);
+}
+
+/* ------------------------------------------------------------------ changing */
+
+/* A change of one backup. Snapshots are single files, so the shared lock suffices, and a change
+ * does not have to wait for a running backup or restore as `restic forget` would. */
+typedef struct {
+    ResticRepository *repository;
+    ResticLock *lock;
+    GPtrArray *snapshots; /* of that backup */
+} Change;
+
+static void
+change_clear(Change *change)
+{
+    g_clear_pointer(&change->snapshots, g_ptr_array_unref);
+    restic_lock_release(change->lock);
+    restic_repository_free(change->repository);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Change, change_clear)
+
+static bool
+change_begin(Change *change, ResticStore *store, const ResticBackup *backup, GError **error)
+{
+    g_autofree char *name = restic_name_text(&backup->name);
+    g_autoptr(GError) cause = NULL;
+
+    if (!restic_store_check_deletable(store, error)
+        || (change->repository = restic_repository_open(store, name, error)) == NULL) {
+        return false;
+    }
+    change->lock = restic_lock_take(change->repository, getpid(), &cause);
+    if (change->lock == NULL && cause->code != Q_ERROR_FULL) { /* deleting must work when full */
+        return q_propagate_error(error, &cause);
+    }
+    change->snapshots = restic_repository_snapshots(change->repository, error);
+    if (change->snapshots == NULL) {
+        return false;
+    }
+    for (guint i = change->snapshots->len; i > 0; i--) {
+        if (((ResticSnapshot *)change->snapshots->pdata[i - 1])->time_s != backup->volume.ctime_s) {
+            g_ptr_array_remove_index(change->snapshots, i - 1);
+        }
+    }
+    return change->snapshots->len > 0
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist",
+                          backup->volume.volid);
+}
+
+static bool
+is_protected(const Change *change)
+{
+    for (guint i = 0; i < change->snapshots->len; i++) {
+        if (restic_snapshot_has_tag(change->snapshots->pdata[i], RESTIC_TAG_PROTECTED)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+remove_snapshots(const Change *change, GError **error)
+{
+    bool ok = true;
+
+    for (guint i = 0; ok && i < change->snapshots->len; i++) {
+        const ResticSnapshot *snapshot = change->snapshots->pdata[i];
+
+        ok = restic_repository_remove(change->repository, "snapshots", &snapshot->id, error);
+    }
+    return ok;
+}
+
+bool
+restic_backup_forget(ResticStore *store, const ResticBackup *backup, GError **error)
+{
+    g_auto(Change) change = { 0 };
+
+    return change_begin(&change, store, backup, error)
+           && (!is_protected(&change)
+               || q_set_error(error, Q_ERROR_DENIED, "can't remove '%s': it is protected",
+                              backup->volume.volid))
+           && remove_snapshots(&change, error);
+}
+
+bool
+restic_backup_set_tag(const QSection *section, const char *name, const char *tag, const char *value,
+                      GError **error)
+{
+    g_autoptr(ResticStore) store = restic_store_open(section, NULL, error);
+    g_autoptr(ResticCatalog) catalog = store != NULL ? restic_catalog_open(store, error) : NULL;
+    g_autoptr(StorageVolume) volume =
+        catalog != NULL ? restic_backup_find(catalog, name, error) : NULL;
+    g_auto(Change) change = { 0 };
+
+    if (volume == NULL || !change_begin(&change, store, restic_backup_of(volume), error)) {
+        return false;
+    }
+    ResticSnapshot *snapshot = change.snapshots->pdata[0];
+    restic_snapshot_set_tag(snapshot, RESTIC_TAG_PROTECTED, is_protected(&change) ? "" : NULL);
+    restic_snapshot_set_tag(snapshot, tag, value);
+    if (!json_object_has_member(snapshot->json, "original")) { /* `restic copy` knows it by that */
+        json_object_set_string_member(snapshot->json, "original",
+                                      restic_id_text(&snapshot->id).text);
+    }
+    return restic_repository_save_snapshot(change.repository, snapshot, error)
+           && remove_snapshots(&change, error);
+}
+
+/* ------------------------------------------------------------------ retention */
+
+static StorageBackup *
+candidate_new(const StorageVolume *volume)
+{
+    StorageBackup *candidate = g_new0(StorageBackup, 1);
+    g_autoptr(GDateTime) time = g_date_time_new_from_unix_local(volume->ctime_s);
+    g_autofree char *made = time != NULL ? g_date_time_format(time, "%Y_%m_%d-%H_%M_%S") : NULL;
+
+    candidate->volid = volume->volid;
+    candidate->is_protected = volume->is_protected;
+    g_snprintf(candidate->guest, sizeof candidate->guest, "qemu/%u", volume->vmid);
+    g_strlcpy(candidate->made, made != NULL ? made : "9999", sizeof candidate->made);
+    return candidate;
+}
+
+GPtrArray *
+restic_backups_mark(const StoragePrune *prune, const GPtrArray *volumes, int64_t now_s)
+{
+    g_autoptr(GHashTable) groups =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
+    g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(now_s);
+    GPtrArray *marked = g_ptr_array_new_with_free_func(g_free);
+
+    for (guint i = 0; i < volumes->len; i++) {
+        const char *series = restic_backup_of(volumes->pdata[i])->name.series;
+
+        if (!g_hash_table_contains(groups, series)) {
+            g_hash_table_insert(groups, (char *)series, g_ptr_array_new());
+        }
+        g_ptr_array_add(g_hash_table_lookup(groups, series), candidate_new(volumes->pdata[i]));
+    }
+    g_autoptr(GPtrArray) names = q_sorted_keys(groups);
+    for (guint i = 0; i < names->len; i++) {
+        GPtrArray *group = g_hash_table_lookup(groups, names->pdata[i]);
+
+        storage_prune(prune, group, now);
+        g_ptr_array_extend(marked, group, NULL, NULL);
+    }
+    return marked;
+}

@@ -1,0 +1,40 @@
+#pragma once
+#include "storage/core/prune.h"
+#include "storage/plugin.h"
+#include "storage/restic/catalog.h"
+
+/* The backups of a storage as volumes: listing, notes, protection, deletion and retention. */
+
+#define RESTIC_FORMAT "restic"
+
+/* Every StorageVolume of the format RESTIC_FORMAT is one of these. */
+typedef struct {
+    StorageVolume volume; /* first, so that storage_volume_free() frees all of it */
+    ResticName name;      /* of its repository */
+    ResticId snapshot;
+    ResticVerification verification; /* its time is 0 unless it covers this backup */
+} ResticBackup;
+
+extern const StoragePlugin storage_restic;
+
+const ResticBackup *restic_backup_of(const StorageVolume *volume); /* NULL for another format */
+
+/** restic_backups_list: appends StorageVolume. A repository that is missing, damaged or has another
+ *  password is logged and left out. @vmid: 0: all */
+bool restic_backups_list(const ResticCatalog *catalog, uint32_t vmid, GPtrArray *volumes,
+                         GError **error);
+
+/** restic_backup_find: (transfer full). @name: "backup/vm/…". Errors: Q_ERROR_NOT_FOUND */
+StorageVolume *restic_backup_find(const ResticCatalog *catalog, const char *name, GError **error);
+
+/** restic_backup_forget: refuses a protected one. Its data stays until the next compaction. */
+bool restic_backup_forget(ResticStore *store, const ResticBackup *backup, GError **error);
+
+/** restic_backup_set_tag: @value: as for restic_snapshot_set_tag() */
+bool restic_backup_set_tag(const QSection *section, const char *name, const char *tag,
+                           const char *value, GError **error);
+
+/** restic_backups_mark: as storage_prune(), for each series by itself: a VM never displaces the
+ *  backups of an earlier one with the same ID.
+ *  Returns: (transfer full) (element-type StorageBackup): they borrow from @volumes */
+GPtrArray *restic_backups_mark(const StoragePrune *prune, const GPtrArray *volumes, int64_t now_s);

@@ -1,0 +1,236 @@
+#include "storage/restic/catalog.h"
+#include <string.h>
+#include <unistd.h>
+#include "storage/restic/command.h"
+#include "storage/restic/core/tree.h"
+#include "storage/restic/shared_lock.h"
+#include "sys/clock.h"
+#include "sys/file.h"
+#include "sys/wait.h"
+
+#define TAG_REPOSITORY "repository"
+#define TAG_FAILED "failed" /* the UPID of the verification */
+
+enum { INIT_MS = 60000, LOCK_WAIT_MS = 60000, LOCK_POLL_MS = 500 };
+
+bool
+restic_catalog_check_present(const ResticStore *store, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(GBytes) config =
+        store->backend->load(store->backend, (ResticFile){ RESTIC_CATALOG }, &cause);
+
+    if (config == NULL && cause->code == Q_ERROR_NOT_FOUND) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND,
+                           "'%s' has no repository '" RESTIC_CATALOG "'%s", store->location,
+                           store->location[0] == '/' ? ": is its file system mounted?" : "");
+    }
+    return config != NULL || q_propagate_error(error, &cause);
+}
+
+/* restic retries for minutes, so the backend first shows whether the storage can be written. */
+bool
+restic_catalog_create(ResticStore *store, GError **error)
+{
+    static const char *const words[] = { "init", "--repository-version=2", NULL };
+
+    return restic_store_check_writable(store, error) && restic_command_check_installed(error)
+           && (store->location[0] != '/' || q_file_make_dir(store->location, 0700, error))
+           && store->backend->make(store->backend, RESTIC_CATALOG, error)
+           && restic_command_run(store, RESTIC_CATALOG, words,
+                                 &(QRunOptions){ .timeout_ms = INIT_MS }, error);
+}
+
+/* ------------------------------------------------------------------ reading */
+
+static void
+entry_free(gpointer data)
+{
+    g_free(((ResticEntry *)data)->text);
+    g_free(data);
+}
+
+static gint
+compare_entries(gconstpointer a, gconstpointer b)
+{
+    const ResticName *one = &(*(ResticEntry *const *)a)->name;
+    const ResticName *other = &(*(ResticEntry *const *)b)->name;
+    int order = strcmp(one->series, other->series);
+
+    return order != 0 ? order : (int)one->generation - (int)other->generation;
+}
+
+/* @entries: name -> ResticEntry */
+static void
+read_record(ResticCatalog *catalog, GHashTable *entries, JsonObject *state,
+            const ResticSnapshot *record)
+{
+    g_autofree char *text = restic_snapshot_tag(record, TAG_REPOSITORY);
+    g_autofree char *failed = restic_snapshot_tag(record, TAG_FAILED);
+    ResticName name;
+
+    if (text == NULL || !restic_name_parse(text, &name)) {
+        return;
+    }
+    ResticEntry *entry = g_hash_table_lookup(entries, text);
+    if (entry == NULL) {
+        entry = g_new(ResticEntry, 1);
+        *entry = (ResticEntry){ g_strdup(text), name, restic_state_verification(state, text) };
+        g_hash_table_insert(entries, entry->text, entry);
+        g_ptr_array_add(catalog->entries, entry);
+    }
+    if (failed != NULL) {
+        entry->verification.failed = true;
+        g_strlcpy(entry->verification.upid, failed, sizeof entry->verification.upid);
+    }
+    catalog->tree = record->tree;
+    catalog->has_tree = true;
+}
+
+ResticCatalog *
+restic_catalog_open(ResticStore *store, GError **error)
+{
+    g_autoptr(ResticCatalog) catalog = g_new0(ResticCatalog, 1);
+    g_autoptr(GHashTable) entries = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GError) cause = NULL;
+
+    catalog->entries = g_ptr_array_new_with_free_func(entry_free);
+    catalog->repository = restic_repository_open(store, RESTIC_CATALOG, &cause);
+    if (catalog->repository == NULL) {
+        /* The API would report these codes as a missing backup, or as the caller's failed login. */
+        bool is_misleading =
+            cause->code == Q_ERROR_NOT_FOUND || cause->code == Q_ERROR_UNAUTHENTICATED;
+
+        q_wrap_error(error, cause, is_misleading ? Q_ERROR_IO : (QError)cause->code, "%s",
+                     cause->message);
+        return NULL;
+    }
+    g_autoptr(GPtrArray) records = restic_repository_snapshots(catalog->repository, error);
+    g_autoptr(JsonObject) state = records != NULL ? restic_state_read(store->id, error) : NULL;
+    if (state == NULL) {
+        return NULL;
+    }
+    for (guint i = 0; i < records->len; i++) {
+        read_record(catalog, entries, state, records->pdata[i]);
+    }
+    g_ptr_array_sort(catalog->entries, compare_entries);
+    return g_steal_pointer(&catalog);
+}
+
+void
+restic_catalog_free(ResticCatalog *catalog)
+{
+    if (catalog != NULL) {
+        restic_repository_free(catalog->repository);
+        g_ptr_array_unref(catalog->entries);
+        g_free(catalog);
+    }
+}
+
+const ResticEntry *
+restic_catalog_newest(const ResticCatalog *catalog, const char *series)
+{
+    for (guint i = catalog->entries->len; i > 0; i--) {
+        const ResticEntry *entry = catalog->entries->pdata[i - 1];
+
+        if (strcmp(entry->name.series, series) == 0) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+/* ------------------------------------------------------------------ writing */
+
+static bool
+save_empty_tree(ResticCatalog *catalog, GError **error)
+{
+    const ResticRepository *repository = catalog->repository;
+    g_autoptr(GPtrArray) tree = restic_tree_new();
+    g_autoptr(GBytes) text = restic_tree_text(tree);
+    g_autoptr(ResticSealer) sealer = restic_sealer_new(&repository->key);
+    g_autoptr(ResticPack) pack = restic_pack_new(RESTIC_TREE);
+    ResticIndex index = { 0 };
+    ResticId id;
+    size_t size = 0;
+
+    catalog->tree = restic_id_of_bytes(text);
+    ResticBlob blob = restic_sealer_seal(sealer, restic_nonce(), &catalog->tree,
+                                         g_bytes_get_data(text, NULL), g_bytes_get_size(text));
+    restic_pack_add(pack, &blob);
+    if (!restic_repository_save_pack(repository, pack, &id, &size, error)) {
+        return false;
+    }
+    restic_index_add(&index, pack, &id);
+    g_autofree char *json = restic_index_take(&index);
+    catalog->has_tree = restic_repository_save(repository, "index", json, NULL, error);
+    return catalog->has_tree;
+}
+
+static ResticLock *
+lock_catalog(const ResticCatalog *catalog, GError **error)
+{
+    for (QWait wait = q_wait_begin(LOCK_WAIT_MS, LOCK_POLL_MS);;) {
+        g_autoptr(GError) cause = NULL;
+        ResticLock *lock = restic_lock_take(catalog->repository, getpid(), &cause);
+
+        if (lock == NULL && cause->code == Q_ERROR_BUSY && q_wait_pause(&wait, NULL)) {
+            continue;
+        }
+        if (lock == NULL) {
+            q_propagate_error(error, &cause);
+        }
+        return lock;
+    }
+}
+
+/* Each record has its repository as the host, so that `restic forget` keeps it.
+ * @failed: (nullable) */
+static bool
+add_record(ResticCatalog *catalog, const char *repository, const char *failed, GError **error)
+{
+    g_autoptr(ResticLock) lock = lock_catalog(catalog, error);
+
+    if (lock == NULL || (!catalog->has_tree && !save_empty_tree(catalog, error))) {
+        return false;
+    }
+    g_autoptr(ResticSnapshot) record =
+        restic_snapshot_new(&catalog->tree, q_clock_wall_s(), repository);
+    restic_snapshot_set_tag(record, TAG_REPOSITORY, repository);
+    restic_snapshot_set_tag(record, TAG_FAILED, failed);
+    return restic_repository_save_snapshot(catalog->repository, record, error);
+}
+
+bool
+restic_catalog_record_failure(ResticCatalog *catalog, const char *repository, const char *upid,
+                              GError **error)
+{
+    return add_record(catalog, repository, upid, error);
+}
+
+ResticRepository *
+restic_catalog_target(ResticCatalog *catalog, const ResticName *first, GError **error)
+{
+    const ResticEntry *newest = restic_catalog_newest(catalog, first->series);
+    ResticName name = *first;
+
+    if (newest != NULL && !newest->verification.failed) {
+        g_autoptr(GError) cause = NULL;
+        ResticRepository *present =
+            restic_repository_open(catalog->repository->store, newest->text, &cause);
+
+        if (present != NULL || !restic_repository_is_lost(cause)) {
+            if (present == NULL) {
+                q_propagate_error(error, &cause);
+            }
+            return present;
+        }
+    }
+    name.generation = newest != NULL ? newest->name.generation + 1 : 1;
+    g_autofree char *text = restic_name_text(&name);
+    g_autoptr(ResticRepository) repository =
+        restic_repository_create(catalog->repository, text, error);
+    return repository != NULL && add_record(catalog, text, NULL, error)
+               ? g_steal_pointer(&repository)
+               : NULL;
+}

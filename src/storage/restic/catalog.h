@@ -1,0 +1,42 @@
+#pragma once
+#include "storage/restic/core/name.h"
+#include "storage/restic/repository.h"
+#include "storage/restic/state.h"
+
+/* The repository "catalog" names the others, because a REST server cannot list them. Each record is
+ * an empty snapshot with tags, so an append-only storage accepts it. */
+
+typedef struct {
+    char *text; /* of @name */
+    ResticName name;
+    ResticVerification verification;
+} ResticEntry;
+
+typedef struct {
+    ResticRepository *repository;
+    GPtrArray *entries; /* ResticEntry, by series and rising generation */
+    bool has_tree;
+    ResticId tree; /* of the records */
+} ResticCatalog;
+
+/** restic_catalog_check_present: needs no password. Errors: Q_ERROR_NOT_FOUND, and the backend's */
+bool restic_catalog_check_present(const ResticStore *store, GError **error);
+
+/** restic_catalog_create: runs `restic init`. */
+bool restic_catalog_create(ResticStore *store, GError **error);
+
+/** restic_catalog_open: @store: must outlive the result. Errors: never Q_ERROR_NOT_FOUND */
+ResticCatalog *restic_catalog_open(ResticStore *store, GError **error);
+void restic_catalog_free(ResticCatalog *catalog);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticCatalog, restic_catalog_free)
+
+/** restic_catalog_newest: (nullable): the last repository of @series */
+const ResticEntry *restic_catalog_newest(const ResticCatalog *catalog, const char *series);
+
+/** restic_catalog_target: the repository for the next backup of the VM whose first one is @first.
+ *  It is a new one if the last has failed verification or is lost (B7). */
+ResticRepository *restic_catalog_target(ResticCatalog *catalog, const ResticName *first,
+                                        GError **error);
+
+bool restic_catalog_record_failure(ResticCatalog *catalog, const char *repository, const char *upid,
+                                   GError **error);

@@ -1,0 +1,111 @@
+#include "storage/restic/command.h"
+#include <string.h>
+
+enum { REASON_LINES = 3, REASON_LINE_BYTES = 300 };
+
+bool
+restic_command_check_installed(GError **error)
+{
+    g_autofree char *path = g_find_program_in_path("restic");
+
+    return path != NULL
+           || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                          "the program restic is missing on this node: install the package restic");
+}
+
+char **
+restic_command_argv(const ResticStore *store, const char *const *words)
+{
+    g_autoptr(GStrvBuilder) argv = g_strv_builder_new();
+
+    g_strv_builder_add_many(argv, "restic", "--no-cache", NULL);
+    if (g_str_has_prefix(store->location, "s3:")) {
+        g_strv_builder_add(argv, "--option=s3.bucket-lookup=path");
+    }
+    g_strv_builder_addv(argv, (const char **)words);
+    return g_strv_builder_end(argv);
+}
+
+/* restic 0.14 takes the credentials of a REST server only from the URL. */
+static char *
+address_of(const ResticStore *store, const char *repository)
+{
+    g_autofree char *address = g_build_path("/", store->location, repository, NULL);
+
+    if (!g_str_has_prefix(address, "rest:") || store->user == NULL) {
+        return g_steal_pointer(&address);
+    }
+    const char *host = strstr(address, "://") + strlen("://");
+    g_autofree char *user = g_uri_escape_string(store->user, NULL, FALSE);
+    g_autofree char *secret =
+        g_uri_escape_string(store->secret != NULL ? store->secret : "", NULL, FALSE);
+    return g_strdup_printf("%.*s%s:%s@%s", (int)(host - address), address, user, secret, host);
+}
+
+char **
+restic_command_env(const ResticStore *store, const char *repository)
+{
+    /* An administrator's shell may have these set for another repository. */
+    static const char *const cleared[] = {
+        "RESTIC_REPOSITORY_FILE", "RESTIC_PASSWORD_FILE", "RESTIC_PASSWORD_COMMAND",
+        "RESTIC_KEY_HINT",        "RESTIC_REST_USERNAME", "RESTIC_REST_PASSWORD",
+        "AWS_SESSION_TOKEN",
+    };
+    g_autofree char *address = address_of(store, repository);
+    char **env = g_environ_setenv(NULL, "RESTIC_REPOSITORY", address, TRUE);
+
+    env = g_environ_setenv(env, "RESTIC_PASSWORD", store->password != NULL ? store->password : "",
+                           TRUE);
+    for (size_t i = 0; i < G_N_ELEMENTS(cleared); i++) {
+        env = g_environ_setenv(env, cleared[i], "", TRUE);
+    }
+    if (g_str_has_prefix(store->location, "s3:")) {
+        env = g_environ_setenv(env, "AWS_ACCESS_KEY_ID", store->user, TRUE);
+        env = g_environ_setenv(env, "AWS_SECRET_ACCESS_KEY", store->secret, TRUE);
+        env = g_environ_setenv(env, "AWS_DEFAULT_REGION", store->region, TRUE);
+    }
+    return env;
+}
+
+/* The first lines name the cause; advice and stack traces follow. */
+char *
+restic_command_reason(const char *output)
+{
+    g_autofree char *valid = g_utf8_make_valid(output, -1);
+    g_autoptr(GRegex) credentials = g_regex_new("://[^/@\\s]*@", 0, 0, NULL);
+    g_autofree char *text = g_regex_replace_literal(credentials, valid, -1, 0, "://", 0, NULL);
+    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    GString *reason = g_string_new(NULL);
+
+    for (int i = 0, count = 0; lines[i] != NULL && count < REASON_LINES; i++) {
+        g_autofree char *line =
+            g_utf8_substring(lines[i], 0, MIN(g_utf8_strlen(lines[i], -1), REASON_LINE_BYTES));
+
+        if (*g_strstrip(line) != '\0' && strstr(reason->str, line) == NULL) {
+            g_string_append_printf(reason, "%s%s", count++ > 0 ? "; " : "", line);
+        }
+    }
+    return g_string_free(reason, FALSE);
+}
+
+bool
+restic_command_run(const ResticStore *store, const char *repository, const char *const *words,
+                   const QRunOptions *options, GError **error)
+{
+    g_auto(GStrv) argv = restic_command_argv(store, words);
+    g_auto(GStrv) env = restic_command_env(store, repository);
+    QRunOptions run = options != NULL ? *options : (QRunOptions){ 0 };
+    g_autofree char *out = NULL, *err = NULL;
+
+    run.env = (const char *const *)env;
+    run.stall_ms = run.stall_ms != 0 ? run.stall_ms : RESTIC_STALL_MS;
+    int status = restic_command_check_installed(error)
+                     ? q_run((const char *const *)argv, &run, &out, &err, error)
+                     : -1;
+    if (status <= 0) {
+        return status == 0;
+    }
+    g_autofree char *reason = restic_command_reason(err);
+    q_set_error(error, Q_ERROR_IO, "restic %s failed with status %d: %s", words[0], status, reason);
+    return q_error_set_quote(error, err);
+}

@@ -1,0 +1,21 @@
+#pragma once
+#include "storage/restic/backend.h"
+
+/* HTTP requests with libcurl, which is loaded on first use. Connections are reused. */
+typedef struct ResticHttp ResticHttp;
+
+typedef struct {
+    const char *method, *url;
+    char **headers;
+    const char *user, *password; /* (nullable): for basic authentication */
+    GBytes *body;                /* (nullable) */
+    ResticBackend *watcher;      /* gets the ticks */
+} ResticHttpRequest;
+
+ResticHttp *restic_http_new(GError **error);
+void restic_http_free(ResticHttp *http);
+
+/** restic_http_send: follows no redirect. Returns: (transfer full): the body, with any @status.
+ *  Errors: Q_ERROR_UNREACHABLE; Q_ERROR_TIMEOUT if the transfer stalls; Q_ERROR_IO */
+GBytes *restic_http_send(ResticHttp *http, const ResticHttpRequest *request, long *status,
+                         GError **error);

@@ -1,0 +1,120 @@
+#include "storage/restic/state.h"
+#include <string.h>
+#include "cfs/client/queries.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+
+#define DIRECTORY "priv/restic"
+#define DUE "compaction-due"
+
+enum { STATE_MAX_BYTES = 4 << 20, RETRY_S = 24 * 3600, COMPACTION_PERIOD_S = 7 * 24 * 3600 };
+
+char *
+restic_state_path(const char *storage)
+{
+    return g_strdup_printf(DIRECTORY "/%s.json", storage);
+}
+
+/* The catalog has a copy of each failure, so invalid text may count as empty. */
+static JsonObject *
+parse(const char *text)
+{
+    JsonObject *state = q_json_parse_object(text, -1, NULL);
+
+    return state != NULL ? state : json_object_new();
+}
+
+JsonObject *
+restic_state_read(const char *storage, GError **error)
+{
+    g_autofree char *name = restic_state_path(storage);
+    g_autofree char *path = g_build_filename(Q_PVE_DIR, name, NULL);
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *text = q_file_read(path, STATE_MAX_BYTES, NULL, &cause);
+
+    if (text == NULL && cause->code != Q_ERROR_NOT_FOUND) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
+    return parse(text != NULL ? text : "{}");
+}
+
+ResticVerification
+restic_state_verification(JsonObject *state, const char *repository)
+{
+    JsonObject *row = q_json_object(state, repository);
+    ResticVerification verification = { 0 };
+
+    if (row != NULL) {
+        verification.failed = q_json_bool(row, "failed", false);
+        verification.time_s = q_json_int(row, "time", 0);
+        verification.count = MAX(q_json_int(row, "count", 0), 0);
+        g_strlcpy(verification.upid, q_json_string(row, "upid", ""), sizeof verification.upid);
+    }
+    return verification;
+}
+
+typedef struct {
+    const char *name;
+    JsonNode *value;
+} Member;
+
+static char *
+set_member(const char *text, gpointer data, GError **error)
+{
+    const Member *member = data;
+    g_autoptr(JsonObject) state = parse(text);
+
+    if (!restic_state_verification(state, member->name).failed) {
+        json_object_set_member(state, member->name, json_node_copy(member->value));
+    }
+    return q_json_object_text(state, Q_JSON_COMPACT);
+}
+
+/* @value: (transfer full) */
+static bool
+store_member(CfsClient *cfs, const char *storage, const char *name, JsonNode *value, GError **error)
+{
+    g_autofree char *path = restic_state_path(storage);
+    g_autoptr(JsonNode) owned = value;
+
+    cfs_try_mkdir(cfs, DIRECTORY);
+    return cfs_modify(cfs, path, set_member, &(Member){ name, owned }, error);
+}
+
+bool
+restic_state_record_verification(CfsClient *cfs, const char *storage, const char *repository,
+                                 const ResticVerification *verification, GError **error)
+{
+    JsonObject *row = q_json_with_string("upid", verification->upid);
+
+    json_object_set_boolean_member(row, "failed", verification->failed);
+    json_object_set_int_member(row, "time", verification->time_s);
+    json_object_set_int_member(row, "count", verification->count);
+    return store_member(cfs, storage, repository, q_json_node_object(row), error);
+}
+
+bool
+restic_state_claim_compaction(CfsClient *cfs, const char *storage, int64_t now_s)
+{
+    g_autofree char *path = restic_state_path(storage);
+    uint64_t version = CFS_ABSENT;
+    g_autofree char *text = cfs_read_or_empty(cfs, path, &version, NULL);
+    g_autoptr(JsonObject) state = text != NULL ? parse(text) : NULL;
+    int64_t due_s = state != NULL ? q_json_int(state, DUE, 0) : 0;
+
+    /* A later time was written while a clock was wrong. */
+    if (state == NULL || (due_s > now_s && due_s <= now_s + COMPACTION_PERIOD_S + RETRY_S)) {
+        return false;
+    }
+    json_object_set_int_member(state, DUE, now_s + (due_s == 0 ? COMPACTION_PERIOD_S : RETRY_S));
+    g_autofree char *claimed = q_json_object_text(state, Q_JSON_COMPACT);
+    cfs_try_mkdir(cfs, DIRECTORY);
+    return cfs_write(cfs, path, claimed, version, NULL) && due_s != 0;
+}
+
+bool
+restic_state_record_compaction(CfsClient *cfs, const char *storage, int64_t now_s, GError **error)
+{
+    return store_member(cfs, storage, DUE, q_json_node_int(now_s + COMPACTION_PERIOD_S), error);
+}

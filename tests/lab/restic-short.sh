@@ -1,0 +1,33 @@
+#!/bin/bash
+# Incremental backups in a directory: what stock restic reads of them, retention, restore and verification.
+# restic.sh has faults and permissions, and restic-servers.sh the REST and S3 servers.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/lab/restic-lib.sh
+. "$(dirname "$0")/restic-lib.sh"
+lab_up 1
+vault=/mnt/shared/vault
+
+is "$(run node1 pvesm add restic vault --repository $vault --password "$password" --prune-backups keep-last=1)" "exit 0" \
+    "a storage is added" || exit
+is "$(n pvecm doctor 2>&1)" "*pvesm set vault --password-saved 1*" "the doctor asks for a copy of its password"
+guest_create_idle node1 100 --virtio0 shared:0.05,format=raw > /dev/null && disk=$(path_of node1 100 virtio0) &&
+    fill node1 "$disk" raw && n qm start 100 > /dev/null
+is "$(run node1 vzdump 100 --storage vault)" "*has 4.0 MiB of data*exit 0" "a running VM is backed up"
+first=$(newest node1 vault 100)
+is "$first" "vault:backup/vm/100/20??-??-??T??:??:??Z" "under Proxmox VE's volume ID"
+
+n qm stop 100 > /dev/null && n qemu-io -f raw -c 'write -q -P 9 20M 4k' "$disk"
+is "$(run node1 vzdump 100 --storage vault --notes-template 'a,b {{vmid}}')" "*comparing with*removing backup '$first'*exit 0" \
+    "the second backup builds on the first, and retention removes that"
+repo=$(repository $vault 100)
+dumps "$repo" virtio0 "$disk" raw; ok "restic dumps the disk"
+
+is "$(run node1 qmrestore "$(newest node1 vault 100)" 101)" "*100%*restored VM 101*exit 0" "it is restored"
+restored=$(path_of node1 101 virtio0)
+same_image node1 "$disk" raw "$restored" raw; ok "with the same disk"
+[ "$(n du -k "$restored" | cut -f 1)" -lt 3500 ]; ok "which is thin"
+
+is "$(run node1 pvesm verify vault --vmid 100)" "*all of its data*exit 0" "restic finds no error"
+content vault | holds 'length == 1 and (.[0] | .notes == "a,b 100" and .verification.state == "ok" and .encrypted == "1")'
+ok "the list shows that, and the notes"

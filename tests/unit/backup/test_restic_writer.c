@@ -1,0 +1,271 @@
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+#include "backup/restic/writer.h"
+#include "storage/restic/command.h"
+#include "storage/restic/core/lock.h"
+#include "storage/restic/shared_lock.h"
+#include "sys/clock.h"
+#include "sys/file.h"
+
+/* The writer in a real directory. The installed restic judges the result. */
+
+enum { MIB = 1 << 20, DISK_BYTES = 40 * MIB + 1536 };
+
+typedef struct {
+    char *directory, *cache;
+    ResticStore *store;
+    ResticRepository catalog; /* only lends its cheap key derivation */
+    ResticRepository *repository;
+    uint8_t *disk;
+    int64_t time_s;
+} Fixture;
+
+static void
+fill_randomly(uint8_t *bytes, size_t length)
+{
+    uint64_t state = (uint64_t)g_test_rand_int() << 1 | 1;
+
+    for (size_t i = 0; i < length; i++) {
+        state = state * 6364136223846793005u + 1442695040888963407u;
+        bytes[i] = (uint8_t)(state >> 56);
+    }
+}
+
+static void
+set_up(Fixture *fixture, gconstpointer data)
+{
+    g_autoptr(GHashTable) secrets = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GError) error = NULL;
+
+    fixture->directory = g_dir_make_tmp("restic-XXXXXX", NULL);
+    fixture->cache = g_build_filename(fixture->directory, "cache", NULL);
+    g_autofree char *text = g_strdup_printf("restic: vault\n\trepository %s\n", fixture->directory);
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    g_hash_table_insert(secrets, (char *)"password", (char *)"pass word");
+    fixture->store = restic_store_open(q_section_config_find(config, "vault"), secrets, &error);
+    g_assert_no_error(error);
+    g_clear_pointer(&fixture->store->key_cache, g_free);
+    fixture->catalog = (ResticRepository){ .store = fixture->store,
+                                           .kdf = { { 128, 1, 1 }, { 1 }, 64 },
+                                           .config.polynomial = "25b468838dcb75" };
+    fixture->repository = restic_repository_create(&fixture->catalog, "vm", &error);
+    g_assert_no_error(error);
+    fixture->disk = g_malloc0(DISK_BYTES);
+    fixture->time_s = q_clock_wall_s() - 100;
+}
+
+static void
+tear_down(Fixture *fixture, gconstpointer data)
+{
+    g_assert_true(
+        q_run_ok((const char *[]){ "rm", "-rf", fixture->directory, NULL }, NULL, NULL, NULL));
+    restic_repository_free(fixture->repository);
+    restic_store_free(fixture->store);
+    g_free(fixture->directory);
+    g_free(fixture->cache);
+    g_free(fixture->disk);
+}
+
+static bool
+restic(const Fixture *fixture, const char *command)
+{
+    g_auto(GStrv) words = g_strsplit(command, " ", -1);
+    g_autoptr(GError) error = NULL;
+
+    if (!restic_command_run(fixture->store, "vm", (const char *const *)words, NULL, &error)) {
+        g_test_message("%s", error->message);
+    }
+    return error == NULL;
+}
+
+static void
+assert_restic_reads_disk(const Fixture *fixture)
+{
+    static const char *const words[] = { "dump", "latest", "/scsi0/disk.raw", "--no-lock", NULL };
+    g_autofree char *path = g_build_filename(fixture->directory, "dump", NULL);
+    QRunOptions options = { .output_fd = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0600) };
+    size_t length = 0;
+
+    g_assert_true(restic(fixture, "check --read-data --no-lock"));
+    g_assert_true(restic_command_run(fixture->store, "vm", words, &options, NULL));
+    close(options.output_fd);
+    g_autofree char *dump = q_file_read(path, DISK_BYTES, &length, NULL);
+    g_assert_cmpmem(dump, length, fixture->disk, DISK_BYTES);
+}
+
+/* In pieces of any size, with some of the zeros as holes. */
+static void
+add_range(ResticWriter *writer, const uint8_t *disk, size_t offset, size_t end)
+{
+    for (size_t length; offset < end; offset += length) {
+        size_t room = 0, wanted = (size_t)g_test_rand_int_range(1, 3 * MIB);
+        uint8_t *buffer = restic_writer_buffer(writer, &room);
+
+        length = MIN(wanted, end - offset);
+        if (restic_is_zero(disk + offset, length) && g_test_rand_bit()) {
+            g_assert_true(restic_writer_add_zeros(writer, length, NULL));
+            continue;
+        }
+        length = MIN(length, room);
+        memcpy(buffer, disk + offset, length);
+        g_assert_true(restic_writer_add_data(writer, length, NULL));
+    }
+}
+
+/* @changed: the only chunk that is read; -1 compares all */
+static ResticWritten
+back_up(Fixture *fixture, const ResticId *parent_tree, int changed)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(ResticParent) parent =
+        parent_tree != NULL
+            ? restic_parent_load(fixture->repository, fixture->cache, parent_tree, &error)
+            : NULL;
+    g_assert_no_error(error);
+    g_autoptr(ResticWriter) writer =
+        restic_writer_new(fixture->repository, parent, fixture->cache, 3);
+    ResticWritten written;
+
+    g_assert_true(restic_writer_begin_disk(writer, "scsi0", DISK_BYTES, NULL));
+    g_assert_cmpuint(restic_writer_unchanged_unit(writer), ==, parent != NULL ? MIB : 0);
+    if (changed < 0) {
+        add_range(writer, fixture->disk, 0, DISK_BYTES);
+    } else {
+        size_t start = (size_t)changed * MIB;
+
+        restic_writer_add_unchanged(writer, start);
+        add_range(writer, fixture->disk, start, start + MIB);
+        restic_writer_add_unchanged(writer, DISK_BYTES - start - MIB);
+    }
+    g_assert_true(restic_writer_end_disk(writer, NULL));
+    g_assert_true(restic_writer_add_file(writer, "qemu-server.conf", "name: a\n", NULL));
+    g_assert_true(restic_writer_add_file(writer, "qemu-server.fw", "", NULL));
+    g_assert_true(restic_writer_finish(writer, NULL, &written, NULL));
+    g_autoptr(ResticSnapshot) snapshot =
+        restic_snapshot_new(&written.tree, fixture->time_s++, "vm");
+    g_assert_true(restic_repository_save_snapshot(fixture->repository, snapshot, NULL));
+    return written;
+}
+
+static void
+test_series(Fixture *fixture, gconstpointer data)
+{
+    fill_randomly(fixture->disk, 34 * MIB + 100); /* more than one pack */
+    memset(fixture->disk + 36 * MIB, 'x', 2 * MIB);
+    ResticWritten first = back_up(fixture, NULL, -1);
+    g_assert_cmpuint(first.data_bytes, ==, 37 * MIB);
+    g_assert_cmpuint(first.stored_bytes, <, 34 * MIB + MIB / 2);
+    assert_restic_reads_disk(fixture);
+
+    g_assert_cmpuint(back_up(fixture, &first.tree, -1).stored_bytes, ==, 0);
+
+    memcpy(fixture->disk + 39 * MIB, fixture->disk, MIB); /* the parent has this chunk */
+    memset(fixture->disk + MIB, 0, 30 * MIB);
+    fixture->disk[DISK_BYTES - 1] = 1;
+    ResticWritten second = back_up(fixture, &first.tree, -1);
+    g_assert_cmpuint(second.stored_bytes, <, 8192);
+
+    fill_randomly(fixture->disk + 5 * MIB, MIB);
+    g_assert_cmpuint(back_up(fixture, &second.tree, 5).stored_bytes, <, MIB + 8192);
+    g_assert_true(restic(fixture, "forget --keep-last 1 --prune"));
+    assert_restic_reads_disk(fixture);
+}
+
+static void
+test_cache_is_checked(Fixture *fixture, gconstpointer data)
+{
+    fill_randomly(fixture->disk, MIB);
+    ResticWritten first = back_up(fixture, NULL, -1);
+    g_autoptr(GPtrArray) other = restic_tree_new();
+    g_autoptr(GBytes) text = restic_tree_text(other);
+
+    restic_tree_cache_store(fixture->repository, fixture->cache, &first.tree, text);
+    g_assert_cmpuint(back_up(fixture, &first.tree, -1).stored_bytes, ==, 0);
+    g_assert_null(
+        restic_parent_load(fixture->repository, fixture->cache, &(ResticId){ { 1 } }, NULL));
+}
+
+static void
+test_failed_upload(Fixture *fixture, gconstpointer data)
+{
+    g_autofree char *packs = g_build_filename(fixture->directory, "vm", "data", NULL);
+    g_autoptr(ResticWriter) writer =
+        restic_writer_new(fixture->repository, NULL, fixture->cache, 2);
+    g_autoptr(GError) error = NULL;
+    size_t room = 0;
+
+    g_assert_true(rmdir(packs) == 0 && g_file_set_contents(packs, "", 0, NULL));
+    g_assert_true(restic_writer_begin_disk(writer, "scsi0", 33 * MIB, NULL));
+    for (int i = 0; i < 33 && error == NULL; i++) {
+        fill_randomly(restic_writer_buffer(writer, &room), MIB);
+        restic_writer_add_data(writer, MIB, &error);
+    }
+    g_assert_false(error == NULL && restic_writer_end_disk(writer, &error));
+    g_autoptr(GArray) indexes = restic_repository_list(fixture->repository, "index", NULL);
+    g_assert_cmpuint(indexes->len, ==, 0);
+}
+
+static void
+test_interrupted_creation(Fixture *fixture, gconstpointer data)
+{
+    g_autofree char *config = g_build_filename(fixture->directory, "vm", "config", NULL);
+
+    g_assert_cmpint(unlink(config), ==, 0);
+    g_autoptr(ResticRepository) again = restic_repository_create(&fixture->catalog, "vm", NULL);
+    g_autoptr(GArray) keys = restic_repository_list(again, "keys", NULL);
+    g_assert_cmpuint(keys->len, ==, 1);
+    g_assert_true(restic(fixture, "check --no-lock"));
+}
+
+static ResticId
+plant_lock(const Fixture *fixture, int age_min, bool exclusive)
+{
+    ResticLockInfo info = { q_clock_wall_s() - age_min * 60, exclusive, "elsewhere", 1 };
+    g_autofree char *text = restic_lock_text(&info);
+    ResticId id;
+
+    g_assert_true(restic_repository_save(fixture->repository, "locks", text, &id, NULL));
+    return id;
+}
+
+static void
+test_locks(Fixture *fixture, gconstpointer data)
+{
+    const ResticRepository *repository = fixture->repository;
+    g_autoptr(GError) error = NULL;
+    ResticId id;
+
+    plant_lock(fixture, 31, true);
+    g_assert_true(restic_lock_hand_over(restic_lock_take(repository, getpid(), NULL), &id, NULL));
+    g_assert_false(restic(fixture, "prune"));
+    g_assert_false(restic_lock_check_none(repository, NULL));
+    restic_lock_remove_own(repository, getpid());
+    g_assert_false(restic_lock_check(repository, &id, NULL));
+    g_assert_true(restic(fixture, "prune"));
+
+    id = plant_lock(fixture, 16, false);
+    g_assert_false(restic_lock_check(repository, &id, NULL));
+    plant_lock(fixture, 29, true);
+    g_assert_null(restic_lock_take(repository, getpid(), &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_BUSY);
+    g_autoptr(GArray) locks = restic_repository_list(repository, "locks", NULL);
+    g_assert_cmpuint(locks->len, ==, 2);
+}
+
+int
+main(int argc, char **argv)
+{
+    if (!restic_command_check_installed(NULL)) {
+        g_print("1..0 # SKIP restic is not installed\n");
+        return 0;
+    }
+    g_test_init(&argc, &argv, NULL);
+    g_test_add("/restic/series", Fixture, NULL, set_up, test_series, tear_down);
+    g_test_add("/restic/cache-is-checked", Fixture, NULL, set_up, test_cache_is_checked, tear_down);
+    g_test_add("/restic/failed-upload", Fixture, NULL, set_up, test_failed_upload, tear_down);
+    g_test_add("/restic/interrupted-creation", Fixture, NULL, set_up, test_interrupted_creation,
+               tear_down);
+    g_test_add("/restic/locks", Fixture, NULL, set_up, test_locks, tear_down);
+    return g_test_run();
+}
