@@ -43,7 +43,7 @@ is "$(run node1 qmrestore vault:backup/vm/100/2020-01-01T00:00:00Z 102)" "*does 
 n pvesh set "/nodes/node1/storage/vault/content/$first" --notes $'größer,\nprotected' --protected 1
 content vault | holds 'length == 2 and (.[0] | .protected == 1 and .notes == "größer,\nprotected")'; ok "notes and protection are set"
 is "$(run node1 pvesm free "$first")" "*protected*" "a protected backup is not deleted"
-n vzdump 100 --storage vault --quiet && n pvesm prune-backups vault --keep-last 1 > /dev/null
+n vzdump 100 --storage vault --quiet && n pvesm prune-backups vault --keep-last 1 > /dev/null 2>&1
 same "$(count 100)" 2 "nor pruned"
 
 # --- permissions ------------------------------------------------------------------------------------

@@ -107,7 +107,9 @@ list_backups(const Step *step, bool own, GError **error)
 static bool
 open_target(Step *step, GError **error)
 {
-    g_autoptr(ResticCatalog) catalog = restic_catalog_open(step->store, error);
+    g_autoptr(ResticCatalog) catalog = restic_catalog_check_present(step->store, error)
+                                           ? restic_catalog_open(step->store, error)
+                                           : NULL;
     ResticName first;
 
     if (catalog == NULL) {

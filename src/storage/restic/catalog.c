@@ -11,7 +11,7 @@
 #define TAG_REPOSITORY "repository"
 #define TAG_FAILED "failed" /* the UPID of the verification */
 
-enum { INIT_MS = 60000, LOCK_WAIT_MS = 60000, LOCK_POLL_MS = 500 };
+enum { INIT_MS = 60000, LOCK_WAIT_MS = 60000, LOCK_POLL_MS = 500, CREATE_TRIES = 3 };
 
 bool
 restic_catalog_check_present(const ResticStore *store, GError **error)
@@ -208,6 +208,26 @@ restic_catalog_record_failure(ResticCatalog *catalog, const char *repository, co
     return add_record(catalog, repository, upid, error);
 }
 
+/* A server that does not write atomically can keep a damaged file of an interrupted creation. */
+static ResticRepository *
+add_repository(ResticCatalog *catalog, ResticName name, GError **error)
+{
+    for (int try = 1;; try++, name.generation++) {
+        g_autofree char *text = restic_name_text(&name);
+        g_autoptr(GError) cause = NULL;
+        g_autoptr(ResticRepository) repository =
+            restic_repository_create(catalog->repository, text, &cause);
+
+        if (repository != NULL) {
+            return add_record(catalog, text, NULL, error) ? g_steal_pointer(&repository) : NULL;
+        }
+        if (cause->code != Q_ERROR_INVALID || try == CREATE_TRIES) {
+            q_propagate_error(error, &cause);
+            return NULL;
+        }
+    }
+}
+
 ResticRepository *
 restic_catalog_target(ResticCatalog *catalog, const ResticName *first, GError **error)
 {
@@ -227,10 +247,5 @@ restic_catalog_target(ResticCatalog *catalog, const ResticName *first, GError **
         }
     }
     name.generation = newest != NULL ? newest->name.generation + 1 : 1;
-    g_autofree char *text = restic_name_text(&name);
-    g_autoptr(ResticRepository) repository =
-        restic_repository_create(catalog->repository, text, error);
-    return repository != NULL && add_record(catalog, text, NULL, error)
-               ? g_steal_pointer(&repository)
-               : NULL;
+    return add_repository(catalog, name, error);
 }
