@@ -20,6 +20,7 @@ interface Archive {
     format?: string;
     notes?: string;
     protected?: number;
+    verification?: { state: string };
 }
 
 const storageOf = ({ volid }: Archive) => volid.slice(0, volid.indexOf(':'));
@@ -141,6 +142,13 @@ const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
     { key: 'notes', title: t('Notes'), wide: true, value: (row) => row.notes?.split('\n')[0] ?? '' },
     { key: 'storage', title: t('Storage'), wide: true, value: storageOf },
     { key: 'format', title: t('Format'), width: '7rem', wide: true, value: (row) => row.format },
+    {
+        key: 'verification',
+        title: t('Verification'),
+        width: '8rem',
+        wide: true,
+        value: ({ verification }) => verification && (verification.state === 'ok' ? t('passed') : t('damaged')),
+    },
     {
         key: 'size',
         title: t('Size'),

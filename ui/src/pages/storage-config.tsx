@@ -13,6 +13,11 @@ import { Storages } from './storage.tsx';
 /** The keys that the form offers, in this order, for each type that has them. */
 const offered = (type?: string): Field[] => [
     { name: 'path', label: t('Directory') },
+    {
+        name: 'repository',
+        label: t('Repository'),
+        help: t('A directory on all nodes, rest:https://HOST/PATH, or s3:https://HOST/BUCKET/PATH.'),
+    },
     { name: 'server', label: t('Server') },
     { name: 'export', label: t('Export') },
     { name: 'portal', label: t('Portal') },
@@ -24,7 +29,26 @@ const offered = (type?: string): Field[] => [
     { name: 'share', label: t('Share') },
     { name: 'fs-name', label: t('File system') },
     { name: 'username', label: type === 'iscsi' ? t('CHAP user') : t('User') },
-    { name: 'password', label: type === 'iscsi' ? t('CHAP secret') : t('Password'), kind: 'password' },
+    {
+        name: 'server-secret',
+        label: t('Secret of the user'),
+        kind: 'password',
+        help: t('For S3, the user is the access key, and this is the secret key.'),
+    },
+    { name: 'region', label: t('S3 region'), placeholder: 'us-east-1' },
+    {
+        name: 'password',
+        label: type === 'iscsi' ? t('CHAP secret') : type === 'restic' ? t('Encryption password') : t('Password'),
+        kind: 'password',
+    },
+    {
+        name: 'password-saved',
+        label: t('Password stored elsewhere'),
+        kind: 'check',
+        help: t('Without a copy outside the cluster, the backups are lost with the cluster.'),
+    },
+    { name: 'append-only', label: t('Append-only'), kind: 'check', help: t('Only the server deletes backups.') },
+    { name: 'read-only', label: t('Restore only'), kind: 'check' },
     { name: 'domain', label: t('Domain') },
     {
         name: 'keyring',
@@ -53,7 +77,7 @@ function fieldsOf(type: StorageType | undefined, exists: boolean): Field[] {
         (key, _, all) => key !== 'path' || !all.includes('server'),
     );
     const optional = type?.optional.split(',') ?? [];
-    const isSecret = ({ name }: Field) => name === 'password' || name === 'keyring';
+    const isSecret = ({ name }: Field) => ['password', 'server-secret', 'keyring'].includes(name);
     return offered(type?.type)
         .filter(({ name }) => required.includes(name) || optional.includes(name))
         .map((field) => (exists && isSecret(field) ? { ...field, placeholder: t('unchanged') } : field))
@@ -93,7 +117,7 @@ export function StorageConfig() {
                 },
                 { name: 'disable', label: t('Disabled'), kind: 'check' },
             ],
-            values: row ? asValues(row) : { content: 'images' },
+            values: row ? asValues(row) : { content: type === 'restic' ? 'backup' : 'images' },
             submit: async (values, initial) =>
                 (row
                     ? call('PUT /storage/{storage}', {
@@ -164,7 +188,15 @@ export function StorageConfig() {
                                 title: t('Where'),
                                 wide: true,
                                 value: (row) =>
-                                    String(row.path ?? row.server ?? row.pool ?? row.vgname ?? row.portal ?? ''),
+                                    String(
+                                        row.path ??
+                                            row.repository ??
+                                            row.server ??
+                                            row.pool ??
+                                            row.vgname ??
+                                            row.portal ??
+                                            '',
+                                    ),
                             },
                             {
                                 key: 'nodes',

@@ -27,7 +27,7 @@ function StorageState({ row }: { row: Resource | undefined }) {
     return isAway ? <State of="offline" text={t('does not respond')} /> : <State of={row?.status} />;
 }
 
-const isArchive = (volume: Volume) => volume.content === 'backup' && volume.format.startsWith('vma');
+const isArchive = (volume: Volume) => volume.content === 'backup' && /^(vma|restic)/.test(volume.format);
 
 function Content({ node, storage }: { node: string; storage: string }) {
     const list = useLoad(
@@ -53,9 +53,21 @@ function Content({ node, storage }: { node: string; storage: string }) {
         });
     const restore = async ({ volid, vmid = 0 }: Volume) =>
         (await import('./backup-restore.ts')).openRestore(node, volid, guestOf(vmid));
+    const upkeep = (path: 'verify' | 'compact') =>
+        call(`POST /nodes/{node}/storage/{storage}/${path}`, { node, storage }).then(follow, openProblem);
     return (
         <div class="fill">
             <div class="toolbar">
+                {list.data?.some(({ format }) => format === 'restic') && (
+                    <>
+                        <Button writes onClick={() => void upkeep('verify')}>
+                            {t('Verify backups')}
+                        </Button>
+                        <Button writes onClick={() => void upkeep('compact')}>
+                            {t('Free unused space')}
+                        </Button>
+                    </>
+                )}
                 <Button
                     icon="upload"
                     writes

@@ -67,6 +67,8 @@ const TYPES: Record<string, string> = {
     srvrestart: later('Restart the service'),
     srvstart: later('Start the service'),
     srvstop: later('Stop the service'),
+    verify: later('Verify backups'),
+    compact: later('Free unused space'),
     prunebackups: later('Prune backups'),
     'auth-realm-sync': later('Synchronize the realm'),
     startall: later('Start all'),
