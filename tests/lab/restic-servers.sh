@@ -72,5 +72,5 @@ serve s3 8101 --auth-key "key,$secret"
 is "$(run node1 pvesm add restic s3 "${s3[@]}" --server-secret wrong)" "*HTTP 403*" "S3 refuses a wrong key"
 n pvesm add restic s3 "${s3[@]}" --server-secret "$secret"; ok "an S3 storage is added" || exit
 round_trip s3 /var/lib/vz/s3/bucket/site
-n pvesm prune-backups s3 --keep-last 1 > /dev/null && n pvesm compact s3 > /dev/null && content s3 | holds 'map(.notes) == ["second"]'
+n pvesm prune-backups s3 --keep-last 1 > /dev/null 2>&1 && n pvesm compact s3 > /dev/null && content s3 | holds 'map(.notes) == ["second"]'
 ok "s3: retention and compaction leave the newest backup"

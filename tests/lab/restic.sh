@@ -10,7 +10,7 @@ vault=/var/lib/vz/target/vault out=$(mktemp)
 scramble() { n dd if=/dev/urandom of="$1" bs=1M seek="$2" count="$3" conv=notrunc status=none; } # IMAGE MIB COUNT
 count() { archives node1 vault "$1" | wc -l; }
 has_no_lock() { [ -z "$(n ls "$repo/locks")" ]; }
-without_restic() { run node1 unshare -m sh -c 'mount --bind /dev/null "$(command -v restic)" && exec "$@"' sh "$@"; }
+without_restic() { run node1 unshare -m bash -c 'type -aP restic | xargs -n 1 mount --bind /dev/null && exec "$@"' bash "$@"; }
 
 # --- the definition ---------------------------------------------------------------------------------
 n sh -c 'mkdir /var/lib/vz/target && mount -t tmpfs -o size=100m tmpfs /var/lib/vz/target'

@@ -176,5 +176,5 @@ restic_parent_disk(const ResticParent *parent, const char *key)
 {
     const GPtrArray *tree = parent != NULL ? g_hash_table_lookup(parent->disks, key) : NULL;
 
-    return tree != NULL ? restic_tree_find(tree, RESTIC_DISK_FILE) : NULL;
+    return tree != NULL ? restic_tree_find(tree, RESTIC_DISK_NAME) : NULL;
 }

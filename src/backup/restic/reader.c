@@ -126,7 +126,7 @@ add_file(Shared *shared, const char *name, GError **error)
 static bool
 add_disk(Shared *shared, const ResticDisk *disk, GError **error)
 {
-    g_autofree char *path = g_build_filename(shared->directory, disk->key, RESTIC_DISK_FILE, NULL);
+    g_autofree char *path = g_build_filename(shared->directory, disk->key, RESTIC_DISK_NAME, NULL);
     g_autofree char *device = backup_device_name(disk->key);
     int fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
 
@@ -140,7 +140,7 @@ add_disk(Shared *shared, const ResticDisk *disk, GError **error)
 static bool
 read_backup(Shared *shared, GError **error)
 {
-    g_autoptr(GBytes) manifest = read_file(shared, RESTIC_MANIFEST_FILE, MANIFEST_MAX_BYTES, error);
+    g_autoptr(GBytes) manifest = read_file(shared, RESTIC_MANIFEST_NAME, MANIFEST_MAX_BYTES, error);
 
     shared->disks = manifest != NULL ? restic_manifest_parse(manifest, error) : NULL;
     bool ok = shared->disks != NULL && add_file(shared, BACKUP_CONFIG_NAME, error)

@@ -228,7 +228,7 @@ restic_writer_begin_disk(ResticWriter *writer, const char *key, uint64_t size_by
 
     g_ptr_array_add(writer->subtrees, tree);
     writer->disk = disk;
-    writer->image = restic_tree_add_file(tree, RESTIC_DISK_FILE, size_bytes, count);
+    writer->image = restic_tree_add_file(tree, RESTIC_DISK_NAME, size_bytes, count);
     writer->previous =
         previous != NULL && previous->size_bytes == size_bytes && previous->chunk_count == count
             ? previous
@@ -399,7 +399,7 @@ restic_writer_finish(ResticWriter *writer, const char *startup, ResticWritten *w
     g_autofree char *manifest = restic_manifest_text(writer->manifest, startup);
 
     g_assert(writer->disk == NULL);
-    if (!restic_writer_add_file(writer, RESTIC_MANIFEST_FILE, manifest, error)
+    if (!restic_writer_add_file(writer, RESTIC_MANIFEST_NAME, manifest, error)
         || !add_tree(writer, writer->root, &writer->written.tree, error)
         || !restic_uploader_flush(writer->uploader, error)) {
         return false;

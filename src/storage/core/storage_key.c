@@ -61,7 +61,7 @@ const StorageKey storage_keys[] = {
     { "preallocation",             STORAGE_STRING, .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images. Unless this is set, qcow2 images above 8 GiB get none, because it slows down their snapshots." },
     { "prune-backups",             STORAGE_STRING, .doc = "Backup retention." },
     { "read-only",                 STORAGE_BOOL,   .since = 5, .standard = "0", .doc = "The cluster only lists, verifies and restores backups." },
-    { "region",                    STORAGE_STRING, .since = 5, .pattern = "[A-Za-z0-9_-]{1,64}", .standard = "us-east-1", .doc = "Region of the S3 bucket." },
+    { "region",                    STORAGE_STRING, .since = 5, .pattern = "[A-Za-z0-9_-]{1,64}", .standard = "us-east-1", .doc = "Region of the S3 bucket: eu-west-1." },
     { "repository",                STORAGE_STRING, .since = 5, .doc = "Where the restic repositories are: /PATH, rest:https://HOST/PATH or s3:https://HOST/BUCKET/PATH." },
     { "saferemove",                STORAGE_BOOL,   .doc = "Zero removed volumes." },
     { "saferemove-stepsize",       STORAGE_STRING, .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB to zero in one step." },

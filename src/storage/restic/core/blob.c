@@ -2,7 +2,7 @@
 #include <string.h>
 #include <zstd.h>
 
-enum { LEVEL = 3, COMPRESSED_MARK = 2, JSON_MAX_BYTES = 64 << 20, JSON_MAX_KEYS = 1000000 };
+enum { LEVEL = 3, COMPRESSED_MARK = 2, UNPACKED_MAX_BYTES = 64 << 20, KEYS_MAX = 1000000 };
 
 struct ResticSealer {
     ResticKey key;
@@ -108,7 +108,7 @@ restic_json_parse(GBytes *text, GError **error)
 {
     size_t length = g_bytes_get_size(text);
     const char *bytes = length > 0 ? g_bytes_get_data(text, NULL) : "";
-    g_autoptr(JsonNode) node = q_json_parse_limited(bytes, (gssize)length, JSON_MAX_KEYS, NULL);
+    g_autoptr(JsonNode) node = q_json_parse_limited(bytes, (gssize)length, KEYS_MAX, NULL);
 
     if (node == NULL || !JSON_NODE_HOLDS_OBJECT(node)) {
         q_set_error(error, Q_ERROR_INVALID, "the file does not hold a JSON object");
@@ -131,7 +131,7 @@ restic_file_parse(const ResticKey *key, GBytes *file, GError **error)
         return restic_json_parse(plain, error);
     }
     g_autoptr(GBytes) packed = g_bytes_new_from_bytes(plain, 1, length - 1);
-    g_autoptr(GBytes) text = restic_decompress(packed, JSON_MAX_BYTES, error);
+    g_autoptr(GBytes) text = restic_decompress(packed, UNPACKED_MAX_BYTES, error);
     return text != NULL ? restic_json_parse(text, error) : NULL;
 }
 

@@ -133,7 +133,7 @@ restic_manifest_parse(GBytes *text, GError **error)
         ok = parse_disk(json_array_get_element(rows, i), disks);
     }
     if (!ok) {
-        q_set_error(error, Q_ERROR_INVALID, "the backup's " RESTIC_MANIFEST_FILE " is invalid");
+        q_set_error(error, Q_ERROR_INVALID, "the backup's " RESTIC_MANIFEST_NAME " is invalid");
         return NULL;
     }
     return g_steal_pointer(&disks);

@@ -3,8 +3,8 @@
 
 /* The file manifest.json of a backup: what a restore needs besides the VM's configuration. */
 
-#define RESTIC_MANIFEST_FILE "manifest.json"
-#define RESTIC_DISK_FILE "disk.raw"
+#define RESTIC_MANIFEST_NAME "manifest.json"
+#define RESTIC_DISK_NAME "disk.raw"
 
 enum { RESTIC_SMALL_CHUNK_BYTES = 1 << 20, RESTIC_LARGE_CHUNK_BYTES = 4 << 20 };
 
