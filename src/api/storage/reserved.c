@@ -161,7 +161,12 @@ check_storage(const QSection *section, const QSection *stored, const GPtrArray *
     bool is_new =
         root != NULL && (stored == NULL || strcmp(root, q_section_get(stored, "path", "")) != 0);
     g_autofree char *real = is_new ? resolve(root) : NULL;
+    const char *repository = q_section_get(section, "repository", "");
 
+    if (repository[0] == '/'
+        && (stored == NULL || strcmp(repository, q_section_get(stored, "repository", "")) != 0)) {
+        return q_set_error(error, Q_ERROR_DENIED, "only root can use a path as the repository");
+    }
     /* A link may lead anywhere beneath the storage's own directory. */
     if (is_new && q_matches(SYSTEM_PARENTS, real)) {
         return refuse_directory(root, error);
