@@ -9,6 +9,7 @@
 #include "storage/handle.h"
 #include "storage/lock.h"
 #include "storage/move_note.h"
+#include "storage/open_volume.h"
 #include "storage/plugin.h"
 #include "storage/probe.h"
 #include "storage/reserve.h"
@@ -67,6 +68,7 @@ storage_set_read(CfsClient *cfs, GError **error)
         g_propagate_error(error, g_steal_pointer(&missing));
         return NULL;
     }
+    storage_remember_config(text);
     StorageSet *set = storage_set_parse(text, cfs_client_node(cfs));
     set->states = storage_states_read(cfs, set->node);
     return set;

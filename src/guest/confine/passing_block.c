@@ -11,6 +11,7 @@
 #include "guest/core/ceph_keyring.h"
 #include "guest/core/qcow2_links.h"
 #include "storage/nfs_head.h"
+#include "storage/open_volume.h"
 #include "sys/file.h"
 
 enum { HEAD_BYTES = 64 * 1024, ALIGN_BYTES = 4096, CHAIN_MAX = 32, CONF_MAX_BYTES = 1 << 20 };
@@ -27,10 +28,10 @@ typedef struct {
 static int
 open_volume_file(const char *path, int flags, GError **error)
 {
-    int fd = open(path, flags | O_CLOEXEC);
+    int fd = storage_open_volume(path, flags, error);
 
     if (fd < 0) {
-        q_set_error_errno(error, errno, "cannot open '%s'", path);
+        q_prefix_error(error, "cannot open ");
     }
     return fd;
 }

@@ -7,6 +7,7 @@
 #include "storage/files.h"
 #include "storage/handle.h"
 #include "storage/open.h"
+#include "storage/open_volume.h"
 #include "storage/outside_links.h"
 #include "storage/plugin.h"
 #include "storage/upload.h"
@@ -298,6 +299,22 @@ test_root_of_path(void)
     g_assert_null(storage_untrusted_root_of(config, "/ab/images/100/a.raw"));
 }
 
+static void
+test_volume_by_path(Fixture *f, gconstpointer data)
+{
+    g_autofree char *path = g_build_filename(f->root, "images/100/link.raw", NULL);
+    g_autofree char *trusted = g_strdup_printf("dir: his\n\tpath %s\n", f->root);
+    g_autofree char *untrusted = g_strconcat(trusted, "\ttrusted 0\n", NULL);
+    g_autoptr(GError) error = NULL;
+
+    shell(f, "ln -s \"$0/host/a.raw\" store/images/100/link.raw");
+    storage_remember_config(trusted);
+    g_assert_cmpint(close(storage_open_volume(path, O_RDONLY, NULL)), ==, 0);
+    storage_remember_config(untrusted);
+    g_assert_cmpint(storage_open_volume(path, O_RDONLY, &error), ==, -1);
+    g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -311,6 +328,7 @@ main(int argc, char **argv)
     g_test_add("/open/ordinary-work", Fixture, NULL, set_up, test_ordinary_work, tear_down);
     g_test_add("/open/upload", Fixture, NULL, set_up, test_upload, tear_down);
     g_test_add("/open/outside-links", Fixture, NULL, set_up, test_outside_links, tear_down);
+    g_test_add("/open/volume-by-path", Fixture, NULL, set_up, test_volume_by_path, tear_down);
     g_test_add_func("/open/other-files", test_other_files);
     g_test_add_func("/open/root-of-path", test_root_of_path);
     return g_test_run();
