@@ -48,7 +48,6 @@ describe(size_t n, ApiParam *param)
         .has_max = key->type == STORAGE_INT,
         .min = key->min,
         .max = key->max,
-        .since = key->since,
     };
     return true;
 }
