@@ -49,7 +49,7 @@ part_vmdk() {
     same "$(confinement node1 105)" full "a VM with a VMDK image is confined"
     quietly node1 sh -ec 'qm stop 105; qemu-img create -q -f vmdk -o subformat=monolithicFlat "$0" 10M; qm start 105' "$(path_of 105)"
     is "$(confinement node1 105)" "partial a VMDK image has several files*" "with a flat extent it starts, less confined"
-    quietly node1 qm stop 105
+    quietly node1 sh -ec 'qm stop 105; rm /var/lib/vz/images/105/*-flat.vmdk; qemu-img create -q -f vmdk "$0" 10M' "$(path_of 105)"
 }
 
 part_locks() {
@@ -82,8 +82,8 @@ part_firmware() {
 }
 
 part_args() {
-    on node1 sh -c 'mkdir -m 700 /var/lib/vz/private; truncate -s 1M /var/lib/vz/private/disk.raw'
-    create 130 --confine 1 --tpmstate0 local:1,version=v2.0 --args '-drive file=/var/lib/vz/private/disk.raw,format=raw,if=virtio' &&
+    on node1 sh -c 'mkdir -m 700 /var/lib/vz/secret; truncate -s 1M /var/lib/vz/secret/disk.raw'
+    create 130 --confine 1 --tpmstate0 local:1,version=v2.0 --args '-drive file=/var/lib/vz/secret/disk.raw,format=raw,if=virtio' &&
         quietly node1 qm start 130
     ok "a VM starts whose args name a file of root"
     is "$(confinement node1 130)" "partial args does not work*Permission denied*CAP_DAC_OVERRIDE*" "the status says what it keeps"

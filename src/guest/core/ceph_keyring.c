@@ -50,7 +50,7 @@ guest_ceph_conf_keyrings(const char *conf, const char *user, char **rest)
         if (text[0] == '[') {
             rank = section_rank(text, name);
         }
-        if (g_strcmp0(key, "keyring") != 0) {
+        if (equals == NULL || strcmp(key, "keyring") != 0) {
             g_string_append_printf(kept, "%s\n", text);
         } else if (rank >= best) {
             best = rank;

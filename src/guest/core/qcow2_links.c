@@ -64,12 +64,12 @@ parse_extensions(const uint8_t *head, size_t length, uint64_t end, Qcow2Links *l
 
     while (at + EXTENSION_HEAD_BYTES <= MIN(end, length) && number_at(head, at, 4) != 0) {
         uint64_t type = number_at(head, at, 4), bytes = number_at(head, at + 4, 4);
-        char **text = type == EXTENSION_BACKING_FORMAT               ? &links->backing_format
-                      : type == EXTENSION_DATA_FILE && has_data_file ? &links->data_file
-                                                                     : NULL;
 
         at += EXTENSION_HEAD_BYTES;
-        if (text != NULL && !take_text(head, length, at, bytes, text)) {
+        if ((type == EXTENSION_BACKING_FORMAT
+             && !take_text(head, length, at, bytes, &links->backing_format))
+            || (type == EXTENSION_DATA_FILE && has_data_file
+                && !take_text(head, length, at, bytes, &links->data_file))) {
             return false;
         }
         at += (bytes + 7) / 8 * 8;
