@@ -3,6 +3,8 @@
 #include "base/property_string.h"
 #include "storage/core/type.h"
 
+enum { HTTP_PORT = 80, HTTPS_PORT = 443 };
+
 static void
 endpoint_clear(gpointer endpoint)
 {
@@ -82,6 +84,21 @@ ceph_monitors(const char *conf)
                                                                  : NULL;
 }
 
+/* @repository: "/PATH", or "rest:" or "s3:" and a URL */
+static void
+add_repository(GArray *endpoints, const char *repository)
+{
+    const char *colon = repository[0] != '/' ? strchr(repository, ':') : NULL;
+    g_autoptr(GUri) url = colon != NULL ? g_uri_parse(colon + 1, G_URI_FLAGS_NONE, NULL) : NULL;
+
+    if (url != NULL && g_uri_get_host(url) != NULL) {
+        int standard = strcmp(g_uri_get_scheme(url), "http") == 0 ? HTTP_PORT : HTTPS_PORT;
+
+        add(endpoints, g_uri_get_host(url),
+            (uint16_t)(g_uri_get_port(url) > 0 ? g_uri_get_port(url) : standard));
+    }
+}
+
 GArray *
 storage_endpoints(const QSection *storage, const char *ceph_conf)
 {
@@ -97,5 +114,6 @@ storage_endpoints(const QSection *storage, const char *ceph_conf)
     for (char **word = words; *word != NULL; word++) {
         add_word(endpoints, storage, *word);
     }
+    add_repository(endpoints, q_section_get(storage, "repository", ""));
     return endpoints;
 }

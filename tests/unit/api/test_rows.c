@@ -255,6 +255,7 @@ static const struct {
     { "POST /nodes/{node}/qemu", "ha-protect", "the same for a new VM" },
     { "POST /cluster/ha/what-if", NULL, "what a failure would bring" },
     { "POST /cluster/ha/status/node-maintenance", NULL, "published as a command only" },
+    { "GET /cluster/backup-info/last-backups", NULL, "the age of each VM's last backup" },
     { "GET /cluster/revisions", NULL, "for pvecm history" },
     { "GET /cluster/revisions/{revision}", NULL, "for pvecm diff" },
     { "POST /cluster/revisions", NULL, "for pvecm revert" },

@@ -16,6 +16,9 @@ test_endpoints(void)
         { "iscsi: st\n\tportal [fd00::5]:3261",              "fd00::5 3261;" },
         { "zfs: st\n\tportal san",                           "san 3260;san 22;" },
         { "cifs: st\n\tserver nas\n\tshare a",               "nas 445;" },
+        { "restic: st\n\trepository /srv/a:b",               "" },
+        { "restic: st\n\trepository s3:https://s3/bucket",   "s3 443;" },
+        { "restic: st\n\trepository rest:http://[fd00::5]:8000/a", "fd00::5 8000;" },
         { "unknown: st\n\tserver a",                         "" },
         { "rbd: st\n\tmonhost a:6790; b",                    "a 6790;a 3300;a 6800;b 6789;b 3300;b 6800;" },
         { "cephfs: st\n\tmonhost [v2:[fd00::1]:3301/0]",     "fd00::1 3301;fd00::1 3300;fd00::1 6800;" },
@@ -43,14 +46,15 @@ test_every_type(void)
 {
     for (const StorageType *type = storage_types; type->type != NULL; type++) {
         g_autofree char *keys = g_strconcat(type->required, " ", type->optional, NULL);
-        g_autofree char *text =
-            g_strdup_printf("%s: st\n\tserver a\n\tportal a\n\tmonhost a\n", type->type);
+        g_autofree char *text = g_strdup_printf(
+            "%s: st\n\tserver a\n\tportal a\n\tmonhost a\n%s", type->type,
+            strstr(keys, "repository") != NULL ? "\trepository rest:https://a/\n" : "");
         g_autoptr(QSectionConfig) config = q_section_config_parse(text);
         g_autoptr(GArray) endpoints = storage_endpoints(q_section_config_find(config, "st"), NULL);
 
         g_test_message("%s", type->type);
         g_assert_cmpint(endpoints->len > 0, ==,
-                        g_regex_match_simple("server|portal|monhost", keys, 0, 0));
+                        g_regex_match_simple("server|portal|monhost|repository", keys, 0, 0));
     }
 }
 
