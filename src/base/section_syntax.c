@@ -18,8 +18,8 @@ static const char *const file_types[] = {
     "simple vlan qinq vxlan evpn faucet bgp isis",
     "vnet",
     "subnet",
-    "dir btrfs nfs cifs cephfs glusterfs zfspool zfs lvm lvmthin iscsi iscsidirect rbd pbs esxi "
-    "restic",
+    ("dir btrfs nfs cifs cephfs glusterfs zfspool zfs lvm lvmthin iscsi iscsidirect rbd pbs esxi "
+     "restic"),
 };
 
 /* Keys whose values are keywords, in any letter case. */

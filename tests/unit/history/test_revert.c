@@ -146,7 +146,7 @@ test_objects(void)
         { "jobs.cfg", "vzdump: a\n\tvmid 100\n", "vzdump: a\n\tvmid 100,101\n", "vzdump: a\n\tvmid 101\n", "!option 'vmid' of section 'a'" },
         { "notifications.cfg", "matcher: m\n\ttarget a\n\ttarget b\n", "matcher: m\n\ttarget b\n", "matcher: m\n\ttarget b\n\ttarget c\n",
           "matcher: m\n\ttarget a\n\ttarget b\n\ttarget c\n" },
-        { "user.cfg", "", ADA, ADA TOKEN, "!token 'ada@pve!ci' without user 'ada@pve'" },
+        { "user.cfg", "", ADA, (ADA TOKEN), "!token 'ada@pve!ci' without user 'ada@pve'" },
         { "user.cfg", "", "pool:a::::\n", "pool:a::::\npool:a/b::::\n", "!pool 'a/b' without pool 'a'" },
         { "user.cfg", "pool:a::100::\n", "pool:a::::\n", "pool:a::::\npool:b::100::\n", "!VM '100'" },
         { "user.cfg", "group:g:::\n", ADA "group:g:ada@pve::\n", ADA BOB "group:g:ada@pve,bob@pve::\n", BOB "group:g:bob@pve::\n" },
