@@ -4,7 +4,7 @@
 #include "storage/core/trust.h"
 
 /*
- * Opens what lies on a storage. On an untrusted one (core/trust.h), somebody else than root decides
+ * Opens the files of a storage. On an untrusted one (core/trust.h), a user other than root decides
  * what each name is, and can change that at any moment. So the kernel resolves the name beneath the
  * storage's directory, and all later work uses the descriptor.
  *

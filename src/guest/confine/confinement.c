@@ -39,7 +39,7 @@ confinement_begin(uint32_t vmid, GError **error)
     uid_t id = CONFINEMENT_QEMU_IDS + vmid;
     struct stat parent;
 
-    /* It was created with the umask of whoever started the first VM. */
+    /* It was created with the umask of the first VM's start. */
     if (stat(Q_GUEST_RUN_DIR, &parent) != 0
         || chmod(Q_GUEST_RUN_DIR, (parent.st_mode & ALLPERMS) | S_IXOTH) != 0) {
         return q_set_error_errno(error, errno, "cannot set the mode of '%s'", Q_GUEST_RUN_DIR);

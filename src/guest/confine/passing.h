@@ -2,8 +2,9 @@
 #include "base/json.h"
 
 /*
- * Root opens what a confined QEMU is told to use. The command line (confined_command.h) and the
- * monitor (confined_qmp.h) share these functions, and differ only in how a descriptor gets there.
+ * Root opens the files, devices and sockets of a confined QEMU. The command line
+ * (confined_command.h) and the monitor (confined_qmp.h) share these functions, and differ only in
+ * how they pass a descriptor.
  */
 
 #define PASSING_FDSET "/dev/fdset/"

@@ -2,7 +2,7 @@
 #include "storage/core/storage_cfg.h"
 
 /*
- * Whoever can write to the files of a trusted storage is trusted like root: its links are followed,
+ * Write access to the files of a trusted storage equals root access: its links are followed,
  * and its hook scripts run as they are. A storage is trusted unless it has `trusted 0`, which it
  * gets when another user than root decides where its files come from.
  */
