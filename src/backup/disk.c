@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include "backup/core/vma_header.h"
 #include "backup/read_ahead.h"
+#include "storage/open_volume.h"
 #include "sys/space.h"
 
 G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
@@ -51,7 +52,7 @@ backup_disk_open(const char *path, const char *format, bool writable, GError **e
         return disk;
     }
     g_autoptr(BackupDisk) disk = g_new0(BackupDisk, 1);
-    disk->fd = open(path, (writable ? O_WRONLY : O_RDONLY) | O_CLOEXEC | O_NOCTTY);
+    disk->fd = storage_open_volume(path, (writable ? O_WRONLY : O_RDONLY) | O_NOCTTY, NULL);
     off_t end = disk->fd >= 0 ? lseek(disk->fd, 0, SEEK_END) : -1;
     if (end < 0) {
         q_set_error_errno(error, errno, "cannot open '%s'", path);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "backup/core/progress.h"
 #include "backup/helper.h"
+#include "storage/open_volume.h"
 #include "sys/clock.h"
 #include "sys/progress.h"
 #include "sys/fd.h"
@@ -155,7 +156,9 @@ backup_helper_call(const char *step, JsonObject *request, const BackupWatch *wat
     Call call = { .watch = watch, .input = input };
 
     call.progress.started_ms = q_clock_mono_ms();
+    g_autofree char *storages = storage_remembered_config();
     json_object_set_string_member(request, "step", step);
+    json_object_set_string_member(request, "known-storages", storages);
     if (!spawn(&call, request, error)) {
         return NULL;
     }

@@ -4,6 +4,7 @@
 #include "backup/helper_priv.h"
 #include "backup/queue.h"
 #include "backup/restic/steps.h"
+#include "storage/open_volume.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 
@@ -101,6 +102,7 @@ run_step(Helper *helper, GError **error)
 {
     const char *step = q_json_string(helper->request, "step", "");
 
+    storage_remember_config(q_json_string(helper->request, "known-storages", NULL));
     for (size_t i = 0; i < G_N_ELEMENTS(steps); i++) {
         if (strcmp(steps[i].name, step) == 0) {
             g_thread_unref(backup_thread_new("report", report_progress, helper));

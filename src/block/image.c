@@ -10,6 +10,8 @@
 #include "block/libnbd_loader.h"
 #include "block/server.h"
 #include "storage/deadline.h"
+#include "storage/handle.h"
+#include "storage/open_volume.h"
 #include "sys/clock.h"
 #include "sys/space.h"
 
@@ -149,11 +151,19 @@ replication_image_open(const char *path, const char *format, bool writable, GErr
                                secret,
                                NULL };
     const char *to_read[] = { "qemu-nbd", "--read-only", reading, object, secret, NULL };
+    g_autoptr(StorageHandle) handle =
+        image != NULL ? storage_handle_for(path, format, error) : NULL;
+    QSandbox sandbox = { 0 };
 
-    if (image == NULL) {
+    if (handle == NULL) {
         return NULL;
     }
-    image->server = block_server_connect(image->nbd, writable ? to_write : to_read, path, error);
+    bool is_sandboxed =
+        storage_handle_sandbox(writable ? NULL : handle, writable ? handle : NULL, &sandbox);
+    image->server = block_server_connect(image->nbd, writable ? to_write : to_read,
+                                         is_sandboxed ? &sandbox : NULL, path, error);
+    g_strfreev(sandbox.inputs);
+    g_strfreev(sandbox.outputs);
     return image->server != NULL && look(image, error) ? g_steal_pointer(&image) : NULL;
 }
 
@@ -168,7 +178,7 @@ replication_image_take_changes(ReplicationImage *image, const char *path, const 
     if (changes == NULL) {
         return false;
     }
-    changes->server = block_server_connect(changes->nbd, argv, path, error);
+    changes->server = block_server_connect(changes->nbd, argv, NULL, path, error);
     if (changes->server == NULL || !look(changes, error)) {
         return false;
     }
@@ -208,7 +218,7 @@ replication_image_close(ReplicationImage *image)
             if (!image->borrowed) {
                 libnbd.shutdown(image->nbd, 0);
             }
-            libnbd.close(image->nbd); /* and waits for a server of our own */
+            libnbd.close(image->nbd);
         }
         block_server_free(image->server);
         replication_image_close(image->changes);
@@ -594,7 +604,7 @@ replication_image_sync(const char *path, GError **error)
     if (path[0] != '/') {
         return true; /* QEMU has done so when it closed the image */
     }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = storage_open_volume(path, O_RDONLY, NULL);
     bool synced = fd >= 0 && fsync(fd) == 0;
     int failed = errno;
 

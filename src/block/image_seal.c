@@ -6,6 +6,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "block/image.h"
+#include "storage/open_volume.h"
 
 enum { ZFS_MAGIC = 0x2fc12fc1 };
 
@@ -46,7 +47,7 @@ replication_image_seal(const char *path, GError **error)
     if (path[0] != '/' || g_str_has_prefix(path, "/dev/")) {
         return true;
     }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = storage_open_volume(path, O_RDONLY, NULL);
     bool done = (fd >= 0 && log_modification_time(fd))
                 || q_set_error_errno(error, errno, "cannot write '%s' to disk", path);
     if (fd >= 0) {

@@ -15,7 +15,6 @@
     X(can_meta_context)                                                                            \
     X(close)                                                                                       \
     X(connect_socket)                                                                              \
-    X(connect_systemd_socket_activation)                                                           \
     X(connect_unix)                                                                                \
     X(create)                                                                                      \
     X(flush)                                                                                       \

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/error.h"
+#include "sys/sandbox.h"
 
 /*
  * A qemu-nbd for one client, which cannot outlive this process. By itself, qemu-nbd stays for ever
@@ -8,9 +8,10 @@
 typedef struct BlockServer BlockServer;
 struct nbd_handle;
 
-/** block_server_connect: runs @argv and connects @nbd to it. @what: the start of an error message.
+/** block_server_connect: runs @argv and connects @nbd to it. @sandbox: (nullable)
+ *  @what: the start of an error message
  *  Returns: (transfer full): to be freed after @nbd has been closed */
-BlockServer *block_server_connect(struct nbd_handle *nbd, const char *const *argv, const char *what,
-                                  GError **error);
+BlockServer *block_server_connect(struct nbd_handle *nbd, const char *const *argv,
+                                  const QSandbox *sandbox, const char *what, GError **error);
 
 void block_server_free(BlockServer *server);

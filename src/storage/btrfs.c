@@ -90,13 +90,35 @@ btrfs_delete(const char *path, GError **error)
 
 /* ------------------------------------------------------------------ state and names */
 
+/* The btrfs tool takes only names, so nobody else may be able to change what they mean. */
+static bool
+check_only_root_writes(const QSection *section, GError **error)
+{
+    g_autofree char *root = storage_untrusted_root(section);
+    g_autofree char *path = root != NULL ? storage_section_folder(section, "images") : NULL;
+    struct stat found;
+
+    for (char *slash; path != NULL && (slash = strrchr(path, '/')) != NULL; *slash = '\0') {
+        if (stat(path, &found) == 0
+            && (found.st_uid != 0
+                || ((found.st_mode & (S_IWGRP | S_IWOTH)) != 0
+                    && (storage_path_beneath(root, path) != NULL || !(found.st_mode & S_ISVTX))))) {
+            return q_set_error(error, Q_ERROR_DENIED,
+                               "on an untrusted btrfs storage, only root may be able to write to "
+                               "'%s': change its owner and mode",
+                               path);
+        }
+    }
+    return true;
+}
+
 static bool
 btrfs_activate(const QSection *section, GError **error)
 {
     g_autofree char *path = storage_section_path(section);
     struct statfs fs;
 
-    if (!storage_folder_activate(section, error)) {
+    if (!storage_folder_activate(section, error) || !check_only_root_writes(section, error)) {
         return false;
     }
     if (statfs(path, &fs) < 0) {

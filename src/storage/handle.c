@@ -1,9 +1,14 @@
 #include "storage/handle.h"
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
+#include "guest/core/qcow2_links.h"
+#include "storage/confined_images.h"
 #include "storage/core/image_names.h"
+#include "storage/core/type.h"
 #include "storage/dir_priv.h"
 #include "storage/open.h"
+#include "storage/open_volume.h"
 #include "sys/file.h"
 #include "sys/sandbox.h"
 #include "sys/space.h"
@@ -16,15 +21,17 @@ typedef struct {
 } Part;
 
 struct StorageHandle {
-    char *address;
-    GArray *parts; /* Part, the image first; empty unless it is a file on an untrusted storage */
+    char *address, *format;
+    GArray *parts; /* Part, the image first; empty unless it is a file that is checked */
+    bool is_untrusted;
 };
 
 /* The walk from an image to the files that it names. */
 typedef struct {
     const QSection *section;
-    const char *root;
-    Files *nfs; /* (nullable): if libnfs reaches the storage */
+    const char *root;  /* (nullable): if the storage is untrusted */
+    uint32_t confined; /* the VM whose confined QEMU can write the image, or 0 */
+    Files *nfs;        /* (nullable): if libnfs reaches the storage */
     GArray *parts;
     guint count;
 } Walk;
@@ -41,27 +48,37 @@ storage_handle_free(StorageHandle *handle)
     if (handle != NULL) {
         g_array_unref(handle->parts);
         g_free(handle->address);
+        g_free(handle->format);
         g_free(handle);
     }
 }
 
 /* ------------------------------------------------------------------ what an image names */
 
+/* Returns: (transfer full) (nullable): the path that files_address() turns into @url */
+static char *
+path_of_url(const QSection *section, const char *url)
+{
+    g_autofree char *root = storage_section_path(section);
+    g_autofree char *export = files_address(section, root);
+    const char *below = storage_path_beneath(export, url);
+    g_autofree char *relative = below != NULL ? g_uri_unescape_string(below, NULL) : NULL;
+    g_autofree char *path = relative != NULL ? g_build_filename(root, relative, NULL) : NULL;
+
+    return path != NULL ? g_canonicalize_filename(path, NULL) : NULL;
+}
+
 /* Through libnfs an absolute path is the host's, and a linked clone has the URL of its base. */
 static char *
 locate_on_nfs(const Walk *walk, const char *directory, const char *name)
 {
-    g_autofree char *export = files_address(walk->section, walk->root);
-    const char *below = storage_path_beneath(export, name);
-    g_autofree char *relative = below != NULL ? g_uri_unescape_string(below, NULL) : NULL;
+    g_autofree char *root = storage_section_path(walk->section);
+    g_autofree char *path = path_of_url(walk->section, name);
 
-    if (relative == NULL && (name[0] == '/' || strchr(name, ':') != NULL)) {
-        return NULL;
+    if (path == NULL && name[0] != '/' && strchr(name, ':') == NULL) {
+        path = g_canonicalize_filename(name, directory);
     }
-    g_autofree char *path = relative != NULL ? g_build_filename(walk->root, relative, NULL)
-                                             : g_build_filename(directory, name, NULL);
-    g_autofree char *plain = g_canonicalize_filename(path, NULL);
-    return storage_path_beneath(walk->root, plain) != NULL ? g_steal_pointer(&plain) : NULL;
+    return path != NULL && storage_path_beneath(root, path) != NULL ? g_steal_pointer(&path) : NULL;
 }
 
 /* Returns: (transfer full) (nullable): the path that QEMU opens for @named; NULL if it is none */
@@ -84,10 +101,12 @@ locate(const Walk *walk, const char *image, const ImageName *named)
     return name[0] == '/' ? g_strdup(name) : g_build_filename(directory, name, NULL);
 }
 
+/* @format: (nullable): NULL if QEMU guesses it. A wrong guess here only keeps a file out of the
+ * tool's sandbox. */
 static GPtrArray *
 read_names(const Walk *walk, const char *path, const char *format, GError **error)
 {
-    if (!q_is_word_of("qcow2 vmdk", format)) {
+    if (format != NULL && !q_is_word_of("qcow2 vmdk", format)) {
         return g_ptr_array_new();
     }
     g_autoptr(Files) host = files_open(NULL, NULL);
@@ -98,7 +117,33 @@ read_names(const Walk *walk, const char *path, const char *format, GError **erro
         q_set_error(error, Q_ERROR_IO, "cannot be read");
         return NULL;
     }
+    if (format == NULL) {
+        format = qcow2_has_magic(head, (size_t)length) ? "qcow2" : "raw";
+    }
     return image_names_parse(format, head, (size_t)length, error);
+}
+
+static bool
+check_name(const Walk *walk, const char *image, const ImageName *name, const char *target,
+           bool writes, GError **error)
+{
+    if (name->format == NULL
+        && (walk->root != NULL || walk->nfs != NULL || !q_sandbox_is_available())) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "the image '%s' does not state the format of its backing file: add it "
+                           "with 'qemu-img rebase -u -F'",
+                           image);
+    }
+    if (walk->confined == 0 || target == NULL) {
+        return true;
+    }
+    g_autofree char *from = g_canonicalize_filename(image, "/");
+    g_autofree char *to = g_canonicalize_filename(target, "/");
+    /* After a link, ".." leads somewhere else than the text says. */
+    g_autofree char *real = realpath(target, NULL), *expected = realpath(to, NULL);
+    return storage_confined_may_open(walk->confined, from,
+                                     g_strcmp0(real, expected) == 0 || real == NULL ? to : real,
+                                     writes, error);
 }
 
 /* Returns: 0 or an errno. @readable: (out): a borrowed name to read the file by */
@@ -139,6 +184,9 @@ add_named(Walk *walk, const char *path, const char *readable, const char *format
         if (++walk->count >= FILES_MAX) {
             return q_set_error(error, Q_ERROR_INVALID, "the image '%s' names too many files", path);
         }
+        if (!check_name(walk, path, name, other, !stays_unwritten, error)) {
+            return false;
+        }
         int failed = other != NULL ? add_part(walk, other, stays_unwritten, &opened) : EXDEV;
         if (failed != 0) {
             return q_set_error(error, Q_ERROR_INVALID, "the image '%s' names %s that %s", path,
@@ -163,18 +211,21 @@ storage_handle_open(const QSection *section, const char *path, const char *forma
     g_autofree char *root = storage_untrusted_root(section);
     g_autoptr(Files) nfs = NULL;
     const char *readable = NULL;
+    uint32_t confined = q_is_word_of("qcow2 vmdk", format) ? storage_confined_user(path) : 0;
 
     handle->address =
         section != NULL && path[0] == '/' ? files_address(section, path) : g_strdup(path);
     handle->parts = g_array_new(FALSE, FALSE, sizeof(Part));
     g_array_set_clear_func(handle->parts, part_clear);
-    if (root == NULL) {
+    handle->format = g_strdup(format);
+    handle->is_untrusted = root != NULL;
+    if (root == NULL && confined == 0) {
         return g_steal_pointer(&handle);
     }
-    if (files_by_nfs(section) && (nfs = files_open(section, error)) == NULL) {
+    if (section != NULL && files_by_nfs(section) && (nfs = files_open(section, error)) == NULL) {
         return NULL;
     }
-    Walk walk = { section, root, nfs, handle->parts };
+    Walk walk = { section, root, confined, nfs, handle->parts };
     int failed = add_part(&walk, path, false, &readable);
     if (failed != 0) {
         storage_open_error(error, failed, path);
@@ -183,13 +234,22 @@ storage_handle_open(const QSection *section, const char *path, const char *forma
     return add_named(&walk, path, readable, format, false, error) ? g_steal_pointer(&handle) : NULL;
 }
 
-/* Returns: (nullable): the section of @volid, if that storage is untrusted */
+/* Returns: (nullable): the section of @volid, if that storage has files */
 static const QSection *
-untrusted_section(StorageSet *set, const char *volid)
+section_of(StorageSet *set, const char *volid)
 {
     g_autoptr(VolumeId) id = volid[0] != '/' ? volume_id_parse(volid, NULL) : NULL;
     const QSection *section =
         id != NULL ? storage_set_section(set, volume_id_storage(id), NULL) : NULL;
+
+    return section != NULL && storage_type_of(section)->layout == STORAGE_LAYOUT_FILES ? section
+                                                                                       : NULL;
+}
+
+static const QSection *
+untrusted_section(StorageSet *set, const char *volid)
+{
+    const QSection *section = section_of(set, volid);
 
     return section != NULL && !storage_is_trusted(section) ? section : NULL;
 }
@@ -197,7 +257,7 @@ untrusted_section(StorageSet *set, const char *volid)
 StorageHandle *
 storage_handle_of(StorageSet *set, const char *volid, GError **error)
 {
-    const QSection *section = untrusted_section(set, volid);
+    const QSection *section = section_of(set, volid);
     g_autofree char *format = NULL;
     g_autofree char *path = storage_path(set, volid, &format, NULL, NULL, error);
     g_auto(FileVolume) parsed = { 0 };
@@ -212,14 +272,43 @@ storage_handle_of(StorageSet *set, const char *volid, GError **error)
         g_free(path);
         path = dir_volume_path(section, &parsed);
     }
-    return storage_handle_open(section, path, format, error);
+    return storage_handle_open(section, path, format != NULL ? format : "raw", error);
 }
 
 StorageHandle *
 storage_handle_at(StorageSet *set, const char *volid, const char *address, GError **error)
 {
-    return untrusted_section(set, volid) != NULL ? storage_handle_of(set, volid, error)
-                                                 : storage_handle_open(NULL, address, "raw", error);
+    return untrusted_section(set, volid) != NULL || q_matches(".*\\.(qcow2|vmdk)", address)
+               ? storage_handle_of(set, volid, error)
+               : storage_handle_open(NULL, address, "raw", error);
+}
+
+StorageHandle *
+storage_handle_for(const char *address, const char *format, GError **error)
+{
+    g_autofree char *text = storage_remembered_config();
+    g_autoptr(StorageConfig) config = storage_config_parse(text);
+    g_autoptr(GPtrArray) ids = storage_config_ids(config);
+    g_autofree char *path = NULL;
+
+    for (guint i = 0; address[0] != '/' && path == NULL && i < ids->len; i++) {
+        const QSection *section = storage_config_find(config, ids->pdata[i], NULL);
+
+        if (files_by_nfs(section) && (path = path_of_url(section, address)) != NULL) {
+            return storage_handle_open(section, path, format, error);
+        }
+    }
+    const QSection *section = storage_section_of_path(config, address);
+    return storage_handle_open(section != NULL && !files_by_nfs(section) ? section : NULL, address,
+                               format, error);
+}
+
+void
+storage_handle_allow_commit(StorageHandle *handle)
+{
+    if (handle->parts->len > 1) {
+        g_array_index(handle->parts, Part, 1).is_read_only = false;
+    }
 }
 
 const char *
@@ -257,10 +346,16 @@ storage_read_volume(StorageSet *set, const char *volid, size_t max_bytes, size_t
 
 /* ------------------------------------------------------------------ tools */
 
+/* The target of a copy has no running QEMU that could change its header. Without Landlock, only an
+ * untrusted storage is worth failing for. */
 static bool
-is_untrusted(const StorageHandle *handle)
+needs_sandbox(const StorageHandle *input, const StorageHandle *output)
 {
-    return handle != NULL && handle->parts->len > 0;
+    const StorageHandle *first = input != NULL ? input : output;
+
+    return (input != NULL && input->is_untrusted && input->parts->len > 0)
+           || (output != NULL && output->is_untrusted && output->parts->len > 0)
+           || (first != NULL && first->parts->len > 0 && q_sandbox_is_available());
 }
 
 static bool
@@ -273,32 +368,52 @@ needs_network(const StorageHandle *handle)
 static void
 allow(const StorageHandle *handle, GStrvBuilder *reads, GStrvBuilder *writes)
 {
-    if (handle != NULL && handle->parts->len == 0) {
-        g_strv_builder_add(writes != NULL ? writes : reads, handle->address);
+    if (handle == NULL) {
+        return;
     }
-    for (guint i = 0; handle != NULL && i < handle->parts->len; i++) {
-        const Part *part = &g_array_index(handle->parts, Part, i);
+    g_autoptr(GArray) named = g_array_new(FALSE, FALSE, sizeof(Part));
+    const GArray *parts = handle->parts->len > 0 ? handle->parts : named;
+
+    g_array_set_clear_func(named, part_clear);
+    if (handle->parts->len == 0) { /* root's own image, which may name any file */
+        g_strv_builder_add(writes != NULL ? writes : reads, handle->address);
+        add_named(&(Walk){ .parts = named }, handle->address, handle->address, handle->format,
+                  false, NULL);
+    }
+    for (guint i = 0; i < parts->len; i++) {
+        const Part *part = &g_array_index(parts, Part, i);
 
         g_strv_builder_add(writes != NULL && !part->is_read_only ? writes : reads, part->pin.path);
     }
 }
 
 bool
-storage_handle_run(const char *const *argv, const QRunOptions *options, const StorageHandle *input,
-                   const StorageHandle *output, char **out, GError **error)
+storage_handle_sandbox(const StorageHandle *input, const StorageHandle *output, QSandbox *sandbox)
 {
-    if (!(is_untrusted(input) || is_untrusted(output)) || needs_network(input)
-        || needs_network(output)) {
-        return q_run_ok(argv, options, out, error);
+    if (!needs_sandbox(input, output) || needs_network(input) || needs_network(output)) {
+        return false;
     }
     g_autoptr(GStrvBuilder) reads = g_strv_builder_new(), writes = g_strv_builder_new();
     allow(input, reads, NULL);
     allow(output, reads, writes);
+    *sandbox =
+        (QSandbox){ .inputs = g_strv_builder_end(reads), .outputs = g_strv_builder_end(writes) };
+    return true;
+}
 
-    g_auto(GStrv) inputs = g_strv_builder_end(reads), outputs = g_strv_builder_end(writes);
+bool
+storage_handle_run(const char *const *argv, const QRunOptions *options, const StorageHandle *input,
+                   const StorageHandle *output, char **out, GError **error)
+{
+    QSandbox sandbox;
+
+    if (!storage_handle_sandbox(input, output, &sandbox)) {
+        return q_run_ok(argv, options, out, error);
+    }
     g_autofree char *text = NULL, *complaint = NULL;
-    int status = q_sandbox_run(&(QSandbox){ .inputs = inputs, .outputs = outputs }, argv, options,
-                               &text, &complaint, error);
+    int status = q_sandbox_run(&sandbox, argv, options, &text, &complaint, error);
+    g_strfreev(sandbox.inputs);
+    g_strfreev(sandbox.outputs);
     if (status > 0) {
         const char *last = strrchr(g_strchomp(complaint), '\n');
 

@@ -1,11 +1,12 @@
 #pragma once
 #include "storage/storage.h"
-#include "sys/process.h"
+#include "sys/sandbox.h"
 
 /*
  * A volume for another program, such as qemu-img. On an untrusted storage (core/trust.h), a handle
  * holds the volume's file open, with every file that its header names: backing files, a data file
- * or extents. All of them have passed storage_open_beneath(). Elsewhere it is only the address.
+ * or extents. All of them have passed storage_open_beneath(). For the image of a confined VM, they
+ * have passed the rule of confined_images.h. Elsewhere it is only the address.
  */
 typedef struct StorageHandle StorageHandle;
 
@@ -15,8 +16,9 @@ typedef struct StorageHandle StorageHandle;
  * @path: as for files.h; for a storage without files, the volume's address
  * @format: as which it will be opened
  *
- * Errors: only on an untrusted storage. Q_ERROR_NOT_FOUND if @path does not exist; Q_ERROR_INVALID
- *   if it or a file that it names is outside the storage.
+ * Errors: only in these two cases. Q_ERROR_NOT_FOUND if @path does not exist; Q_ERROR_INVALID if it
+ *   or a file that it names is outside the storage; Q_ERROR_DENIED if the VM must not use that
+ * file.
  */
 StorageHandle *storage_handle_open(const QSection *section, const char *path, const char *format,
                                    GError **error);
@@ -26,6 +28,10 @@ StorageHandle *storage_handle_of(StorageSet *set, const char *volid, GError **er
  *  would run commands on some storages. */
 StorageHandle *storage_handle_at(StorageSet *set, const char *volid, const char *address,
                                  GError **error);
+/** storage_handle_for: likewise, for a caller that has only the @address (open_volume.h) */
+StorageHandle *storage_handle_for(const char *address, const char *format, GError **error);
+/** storage_handle_allow_commit: a tool that writes @handle may also write its backing file. */
+void storage_handle_allow_commit(StorageHandle *handle);
 void storage_handle_free(StorageHandle *handle); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageHandle, storage_handle_free)
 
@@ -37,13 +43,18 @@ const char *storage_handle_address(const StorageHandle *handle);
  * storage_handle_run: as q_run_ok(), for a tool whose @argv has the addresses of the two handles
  * @input, @output: (nullable): what it reads, and what it writes
  *
- * An image on an untrusted storage can get another header while the tool starts. So the tool runs
+ * Such an image can get another header while the tool starts. So the tool runs
  * in a sandbox (sys/sandbox.h) in which it can open only the files of the handles, unless it needs
  * the network for one of them.
  */
 bool storage_handle_run(const char *const *argv, const QRunOptions *options,
                         const StorageHandle *input, const StorageHandle *output, char **out,
                         GError **error);
+
+/** storage_handle_sandbox: for a tool that is started in another way.
+ *  @sandbox: (out): the caller frees its two lists. Returns: false if the tool gets no sandbox */
+bool storage_handle_sandbox(const StorageHandle *input, const StorageHandle *output,
+                            QSandbox *sandbox);
 
 /** storage_handle_write: likewise, as q_space_run() for @output */
 bool storage_handle_write(const char *const *argv, const QRunOptions *options,

@@ -1,6 +1,9 @@
 #include "storage/open_volume.h"
 #include <errno.h>
+#include <fcntl.h>
 #include "storage/open.h"
+
+enum { PRIVATE_MODE = 0600 };
 
 static char *config_text;
 G_LOCK_DEFINE_STATIC(config_text);
@@ -10,21 +13,52 @@ storage_remember_config(const char *text)
 {
     G_LOCK(config_text);
     g_free(config_text);
-    config_text = g_strdup(text);
+    config_text = g_strdup(text != NULL ? text : "");
     G_UNLOCK(config_text);
+}
+
+char *
+storage_remembered_config(void)
+{
+    G_LOCK(config_text);
+    char *text = g_strdup(config_text);
+    G_UNLOCK(config_text);
+    return text;
+}
+
+char *
+storage_volume_untrusted_root(const char *path)
+{
+    g_autofree char *text = storage_remembered_config();
+    g_autoptr(StorageConfig) config = storage_config_parse(text);
+
+    return storage_untrusted_root_of(config, path);
+}
+
+static int
+open_untrusted(const char *root, const char *path, int flags)
+{
+    int fd = (flags & O_EXCL) == 0
+                 ? storage_open_beneath(root, path, flags & ~(O_CREAT | O_NOFOLLOW), 0)
+                 : -1;
+
+    return fd < 0 && (flags & O_CREAT) != 0 && ((flags & O_EXCL) != 0 || errno == ENOENT)
+               ? storage_open_beneath(root, path, flags | O_EXCL, PRIVATE_MODE)
+               : fd;
 }
 
 int
 storage_open_volume(const char *path, int flags, GError **error)
 {
-    G_LOCK(config_text);
-    g_autoptr(StorageConfig) config = storage_config_parse(config_text);
-    G_UNLOCK(config_text);
-    g_autofree char *root = storage_untrusted_root_of(config, path);
-    int fd = storage_open_beneath(root, path, flags, 0);
+    char *root = storage_volume_untrusted_root(path);
+    int fd = root != NULL ? open_untrusted(root, path, flags)
+                          : open(path, flags | O_CLOEXEC, PRIVATE_MODE);
+    int errnum = errno;
 
     if (fd < 0) {
-        storage_open_error(error, errno, path);
+        storage_open_error(error, errnum, path);
     }
+    g_free(root);
+    errno = errnum;
     return fd;
 }

@@ -1,5 +1,5 @@
 #pragma once
-#include "base/error.h"
+#include "storage/core/storage_cfg.h"
 
 /*
  * storage_open_beneath() for code that has only the path of a volume, and must not read /etc/pve.
@@ -9,5 +9,12 @@
 /** storage_remember_config: called by storage_set_read(). @text: (nullable) */
 void storage_remember_config(const char *text);
 
-/** storage_open_volume: @flags: as for open(). Returns: a descriptor, or -1 */
+/** storage_remembered_config: (transfer full): NULL if this process has read none */
+char *storage_remembered_config(void);
+
+/** storage_volume_untrusted_root: storage_untrusted_root_of() with that configuration */
+char *storage_volume_untrusted_root(const char *path);
+
+/** storage_open_volume: @flags: as for open(); a new file is private.
+ *  Returns: a descriptor, or -1 with errno */
 int storage_open_volume(const char *path, int flags, GError **error);

@@ -159,14 +159,32 @@ drop_capabilities(void)
     }
 }
 
+static bool
+enter(const Run *run, GError **error)
+{
+    drop_capabilities();
+    return (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 || refuse(run, "seccomp", error))
+           && restrict_files(run, error) && restrict_sockets(run, error);
+}
+
+bool
+q_sandbox_enter(const QSandbox *sandbox, const char *program, GError **error)
+{
+    return enter(&(Run){ sandbox, (const char *[]){ program, NULL } }, error);
+}
+
+bool
+q_sandbox_is_available(void)
+{
+    return syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) > 0;
+}
+
 static gpointer
 run_confined(gpointer data)
 {
     Run *run = data;
 
-    drop_capabilities();
-    if ((prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 || refuse(run, "seccomp", run->error))
-        && restrict_files(run, run->error) && restrict_sockets(run, run->error)) {
+    if (enter(run, run->error)) {
         run->status = q_run(run->argv, run->options, run->out, run->err, run->error);
     }
     g_async_queue_push(run->requests, run);

@@ -7,7 +7,7 @@
 # shellcheck source=tests/lab/confinement-lib.sh
 . "$(dirname "$0")/confinement-lib.sh"
 parts=("${@:2}")
-[ ${#parts[@]} -gt 0 ] || parts=(backing vmdk locks firmware args folders postcopy nfs iscsi)
+[ ${#parts[@]} -gt 0 ] || parts=(backing untrusted vmdk locks firmware args folders postcopy nfs iscsi)
 servers=$(printf '%s\n' "${parts[@]}" | grep -xE 'nfs|iscsi|rbd' | paste -sd ,)
 lab_up 2 ${servers:+--storage "$servers"}
 on node1 pvesh set /cluster/options --confine 1
@@ -36,12 +36,59 @@ part_backing() {
         on node1 qemu-img rebase -u -F raw -b "$file" "$image"
         is "$(on node1 qm start 101 2>&1)" "*refers to '$file'*" "root does not open $file because a header names it"
     done
+    for command in "qm clone 101 103 --full 1" "qm disk move 101 scsi0 shared" "vzdump 101 --dumpdir /var/tmp" \
+        "qm create 104 --scsi0 shared:0,import-from=local:101/${image##*/}" "pvesm export local:101/${image##*/} raw+size /var/tmp/disk"; do
+        # shellcheck disable=SC2086 # its words
+        is "$(on node1 $command 2>&1)" "*refers to '$file'*" "nor for $command"
+    done
+    quietly node1 sh -ec 'qm set 101 --confine 0; qm clone 101 103 --full 1; qm destroy 103; qm set 101 --confine 1'
+    ok "an unconfined VM may have any backing file"
     on node1 sh -c 'truncate -s 1M /mnt/shared/base.raw; chmod 644 /mnt/shared/base.raw' &&
         on node1 qemu-img rebase -u -F raw -b /mnt/shared/base.raw "$image" && quietly node1 qm start 101
     ok "a backing file that all users can read is accepted"
+    quietly node1 sh -ec 'qm stop 101; vzdump 101 --dumpdir /var/tmp; qm start 101'; ok "also by a backup"
     quietly node1 sh -ec 'qm stop 101; truncate -s 1M /var/lib/vz/images/golden.raw
         qemu-img rebase -u -F raw -b ../golden.raw "$0"; qm start 101; qm stop 101' "$image"
     ok "and so is an image of the storage that belongs to no VM"
+}
+
+# start_after_change COMMAND: starts VM 106, and runs COMMAND after root's checks, just before QEMU opens the disks
+start_after_change() {
+    local wrapper='#!/bin/bash
+[[ $* != *vm-106-* ]] || { '"$1"'; echo changed > /var/tmp/changed; }
+exec -a "$0" /var/tmp/usr/bin/qemu-system-x86_64 "$@"'
+    on node1 unshare --mount sh -ec 'echo "$0" > /var/tmp/wrapper; chmod +x /var/tmp/wrapper; rm -f /var/tmp/changed
+        mkdir -p /var/tmp/usr; mount --bind /usr /var/tmp/usr
+        mount --bind /var/tmp/wrapper /usr/bin/qemu-system-x86_64; qm start 106' "$wrapper" 2>&1
+}
+
+part_untrusted() {
+    local image
+    quietly node1 pvesm add dir other --path /var/lib/vz/other --content images --trusted 0 &&
+        idle 106 --scsi0 other:0.01,format=qcow2 --tpmstate0 other:1,version=v2.0 && on node1 qm set 106 --confine 0 > /dev/null
+    image=$(path_of 106)
+    quietly node1 sh -ec 'qemu-io -c "write -q -P 7 0 64k" "$0"; qm start 106
+        qm set 106 --scsi1 other:0.01,format=vmdk --scsi2 other:0.01,format=raw; qm disk move 106 scsi2 other --format qcow2 --delete 1
+        vzdump 106 --dumpdir /var/tmp; qm disk unlink 106 --idlist scsi1,scsi2 --force 1' "$image"
+    ok "an unconfined VM on an untrusted storage starts, gets disks and has a backup"
+    same "$(open_images node1 106)" "${image##*/}" "QEMU has only its present disk open"
+    quietly node1 sh -ec 'pvesr create-local-job 106-0 node2 --schedule yearly; pvesr run --id 106-0
+        qm monitor 106 "qemu-io -d scsi0 \"write -P 8 64k 64k\""; pvesr run --id 106-0; qm migrate 106 node2 --online 1 --with-local-disks 1'
+    ok "it is replicated and migrates"
+    quietly node2 sh -ec 'qm stop 106; qemu-io -c "read -q -P 7 0 64k" -c "read -q -P 8 64k 64k" "$0"' "$image"; ok "with its data"
+    quietly node2 qm migrate 106 node1 && quietly node1 sh -ec 'pvesr delete 106-0 --force 1; qm disk unlink 106 --idlist tpmstate0 --force 1'
+
+    on node1 sh -ec 'cp "$0" /var/tmp/good; qemu-img create -q -f qcow2 /var/tmp/private 12M
+        qemu-img create -q -f qcow2 -o data_file=/var/tmp/private.data /var/tmp/forged 12M' "$image"
+    start_after_change "qemu-img rebase -u -F qcow2 -b /var/tmp/private $image" > /dev/null && on node1 test -s /var/tmp/changed
+    ok "the image gets a backing file after the check"
+    same "$(on node1 ls -l "/proc/$(qemu_pid node1 106)/fd" | grep -oE 'private|vm-106-' | sort -u)" vm-106- "QEMU has only the checked file open"
+    same "$(on node1 grep -aoE '"filename":"[^0-9"]*' "/proc/$(qemu_pid node1 106)/cmdline")" '"filename":"/dev/fdset/' "and opens no name"
+    quietly node1 sh -ec 'qm stop 106; cp /var/tmp/good "$0"' "$image"
+    is "$(start_after_change "cat /var/tmp/forged > $image") $(on node1 qm status 106)" "*names another file*stopped" "a data file that appears then fails the start"
+    quietly node1 sh -ec 'cp /var/tmp/good "$0"; qm template 106; qm clone 106 107; qm start 107' "$image"; ok "a linked clone starts"
+    same "$(open_images node1 107)" "base-106-disk-0.qcow2 vm-107-disk-0.qcow2" "with its base"
+    quietly node1 sh -ec 'qm stop 107; qm clone 107 108 --full 1 --storage shared; qm destroy 108; vzdump 107 --dumpdir /var/tmp; qm destroy 107; qm destroy 106; pvesm remove other'; ok "and has a backup"
 }
 
 part_vmdk() {

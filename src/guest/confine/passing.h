@@ -4,7 +4,8 @@
 /*
  * Root opens the files, devices and sockets of a confined QEMU. The command line
  * (confined_command.h) and the monitor (confined_qmp.h) share these functions, and differ only in
- * how they pass a descriptor.
+ * how they pass a descriptor. An unconfined QEMU gets only the images of untrusted storages that
+ * way.
  */
 
 #define PASSING_FDSET "/dev/fdset/"
@@ -23,6 +24,7 @@ struct Passing {
     /* (nullable): lets QEMU open the files in @directory by name. Only a start can do that. */
     void (*allow_directory)(Passing *passing, const char *directory);
 
+    bool is_unconfined;
     bool has_nfs;       /* (out): QEMU is an NFS client */
     bool has_unchecked; /* (out): an image may name files that root has not accepted */
 };
@@ -42,6 +44,16 @@ char *passing_restore_paths(const char *text, GHashTable *labels);
 /** passing_block_node: rewrites the options of blockdev-add, and adds the backing files of qcow2
  *  images. Errors: Q_ERROR_DENIED if an image names a file that the VM must not read */
 bool passing_block_node(Passing *passing, JsonObject *node, GError **error);
+
+/**
+ * passing_check_opened: for an unconfined QEMU, before a VM can use its new nodes
+ * @nodes: the response of query-named-block-nodes
+ * @passed: how the names of passed files begin
+ *
+ * A header can change after root has read it, and no option keeps QEMU from opening the data file
+ * or the extents that it then names.
+ */
+bool passing_check_opened(JsonArray *nodes, const char *passed, GError **error);
 
 /** passing_object: rewrites the options of object-add: a secret gets a file that QEMU can read. */
 bool passing_object(Passing *passing, JsonObject *object, GError **error);

@@ -10,6 +10,8 @@
 #include "guest/core/block_address.h"
 #include "guest/core/ceph_keyring.h"
 #include "guest/core/qcow2_links.h"
+#include "storage/confined_images.h"
+#include "storage/core/trust.h"
 #include "storage/nfs_head.h"
 #include "storage/open_volume.h"
 #include "sys/file.h"
@@ -111,48 +113,12 @@ read_head(const char *path, Mode mode, const char **format, Qcow2Links *links, G
                            cause->message);
 }
 
-/* Its directories count too: a private directory may hold files with a generous mode. */
 static bool
-is_public(const char *real)
+is_untrusted(const char *path)
 {
-    g_autofree char *path = g_strdup(real);
-    struct stat found;
+    g_autofree char *root = path != NULL ? storage_volume_untrusted_root(path) : NULL;
 
-    if (stat(path, &found) != 0 || !S_ISREG(found.st_mode) || !(found.st_mode & S_IROTH)) {
-        return false;
-    }
-    for (char *slash; (slash = strrchr(path, '/')) != NULL && slash != path;) {
-        *slash = '\0';
-        if (stat(path, &found) != 0 || !(found.st_mode & S_IXOTH)) {
-            return false;
-        }
-    }
-    return !q_matches("/(proc|sys)/.*", real);
-}
-
-/* QEMU can write the header of its image, so root must not open whatever that names. Allowed are
- * the files in the VM's own directory. For reading there are also the storage's templates, its
- * images that belong to no VM, and public files. */
-static bool
-may_follow(uint32_t vmid, const char *image, const char *target, bool writes)
-{
-    g_autofree char *directory = g_path_get_dirname(image);
-    g_autofree char *images = g_path_get_dirname(directory);
-    g_autofree char *root = g_path_get_dirname(images);
-    g_autofree char *own = g_strdup_printf("/images/%u/[^/]+", vmid);
-    bool is_on_storage = g_str_has_suffix(images, "/images") && g_str_has_prefix(target, root);
-    const char *below = is_on_storage ? target + strlen(root) : "";
-    bool is_own = q_matches(own, below);
-
-    if (is_own || writes) {
-        return is_own;
-    }
-    if (q_matches("/images/\\d+/base-\\d+-[^/]+", below)
-        || q_matches("/(images|import|template/iso)/[^/]+\\.(qcow2|raw|img|iso|vmdk)", below)) {
-        return true;
-    }
-    g_autofree char *real = realpath(target, NULL);
-    return real != NULL && !q_matches(".*/vm-\\d+-.*", real) && is_public(real);
+    return root != NULL;
 }
 
 /* Returns: (transfer full): a node for the file that the header of @image calls @name */
@@ -163,15 +129,15 @@ linked_file(const Passing *passing, const char *image, const char *name, bool wr
     g_autofree char *plain = g_canonicalize_filename(image, "/");
     g_autofree char *directory = g_path_get_dirname(plain);
     g_autofree char *target = g_canonicalize_filename(name, directory);
+    g_autofree char *root = storage_volume_untrusted_root(image);
 
-    if (!may_follow(passing->vmid, plain, target, writes)) {
-        g_autofree char *shown = g_strescape(target, NULL);
-
-        q_set_error(error, Q_ERROR_DENIED,
-                    "the image '%s' refers to '%s', which is neither a file of VM %u, a template "
-                    "nor readable by all users: if that is intended, merge the files with "
-                    "'qemu-img convert', or run 'qm set %u --confine 0'",
-                    image, shown, passing->vmid, passing->vmid);
+    if (root != NULL && (storage_path_beneath(root, target) == NULL || !is_untrusted(target))) {
+        q_set_error(error, Q_ERROR_DENIED, "the image '%s' names a file outside its storage",
+                    image);
+        return NULL;
+    }
+    if (!passing->is_unconfined
+        && !storage_confined_may_open(passing->vmid, plain, target, writes, error)) {
         return NULL;
     }
     JsonObject *file = q_json_with_string("driver", "file");
@@ -246,6 +212,12 @@ add_links(Passing *passing, JsonObject *node, Mode mode, GError **error)
     }
     if (!read_head(image, mode_of(file, mode), NULL, &links, error)) {
         return false;
+    }
+    if (links.data_file != NULL && passing->is_unconfined) {
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "the image '%s' has a data file and is on an untrusted storage: confine "
+                           "the VM, or merge the files with 'qemu-img convert'",
+                           image);
     }
     if (links.data_file != NULL && !json_object_has_member(node, "data-file")) {
         JsonObject *data = linked_file(passing, image, links.data_file, !mode.read_only, error);
@@ -326,25 +298,35 @@ prepare_client(Passing *passing, JsonObject *node, const char *driver, GError **
 /* QEMU opens the extents of such a VMDK image by name. The files beside it decide, not its
  * descriptor: QEMU can write that, but cannot create a file. */
 static bool
-allow_extents(Passing *passing, const char *image)
+has_extents(const char *image)
 {
     static const char *const endings[] = { "-flat.vmdk", "-s001.vmdk", "-f001.vmdk" };
 
-    if (passing->allow_directory == NULL || image == NULL || !g_str_has_suffix(image, ".vmdk")) {
-        return false;
-    }
-    for (size_t i = 0; i < G_N_ELEMENTS(endings); i++) {
+    for (size_t i = 0;
+         image != NULL && g_str_has_suffix(image, ".vmdk") && i < G_N_ELEMENTS(endings); i++) {
         g_autofree char *extent =
             g_strdup_printf("%.*s%s", (int)(strlen(image) - strlen(".vmdk")), image, endings[i]);
 
         if (access(extent, F_OK) == 0) {
-            g_autofree char *directory = g_path_get_dirname(image);
-
-            passing->allow_directory(passing, directory);
             return true;
         }
     }
     return false;
+}
+
+static bool
+allow_extents(Passing *passing, const char *image, GError **error)
+{
+    g_autofree char *directory = g_path_get_dirname(image);
+
+    if (is_untrusted(image)) {
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "the image '%s' has several files and is on an untrusted storage: "
+                           "convert it with 'qm disk move --format qcow2'",
+                           image);
+    }
+    passing->allow_directory(passing, directory);
+    return true;
 }
 
 /* QEMU combines an inline backing node with the name in the header, unless it has a file name. */
@@ -370,21 +352,28 @@ rewrite_node(Passing *passing, JsonObject *node, Mode mode, GError **error)
 {
     static const char *const children[] = { "file", "data-file", "backing" };
     const char *driver = q_json_string(node, "driver", "");
+    const char *image = file_name_of(q_json_object(node, "file"));
+    bool is_checked = !passing->is_unconfined || is_untrusted(image);
 
     mode = mode_of(node, mode);
     if (file_name_of(node) != NULL) {
-        return pass_file(passing, node, mode, error);
+        return (passing->is_unconfined && !is_untrusted(file_name_of(node)))
+               || pass_file(passing, node, mode, error);
     }
     if (q_is_word_of("nfs iscsi rbd", driver)) {
-        return prepare_client(passing, node, driver, error);
+        return passing->is_unconfined || prepare_client(passing, node, driver, error);
     }
     passing->has_unchecked |= strcmp(driver, "vmdk") == 0;
-    if (strcmp(driver, "vmdk") == 0
-        && allow_extents(passing, file_name_of(q_json_object(node, "file")))) {
-        return true;
+    if (is_checked && strcmp(driver, "vmdk") == 0 && has_extents(image)
+        && (passing->allow_directory != NULL || is_untrusted(image))) {
+        return allow_extents(passing, image, error);
     }
-    if (strcmp(driver, "qcow2") == 0 && !add_links(passing, node, mode, error)) {
+    if (is_checked && strcmp(driver, "qcow2") == 0 && !add_links(passing, node, mode, error)) {
         return false;
+    }
+    if (is_checked && passing->is_unconfined && q_is_word_of("qcow2 vmdk", driver)
+        && !json_object_has_member(node, "backing")) {
+        json_object_set_null_member(node, "backing"); /* whatever the header says by then */
     }
     mode.depth++;
     for (size_t i = 0; i < G_N_ELEMENTS(children); i++) {
@@ -395,7 +384,7 @@ rewrite_node(Passing *passing, JsonObject *node, Mode mode, GError **error)
             return false;
         }
     }
-    return separate_nfs_backing(passing, node, error);
+    return passing->is_unconfined || separate_nfs_backing(passing, node, error);
 }
 
 bool
@@ -405,4 +394,40 @@ passing_block_node(Passing *passing, JsonObject *node, GError **error)
 
     passing->has_unchecked |= !done;
     return done;
+}
+
+/* ------------------------------------------------------------------ what QEMU has opened */
+
+static bool
+has_other_files(JsonObject *node, const char *passed)
+{
+    JsonObject *image = q_json_object(node, "image");
+    JsonObject *specific = image != NULL ? q_json_object(image, "format-specific") : NULL;
+    JsonObject *data = specific != NULL ? q_json_object(specific, "data") : NULL;
+    JsonArray *extents = data != NULL ? q_json_array(data, "extents") : NULL;
+    g_autofree char *own = g_strconcat(passed, "\\d+", NULL);
+
+    for (guint i = 0; extents != NULL && i < json_array_get_length(extents); i++) {
+        JsonObject *extent = json_array_get_object_element(extents, i);
+
+        if (!q_matches(own, q_json_string(extent, "filename", ""))) {
+            return true;
+        }
+    }
+    return data != NULL && json_object_has_member(data, "data-file");
+}
+
+bool
+passing_check_opened(JsonArray *nodes, const char *passed, GError **error)
+{
+    for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
+        JsonObject *node = json_array_get_object_element(nodes, i);
+
+        if (strstr(q_json_string(node, "file", ""), passed) != NULL
+            && has_other_files(node, passed)) {
+            return q_set_error(error, Q_ERROR_DENIED,
+                               "an image on an untrusted storage names another file");
+        }
+    }
+    return true;
 }

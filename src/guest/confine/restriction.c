@@ -60,16 +60,25 @@ restriction_new(uid_t id)
         "/proc/cpuinfo", "/proc/filesystems", "/proc/meminfo", "/proc/sys", "/sys",
     };
     /* clang-format on */
-    Restriction *restriction = g_new0(Restriction, 1);
+    Restriction *restriction = restriction_new_for_root();
 
     restriction->id = id;
-    restriction->groups = g_array_new(FALSE, FALSE, sizeof(gid_t));
-    restriction->fds = g_array_new(FALSE, FALSE, sizeof(int));
     create_ruleset(restriction);
     for (size_t i = 0; i < G_N_ELEMENTS(readable); i++) {
         restriction_allow(restriction, readable[i], RESTRICTION_READ);
     }
     restriction_allow(restriction, "/dev/null", RESTRICTION_WRITE);
+    return restriction;
+}
+
+Restriction *
+restriction_new_for_root(void)
+{
+    Restriction *restriction = g_new0(Restriction, 1);
+
+    restriction->ruleset = -1;
+    restriction->groups = g_array_new(FALSE, FALSE, sizeof(gid_t));
+    restriction->fds = g_array_new(FALSE, FALSE, sizeof(int));
     return restriction;
 }
 
@@ -231,6 +240,9 @@ restriction_apply(const Restriction *restriction)
 {
     for (guint i = 0; i < restriction->fds->len; i++) {
         fcntl(g_array_index(restriction->fds, int, i), F_SETFD, 0);
+    }
+    if (restriction->id == 0) {
+        return;
     }
     restriction_allow((Restriction *)restriction, "/proc/self", RESTRICTION_READ);
     change_user(restriction);

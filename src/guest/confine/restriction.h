@@ -18,6 +18,7 @@ typedef enum {
 
 /** restriction_new: user and group @id, no capabilities, and the system's programs to read. */
 Restriction *restriction_new(uid_t id);
+Restriction *restriction_new_for_root(void); /* restricts nothing, and only passes descriptors */
 void restriction_free(Restriction *restriction); /* closes its descriptors */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Restriction, restriction_free)
 

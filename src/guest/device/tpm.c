@@ -10,6 +10,7 @@
 #include "guest/core/block_address.h"
 #include "guest/core/volumes.h"
 #include "guest/qemu/launch.h"
+#include "storage/open_volume.h"
 #include "storage/storage.h"
 #include "sys/file.h"
 #include "sys/process.h"
@@ -52,9 +53,30 @@ run_daemon(uint32_t vmid, const char *const *argv, Restriction *restriction, GEr
            || q_prefix_error(error, "TPM: ");
 }
 
+/* qemu-storage-daemon has no fdsets. It opens our descriptors through /proc while it starts. */
+typedef struct {
+    Passing passing; /* first */
+    Restriction *fds;
+    char *prefix; /* of their names */
+} StateFiles;
+
+static void
+state_files_clear(StateFiles *files)
+{
+    restriction_free(files->fds);
+    g_free(files->prefix);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(StateFiles, state_files_clear)
+
+static int64_t
+keep_descriptor(Passing *passing, int fd, const char *label, GError **error)
+{
+    return restriction_pass(((StateFiles *)passing)->fds, fd);
+}
+
 /* Without locks, like the file that swtpm opens itself: clones and replication read the volume. */
 static char *
-blockdev_text(const GuestCommand *command, GError **error)
+blockdev_text(const GuestCommand *command, StateFiles *files, GError **error)
 {
     g_autoptr(JsonObject) node = json_object_new();
     JsonObject *file = json_object_new();
@@ -66,7 +88,22 @@ blockdev_text(const GuestCommand *command, GError **error)
         return NULL;
     }
     guest_block_disable_locks(file);
-    return q_json_object_text(node, Q_JSON_COMPACT);
+    if (!passing_block_node(&files->passing, node, error)) {
+        return NULL;
+    }
+    g_autofree char *json = q_json_object_text(node, Q_JSON_COMPACT);
+    GString *text = g_string_new(json);
+    g_string_replace(text, PASSING_FDSET, files->prefix, 0);
+    return g_string_free(text, FALSE);
+}
+
+static bool
+check_opened(Qmp *qmp, const StateFiles *files, GError **error)
+{
+    g_autoptr(JsonNode) nodes =
+        qmp_command(qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, error);
+
+    return nodes != NULL && passing_check_opened(q_json_rows(nodes), files->prefix, error);
 }
 
 static bool
@@ -115,7 +152,10 @@ export_state(uint32_t vmid, const GuestCommand *command, GError **error)
 {
     g_autofree char *path = qmp_socket_path(vmid, "tpmstate");
     g_autofree char *socket = qmp_socket_path(vmid, "qmp-tpm");
-    g_autofree char *blockdev = blockdev_text(command, error);
+    g_auto(StateFiles) files = { { vmid, keep_descriptor, .is_unconfined = true },
+                                 restriction_new_for_root(),
+                                 g_strdup_printf("/proc/%d/fd/", getpid()) };
+    g_autofree char *blockdev = blockdev_text(command, &files, error);
     g_autofree char *chardev = g_strdup_printf("socket,id=qmp,path=%s,server=on,wait=off", socket);
     const char *const argv[] = {
         "qemu-storage-daemon", "--daemonize", "--blockdev", blockdev, "--chardev", chardev,
@@ -127,7 +167,8 @@ export_state(uint32_t vmid, const GuestCommand *command, GError **error)
         return NULL;
     }
     g_autoptr(Qmp) qmp = guest_tpm_connect(vmid, error);
-    if (qmp == NULL || !add_export(qmp, path, confinement_is_active(vmid), error)) {
+    if (qmp == NULL || !check_opened(qmp, &files, error)
+        || !add_export(qmp, path, confinement_is_active(vmid), error)) {
         q_prefix_error(error, "TPM: ");
         return NULL;
     }
@@ -216,11 +257,14 @@ run_swtpm(uint32_t vmid, const char *state, const char *version, bool confined, 
 }
 
 /* A raw file or device is exported only for a confined swtpm, and is used directly if that fails.
+ * On an untrusted storage it is always exported.
  * Returns: (transfer full): the path for swtpm */
 static char *
 open_state(uint32_t vmid, const GuestCommand *command, GError **error)
 {
-    bool is_plain = command->tpm_state[0] == '/' && strcmp(command->tpm_format, "raw") == 0;
+    g_autofree char *untrusted = storage_volume_untrusted_root(command->tpm_state);
+    bool is_plain = command->tpm_state[0] == '/' && strcmp(command->tpm_format, "raw") == 0
+                    && untrusted == NULL;
     g_autofree char *mount_point = qmp_socket_path(vmid, "tpmstate");
     g_autoptr(GError) cause = NULL;
 

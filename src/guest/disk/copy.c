@@ -12,6 +12,7 @@
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/volume/disks.h"
+#include "storage/open_volume.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 
@@ -131,7 +132,7 @@ size_below(JsonObject *node)
 {
     JsonObject *file = q_json_object(node, "file");
     const char *path = file != NULL ? q_json_string(file, "filename", "") : "";
-    int fd = path[0] == '/' ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int fd = path[0] == '/' ? storage_open_volume(path, O_RDONLY, NULL) : -1;
     int64_t bytes = fd >= 0 ? lseek(fd, 0, SEEK_END) : -1;
 
     if (fd >= 0) {

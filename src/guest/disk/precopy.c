@@ -7,6 +7,7 @@
 #include "guest/operation/operation.h"
 #include "guest/qemu/mirror.h"
 #include "guest/qemu/nfs_writes.h"
+#include "storage/open_volume.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 
@@ -197,7 +198,7 @@ flush_target(const Precopy *precopy)
 {
     const char *path =
         q_json_string(q_json_object(precopy->options->target, "file"), "filename", "");
-    int fd = path[0] == '/' ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int fd = path[0] == '/' ? storage_open_volume(path, O_RDONLY, NULL) : -1;
 
     if (fd >= 0) {
         fdatasync(fd);

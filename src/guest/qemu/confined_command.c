@@ -11,6 +11,7 @@
 #include "guest/confine/confinement.h"
 #include "guest/confine/passing.h"
 #include "guest/core/shell_split.h"
+#include "guest/qemu/confined_qmp.h"
 #include "guest/qemu/launch.h"
 #include "sys/fd.h"
 #include "sys/file.h"
@@ -24,7 +25,7 @@ struct ConfinedCommand {
     Passing passing; /* first */
     const ConfineOptions *options;
     ConfineAttempt attempt;
-    Restriction *restriction; /* NULL: QEMU runs as root */
+    Restriction *restriction;
     GPtrArray *argv;
     guint option_at;    /* in it, the option that is being rewritten */
     GHashTable *labels; /* as in passing_restore_paths() */
@@ -366,6 +367,21 @@ rewrite_json(ConfinedCommand *command, const char *option, const char *value, GE
     return done ? q_json_object_text(object, Q_JSON_COMPACT) : NULL;
 }
 
+/* Anything but an image on an untrusted storage stays as it is written. */
+static char *
+rewrite_for_root(ConfinedCommand *command, const char *option, const char *word, GError **error)
+{
+    g_autoptr(JsonObject) node =
+        strcmp(option, "-blockdev") == 0 ? q_json_parse_object(word, -1, NULL) : NULL;
+    guint passed = g_hash_table_size(command->labels);
+
+    if (node != NULL && !passing_block_node(&command->passing, node, error)) {
+        return NULL;
+    }
+    return g_hash_table_size(command->labels) > passed ? q_json_object_text(node, Q_JSON_COMPACT)
+                                                       : g_strdup(word);
+}
+
 /* Returns: (transfer full): @word, which follows @option, as the confined QEMU needs it */
 static char *
 rewrite_word(ConfinedCommand *command, const char *option, const char *word, GError **error)
@@ -380,6 +396,9 @@ rewrite_word(ConfinedCommand *command, const char *option, const char *word, GEr
         { "-pidfile", rewrite_pid_file },  { "-kernel -initrd -dtb", rewrite_boot_file },
     };
 
+    if (command->passing.is_unconfined) {
+        return rewrite_for_root(command, option, word, error);
+    }
     if (word[0] == '{') {
         return q_is_word_of("-blockdev -object", option)
                    ? rewrite_json(command, option, word, error)
@@ -478,9 +497,8 @@ build(ConfinedCommand *command, GError **error)
 
     for (guint i = 0; i < argv->len; i++) {
         command->option_at = MAX(command->argv->len, 1) - 1;
-        char *word = i > 0 && command->restriction != NULL
-                         ? rewrite_word(command, argv->pdata[i - 1], argv->pdata[i], error)
-                         : g_strdup(argv->pdata[i]);
+        char *word = i > 0 ? rewrite_word(command, argv->pdata[i - 1], argv->pdata[i], error)
+                           : g_strdup(argv->pdata[i]);
 
         if (word == NULL) {
             return false;
@@ -488,7 +506,7 @@ build(ConfinedCommand *command, GError **error)
         g_ptr_array_add(command->argv, word);
     }
     command->option_at = command->argv->len;
-    if (command->restriction != NULL) {
+    if (!command->passing.is_unconfined) {
         add_allowances(command);
     }
     if (command->attempt != CONFINE_NOTHING) {
@@ -508,7 +526,10 @@ confined_command_new(const ConfineOptions *options, ConfineAttempt attempt)
     command->attempt = attempt;
     command->argv = g_ptr_array_new_with_free_func(g_free);
     command->labels = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    if (attempt < CONFINE_FILTER) {
+    command->passing.is_unconfined = attempt >= CONFINE_FILTER;
+    if (command->passing.is_unconfined) {
+        command->restriction = restriction_new_for_root();
+    } else {
         q_raise_file_limit();
         command->restriction = restriction_new(CONFINEMENT_QEMU_IDS + options->vmid);
     }
@@ -543,6 +564,9 @@ confined_command_launch(ConfinedCommand *command, const char *variable, int time
         g_autofree char *message = passing_restore_paths(failure->message, command->labels);
 
         return q_wrap_error(error, failure, failure->code, "%s", message);
+    }
+    if (command->passing.is_unconfined && g_hash_table_size(command->labels) > 0) {
+        return confined_qmp_check_start(vmid, error) || q_prefix_error(error, "start failed: ");
     }
     return command->vnc == NULL || confinement_take_socket(vmid, command->vnc, error);
 }

@@ -6,8 +6,10 @@
 #include "base/property_string.h"
 #include "guest/confine/confinement.h"
 #include "guest/confine/passing.h"
+#include "sys/file.h"
 
 #define UNIX_URI "unix:"
+#define FDSETS_MARK "fdsets" /* this file of a VM exists once its unconfined QEMU has got one */
 
 /* These can close a block node, and these report file names. */
 #define CLOSING "blockdev-del block-job-dismiss"
@@ -185,6 +187,54 @@ remove_unused_fdsets(const Request *request)
             removals++;
         }
     }
+}
+
+/* ------------------------------------------------------------------ an unconfined QEMU */
+
+static bool
+check_opened(const Request *request, GError **error)
+{
+    g_autofree char *mark = qmp_socket_path(request->passing.vmid, FDSETS_MARK);
+    g_autoptr(JsonNode) nodes = q_file_write_atomic(mark, "", 0, 0600, error)
+                                    ? exchange(request, "query-named-block-nodes", NULL, error)
+                                    : NULL;
+
+    return nodes != NULL && passing_check_opened(q_json_rows(nodes), PASSING_FDSET, error);
+}
+
+bool
+confined_qmp_check_start(uint32_t vmid, GError **error)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+    Request request = { .passing.vmid = vmid, .qmp = qmp, .limit = { QMP_COMMAND_MS } };
+
+    if (qmp == NULL || check_opened(&request, error)) {
+        return qmp != NULL;
+    }
+    g_autoptr(JsonNode) ended = exchange(&request, "quit", NULL, NULL);
+    return false;
+}
+
+/* @name: of the node that blockdev-add has opened */
+static bool
+check_added(const Request *request, const char *name, GError **error)
+{
+    if (!request->passing.is_unconfined || request->fdsets->len == 0
+        || check_opened(request, error)) {
+        return true;
+    }
+    g_autoptr(JsonNode) removed =
+        exchange(request, "blockdev-del", q_json_with_string("node-name", name), NULL);
+    return false;
+}
+
+static bool
+concerns_unconfined(uint32_t vmid, const char *command)
+{
+    g_autofree char *mark = qmp_socket_path(vmid, FDSETS_MARK);
+
+    return strcmp(command, "blockdev-add") == 0
+           || (q_is_word_of(CLOSING " " REPORTING, command) && access(mark, F_OK) == 0);
 }
 
 /* ------------------------------------------------------------------ commands */
@@ -391,21 +441,30 @@ restore_message(const Request *request, GError *failure)
 }
 
 JsonNode *
-confined_qmp_command(Qmp *qmp, uint32_t vmid, const char *command, JsonObject *arguments,
-                     QmpLimit limit, GError **error)
+confined_qmp_command(Qmp *qmp, uint32_t vmid, bool is_confined, const char *command,
+                     JsonObject *arguments, QmpLimit limit, GError **error)
 {
+    if (!is_confined && !concerns_unconfined(vmid, command)) {
+        return qmp_exchange(qmp, command, arguments, -1, limit, error);
+    }
     g_autoptr(JsonObject) owned = arguments;
+    g_autofree char *node =
+        g_strdup(arguments != NULL ? q_json_string(arguments, "node-name", "") : "");
     g_autoptr(GError) failure = NULL;
-    g_auto(Request) request = { .passing = { vmid, add_fdset, add_fd, add_node },
-                                .qmp = qmp,
-                                .limit = limit,
-                                .fdsets = g_array_new(FALSE, FALSE, sizeof(int64_t)),
-                                .names = g_ptr_array_new_with_free_func(g_free) };
+    g_auto(Request)
+        request = { .passing = { vmid, add_fdset, add_fd, add_node, .is_unconfined = !is_confined },
+                    .qmp = qmp,
+                    .limit = limit,
+                    .fdsets = g_array_new(FALSE, FALSE, sizeof(int64_t)),
+                    .names = g_ptr_array_new_with_free_func(g_free) };
     g_autoptr(JsonNode) response =
         prepare(&request, command, &owned, &failure)
             ? exchange(&request, command, g_steal_pointer(&owned), &failure)
             : NULL;
 
+    if (response != NULL && !check_added(&request, node, &failure)) {
+        g_clear_pointer(&response, json_node_unref);
+    }
     /* After a timeout QEMU may still run the command, and needs the descriptors. */
     if (g_error_matches(failure, Q_ERROR, Q_ERROR_TIMEOUT)) {
         q_propagate_error(error, &failure);

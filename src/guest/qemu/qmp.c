@@ -29,6 +29,7 @@ struct Qmp {
     bool idle;     /* that is what it does now */
     bool urgent;   /* commands go past those that QEMU is at */
     bool confined; /* QEMU needs descriptors instead of paths */
+    bool is_helper;
     int64_t number;
 };
 
@@ -329,8 +330,9 @@ run_command(Qmp *qmp, const char *command, JsonObject *arguments, QmpLimit limit
         g_clear_pointer(&arguments, json_object_unref);
         return NULL;
     }
-    return qmp->confined ? confined_qmp_command(qmp, qmp->vmid, command, arguments, limit, error)
-                         : qmp_exchange(qmp, command, arguments, -1, limit, error);
+    return qmp->is_helper ? qmp_exchange(qmp, command, arguments, -1, limit, error)
+                          : confined_qmp_command(qmp, qmp->vmid, qmp->confined, command, arguments,
+                                                 limit, error);
 }
 
 JsonNode *
@@ -502,7 +504,7 @@ qmp_connect_helper(uint32_t vmid, const char *kind, GError **error)
     Qmp *qmp = converse(vmid, kind, NULL, QMP_CONNECT_MS, error);
 
     if (qmp != NULL) {
-        qmp->confined = false;
+        qmp->is_helper = true;
     }
     return qmp;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include "base/json.h"
 #include "guest/core/block_address.h"
+#include "storage/open_volume.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/wait.h"
@@ -160,7 +161,7 @@ volume_file_open(const char *path, bool writable, GError **error)
     if (!is_file && lent == NULL) {
         return NULL;
     }
-    file->fd = open(is_file ? path : lent, (writable ? O_WRONLY : O_RDONLY) | O_CLOEXEC);
+    file->fd = storage_open_volume(is_file ? path : lent, writable ? O_WRONLY : O_RDONLY, NULL);
     if (file->fd < 0) {
         q_set_error_errno(error, errno, "cannot open '%s'", path);
         return NULL;

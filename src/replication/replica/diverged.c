@@ -9,6 +9,7 @@
 #include "replication/replica/diverged_priv.h"
 #include "replication/replica/store.h"
 #include "storage/core/volume_id.h"
+#include "storage/handle.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -328,10 +329,15 @@ export_image(const StorageVolume *volume, const char *from, const char *to, GErr
 {
     const char *const argv[] = { "qemu-img", "convert", "-f", "qcow2", "-O",
                                  "qcow2",    "--",      from, to,      NULL };
+    bool is_linked = volume->parent != NULL && strcmp(volume->format, "qcow2") == 0;
+    g_autoptr(StorageHandle) input = storage_handle_for(from, is_linked ? "qcow2" : "raw", error);
 
-    return volume->parent != NULL && strcmp(volume->format, "qcow2") == 0
-               ? q_space_run(argv, NULL, to, 0, error)
-               : diverged_copy_file(from, to, error);
+    if (input == NULL || !is_linked) {
+        return input != NULL && diverged_copy_file(storage_handle_address(input), to, error);
+    }
+    g_autoptr(StorageHandle) output = storage_handle_open(NULL, to, "raw", NULL);
+    return q_file_write_atomic(to, "", 0, 0600, error)
+           && storage_handle_write(argv, NULL, input, output, 0, error);
 }
 
 static bool

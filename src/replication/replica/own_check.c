@@ -13,6 +13,7 @@
 #include "replication/replica/store.h"
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
+#include "storage/open_volume.h"
 
 /* ------------------------------------------------------------------ the other nodes */
 
@@ -116,7 +117,7 @@ probe_volume(OwnCopy *own, const char *volid)
         || (access(path, F_OK) != 0 && !replica_find(own->set, volid, &present, NULL))) {
         return; /* the storage monitor reports a storage that does not respond */
     }
-    int fd = present ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int fd = present ? storage_open_volume(path, O_RDONLY, NULL) : -1;
     ssize_t length = fd >= 0 ? read(fd, header, strlen(qcow2_magic)) : -1;
     if (!present) {
         own_copy_lose(own, "volume '%s' does not exist", volid);

@@ -23,6 +23,7 @@
 #include "replication/replica/undo.h"
 #include "replication/state/volumes.h"
 #include "storage/handle.h"
+#include "storage/open_volume.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -256,7 +257,7 @@ static uint64_t
 disk_bytes(const char *path, const char *format)
 {
     enum { QCOW2_SIZE_AT = 24 };
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = storage_open_volume(path, O_RDONLY, NULL);
     uint64_t size = 0;
     struct stat file;
 
@@ -281,7 +282,24 @@ cut_to(const char *path, const char *format, const char *changes, GError **error
     const char *const argv[] = { "qemu-img", "resize", "-q", "--shrink", "-f",
                                  format,     path,     size, NULL };
 
-    return wanted == 0 || has <= wanted || q_run_ok(argv, NULL, NULL, error);
+    if (wanted == 0 || has <= wanted) {
+        return true;
+    }
+    g_autoptr(StorageHandle) image = storage_handle_for(path, format, error);
+    return image != NULL && storage_handle_run(argv, NULL, NULL, image, NULL, error);
+}
+
+static bool
+commit_changes(const char *changes, GError **error)
+{
+    const char *const argv[] = { "qemu-img", "commit", "-q", "-d", "-f", "qcow2", changes, NULL };
+    g_autoptr(StorageHandle) overlay = storage_handle_for(changes, "qcow2", error);
+
+    if (overlay == NULL) {
+        return false;
+    }
+    storage_handle_allow_commit(overlay);
+    return storage_handle_run(argv, NULL, NULL, overlay, NULL, error);
 }
 
 /* The changes are a redo log: interrupted, the same command does the whole again. @there: (out):
@@ -292,7 +310,6 @@ apply_volume(const Replica *replica, StorageSet *set, const char *volid, bool *t
 {
     g_autofree char *changes = NULL, *format = NULL;
     g_autofree char *path = replica_image(set, volid, &changes, &format, error);
-    const char *const argv[] = { "qemu-img", "commit", "-q", "-d", "-f", "qcow2", changes, NULL };
 
     /* First the storage: while it is not mounted nothing tells whether there are changes. */
     if (path == NULL || !replica_find(set, volid, there, error)) {
@@ -304,8 +321,7 @@ apply_volume(const Replica *replica, StorageSet *set, const char *volid, bool *t
      * has to last through a power cut, too. */
     if (*there && !*old
         && ((access(changes, F_OK) == 0
-             && ((is_file(path) && !storage_check_beneath(set, volid, changes, "qcow2", error))
-                 || !q_run_ok(argv, NULL, NULL, error) || !cut_to(path, format, changes, error)))
+             && (!commit_changes(changes, error) || !cut_to(path, format, changes, error)))
             || !replication_image_seal(path, error))) {
         return q_prefix_error(error, "applying the new replica of '%s': ", volid);
     }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "replication/wire/stream.h"
 #include "storage/lvm_undo.h"
+#include "storage/open_volume.h"
 #include "sys/fd.h"
 #include "sys/record.h"
 #include "sys/space.h"
@@ -50,7 +51,7 @@ struct UndoFile {
 static UndoFile *
 open_log(const char *path, int flags, GError **error)
 {
-    int fd = open(path, O_RDWR | O_CLOEXEC | flags, 0600);
+    int fd = storage_open_volume(path, O_RDWR | flags, NULL);
 
     if (fd < 0) {
         q_set_error_errno(error, errno, "cannot open '%s'", path);

@@ -10,6 +10,8 @@
 #include "replication/wire/holes.h"
 #include "replication/source/live.h"
 #include "replication/source/run_priv.h"
+#include "storage/handle.h"
+#include "storage/open_volume.h"
 #include "sys/clock.h"
 
 enum {
@@ -121,7 +123,7 @@ tpm_mark(const SyncCopy *copy)
 {
     const char *path = copy->tpm >= 0 ? copy->run.paths->pdata[copy->tpm] : NULL;
     char *mark = path != NULL ? guest_changes_mark(path) : NULL;
-    int fd = path != NULL && mark == NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int fd = path != NULL && mark == NULL ? storage_open_volume(path, O_RDONLY, NULL) : -1;
 
     if (fd < 0) {
         return mark;
@@ -147,10 +149,13 @@ read_tpm(const SyncCopy *copy, uint64_t *length)
 {
     const Run *run = &copy->run;
     size_t size = 0;
-    g_autofree char *bytes =
+    g_autoptr(StorageHandle) file =
         strcmp(run->formats->pdata[copy->tpm], "raw") == 0
-            ? q_file_read(run->paths->pdata[copy->tpm], TPM_VOLUME_MAX_BYTES, &size, NULL)
+            ? storage_handle_for(run->paths->pdata[copy->tpm], "raw", NULL)
             : NULL;
+    g_autofree char *bytes =
+        file != NULL ? q_file_read(storage_handle_address(file), TPM_VOLUME_MAX_BYTES, &size, NULL)
+                     : NULL;
 
     if (bytes == NULL || size == 0) {
         return NULL;

@@ -1,4 +1,5 @@
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 #include "block/image_seal.h"
@@ -6,6 +7,8 @@
 #include "replication/target/receive_priv.h"
 #include "replication/target/repair_backup.h"
 #include "storage/fork.h"
+#include "storage/handle.h"
+#include "storage/open_volume.h"
 #include "storage/volume.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -91,7 +94,12 @@ make_file(Receiver *receiver, Volume *volume, bool there, GError **error)
         || (!there && !receive_make_image(receiver, volume, error))) {
         return false;
     }
-    if (truncate(volume->path, 0) != 0 || truncate(volume->path, (off_t)volume->file_bytes) != 0) {
+    g_autoptr(StorageHandle) file = storage_handle_for(volume->path, "raw", error);
+    if (file == NULL) {
+        return false;
+    }
+    const char *path = storage_handle_address(file);
+    if (truncate(path, 0) != 0 || truncate(path, (off_t)volume->file_bytes) != 0) {
         return q_set_error_errno(error, errno, "'%s'", volume->path);
     }
     g_free(volume->format);
@@ -180,8 +188,15 @@ make_overlay(const Volume *volume, const char *path, GError **error)
                                  "-F",       volume->format, "-b", volume->path, path,
                                  size,       layout,         NULL };
     QRunOptions options = { .timeout_ms = FORMAT_MS };
+    int fd = storage_open_volume(path, O_WRONLY | O_CREAT, error);
 
-    return q_run_ok(argv, &options, NULL, error);
+    if (fd < 0) {
+        return false;
+    }
+    close(fd);
+    g_autoptr(StorageHandle) base = storage_handle_for(volume->path, volume->format, error);
+    g_autoptr(StorageHandle) overlay = base != NULL ? storage_handle_for(path, "raw", error) : NULL;
+    return overlay != NULL && storage_handle_run(argv, &options, base, overlay, NULL, error);
 }
 
 bool

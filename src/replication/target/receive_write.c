@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "replication/target/receive_priv.h"
+#include "storage/open_volume.h"
 #include "sys/space.h"
 
 /*
@@ -127,11 +128,11 @@ open_raw(const Volume *volume, Target *target, GError **error)
     if (target->fd >= 0) {
         return true;
     }
-    target->fd = open(volume->path, O_RDWR | O_CLOEXEC);
+    target->fd = storage_open_volume(volume->path, O_RDWR, NULL);
     if (target->fd < 0) {
         return q_set_error_errno(error, errno, "cannot open '%s'", volume->path);
     }
-    target->direct_fd = open(volume->path, O_WRONLY | O_DIRECT | O_CLOEXEC); /* may be refused */
+    target->direct_fd = storage_open_volume(volume->path, O_WRONLY | O_DIRECT, NULL); /* may fail */
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include "replication/wire/holes.h"
 #include "replication/sync/sync_mirror.h"
 #include "replication/verify/verify.h"
+#include "storage/open_volume.h"
 #include "sys/clock.h"
 
 #define BITMAP_JOB "verify"
@@ -111,7 +112,7 @@ drain(const Pass *pass, GError **error)
 void
 verify_drop_cache(const char *path)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = storage_open_volume(path, O_RDONLY, NULL);
 
     if (fd >= 0) {
         posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);

@@ -113,8 +113,8 @@ parse_qcow2(const uint8_t *head, size_t length, GPtrArray *names, GError **error
     if (backing_bytes == 0 || head[backing_at] == '\0') {
         return true;
     }
-    /* Without a format QEMU would guess one, and other formats name files in other ways. */
-    if (format == NULL || !q_matches("raw|qcow2|vmdk", format)) {
+    /* Other formats name files in other ways. */
+    if (format != NULL && !q_matches("raw|qcow2|vmdk", format)) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "does not state raw, qcow2 or vmdk as the format of its backing file");
     }

@@ -8,7 +8,7 @@ typedef enum { IMAGE_BACKING_FILE, IMAGE_DATA_FILE, IMAGE_EXTENT } ImageRole;
 typedef struct {
     ImageRole role;
     char *name;   /* as the header has it */
-    char *format; /* "raw", "qcow2" or "vmdk" */
+    char *format; /* "raw", "qcow2" or "vmdk"; NULL: QEMU guesses it */
 } ImageName;
 
 enum { IMAGE_HEAD_MAX_BYTES = 2 << 20 }; /* the largest cluster of qcow2 */

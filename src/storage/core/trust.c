@@ -30,8 +30,8 @@ storage_untrusted_root(const QSection *section)
     return root;
 }
 
-char *
-storage_untrusted_root_of(const StorageConfig *config, const char *path)
+const QSection *
+storage_section_of_path(const StorageConfig *config, const char *path)
 {
     g_autoptr(GPtrArray) ids = storage_config_ids(config);
     const QSection *innermost = NULL;
@@ -48,7 +48,13 @@ storage_untrusted_root_of(const StorageConfig *config, const char *path)
             shortest = rest;
         }
     }
-    return storage_untrusted_root(innermost);
+    return innermost;
+}
+
+char *
+storage_untrusted_root_of(const StorageConfig *config, const char *path)
+{
+    return storage_untrusted_root(storage_section_of_path(config, path));
 }
 
 /* Returns: (transfer full): every setting that decides which files the storage shows */

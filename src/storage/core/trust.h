@@ -16,8 +16,11 @@ bool storage_is_trusted(const QSection *section);
  *  slash; NULL if @section is NULL or trusted */
 char *storage_untrusted_root(const QSection *section);
 
-/** storage_untrusted_root_of: likewise, for a caller that has only the @path of a volume. The
- *  innermost storage that contains @path decides; of several on one directory, an untrusted one. */
+/** storage_section_of_path: (nullable): the innermost storage that contains @path; of several on
+ * one directory, an untrusted one. Borrowed from @config. */
+const QSection *storage_section_of_path(const StorageConfig *config, const char *path);
+
+/** storage_untrusted_root_of: storage_untrusted_root() of that storage */
 char *storage_untrusted_root_of(const StorageConfig *config, const char *path);
 
 /** storage_has_other_files: whether @after may show other files than @before did, such as those of

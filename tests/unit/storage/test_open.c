@@ -229,6 +229,19 @@ test_ordinary_work(Fixture *f, gconstpointer data)
              "store/images)\" = 100");
 }
 
+/* The sandbox that the target needs must let the tool read the source's base. */
+static void
+test_copy_of_trusted_clone(Fixture *f, gconstpointer data)
+{
+    g_autoptr(GError) error = NULL;
+
+    shell(f, "cd store/images/100; truncate -s 512 a.raw; " QCOW2
+             "-F raw -b \"$0/host/a.raw\" b.qcow2");
+    storage_copy(f->set, "roots:100/b.qcow2", NULL, "his:100/a.raw", 0, NULL, NULL, &error);
+    g_assert_no_error(error);
+    shell(f, "cmp host/a.raw store/images/100/a.raw");
+}
+
 static bool
 upload(const Fixture *f)
 {
@@ -313,6 +326,10 @@ test_volume_by_path(Fixture *f, gconstpointer data)
     storage_remember_config(untrusted);
     g_assert_cmpint(storage_open_volume(path, O_RDONLY, &error), ==, -1);
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
+    g_assert_cmpint(storage_open_volume(path, O_RDWR | O_CREAT | O_TRUNC, NULL), ==, -1);
+    g_assert_null(storage_handle_for(path, "raw", NULL));
+    unlink(path);
+    g_assert_cmpint(close(storage_open_volume(path, O_RDWR | O_CREAT | O_TRUNC, NULL)), ==, 0);
 }
 
 int
@@ -326,6 +343,8 @@ main(int argc, char **argv)
     g_test_add("/open/change-after-check", Fixture, NULL, set_up, test_change_after_check,
                tear_down);
     g_test_add("/open/ordinary-work", Fixture, NULL, set_up, test_ordinary_work, tear_down);
+    g_test_add("/open/copy-of-trusted-clone", Fixture, NULL, set_up, test_copy_of_trusted_clone,
+               tear_down);
     g_test_add("/open/upload", Fixture, NULL, set_up, test_upload, tear_down);
     g_test_add("/open/outside-links", Fixture, NULL, set_up, test_outside_links, tear_down);
     g_test_add("/open/volume-by-path", Fixture, NULL, set_up, test_volume_by_path, tear_down);
