@@ -10,8 +10,10 @@
 #include "replication/replica/store.h"
 #include "replication/state/call.h"
 #include "replication/state/files.h"
+#include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
 #include "sys/clock.h"
+#include "sys/wait.h"
 
 enum {
     PUBLISH_WAIT_MS = 10000, /* for a node that has just booted, and for this node's own verdict */
@@ -118,6 +120,43 @@ is_by_ha(const GuestCall *call)
 }
 
 static bool
+has_just_been_replicated(GPtrArray *jobs, uint32_t vmid)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        g_auto(ReplicationState) state = { 0 };
+
+        if (job->vmid == vmid) {
+            replication_read_state(job->id, &state);
+        }
+        if (q_clock_wall_s() - state.last_sync_s - (int64_t)state.duration_s
+            <= PUBLISH_WAIT_MS / 1000) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An intact replica that a run has just updated may not be published yet. */
+static char *
+find_damage(const GuestCall *call, const OwnCopy *own, const PublishedCopies *published)
+{
+    char *damage = own_copy_damage(own, published);
+    g_autoptr(GPtrArray) jobs = damage == NULL ? replication_read_jobs(call->cfs, NULL) : NULL;
+    bool waits = jobs != NULL && !own->is_unclaimed
+                 && verify_record_suspects(call->cfs, jobs, call->vmid, own->disks.node)
+                 && has_just_been_replicated(jobs, call->vmid);
+    QWait wait = q_wait_begin(2 * NOTICED_MS, POLL_MS);
+
+    while (waits && damage == NULL && q_wait_pause(&wait, NULL)) {
+        g_autoptr(PublishedCopies) later = published_copies_read(call->cfs);
+
+        damage = own_copy_damage(own, later);
+    }
+    return damage;
+}
+
+static bool
 check_start(const GuestCall *call, OwnUse use, GError **error)
 {
     g_autoptr(PublishedCopies) published = wait_for_copies(call->cfs, call->vmid);
@@ -138,7 +177,7 @@ check_start(const GuestCall *call, OwnUse use, GError **error)
     if (own == NULL || !own_copy_check(own, published, use, error)) {
         return false;
     }
-    g_autofree char *damage = is_by_ha(call) ? own_copy_damage(own, published) : NULL;
+    g_autofree char *damage = is_by_ha(call) ? find_damage(call, own, published) : NULL;
     if (damage != NULL) {
         inspection_request(call->vmid, true);
         return q_set_error(error, Q_ERROR_CONFLICT,
