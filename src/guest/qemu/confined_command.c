@@ -10,6 +10,7 @@
 #include "base/property_string.h"
 #include "guest/confine/confinement.h"
 #include "guest/confine/passing.h"
+#include "guest/core/option_parts.h"
 #include "guest/core/shell_split.h"
 #include "guest/qemu/confined_qmp.h"
 #include "guest/qemu/launch.h"
@@ -41,80 +42,6 @@ add_option(ConfinedCommand *command, const char *option, char *value)
     g_ptr_array_insert(command->argv, (gint)command->option_at++, value);
 }
 
-/* ------------------------------------------------------------------ "type,name=value,…" */
-
-/* A comma inside of a value is doubled. Returns: (transfer full): the parts, with single commas */
-static GPtrArray *
-parts_split(const char *text)
-{
-    GPtrArray *parts = g_ptr_array_new_with_free_func(g_free);
-    GString *part = g_string_new(NULL);
-
-    for (const char *at = text; *at != '\0'; at++) {
-        if (*at == ',' && at[1] != ',') {
-            g_ptr_array_add(parts, g_string_free(part, FALSE));
-            part = g_string_new(NULL);
-        } else {
-            g_string_append_c(part, *at);
-            at += *at == ',';
-        }
-    }
-    g_ptr_array_add(parts, g_string_free(part, FALSE));
-    return parts;
-}
-
-static char *
-parts_join(const GPtrArray *parts)
-{
-    GString *text = g_string_new(NULL);
-
-    for (guint i = 0; i < parts->len; i++) {
-        g_autoptr(GString) part = g_string_new(parts->pdata[i]);
-
-        g_string_replace(part, ",", ",,", 0);
-        g_string_append_printf(text, "%s%s", i > 0 ? "," : "", part->str);
-    }
-    return g_string_free(text, FALSE);
-}
-
-/* Returns: borrowed; "on" for a name without a value. @index: (out) (optional) */
-static const char *
-parts_find(const GPtrArray *parts, const char *name, guint *index)
-{
-    for (guint i = 1; i < parts->len; i++) {
-        const char *part = parts->pdata[i];
-
-        if (g_str_has_prefix(part, name) && strchr("=", part[strlen(name)]) != NULL) {
-            if (index != NULL) {
-                *index = i;
-            }
-            return part[strlen(name)] == '=' ? part + strlen(name) + 1 : "on";
-        }
-    }
-    return NULL;
-}
-
-static bool
-parts_have(const GPtrArray *parts, const char *name, const char *value)
-{
-    return g_strcmp0(parts_find(parts, name, NULL), value) == 0;
-}
-
-/* @value: NULL removes it */
-static void
-parts_set(GPtrArray *parts, const char *name, const char *value)
-{
-    char *part = value != NULL ? g_strconcat(name, "=", value, NULL) : NULL;
-    guint index;
-
-    if (parts_find(parts, name, &index) != NULL) {
-        g_ptr_array_remove_index(parts, index);
-    }
-    if (part != NULL) {
-        g_ptr_array_add(parts, part);
-    }
-}
-
 /* ------------------------------------------------------------------ descriptors */
 
 static char *
@@ -132,8 +59,8 @@ add_fdset(Passing *passing, int fd, const char *label, GError **error)
 
     g_ptr_array_add(parts, g_strdup_printf("fd=%d", restriction_pass(command->restriction, fd)));
     g_ptr_array_add(parts, g_strdup_printf("set=%u", id));
-    parts_set(parts, "opaque", label);
-    add_option(command, "-add-fd", parts_join(parts));
+    option_parts_set(parts, "opaque", label);
+    add_option(command, "-add-fd", option_parts_join(parts));
     g_hash_table_insert(command->labels, g_strdup_printf("%u", id), g_strdup(label));
     return id;
 }
@@ -149,14 +76,14 @@ add_node(Passing *passing, JsonObject *node, GError **error)
 static bool
 pass_device(ConfinedCommand *command, GPtrArray *parts, const char *name, int flags, GError **error)
 {
-    const char *path = parts_find(parts, name, NULL);
+    const char *path = option_parts_find(parts, name, NULL);
     int fd = path != NULL ? open(path, flags | O_NOCTTY | O_CLOEXEC) : -1;
 
     if (fd < 0) {
         return path == NULL || q_set_error_errno(error, errno, "cannot open '%s'", path);
     }
     g_autofree char *fdset = passing_fd(&command->passing, NULL, path, fd, error);
-    parts_set(parts, name, fdset);
+    option_parts_set(parts, name, fdset);
     return fdset != NULL;
 }
 
@@ -181,7 +108,7 @@ allow_directory(Passing *passing, const char *directory)
 static bool
 rewrite_chardev(ConfinedCommand *command, GPtrArray *parts, GError **error)
 {
-    const char *path = parts_find(parts, "path", NULL);
+    const char *path = option_parts_find(parts, "path", NULL);
 
     if (q_is_word_of("serial parallel", parts->pdata[0])) {
         return pass_device(command, parts, "path", O_RDWR | O_NONBLOCK, error);
@@ -189,41 +116,41 @@ rewrite_chardev(ConfinedCommand *command, GPtrArray *parts, GError **error)
     if (strcmp(parts->pdata[0], "socket") != 0 || path == NULL) {
         return true;
     }
-    bool is_server = parts_have(parts, "server", "on");
+    bool is_server = option_parts_have(parts, "server", "on");
     int fd = is_server ? passing_bind(path, error) : q_unix_connect(path, SOCK_STREAM);
     if (fd < 0) {
         return !is_server && q_set_error_errno(error, errno, "cannot connect to '%s'", path);
     }
     g_autofree char *number = add_fd(&command->passing, fd, error);
-    parts_set(parts, "path", NULL);
-    parts_set(parts, "fd", number);
+    option_parts_set(parts, "path", NULL);
+    option_parts_set(parts, "fd", number);
     return true;
 }
 
 static void
 set_part(JsonObject *object, const char *name, JsonNode *value, gpointer parts)
 {
-    parts_set(parts, name, json_node_get_string(value));
+    option_parts_set(parts, name, json_node_get_string(value));
 }
 
 static bool
 rewrite_netdev(ConfinedCommand *command, GPtrArray *parts, GError **error)
 {
     static const char *const replaced[] = { "ifname", "script", "downscript", "queues", "vhost" };
-    const char *ifname = parts_find(parts, "ifname", NULL);
-    const char *queues = parts_find(parts, "queues", NULL);
+    const char *ifname = option_parts_find(parts, "ifname", NULL);
+    const char *queues = option_parts_find(parts, "queues", NULL);
 
-    if (ifname == NULL || !parts_have(parts, "script", "no")) {
+    if (ifname == NULL || !option_parts_have(parts, "script", "no")) {
         return true;
     }
     g_autoptr(JsonObject) fds = passing_tap(
         &command->passing, ifname, queues != NULL ? (int)g_ascii_strtoll(queues, NULL, 10) : 1,
-        parts_have(parts, "vhost", "on"), error);
+        option_parts_have(parts, "vhost", "on"), error);
     if (fds == NULL) {
         return false;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(replaced); i++) {
-        parts_set(parts, replaced[i], NULL);
+        option_parts_set(parts, replaced[i], NULL);
     }
     json_object_foreach_member(fds, set_part, parts);
     return true;
@@ -248,8 +175,9 @@ share_memory(ConfinedCommand *command, const char *path, GError **error)
 static bool
 rewrite_object(ConfinedCommand *command, GPtrArray *parts, GError **error)
 {
-    if (parts_have(parts, "id", "shmmem-ivshmem") && parts_find(parts, "mem-path", NULL) != NULL) {
-        return share_memory(command, parts_find(parts, "mem-path", NULL), error);
+    if (option_parts_have(parts, "id", "shmmem-ivshmem")
+        && option_parts_find(parts, "mem-path", NULL) != NULL) {
+        return share_memory(command, option_parts_find(parts, "mem-path", NULL), error);
     }
     return strcmp(parts->pdata[0], "rng-random") != 0
            || pass_device(command, parts, "filename", O_RDONLY | O_NONBLOCK, error);
@@ -289,7 +217,7 @@ allow_usb(ConfinedCommand *command, GError **error)
 static bool
 rewrite_device(ConfinedCommand *command, GPtrArray *parts, GError **error)
 {
-    const char *driver = parts->pdata[0], *host = parts_find(parts, "host", NULL);
+    const char *driver = parts->pdata[0], *host = option_parts_find(parts, "host", NULL);
 
     if (strcmp(driver, "vfio-pci") == 0) {
         allow_vfio(command, host != NULL ? host : "");
@@ -406,9 +334,9 @@ rewrite_word(ConfinedCommand *command, const char *option, const char *word, GEr
     }
     for (size_t i = 0; option[0] == '-' && i < G_N_ELEMENTS(rules); i++) {
         if (q_is_word_of(rules[i].options, option)) {
-            g_autoptr(GPtrArray) parts = parts_split(word);
+            g_autoptr(GPtrArray) parts = option_parts_split(word);
 
-            return rules[i].rewrite(command, parts, error) ? parts_join(parts) : NULL;
+            return rules[i].rewrite(command, parts, error) ? option_parts_join(parts) : NULL;
         }
     }
     return g_strdup(word);
