@@ -1,16 +1,16 @@
 #include "backup/restic/parent.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "storage/restic/command.h"
 #include "storage/restic/core/manifest.h"
+#include "storage/restic/core/tree_cache.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/space.h"
-
-#define TREE_MAX_BYTES ((size_t)2 << 30)
 
 enum { FETCH_STALL_MS = 60000, UNUSED_S = 45 * 24 * 3600 };
 
@@ -22,18 +22,38 @@ cache_path(const ResticRepository *repository, const char *cache, const ResticId
                             id != NULL ? restic_id_text(id).text : NULL, NULL);
 }
 
+static bool
+write_piece(const void *bytes, size_t length, gpointer file)
+{
+    return fwrite(bytes, 1, length, file) == length;
+}
+
+static size_t
+read_piece(void *bytes, size_t room, gpointer file)
+{
+    return fread(bytes, 1, room, file);
+}
+
 void
 restic_tree_cache_store(const ResticRepository *repository, const char *cache, const ResticId *id,
-                        GBytes *text)
+                        const GPtrArray *tree)
 {
     g_autofree char *directory = cache_path(repository, cache, NULL);
     g_autofree char *path = cache_path(repository, cache, id);
-    g_autoptr(GBytes) packed = restic_compress(text);
-    size_t size = g_bytes_get_size(packed);
+    uint64_t size = 0;
 
-    if (q_file_make_dir(directory, 0700, NULL) && q_space_check(directory, size, 0, NULL)) {
-        Q_BEST_EFFORT(g_file_set_contents_full(path, g_bytes_get_data(packed, NULL), (gssize)size,
-                                               G_FILE_SET_CONTENTS_NONE, 0600, NULL));
+    for (guint i = 0; i < tree->len; i++) {
+        size += ((const ResticNode *)tree->pdata[i])->chunk_count * sizeof(ResticId);
+    }
+    FILE *file = q_file_make_dir(directory, 0700, NULL) && q_space_check(directory, size, 0, NULL)
+                     ? fopen(path, "we")
+                     : NULL;
+    if (file == NULL) {
+        return;
+    }
+    bool written = restic_tree_cache_write(&repository->key, id, tree, write_piece, file);
+    if (fclose(file) != 0 || !written) {
+        unlink(path);
     }
 }
 
@@ -45,17 +65,18 @@ has_id(GBytes *text, const ResticId *id)
     return restic_id_equal(&hash, id);
 }
 
-static GBytes *
+static GPtrArray *
 read_cached(const ResticRepository *repository, const char *cache, const ResticId *id)
 {
     g_autofree char *path = cache_path(repository, cache, id);
-    size_t length = 0;
-    char *bytes = q_file_read(path, TREE_MAX_BYTES, &length, NULL);
-    g_autoptr(GBytes) packed = bytes != NULL ? g_bytes_new_take(bytes, length) : NULL;
-    g_autoptr(GBytes) text =
-        packed != NULL ? restic_decompress(packed, TREE_MAX_BYTES, NULL) : NULL;
+    FILE *file = fopen(path, "re");
 
-    return text != NULL && has_id(text, id) ? g_steal_pointer(&text) : NULL;
+    if (file == NULL) {
+        return NULL;
+    }
+    GPtrArray *tree = restic_tree_cache_read(&repository->key, id, read_piece, file);
+    fclose(file);
+    return tree;
 }
 
 static bool
@@ -96,14 +117,15 @@ static GPtrArray *
 load_tree(const ResticRepository *repository, const char *cache, const ResticId *id,
           GHashTable *used, GError **error)
 {
-    g_autoptr(GBytes) text = read_cached(repository, cache, id);
+    GPtrArray *tree = read_cached(repository, cache, id);
+    g_autoptr(GBytes) text = tree == NULL ? fetch(repository, id, error) : NULL;
 
-    if (text == NULL && (text = fetch(repository, id, error)) != NULL) {
-        restic_tree_cache_store(repository, cache, id, text);
+    if (text != NULL && (tree = restic_tree_parse(text, error)) != NULL) {
+        restic_tree_cache_store(repository, cache, id, tree);
     }
     g_hash_table_add(used, g_strdup(restic_id_text(id).text));
     restic_backend_tick(repository->store->backend);
-    return text != NULL ? restic_tree_parse(text, error) : NULL;
+    return tree;
 }
 
 /* Also removes the trees of VMs that were destroyed, or are backed up on another node. */

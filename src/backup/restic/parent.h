@@ -3,7 +3,7 @@
 #include "storage/restic/repository.h"
 #include "sys/paths.h"
 
-/* The trees of the previous backup. They come from a cache on this node, checked by their hashes,
+/* The trees of the previous backup. They come from a cache on this node, checked by a MAC,
  * or from `restic cat blob`. The cache spares loading the repository's index. */
 
 #define RESTIC_TREE_CACHE Q_STATE_DIR "/restic-trees"
@@ -26,4 +26,4 @@ const ResticNode *restic_parent_disk(const ResticParent *parent, const char *key
 
 /** restic_tree_cache_store: a failure only slows down the next backup. */
 void restic_tree_cache_store(const ResticRepository *repository, const char *cache,
-                             const ResticId *id, GBytes *text);
+                             const ResticId *id, const GPtrArray *tree);

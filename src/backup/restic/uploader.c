@@ -1,8 +1,10 @@
 #include "backup/restic/uploader.h"
+#include "storage/restic/core/id_set.h"
 
 struct ResticUploader {
     const ResticRepository *repository;
-    GMutex lock; /* of all that follows; never held during I/O */
+    GPtrArray *lists; /* ResticIdSet: the chunks of the parent */
+    GMutex lock;      /* of all that follows; never held during I/O */
     GHashTable *known[RESTIC_BLOB_TYPES];
     ResticPack *packs[RESTIC_BLOB_TYPES];
     ResticIndex index;
@@ -15,6 +17,7 @@ restic_uploader_new(const ResticRepository *repository)
     ResticUploader *uploader = g_new0(ResticUploader, 1);
 
     uploader->repository = repository;
+    uploader->lists = g_ptr_array_new_with_free_func((GDestroyNotify)restic_id_set_free);
     g_mutex_init(&uploader->lock);
     for (int type = 0; type < RESTIC_BLOB_TYPES; type++) {
         uploader->known[type] = g_hash_table_new(restic_id_hash, restic_id_equal);
@@ -30,6 +33,7 @@ restic_uploader_free(ResticUploader *uploader)
         restic_pack_free(uploader->packs[type]);
     }
     g_free(restic_index_take(&uploader->index));
+    g_ptr_array_unref(uploader->lists);
     g_mutex_clear(&uploader->lock);
     g_free(uploader);
 }
@@ -38,8 +42,12 @@ restic_uploader_free(ResticUploader *uploader)
 static bool
 learn(ResticUploader *uploader, ResticBlobType type, const ResticId *id)
 {
+    for (guint i = 0; type == RESTIC_DATA && i < uploader->lists->len; i++) {
+        if (restic_id_set_has(uploader->lists->pdata[i], id)) {
+            return false;
+        }
+    }
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&uploader->lock);
-
     return g_hash_table_add(uploader->known[type], (ResticId *)id);
 }
 
@@ -47,6 +55,12 @@ void
 restic_uploader_know(ResticUploader *uploader, ResticBlobType type, const ResticId *id)
 {
     learn(uploader, type, id);
+}
+
+void
+restic_uploader_know_chunks(ResticUploader *uploader, const ResticId *ids, size_t count)
+{
+    g_ptr_array_add(uploader->lists, restic_id_set_new(ids, count));
 }
 
 /* @json: (transfer full) (nullable) */
@@ -95,6 +109,27 @@ restic_uploader_add(ResticUploader *uploader, ResticSealer *sealer, ResticBlobTy
     ResticPack *full = restic_pack_is_full(*pack) ? g_steal_pointer(pack) : NULL;
     g_mutex_unlock(&uploader->lock);
     return save_pack(uploader, full, error);
+}
+
+bool
+restic_uploader_add_tree(ResticUploader *uploader, GPtrArray *tree, ResticId *id, GError **error)
+{
+    ResticPacked packed = restic_tree_pack(tree);
+
+    *id = packed.id;
+    if (!learn(uploader, RESTIC_TREE, id)) {
+        g_byte_array_unref(packed.bytes);
+        return true;
+    }
+    g_autoptr(ResticPack) own =
+        restic_pack_new_of(RESTIC_TREE, &packed, &uploader->repository->key, restic_nonce());
+    ResticPack **open = &uploader->packs[RESTIC_TREE];
+    if (restic_pack_is_full(own)) {
+        return save_pack(uploader, g_steal_pointer(&own), error);
+    }
+    *open = *open != NULL ? *open : restic_pack_new(RESTIC_TREE);
+    restic_pack_merge(*open, own);
+    return !restic_pack_is_full(*open) || save_pack(uploader, g_steal_pointer(open), error);
 }
 
 bool

@@ -1,4 +1,5 @@
 #pragma once
+#include "storage/restic/core/tree.h"
 #include "storage/restic/repository.h"
 
 /* Stores blobs that the repository does not have yet: it seals them, fills packs, and lists each
@@ -11,11 +12,18 @@ void restic_uploader_free(ResticUploader *uploader);
 /** restic_uploader_know: the repository has this blob. @id: must outlive @uploader */
 void restic_uploader_know(ResticUploader *uploader, ResticBlobType type, const ResticId *id);
 
+/** restic_uploader_know_chunks: likewise for a chunk list, before other threads use @uploader */
+void restic_uploader_know_chunks(ResticUploader *uploader, const ResticId *ids, size_t count);
+
 /** restic_uploader_add: @sealer: of this thread. @id: of @bytes; must outlive @uploader. After a
  *  failure, @uploader can only be freed. */
 bool restic_uploader_add(ResticUploader *uploader, ResticSealer *sealer, ResticBlobType type,
                          const ResticId *id, const void *bytes, size_t length,
                          GError **error) Q_MUST_CHECK;
+
+/** restic_uploader_add_tree: when no other call is running. @id: (out): must outlive @uploader */
+bool restic_uploader_add_tree(ResticUploader *uploader, GPtrArray *tree, ResticId *id,
+                              GError **error) Q_MUST_CHECK;
 
 /** restic_uploader_flush: when no other call is running. All blobs are then durable and indexed. */
 bool restic_uploader_flush(ResticUploader *uploader, GError **error) Q_MUST_CHECK;

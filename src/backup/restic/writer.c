@@ -47,11 +47,7 @@ know_tree(ResticUploader *uploader, const GPtrArray *tree)
         if (node->is_directory) {
             restic_uploader_know(uploader, RESTIC_TREE, &node->subtree);
         }
-        for (size_t k = 0; k < node->chunk_count; k++) {
-            if (k == 0 || !restic_id_equal(&node->chunks[k], &node->chunks[k - 1])) {
-                restic_uploader_know(uploader, RESTIC_DATA, &node->chunks[k]);
-            }
-        }
+        restic_uploader_know_chunks(uploader, node->chunks, node->chunk_count);
     }
 }
 
@@ -349,12 +345,11 @@ settle_zeros(ResticWriter *writer, GError **error)
 static bool
 add_tree(ResticWriter *writer, GPtrArray *tree, ResticId *id, GError **error)
 {
-    g_autoptr(GBytes) text = restic_tree_text(tree);
-
-    *id = restic_id_of_bytes(text);
-    restic_tree_cache_store(writer->repository, writer->cache, id, text);
-    return restic_uploader_add(writer->uploader, writer->sealer, RESTIC_TREE, id,
-                               g_bytes_get_data(text, NULL), g_bytes_get_size(text), error);
+    if (!restic_uploader_add_tree(writer->uploader, tree, id, error)) {
+        return false;
+    }
+    restic_tree_cache_store(writer->repository, writer->cache, id, tree);
+    return true;
 }
 
 bool

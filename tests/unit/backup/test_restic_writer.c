@@ -1,4 +1,5 @@
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 #include "backup/restic/writer.h"
@@ -178,9 +179,14 @@ test_cache_is_checked(Fixture *fixture, gconstpointer data)
     fill_randomly(fixture->disk, MIB);
     ResticWritten first = back_up(fixture, NULL, -1);
     g_autoptr(GPtrArray) other = restic_tree_new();
-    g_autoptr(GBytes) text = restic_tree_text(other);
+    g_autofree char *directory = g_build_filename(
+        fixture->cache, restic_id_text(&fixture->repository->config.id).text, NULL);
+    g_autofree char *from =
+        g_build_filename(directory, restic_id_text(&(ResticId){ { 2 } }).text, NULL);
+    g_autofree char *to = g_build_filename(directory, restic_id_text(&first.tree).text, NULL);
 
-    restic_tree_cache_store(fixture->repository, fixture->cache, &first.tree, text);
+    restic_tree_cache_store(fixture->repository, fixture->cache, &(ResticId){ { 2 } }, other);
+    g_assert_cmpint(rename(from, to), ==, 0);
     g_assert_cmpuint(back_up(fixture, &first.tree, -1).stored_bytes, ==, 0);
     g_assert_null(
         restic_parent_load(fixture->repository, fixture->cache, &(ResticId){ { 1 } }, NULL));

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "storage/restic/core/blob.h"
+#include "storage/restic/core/id_set.h"
 #include "storage/restic/core/key.h"
 #include "storage/restic/core/lock.h"
 #include "storage/restic/core/manifest.h"
@@ -7,6 +8,7 @@
 #include "storage/restic/core/s3.h"
 #include "storage/restic/core/snapshot.h"
 #include "storage/restic/core/tree.h"
+#include "storage/restic/core/tree_cache.h"
 
 /* tests/unit/backup/test_restic_writer.c has restic itself read packs, indexes and keys. */
 
@@ -103,6 +105,104 @@ test_tree(void)
         g_autoptr(GBytes) cut = g_bytes_new(g_bytes_get_data(text, NULL), length);
 
         g_assert_null(restic_tree_parse(cut, NULL));
+    }
+}
+
+/* @count chunks, of which every third is the same */
+static GPtrArray *
+disk_tree(size_t count)
+{
+    GPtrArray *tree = restic_tree_new();
+    ResticNode *file = restic_tree_add_file(tree, "disk.raw", count << 20, count);
+
+    for (size_t i = 0; i < count; i++) {
+        file->chunks[i] = restic_id_of(&i, i % 3 == 0 ? 0 : sizeof i);
+    }
+    restic_tree_add_file(tree, "empty", 0, 0);
+    restic_tree_add_directory(tree, "scsi0", &file->chunks[1]);
+    return tree;
+}
+
+static void
+test_packed_tree(void)
+{
+    g_autoptr(GPtrArray) tree = disk_tree(20000);
+    ResticPacked packed = restic_tree_pack(tree);
+    g_autoptr(GBytes) text = restic_tree_text(tree);
+    g_autoptr(GBytes) frame =
+        g_byte_array_free_to_bytes(g_byte_array_remove_range(packed.bytes, 0, RESTIC_NONCE_BYTES));
+    g_autoptr(GBytes) unpacked = restic_decompress(frame, packed.plain_bytes, NULL);
+    ResticId id = restic_id_of_bytes(text);
+
+    g_assert_true(g_bytes_equal(text, unpacked));
+    g_assert_cmpuint(packed.plain_bytes, ==, g_bytes_get_size(text));
+    g_assert_true(restic_id_equal(&packed.id, &id));
+}
+
+static void
+test_id_set(void)
+{
+    g_autoptr(GPtrArray) tree = disk_tree(3000);
+    const ResticNode *file = tree->pdata[0];
+
+    for (size_t count = 0; count <= 2000; count += 500) {
+        ResticIdSet *set = restic_id_set_new(file->chunks, count);
+
+        for (size_t i = 0; i < file->chunk_count; i++) {
+            g_assert_true(restic_id_set_has(set, &file->chunks[i])
+                          == (i < count || (count > 0 && i % 3 == 0)));
+        }
+        restic_id_set_free(set);
+    }
+}
+
+static bool
+append_bytes(const void *bytes, size_t length, gpointer file)
+{
+    return g_byte_array_append(file, bytes, (guint)length) != NULL;
+}
+
+static size_t
+take_bytes(void *bytes, size_t room, gpointer data)
+{
+    GByteArray *file = data;
+    guint length = MIN(file->len, MIN(room, 1000));
+
+    if (length > 0) {
+        memcpy(bytes, file->data, length);
+        g_byte_array_remove_range(file, 0, length);
+    }
+    return length;
+}
+
+/* Returns: whether it reads a tree, which must then be @expected */
+static bool
+reads_cache(const uint8_t *bytes, size_t length, const ResticId *id, GBytes *expected)
+{
+    g_autoptr(GByteArray) file = g_byte_array_append(g_byte_array_new(), bytes, (guint)length);
+    g_autoptr(GPtrArray) tree = restic_tree_cache_read(&key, id, take_bytes, file);
+    g_autoptr(GBytes) text = tree != NULL ? restic_tree_text(tree) : NULL;
+
+    g_assert_true(text == NULL || g_bytes_equal(text, expected));
+    return text != NULL;
+}
+
+static void
+test_tree_cache(void)
+{
+    g_autoptr(GPtrArray) tree = disk_tree(50);
+    g_autoptr(GBytes) text = restic_tree_text(tree);
+    g_autoptr(GByteArray) file = g_byte_array_new();
+    ResticId id = restic_id_of_bytes(text), other = restic_id_of("", 0);
+
+    g_assert_true(restic_tree_cache_write(&key, &id, tree, append_bytes, file));
+    g_assert_true(reads_cache(file->data, file->len, &id, text));
+    g_assert_false(reads_cache(file->data, file->len, &other, text));
+    for (guint i = 0; i < file->len; i++) {
+        g_assert_false(reads_cache(file->data, i, &id, text));
+        file->data[i] ^= 1;
+        reads_cache(file->data, file->len, &id, text);
+        file->data[i] ^= 1;
     }
 }
 
@@ -243,6 +343,9 @@ main(int argc, char **argv)
     g_test_add_func("/restic/decompression-is-limited", test_decompression_is_limited);
     g_test_add_func("/restic/key-file", test_key_file);
     g_test_add_func("/restic/tree", test_tree);
+    g_test_add_func("/restic/packed-tree", test_packed_tree);
+    g_test_add_func("/restic/id-set", test_id_set);
+    g_test_add_func("/restic/tree-cache", test_tree_cache);
     g_test_add_func("/restic/names", test_names);
     g_test_add_func("/restic/notes-stay-text", test_notes_stay_text);
     g_test_add_func("/restic/lock-ages", test_lock_ages);

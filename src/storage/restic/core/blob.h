@@ -15,6 +15,13 @@ typedef struct {
     uint32_t plain_bytes; /* 0: stored without compression */
 } ResticBlob;
 
+/* A compressed blob that is too large to be copied. */
+typedef struct {
+    ResticId id;
+    GByteArray *bytes; /* RESTIC_NONCE_BYTES of room, then a zstd frame */
+    size_t plain_bytes;
+} ResticPacked;
+
 ResticSealer *restic_sealer_new(const ResticKey *key);
 void restic_sealer_free(ResticSealer *sealer);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticSealer, restic_sealer_free)

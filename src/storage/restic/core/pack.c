@@ -19,6 +19,30 @@ restic_pack_new(ResticBlobType type)
     return pack;
 }
 
+ResticPack *
+restic_pack_new_of(ResticBlobType type, ResticPacked *packed, const ResticKey *key,
+                   ResticNonce nonce)
+{
+    ResticPack *pack = restic_pack_new(type);
+    guint length = packed->bytes->len - RESTIC_NONCE_BYTES;
+    ResticBlob blob = { packed->id, NULL, length + RESTIC_SEAL_BYTES,
+                        (uint32_t)packed->plain_bytes };
+
+    g_assert(packed->plain_bytes <= UINT32_MAX);
+    g_byte_array_unref(pack->bytes);
+    pack->bytes = g_byte_array_set_size(g_steal_pointer(&packed->bytes), blob.sealed_bytes);
+    restic_seal(key, nonce, pack->bytes->data + RESTIC_NONCE_BYTES, length, pack->bytes->data);
+    g_array_append_val(pack->blobs, blob);
+    return pack;
+}
+
+void
+restic_pack_merge(ResticPack *pack, const ResticPack *other)
+{
+    g_byte_array_append(pack->bytes, other->bytes->data, other->bytes->len);
+    g_array_append_vals(pack->blobs, other->blobs->data, other->blobs->len);
+}
+
 void
 restic_pack_free(ResticPack *pack)
 {

@@ -14,10 +14,14 @@ typedef enum { RESTIC_DATA, RESTIC_TREE, RESTIC_BLOB_TYPES } ResticBlobType;
 typedef struct ResticPack ResticPack;
 
 ResticPack *restic_pack_new(ResticBlobType type);
+/** restic_pack_new_of: with the one blob @packed, whose bytes it takes and seals in place */
+ResticPack *restic_pack_new_of(ResticBlobType type, ResticPacked *packed, const ResticKey *key,
+                               ResticNonce nonce);
 void restic_pack_free(ResticPack *pack); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticPack, restic_pack_free)
 
 void restic_pack_add(ResticPack *pack, const ResticBlob *blob);
+void restic_pack_merge(ResticPack *pack, const ResticPack *other); /* adds its blobs */
 bool restic_pack_is_full(const ResticPack *pack);
 
 /** restic_pack_finish: call it once. Returns: (transfer full): the file */

@@ -1,5 +1,7 @@
 #include "storage/restic/core/tree.h"
+#include <nettle/sha2.h>
 #include <string.h>
+#include <zstd.h>
 
 #define TIMES                                                                                      \
     "\"mtime\":\"1970-01-01T00:00:00Z\",\"atime\":\"1970-01-01T00:00:00Z\","                       \
@@ -13,7 +15,7 @@
 #define DIRECTORY_START                                                                            \
     "\",\"type\":\"dir\",\"mode\":2147484096," TIMES ",\"content\":null,\"subtree\":"
 
-enum { QUOTED_ID_BYTES = RESTIC_ID_DIGITS + 2 };
+enum { QUOTED_ID_BYTES = RESTIC_ID_DIGITS + 2, PIECE_BYTES = 128 * 1024 };
 
 static void
 node_free(gpointer data)
@@ -73,21 +75,55 @@ compare_nodes(gconstpointer a, gconstpointer b)
     return strcmp((*(ResticNode *const *)a)->name, (*(ResticNode *const *)b)->name);
 }
 
+/* The text so far. With a @compressor, it is hashed and moved to @packed whenever it is long. */
+typedef struct {
+    GString *text;
+    ZSTD_CCtx *compressor;
+    struct sha256_ctx hash;
+    ResticPacked *packed;
+} Output;
+
 static void
-append_id(GString *text, const ResticId *id)
+pack_text(Output *out, ZSTD_EndDirective directive)
 {
-    g_string_append_c(text, '"');
-    g_string_append_len(text, restic_id_text(id).text, RESTIC_ID_DIGITS);
-    g_string_append_c(text, '"');
+    ZSTD_inBuffer input = { out->text->str, out->text->len, 0 };
+    GByteArray *bytes = out->packed->bytes;
+    size_t rest = 1;
+
+    sha256_update(&out->hash, input.size, input.src);
+    out->packed->plain_bytes += input.size;
+    while (directive == ZSTD_e_end ? rest != 0 : input.pos < input.size) {
+        guint before = bytes->len;
+
+        g_byte_array_set_size(bytes, before + PIECE_BYTES);
+        ZSTD_outBuffer output = { bytes->data + before, PIECE_BYTES, 0 };
+        rest = ZSTD_compressStream2(out->compressor, &output, &input, directive);
+        g_assert(!ZSTD_isError(rest));
+        g_byte_array_set_size(bytes, before + (guint)output.pos);
+    }
+    g_string_truncate(out->text, 0);
 }
 
 static void
-append_node(GString *text, const ResticNode *node)
+append_id(Output *out, const ResticId *id)
 {
+    g_string_append_c(out->text, '"');
+    g_string_append_len(out->text, restic_id_text(id).text, RESTIC_ID_DIGITS);
+    g_string_append_c(out->text, '"');
+    if (out->compressor != NULL && out->text->len >= PIECE_BYTES) {
+        pack_text(out, ZSTD_e_continue);
+    }
+}
+
+static void
+append_node(Output *out, const ResticNode *node)
+{
+    GString *text = out->text;
+
     g_string_append_printf(text, NODE_START "%s", node->name);
     if (node->is_directory) {
         g_string_append(text, DIRECTORY_START);
-        append_id(text, &node->subtree);
+        append_id(out, &node->subtree);
         g_string_append_c(text, '}');
         return;
     }
@@ -96,22 +132,49 @@ append_node(GString *text, const ResticNode *node)
         if (i > 0) {
             g_string_append_c(text, ',');
         }
-        append_id(text, &node->chunks[i]);
+        append_id(out, &node->chunks[i]);
     }
     g_string_append(text, "]}");
+}
+
+static void
+append_tree(Output *out, GPtrArray *tree)
+{
+    out->text = g_string_new(TREE_START);
+    g_ptr_array_sort(tree, compare_nodes);
+    for (guint i = 0; i < tree->len; i++) {
+        g_string_append(out->text, i > 0 ? "," : "");
+        append_node(out, tree->pdata[i]);
+    }
+    g_string_append(out->text, TREE_END);
 }
 
 GBytes *
 restic_tree_text(GPtrArray *tree)
 {
-    GString *text = g_string_new(TREE_START);
+    Output out = { 0 };
 
-    g_ptr_array_sort(tree, compare_nodes);
-    for (guint i = 0; i < tree->len; i++) {
-        g_string_append(text, i > 0 ? "," : "");
-        append_node(text, tree->pdata[i]);
-    }
-    return g_string_free_to_bytes(g_string_append(text, TREE_END));
+    append_tree(&out, tree);
+    return g_string_free_to_bytes(out.text);
+}
+
+/* Hex digits have no useful matches but whole IDs, so the fastest level is enough. */
+ResticPacked
+restic_tree_pack(GPtrArray *tree)
+{
+    ResticPacked packed = { .bytes =
+                                g_byte_array_set_size(g_byte_array_new(), RESTIC_NONCE_BYTES) };
+    Output out = { .compressor = ZSTD_createCCtx(), .packed = &packed };
+
+    ZSTD_CCtx_setParameter(out.compressor, ZSTD_c_compressionLevel, 1);
+    ZSTD_CCtx_setParameter(out.compressor, ZSTD_c_minMatch, 7);
+    sha256_init(&out.hash);
+    append_tree(&out, tree);
+    pack_text(&out, ZSTD_e_end);
+    sha256_digest(&out.hash, sizeof packed.id.bytes, packed.id.bytes);
+    ZSTD_freeCCtx(out.compressor);
+    g_string_free(out.text, TRUE);
+    return packed;
 }
 
 /* ------------------------------------------------------------------ reading */

@@ -1,5 +1,5 @@
 #pragma once
-#include "storage/restic/core/crypto.h"
+#include "storage/restic/core/blob.h"
 
 /* A tree is the JSON text of one directory. A disk's entry lists millions of chunks, so trees are
  * written and read without a JSON library, and only trees in the writer's own layout are read. */
@@ -24,6 +24,9 @@ const ResticNode *restic_tree_find(const GPtrArray *tree, const char *name); /* 
 
 /** restic_tree_text: sorts @tree. Equal content gives equal text. Returns: (transfer full) */
 GBytes *restic_tree_text(GPtrArray *tree);
+
+/** restic_tree_pack: that text, compressed. It is never in memory as a whole. */
+ResticPacked restic_tree_pack(GPtrArray *tree);
 
 /** restic_tree_parse: as restic_tree_new(). Errors: Q_ERROR_INVALID */
 GPtrArray *restic_tree_parse(GBytes *text, GError **error);
