@@ -4,17 +4,26 @@
 # vzdump and qmrestore also compute a SHA-256 and wait for the disk, which zstd does not; so the time of zstd followed by
 # sync is printed too, and so are the CPU times, which depend little on other load. Each figure is the best of ROUNDS.
 # Last, a running VM on a LUN with 5 ms of latency: the backup must reach 0.8 of the rate of qemu-img convert.
-# Repeat: bench/backup.sh BUILD [ROUNDS [KIND...]]     (default 3; 0: no times; programs: the machine's own, and random)
+# The kind `restic` adds the rows of backup-restic.sh for incremental backups; ROWS selects some of them.
+# Repeat: bench/backup.sh BUILD [ROUNDS [KIND...]]     (default 3; 0: no times; programs: the machine's own, random, and restic)
 # shellcheck disable=SC2016 # the host's shell expands these
 QUORATE_BUILD=$(realpath "${1:-build}")
 . "$(dirname "$0")/../tests/lab/lib.sh"
 rounds=${2:-3}
 kinds=("${@:3}")
-[ ${#kinds[@]} -gt 0 ] || kinds=(programs random)
-lab_up 1 --profile steady --storage shared,iscsi
+[ ${#kinds[@]} -gt 0 ] || kinds=(programs random restic)
+has_restic=$([[ " ${kinds[*]} " != *" restic "* ]] || echo 1)
+mapfile -t kinds < <(printf '%s\n' "${kinds[@]}" | grep -vx restic)
+lab_up $((1 + has_restic)) --profile steady --storage shared,iscsi
 n() { on node1 "$@"; }
 dir=/var/lib/vz/bench
 declare -A best_ms
+
+# shellcheck source=bench/backup-restic.sh
+. "$(dirname "$0")/backup-restic.sh"
+[ -z "$has_restic" ] || restic_rows
+[ ${#kinds[@]} -gt 0 ] || exit
+[ -z "$has_restic" ] || n qm stop 200 > /dev/null
 
 keep_best() { best_ms[$1]=$(($2 < ${best_ms[$1]:-$2} ? $2 : ${best_ms[$1]:-$2})); } # NAME MS
 
