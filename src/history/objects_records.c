@@ -156,7 +156,7 @@ canonical_record(const UserCfg *cfg)
 {
     g_autoptr(GPtrArray) tokens = q_sorted_keys(cfg->tokens);
 
-    if (tokens->len > 0) { /* user_cfg_text() omits a token without its user */
+    if (tokens->len > 0) {
         const AccessToken *token = g_hash_table_lookup(cfg->tokens, tokens->pdata[0]);
         g_autofree char *comment = g_uri_escape_string(token->comment, " !\"#&'()+,/;=?@", FALSE);
 

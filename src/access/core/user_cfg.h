@@ -20,6 +20,7 @@ typedef struct {
 typedef struct {
     int64_t expires_s;
     bool separated; /* its own rights, at most its owner's; else the owner's */
+    bool is_orphan; /* the file lacks its owner: it is kept, but not for a new user of that name */
     char *comment;
 } AccessToken;
 
@@ -64,6 +65,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(UserCfg, user_cfg_free)
 /** user_cfg_checked_text: user_cfg_text() for a commit. Returns: (transfer full): %NULL with
  *  Q_ERROR_INVALID unless parsing the text gives back exactly @cfg */
 char *user_cfg_checked_text(const UserCfg *cfg, GError **error);
+
+/** access_token_is_written: whether user_cfg_text() keeps the token @id of @cfg */
+bool access_token_is_written(const UserCfg *cfg, const char *id);
 
 /** access_add_pool: an empty one; @comment (nullable) */
 AccessPool *access_add_pool(UserCfg *cfg, const char *name, const char *comment);

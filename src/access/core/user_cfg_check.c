@@ -52,16 +52,14 @@ describe_user(GHashTable *facts, const UserCfg *cfg, const char *id)
              or_empty(user->mail), or_empty(user->comment), or_empty(user->keys), NULL);
 }
 
-/* The writer drops the tokens of users that do not exist. */
 static void
 describe_token(GHashTable *facts, const UserCfg *cfg, const char *id)
 {
     const AccessToken *token = g_hash_table_lookup(cfg->tokens, id);
-    g_autofree char *owner = access_owner(id);
     g_autofree char *state =
         g_strdup_printf("%d %" G_GINT64_FORMAT, token->separated, token->expires_s);
 
-    if (g_hash_table_contains(cfg->users, owner)) {
+    if (access_token_is_written(cfg, id)) {
         add_fact(facts, "token", id, state, or_empty(token->comment), NULL);
     }
 }

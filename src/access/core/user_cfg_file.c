@@ -325,6 +325,27 @@ count_definitions(const UserCfg *cfg)
            + g_hash_table_size(cfg->roles);
 }
 
+static bool
+has_owner(const UserCfg *cfg, const char *token)
+{
+    g_autofree char *owner = access_owner(token);
+
+    return g_hash_table_contains(cfg->users, owner);
+}
+
+static void
+mark_orphan(gpointer id, gpointer token, gpointer cfg)
+{
+    ((AccessToken *)token)->is_orphan = !has_owner(cfg, id);
+}
+
+bool
+access_token_is_written(const UserCfg *cfg, const char *id)
+{
+    return ((const AccessToken *)g_hash_table_lookup(cfg->tokens, id))->is_orphan
+           != has_owner(cfg, id);
+}
+
 UserCfg *
 user_cfg_parse(const char *text)
 {
@@ -376,6 +397,7 @@ user_cfg_parse(const char *text)
         static const char root_line[] = "user:" ACCESS_ROOT ":1:0::::::";
         parse_line(cfg, root_line);
     }
+    g_hash_table_foreach(cfg->tokens, mark_orphan, cfg);
     cfg->index = user_index_new(cfg);
     return cfg;
 }
@@ -439,18 +461,36 @@ tokens_of(const GPtrArray *tokens, const char *user)
 }
 
 static void
+put_token(GString *out, const UserCfg *cfg, const char *id)
+{
+    const AccessToken *token = g_hash_table_lookup(cfg->tokens, id);
+
+    if (access_token_is_written(cfg, id)) {
+        g_string_append_printf(out, "token:%s:%" G_GINT64_FORMAT ":%d:", id, token->expires_s,
+                               token->separated);
+        put_escaped(out, token->comment);
+        g_string_append_c(out, '\n');
+    }
+}
+
+static void
 put_tokens(GString *out, const UserCfg *cfg, const GPtrArray *tokens, const char *user)
 {
     g_autoptr(GPtrArray) own = tokens_of(tokens, user);
 
     for (guint i = 0; i < own->len; i++) {
-        const char *id = own->pdata[i];
-        const AccessToken *token = g_hash_table_lookup(cfg->tokens, id);
+        put_token(out, cfg, own->pdata[i]);
+    }
+}
 
-        g_string_append_printf(out, "token:%s:%" G_GINT64_FORMAT ":%d:", id, token->expires_s,
-                               token->separated);
-        put_escaped(out, token->comment);
-        g_string_append_c(out, '\n');
+/* A slip in an editor may have removed their user, and must not revoke them. */
+static void
+put_orphans(GString *out, const UserCfg *cfg, const GPtrArray *tokens)
+{
+    for (guint i = 0; i < tokens->len; i++) {
+        if (!has_owner(cfg, tokens->pdata[i])) {
+            put_token(out, cfg, tokens->pdata[i]);
+        }
     }
 }
 
@@ -487,6 +527,7 @@ put_users(GString *out, const UserCfg *cfg)
         g_string_append_c(out, '\n');
         put_tokens(out, cfg, tokens, id);
     }
+    put_orphans(out, cfg, tokens);
     g_string_append_c(out, '\n');
 }
 

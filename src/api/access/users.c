@@ -569,7 +569,12 @@ static bool
 delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
 {
     const char *userid = ((const UserArgs *)data)->userid;
+    g_auto(GStrv) tokens = tokens_of(cfg, userid);
 
+    for (char **token = tokens; !g_hash_table_contains(cfg->users, userid) && *token != NULL;
+         token++) {
+        g_hash_table_remove(cfg->tokens, *token); /* an editor has removed the user's line */
+    }
     /* Terraform deletes a user without checking for it first. */
     return !g_hash_table_contains(cfg->users, userid) || access_remove_user(cfg, userid, error);
 }
