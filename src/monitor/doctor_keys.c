@@ -9,7 +9,9 @@ static void
 add_missed(Doctor *doctor, Severity severity, const char *node, const char *member)
 {
     g_autofree char *remedy =
-        g_strdup_printf("Run 'pvecm fetch-keys %s' on node '%s'.", member, node);
+        g_strdup_printf("Run 'pvecm fetch-keys %s' on node '%s'. If that node was removed from the "
+                        "cluster, reinstall it instead.",
+                        member, node);
     JsonObject *row =
         finding_add(doctor, severity, "keys", remedy,
                     "Node '%s' was offline during a key rotation, and cannot rejoin", node);

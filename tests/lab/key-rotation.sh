@@ -58,7 +58,7 @@ test_killed() {
         [ "$condition" != "$is_installed" ] || soon 60 trust "the change of Corosync's key is completed without a command" phase node2
         on node2 pvesh get /nodes/node3/status > /dev/null; ok "the nodes accept each other"
     done
-    is "$(run node2 pvecm rotate-keys)" "*continuing$rotated" "another node completes it"
+    is "$(run node2 pvecm rotate-keys)" "*continuing*older than this command$rotated" "another node completes it"
     isnt "$(on node2 pvecm doctor)" "*key rotation*" "the doctor is content"
     same "$(ring node1) $(guest_pid 100)" "$ring $pid" "the membership and the HA VM are unchanged"
     assert_replaced node1

@@ -39,10 +39,14 @@ report_missed(Ops *ops, const CorosyncConf *conf, const char *node)
 }
 
 void
-rotation_report(Ops *ops, const CorosyncConf *conf, const RotationState *state)
+rotation_report(Ops *ops, const CorosyncConf *conf, const RotationState *state, bool was_continued)
 {
     g_autoptr(GArray) nodes = conf != NULL ? corosync_conf_nodes(conf) : NULL;
 
+    if (was_continued) {
+        ops_warn(ops, "this has only completed the interrupted rotation, whose keys are older than "
+                      "this command; run it again if a disk, backup or node was lost since then");
+    }
     ops_log(ops, "replaced: %sthe CA, the nodes' certificates and the ticket key",
             conf != NULL ? "Corosync's key, " : "");
     if (conf == NULL) {

@@ -5,7 +5,8 @@
 
 /** rotation_report: logs what a rotation has changed and what it has not, and how the nodes that
  *  missed it return. @conf: (nullable) outside a cluster */
-void rotation_report(Ops *ops, const CorosyncConf *conf, const RotationState *state);
+void rotation_report(Ops *ops, const CorosyncConf *conf, const RotationState *state,
+                     bool was_continued);
 
 /** rotation_offer: asks on the terminal whether to rotate the keys that @node knows. */
 bool rotation_offer(const char *node);

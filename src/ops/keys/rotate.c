@@ -38,6 +38,7 @@ typedef struct {
     Ops *ops;
     CfsClient *cfs;
     Secrets secrets;
+    bool continues; /* the work of an earlier task */
 
     /* Read before each step. */
     RotationState *state;
@@ -350,7 +351,8 @@ claim(Task *task, RotationPhase phase, GError **error)
         && !rotation_check(task->cfs, task->conf, error)) {
         return false;
     }
-    if (phase == task->state->phase) {
+    task->continues = phase == task->state->phase;
+    if (task->continues) {
         ops_log(task->ops, "continuing the unfinished key rotation");
     } else if (rotation_is_unfinished(task->state)) {
         ops_log(task->ops, "the cluster has changed during the key rotation: starting again");
@@ -481,7 +483,7 @@ rotation_run(Ops *ops, GError **error)
                            ops->node);
     }
     if (lock != NULL && run_steps(&task, &run, &why)) {
-        rotation_report(ops, task.conf, task.state);
+        rotation_report(ops, task.conf, task.state, task.continues);
         return true;
     }
     if (run.has_claimed) {
