@@ -94,7 +94,8 @@ part_untrusted() {
 part_vmdk() {
     idle 105 --scsi0 local:0.01,format=vmdk && quietly node1 qm start 105
     same "$(confinement node1 105)" full "a VM with a VMDK image is confined"
-    quietly node1 sh -ec 'qm stop 105; qemu-img create -q -f vmdk -o subformat=monolithicFlat "$0" 10M; qm start 105' "$(path_of 105)"
+    quietly node1 sh -ec 'qm stop 105; cd "${0%/*}"; qemu-img create -q -f vmdk -o subformat=monolithicFlat web.vmdk 10M
+        mv web.vmdk "$0"; qm start 105' "$(path_of 105)"
     is "$(confinement node1 105)" "partial a VMDK image has several files*" "with a flat extent it starts, less confined"
     quietly node1 sh -ec 'qm stop 105; rm /var/lib/vz/images/105/*-flat.vmdk; qemu-img create -q -f vmdk "$0" 10M' "$(path_of 105)"
 }

@@ -32,7 +32,7 @@ open_volume_file(const char *path, int flags, GError **error)
 {
     int fd = storage_open_volume(path, flags, error);
 
-    if (fd < 0) {
+    if (fd < 0 && errno != EXDEV && errno != ENODEV && errno != ELOOP) {
         q_prefix_error(error, "cannot open ");
     }
     return fd;
@@ -296,19 +296,22 @@ prepare_client(Passing *passing, JsonObject *node, const char *driver, GError **
 /* ------------------------------------------------------------------ a tree of nodes */
 
 /* QEMU opens the extents of such a VMDK image by name. The files beside it decide, not its
- * descriptor: QEMU can write that, but cannot create a file. */
+ * descriptor: QEMU can write that, but cannot create a file. The image may have been renamed. */
 static bool
 has_extents(const char *image)
 {
-    static const char *const endings[] = { "-flat.vmdk", "-s001.vmdk", "-f001.vmdk" };
+    if (image == NULL) {
+        return false;
+    }
+    g_autofree char *directory = g_path_get_dirname(image);
+    g_autoptr(GPtrArray) names = q_dir_names(directory, "*.vmdk");
+    const char *format = NULL;
 
-    for (size_t i = 0;
-         image != NULL && g_str_has_suffix(image, ".vmdk") && i < G_N_ELEMENTS(endings); i++) {
-        g_autofree char *extent =
-            g_strdup_printf("%.*s%s", (int)(strlen(image) - strlen(".vmdk")), image, endings[i]);
-
-        if (access(extent, F_OK) == 0) {
-            return true;
+    for (guint i = 0; i < names->len; i++) {
+        if (q_matches(".*-(flat|s001|f001)\\.vmdk", names->pdata[i])) {
+            /* An image of one file begins with the magic number; a descriptor is text. */
+            return read_head(image, (Mode){ 0 }, &format, NULL, NULL)
+                   && strcmp(format, "vmdk") != 0;
         }
     }
     return false;

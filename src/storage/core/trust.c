@@ -30,6 +30,17 @@ storage_untrusted_root(const QSection *section)
     return root;
 }
 
+static bool
+has_volume_at(const QSection *section, const char *content, const char *path)
+{
+    g_auto(GStrv) contents = storage_section_content(section);
+    g_autofree char *directory = g_strv_contains((const char *const *)contents, content)
+                                     ? storage_section_folder(section, content)
+                                     : NULL;
+
+    return directory != NULL && storage_path_beneath(directory, path) != NULL;
+}
+
 const QSection *
 storage_section_of_path(const StorageConfig *config, const char *path)
 {
@@ -42,6 +53,10 @@ storage_section_of_path(const StorageConfig *config, const char *path)
         g_autofree char *root = storage_section_path(section);
         const char *rest = root != NULL ? storage_path_beneath(root, path) : NULL;
 
+        if (rest != NULL && storage_is_trusted(section)
+            && (has_volume_at(section, "images", path) || has_volume_at(section, "iso", path))) {
+            return section;
+        }
         if (rest != NULL
             && (rest > shortest || (rest == shortest && !storage_is_trusted(section)))) {
             innermost = section;

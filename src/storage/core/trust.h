@@ -16,8 +16,9 @@ bool storage_is_trusted(const QSection *section);
  *  slash; NULL if @section is NULL or trusted */
 char *storage_untrusted_root(const QSection *section);
 
-/** storage_section_of_path: (nullable): the innermost storage that contains @path; of several on
- * one directory, an untrusted one. Borrowed from @config. */
+/** storage_section_of_path: (nullable): the storage of the volume at @path, borrowed from @config.
+ *  A trusted one that has its images there comes first: another user's storage on the same
+ *  directory must not stop root's VMs. Otherwise it is the innermost, and an untrusted one. */
 const QSection *storage_section_of_path(const StorageConfig *config, const char *path);
 
 /** storage_untrusted_root_of: storage_untrusted_root() of that storage */

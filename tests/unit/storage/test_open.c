@@ -302,13 +302,15 @@ test_other_files(void)
 static void
 test_root_of_path(void)
 {
-    g_autoptr(StorageConfig) config =
-        storage_config_parse("dir: his\n\tpath /a/\n\ttrusted 0\n\ndir: same\n\tpath /a\n\n"
-                             "dir: inner\n\tpath /a/b\n");
+    g_autoptr(StorageConfig) config = storage_config_parse(
+        "dir: his\n\tpath /a/\n\ttrusted 0\n\ndir: same\n\tpath /a\n\tcontent iso\n\n"
+        "dir: inner\n\tpath /a/b\n\tcontent images\n\n"
+        "dir: over\n\tpath /a/b/images/100\n\ttrusted 0\n");
     g_autofree char *root = storage_untrusted_root_of(config, "/a/images/100/a.raw");
 
     g_assert_cmpstr(root, ==, "/a");
     g_assert_null(storage_untrusted_root_of(config, "/a/b/images/100/a.raw"));
+    g_assert_null(storage_untrusted_root_of(config, "/a/template/iso/a.iso"));
     g_assert_null(storage_untrusted_root_of(config, "/ab/images/100/a.raw"));
 }
 
