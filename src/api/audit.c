@@ -44,6 +44,14 @@ speaks_of_secret(const char *name, const char *text)
            && (strstr(text, "passw") != NULL || strstr(text, "secret") != NULL);
 }
 
+/* People keep passwords in notes, and `pvecm erase-history` cannot reach the logs. */
+static bool
+is_notes(const ApiMethod *method, const char *name)
+{
+    return strcmp(name, "description") == 0 && method->path != NULL
+           && !g_str_has_prefix(method->path, "/access");
+}
+
 static void
 put_parameter(GString *out, JsonObject *raw, const char *name, bool secret)
 {
@@ -75,7 +83,8 @@ api_audit_parameters(const ApiMethod *method, JsonObject *raw)
         } else {
             /* What is unknown may be a secret with a slip of the pen. */
             put_parameter(out, raw, item->data,
-                          !known || param.secret || api_name_is_secret(item->data));
+                          !known || param.secret || api_name_is_secret(item->data)
+                              || is_notes(method, item->data));
         }
     }
     if (left_out > 0) {

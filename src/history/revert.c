@@ -72,7 +72,17 @@ undo_refuse(const Undo *undo, const HistoryRefusal *refusal, const HistoryChange
     g_autofree char *revision = g_strdup_printf("revision %" PRIu64 "%s", change->after->revision,
                                                 several ? " or later" : "");
     const char *object = refusal->object;
+    const HistoryVersion *factors =
+        history_log_at(undo->log, "priv/tfa.cfg", change->after->number + 1);
 
+    if (refusal->obstacle == HISTORY_CONFLICT && object != NULL && factors != NULL
+        && history_kind(undo->write->key) == HISTORY_USERS
+        && factors->revision == change->after->revision && !history_is_revert(factors)) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "the second factors of %s have changed since (%s), which no revert "
+                           "undoes; use 'pveum user delete' or 'pveum user tfa delete'",
+                           object, revision);
+    }
     if (refusal->obstacle == HISTORY_ORPHAN) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "%s would be left without %s, so a later change conflicts (%s); revert "

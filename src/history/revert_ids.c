@@ -15,6 +15,13 @@ skip_if_reused(const Undo *undo, const char *id)
     const GPtrArray *file = g_hash_table_lookup(undo->log->files, key);
     uint64_t since = history_log_vm_since(undo->log, vmid);
 
+    if (history_log_lacks(undo->log, key, undo->first->after->revision)) {
+        history_plan_skip(undo->plan, undo->write->path,
+                          "the entries of VM %u do not return: its history does not reach back far "
+                          "enough to show that it is the same VM",
+                          vmid);
+        return true;
+    }
     if (file == NULL || since <= undo->first->after->revision
         || since <= ((const HistoryVersion *)file->pdata[0])->revision) {
         return false;

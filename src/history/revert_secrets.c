@@ -171,7 +171,9 @@ drop_replaced_users(const Undo *undo, GHashTable *valid, GHashTable *present, GE
         if (users == NULL) {
             return false;
         }
-        if (g_hash_table_contains(users, owner)) {
+        if (g_hash_table_contains(users, owner)
+            || (strcmp(undo->request->key, "user.cfg") != 0
+                && history_log_lacks(undo->log, "user.cfg", undo->first->after->revision))) {
             copy_entry(valid, present, names->pdata[i]);
         }
     }

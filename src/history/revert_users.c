@@ -22,6 +22,24 @@ has_factors(const HistoryLog *log, const HistoryVersion *version, const char *us
     return challenge != NULL;
 }
 
+/* The history of the factors may have been erased. Then only the user's field `keys` shows them. */
+static bool
+had_unrecorded_factors(const Undo *undo, const char *userid)
+{
+    g_autoptr(GBytes) content = NULL;
+
+    if (!history_log_lacks(undo->log, "priv/tfa.cfg", undo->first->after->revision)
+        || has_factors(undo->log, history_log_at(undo->log, "priv/tfa.cfg", UINT64_MAX), userid,
+                       false)
+        || !history_log_content(undo->log, undo->first->before, &content, NULL)) {
+        return false;
+    }
+    g_autofree char *text = history_text(content);
+    g_autoptr(UserCfg) earlier = user_cfg_parse(text);
+    const AccessUser *user = g_hash_table_lookup(earlier->users, userid);
+    return user != NULL && user->keys != NULL && *user->keys != '\0';
+}
+
 static bool
 has_lost_factors(const Undo *undo, const char *userid)
 {
@@ -40,7 +58,7 @@ has_lost_factors(const Undo *undo, const char *userid)
             return true;
         }
     }
-    return false;
+    return had_unrecorded_factors(undo, userid);
 }
 
 char *

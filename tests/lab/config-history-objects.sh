@@ -25,10 +25,14 @@ n sed -i /ada/d /etc/pve/user.cfg /etc/pve/priv/{shadow,token}.cfg
 revert "$(newest)" > /dev/null
 same "$(state)" "$before" "one sed on three files is one change, and revokes nothing"
 is "$(as "$ada" /version)" "* 200" "the token works"
+n sed -i '/^user:ada@/d' /etc/pve/user.cfg && change=$(newest) && n pveum group add later && revert "$change" > /dev/null
+is "$(as "$ada" /version)" "* 200" "also if a command has written the file between the slip and the revert"
+n pveum user add tom@pve && tom=$(token_of tom@pve) && n sed -i '/^user:tom@/d' /etc/pve/user.cfg && n pveum user add tom@pve
+is "$(as "$tom" /version)" "* 401" "a new user does not inherit such a token"
 n pveum user token remove ada@pve ci && revert "$(newest)" > /dev/null
 is "$(as "$ada" /version)" "* 401" "a token that a command has removed stays revoked"
 
-n pvesm add cifs nas --server 10.77.0.2 --share vms --username ada --password hidden --disable 1 > /dev/null
+n pvesm add cifs nas --server 10.77.0.2 --share vms --username ada --password hidden --disable 1 --trusted 0 > /dev/null
 revert "$(newest)" > /dev/null && revert "$(newest)" storage.cfg > /dev/null
 is "$(n cat /etc/pve/priv/storage/nas.pw)" "*hidden" "a storage that a revert has removed returns with its password"
 
@@ -49,6 +53,27 @@ n qm create 103 --scsi0 local:0.01 > /dev/null && n pvesr create-local-job 103-0
 soon 90 0 "a replication job is removed" n grep -c 103-0 /etc/pve/replication.cfg
 is "$(revert "$(newest replication.cfg)")" "*would be removed again*" "and does not return only to be removed again"
 
+n qm create 104 > /dev/null && change=$(newest) && n pveum acl modify /vms/104 --users ada@pve --roles PVEVMAdmin
+is "$(revert "$change")" "*'ada@pve' on /vms/104 would be left without its VM*" "a VM does not go without its permissions"
+n pveum acl delete /vms/104 --users ada@pve --roles PVEVMAdmin
+is "$(revert "$change")" "reverted*" "until they are removed"
+n pveum user add joe@pam && change=$(newest) && n pvesh create /access/tfa/joe@pam --type recovery > /dev/null
+is "$(revert "$change")" "*second factors of user 'joe@pam'*pveum user delete*" "the advice for a user with a later second factor works"
+n pveum user delete joe@pam && change=$(newest) && n pvecm erase-history priv/tfa.cfg > /dev/null && revert "$change" > /dev/null
+is "$(n grep joe@pam /etc/pve/user.cfg)" "user:joe@pam:0:*" "the user returns disabled, also after the history of factors was erased"
+
+n qm create 105 > /dev/null && n pveum acl modify /vms/105 --users ada@pve --roles PVEVMAdmin &&
+    n pveum acl delete /vms/105 --users ada@pve --roles PVEVMAdmin && change=$(newest) &&
+    n sh -c 'qm destroy 105 && qm create 105 && pvecm erase-history qemu-server/105.conf' > /dev/null
+is "$(revert "$change")|$(n grep /vms/105 /etc/pve/user.cfg)" "*entries of VM 105 do not return*|" "nor does an erasure hide a reused ID"
+n pveum user add kim@pve --password secret-one1 && n sed -i /kim/d /etc/pve/priv/shadow.cfg && change=$(newest) &&
+    n sh -c 'pveum user delete kim@pve && pveum user add kim@pve && pvecm erase-history user.cfg' > /dev/null
+is "$(revert "$change")|$(n grep kim /etc/pve/priv/shadow.cfg)" "*not brought back*|" "or a reused user name"
+
+n pvesh set /cluster/options --confine 1 && change=$(newest)
+is "$(as "$admin" /cluster/options -X PUT -d confine=0) $(as "$admin" /cluster/options -X PUT -d delete=confine) $(
+    as "$admin" /cluster/revisions -d "revision=$change")" "*only root* 403 *only root* 403 *only root* 403" "only root turns confinement off"
+
 # --- the firewall
 n pvesh create /cluster/firewall/rules --type in --action DROP --dport 23 --proto tcp && change=$(newest)
 n pvesh set /cluster/firewall/options --policy_out DROP --revert-after 120
@@ -57,7 +82,7 @@ n pve-firewall confirm > /dev/null
 is "$(revert "$change") $(n cat /etc/pve/firewall/cluster.fw)" "reverted*policy_out: DROP" "until the change is confirmed"
 
 # --- erasing
-holders() { for node; do on "$node" grep -q hunter2 /var/lib/pve-cluster/history.log && echo "$node"; done | xargs; }
+holders() { for node; do on "$node" grep -rq hunter2 /var/lib/pve-cluster/history.log /var/log/quorate && echo "$node"; done | xargs; }
 n qm create 101 --description hunter2 > /dev/null && n sh -c 'echo hunter2 > /etc/pve/notes.txt' && change=$(newest)
 sleep 1 # the history is synced every half second
 lab power off node3

@@ -34,7 +34,8 @@ is_gone(const Revert *revert, const HistoryLog *log, const char *path, uint64_t 
         return false;
     }
     g_autofree char *old = history_text(content), *new = revert_text_after(revert, "storage.cfg");
-    return has_section(old, id) && !has_section(new, id);
+    return (has_section(old, id) || history_log_lacks(log, "storage.cfg", revision))
+           && !has_section(new, id);
 }
 
 /* The next VM or storage of that name would inherit the permission. */
@@ -58,6 +59,63 @@ check_permissions(const Revert *revert, const Selection *selection, GError **err
                                "cannot revert user.cfg: a permission would return on %s, which has "
                                "been removed; restore that first",
                                path);
+        }
+    }
+    return true;
+}
+
+static bool
+has_entry(const GPtrArray *entries, const AccessEntry *wanted)
+{
+    for (guint i = 0; entries != NULL && i < entries->len; i++) {
+        const AccessEntry *entry = entries->pdata[i];
+
+        if (strcmp(entry->subject, wanted->subject) == 0
+            && strcmp(entry->role, wanted->role) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Likewise for a permission that was given on a VM which the revert removes. */
+static bool
+check_removed_vm(const Revert *revert, const Selection *selection, const HistoryWrite *write,
+                 GError **error)
+{
+    const HistoryVersion *earlier =
+        history_log_at(selection->log, "user.cfg", selection_first(selection, write->key));
+    g_autofree char *path = g_strdup_printf("/vms/%u", history_vmid(write->key));
+    g_autoptr(GBytes) content = NULL;
+    g_autofree char *old =
+        history_log_content(selection->log, earlier, &content, NULL) ? history_text(content) : NULL;
+    g_autofree char *new = revert_text_after(revert, "user.cfg");
+    g_autoptr(UserCfg) before = user_cfg_parse(old), after = user_cfg_parse(new);
+    const GPtrArray *entries = g_hash_table_lookup(after->acl, path);
+
+    for (guint i = 0; entries != NULL && i < entries->len; i++) {
+        const AccessEntry *entry = entries->pdata[i];
+
+        if (!has_entry(g_hash_table_lookup(before->acl, path), entry)) {
+            return q_set_error(
+                error, Q_ERROR_INVALID,
+                "cannot revert %s: the permission of '%s' on %s would be left without "
+                "its VM; remove it first, or use 'qm destroy'",
+                write->path, entry->subject, path);
+        }
+    }
+    return true;
+}
+
+static bool
+check_removed_vms(const Revert *revert, const Selection *selection, GError **error)
+{
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        const HistoryWrite *write = revert->plan->writes->pdata[i];
+
+        if (history_kind(write->key) == HISTORY_VM && write->result == NULL
+            && !check_removed_vm(revert, selection, write, error)) {
+            return false;
         }
     }
     return true;
@@ -90,5 +148,6 @@ check_jobs(const Revert *revert, GError **error)
 bool
 revert_check_lasting(const Revert *revert, const Selection *selection, GError **error)
 {
-    return check_permissions(revert, selection, error) && check_jobs(revert, error);
+    return check_permissions(revert, selection, error)
+           && check_removed_vms(revert, selection, error) && check_jobs(revert, error);
 }

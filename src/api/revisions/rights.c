@@ -1,9 +1,11 @@
 /* Who may read and revert a file. A file holds many objects, so it takes the privileges for all. */
+#include "api/cluster/options.h"
 #include "api/revisions/revisions_priv.h"
 #include <fnmatch.h>
 #include <string.h>
 #include "access/users.h"
 #include "api/access/access_priv.h"
+#include "base/datacenter_cfg.h"
 #include "history/core/diff.h"
 
 typedef struct {
@@ -141,6 +143,14 @@ revisions_check_write(ApiCall *call, const HistoryWrite *write, GError **error)
     if (strcmp(write->key, "replication.cfg") == 0
         && !require_below(call, "/storage", "Datastore.AllocateSpace", error)) {
         return false;
+    }
+    if (strcmp(write->key, "datacenter.cfg") == 0) {
+        g_autofree char *old = history_text(write->current), *new = history_text(write->result);
+        g_autofree char *confine = datacenter_value(new, "confine");
+
+        if (!api_options_check_confine(call, old, confine, error)) {
+            return false;
+        }
     }
     bool is_whole_vm = history_kind(write->key) == HISTORY_VM
                        && (write->current == NULL || g_bytes_get_size(write->current) == 0

@@ -51,6 +51,15 @@ history_log_at(const HistoryLog *log, const char *key, uint64_t number)
     return count > 0 ? versions->pdata[count - 1] : NULL;
 }
 
+bool
+history_log_lacks(const HistoryLog *log, const char *key, uint64_t revision)
+{
+    const GPtrArray *versions = g_hash_table_lookup(log->files, key);
+    const HistoryVersion *oldest = versions != NULL ? versions->pdata[0] : NULL;
+
+    return oldest != NULL && oldest->is_oldest && oldest->number >= revision;
+}
+
 HistoryVersion *
 history_log_find(const HistoryLog *log, const char *key, uint64_t number)
 {

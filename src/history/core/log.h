@@ -25,6 +25,10 @@ HistoryVersion *history_log_find(const HistoryLog *log, const char *key, uint64_
 GPtrArray *
 history_log_versions(const HistoryLog *log); /* (transfer container): by key and number */
 
+/** history_log_lacks: whether changes of @key since @revision may have been erased or have expired
+ */
+bool history_log_lacks(const HistoryLog *log, const char *key, uint64_t revision);
+
 /** history_log_content: @version: (nullable). @content: (out) (transfer full): NULL if absent */
 bool history_log_content(const HistoryLog *log, const HistoryVersion *version, GBytes **content,
                          GError **error);
