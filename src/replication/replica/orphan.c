@@ -1,5 +1,6 @@
 #include "replication/replica/orphan.h"
 #include <string.h>
+#include "block/image.h"
 #include "guest/config/branches.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
@@ -228,6 +229,29 @@ may_dispose(CfsClient *cfs, const Replica *replica, char **source)
                && action_for(history, replica, *source) != TARGET_REFUSE);
 }
 
+/* Found images stay when their VM is destroyed, unless they are provably the files that it has
+ * left here. In a directory that nodes share, they could be those of the next VM with its ID. */
+static bool
+remove_of_destroyed(CfsClient *cfs, StorageSet *set, Replica *replica, GError **error)
+{
+    bool is_unchanged = replica->marks != NULL;
+
+    for (guint i = 0; replica->found && is_unchanged && i < replica->now.volumes->len; i++) {
+        const char *volid = replica->now.volumes->pdata[i];
+        g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, NULL);
+        g_autofree char *mark = path != NULL ? replication_image_mark(path) : NULL;
+
+        is_unchanged = mark != NULL && strcmp(mark, q_json_string(replica->marks, volid, "")) == 0;
+    }
+    replica->found = replica->found && !is_unchanged;
+    if (replica->found) {
+        q_warn("VM %u was destroyed, and its former disks on this node stay: 'pvesm list' shows "
+               "them, and 'pvesm free' deletes them",
+               replica->vmid);
+    }
+    return replica_remove(replica, set, cfs, error) && !replica->found;
+}
+
 void
 orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
 {
@@ -248,7 +272,7 @@ orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
         keep_found(replica, set);
     } else if (set != NULL
                && (orphan_is_destroyed(cfs, replica)
-                       ? replica_remove(replica, set, cfs, &error)
+                       ? remove_of_destroyed(cfs, set, replica, &error)
                        : may_dispose(cfs, replica, &source)
                              && orphan_dispose(cfs, set, replica, source, &kept, &error))) {
         q_notice("job %s no longer exists: %s its replica of VM %u", replica->job,
