@@ -18,11 +18,17 @@ backup_identity(const GuestSection *section)
 }
 
 bool
-backup_is_of_other_vm(StorageSet *set, const char *name, JsonObject *identity)
+backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identity,
+                          GError **unreadable)
 {
     static const char *const facts[] = { "created", "uuid" };
-    g_autofree char *text = identity != NULL ? backup_archive_config(set, name, NULL) : NULL;
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *text = identity != NULL ? backup_archive_config(set, name, &cause) : NULL;
 
+    if (cause != NULL && cause->code != Q_ERROR_INVALID) {
+        q_propagate_error(unreadable, &cause);
+        return true;
+    }
     if (text == NULL) {
         return false;
     }

@@ -11,6 +11,13 @@
 /** backup_identity: (transfer full): {"created", "uuid"} of a configuration, as far as known */
 JsonObject *backup_identity(const GuestSection *section);
 
-/** backup_is_of_other_vm: false also if the archive cannot be read, or nothing can be compared.
- *  @set, @name: as for backup_archive_open(). @identity: (nullable) */
-bool backup_is_of_other_vm(StorageSet *set, const char *name, JsonObject *identity);
+/**
+ * backup_may_be_of_other_vm:
+ * @set, @name: as for backup_archive_open()
+ * @identity: (nullable)
+ * @unreadable: (out) (optional): set if that is only because the archive cannot be read now
+ *
+ * Returns: false also if the archive is damaged, or nothing can be compared
+ */
+bool backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identity,
+                               GError **unreadable);

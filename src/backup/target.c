@@ -80,7 +80,7 @@ is_protected(Files *files, const char *path)
 }
 
 static bool
-is_of_other_vm(const Helper *helper, const char *path)
+may_be_of_other_vm(const Helper *helper, const char *path, GError **unreadable)
 {
     JsonObject *request = helper->request;
     const char *id = q_json_string(request, "storage", NULL);
@@ -89,8 +89,8 @@ is_of_other_vm(const Helper *helper, const char *path)
     g_autoptr(StorageSet) set =
         id != NULL ? storage_set_parse(q_json_string(request, "storage-cfg", NULL), node) : NULL;
 
-    return backup_is_of_other_vm(set, id != NULL ? volid : path,
-                                 q_json_object(request, "identity"));
+    return backup_may_be_of_other_vm(set, id != NULL ? volid : path,
+                                     q_json_object(request, "identity"), unreadable);
 }
 
 /* ------------------------------------------------------------------ before the backup */
@@ -106,7 +106,8 @@ check_counts(const Helper *helper, Files *files, const char *directory, GError *
         bool has_protection = is_protected(files, archives->pdata[i]);
 
         protected += has_protection;
-        count += count_max >= 0 && !has_protection && !is_of_other_vm(helper, archives->pdata[i]);
+        count += count_max >= 0 && !has_protection
+                 && !may_be_of_other_vm(helper, archives->pdata[i], NULL);
     }
     if (count_max >= 0 && count >= count_max) {
         return q_set_error(error, Q_ERROR_FULL,
@@ -291,10 +292,14 @@ prune(Helper *helper, Files *files, const char *directory, const char *retention
             || strcmp(backup->volid, q_json_string(helper->request, "path", "")) == 0) {
             continue;
         }
-        if (is_of_other_vm(helper, backup->volid)) {
-            helper_log("info", "keeping '%s': it is of another VM that had this ID", backup->volid);
-        } else {
+        g_autoptr(GError) unreadable = NULL;
+        if (!may_be_of_other_vm(helper, backup->volid, &unreadable)) {
             removed += remove_archive(files, backup->volid);
+        } else if (unreadable != NULL) {
+            helper_log("warn", "keeping '%s', which may be of another VM that had this ID: %s",
+                       backup->volid, unreadable->message);
+        } else {
+            helper_log("info", "keeping '%s': it is of another VM that had this ID", backup->volid);
         }
         helper->ticks++;
     }

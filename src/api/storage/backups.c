@@ -125,7 +125,7 @@ keep_those_of_other_vms(CfsClient *cfs, StorageSet *set, GPtrArray *volumes, GPt
         g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
         g_autoptr(JsonObject) identity =
             file != NULL ? backup_identity(guest_config_main(file->config)) : NULL;
-        if (backup_is_of_other_vm(set, backup->volid, identity)) {
+        if (backup_may_be_of_other_vm(set, backup->volid, identity, NULL)) {
             backup->mark = "keep";
         }
     }
