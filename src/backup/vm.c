@@ -484,11 +484,12 @@ record_partial(Backup *backup, GError **error)
     const char *storage = q_json_string(backup->target, "storage", NULL);
     const char *path = q_json_string(backup->target, "partial", NULL);
 
-    if (storage == NULL || path == NULL || !cluster_version_at_least(backup->call.cfs, 5)) {
+    if (path == NULL || !cluster_version_at_least(backup->call.cfs, 5)) {
         return true;
     }
     g_autofree char *name = g_path_get_basename(path);
-    backup->partial = g_strdup_printf("%s:backup/%s", storage, name);
+    backup->partial =
+        storage != NULL ? g_strdup_printf("%s:backup/%s", storage, name) : g_strdup(path);
     return operation_store(
         &backup->call,
         &(Effect){ EFFECT_ARCHIVE_BEGUN, .volume = backup->partial, .subject = name }, error);

@@ -282,7 +282,9 @@ delete_archive(const Undo *undo, GError **error)
     const Effect *effect = undo->effect;
     g_autofree char *storage = g_strndup(effect->volume, strcspn(effect->volume, ":"));
 
-    return storage_partial_remove(undo->set, storage, effect->subject, error)
+    return (effect->volume[0] == '/'
+                ? storage_partial_remove_path(effect->volume, error)
+                : storage_partial_remove(undo->set, storage, effect->subject, error))
            || q_prefix_error(error,
                              "cannot delete the partial archive '%s' yet, retrying every "
                              "minute: ",

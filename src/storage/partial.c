@@ -31,6 +31,30 @@ removal_free(gpointer data)
     g_free(removal);
 }
 
+/* @section: (nullable): of its storage */
+static bool
+remove_partial(const QSection *section, const char *directory, const char *name, GError **error)
+{
+    if (directory == NULL || !q_matches("vzdump-[-\\w.]+\\.dat", name)) {
+        return true;
+    }
+    Files *files = files_open(section, error);
+    if (files == NULL) {
+        return false;
+    }
+    g_autofree char *place = section != NULL
+                                 ? g_strdup_printf("storage '%s'", q_section_id(section))
+                                 : g_strdup_printf("directory '%s'", directory);
+    Removal *removal = g_new(Removal, 1);
+    *removal = (Removal){ files, g_build_filename(directory, name, NULL), 0 };
+    if (!storage_within(REMOVE_MS, remove_file, removal, removal_free)) {
+        return q_set_error(error, Q_ERROR_TIMEOUT, "%s is still deleting it", place);
+    }
+    int result = removal->result;
+    removal_free(removal);
+    return result == 0 || result == ENOENT || q_set_error_errno(error, result, "%s", place);
+}
+
 bool
 storage_partial_remove(StorageSet *set, const char *id, const char *name, GError **error)
 {
@@ -40,19 +64,13 @@ storage_partial_remove(StorageSet *set, const char *id, const char *name, GError
         return false;
     }
     g_autofree char *directory = storage_section_folder(storage_section(storage), "backup");
-    if (directory == NULL || !q_matches("vzdump-[-\\w.]+\\.dat", name)) {
-        return true;
-    }
-    Files *files = files_open(storage_section(storage), error);
-    if (files == NULL) {
-        return false;
-    }
-    Removal *removal = g_new(Removal, 1);
-    *removal = (Removal){ files, g_build_filename(directory, name, NULL), 0 };
-    if (!storage_within(REMOVE_MS, remove_file, removal, removal_free)) {
-        return q_set_error(error, Q_ERROR_TIMEOUT, "storage '%s' is still deleting it", id);
-    }
-    int result = removal->result;
-    removal_free(removal);
-    return result == 0 || result == ENOENT || q_set_error_errno(error, result, "storage '%s'", id);
+    return remove_partial(storage_section(storage), directory, name, error);
+}
+
+bool
+storage_partial_remove_path(const char *path, GError **error)
+{
+    g_autofree char *directory = g_path_get_dirname(path), *name = g_path_get_basename(path);
+
+    return remove_partial(NULL, directory, name, error);
 }

@@ -61,6 +61,17 @@ for signal in TERM KILL; do
     soon 70 "$before" "a restore that gets SIG$signal leaves the old VM, and no volume" state
 done
 
+# --- a directory as the target ---------------------------------------------------------------------------
+dumpdir='/var/lib/vz/a b:c'
+n mkdir "$dumpdir" && n sh -c 'setsid vzdump 100 --dumpdir "$0" --bwlimit 64 > /dev/null 2>&1 &' "$dumpdir" &&
+    within 60 is_writing node1 "$dumpdir" 100 && n sh -c 'kill -KILL "-$0"' "$(worker_pid node1)"
+soon 120 "" "the partial archive of a killed backup is deleted from a dumpdir" n find "$dumpdir" -name '*.dat'
+within 60 is_unlocked node1 100
+unreadable=$dumpdir/vzdump-qemu-100-2020_01_01-00_00_00.vma
+n ln -s /proc/self/mem "$unreadable" # reading its start gives EIO
+is "$(run node1 vzdump 100 --dumpdir "$dumpdir" --prune-backups keep-last=1)" "*keeping '$unreadable'*Input/output error*exit 0" \
+    "retention keeps an archive that it cannot read"
+
 # --- a partial archive is never listed ------------------------------------------------------------------
 n qm start 100 > /dev/null
 start=$(now_ms); n vzdump 100 --quiet --compress zstd; span_ms=$(($(now_ms) - start)) stuck=0

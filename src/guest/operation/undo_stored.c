@@ -54,7 +54,9 @@ process(const GuestCall *call, StorageSet *set, const Effect *listed, bool is_ow
     const char *here = cfs_client_node(call->cfs);
     g_autoptr(GuestFile) file = NULL;
     g_autofree char *id =
-        listed->volume != NULL ? g_strndup(listed->volume, strcspn(listed->volume, ":")) : NULL;
+        listed->volume != NULL && listed->volume[0] != '/' /* an archive in a dumpdir */
+            ? g_strndup(listed->volume, strcspn(listed->volume, ":"))
+            : NULL;
     const QSection *section = id != NULL ? storage_set_section(set, id, NULL) : NULL;
     bool is_local = section != NULL && !storage_section_is_shared(section);
 
