@@ -110,3 +110,22 @@ backup_ages_find(const GPtrArray *ages, uint32_t vmid)
 
     return found != NULL ? *found : NULL;
 }
+
+char *
+backup_lack_text(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) ages = backup_ages(cfs, NULL);
+    const BackupAge *age = ages != NULL ? backup_ages_find(ages, vmid) : NULL;
+
+    if (age == NULL || (age->last_s != 0 && age->overdue_job == NULL)) {
+        return NULL;
+    }
+    if (age->last_s != 0) {
+        return g_strdup_printf("VM %u has no recent backup: see the last result of job '%s'", vmid,
+                               age->overdue_job);
+    }
+    return g_strdup_printf(
+        "VM %u has no backup, and HA does not protect against deleted or "
+        "damaged data. %s: vzdump %u",
+        vmid, age->is_selected ? "Wait for its job, or run" : "Add it to a job, or run", vmid);
+}

@@ -14,3 +14,7 @@ typedef struct {
 /** backup_ages: (transfer full) (element-type BackupAge): of all VMs, by rising ID */
 GPtrArray *backup_ages(CfsClient *cfs, GError **error);
 const BackupAge *backup_ages_find(const GPtrArray *ages, uint32_t vmid); /* (nullable) */
+
+/** backup_lack_text: (transfer full) (nullable): a sentence for the user if the VM has no backup,
+ *  or an overdue one */
+char *backup_lack_text(CfsClient *cfs, uint32_t vmid);

@@ -7,7 +7,9 @@
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
 #include "api/ha/protect.h"
+#include "backup/ages.h"
 #include "cli/node_lines.h"
+#include "cli/session.h"
 #include "guest/config/file.h"
 
 static int
@@ -143,11 +145,47 @@ find_vm(JsonObject *raw, GError **error)
            || q_set_error(error, Q_ERROR_NOT_FOUND, "VM %u does not exist", (uint32_t)vmid);
 }
 
+/* A refusal needs no hint. */
+static bool
+has_plan(JsonObject *raw)
+{
+    g_autoptr(JsonObject) query = json_object_new();
+
+    for (const ApiParam *param = api_ha_protect_preview.params; param->field != NULL; param++) {
+        const char *name = api_param_name(param);
+
+        if (json_object_has_member(raw, name)) {
+            json_object_set_member(query, name, json_object_dup_member(raw, name));
+        }
+    }
+    g_autoptr(JsonNode) preview =
+        api_call(cli_session(), &api_ha_protect_preview, query, NULL, NULL);
+    JsonArray *problems =
+        preview != NULL ? q_json_array(json_node_get_object(preview), "problems") : NULL;
+    return problems != NULL && json_array_get_length(problems) == 0;
+}
+
+/* The hint goes to standard error, because programs read the task's log on standard output. */
+static bool
+prepare_protect(JsonObject *raw, GError **error)
+{
+    if (!find_vm(raw, error)) {
+        return false;
+    }
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate", NULL);
+    g_autofree char *lack =
+        cfs != NULL ? backup_lack_text(cfs, (uint32_t)q_json_int(raw, "vmid", 0)) : NULL;
+    if (lack != NULL && has_plan(raw)) {
+        fprintf(stderr, "hint: %s\n", lack);
+    }
+    return true;
+}
+
 /* clang-format off */
 static const CliCommand commands[] = {
     { "status", &api_ha_status_text, .show = show_status },
     { "config", &api_ha_resources, .show = show_resources },
-    { "protect", &api_ha_protect, CLI_WORDS("vmid"), CLI_FINDS_NODE, .prepare = find_vm },
+    { "protect", &api_ha_protect, CLI_WORDS("vmid"), CLI_FINDS_NODE, .prepare = prepare_protect },
     { "add", &api_ha_resource_create, CLI_WORDS("sid") },
     { "set", &api_ha_resource_update, CLI_WORDS("sid") },
     { "remove", &api_ha_resource_delete, CLI_WORDS("sid") },

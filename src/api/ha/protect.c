@@ -2,6 +2,7 @@
 #include "api/call.h"
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/cautions.h"
+#include "backup/ages.h"
 #include "ops/ha/protect.h"
 #include "replication/core/calendar.h"
 #include "replication/core/plan.h"
@@ -153,7 +154,12 @@ preview_run(ApiCall *call, const void *data, GError **error)
                               ? ha_protect_preview(api_ops(call), &options, error)
                               : NULL;
 
-    return preview != NULL ? q_json_node_object(preview) : NULL;
+    if (preview == NULL) {
+        return NULL;
+    }
+    g_autofree char *lack = backup_lack_text(api_cfs(call, NULL), options.vmid);
+    q_json_set_optional(preview, "backup-warning", lack);
+    return q_json_node_object(preview);
 }
 
 static const ApiParam preview_params[] = { PARAMS_PLAN, { 0 } };
@@ -167,6 +173,8 @@ static const ApiColumn preview_columns[] = {
     { "replicated", API_BOOLEAN, .doc = "The VM has local disks, which need a replica." },
     { "offers-relocate", API_BOOLEAN, .optional = true,
       .doc = "Only storage-loss=relocate would recover the VM if its local storage fails." },
+    { "backup-warning", API_STRING, .optional = true,
+      .doc = "Set if the VM has no backup, or an overdue one." },
     { 0 },
 };
 
