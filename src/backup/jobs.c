@@ -267,8 +267,7 @@ remove_from_jobs(const char *text, gpointer id, GError **error)
         if (remove_from_list(job, "exclude", id) && q_section_get(job, "pool", NULL) == NULL) {
             q_section_set(job, "all", "1"); /* which `exclude` has implied */
         }
-        if (remove_from_list(job, "vmid", id)
-            && q_section_get(job, BACKUP_CONFIG_DIR, NULL) == NULL) {
+        if (remove_from_list(job, "vmid", id) && !backup_job_saves_config(job)) {
             q_section_config_remove(config, job_id);
         }
     }

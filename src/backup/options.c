@@ -34,13 +34,16 @@ const BackupOption backup_options[] = {
     { "protected",      BACKUP_BOOL, .doc = "Protect the archives from deletion and pruning." },
     { "prune-backups",  BACKUP_TEXT, "keep-all=1", .format = "prune-backups", .doc = "Retention, instead of the storage's: keep-last=N,keep-daily=N and so on." },
     { "quiet",          BACKUP_BOOL, "0", .doc = "The command prints errors only." },
+    { "rehearse",       BACKUP_BOOL, "0", .since = 5, .doc = "Boot each new backup as a temporary VM, whose guest agent must respond (restic only)." },
     { "remove",         BACKUP_BOOL, "1", .doc = "Prune older archives of the VM after a successful backup." },
     { "script",         BACKUP_TEXT, .doc = "Hook script, by its absolute path (root@pam only)." },
     { "stdexcludes",    BACKUP_BOOL, "1", .doc = NO_EFFECT },
     { "stop",           BACKUP_BOOL, "0", .doc = "First cancel the backup task that is running on the node." },
     { "stopwait",       BACKUP_INT,  "10", FROM(0), .doc = "Minutes to wait for a VM to shut down in stop mode." },
     { "storage",        BACKUP_TEXT, .format = "pve-storage-id", .doc = "Storage for the archives; default: local." },
+    { "sync-to",        BACKUP_TEXT, .since = 5, .format = "pve-storage-id", .doc = "Copy each VM's backups to this storage afterwards (restic only)." },
     { "tmpdir",         BACKUP_TEXT, .doc = NO_EFFECT },
+    { "verify",         BACKUP_BOOL, "0", .since = 5, .doc = "Verify each VM's repository afterwards (restic only)." },
     { "vmid",           BACKUP_TEXT, .format = "pve-vmid-list", .doc = "The VMs to back up." },
     { "zstd",           BACKUP_INT,  "1", .doc = "Compression threads; 0: half of the CPUs." },
     { NULL },
@@ -175,7 +178,7 @@ check_text(const char *name, const char *value, GError **error)
     if (q_is_word_of("dumpdir script", name) && value[0] != '/') {
         return q_set_error(error, Q_ERROR_INVALID, "must be an absolute path");
     }
-    return strcmp(name, "storage") != 0 || storage_id_is_valid(value)
+    return !q_is_word_of("storage sync-to", name) || storage_id_is_valid(value)
            || q_set_error(error, Q_ERROR_INVALID, "'%s' is not a storage ID", value);
 }
 
@@ -250,7 +253,7 @@ parse_default(GHashTable *defaults, char *line, GError **error)
     if (option == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "unknown option");
     }
-    if (q_is_word_of("all exclude pool vmid stop", line)) {
+    if (q_is_word_of("all exclude pool vmid stop rehearse sync-to verify", line)) {
         return q_set_error(error, Q_ERROR_INVALID, "'%s' cannot have a default", line);
     }
     if (strcmp(line, "maxfiles") == 0 && strcmp(value, "0") == 0) {

@@ -20,6 +20,7 @@ typedef struct {
     int min, max; /* @max 0: none */
     unsigned max_length;
     const char *doc;
+    int since; /* the cluster version that it needs; 0: none */
 } BackupOption;
 
 extern const BackupOption backup_options[];

@@ -317,8 +317,8 @@ start_config_task(Schedule *schedule, const QSection *job, int64_t run_s)
         return;
     }
     g_hash_table_insert(schedule->config_runs, g_strdup(id), g_memdup2(&run_s, sizeof run_s));
-    if (q_section_get(job, BACKUP_CONFIG_DIR, NULL) == NULL
-        || !q_section_get_bool(job, "enabled", true) || q_clock_wall_s() - run_s > BACKUP_GRACE_S
+    if (!backup_job_saves_config(job) || !q_section_get_bool(job, "enabled", true)
+        || q_clock_wall_s() - run_s > BACKUP_GRACE_S
         || strcmp(q_section_get(job, "node", self), self) != 0) {
         return;
     }

@@ -7,6 +7,7 @@
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/report.h"
+#include "backup/restic/site.h"
 #include "backup/task_note.h"
 #include "guest/config/file.h"
 #include "storage/plugin.h"
@@ -36,6 +37,7 @@ typedef struct {
     char *directory; /* (nullable): of the archives */
     QFileLock *slot;
     GPtrArray *results;
+    bool has_recorded_destroyed;
 } Run;
 
 static void
@@ -225,6 +227,35 @@ run_last_hook(Run *run, GError **failure)
     return ended;
 }
 
+/* After a backup has shown that the storage works, and before that backup is synced. */
+static void
+record_destroyed(Run *run)
+{
+    const char *id = backup_option(run->options, "storage");
+    g_autoptr(StorageSet) set =
+        id != NULL && !run->has_recorded_destroyed ? storage_set_read(run->cfs, NULL) : NULL;
+    const QSection *section = set != NULL ? storage_set_section(set, id, NULL) : NULL;
+    g_autoptr(GError) error = NULL;
+
+    run->has_recorded_destroyed = true;
+    if (section != NULL && restic_is_storage(section)
+        && !restic_site_record_destroyed(run->cfs, section, &error)) {
+        backup_warn(&run->log, "cannot record which VMs were destroyed: %s", error->message);
+    }
+}
+
+static void
+follow_up(Run *run, BackupResult *result)
+{
+    g_autoptr(GError) error = NULL;
+
+    record_destroyed(run);
+    if (!run->task->follow_up(run->task->data, &run->request, result, &error)) {
+        result->failure = g_strconcat("the backup is stored, but ", error->message, NULL);
+        backup_error(&run->log, "VM %u: %s", result->vmid, result->failure);
+    }
+}
+
 static const BackupResult *
 back_up(Run *run, uint32_t vmid)
 {
@@ -234,6 +265,9 @@ back_up(Run *run, uint32_t vmid)
     g_ptr_array_add(run->results, result);
     if (result->path != NULL && !backup_record_success(run->cfs, vmid, result->started_s, &error)) {
         backup_warn(&run->log, "cannot record the time of this backup: %s", error->message);
+    }
+    if (result->failure == NULL) {
+        follow_up(run, result);
     }
     return result;
 }
@@ -423,6 +457,15 @@ fail_remaining(const Run *run, const char *failure)
     }
 }
 
+static int64_t
+period_s(const QSection *job)
+{
+    const char *schedule = q_section_get(job, "schedule", "");
+    int64_t next_s = backup_job_next(schedule, q_clock_wall_s());
+
+    return next_s != 0 ? MAX(backup_job_next(schedule, next_s) - next_s, 0) : 0;
+}
+
 bool
 backup_task_run_job(const BackupTask *task, GError **error)
 {
@@ -438,6 +481,7 @@ backup_task_run_job(const BackupTask *task, GError **error)
     g_autoptr(GHashTable) given = backup_job_options(job);
     backup_info(&run.log, "starting backup job '%s'", task->job_id);
     bool began = begin(&run, given, &failure);
+    run.request.period_s = period_s(job);
     uint32_t vmid = 0;
     while (began && (vmid = backup_job_ready_vm(run.cfs, task->job_id, vmid)) != 0
            && may_continue(NULL, &failure) && back_up_for_job(&run, vmid, &failure)) {

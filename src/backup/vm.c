@@ -191,6 +191,8 @@ check_vm(Backup *backup, GError **error)
     backup->result->name = guest_config_name(guest_config_main(file->config), vmid);
     json_object_set_object_member(backup->target, "identity",
                                   backup_identity(guest_config_main(file->config)));
+    json_object_set_boolean_member(backup->target, "was-stopped", !guest_running(vmid));
+    json_object_set_int_member(backup->target, "period", backup->request->period_s);
     backup->hook.name = backup->result->name;
     const char *cluster = cfs_client_cluster(backup->call.cfs);
     backup->first_repository =

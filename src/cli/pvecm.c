@@ -127,6 +127,7 @@ static const CliCommand commands[] = {
     { "qdevice remove", &api_pvecm_qdevice_remove },
     { "recover", &api_pvecm_recover },
     { "backup", &api_pvecm_backup, CLI_WORDS("file") },
+    { "fetch-backup", &api_pvecm_fetch_backup, CLI_WORDS("storage", "file") },
     { "import", &api_pvecm_import, CLI_WORDS("source"), .show = show_text },
     { "rolling-update", &api_rolling_update_start, .show = cli_show_update_plan },
     { "rolling-update-status", &api_rolling_update_status, .show = cli_show_update_status },

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "api/storage/methods.h"
 #include "api/storage/restic.h"
+#include "api/storage/site.h"
 #include "storage/core/storage_cfg.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -223,6 +224,8 @@ static const CliCommand commands[] = {
     { "prune-backups", &api_storage_prune_command, CLI_WORDS("storage"), .show = show_marks },
     { "verify",        &api_storage_verify,       CLI_WORDS("storage"), CLI_ON_THIS_NODE },
     { "compact",       &api_storage_compact,      CLI_WORDS("storage"), CLI_ON_THIS_NODE },
+    { "sync",          &api_storage_sync,         CLI_WORDS("storage", "target"), CLI_ON_THIS_NODE },
+    { "recover",       &api_storage_recover,      CLI_WORDS("storage"), CLI_ON_THIS_NODE },
     { "apiinfo",       &api_storage_api_version,  CLI_WORDS(NULL), .show = show_version },
     { 0 },
 };

@@ -12,7 +12,7 @@
 #define STORAGE_FILE "storage.cfg"
 #define USER_FILE "user.cfg"
 #define JOBS_FILE "jobs.cfg"
-#define JOB_KEYS "schedule enabled node comment repeat-missed " BACKUP_CONFIG_DIR
+#define JOB_KEYS "schedule enabled node comment repeat-missed " BACKUP_CONFIG_KEYS
 
 enum { NODES_ASSUMED = 32 };
 

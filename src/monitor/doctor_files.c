@@ -258,8 +258,7 @@ check_backup(const FileCheck *check)
     for (guint i = 0; i < jobs->len; i++) {
         const QSection *job = jobs->pdata[i];
 
-        if (q_section_get(job, BACKUP_CONFIG_DIR, NULL) == NULL
-            || !q_section_get_bool(job, "enabled", true)) {
+        if (!backup_job_saves_config(job) || !q_section_get_bool(job, "enabled", true)) {
             continue;
         }
         covered = true;

@@ -6,6 +6,7 @@
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/snapshot.h"
 #include "ops/ha/files.h"
+#include "ops/site/config.h"
 #include "sys/clock.h"
 #include "sys/version.h"
 
@@ -55,7 +56,7 @@ add_host(Ops *ops, GHashTable *files, const char *node, bool online)
 }
 
 bool
-config_backup(Ops *ops, const char *path, GError **error)
+config_backup_write(Ops *ops, const char *path, guint *count, GError **error)
 {
     CfsClient *cfs = ops_cfs(ops, error);
     g_autoptr(GHashTable) online = NULL, files = config_archive_new();
@@ -87,13 +88,24 @@ config_backup(Ops *ops, const char *path, GError **error)
     for (guint i = 0; i < nodes->len; i++) {
         add_host(ops, files, nodes->pdata[i], g_hash_table_contains(online, nodes->pdata[i]));
     }
-    if (!config_archive_write(path, files, manifest, error)) {
+    if (count != NULL) {
+        *count = g_hash_table_size(files);
+    }
+    return config_archive_write(path, files, manifest, error);
+}
+
+bool
+config_backup(Ops *ops, const char *path, GError **error)
+{
+    guint count = 0;
+
+    if (!config_backup_write(ops, path, &count, error)) {
         return false;
     }
     ops_log(
         ops,
         "Wrote %u files to '%s'. It contains the cluster's keys and passwords: keep it private.",
-        g_hash_table_size(files), path);
+        count, path);
     return true;
 }
 
@@ -118,14 +130,25 @@ write_and_prune(Ops *ops, const QSection *job, int64_t run_s, GError **error)
 bool
 config_backup_for_job(Ops *ops, const QSection *job, int64_t run_s, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
+    g_autoptr(GError) cause = NULL, unsaved = NULL;
 
     if (ops_cfs(ops, error) == NULL) {
         return false;
     }
-    if (write_and_prune(ops, job, run_s, &cause)) {
+    if (q_section_get(job, BACKUP_CONFIG_DIR, NULL) != NULL) {
+        write_and_prune(ops, job, run_s, &cause);
+    }
+    if (q_section_get(job, BACKUP_CONFIG_STORAGE, NULL) != NULL
+        && !site_config_save_for_job(ops, job, run_s, &unsaved)) {
+        if (cause != NULL) {
+            ops_warn(ops, "%s", unsaved->message);
+        } else {
+            cause = g_steal_pointer(&unsaved);
+        }
+    }
+    if (cause == NULL) {
         return true;
     }
-    config_job_report(ops->cfs, job, run_s, cause != NULL ? cause->message : "");
+    config_job_report(ops->cfs, job, run_s, cause->message);
     return q_propagate_error(error, &cause);
 }

@@ -2,6 +2,7 @@
  * replication and backup jobs, watches storages, sends notifications. */
 #include <stdlib.h>
 #include <string.h>
+#include "backup/restic/site.h"
 #include "backup/restic/upkeep.h"
 #include "backup/schedule.h"
 #include "cfs/client/read_cache.h"
@@ -49,6 +50,7 @@ main(int argc, char **argv)
     replication_schedule_new(); /* as long as the process */
     backup_schedule_start("quorate-schedd");
     restic_compaction_schedule_start("quorate-schedd");
+    restic_site_watch_start("quorate-schedd");
     update_service_start("quorate-schedd");
     shutdown_service_start("quorate-schedd");
     monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));

@@ -83,7 +83,7 @@ static void
 parse_backup_keys(const QSectionConfig *file, const QSection *job, GPtrArray *warnings)
 {
     g_autoptr(GString) known =
-        g_string_new("schedule node comment exclude-path " BACKUP_CONFIG_DIR);
+        g_string_new("schedule node comment exclude-path " BACKUP_CONFIG_KEYS);
 
     for (const BackupOption *option = backup_options; option->name != NULL; option++) {
         g_string_append_printf(known, " %s", option->name);
@@ -117,6 +117,8 @@ check_backup_job(Validation *check, const QSection *job)
     backup_selection_check(options, &error);
     report_error(check, job, NULL, NULL, &error);
     validate_reference_list(check, job, "storage", "storage");
+    validate_reference_list(check, job, "sync-to", "storage");
+    validate_reference_list(check, job, BACKUP_CONFIG_STORAGE, "storage");
     validate_reference_list(check, job, "node", "node");
     validate_reference_list(check, job, "pool", "pool");
     validate_reference_list(check, job, "vmid", "VM");

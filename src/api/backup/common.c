@@ -29,7 +29,8 @@ describe(size_t n, ApiParam *param)
                          .max = option->max,
                          .max_length = option->max_length,
                          .words = option->words,
-                         .format = option->format };
+                         .format = option->format,
+                         .since = option->since };
     return true;
 }
 

@@ -2,9 +2,11 @@
 #include <string.h>
 #include "api/backup/backup_priv.h"
 #include "api/backup/config.h"
+#include "api/backup/follow_up.h"
 #include "api/compat.h"
 #include "api/inherit.h"
 #include "api/qemu/qemu_priv.h"
+#include "api/storage/site.h"
 #include "backup/config_job.h"
 #include "backup/options.h"
 #include "base/round_trip.h"
@@ -12,11 +14,12 @@
 #include "base/sorted.h"
 #include "cfs/client/queries.h"
 #include "ops/ha/files.h"
+#include "ops/site/config.h"
 #include "ops/vm/retained.h"
 #include "replication/core/calendar.h"
 #include "sys/clock.h"
 
-#define JOB_KEYS "schedule enabled node comment repeat-missed exclude-path " BACKUP_CONFIG_DIR
+#define JOB_KEYS "schedule enabled node comment repeat-missed exclude-path " BACKUP_CONFIG_KEYS
 #define DAYS "(mon|tue|wed|thu|fri|sat|sun)"
 
 #define PARAM_ID(Type)                                                                             \
@@ -46,6 +49,7 @@ static const ApiColumn job_columns[] = {
     { "repeat-missed", API_BOOLEAN, .optional = true, .doc = "Whether a missed run is made up." },
     { BACKUP_CONFIG_DIR, API_STRING, .optional = true,
       .doc = "Directory for the archives of the configuration." },
+    { BACKUP_CONFIG_STORAGE, API_STRING, .optional = true, .doc = "Restic storage for them." },
     { "next-run", API_INTEGER, .optional = true,
       .doc = "Next time of its schedule, even if it is disabled.", .renderer = "timestamp" },
     { "last-run", API_INTEGER, .optional = true, .doc = "Start of the newest run.",
@@ -213,7 +217,7 @@ typedef struct {
     char *id;
     GHashTable *options;
     char **exclude_path;
-    char *schedule, *starttime, *dow, *comment, *node, *config_dir;
+    char *schedule, *starttime, *dow, *comment, *node, *config_dir, *config_storage;
     bool enabled, repeat_missed, inherit;
     char **delete;
 } JobArgs;
@@ -231,6 +235,9 @@ typedef struct {
         API_PARAM(JobArgs, config_dir, API_STRING, API_NAME(BACKUP_CONFIG_DIR), .optional = true,  \
                   .format = "pve-storage-path",                                                    \
                   .doc = "Also save the configuration, in this directory (root@pam only)."),       \
+        API_PARAM(JobArgs, config_storage, API_STORAGE, API_NAME(BACKUP_CONFIG_STORAGE),           \
+                  .optional = true, .since = 5,                                                    \
+                  .doc = "Also save the configuration, on this restic storage (root@pam only)."),  \
         API_PARAM(JobArgs, enabled, API_BOOLEAN, .optional = true, .def = "1",                     \
                   .doc = "Run it on its schedule."),                                               \
         API_PARAM(JobArgs, repeat_missed, API_BOOLEAN, API_NAME("repeat-missed"),                  \
@@ -313,6 +320,36 @@ set_config_dir(ApiCall *call, QSection *job, const char *directory, GError **err
     return true;
 }
 
+/* @storage: (nullable) */
+static bool
+set_config_storage(ApiCall *call, QSection *job, const char *storage, GError **error)
+{
+    if (g_strcmp0(storage, q_section_get(job, BACKUP_CONFIG_STORAGE, NULL)) == 0) {
+        return true;
+    }
+    if (!api_is_root(call)) {
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "only root may use the option '" BACKUP_CONFIG_STORAGE "'");
+    }
+    q_section_set(job, BACKUP_CONFIG_STORAGE, storage);
+    return storage == NULL
+           || api_site_check_restic(call, BACKUP_CONFIG_STORAGE, storage, true, error);
+}
+
+/* Only the request that names one of the storages approves them for the cluster's keys. */
+static bool
+approve_config_storages(ApiCall *call, const QSection *job, GError **error)
+{
+    const char *storage = q_section_get(job, BACKUP_CONFIG_STORAGE, NULL);
+    const char *target = q_section_get(job, "sync-to", NULL);
+
+    return storage == NULL || !api_is_root(call)
+           || ((!api_given(call, BACKUP_CONFIG_STORAGE)
+                || site_config_approve(api_ops(call), storage, error))
+               && (target == NULL || !api_given(call, "sync-to")
+                   || site_config_approve(api_ops(call), target, error)));
+}
+
 static bool
 delete_keys(ApiCall *call, QSection *job, char **names, GError **error)
 {
@@ -321,6 +358,10 @@ delete_keys(ApiCall *call, QSection *job, char **names, GError **error)
             return api_blame(error, "delete", "unknown option '%s'", *name);
         }
         if (strcmp(*name, BACKUP_CONFIG_DIR) == 0 && !set_config_dir(call, job, NULL, error)) {
+            return false;
+        }
+        if (strcmp(*name, BACKUP_CONFIG_STORAGE) == 0
+            && !set_config_storage(call, job, NULL, error)) {
             return false;
         }
         if (api_given(call, *name)) {
@@ -392,6 +433,7 @@ check_privileges(ApiCall *call, const QSection *job, GError **error)
     const char *pool = backup_option(options, "pool");
 
     return api_backup_check_options(call, options, error)
+           && api_follow_up_check_privileges(call, options, storage, error)
            && (storage == NULL
                || api_require(call, "Datastore.Allocate", error, "/storage/%s", storage))
            && (pool == NULL || api_require(call, "VM.Backup", error, "/pool/%s", pool));
@@ -413,6 +455,26 @@ check_storage(ApiCall *call, const char *id, GError **error)
                             "storage '%s' does not have the content type 'backup'", id));
 }
 
+/* A job without VMs syncs only the configuration. A job whose storage is gone can still be edited.
+ */
+static bool
+check_follow_up(ApiCall *call, GHashTable *options, GError **error)
+{
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    bool has_vms = g_hash_table_contains(options, "vmid") || g_hash_table_contains(options, "pool")
+                   || g_hash_table_contains(options, "exclude")
+                   || backup_option_bool(options, "all");
+    bool has_changed = api_given(call, "verify") || api_given(call, "sync-to")
+                       || api_given(call, "rehearse") || api_given(call, "storage")
+                       || api_given(call, "dumpdir");
+
+    return !has_changed
+           || api_follow_up_check(call, options,
+                                  has_vms ? backup_options_storage(options, defaults)
+                                          : g_hash_table_lookup(options, BACKUP_CONFIG_STORAGE),
+                                  error);
+}
+
 static bool
 check_job(ApiCall *call, const QSection *job, const JobArgs *args, GError **error)
 {
@@ -424,6 +486,7 @@ check_job(ApiCall *call, const QSection *job, const JobArgs *args, GError **erro
     }
     return check_privileges(call, job, error) && backup_selection_check(options, error)
            && (storage == NULL || check_storage(call, storage, error))
+           && check_follow_up(call, options, error)
            && (!api_given(call, "pool")
                || api_backup_check_pool(call, backup_option(options, "pool"), error));
 }
@@ -457,8 +520,13 @@ fill_job(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
     if (args->config_dir != NULL && !set_config_dir(call, job, args->config_dir, error)) {
         return false;
     }
+    if (args->config_storage != NULL
+        && !set_config_storage(call, job, args->config_storage, error)) {
+        return false;
+    }
     set_keys(call, job, args);
-    if (!set_schedule(call, job, args, error) || !check_job(call, job, args, error)) {
+    if (!set_schedule(call, job, args, error) || !check_job(call, job, args, error)
+        || !approve_config_storages(call, job, error)) {
         return false;
     }
     q_section_arrange(job, "schedule");
@@ -555,9 +623,11 @@ archive_policy(const QSection *job)
 static bool
 check_config_job(ApiCall *call, const QSection *job, const char *action, GError **error)
 {
-    return api_is_root(call) || q_section_get(job, BACKUP_CONFIG_DIR, NULL) == NULL
-           || q_set_error(error, Q_ERROR_DENIED,
-                          "only root may %s a job with the option '" BACKUP_CONFIG_DIR "'", action);
+    return api_is_root(call) || !backup_job_saves_config(job)
+           || q_set_error(
+               error, Q_ERROR_DENIED, "only root may %s a job with the option '%s'", action,
+               q_section_get(job, BACKUP_CONFIG_DIR, NULL) != NULL ? BACKUP_CONFIG_DIR
+                                                                   : BACKUP_CONFIG_STORAGE);
 }
 
 static bool

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/backup/backup_priv.h"
+#include "api/backup/follow_up.h"
 #include "api/qemu/qemu_priv.h"
 #include "backup/archive.h"
 #include "backup/jobs.h"
@@ -90,6 +91,7 @@ check_privileges(ApiCall *call, const VzdumpArgs *args, GError **error)
         return false;
     }
     return api_backup_check_options(call, given, error)
+           && api_follow_up_check_privileges(call, given, storage, error)
            && (storage == NULL || !has_selection(given)
                || (qemu_check_space(call, storage, error)
                    && (!prunes
@@ -158,7 +160,9 @@ vzdump_prepare(ApiCall *call, const void *data, GError **error)
     g_autoptr(GError) cause = NULL;
 
     api_backup_drop_empty(given);
-    if (!check_privileges(call, args, error) || !check_combination(args, error)) {
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    if (!check_privileges(call, args, error) || !check_combination(args, error)
+        || !api_follow_up_check(call, given, backup_options_storage(given, defaults), error)) {
         return false;
     }
     if (!ops_check_quorum(api_ops(call), &cause)
@@ -202,6 +206,7 @@ vzdump_run(ApiCall *call, const void *data, GError **error)
         .given = args->options, .job_id = args->job_id, .print = print_line, .data = call
     };
 
+    task.follow_up = api_follow_up_run;
     api_backup_drop_empty(args->options);
     const char *storage = backup_options_storage(args->options, defaults);
     task.stream = stream_of(args);
@@ -250,9 +255,11 @@ static JsonNode *
 job_run(ApiCall *call, const void *data, GError **error)
 {
     const JobArgs *args = data;
-    BackupTask task = {
-        .job_id = args->id, .may_allocate = true, .print = print_line, .data = call
-    };
+    BackupTask task = { .job_id = args->id,
+                        .may_allocate = true,
+                        .print = print_line,
+                        .follow_up = api_follow_up_run,
+                        .data = call };
 
     return qemu_guest_call(call, 0, &task.guest, error) && backup_task_run_job(&task, error)
                ? q_json_node_null()

@@ -561,6 +561,7 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_node_copy_position,
     &api_node_moved_disks,
     &api_pvecm_backup,
+    &api_pvecm_fetch_backup,
     &api_node_host_files,
     NULL,
 };

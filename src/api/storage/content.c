@@ -4,6 +4,7 @@
 #include "api/files.h"
 #include "api/replication/removal.h"
 #include "api/storage/restic.h"
+#include "api/storage/site.h"
 #include "api/storage/storage_priv.h"
 #include "guest/effects.h"
 #include "guest/config/file.h"
@@ -781,5 +782,6 @@ const ApiMethod *const api_storage_methods[] = {
     &api_storage_export,        &api_storage_import,
     &api_storage_api_version,   &api_storage_extract_config,
     &api_storage_types,         &api_storage_verify,
-    &api_storage_compact,       NULL,
+    &api_storage_compact,       &api_storage_sync,
+    &api_storage_recover,       NULL,
 };

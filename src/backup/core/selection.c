@@ -119,9 +119,17 @@ backup_selection_check(GHashTable *options, GError **error)
     if (selection->all && selection->pool != NULL) {
         return q_error_blame(error, "pool", "option conflicts with option 'all'");
     }
-    return listed || g_hash_table_contains(options, BACKUP_CONFIG_DIR) || selection->all
+    return listed || g_hash_table_contains(options, BACKUP_CONFIG_DIR)
+           || g_hash_table_contains(options, BACKUP_CONFIG_STORAGE) || selection->all
            || selection->pool != NULL
            || q_error_blame(error, "vmid", "property is missing: give vmid, all, exclude or pool");
+}
+
+bool
+backup_job_saves_config(const QSection *job)
+{
+    return q_section_get(job, BACKUP_CONFIG_DIR, NULL) != NULL
+           || q_section_get(job, BACKUP_CONFIG_STORAGE, NULL) != NULL;
 }
 
 GHashTable *

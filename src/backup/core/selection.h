@@ -6,6 +6,10 @@
 #define BACKUP_JOBS_FILE "jobs.cfg"
 #define BACKUP_JOB_TYPE "vzdump"       /* of its sections that are backup jobs */
 #define BACKUP_CONFIG_DIR "config-dir" /* a job with this key also saves the configuration */
+#define BACKUP_CONFIG_STORAGE "config-storage" /* likewise, in the catalog of a restic storage */
+#define BACKUP_CONFIG_KEYS BACKUP_CONFIG_DIR " " BACKUP_CONFIG_STORAGE
+
+bool backup_job_saves_config(const QSection *job);
 
 /* In the cluster filesystem: {"VMID": Unix time of the start of its last successful backup}. */
 #define BACKUP_SUCCESS_FILE "backup-success.json"

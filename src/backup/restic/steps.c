@@ -1,6 +1,7 @@
 #include "backup/restic/steps.h"
 #include <inttypes.h>
 #include <string.h>
+#include "backup/restic/site.h"
 #include "backup/vm_config.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
@@ -390,6 +391,7 @@ save_snapshot(const Step *step, GError **error)
                             *text_of(step, "notes") != '\0' ? text_of(step, "notes") : NULL);
     restic_snapshot_set_tag(snapshot, RESTIC_TAG_PROTECTED,
                             q_json_bool(request, "protected", false) ? "" : NULL);
+    restic_site_describe(snapshot, request);
     return restic_lock_check(step->repository, &lock, error)
            && restic_repository_save_snapshot(step->repository, snapshot, error);
 }

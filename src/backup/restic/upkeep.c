@@ -1,7 +1,7 @@
 #include "backup/restic/upkeep.h"
 #include <string.h>
 #include <unistd.h>
-#include "storage/restic/catalog.h"
+#include "backup/restic/config_archives.h"
 #include "storage/restic/command.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/clock.h"
@@ -324,12 +324,33 @@ compact_entry(Run *run, const ResticEntry *entry, GError **error)
     return true;
 }
 
+/* Only the archives of the configuration leave unused data there. Returns: the failures */
+static guint
+compact_catalog(Run *run)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(GPtrArray) archives =
+        run->is_stopped ? NULL : restic_archives_list(run->catalog, NULL, &error);
+
+    if (archives != NULL && archives->len > 0) {
+        compact_entry(run, &(ResticEntry){ run->catalog->repository->name }, &error);
+    }
+    if (error != NULL) {
+        report(run, false, "ERROR: repository '" RESTIC_CATALOG "': %s", error->message);
+    }
+    return error != NULL;
+}
+
 bool
 restic_compact(const ResticUpkeep *upkeep, GError **error)
 {
     g_auto(Run) run = { 0 };
 
-    return run_begin(&run, upkeep, error) && restic_store_check_deletable(run.store, error)
-           && conclude(&run, "compaction", visit_entries(&run, compact_entry), error)
+    if (!run_begin(&run, upkeep, error) || !restic_store_check_deletable(run.store, error)) {
+        return false;
+    }
+    guint failures = visit_entries(&run, compact_entry);
+    failures += compact_catalog(&run);
+    return conclude(&run, "compaction", failures, error)
            && restic_state_record_compaction(upkeep->cfs, run.store->id, q_clock_wall_s(), error);
 }

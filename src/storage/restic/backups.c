@@ -5,6 +5,8 @@
 #include "storage/restic/shared_lock.h"
 #include "sys/log.h"
 
+#define AMBIGUOUS "quorate-ambiguous" /* a member that restic_backups_snapshots() adds */
+
 const ResticBackup *
 restic_backup_of(const StorageVolume *volume)
 {
@@ -32,10 +34,51 @@ backup_new(const ResticStore *store, const ResticEntry *entry, const ResticSnaps
     };
     backup->name = entry->name;
     backup->snapshot = snapshot->id;
+    backup->is_ambiguous = json_object_has_member(snapshot->json, AMBIGUOUS);
+    backup->was_stopped = restic_snapshot_has_tag(snapshot, RESTIC_TAG_STOPPED);
+    backup->period_s = (int64_t)restic_snapshot_number(snapshot, RESTIC_TAG_PERIOD);
+    backup->written_s = (int64_t)restic_snapshot_number(snapshot, RESTIC_TAG_WRITTEN);
     if (entry->verification.failed || entry->verification.time_s >= snapshot->time_s) {
         backup->verification = entry->verification;
     }
     return backup;
+}
+
+GPtrArray *
+restic_backups_snapshots(const ResticRepository *repository, GError **error)
+{
+    GPtrArray *snapshots = restic_repository_snapshots(repository, error);
+
+    for (guint i = snapshots != NULL ? snapshots->len : 0; i > 1; i--) {
+        ResticSnapshot *kept = snapshots->pdata[i - 2];
+        const ResticSnapshot *twin = snapshots->pdata[i - 1];
+
+        if (kept->time_s != twin->time_s) {
+            continue;
+        }
+        if (!restic_id_equal(&kept->tree, &twin->tree)
+            || json_object_has_member(twin->json, AMBIGUOUS)) {
+            json_object_set_boolean_member(kept->json, AMBIGUOUS, true);
+        }
+        restic_snapshot_adopt_tags(kept, twin, false);
+        g_ptr_array_remove_index(snapshots, i - 1);
+    }
+    return snapshots;
+}
+
+/* A sync copies the backups of a damaged repository again, into its successor. */
+static void
+drop_predecessor(GPtrArray *volumes, const ResticBackup *backup)
+{
+    for (guint i = volumes->len; backup->name.generation > 1 && i > 0; i--) {
+        const ResticBackup *other = restic_backup_of(volumes->pdata[i - 1]);
+
+        if (other != NULL && other->volume.ctime_s == backup->volume.ctime_s
+            && strcmp(other->name.series, backup->name.series) == 0) {
+            g_ptr_array_remove_index(volumes, i - 1);
+            return;
+        }
+    }
 }
 
 static bool
@@ -54,18 +97,12 @@ list_repository(ResticStore *store, const ResticEntry *entry, GPtrArray *volumes
         }
         return true;
     }
-    g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(repository, error);
-    ResticBackup *last = NULL;
+    g_autoptr(GPtrArray) snapshots = restic_backups_snapshots(repository, error);
     for (guint i = 0; snapshots != NULL && i < snapshots->len; i++) {
-        const ResticSnapshot *snapshot = snapshots->pdata[i];
+        ResticBackup *backup = backup_new(store, entry, snapshots->pdata[i]);
 
-        /* An interrupted change of tags leaves two snapshots of one backup. */
-        if (last != NULL && last->volume.ctime_s == snapshot->time_s) {
-            last->volume.is_protected |= restic_snapshot_has_tag(snapshot, RESTIC_TAG_PROTECTED);
-        } else {
-            last = backup_new(store, entry, snapshot);
-            g_ptr_array_add(volumes, last);
-        }
+        drop_predecessor(volumes, backup);
+        g_ptr_array_add(volumes, backup);
     }
     return snapshots != NULL;
 }
@@ -102,9 +139,9 @@ restic_backup_find(const ResticCatalog *catalog, const char *name, GError **erro
         if (((StorageVolume *)volumes->pdata[i - 1])->ctime_s != time_s) {
             continue;
         }
-        if (found != NULL) {
+        if (found != NULL || restic_backup_of(volumes->pdata[i - 1])->is_ambiguous) {
             q_set_error(error, Q_ERROR_CONFLICT,
-                        "'%s:%s' is ambiguous: two clusters have backed up a VM %u in that second; "
+                        "'%s:%s' is ambiguous: different backups of a VM %u have that time; "
                         "remove one of the snapshots with restic",
                         storage, name, vmid);
             return NULL;
@@ -214,12 +251,10 @@ restic_backup_set_tag(const QSection *section, const char *name, const char *tag
         return false;
     }
     ResticSnapshot *snapshot = change.snapshots->pdata[0];
-    restic_snapshot_set_tag(snapshot, RESTIC_TAG_PROTECTED, is_protected(&change) ? "" : NULL);
-    restic_snapshot_set_tag(snapshot, tag, value);
-    if (!json_object_has_member(snapshot->json, "original")) { /* `restic copy` knows it by that */
-        json_object_set_string_member(snapshot->json, "original",
-                                      restic_id_text(&snapshot->id).text);
+    for (guint i = 1; i < change.snapshots->len; i++) {
+        restic_snapshot_adopt_tags(snapshot, change.snapshots->pdata[i], false);
     }
+    restic_snapshot_change_tag(snapshot, tag, value, g_get_real_time());
     return restic_repository_save_snapshot(change.repository, snapshot, error)
            && remove_snapshots(&change, error);
 }
@@ -264,4 +299,32 @@ restic_backups_mark(const StoragePrune *prune, const GPtrArray *volumes, int64_t
         g_ptr_array_extend(marked, group, NULL, NULL);
     }
     return marked;
+}
+
+GPtrArray *
+restic_snapshots_expired(const StoragePrune *prune, const GPtrArray *snapshots, int64_t now_s)
+{
+    g_autoptr(GPtrArray) candidates = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(now_s);
+    GPtrArray *expired = g_ptr_array_new();
+
+    for (guint i = 0; i < snapshots->len; i++) {
+        const ResticSnapshot *snapshot = snapshots->pdata[i];
+        StorageVolume volume = {
+            .volid = (char *)q_json_string(snapshot->json, "time", ""),
+            .ctime_s = snapshot->time_s,
+            .is_protected = restic_snapshot_has_tag(snapshot, RESTIC_TAG_PROTECTED),
+        };
+
+        g_ptr_array_add(candidates, candidate_new(&volume));
+    }
+    g_autoptr(GPtrArray) reordered = g_ptr_array_new();
+    g_ptr_array_extend(reordered, candidates, NULL, NULL);
+    storage_prune(prune, reordered, now);
+    for (guint i = 0; i < candidates->len; i++) {
+        if (strcmp(((StorageBackup *)candidates->pdata[i])->mark, "remove") == 0) {
+            g_ptr_array_add(expired, snapshots->pdata[i]);
+        }
+    }
+    return expired;
 }

@@ -13,6 +13,9 @@ typedef struct {
     ResticName name;      /* of its repository */
     ResticId snapshot;
     ResticVerification verification; /* its time is 0 unless it covers this backup */
+    bool is_ambiguous;               /* another snapshot has its time, but other content */
+    bool was_stopped;                /* these three: see the tags in core/snapshot.h */
+    int64_t period_s, written_s;
 } ResticBackup;
 
 extern const StoragePlugin storage_restic;
@@ -26,6 +29,14 @@ bool restic_backups_list(const ResticCatalog *catalog, uint32_t vmid, GPtrArray 
 
 /** restic_backup_find: (transfer full). @name: "backup/vm/…". Errors: Q_ERROR_NOT_FOUND */
 StorageVolume *restic_backup_find(const ResticCatalog *catalog, const char *name, GError **error);
+
+/** restic_backups_snapshots: as restic_repository_snapshots(), with one for each backup. An
+ *  interrupted change of tags, or one on an append-only storage, leaves several. */
+GPtrArray *restic_backups_snapshots(const ResticRepository *repository, GError **error);
+
+/** restic_snapshots_expired: (transfer container): those of @snapshots that @prune removes */
+GPtrArray *restic_snapshots_expired(const StoragePrune *prune, const GPtrArray *snapshots,
+                                    int64_t now_s);
 
 /** restic_backup_forget: refuses a protected one. Its data stays until the next compaction. */
 bool restic_backup_forget(ResticStore *store, const ResticBackup *backup, GError **error);

@@ -3,13 +3,13 @@
 #include <unistd.h>
 #include "storage/restic/command.h"
 #include "storage/restic/core/tree.h"
-#include "storage/restic/shared_lock.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/wait.h"
 
 #define TAG_REPOSITORY "repository"
 #define TAG_FAILED "failed" /* the UPID of the verification */
+#define TAG_DESTROYED "destroyed"
 
 enum { INIT_MS = 60000, LOCK_WAIT_MS = 60000, LOCK_POLL_MS = 500, CREATE_TRIES = 3 };
 
@@ -83,6 +83,8 @@ read_record(ResticCatalog *catalog, GHashTable *entries, JsonObject *state,
         entry->verification.failed = true;
         g_strlcpy(entry->verification.upid, failed, sizeof entry->verification.upid);
     }
+    entry->destroyed_s =
+        MAX(entry->destroyed_s, (int64_t)restic_snapshot_number(record, TAG_DESTROYED));
     catalog->tree = record->tree;
     catalog->has_tree = true;
 }
@@ -140,6 +142,21 @@ restic_catalog_newest(const ResticCatalog *catalog, const char *series)
     return NULL;
 }
 
+int64_t
+restic_catalog_destroyed_s(const ResticCatalog *catalog, const char *series)
+{
+    int64_t time_s = 0;
+
+    for (guint i = 0; i < catalog->entries->len; i++) {
+        const ResticEntry *entry = catalog->entries->pdata[i];
+
+        if (strcmp(entry->name.series, series) == 0) {
+            time_s = MAX(time_s, entry->destroyed_s);
+        }
+    }
+    return time_s;
+}
+
 /* ------------------------------------------------------------------ writing */
 
 static bool
@@ -167,8 +184,8 @@ save_empty_tree(ResticCatalog *catalog, GError **error)
     return catalog->has_tree;
 }
 
-static ResticLock *
-lock_catalog(const ResticCatalog *catalog, GError **error)
+ResticLock *
+restic_catalog_lock(const ResticCatalog *catalog, GError **error)
 {
     for (QWait wait = q_wait_begin(LOCK_WAIT_MS, LOCK_POLL_MS);;) {
         g_autoptr(GError) cause = NULL;
@@ -185,11 +202,12 @@ lock_catalog(const ResticCatalog *catalog, GError **error)
 }
 
 /* Each record has its repository as the host, so that `restic forget` keeps it.
- * @failed: (nullable) */
+ * @tag: (nullable) */
 static bool
-add_record(ResticCatalog *catalog, const char *repository, const char *failed, GError **error)
+add_record(ResticCatalog *catalog, const char *repository, const char *tag, const char *value,
+           GError **error)
 {
-    g_autoptr(ResticLock) lock = lock_catalog(catalog, error);
+    g_autoptr(ResticLock) lock = restic_catalog_lock(catalog, error);
 
     if (lock == NULL || (!catalog->has_tree && !save_empty_tree(catalog, error))) {
         return false;
@@ -197,7 +215,9 @@ add_record(ResticCatalog *catalog, const char *repository, const char *failed, G
     g_autoptr(ResticSnapshot) record =
         restic_snapshot_new(&catalog->tree, q_clock_wall_s(), repository);
     restic_snapshot_set_tag(record, TAG_REPOSITORY, repository);
-    restic_snapshot_set_tag(record, TAG_FAILED, failed);
+    if (tag != NULL) {
+        restic_snapshot_set_tag(record, tag, value);
+    }
     return restic_repository_save_snapshot(catalog->repository, record, error);
 }
 
@@ -205,7 +225,28 @@ bool
 restic_catalog_record_failure(ResticCatalog *catalog, const char *repository, const char *upid,
                               GError **error)
 {
-    return add_record(catalog, repository, upid, error);
+    return add_record(catalog, repository, TAG_FAILED, upid, error);
+}
+
+bool
+restic_catalog_record_destroyed(ResticCatalog *catalog, const char *repository, int64_t time_s,
+                                GError **error)
+{
+    g_autofree char *time = g_strdup_printf("%" G_GINT64_FORMAT, time_s);
+
+    return add_record(catalog, repository, TAG_DESTROYED, time, error);
+}
+
+static bool
+add_entry(ResticCatalog *catalog, const char *text, const ResticName *name, GError **error)
+{
+    if (!add_record(catalog, text, NULL, NULL, error)) {
+        return false;
+    }
+    ResticEntry entry = { g_strdup(text), *name };
+    g_ptr_array_add(catalog->entries, g_memdup2(&entry, sizeof entry));
+    g_ptr_array_sort(catalog->entries, compare_entries);
+    return true;
 }
 
 /* A server that does not write atomically can keep a damaged file of an interrupted creation. */
@@ -219,7 +260,7 @@ add_repository(ResticCatalog *catalog, ResticName name, GError **error)
             restic_repository_create(catalog->repository, text, &cause);
 
         if (repository != NULL) {
-            return add_record(catalog, text, NULL, error) ? g_steal_pointer(&repository) : NULL;
+            return add_entry(catalog, text, &name, error) ? g_steal_pointer(&repository) : NULL;
         }
         if (cause->code != Q_ERROR_INVALID || try == CREATE_TRIES) {
             q_propagate_error(error, &cause);

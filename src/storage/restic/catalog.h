@@ -1,6 +1,7 @@
 #pragma once
 #include "storage/restic/core/name.h"
 #include "storage/restic/repository.h"
+#include "storage/restic/shared_lock.h"
 #include "storage/restic/state.h"
 
 /* The repository "catalog" names the others, because a REST server cannot list them. Each record is
@@ -10,6 +11,7 @@ typedef struct {
     char *text; /* of @name */
     ResticName name;
     ResticVerification verification;
+    int64_t destroyed_s; /* when its cluster found the VM destroyed; 0: it has not */
 } ResticEntry;
 
 typedef struct {
@@ -38,5 +40,13 @@ const ResticEntry *restic_catalog_newest(const ResticCatalog *catalog, const cha
 ResticRepository *restic_catalog_target(ResticCatalog *catalog, const ResticName *first,
                                         GError **error);
 
+/** restic_catalog_lock: the shared lock. Waits a minute for a check or a prune. */
+ResticLock *restic_catalog_lock(const ResticCatalog *catalog, GError **error);
+
 bool restic_catalog_record_failure(ResticCatalog *catalog, const char *repository, const char *upid,
                                    GError **error);
+bool restic_catalog_record_destroyed(ResticCatalog *catalog, const char *repository, int64_t time_s,
+                                     GError **error);
+
+/** restic_catalog_destroyed_s: as in ResticEntry, for all repositories of @series */
+int64_t restic_catalog_destroyed_s(const ResticCatalog *catalog, const char *series);

@@ -67,6 +67,69 @@ restic_command_env(const ResticStore *store, const char *repository)
     return env;
 }
 
+static bool
+is_s3(const ResticStore *store)
+{
+    return g_str_has_prefix(store->location, "s3:");
+}
+
+/* restic has one set of S3 credentials for both repositories, so rclone reads the source. */
+static char **
+through_rclone(char **env, const ResticStore *source, const char *repository)
+{
+    const char *url = source->location + strlen("s3:");
+    const char *scheme_end = strstr(url, "://");
+    const char *bucket = strchr(scheme_end != NULL ? scheme_end + strlen("://") : url, '/');
+    g_autofree char *endpoint =
+        g_strdup_printf("%s%.*s", scheme_end != NULL ? "" : "https://", (int)(bucket - url), url);
+    g_autofree char *path = g_build_path("/", bucket + 1, repository, NULL);
+    g_autofree char *address = g_strconcat("rclone::s3:", path, NULL);
+    const char *const variables[][2] = {
+        { "RESTIC_FROM_REPOSITORY", address },
+        { "RCLONE_CONFIG", "/dev/null" },
+        { "AWS_CA_BUNDLE", "" }, /* restic ignores it, and rclone 1.60 fails with it */
+        { "RCLONE_S3_PROVIDER", "Other" },
+        { "RCLONE_S3_ENDPOINT", endpoint },
+        { "RCLONE_S3_REGION", source->region },
+        { "RCLONE_S3_ACCESS_KEY_ID", source->user },
+        { "RCLONE_S3_SECRET_ACCESS_KEY", source->secret },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(variables); i++) {
+        env = g_environ_setenv(env, variables[i][0], variables[i][1], TRUE);
+    }
+    return env;
+}
+
+char **
+restic_command_copy_env(const ResticStore *source, const char *repository,
+                        const ResticStore *target, GError **error)
+{
+    static const char *const cleared[] = { "RESTIC_FROM_REPOSITORY_FILE",
+                                           "RESTIC_FROM_PASSWORD_FILE",
+                                           "RESTIC_FROM_PASSWORD_COMMAND", "RESTIC_FROM_KEY_HINT" };
+    g_auto(GStrv) env = restic_command_env(source, repository);
+    g_autofree char *address = address_of(source, repository);
+    g_autofree char *rclone = g_find_program_in_path("rclone");
+
+    env = g_environ_setenv(env, "RESTIC_FROM_REPOSITORY", address, TRUE);
+    env = g_environ_setenv(env, "RESTIC_FROM_PASSWORD", source->password, TRUE);
+    for (size_t i = 0; i < G_N_ELEMENTS(cleared); i++) {
+        env = g_environ_setenv(env, cleared[i], "", TRUE);
+    }
+    if (!is_s3(source) || !is_s3(target)
+        || (strcmp(source->user, target->user) == 0 && strcmp(source->secret, target->secret) == 0
+            && strcmp(source->region, target->region) == 0)) {
+        return g_steal_pointer(&env);
+    }
+    if (rclone == NULL) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "a copy between two S3 accounts or regions needs the package rclone");
+        return NULL;
+    }
+    return through_rclone(g_steal_pointer(&env), source, repository);
+}
+
 /* The first lines name the cause; advice and stack traces follow. */
 char *
 restic_command_reason(const char *output)
@@ -97,6 +160,11 @@ restic_command_run(const ResticStore *store, const char *repository, const char 
     QRunOptions run = options != NULL ? *options : (QRunOptions){ 0 };
     g_autofree char *out = NULL, *err = NULL;
 
+    for (const char *const *added = run.env; added != NULL && *added != NULL; added++) {
+        g_auto(GStrv) pair = g_strsplit(*added, "=", 2);
+
+        env = g_environ_setenv(env, pair[0], pair[1], FALSE);
+    }
     run.env = (const char *const *)env;
     run.stall_ms = run.stall_ms != 0 ? run.stall_ms : RESTIC_STALL_MS;
     int status = restic_command_check_installed(error)

@@ -13,12 +13,17 @@ bool restic_command_check_installed(GError **error);
 char **restic_command_argv(const ResticStore *store, const char *const *words);
 char **restic_command_env(const ResticStore *store, const char *repository);
 
+/** restic_command_copy_env: (transfer full): names @repository of @source as the one that
+ *  `restic copy` reads. Errors: Q_ERROR_UNSUPPORTED if that needs rclone, which is missing */
+char **restic_command_copy_env(const ResticStore *source, const char *repository,
+                               const ResticStore *target, GError **error);
+
 /** restic_command_reason: (transfer full): the lines of restic's @output that say why it failed */
 char *restic_command_reason(const char *output);
 
 /**
  * restic_command_run:
- * @options: (nullable): its environment and its limit for stalls are set here
+ * @options: (nullable): the environment for @store and a limit for stalls are added
  * @error: Q_ERROR_IO if restic has failed; q_error_quote() has all of its standard error
  */
 bool restic_command_run(const ResticStore *store, const char *repository, const char *const *words,

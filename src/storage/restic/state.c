@@ -71,15 +71,47 @@ set_member(const char *text, gpointer data, GError **error)
     return q_json_object_text(state, Q_JSON_COMPACT);
 }
 
-/* @value: (transfer full) */
-static bool
-store_member(CfsClient *cfs, const char *storage, const char *name, JsonNode *value, GError **error)
+bool
+restic_state_store(CfsClient *cfs, const char *storage, const char *name, JsonNode *value,
+                   GError **error)
 {
     g_autofree char *path = restic_state_path(storage);
     g_autoptr(JsonNode) owned = value;
 
     cfs_try_mkdir(cfs, DIRECTORY);
     return cfs_modify(cfs, path, set_member, &(Member){ name, owned }, error);
+}
+
+typedef struct {
+    const char *name;
+    int64_t number;
+    bool is_ours;
+} Claim;
+
+static char *
+claim_member(const char *text, gpointer data, GError **error)
+{
+    Claim *claim = data;
+    g_autoptr(JsonObject) state = parse(text);
+
+    claim->is_ours = q_json_int(state, claim->name, 0) != claim->number;
+    json_object_set_int_member(state, claim->name, claim->number);
+    return q_json_object_text(state, Q_JSON_COMPACT);
+}
+
+bool
+restic_state_claim(CfsClient *cfs, const char *storage, const char *name, int64_t number,
+                   bool *is_ours, GError **error)
+{
+    g_autofree char *path = restic_state_path(storage);
+    Claim claim = { name, number };
+
+    cfs_try_mkdir(cfs, DIRECTORY);
+    if (!cfs_modify(cfs, path, claim_member, &claim, error)) {
+        return false;
+    }
+    *is_ours = claim.is_ours;
+    return true;
 }
 
 bool
@@ -91,7 +123,7 @@ restic_state_record_verification(CfsClient *cfs, const char *storage, const char
     json_object_set_boolean_member(row, "failed", verification->failed);
     json_object_set_int_member(row, "time", verification->time_s);
     json_object_set_int_member(row, "count", verification->count);
-    return store_member(cfs, storage, repository, q_json_node_object(row), error);
+    return restic_state_store(cfs, storage, repository, q_json_node_object(row), error);
 }
 
 bool
@@ -116,5 +148,6 @@ restic_state_claim_compaction(CfsClient *cfs, const char *storage, int64_t now_s
 bool
 restic_state_record_compaction(CfsClient *cfs, const char *storage, int64_t now_s, GError **error)
 {
-    return store_member(cfs, storage, DUE, q_json_node_int(now_s + COMPACTION_PERIOD_S), error);
+    return restic_state_store(cfs, storage, DUE, q_json_node_int(now_s + COMPACTION_PERIOD_S),
+                              error);
 }

@@ -2,7 +2,7 @@
 #include "cfs/client/client.h"
 
 /* What the cluster records of a storage in /etc/pve/priv/restic/ID.json: the last verification of
- * each repository, and when the next compaction is due. */
+ * each repository, when the next compaction is due, and what concerns a second site. */
 
 typedef struct {
     bool failed;
@@ -15,6 +15,14 @@ char *restic_state_path(const char *storage); /* (transfer full): below /etc/pve
 
 /** restic_state_read: through the mount of /etc/pve. Returns: (transfer full): empty if missing */
 JsonObject *restic_state_read(const char *storage, GError **error);
+
+/** restic_state_store: @name: not that of a repository. @value: (transfer full) */
+bool restic_state_store(CfsClient *cfs, const char *storage, const char *name, JsonNode *value,
+                        GError **error) Q_MUST_CHECK;
+
+/** restic_state_claim: @is_ours: (out): true for the one caller that changes @name to @number */
+bool restic_state_claim(CfsClient *cfs, const char *storage, const char *name, int64_t number,
+                        bool *is_ours, GError **error) Q_MUST_CHECK;
 
 ResticVerification restic_state_verification(JsonObject *state, const char *repository);
 

@@ -234,6 +234,30 @@ test_s3_listing(void)
     g_assert_false(s3_parse_listing("<html></html>", 13, names, &next, NULL));
 }
 
+static void
+test_tags_of_a_copy(void)
+{
+    g_autoptr(ResticSnapshot) original = restic_snapshot_new(&(ResticId){ 0 }, 1, "host");
+    g_autoptr(ResticSnapshot) copy = restic_snapshot_new(&(ResticId){ 0 }, 1, "host");
+
+    g_assert_false(restic_snapshot_adopt_tags(copy, original, true));
+    restic_snapshot_set_tag(original, RESTIC_TAG_PROTECTED, ""); /* as `restic tag` does */
+    g_assert_true(restic_snapshot_adopt_tags(copy, original, true));
+    g_assert_false(restic_snapshot_adopt_tags(copy, original, true));
+
+    restic_snapshot_change_tag(original, RESTIC_TAG_PROTECTED, NULL, 10);
+    g_assert_false(restic_snapshot_adopt_tags(copy, original, false));
+    g_assert_true(restic_snapshot_adopt_tags(copy, original, true));
+    g_assert_false(restic_snapshot_has_tag(copy, RESTIC_TAG_PROTECTED));
+
+    restic_snapshot_change_tag(copy, RESTIC_TAG_PROTECTED, "", 20);
+    restic_snapshot_change_tag(original, RESTIC_TAG_NOTES, "later", 30);
+    g_assert_true(restic_snapshot_adopt_tags(copy, original, true));
+    g_autofree char *notes = restic_snapshot_tag(copy, RESTIC_TAG_NOTES);
+    g_assert_cmpstr(notes, ==, "later");
+    g_assert_true(restic_snapshot_has_tag(copy, RESTIC_TAG_PROTECTED));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -249,5 +273,6 @@ main(int argc, char **argv)
     g_test_add_func("/restic/manifest", test_manifest);
     g_test_add_func("/restic/s3-signature", test_s3_signature);
     g_test_add_func("/restic/s3-listing", test_s3_listing);
+    g_test_add_func("/restic/tags-of-a-copy", test_tags_of_a_copy);
     return g_test_run();
 }

@@ -80,3 +80,9 @@ restic_name_parse(const char *text, ResticName *name)
     memcpy(name->series, text, strcspn(text, "."));
     return true;
 }
+
+char *
+restic_name_cluster(const ResticName *name)
+{
+    return g_strndup(name->series, (size_t)(g_strrstr(name->series, "-vm-") - name->series));
+}

@@ -26,3 +26,4 @@ typedef struct {
 ResticName restic_name_first(const char *cluster, uint32_t vmid, int64_t created_s);
 char *restic_name_text(const ResticName *name); /* (transfer full) */
 bool restic_name_parse(const char *text, ResticName *name);
+char *restic_name_cluster(const ResticName *name); /* (transfer full) */

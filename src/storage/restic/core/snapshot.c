@@ -116,3 +116,47 @@ restic_snapshot_set_number(ResticSnapshot *snapshot, const char *name, uint64_t 
 
     restic_snapshot_set_tag(snapshot, name, text);
 }
+
+#define CHANGED "-changed"
+
+/* `restic copy` recognizes a rewritten snapshot by its first ID. */
+void
+restic_snapshot_change_tag(ResticSnapshot *snapshot, const char *name, const char *value,
+                           int64_t now_us)
+{
+    g_autofree char *date = g_strconcat(name, CHANGED, NULL);
+
+    restic_snapshot_set_tag(snapshot, name, value);
+    restic_snapshot_set_number(snapshot, date, (uint64_t)now_us);
+    if (!json_object_has_member(snapshot->json, "original")) {
+        json_object_set_string_member(snapshot->json, "original",
+                                      restic_id_text(&snapshot->id).text);
+    }
+}
+
+/* A tag that `restic tag` has added has no date. */
+static bool
+adopt_tag(ResticSnapshot *snapshot, const ResticSnapshot *other, const char *name, bool only_adds)
+{
+    g_autofree char *date = g_strconcat(name, CHANGED, NULL);
+    g_autofree char *ours = restic_snapshot_tag(snapshot, name);
+    g_autofree char *theirs = restic_snapshot_tag(other, name);
+    uint64_t our_us = restic_snapshot_number(snapshot, date);
+    uint64_t their_us = restic_snapshot_number(other, date);
+    bool is_missing = ours == NULL && theirs != NULL;
+    bool adopts = only_adds ? is_missing : their_us > our_us || (their_us == our_us && is_missing);
+
+    if (adopts) {
+        restic_snapshot_change_tag(snapshot, name, theirs, (int64_t)their_us);
+    }
+    return adopts;
+}
+
+bool
+restic_snapshot_adopt_tags(ResticSnapshot *snapshot, const ResticSnapshot *other,
+                           bool may_unprotect)
+{
+    bool has_notes = adopt_tag(snapshot, other, RESTIC_TAG_NOTES, false);
+
+    return adopt_tag(snapshot, other, RESTIC_TAG_PROTECTED, !may_unprotect) || has_notes;
+}

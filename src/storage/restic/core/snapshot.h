@@ -10,6 +10,12 @@
 #define RESTIC_TAG_SIZE "size" /* of the disks, in bytes */
 #define RESTIC_TAG_DATA "data" /* of their chunks that are not zero */
 
+/* For a recovery at another site. */
+#define RESTIC_TAG_STOPPED "stopped" /* the VM was not running */
+#define RESTIC_TAG_UUID "uuid"       /* the VM's SMBIOS UUID */
+#define RESTIC_TAG_PERIOD "period"   /* of the backup job, in seconds */
+#define RESTIC_TAG_WRITTEN "written" /* when the backup ended */
+
 typedef struct {
     ResticId id; /* of the file that it was read from */
     ResticId tree;
@@ -33,3 +39,13 @@ uint64_t restic_snapshot_number(const ResticSnapshot *snapshot, const char *name
 /** restic_snapshot_set_tag: @value: any UTF-8 text; NULL removes the tag */
 void restic_snapshot_set_tag(ResticSnapshot *snapshot, const char *name, const char *value);
 void restic_snapshot_set_number(ResticSnapshot *snapshot, const char *name, uint64_t value);
+
+/** restic_snapshot_change_tag: a user's change of the notes or the protection. It is dated, so that
+ *  the later change wins between a backup and its copy. */
+void restic_snapshot_change_tag(ResticSnapshot *snapshot, const char *name, const char *value,
+                                int64_t now_us);
+
+/** restic_snapshot_adopt_tags: takes the notes and the protection of @other, another snapshot of
+ * the same backup, unless those of @snapshot were changed later. Returns: whether it has changed */
+bool restic_snapshot_adopt_tags(ResticSnapshot *snapshot, const ResticSnapshot *other,
+                                bool may_unprotect);
