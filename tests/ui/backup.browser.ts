@@ -136,3 +136,29 @@ journey('a destroyed VM is restored from its storage', async (it) => {
         assert.equal(await overhang(it), 0);
     }
 });
+
+journey('a job verifies and copies its backups, and a recovery is planned', async (it) => {
+    await it.setViewportSize({ width: 1280, height: 900 });
+    for (const id of ['vault', 'offsite'])
+        node('pvesm', 'add', 'restic', id, '--repository', `/var/lib/vz/${id}`, '--password', id);
+    node('vzdump', '100', '--storage', 'vault');
+    await go(it, '/storage/node1/vault/content');
+    await it.getByRole('button', { name: 'Copy backups' }).click();
+    await runTask(it, 'Copy backups', /copied 1 backup to storage 'offsite'/);
+
+    await go(it, '/dc/backup');
+    await it.getByRole('button', { name: /^Edit / }).click();
+    await dialog(it).locator('[name=storage]').selectOption('vault');
+    await dialog(it).getByLabel('Verify after each backup').check();
+    await dialog(it).getByLabel('Copy to').selectOption('offsite');
+    await submit(it, 'Save');
+    assert.deepEqual([job()!.verify, job()!['sync-to']], [1, 'offsite']);
+
+    node('qm', 'destroy', '100');
+    await go(it, '/storage/node1/offsite/content');
+    await it.getByRole('button', { name: 'Recover a site' }).click();
+    await dialog(it).getByLabel('Target storage of the disks').fill('shared');
+    await shoot(it, 'backup-recover');
+    await isAccessible(it);
+    await runTask(it, 'Start', /plan: VM 100: restore without a start/);
+});

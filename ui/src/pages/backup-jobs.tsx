@@ -1,6 +1,6 @@
 import { ApiError, attempt, call } from '../api/call.ts';
 import { few, shortTime } from '../core/text.ts';
-import { guests, loadTasks, nodeNames, now, onlineNodes, resources, storages } from '../live/store.ts';
+import { guestOf, guests, loadTasks, nodeNames, now, onlineNodes, resources, storages } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, changes, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
@@ -13,6 +13,7 @@ import { uncoveredText, useUncovered } from './backup-coverage.tsx';
 import { backupDefaults, backupFields } from './backup-options.ts';
 import type { Choice } from './choices.ts';
 import { rootOnly } from './fence-devices.tsx';
+import { resticStorages } from './second-site.ts';
 
 interface Job {
     id: string;
@@ -27,6 +28,7 @@ interface Job {
     dumpdir?: string;
     all?: number;
     'config-dir'?: string;
+    'config-storage'?: string;
     'prune-backups'?: Record<string, number>;
     'next-run'?: number;
     'last-run'?: number;
@@ -38,11 +40,12 @@ const SHOWN = 20;
 const KEEP = ['keep-last', 'keep-hourly', 'keep-daily', 'keep-weekly', 'keep-monthly', 'keep-yearly'];
 /** Members of a job that are not options of a backup. */
 const OF_THE_JOB = [
-    ...['id', 'type', 'schedule', 'enabled', 'comment', 'node', 'repeat-missed', 'config-dir'],
+    ...['id', 'type', 'schedule', 'enabled', 'comment', 'node', 'repeat-missed', 'config-dir', 'config-storage'],
     ...['next-run', 'last-run', 'last-result', 'pending', 'exclude-path'],
 ];
 
-const isConfigOnly = (job: Job) => !!job['config-dir'] && !job.all && !job.vmid && !job.pool && !job.exclude;
+const savesConfig = (job: Job) => !!job['config-dir'] || !!job['config-storage'];
+const isConfigOnly = (job: Job) => savesConfig(job) && !job.all && !job.vmid && !job.pool && !job.exclude;
 
 const propertyText = (properties: object | undefined) =>
     Object.entries(properties ?? {})
@@ -93,10 +96,38 @@ function retentionFields(): Field[] {
     return KEEP.map((name, n) => ({ name, label: labels[n]!, kind: 'number', min: 0, small: true }));
 }
 
+/** What only a storage of the type restic can do. */
+function resticFields(): Field[] {
+    const ids = resticStorages();
+    const when = (values: Values) => ids.includes(values.storage ?? '');
+    return [
+        { name: 'verify', label: t('Verify after each backup'), kind: 'check', when },
+        { name: 'sync-to', label: t('Copy to'), kind: 'select', options: ids, placeholder: t('none'), when },
+        {
+            name: 'rehearse',
+            label: t('Rehearse each backup'),
+            kind: 'check',
+            help: t('Boots it as a temporary VM without a network. Its guest agent must respond.'),
+            when,
+        },
+        {
+            name: 'config-storage',
+            label: t('Configuration storage'),
+            kind: 'select',
+            options: ids,
+            placeholder: t('none'),
+            help: t('Also saves /etc/pve, with all keys, on this storage. Only root@pam can set it.'),
+            fixed: !!rootOnly(),
+            when: (values) => ids.length > 0 || !!values['config-storage'],
+        },
+    ];
+}
+
 const jobFields = (job?: Job): Field[] => [
     { name: 'schedule', label: t('Schedule'), needed: true, help: '2:30, sat 22:00, mon..fri 12,18:00' },
     ...selectionFields(),
     ...backupFields(backupStorages()).filter((field) => field.name !== 'storage' || !job?.dumpdir),
+    ...resticFields(),
     {
         name: 'config-dir',
         label: t('Configuration directory'),
@@ -185,6 +216,15 @@ async function openEdit(job: Job, reload: () => void): Promise<void> {
     });
 }
 
+/** The VMs of the job that no online node can back up. */
+async function unreachableVms(job: Job): Promise<number[]> {
+    const tree = (await call('GET /cluster/backup/{id}/included_volumes', { id: job.id })) as unknown as {
+        children: { id: number }[];
+    };
+    const isOffline = (node?: string) => node !== undefined && !onlineNodes.value.includes(node);
+    return tree.children.map((vm) => vm.id).filter((vmid) => isOffline(guestOf(vmid)?.node));
+}
+
 /** One task on each node; a node without any of the VMs answers "OK". */
 async function runNow(job: Job): Promise<void> {
     const options = Object.fromEntries(
@@ -196,7 +236,7 @@ async function runNow(job: Job): Promise<void> {
             ]),
     );
     const nodes = job.node ? [job.node] : onlineNodes.value;
-    const configNodes = job['config-dir'] && (!rootOnly() || isConfigOnly(job)) ? nodes.slice(0, 1) : [];
+    const configNodes = savesConfig(job) && (!rootOnly() || isConfigOnly(job)) ? nodes.slice(0, 1) : [];
     const answers = await Promise.allSettled([
         ...(isConfigOnly(job) ? [] : nodes).map((node) => call('POST /nodes/{node}/vzdump', { ...options, node })),
         ...configNodes.map((node) => call('POST /nodes/{node}/config-backup', { node, id: job.id })),
@@ -205,6 +245,11 @@ async function runNow(job: Job): Promise<void> {
     void loadTasks();
     const refusal = answers.find((answer) => answer.status === 'rejected');
     if (refusal) throw refusal.reason;
+    const missed = onlineNodes.value.length < nodeNames.value.length ? await unreachableVms(job) : [];
+    if (missed.length > 0) {
+        const list = few(missed.map(String));
+        throw new Error(t('These VMs are not backed up, because their node is offline: {list}', { list }));
+    }
 }
 
 function selectionText(job: Job): string {
@@ -212,7 +257,7 @@ function selectionText(job: Job): string {
     const list = (ids: string) => few(ids.split(/[,; ]+/));
     const all = exclude ? t('All except {list}', { list: list(exclude) }) : t('All VMs');
     const vms = pool ? `${t('Pool')} ${pool}` : vmid ? list(vmid) : all;
-    const both = job['config-dir'] ? t('{vms} and the configuration', { vms }) : vms;
+    const both = savesConfig(job) ? t('{vms} and the configuration', { vms }) : vms;
     const text = isConfigOnly(job) ? t('Only the configuration') : both;
     return node ? `${text} (${node})` : text;
 }

@@ -14,6 +14,7 @@ interface Plan {
     steps: string[];
     outcome?: string;
     'offers-relocate'?: number;
+    'backup-warning'?: string;
 }
 
 const request = (guest: Resource, { sync, target, relocate }: Values) => ({
@@ -43,7 +44,7 @@ function Preview({ guest, values }: { guest: Resource; values: Values }) {
     );
     return (
         <Show of={plan}>
-            {({ problems, warnings, unknown, steps, outcome, 'offers-relocate': offersRelocate }) => (
+            {({ problems, warnings, unknown, steps, outcome, 'offers-relocate': offersRelocate, ...more }) => (
                 <div class="fit" role="status">
                     <Lines of="error" title={t('It cannot be protected')} lines={problems} />
                     <Lines of="queued" title={t('Planned changes')} lines={steps} />
@@ -51,6 +52,14 @@ function Preview({ guest, values }: { guest: Resource; values: Values }) {
                     {offersRelocate && problems.length === 0 ? (
                         <p>{t('If its local storage fails while the node keeps running, the VM stays there.')}</p>
                     ) : null}
+                    {more['backup-warning'] && (
+                        <a class="underlined" href={`#/guest/${guest.vmid}/backups`}>
+                            <State
+                                of="warn"
+                                text={t('It has no recent backup. HA does not protect against deleted data.')}
+                            />
+                        </a>
+                    )}
                     <Lines of="ok" title={t('Expected result')} lines={outcome ? [outcome] : []} />
                 </div>
             )}
@@ -63,7 +72,9 @@ export function protect(guest: Resource): void {
     openForm({
         title: t('Protect {name} by HA', { name: `${guest.vmid} (${guest.name ?? ''})` }),
         action: t('Protect'),
-        intro: t('Replicates its local disks, if it has any, and adds it to HA. The VM is neither started nor stopped.'),
+        intro: t(
+            'Replicates its local disks, if it has any, and adds it to HA. The VM is neither started nor stopped.',
+        ),
         fields: [
             {
                 name: 'target',

@@ -55,6 +55,7 @@ function Content({ node, storage }: { node: string; storage: string }) {
         (await import('./backup-restore.ts')).openRestore(node, volid, guestOf(vmid));
     const upkeep = (path: 'verify' | 'compact') =>
         call(`POST /nodes/{node}/storage/{storage}/${path}`, { node, storage }).then(follow, openProblem);
+    const site = async (form: 'openSync' | 'openRecover') => (await import('./second-site.ts'))[form](node, storage);
     return (
         <div class="fill">
             <div class="toolbar">
@@ -65,6 +66,12 @@ function Content({ node, storage }: { node: string; storage: string }) {
                         </Button>
                         <Button writes onClick={() => void upkeep('compact')}>
                             {t('Free unused space')}
+                        </Button>
+                        <Button writes onClick={() => void site('openSync')}>
+                            {t('Copy backups')}
+                        </Button>
+                        <Button writes onClick={() => void site('openRecover')}>
+                            {t('Recover a site')}
                         </Button>
                     </>
                 )}

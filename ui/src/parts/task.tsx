@@ -69,6 +69,8 @@ const TYPES: Record<string, string> = {
     srvstart: later('Start the service'),
     srvstop: later('Stop the service'),
     verify: later('Verify backups'),
+    sync: later('Copy backups'),
+    siterecover: later('Recover a site'),
     compact: later('Free unused space'),
     prunebackups: later('Prune backups'),
     'auth-realm-sync': later('Synchronize the realm'),

@@ -79,6 +79,38 @@ export const deBackup: Record<string, string> = {
     'Only the server deletes backups.': 'Nur der Server löscht Sicherungen.',
     'Restore only': 'Nur wiederherstellen',
     'Verify backups': 'Sicherungen prüfen',
+    'Copy backups': 'Sicherungen kopieren',
+    'Copy to': 'Kopieren nach',
+    'Copies the backups that the other storage lacks. Its retention applies.':
+        'Kopiert die Sicherungen, die dem anderen Speicher fehlen. Dessen Aufbewahrung gilt.',
+    'There is no other storage of the type restic.': 'Es gibt keinen weiteren Speicher vom Typ restic.',
+    'Recover a site': 'Standort wiederherstellen',
+    "Starts a lost cluster's VMs from their newest backups, in their start order.":
+        'Startet die VMs eines verlorenen Clusters aus ihren neuesten Sicherungen, in ihrer Startreihenfolge.',
+    'Check the plan': 'Plan prüfen',
+    'Rehearse: boot each VM without a network': 'Proben: Jede VM ohne Netzwerk starten',
+    'Recover: the other site is off': 'Wiederherstellen: Der andere Standort ist aus',
+    'Lost cluster': 'Verlorener Cluster',
+    'Its VMs run twice if it is still on. A plan shows its name.':
+        'Seine VMs laufen doppelt, wenn er noch an ist. Ein Plan zeigt seinen Namen.',
+    'the only other one': 'der einzige andere',
+    'Target storage of the disks': 'Zielspeicher der Disks',
+    'Target bridge': 'Ziel-Bridge',
+    'One name, or OLD:NEW,OLD:NEW': 'Ein Name oder ALT:NEU,ALT:NEU',
+    'Ignore backups after': 'Sicherungen ignorieren nach',
+    'Verify after each backup': 'Nach jeder Sicherung prüfen',
+    'Rehearse each backup': 'Jede Sicherung proben',
+    'Boots it as a temporary VM without a network. Its guest agent must respond.':
+        'Startet sie als vorübergehende VM ohne Netzwerk. Ihr Gast-Agent muss antworten.',
+    'Configuration storage': 'Speicher für die Konfiguration',
+    'Also saves /etc/pve, with all keys, on this storage. Only root@pam can set it.':
+        'Sichert auch /etc/pve mit allen Schlüsseln auf diesem Speicher. Nur root@pam darf ihn festlegen.',
+    'These VMs are not backed up, because their node is offline: {list}':
+        'Diese VMs werden nicht gesichert, weil ihr Knoten offline ist: {list}',
+    '{n} {n:VM has|VMs have} no backup': '{n} {n:VM hat|VMs haben} keine Sicherung',
+    '{n} {n:VM has|VMs have} an overdue backup': 'Bei {n} {n:VM|VMs} ist die Sicherung überfällig',
+    'It has no recent backup. HA does not protect against deleted data.':
+        'Sie hat keine aktuelle Sicherung. HA schützt nicht vor gelöschten Daten.',
     'Free unused space': 'Ungenutzten Platz freigeben',
     Verification: 'Prüfung',
     passed: 'bestanden',
