@@ -159,6 +159,17 @@ is_interface(const char *text)
 }
 
 static bool
+is_bridge_pair(const char *text)
+{
+    g_auto(GStrv) names = g_strsplit(text, ":", 3);
+    guint count = g_strv_length(names);
+
+    return strcmp(text, "1") == 0
+           || (count >= 1 && count <= 2 && is_interface(names[0])
+               && is_interface(names[count - 1]));
+}
+
+static bool
 is_volume(const char *text)
 {
     const char *colon = strchr(text, ':');
@@ -263,7 +274,7 @@ static const struct {
     { "pve-startup-order",     NULL,                 "a startup order" },
     { "pve-dir-override",      NULL,                 "CONTENT=DIRECTORY" },
     { "storage-pair",          is_storage_pair,      "STORAGE, SOURCE:TARGET, or 1 for the same storage" },
-    { "bridge-pair",           NULL,                 "BRIDGE or BRIDGE:BRIDGE" },
+    { "bridge-pair",           is_bridge_pair,       "BRIDGE or BRIDGE:BRIDGE" },
     { "prune-backups",         NULL,                 "a backup retention setting" },
     { "ip",                    is_ip,                "a valid IP address" },
     { "ipv4",                  is_ipv4,              "a valid IPv4 address" },

@@ -133,8 +133,8 @@ open_stream(BackupArchive *archive, const char *path, GError **error)
     return fd >= 0;
 }
 
-BackupArchive *
-backup_archive_open(StorageSet *set, const char *name, GError **error)
+static BackupArchive *
+open_archive(StorageSet *set, const char *name, bool locks, GError **error)
 {
     g_autoptr(BackupArchive) archive = g_new0(BackupArchive, 1);
     g_autoptr(VolumeId) id = set != NULL ? volume_id_parse(name, NULL) : NULL;
@@ -143,7 +143,7 @@ backup_archive_open(StorageSet *set, const char *name, GError **error)
     if (storage != NULL && restic_is_storage(storage_section(storage))) {
         archive->restic =
             storage_activate(storage, error)
-                ? restic_reader_open(storage_section(storage), volume_id_name(id), error)
+                ? restic_reader_open(storage_section(storage), volume_id_name(id), locks, error)
                 : NULL;
         return archive->restic != NULL ? g_steal_pointer(&archive) : NULL;
     }
@@ -154,6 +154,24 @@ backup_archive_open(StorageSet *set, const char *name, GError **error)
     archive->input = archive_input_new(archive->stream, archive->sha256);
     archive->reader = vma_reader_new(archive_input_read, archive->input, error);
     return archive->reader != NULL ? g_steal_pointer(&archive) : NULL;
+}
+
+BackupArchive *
+backup_archive_open(StorageSet *set, const char *name, GError **error)
+{
+    return open_archive(set, name, true, error);
+}
+
+BackupArchive *
+backup_archive_open_unlocked(StorageSet *set, const char *name, GError **error)
+{
+    return open_archive(set, name, false, error);
+}
+
+struct ResticReader *
+backup_archive_restic(const BackupArchive *archive)
+{
+    return archive->restic;
 }
 
 void

@@ -13,6 +13,8 @@ typedef struct BackupArchive BackupArchive;
  * The caller has checked the permissions.
  */
 BackupArchive *backup_archive_open(StorageSet *set, const char *name, GError **error);
+/** backup_archive_open_unlocked: the same, and writes nothing to the storage. */
+BackupArchive *backup_archive_open_unlocked(StorageSet *set, const char *name, GError **error);
 void backup_archive_close(BackupArchive *archive);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(BackupArchive, backup_archive_close)
 
@@ -20,6 +22,7 @@ VmaReader *backup_archive_reader(const BackupArchive *archive); /* borrowed */
 const VmaHeader *backup_archive_header(const BackupArchive *archive);
 bool backup_archive_has_sha256(const BackupArchive *archive); /* in its log */
 bool backup_archive_is_restic(const BackupArchive *archive);  /* it then has no VmaReader */
+struct ResticReader *backup_archive_restic(const BackupArchive *archive); /* borrowed, or NULL */
 
 /** backup_archive_read: as vma_reader_run(), for either kind of backup */
 bool backup_archive_read(BackupArchive *archive, VmaContent content, gpointer data, GError **error);

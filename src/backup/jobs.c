@@ -4,7 +4,9 @@
 #include "access/core/user_cfg.h"
 #include "base/round_trip.h"
 #include "cfs/client/queries.h"
+#include "guest/volume/live_restore.h"
 #include "replication/core/calendar.h"
+#include "storage/restic/in_use.h"
 #include "sys/paths.h"
 
 #define LOCK_DIR Q_RUN_DIR "/backup"
@@ -164,6 +166,21 @@ add_pools(CfsClient *cfs, GPtrArray *guests, GError **error)
     return text != NULL;
 }
 
+/* B11: no job covers the temporary VM of a rehearsal. */
+static void
+remove_rehearsals(CfsClient *cfs, GPtrArray *guests)
+{
+    g_autoptr(GPtrArray) records = cfs_list(cfs, RESTIC_RESTORES_DIR, NULL);
+
+    for (guint i = 0; records != NULL && i < records->len; i++) {
+        uint32_t vmid = (uint32_t)g_ascii_strtoull(((CfsEntry *)records->pdata[i])->name, NULL, 10);
+
+        if (live_restore_is_rehearsal(cfs, vmid)) {
+            g_ptr_array_remove(guests, (gpointer)backup_guests_find(guests, vmid));
+        }
+    }
+}
+
 /* One request, so that a VM which migrates meanwhile is neither missed nor listed twice. */
 GPtrArray *
 backup_guests(CfsClient *cfs, GError **error)
@@ -186,6 +203,7 @@ backup_guests(CfsClient *cfs, GError **error)
         }
     }
     g_ptr_array_sort(guests, compare_guests);
+    remove_rehearsals(cfs, guests);
     return list != NULL && add_pools(cfs, guests, error) ? g_steal_pointer(&guests) : NULL;
 }
 

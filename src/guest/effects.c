@@ -8,6 +8,7 @@
 #include "guest/disk/disk_change.h"
 #include "guest/disk/graph_cleanup.h"
 #include "guest/disk/plug.h"
+#include "guest/disk/restore_graph.h"
 #include "guest/disk/snapshot.h"
 #include "guest/operation/stored.h"
 #include "guest/power/start_task.h"
@@ -63,7 +64,12 @@ restore_run_state(const GuestCall *call, const Effect *effect, GError **error)
 static bool
 resume(const Undo *undo, GError **error)
 {
-    return restore_run_state(undo->call, undo->effect, error)
+    bool switches =
+        undo->effect->kind == EFFECT_PAUSED
+        && operation_row_named(undo->effect->operation) == operation_row(OPERATION_LIVE_RESTORE);
+
+    return ((!switches || restore_graph_settle(undo->call, error))
+            && restore_run_state(undo->call, undo->effect, error))
            || q_prefix_error(error, "cannot resume it: ");
 }
 

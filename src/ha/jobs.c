@@ -1,5 +1,6 @@
 #include "ha/jobs.h"
 #include <string.h>
+#include "guest/core/restore_lock.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/gate.h"
 #include "sys/log.h"
@@ -162,6 +163,9 @@ is_locked(HaJobs *jobs, const HaJob *job, const HaConfig *config)
         return false;
     }
     if (job->kind == HA_JOB_START && !ha_config_is_locked(config)) {
+        return false;
+    }
+    if (job->kind == HA_JOB_STOP && g_str_equal(config->lock, GUEST_LOCK_LIVE_RESTORE)) {
         return false;
     }
     if (job->kind == HA_JOB_STOP && job->timeout_s == 0

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/core/restore_lock.h"
 #include "guest/operation/operation.h"
 #include "monitor/checks.h"
 
@@ -49,11 +50,14 @@ add_lock(NotifyFindings *findings, const char *node, const char *vmid, const cha
         "VM %s on node '%s' is locked (%s), and no task is working on it", vmid, node, lock);
     g_autofree char *end = g_strdup_printf("VM %s is no longer locked", vmid);
     g_autofree char *body =
-        strcmp(lock, "rollback") == 0
-            ? g_strdup_printf(
-                "%s.\nIts disks may be partly rolled back. Repeat: qm rollback %s "
-                "SNAPSHOT\nIf its last task restored diverged data, repeat that instead.\n",
-                title, vmid)
+        strcmp(lock, "rollback") == 0 ? g_strdup_printf(
+            "%s.\nIts disks may be partly rolled back. Repeat: qm rollback %s "
+            "SNAPSHOT\nIf its last task restored diverged data, repeat that instead.\n",
+            title, vmid)
+        : strcmp(lock, GUEST_LOCK_LIVE_RESTORE) == 0
+            ? g_strdup_printf("%s.\nIts disks are not completely restored. If it is stopped, run: "
+                              "qm start %s\nOtherwise its last task names the cause.\n",
+                              title, vmid)
             : g_strdup_printf("%s.\nCheck its last task, then run: qm unlock %s\n", title, vmid);
     NotifyEvent *event = notify_event_new("vm-locked", node, NOTIFY_WARNING, title, body);
 

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "guest/core/cpu_model.h"
 #include "guest/core/mapping.h"
+#include "guest/core/restore_lock.h"
 #include "needs/needs_priv.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/volumes.h"
@@ -352,6 +353,7 @@ list_new(const GuestSection *section, uint32_t vmid)
         }
     }
     list->is_hibernated = g_strcmp0(guest_get(section, "lock"), "suspended") == 0;
+    list->runs_from_backup = guest_has_restore_lock(section);
     add_cloudinit(list->all, section);
     add_machine(list, section);
     add_memory(list->all, section);

@@ -242,6 +242,7 @@ guest_needs_check_migration(const GuestNeeds *needs, const GuestNode *target,
         obstacles_add(check.obstacles, GUEST_OBSTACLE_OTHER, NULL, "node '%s' cannot write: %s",
                       target->name, disk->text);
     }
+    obstacles_check_restore(check.obstacles, needs);
     check_devices(&check);
     if (needs->current->invalid != NULL) {
         obstacles_add(check.obstacles, GUEST_OBSTACLE_OTHER, NULL, "%s", needs->current->invalid);

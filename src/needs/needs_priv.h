@@ -36,7 +36,8 @@ typedef struct {
     int machine_major, machine_minor; /* 0: whatever the node's QEMU has */
     bool wants_kvm;
     bool is_hibernated;
-    char **exclusive; /* guest_needs_exclusive(), but never NULL */
+    bool runs_from_backup; /* a live restore or a rehearsal: its overlays are on its node */
+    char **exclusive;      /* guest_needs_exclusive(), but never NULL */
 } NeedList;
 
 struct GuestNeeds {
@@ -53,6 +54,8 @@ struct GuestNeeds {
 GPtrArray *obstacles_new(void);
 GuestObstacle *obstacles_add(GPtrArray *obstacles, GuestObstacleKind kind, const char *key,
                              const char *format, ...) G_GNUC_PRINTF(4, 5);
+
+void obstacles_check_restore(GPtrArray *obstacles, const GuestNeeds *needs); /* for another node */
 
 /* Returns: NULL, and no obstacle is added, if storage @id is usable on @node.
  * @writes: it has to accept writes */

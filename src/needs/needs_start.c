@@ -59,6 +59,16 @@ guest_obstacles_text(const GPtrArray *obstacles, bool blocking)
     return text != NULL ? g_string_free(text, FALSE) : NULL;
 }
 
+void
+obstacles_check_restore(GPtrArray *obstacles, const GuestNeeds *needs)
+{
+    if (needs->current->runs_from_backup) {
+        obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, NULL,
+                      "its live restore is not complete, so its latest writes are only on its own "
+                      "node");
+    }
+}
+
 GuestObstacle *
 obstacles_check_storage(GPtrArray *obstacles, const GuestNode *node, const char *key,
                         const char *id, bool writes)
@@ -457,6 +467,9 @@ guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_
         obstacles_add(check.obstacles, GUEST_OBSTACLE_NOTICE, NULL,
                       "the start fails unless its pending changes are corrected: %s",
                       needs->pending_error);
+    }
+    if (!is_home) {
+        obstacles_check_restore(check.obstacles, needs);
     }
     check_volumes(&check);
     if (check.uses_replica) {

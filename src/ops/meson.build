@@ -20,6 +20,6 @@ ops = static_library('ops',
   'shutdown/service.c', 'shutdown/start.c', 'shutdown/stop.c',
   'setup/apt.c', 'setup/command.c', 'setup/facts.c', 'setup/questions.c', 'setup/steps.c', 'setup/system.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
-  'vm/recover.c', 'vm/restore.c', 'vm/restore_plan.c', 'vm/retained.c',
+  'vm/recover.c', 'vm/restore.c', 'vm/restore_live.c', 'vm/restore_overlay.c', 'vm/restore_plan.c', 'vm/retained.c',
   dependencies: ops_deps)
 ops_dep = declare_dependency(link_with: ops, dependencies: ops_deps)

@@ -2,10 +2,21 @@
 #include <string.h>
 #include "api/backup/backup_priv.h"
 #include "api/bandwidth.h"
+#include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "backup/jobs.h"
 #include "base/sorted.h"
 #include "guest/core/pending.h"
+#include "guest/power/restore_task.h"
+#include "ops/vm/create.h"
+#include "ops/vm/restore_live.h"
+#include "replication/state/files.h"
+#include "storage/core/volume_id.h"
+#include "storage/restic/store.h"
+
+enum { REHEARSAL_TRIES = 8, CANDIDATES_MAX = 1000, VMID_MAX = 999999999 };
+
+#define NO_LIVE_RESTORE "Live restore is not supported: use start to start the VM afterwards."
 
 /* ------------------------------------------------------------------ permissions */
 
@@ -48,7 +59,8 @@ check_vm_privileges(ApiCall *call, const ApiRestore *restore, const GuestFile *p
            && (!changes_pool || qemu_check_pool(call, args->pool, error))
            && (!vm_restore_takes_over(api_ops(call), present)
                || require_on_vm(call, args, present, "VM.Migrate", error))
-           && (!restore->start || require_on_vm(call, args, present, "VM.PowerMgmt", error));
+           && (!(restore->start || args->is_live || args->rehearses)
+               || require_on_vm(call, args, present, "VM.PowerMgmt", error));
 }
 
 /* As if the caller had sent the key. */
@@ -154,21 +166,105 @@ check_plan(ApiCall *call, const VmRestorePlan *plan, GError **error)
            && qemu_check_section(api_ops(call), plan->section, changed, error);
 }
 
-/* @present: (out) (transfer full) (nullable) */
+/* ------------------------------------------------------------------ the request */
+
 static bool
-check_request(ApiCall *call, const ApiRestore *restore, GuestFile **present, GError **error)
+is_restic(ApiCall *call, const char *archive)
+{
+    g_autoptr(StorageSet) set = api_read_storages(call, NULL);
+    g_autoptr(VolumeId) id = set != NULL ? volume_id_parse(archive, NULL) : NULL;
+    const QSection *section =
+        id != NULL ? storage_set_section(set, volume_id_storage(id), NULL) : NULL;
+
+    return section != NULL && restic_is_storage(section);
+}
+
+static bool
+check_options(ApiCall *call, const ApiRestore *restore, GError **error)
+{
+    const VmRestore *args = &restore->vm;
+    bool needs_restic = args->is_live || args->rehearses;
+
+    if (needs_restic && (args->archive == NULL || !is_restic(call, args->archive))) {
+        return args->is_live
+                   ? api_blame(error, "live-restore", NO_LIVE_RESTORE)
+                   : api_blame(error, "rehearse", "needs a backup on a storage of the type restic");
+    }
+    if (args->rehearses && (args->is_live || args->force)) {
+        return api_blame(error, args->force ? "force" : "live-restore",
+                         "conflicts with the option rehearse");
+    }
+    if (!args->rehearses
+        && (args->rehearse_bridge != NULL || api_given(call, "rehearse-timeout"))) {
+        return api_blame(error,
+                         args->rehearse_bridge != NULL ? "rehearse-bridge" : "rehearse-timeout",
+                         "applies only to a rehearsal (option rehearse)");
+    }
+    return true;
+}
+
+bool
+api_restore_check_none(ApiCall *call, const ApiRestore *restore, GError **error)
+{
+    const VmRestore *args = &restore->vm;
+
+    return check_options(call, restore, error)
+           && ((args->storage_map == NULL && args->bridge_map == NULL)
+               || api_blame(error, args->storage_map != NULL ? "storage-map" : "bridge-map",
+                            "applies only to a restore (option archive)"));
+}
+
+/* HA and replication would act on a VM whose ID they still have from an earlier one. */
+static bool
+suits_rehearsal(ApiCall *call, uint32_t vmid)
+{
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_auto(GuestHa) ha = { 0 };
+
+    return vm_check_vacant(api_ops(call), vmid, NULL) && guest_ha_read(cfs, vmid, &ha, NULL)
+           && ha.state == NULL && !replication_has_jobs(cfs, vmid);
+}
+
+/* @vmid: (inout): stays if it is free */
+static bool
+choose_temporary_id(ApiCall *call, uint32_t *vmid, GError **error)
+{
+    if (suits_rehearsal(call, *vmid)) {
+        return true;
+    }
+    g_autoptr(JsonNode) next =
+        api_on_node(call, call->node, API_GET, "/cluster/nextid", NULL, error);
+    if (next == NULL) {
+        return false;
+    }
+    g_autofree char *text = q_json_text(next, Q_JSON_COMPACT);
+    uint32_t first = (uint32_t)g_ascii_strtoull(text + strspn(text, "\""), NULL, 10);
+    for (uint32_t id = first; id < MIN(first + CANDIDATES_MAX, VMID_MAX); id++) {
+        if (suits_rehearsal(call, id)) {
+            *vmid = id;
+            return true;
+        }
+    }
+    return q_set_error(error, Q_ERROR_FULL, "found no free ID for the temporary VM");
+}
+
+/* @restore: (inout): a rehearsal gets its ID. @present: (out) (transfer full) (nullable) */
+static bool
+check_request(ApiCall *call, ApiRestore *restore, GuestFile **present, GError **error)
 {
     if (strcmp(restore->vm.archive, "-") == 0) {
         return api_blame(error, "archive", "only the command qmrestore reads standard input");
     }
-    return api_backup_check_archive(call, restore->vm.archive, error)
+    return check_options(call, restore, error)
+           && api_backup_check_archive(call, restore->vm.archive, error)
+           && (!restore->vm.rehearses || choose_temporary_id(call, &restore->vm.vmid, error))
            && qemu_check_storage(call, restore->vm.storage, error)
            && vm_restore_find_present(api_ops(call), &restore->vm, present, error)
            && check_vm_privileges(call, restore, *present, error);
 }
 
 static VmRestorePlan *
-checked_plan(ApiCall *call, const ApiRestore *restore, GError **error)
+checked_plan(ApiCall *call, ApiRestore *restore, GError **error)
 {
     g_autoptr(GuestFile) present = NULL;
     g_autoptr(VmRestorePlan) plan =
@@ -182,15 +278,18 @@ checked_plan(ApiCall *call, const ApiRestore *restore, GError **error)
 /* ------------------------------------------------------------------ the task */
 
 bool
-api_restore_prepare(ApiCall *call, const ApiRestore *restore, GError **error)
+api_restore_prepare(ApiCall *call, const ApiRestore *request, GError **error)
 {
+    ApiRestore restore = *request;
     g_autoptr(GuestFile) present = NULL;
 
     api_set_task(call, "qmrestore", NULL);
-    if (backup_is_stream_path(restore->vm.archive)) {
-        return check_request(call, restore, &present, error); /* it can be read only once */
+    /* A stream can be read only once. Opening a large backup would delay the VM's start. */
+    if (backup_is_stream_path(restore.vm.archive)
+        || ((restore.vm.is_live || restore.vm.rehearses) && api_is_root(call))) {
+        return check_request(call, &restore, &present, error);
     }
-    g_autoptr(VmRestorePlan) plan = checked_plan(call, restore, error);
+    g_autoptr(VmRestorePlan) plan = checked_plan(call, &restore, error);
     return plan != NULL;
 }
 
@@ -208,15 +307,44 @@ start_restored(ApiCall *call, uint32_t vmid)
     }
 }
 
-bool
-api_restore_run(ApiCall *call, const ApiRestore *restore, GError **error)
+/* Another VM can take the ID while the backup is opened. */
+static bool
+rehearse(ApiCall *call, ApiRestore *restore, VmRestorePlan *plan, GError **error)
 {
+    for (int tries = 1;; tries++) {
+        g_autoptr(GError) cause = NULL;
+
+        if (!choose_temporary_id(call, &restore->vm.vmid, error)) {
+            return false;
+        }
+        plan->args.vmid = restore->vm.vmid;
+        if (!check_vm_privileges(call, restore, NULL, error) || !check_plan(call, plan, error)) {
+            return false;
+        }
+        if (vm_rehearse(api_ops(call), plan, restore->rehearse_timeout_s, &cause)) {
+            return true;
+        }
+        if (cause->code != Q_ERROR_EXISTS || plan->is_used || tries == REHEARSAL_TRIES) {
+            return q_propagate_error(error, &cause);
+        }
+    }
+}
+
+bool
+api_restore_run(ApiCall *call, const ApiRestore *request, GError **error)
+{
+    ApiRestore chosen = *request, *restore = &chosen;
     g_autoptr(VmRestorePlan) plan = checked_plan(call, restore, error);
     int64_t asked = api_given(call, "bwlimit") ? restore->kib_s : -1;
 
-    if (plan == NULL
-        || !vm_restore_run(api_ops(call), plan,
-                           api_bandwidth(call, "restore", plan->storages, asked), error)) {
+    if (plan == NULL || restore->vm.rehearses) {
+        return plan != NULL && rehearse(call, restore, plan, error);
+    }
+    int64_t kib_s = api_bandwidth(call, "restore", plan->storages, asked);
+    if (restore->vm.is_live) {
+        return vm_restore_live(api_ops(call), plan, kib_s, error);
+    }
+    if (!vm_restore_run(api_ops(call), plan, kib_s, error)) {
         return false;
     }
     g_clear_pointer(&plan, vm_restore_plan_free);
@@ -233,8 +361,8 @@ typedef struct {
     uint32_t vmid;
     bool verify;
     char *storage, *pool;
-    bool force, unique, start;
-    int64_t bwlimit;
+    bool start;
+    RESTORE_FIELDS;
     GHashTable *keys;
 } CommandArgs;
 
@@ -260,6 +388,9 @@ command_prepare(ApiCall *call, const void *data, GError **error)
     const CommandArgs *args = data;
     ApiRestore restore = API_RESTORE_OF(args);
 
+    if (args->verify && (args->live_restore || args->rehearse)) {
+        return api_blame(error, "verify", "conflicts with the options live-restore and rehearse");
+    }
     if (args->verify) {
         api_set_task(call, "qmverify", "");
         return true;
@@ -293,4 +424,37 @@ const ApiMethod api_qmrestore = {
     .as_root = true,
     .prepare = command_prepare,
     .run = command_run,
+};
+
+/* ------------------------------------------------------------------ after an interruption */
+
+typedef struct {
+    uint32_t vmid;
+} ContinueArgs;
+
+static const ApiParam continue_params[] = {
+    API_PARAM(ContinueArgs, vmid, API_VMID, .doc = "ID of the VM."),
+    { 0 },
+};
+
+static JsonNode *
+continue_run(ApiCall *call, const void *data, GError **error)
+{
+    const ContinueArgs *args = data;
+
+    return vm_restore_continue(api_ops(call), args->vmid, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_qmrestore_continue = {
+    .name = RESTORE_TASK_METHOD,
+    .doc = "Continue an interrupted live restore, or remove the VM of an interrupted rehearsal. "
+           "The node starts this task by itself.",
+    .params = continue_params,
+    .returns = API_UPID,
+    .task = "qmrestore",
+    .task_id = "vmid",
+    .access = "root",
+    .as_root = true,
+    .since = 5,
+    .run = continue_run,
 };

@@ -391,5 +391,11 @@ static const ApiMethod vzdump_extract_config = {
 };
 
 const ApiMethod *const api_vzdump_methods[] = {
-    &api_vzdump, &vzdump_job, &vzdump_defaults, &vzdump_extract_config, &api_qmrestore, NULL,
+    &api_vzdump,
+    &vzdump_job,
+    &vzdump_defaults,
+    &vzdump_extract_config,
+    &api_qmrestore,
+    &api_qmrestore_continue,
+    NULL,
 };

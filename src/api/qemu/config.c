@@ -6,6 +6,7 @@
 #include "api/replication/cautions.h"
 #include "base/sorted.h"
 #include "guest/device/hook_script.h"
+#include "guest/operation/restore_guard.h"
 #include "guest/volume/attach.h"
 #include "guest/core/cloudinit.h"
 #include "guest/core/empty_value.h"
@@ -543,7 +544,8 @@ change_config(Setting *setting, GError **error)
     if (gives_state_up(setting)) {
         return give_state_up(setting, error);
     }
-    if (!guest_file_check_lock(setting->file, args->skiplock, error)) {
+    if (!(args->skiplock && guest_has_restore_lock(main))
+        && !guest_file_check_lock(setting->file, args->skiplock, error)) {
         return false;
     }
     for (int i = 0; args->revert != NULL && args->revert[i] != NULL; i++) {

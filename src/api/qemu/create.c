@@ -27,8 +27,7 @@ typedef struct {
     char *replicate_to, *replicate_schedule;
     int64_t smp;
     char *archive;
-    bool force, unique;
-    int64_t bwlimit;
+    RESTORE_FIELDS;
 } CreateArgs;
 
 static const ApiParam create_params[] = {
@@ -115,7 +114,14 @@ create_prepare(ApiCall *call, const void *data, GError **error)
     if (args->archive != NULL) {
         ApiRestore restore = restore_of(args);
 
+        if (args->rehearse
+            && (args->ha_managed || args->ha_protect || args->replicate_to != NULL)) {
+            return api_blame(error, "rehearse", "a temporary VM gets neither HA nor replication");
+        }
         return api_restore_prepare(call, &restore, error);
+    }
+    if (!api_restore_check_none(call, &API_RESTORE_OF(args), error)) {
+        return false;
     }
     if (args->force || args->unique || api_given(call, "bwlimit")) {
         return api_blame(error,
@@ -177,7 +183,8 @@ put_under_ha(ApiCall *call, const CreateArgs *args)
     g_autoptr(GError) failed = NULL;
 
     json_object_set_string_member(parameters, "sid", sid);
-    json_object_set_string_member(parameters, "state", args->start ? "started" : "stopped");
+    json_object_set_string_member(parameters, "state",
+                                  args->start || args->live_restore ? "started" : "stopped");
     g_autoptr(JsonNode) done =
         api_on_node(call, call->node, API_POST, "/cluster/ha/resources", parameters, &failed);
     if (done == NULL) {
@@ -216,6 +223,9 @@ create_run(ApiCall *call, const void *data, GError **error)
     if (!(args->archive != NULL ? api_restore_run(call, &restore, error)
                                 : vm_create(api_ops(call), &create, error))) {
         return NULL;
+    }
+    if (args->rehearse) {
+        return q_json_node_null();
     }
     g_autoptr(GuestFile) file = guest_file_read(api_cfs(call, NULL), NULL, args->vmid, NULL);
     if (file != NULL) {

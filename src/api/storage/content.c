@@ -13,6 +13,7 @@
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"
+#include "storage/restic/rehearsals.h"
 #include "storage/storage.h"
 #include "storage/upload.h"
 
@@ -312,6 +313,9 @@ static const ApiColumn content_columns[] = {
     { "notes", API_STRING, .optional = true, .doc = "Notes of a backup." },
     { "protected", API_BOOLEAN, .optional = true, .doc = "It cannot be deleted." },
     { "subtype", API_STRING, .optional = true, .doc = "qemu, for a backup on a restic storage." },
+    { "rehearsal", API_OBJECT, .optional = true,
+      .doc = "If the VM's last rehearsal used this backup: `state` (ok or failed), `time` and "
+             "`upid`." },
     { "encrypted", API_STRING, .optional = true, .doc = "1 if the backup is encrypted." },
     { "verification", API_OBJECT, .optional = true,
       .doc = "The last verification of its repository: `state` (ok or failed) and `upid`." },
@@ -403,6 +407,9 @@ content_run(ApiCall *call, const void *data, GError **error)
         if (all || api_storage_may_see(call, volumes->pdata[i])) {
             json_array_add_object_element(rows, volume_json(volumes->pdata[i]));
         }
+    }
+    if (strcmp(storage_type(storage), "restic") == 0) {
+        restic_rehearsals_describe(args->storage, rows);
     }
     return q_json_node_array(rows);
 }

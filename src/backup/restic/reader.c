@@ -53,6 +53,7 @@ struct ResticReader {
     ResticMount *mount;
     Shared *shared;
     uint64_t completed;
+    bool is_skipped[VMA_DEVICES_MAX + 1]; /* by device ID */
 };
 
 static void
@@ -253,7 +254,7 @@ mount_backup(ResticReader *reader, const ResticBackup *backup, GError **error)
 }
 
 ResticReader *
-restic_reader_open(const QSection *section, const char *name, GError **error)
+restic_reader_open(const QSection *section, const char *name, bool locks, GError **error)
 {
     g_autoptr(ResticReader) reader = g_new0(ResticReader, 1);
 
@@ -273,8 +274,9 @@ restic_reader_open(const QSection *section, const char *name, GError **error)
     }
     /* A full, read-only or locked storage must not prevent a restore. Without the lock, a prune can
      * make a read fail, but never return other data. */
-    reader->lock =
-        reader->store->read_only ? NULL : restic_lock_take(reader->repository, getpid(), NULL);
+    reader->lock = !locks || reader->store->read_only
+                       ? NULL
+                       : restic_lock_take(reader->repository, getpid(), NULL);
     if (!mount_backup(reader, backup, error)) {
         q_prefix_error(error, "backup '%s': ", volume->volid);
         return NULL;
@@ -308,6 +310,19 @@ const VmaHeader *
 restic_reader_header(const ResticReader *reader)
 {
     return reader->shared->header;
+}
+
+const char *
+restic_reader_repository(const ResticReader *reader)
+{
+    return reader->repository->name;
+}
+
+const ResticDisk *
+restic_reader_skip(ResticReader *reader, const VmaDevice *device)
+{
+    reader->is_skipped[device->id] = true;
+    return reader->shared->disks->pdata[device->id - 1];
 }
 
 /* ------------------------------------------------------------------ reading the disks */
@@ -432,6 +447,9 @@ restic_reader_run(ResticReader *reader, VmaContent content, gpointer data, GErro
                       .content = content,
                       .data = data };
 
+        if (reader->is_skipped[pass.device->id]) {
+            continue;
+        }
         for (size_t index = 0; ok && index < restic_disk_chunks(pass.disk); index++) {
             ok = restic_disk_has_data(pass.disk, index) ? deliver_data(&pass, error)
                                                         : deliver_zeros(&pass, &index, error);

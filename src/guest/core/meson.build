@@ -6,6 +6,7 @@ guest_core = static_library('guest-core',
   dependencies: base_dep)
 # QEMU's command line is built from the configuration, which knows nothing of it.
 guest_core_command = static_library('guest-core-command',
+  'backing_node.c', 'rehearsal.c',
   'block_address.c', 'cpu_features.c', 'cpu_model.c', 'plug.c', 'qemu_args.c', 'qemu_arm.c', 'qemu_cpu.c',
   'qemu_devices.c', 'qemu_disks.c', 'qemu_display.c', 'qemu_firmware.c', 'qemu_net.c', 'shell_split.c',
   dependencies: base_dep)

@@ -544,6 +544,7 @@ guest_volume_free(GuestVolume *volume)
     if (volume != NULL) {
         g_free(volume->path);
         g_free(volume->format);
+        g_free(volume->backing);
         g_free(volume);
     }
 }

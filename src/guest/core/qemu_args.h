@@ -21,6 +21,7 @@ typedef struct {
     bool no_scsi;  /* a device that is known not to take SCSI commands */
     bool deferred; /* it has not been opened yet */
     GuestRing ring;
+    char *backing; /* (nullable): the raw image in a mounted backup, if @path is its overlay */
 } GuestVolume;
 void guest_volume_free(GuestVolume *volume);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestVolume, guest_volume_free)

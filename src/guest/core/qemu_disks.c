@@ -1,6 +1,7 @@
 #include "base/image_address.h"
 #include "guest/core/qemu_priv.h"
 #include <string.h>
+#include "guest/core/backing_node.h"
 #include "guest/core/block_address.h"
 
 /* ------------------------------------------------------------------ block nodes */
@@ -195,6 +196,10 @@ add_blockdev(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volum
     }
     json_object_set_string_member(format, "detect-zeroes", detect_zeroes(drive));
     json_object_set_object_member(format, "file", g_steal_pointer(&file));
+    if (volume->backing != NULL) {
+        json_object_set_object_member(format, "backing",
+                                      guest_backing_node(drive->id, volume->backing));
+    }
     g_autofree char *text = q_json_object_text(top, Q_JSON_COMPACT);
     qemu_add(build, "-blockdev", "%s", text);
     return true;
@@ -371,7 +376,7 @@ append_text(GString *out, const GuestDrive *drive, const char *option, const cha
 
 static void
 append_disk_options(const QemuBuild *build, GString *out, const GuestDrive *drive,
-                    const CacheMode *mode, bool may_be_suspended)
+                    const CacheMode *mode, bool may_be_suspended, bool is_overlay)
 {
     bool is_scsi = strcmp(drive->bus, "scsi") == 0;
     bool is_virtio = strcmp(drive->bus, "virtio") == 0;
@@ -395,6 +400,11 @@ append_disk_options(const QemuBuild *build, GString *out, const GuestDrive *driv
     }
     if (!is_itself) {
         g_string_append_printf(out, ",write-cache=%s", mode->write_cache ? "on" : "off");
+    }
+    /* A request fails while the backup below an overlay is not mounted, and is repeated later. */
+    if (is_overlay) {
+        g_string_append(out, ",werror=stop,rerror=stop");
+        return;
     }
     /* A full or lost storage pauses the guest; an error would make it give up its file system. */
     g_string_append_printf(out, ",werror=%s", q_property_get(drive->options, "werror", "stop"));
@@ -450,7 +460,8 @@ add_drive(QemuBuild *build, const GuestDrive *drive, GError **error)
     }
     if (!drive->cdrom) {
         append_disk_options(build, device, drive, &mode,
-                            build->host->guarded && volume != NULL && volume->shared);
+                            build->host->guarded && volume != NULL && volume->shared,
+                            volume != NULL && volume->backing != NULL);
     }
     qemu_add(build, "-device", "%s%s", device->str, boot);
     return true;

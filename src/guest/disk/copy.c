@@ -413,6 +413,20 @@ check_image(const GuestCopy *copy, const char *key, GError **error)
                           key);
 }
 
+JsonObject *
+guest_mirror_target(const GuestCopy *copy, const char *key, GError **error)
+{
+    g_autofree char *suffix = g_strdup_printf("%04x", g_random_int() & 0xffff);
+    g_autofree char *volume = guest_volume_of(copy->section, key);
+    JsonObject *node = target_node(copy, key, guest_get(copy->section, key), suffix, error);
+
+    if (node != NULL) {
+        limit_size(copy, key, node);
+        keep_thin(copy, volume, node);
+    }
+    return node;
+}
+
 bool
 guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, GError **error)
 {

@@ -26,6 +26,10 @@ bool guest_copy_stopped(const GuestCopy *copy, const char *from, const char *sna
  */
 bool guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, GError **error);
 
+/** guest_mirror_target: (transfer full): a node of the volume that @key names, for a drive that
+ * runs on another image so far */
+JsonObject *guest_mirror_target(const GuestCopy *copy, const char *key, GError **error);
+
 /** guest_mirror_keep: the guest goes on with its own; the copy is whole, and stays as it is now.
  *  Errors: it is not, whatever was said before */
 bool guest_mirror_keep(const GuestCall *call, const char *key, GError **error);

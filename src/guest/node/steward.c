@@ -10,6 +10,7 @@
 #include "guest/node/reconcile.h"
 #include "guest/operation/operation.h"
 #include "guest/power/lifecycle_priv.h"
+#include "guest/power/restore_task.h"
 #include "guest/qemu/frozen.h"
 #include "sys/log.h"
 
@@ -83,6 +84,7 @@ reconcile(GTask *task, gpointer source, gpointer program, GCancellable *cancella
     if (cfs != NULL && guest_migrate_settle(cfs, &unsettled, &error)
         && guest_reconcile(cfs, &unsettled, &error)) {
         operation_recover_all(cfs, &guest_effects);
+        restore_tasks_start(cfs);
         retry_storage_errors(cfs);
         g_task_return_int(task, unsettled);
     } else {
@@ -217,7 +219,7 @@ look_again(gpointer data)
 static gboolean
 look_at_still(gpointer data)
 {
-    if (operation_recovery_is_due()) {
+    if (operation_recovery_is_due() || restore_tasks_are_due()) {
         guest_steward_look(data);
     }
     return G_SOURCE_CONTINUE;

@@ -1,5 +1,6 @@
 #include "guest/config/sync.h"
 #include "guest/operation/operation_priv.h"
+#include "guest/operation/restore_guard.h"
 #include "sys/file_shared.h"
 
 /* Proxmox VE's tools and the tasks of older releases take these two. */
@@ -155,6 +156,9 @@ guest_file_check_lock(const GuestFile *file, bool skiplock, GError **error)
 {
     const char *lock = guest_get(guest_config_main(file->config), "lock");
 
+    if (guest_has_restore_lock(guest_config_main(file->config))) {
+        return restore_guard_refuse(guest_config_main(file->config), file->vmid, error);
+    }
     if (lock == NULL || skiplock) {
         return true;
     }

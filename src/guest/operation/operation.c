@@ -1,6 +1,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/operation/operation_priv.h"
+#include "guest/operation/restore_guard.h"
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
 #include "sys/clock.h"
@@ -301,8 +302,11 @@ static Operation *
 enter(Operation *pushed, int wait_ms, GError **error)
 {
     g_autoptr(Operation) operation = pushed;
+    bool replicates = (operation->row->flags & OPERATION_REPLICATES) != 0
+                      || operation->row == operation_row(OPERATION_SYNC);
 
     if (!undo_check_table(&operation->call, error) || !take_locks(operation, wait_ms, error)
+        || (replicates && !restore_guard_check_replication(&operation->call, error))
         || !settle(operation, error)
         || (operation->row->run_state == OPERATION_EXCLUSIVE
             && !take_run_state(operation, wait_ms, error))) {

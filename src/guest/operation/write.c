@@ -2,6 +2,7 @@
 #include <string.h>
 #include "guest/core/round_trip.h"
 #include "guest/operation/addresses.h"
+#include "guest/operation/restore_guard.h"
 
 static bool
 write_text(CfsClient *cfs, const GuestFile *file, const char *text, OperationUpdate update,
@@ -14,8 +15,9 @@ write_text(CfsClient *cfs, const GuestFile *file, const char *text, OperationUpd
             ? file->config
             : NULL;
 
-    return guest_addresses_write(cfs, (GuestUpdate){ file->vmid, before, after, update },
-                                 file->path, file->version, text, error);
+    return restore_guard_check_write(before, file, error)
+           && guest_addresses_write(cfs, (GuestUpdate){ file->vmid, before, after, update },
+                                    file->path, file->version, text, error);
 }
 
 bool

@@ -7,8 +7,10 @@
 #include "guest/device/hook.h"
 #include "guest/device/pci.h"
 #include "guest/device/ports.h"
+#include "guest/operation/restore_guard.h"
 #include "guest/operation/stored.h"
 #include "guest/power/lifecycle_priv.h"
+#include "guest/power/restore_task.h"
 #include "guest/qemu/changes.h"
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/poweroff.h"
@@ -157,7 +159,7 @@ check_lock(const GuestCall *call, GError **error)
 {
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
 
-    return file != NULL && guest_file_check_lock(file, call->skiplock, error);
+    return file != NULL && guest_file_check_power_lock(file, call->skiplock, error);
 }
 
 /* From polite to certain; returns when the process is gone or nothing more can be asked of it. */
@@ -343,7 +345,7 @@ shut_down(const GuestCall *call, bool force_stop, GError **error)
     g_autofree char *status = NULL;
     GuestProcess process;
 
-    if (file == NULL || !guest_file_check_lock(file, call->skiplock, error)) {
+    if (file == NULL || !guest_file_check_power_lock(file, call->skiplock, error)) {
         return false;
     }
     if (!guest_process(call->vmid, &process)) {
@@ -446,7 +448,8 @@ begin_pause(const GuestCall *call, GError **error)
 {
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
     g_autoptr(Operation) operation =
-        file != NULL && guest_file_check_lock(file, call->skiplock || is_backed_up(file), error)
+        file != NULL
+                && guest_file_check_power_lock(file, call->skiplock || is_backed_up(file), error)
             ? operation_begin(call, OPERATION_PAUSE, error)
             : NULL;
 
@@ -472,7 +475,8 @@ guest_resume(const GuestCall *call, GError **error)
     if (g_strcmp0(status, "running") == 0) {
         return true;
     }
-    g_autoptr(Operation) operation = begin_pause(call, error);
+    g_autoptr(Operation) operation =
+        restore_task_remount(call, error) ? begin_pause(call, error) : NULL;
     if (operation == NULL) {
         return false;
     }

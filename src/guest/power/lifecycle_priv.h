@@ -33,7 +33,8 @@ typedef struct {
     const char *nets_mtu; /* (nullable): likewise, as in GuestHardware */
     const char *cpu;      /* (nullable): likewise */
     bool defers_locks;    /* set before: guest_disks_open_unlocked() is used */
-    char *cpu_here;       /* guest_cpu_continue() of it */
+    const struct LiveRestore *restore; /* (nullable): set before: its overlays replace volumes */
+    char *cpu_here;                    /* guest_cpu_continue() of it */
     GuestHost host;
     GHashTable *volumes;
     GHashTable *mtus;

@@ -16,8 +16,10 @@
 #include "guest/device/ports.h"
 #include "guest/device/resources.h"
 #include "guest/operation/addresses.h"
+#include "guest/operation/restore_guard.h"
 #include "guest/operation/stored.h"
 #include "guest/power/lifecycle_priv.h"
+#include "guest/power/restore_task.h"
 #include "guest/power/state.h"
 #include "guest/qemu/changes.h"
 #include "guest/qemu/frozen.h"
@@ -26,6 +28,7 @@
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
+#include "guest/volume/restore_mount.h"
 #include "storage/activation.h"
 #include "storage/state.h"
 #include "sys/clock.h"
@@ -57,7 +60,8 @@ typedef struct {
     char *start_id;
     char *outside; /* the cgroup that we came from; NULL: no gates here */
     bool prioritized;
-    QFileLock *expected; /* by a synchronous job */
+    QFileLock *expected;  /* by a synchronous job */
+    LiveRestore *restore; /* (nullable): the VM runs from a backup */
 
     /* Of a saved state; NULL: a cold start */
     char *state;    /* volume */
@@ -74,6 +78,7 @@ start_clear(Start *start)
     g_free(start->outside);
     g_free(start->state);
     q_file_unlock(start->expected);
+    live_restore_free(start->restore);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Start, start_clear)
 
@@ -111,7 +116,8 @@ check_config(const Start *start, GError **error)
     for (guint i = 0; i < warnings->len; i++) {
         guest_say(start->call, "WARN: %s: %s", start->file->path, (char *)warnings->pdata[i]);
     }
-    return guest_file_check_lock(start->file, start->call->skiplock || start->suspended, error);
+    return guest_file_check_power_lock(start->file, start->call->skiplock || start->suspended,
+                                       error);
 }
 
 /* HA is disarmed until an import is confirmed; this holds even if it is armed by other means.
@@ -207,6 +213,10 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     }
     build->volumes = build->defers_locks ? guest_disks_open_unlocked(set, section, error)
                                          : guest_disks_open(set, section, error);
+    if (build->volumes != NULL && build->restore != NULL
+        && !live_restore_use_overlays(build->restore, build->volumes, error)) {
+        return false;
+    }
     build->mtus = build->volumes != NULL ? guest_host_bridge_mtu(section, error) : NULL;
     build->mapped = build->mtus != NULL
                         ? guest_devices_mapped(call->cfs, section, build->host.node, error)
@@ -607,9 +617,23 @@ prioritize(Start *start, bool high)
 }
 
 static bool
+mount_backup(const Start *start, GError **error)
+{
+    return start->restore == NULL || live_restore_is_complete(start->restore)
+           || (restore_mount_start(start->call->cfs, start->restore, error)
+               && restore_mount_confirm(start->call->vmid, error));
+}
+
+static bool
+is_protected(const Start *start)
+{
+    return start->call->protect != NULL && !start->call->paused && start->restore == NULL;
+}
+
+static bool
 run(Start *start, GError **error)
 {
-    if (start->call->protect != NULL && !start->call->paused) {
+    if (is_protected(start)) {
         start->expected = start->call->protect->expect(start->call, false);
     }
     guest_addresses_prepare(start->call);
@@ -617,8 +641,8 @@ run(Start *start, GError **error)
     bool done =
         operation_record(start->call->vmid, &(Effect){ EFFECT_STARTED, .run = start->start_id },
                          error)
-        && open_deferred(start, error) && write_cloudinit(start, error)
-        && guest_pci_bind("", start->call->vmid, error)
+        && mount_backup(start, error) && open_deferred(start, error)
+        && write_cloudinit(start, error) && guest_pci_bind("", start->call->vmid, error)
         && guest_run_qemu(start->call, guest_config_main(start->config), start->build.command,
                           start->start_id, start->prioritized ? GUEST_RUN_URGENT : 0, error);
     /* G8: until here, a failure leaves every replica as current as it was. */
@@ -691,10 +715,12 @@ start_inside(Start *start, GError **error)
     start->file = guest_file_read(call->cfs, NULL, call->vmid, error);
     if (start->file == NULL || !find_state(start, error) || !check_config(start, error)
         || !check_not_running(call, error) || !check_import(call, error)
+        || !live_restore_find(call->cfs, start->file, &start->restore, error)
         || !guest_settle_record(call, &record, error)) {
         return false;
     }
-    if (call->protect != NULL && !call->paused) {
+    start->build.restore = start->restore;
+    if (is_protected(start)) {
         call->protect->catch_up(call);
     }
     prioritize(start, true);
@@ -751,6 +777,9 @@ guest_start(const GuestCall *call, GError **error)
         return false;
     }
     bool done = start_inside(&start, error);
+    if (start.restore != NULL) {
+        restore_task_reset_backoff(call->vmid); /* the node starts the task that copies the disks */
+    }
     prioritize(&start, false);
     /* Nothing can be started from here any more: out, so that the gate holds the guest alone. */
     if (start.outside != NULL) {

@@ -1,3 +1,3 @@
 guest_layers += static_library('guest-volume',
-  'attach.c', 'disks.c', 'import.c', 'release.c',
+  'attach.c', 'disks.c', 'import.c', 'live_restore.c', 'release.c', 'restore_mount.c',
   dependencies: guest_deps)

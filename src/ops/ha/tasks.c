@@ -5,6 +5,7 @@
 #include "guest/device/resources.h"
 #include "guest/migrate/migrate.h"
 #include "guest/operation/operation.h"
+#include "guest/operation/restore_guard.h"
 #include "guest/qemu/frozen.h"
 #include "ha/core/placement/planned_move.h"
 #include "ha/world/commit.h"
@@ -26,7 +27,8 @@ shut_down_or_kill(Ops *ops, const GuestCall *guest, GError **error)
     }
     g_autoptr(GuestFile) file = guest_file_read(guest->cfs, NULL, guest->vmid, NULL);
     if (failed->code != Q_ERROR_BUSY || file == NULL
-        || !guest_file_check_lock(file, guest->skiplock, NULL) || guest_is_frozen(guest->vmid)) {
+        || !guest_file_check_power_lock(file, guest->skiplock, NULL)
+        || guest_is_frozen(guest->vmid)) {
         return q_propagate_error(error, &failed);
     }
     ops_warn(ops, "cannot stop VM %u in order, killing it: %s", guest->vmid, failed->message);

@@ -3,14 +3,17 @@
 #include "firewall/retire_set.h"
 #include "firewall/store.h"
 #include "backup/jobs.h"
+#include "guest/operation/restore_guard.h"
 #include "guest/volume/disks.h"
 #include "guest/qemu/gate.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "guest/config/record.h"
+#include "guest/volume/live_restore.h"
 #include "guest/volume/release.h"
 #include "ops/ha/files.h"
 #include "ops/vm/config.h"
+#include "ops/vm/restore_live.h"
 #include "ops/vm/retained.h"
 #include "replication/state/files.h"
 #include "replication/replica/stale.h"
@@ -37,7 +40,7 @@ vm_destroy_check(const VmDestroy *args, CfsClient *cfs, const GuestFile *file, G
     const char *lock = guest_get(guest_config_main(file->config), "lock");
     bool passes = lock != NULL && q_is_word_of("create clone destroyed suspended", lock);
 
-    if (!guest_file_check_lock(file, args->skiplock || passes, error)
+    if (!guest_file_check_power_lock(file, args->skiplock || passes, error)
         || !guest_ha_read(cfs, args->vmid, &ha, error)) {
         return false;
     }
@@ -141,8 +144,11 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     CfsClient *cfs = guest.cfs;
     g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
 
-    if (set == NULL || !vm_destroy_check(args, cfs, file, error)
-        || !mark_destroyed(cfs, file, error) || !clear_own_record(cfs, vmid, error)) {
+    if (set == NULL || !vm_destroy_check(args, cfs, file, error)) {
+        return false;
+    }
+    vm_restore_warn_of_loss(ops, file, true);
+    if (!mark_destroyed(cfs, file, error) || !clear_own_record(cfs, vmid, error)) {
         return false;
     }
     g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, vmid);
@@ -153,7 +159,9 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     if (args->unreferenced) {
         free_unreferenced(ops, cfs, set, vmid);
     }
-    qemu_set_pool(ops, args->vmid, NULL);
+    if (!args->is_rehearsal) {
+        qemu_set_pool(ops, args->vmid, NULL);
+    }
     g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
     g_auto(GuestHa) ha = { 0 };
     if (!guest_ha_read(cfs, vmid, &ha, error)
@@ -174,6 +182,10 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_remove(txn, file->path);
-    return fw_store_remove_guest(cfs, txn, vmid, error) && retained_remove_vm(cfs, txn, vmid, error)
-           && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
+    bool done = fw_store_remove_guest(cfs, txn, vmid, error)
+                && retained_remove_vm(cfs, txn, vmid, error)
+                && live_restore_commit_in(cfs, txn, vmid, NULL, error)
+                && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
+    live_restore_tidy(cfs, vmid);
+    return done;
 }

@@ -12,10 +12,13 @@
 #include "guest/config/history.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
+#include "guest/volume/live_restore.h"
 #include "guest/volume/release.h"
 #include "ops/cluster/tree.h"
 #include "ops/vm/config.h"
 #include "ops/vm/create.h"
+#include "ops/vm/restore_live.h"
+#include "ops/vm/restore_overlay.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"
 #include "replication/replica/own_disks.h"
@@ -147,8 +150,11 @@ prepare_config(Restore *restore, GError **error)
     VmRestorePlan *plan = restore->plan;
     g_autoptr(GPtrArray) keys = guest_section_keys(plan->section);
 
+    plan->is_used = true;
     for (guint i = 0; i < plan->contents->warnings->len; i++) {
-        ops_warn(restore->ops, "%s", (char *)plan->contents->warnings->pdata[i]);
+        /* The status of a rehearsal's task is its result. */
+        (plan->args.rehearses ? ops_log : ops_warn)(restore->ops, "%s",
+                                                    (char *)plan->contents->warnings->pdata[i]);
     }
     for (guint i = 0; i < keys->len; i++) {
         g_autofree char *key = g_strdup(keys->pdata[i]);
@@ -203,19 +209,26 @@ static bool
 restore_disks(Restore *restore, GError **error)
 {
     VmRestorePlan *plan = restore->plan;
-    BackupExtract extract = {
-        .set = plan->set, .kib_s = restore->kib_s, .say = ops_say, .data = restore->ops
-    };
+    BackupExtract extract = { .set = plan->set,
+                              .kib_s = restore->kib_s,
+                              .say = plan->live != NULL ? guest_say_nothing : ops_say,
+                              .data = restore->ops };
 
     for (guint i = 0; i < plan->contents->disks->len; i++) {
         const RestoreDisk *disk = plan->contents->disks->pdata[i];
+        bool has_overlay = restore_overlay_is_wanted(plan, disk);
+        bool needs_volume = !has_overlay || !plan->args.rehearses;
+        const char *volume = needs_volume ? allocate(restore, disk, error) : NULL;
 
-        extract.volumes[disk->device->id] = allocate(restore, disk, error);
-        if (extract.volumes[disk->device->id] == NULL) {
+        if ((needs_volume && volume == NULL)
+            || (has_overlay && !restore_overlay_add(plan, disk, volume, error))) {
             return false;
         }
+        extract.volumes[disk->device->id] = has_overlay ? NULL : volume;
     }
-    return check_distinct(restore, error) && backup_extract(plan->archive, &extract, error);
+    return check_distinct(restore, error) && backup_extract(plan->archive, &extract, error)
+           && (plan->live == NULL
+               || restore_overlay_lock(restore->guest.cfs, plan, restore->obsolete, error));
 }
 
 static bool
@@ -242,8 +255,10 @@ commit(const Restore *restore, const char *path, uint64_t version, GError **erro
         cfs_txn_write(txn, firewall, contents->firewall);
     }
     cfs_txn_write(txn, own_path, text);
-    if (!operation_amend(restore->guest.cfs, txn, restore->guest.vmid, text,
-                         (OperationUpdate){ restore->obsolete }, NULL, error)
+    if (!live_restore_commit_in(restore->guest.cfs, txn, restore->guest.vmid, restore->plan->live,
+                                error)
+        || !operation_amend(restore->guest.cfs, txn, restore->guest.vmid, text,
+                            (OperationUpdate){ restore->obsolete }, NULL, error)
         || !cfs_txn_commit(restore->guest.cfs, g_steal_pointer(&txn), NULL, error)) {
         return false;
     }
@@ -443,6 +458,7 @@ replace_vm(Restore *restore, GError **error)
         ops_log(restore->ops, "VM %u has moved from the offline node '%s' to this node",
                 guest->vmid, file->node);
     }
+    vm_restore_warn_of_loss(restore->ops, file, false);
     remove_old_state(restore);
     return true;
 }
@@ -475,16 +491,19 @@ vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
     bool done =
         plan->present != NULL ? replace_vm(&restore, error) : vm_create(ops, &create, error);
     q_stop_release();
+    live_restore_tidy(restore.guest.cfs, plan->args.vmid);
     if (!done) {
         return q_prefix_error(error, "unable to restore VM %u - ", plan->args.vmid);
     }
-    if (plan->args.pool != NULL) {
+    if (plan->args.pool != NULL && !plan->args.rehearses) {
         qemu_set_pool(ops, plan->args.vmid, plan->args.pool);
     }
     if (guest_get_bool(plan->section, "template", false)) {
         vm_make_base_images(ops, &restore.guest);
     }
-    ops_log(ops, "restored VM %u", plan->args.vmid);
+    if (plan->live == NULL) {
+        ops_log(ops, "restored VM %u", plan->args.vmid);
+    }
     return true;
 }
 

@@ -15,17 +15,23 @@ typedef struct {
     GHashTable *keys;    /* override the archive's configuration; no disks */
     bool force;          /* replace the VM if it exists */
     bool unique;
+    /* (nullable): "OLD:NEW,...", or one name for all. A map of storages precedes @storage. */
+    const char *storage_map, *bridge_map;
+    bool is_live, rehearses;     /* see restore_live.h */
+    const char *rehearse_bridge; /* (nullable) */
 } VmRestore;
 
 typedef struct {
     VmRestore args;
     StorageSet *set;
     BackupArchive *archive;
-    RestoreConfig *contents; /* each disk has the storage and format of its new volume */
-    GuestSection *section;   /* of @contents, with the overrides. New volumes are named as for a
-                              * create: "STORAGE:1", "STORAGE:cloudinit" */
-    GPtrArray *storages;     /* char *: of the new volumes */
-    GuestFile *present;      /* (nullable): the VM that is replaced */
+    RestoreConfig *contents;  /* each disk has the storage and format of its new volume */
+    GuestSection *section;    /* of @contents, with the overrides. New volumes are named as for a
+                               * create: "STORAGE:1", "STORAGE:cloudinit" */
+    GPtrArray *storages;      /* char *: of the new volumes */
+    GuestFile *present;       /* (nullable): the VM that is replaced */
+    struct LiveRestore *live; /* (nullable): borrowed: the VM starts on overlays */
+    bool is_used;             /* a run has begun to change @section */
 } VmRestorePlan;
 
 /** vm_restore_find_present: @present: (out) (transfer full): NULL if the ID is free.

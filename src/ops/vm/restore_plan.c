@@ -2,8 +2,10 @@
 #include "base/sorted.h"
 #include "guest/core/empty_value.h"
 #include "guest/core/qemu_args.h"
+#include "guest/core/rehearsal.h"
 #include "guest/core/volumes.h"
 #include "guest/operation/operation.h"
+#include "guest/operation/restore_guard.h"
 #include "guest/power/lifecycle.h"
 #include "ops/vm/create.h"
 #include "ops/vm/restore.h"
@@ -25,7 +27,7 @@ check_takeover(CfsClient *cfs, const GuestFile *file, GError **error)
     }
     return runs != NULL
            && (lock == NULL || operation_lock_is_cleared(lock)
-               || guest_file_check_lock(file, false, error));
+               || guest_file_check_power_lock(file, false, error));
 }
 
 static bool
@@ -42,7 +44,8 @@ check_replaceable(CfsClient *cfs, const GuestFile *file, GError **error)
     if (guest_running(file->vmid)) {
         return q_set_error(error, Q_ERROR_BUSY, "VM is running");
     }
-    return guest_file_check_lock(file, false, error) && guest_ha_read(cfs, file->vmid, &ha, error)
+    return guest_file_check_power_lock(file, false, error)
+           && guest_ha_read(cfs, file->vmid, &ha, error)
            && (!ha.managed || strcmp(ha.state, "started") != 0
                || q_set_error(error, Q_ERROR_BUSY, "HA is about to start it: stop it first"));
 }
@@ -92,7 +95,7 @@ use_storage(VmRestorePlan *plan, const char *id, GError **error)
 {
     if (storage_get(plan->set, id, error) == NULL
         || !storage_check_makes_images(plan->set, id, error)) {
-        if (plan->args.storage == NULL && error != NULL) {
+        if (plan->args.storage == NULL && plan->args.storage_map == NULL && error != NULL) {
             g_autoptr(GError) cause = g_steal_pointer(error);
 
             q_wrap_error(error, cause, cause->code, "%s: choose another with the option storage",
@@ -147,13 +150,25 @@ with_file(const GuestSection *section, const char *key, const char *file)
     return q_property_string_text(drive);
 }
 
+/* Returns: (transfer full): the storage for a volume that was on @old */
+static char *
+choose_storage(const VmRestorePlan *plan, const char *old)
+{
+    const VmRestore *args = &plan->args;
+    bool keeps_all = g_strcmp0(args->storage_map, "1") == 0;
+    /* The last name without a pair applies to the rest. */
+    g_autofree char *pairs =
+        g_strjoin(",", args->storage != NULL ? args->storage : old, args->storage_map, NULL);
+
+    return keeps_all ? g_strdup(old) : guest_storage_there(pairs, old);
+}
+
 static bool
 plan_disk(VmRestorePlan *plan, RestoreDisk *disk, GError **error)
 {
-    const char *id = plan->args.storage != NULL ? plan->args.storage
-                     : disk->storage != NULL    ? disk->storage
-                                                : "local";
-    g_autofree char *storage = g_strdup(id), *file = g_strconcat(id, ":1", NULL);
+    g_autofree char *storage =
+        choose_storage(plan, disk->storage != NULL ? disk->storage : "local");
+    g_autofree char *file = g_strconcat(storage, ":1", NULL);
     g_autofree char *value = with_file(plan->section, disk->key, file);
 
     if (!use_storage(plan, storage, error)) {
@@ -173,9 +188,8 @@ static bool
 plan_cloudinit(VmRestorePlan *plan, const char *key, QPropertyString *drive, GError **error)
 {
     const char *old = q_property_get(drive, "file", "");
-    g_autofree char *storage = plan->args.storage != NULL ? g_strdup(plan->args.storage)
-                               : old[0] != '/'            ? g_strndup(old, strcspn(old, ":"))
-                                                          : g_strdup("local");
+    g_autofree char *before = old[0] != '/' ? g_strndup(old, strcspn(old, ":")) : g_strdup("local");
+    g_autofree char *storage = choose_storage(plan, before);
 
     if (!use_storage(plan, storage, error)) {
         return false;
@@ -233,6 +247,49 @@ apply_overrides(VmRestorePlan *plan, GError **error)
     return true;
 }
 
+/* The map has the syntax of that for storages. */
+static void
+map_bridges(VmRestorePlan *plan)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(plan->section);
+
+    for (guint i = 0; plan->args.bridge_map != NULL && i < keys->len; i++) {
+        g_autofree char *key = g_strdup(keys->pdata[i]);
+        g_autoptr(QPropertyString) nic =
+            q_matches("net\\d+", key) ? guest_get_properties(plan->section, key, NULL) : NULL;
+        const char *old = nic != NULL ? q_property_get(nic, "bridge", NULL) : NULL;
+
+        if (old != NULL) {
+            g_autofree char *bridge = guest_storage_there(plan->args.bridge_map, old);
+
+            q_property_set(nic, "bridge", bridge);
+            g_autofree char *value = q_property_string_text(nic);
+            guest_set(plan->section, key, value);
+        }
+    }
+}
+
+static bool
+isolate(VmRestorePlan *plan, GError **error)
+{
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+
+    for (guint i = 0; i < plan->contents->disks->len; i++) {
+        g_strv_builder_add(builder, ((RestoreDisk *)plan->contents->disks->pdata[i])->key);
+    }
+    g_auto(GStrv) disks = g_strv_builder_end(builder);
+    g_clear_pointer(&plan->contents->firewall, g_free);
+    return guest_rehearsal_isolate(plan->section, (const char *const *)disks,
+                                   plan->args.rehearse_bridge, plan->contents->warnings, error);
+}
+
+static BackupArchive *
+open_archive(const VmRestorePlan *plan, GError **error)
+{
+    return plan->args.rehearses ? backup_archive_open_unlocked(plan->set, plan->args.archive, error)
+                                : backup_archive_open(plan->set, plan->args.archive, error);
+}
+
 VmRestorePlan *
 vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **error)
 {
@@ -243,7 +300,7 @@ vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **er
     plan->present = present;
     plan->storages = g_ptr_array_new_with_free_func(g_free);
     plan->set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
-    plan->archive = plan->set != NULL ? backup_archive_open(plan->set, args->archive, error) : NULL;
+    plan->archive = plan->set != NULL ? open_archive(plan, error) : NULL;
     plan->contents = plan->archive != NULL
                          ? restore_config_read(backup_archive_header(plan->archive), error)
                          : NULL;
@@ -251,7 +308,13 @@ vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **er
         return NULL;
     }
     plan->section = guest_config_main(plan->contents->config);
-    if (!apply_overrides(plan, error)) {
+    map_bridges(plan);
+    if (!apply_overrides(plan, error) || (args->rehearses && !isolate(plan, error))) {
+        return NULL;
+    }
+    if (args->is_live && guest_get_bool(plan->section, "template", false)) {
+        q_set_error(error, Q_ERROR_INVALID,
+                    "a template cannot run: restore it without live-restore");
         return NULL;
     }
     g_autoptr(GPtrArray) keys = guest_section_keys(plan->section);

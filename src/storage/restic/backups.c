@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "storage/restic/in_use.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/log.h"
 
@@ -193,7 +194,8 @@ restic_backup_forget(ResticStore *store, const ResticBackup *backup, GError **er
 {
     g_auto(Change) change = { 0 };
 
-    return change_begin(&change, store, backup, error)
+    return restic_check_not_in_use(backup->volume.volid, error)
+           && change_begin(&change, store, backup, error)
            && (!is_protected(&change)
                || q_set_error(error, Q_ERROR_DENIED, "can't remove '%s': it is protected",
                               backup->volume.volid))
@@ -234,7 +236,7 @@ candidate_new(const StorageVolume *volume)
     g_autofree char *made = time != NULL ? g_date_time_format(time, "%Y_%m_%d-%H_%M_%S") : NULL;
 
     candidate->volid = volume->volid;
-    candidate->is_protected = volume->is_protected;
+    candidate->is_protected = volume->is_protected || !restic_check_not_in_use(volume->volid, NULL);
     g_snprintf(candidate->guest, sizeof candidate->guest, "qemu/%u", volume->vmid);
     g_strlcpy(candidate->made, made != NULL ? made : "9999", sizeof candidate->made);
     return candidate;

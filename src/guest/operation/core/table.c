@@ -12,11 +12,11 @@
 /* clang-format off */
 static const OperationRow rows[OPERATION_KINDS] = {
     /*                               name                description                       lock         config graph run recovery */
-    [OPERATION_START]            = { "start",            "a start",                        NULL,              EX, SH, SH, UNDONE,    POWER },
-    [OPERATION_STOP]             = { "stop",             "a stop",                         NULL,              EX, SH, SH, UNDONE,    POWER },
-    [OPERATION_REBOOT]           = { "reboot",           "a reboot",                       NULL,              NO, NO, NO, COMPLETED, POWER },
-    [OPERATION_PAUSE]            = { "pause",            "a pause or resume",              NULL,              NO, NO, EX, UNDONE,    OPERATION_URGENT | OPERATION_DURING_BACKUP },
-    [OPERATION_RESET]            = { "reset",            "a reset",                        NULL,              NO, NO, EX, COMPLETED, OPERATION_URGENT },
+    [OPERATION_START]            = { "start",            "a start",                        NULL,              EX, SH, SH, UNDONE,    POWER | OPERATION_DURING_RESTORE },
+    [OPERATION_STOP]             = { "stop",             "a stop",                         NULL,              EX, SH, SH, UNDONE,    POWER | OPERATION_DURING_RESTORE },
+    [OPERATION_REBOOT]           = { "reboot",           "a reboot",                       NULL,              NO, NO, NO, COMPLETED, POWER | OPERATION_DURING_RESTORE },
+    [OPERATION_PAUSE]            = { "pause",            "a pause or resume",              NULL,              NO, NO, EX, UNDONE,    OPERATION_URGENT | OPERATION_DURING_BACKUP | OPERATION_DURING_RESTORE },
+    [OPERATION_RESET]            = { "reset",            "a reset",                        NULL,              NO, NO, EX, COMPLETED, OPERATION_URGENT | OPERATION_DURING_RESTORE },
     [OPERATION_HIBERNATE]        = { "hibernate",        "hibernation",                    "suspending",      EX, EX, EX, UNDONE,    OPERATION_INTERRUPTS },
     [OPERATION_CONFIGURE]        = { "configure",        "a change of the configuration",  NULL,              EX, SH, NO, UNDONE,    OPERATION_URGENT },
     [OPERATION_DISK_ATTACH]      = { "disk-attach",      "a change of a disk",             NULL,              EX, SH, NO, UNDONE,    OPERATION_ENDS_SYNC },
@@ -37,6 +37,7 @@ static const OperationRow rows[OPERATION_KINDS] = {
     [OPERATION_CLONE_TARGET]     = { "clone-target",     "its creation as a clone",        "clone",           EX, NO, NO, UNDONE },
     [OPERATION_CREATE]           = { "create",           "its creation",                   "create",          EX, NO, NO, UNDONE,    OPERATION_OWNS_VM },
     [OPERATION_RESTORE]          = { "restore",          "a restore",                      NULL,              EX, EX, NO, UNDONE,    OPERATION_INTERRUPTS },
+    [OPERATION_LIVE_RESTORE]     = { "live-restore",     "a live restore",                 "live-restore",    NO, SH, SH, COMPLETED, OPERATION_OWNS_VM },
     [OPERATION_RESTORE_DIVERGED] = { "restore-diverged", "a restore of diverged data",     "rollback",        EX, EX, NO, HELD,      OPERATION_INTERRUPTS },
     [OPERATION_TEMPLATE]         = { "template",         "its conversion to a template",   NULL,              EX, NO, NO, HELD },
     [OPERATION_DESTROY]          = { "destroy",          "its removal",                    "destroyed",       EX, NO, NO, HELD,      OPERATION_OWNS_VM },
@@ -90,6 +91,9 @@ excludes(const OperationRow *a, const OperationRow *b)
         is_sync || (b->flags & OPERATION_REPLICATES) != 0
         || (a == &rows[OPERATION_BACKUP] && (b->flags & OPERATION_DURING_BACKUP) != 0);
 
+    if (a == &rows[OPERATION_LIVE_RESTORE]) {
+        return (b->flags & OPERATION_DURING_RESTORE) == 0;
+    }
     /* A backup needs the configuration at its start. */
     return (a->config == EX && b->config != NO) || (a->config != NO && b == &rows[OPERATION_BACKUP])
            || (a->graph == EX && b->graph != NO) || (a->run_state == EX && b->run_state == EX)

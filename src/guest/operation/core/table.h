@@ -29,6 +29,7 @@ typedef enum {
     OPERATION_CLONE_TARGET,
     OPERATION_CREATE,
     OPERATION_RESTORE,
+    OPERATION_LIVE_RESTORE,
     OPERATION_RESTORE_DIVERGED,
     OPERATION_TEMPLATE,
     OPERATION_DESTROY,
@@ -55,10 +56,11 @@ enum {
     OPERATION_URGENT = 1 << 4,       /* does not wait for the deletion of leftover volumes */
     OPERATION_HAS_CHILDREN = 1 << 5, /* its hook scripts or tools may outlive it */
     OPERATION_DURING_BACKUP = 1 << 6,
-    OPERATION_OWNS_VM = 1 << 7,        /* the VM is incomplete under its lock word */
-    OPERATION_UNLOCKED = 1 << 8,       /* declares its use of the block graph, but takes no lock */
-    OPERATION_INTERNAL = 1 << 9,       /* not in the manual */
-    OPERATION_MAY_KEEP_SYNC = 1 << 10, /* it calls guest_sync_suspend() itself if it has to */
+    OPERATION_OWNS_VM = 1 << 7,         /* the VM is incomplete under its lock word */
+    OPERATION_UNLOCKED = 1 << 8,        /* declares its use of the block graph, but takes no lock */
+    OPERATION_INTERNAL = 1 << 9,        /* not in the manual */
+    OPERATION_MAY_KEEP_SYNC = 1 << 10,  /* it calls guest_sync_suspend() itself if it has to */
+    OPERATION_DURING_RESTORE = 1 << 11, /* it passes the lock of a live restore */
 };
 
 typedef struct {

@@ -123,7 +123,8 @@ ha_config_free(HaConfig *config)
 bool
 ha_config_is_locked(const HaConfig *config)
 {
-    return config->lock != NULL && !g_str_equal(config->lock, "suspended");
+    return config->lock != NULL && !g_str_equal(config->lock, "suspended")
+           && !g_str_equal(config->lock, "live-restore");
 }
 
 bool

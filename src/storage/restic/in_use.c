@@ -1,0 +1,28 @@
+#include "storage/restic/in_use.h"
+#include <string.h>
+#include "base/json.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+
+#define DIRECTORY Q_PVE_DIR "/" RESTIC_RESTORES_DIR
+
+bool
+restic_check_not_in_use(const char *volid, GError **error)
+{
+    g_autoptr(GArray) vmids = q_dir_numbers(DIRECTORY, ".json");
+
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        g_autofree char *path = g_strdup_printf(DIRECTORY "/%u.json", vmid);
+        g_autofree char *text = q_file_read_or_empty(path);
+        g_autoptr(JsonObject) record = q_json_parse_object(text, -1, NULL);
+
+        if (record != NULL && strcmp(q_json_string(record, "backup", ""), volid) == 0) {
+            return q_set_error(
+                error, Q_ERROR_BUSY, "can't remove '%s': VM %u needs it until its %s has finished",
+                volid, vmid,
+                q_json_bool(record, "rehearsal", false) ? "rehearsal" : "live restore");
+        }
+    }
+    return true;
+}
