@@ -14,6 +14,7 @@
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/progress.h"
+#include "task/task.h"
 
 #define MOUNT_POINT Q_RUN_DIR "/restic-mount"
 
@@ -73,8 +74,10 @@ restic_mount_start(const ResticStore *store, const char *repository, GError **er
     if (!restic_command_check_installed(error) || !q_file_make_dir(MOUNT_POINT, 0700, error)) {
         return NULL;
     }
+    /* Outside a task, an API request is waiting. */
+    int stall_ms = task_own_upid() != NULL ? STALL_MS : RESTIC_RESPONSE_MS;
     ResticMount mount = { .errors = memfd_create("restic-errors", MFD_CLOEXEC),
-                          .progress = q_progress_start(STALL_MS) };
+                          .progress = q_progress_start(stall_ms) };
     if (mount.errors < 0) {
         q_set_error_errno(error, errno, "cannot run restic");
         return NULL;
@@ -134,6 +137,6 @@ restic_mount_check(ResticMount *mount, uint64_t count, GError **error)
     return has_exited
                ? q_set_error(error, Q_ERROR_IO, "restic mount has exited%s%s", colon, complaint)
                : q_set_error(error, Q_ERROR_TIMEOUT,
-                             "no progress for %d s, check the backup storage%s%s", STALL_MS / 1000,
-                             colon, complaint);
+                             "no progress for %d s, check the backup storage%s%s",
+                             mount->progress.limit_ms / 1000, colon, complaint);
 }
