@@ -24,6 +24,7 @@ pid=$(guest_pid 100)
 
 # --- before any change ----------------------------------------------------------------------------
 soon 60 "*plan: create replication job 100-0 to node2*state started*dry run*" "a dry run prints the plan" protect vm:100 --dry-run 1
+is "$(on node3 ha-manager protect 100 --dry-run 1 2>&1 > /dev/null)" "hint: VM 100 has no backup*" "standard error reports a missing backup"
 ! said=$(protect 103); ok "a VM that cannot be recovered is refused"
 for reason in replicate=0 vmbr7 hostpci0; do is "$said" "cannot protect VM 103*node2: *$reason*" "for $reason"; done
 is "$(protect 102 --target node2)" "*node2: storage 'small' has room for*needs 24*" "so is a target without room"

@@ -30,9 +30,3 @@ backups() {
     on "$1" pvesh get "/nodes/$1/storage/$2/content" --output-format json |
         jq -r 'sort_by(.volid)[] | "\(.volid | sub("[^:]*:"; "")) \(.size) \(.notes // "-") \(.protected // 0)"'
 }
-
-# dated SECONDS COMMAND...: runs on node1 with a clock that is so far ahead, as do the tasks that it starts
-dated() {
-    n python3 -c 'import struct, sys; open("/run/lab/clock-offset", "wb").write(struct.pack("q", int(sys.argv[1])))' "$1" &&
-        n env LD_PRELOAD="$(realpath "$QUORATE_BUILD")/lab-clock.so" "${@:2}"
-}

@@ -12,7 +12,7 @@ vault=/var/lib/vz/vault copy=/var/lib/vz/copy
 scramble() { n dd if=/dev/urandom of="$disk" bs=1M seek="$1" count="$2" conv=notrunc status=none; } # MIB COUNT
 set_volume() { n pvesh set "/nodes/node1/storage/${1%%:*}/content/$1" "${@:2}"; }
 job() { n pvesh get "/cluster/backup/$1" --output-format json | jq -r '."last-result"'; }
-shortly() { n date -d '+5 seconds' '+%F %T'; }
+run_shortly() { n sh -c 'pvesh set "/cluster/backup/$0" --schedule "$(date -d "+10 seconds" "+%F %T")"' "$1"; }
 restores() { n qmrestore "$1" 101 --force > /dev/null && same_image node1 "$disk" raw "$(path_of node1 101 virtio0)" raw; }
 
 # serve NAME PROTOCOL PORT OPTION...: serves /var/lib/vz/NAME
@@ -92,7 +92,8 @@ is "$(as_ada /cluster/backup -d schedule=daily -d config-storage=vault)" "*only 
 # --- jobs -------------------------------------------------------------------------------------------
 is "$(run node1 pvesh create /cluster/backup --schedule daily --vmid 100 --storage local --verify 1)" "*not of the type restic*" \
     "the options need a restic storage"
-n pvesh create /cluster/backup --id good --schedule "$(shortly)" --vmid 100 --storage vault --verify 1 --sync-to rest --config-storage vault
+n pvesh create /cluster/backup --id good --schedule 2099-1-1 --vmid 100 --storage vault --verify 1 --sync-to rest --config-storage vault &&
+    run_shortly good
 soon 180 OK "a job verifies and syncs" job good
 same "$(backups node1 rest | tail -n 1)" "$(backups node1 vault | tail -n 1)" "its backup is on the target"
 content vault | holds 'all(.verification.state == "ok")'; ok "and is verified"
@@ -101,10 +102,16 @@ within 120 n pvecm fetch-backup rest /run/back.tar; ok "so is the configuration 
 n pvesm remove vault && n pvesm add restic vault --repository /var/lib/vz/foreign --password known
 is "$(run node1 pvesh create /nodes/node1/config-backup --id good)" "*has not approved*" "another repository with that ID gets no keys"
 n pvesm remove vault && n pvesm add restic vault --repository $vault --password "$password"
-n mv $copy $copy.gone && n pvesh create /cluster/backup --id bad --schedule "$(shortly)" --vmid 100 --storage vault --sync-to copy
+n mv $copy $copy.gone && n pvesh create /cluster/backup --id bad --schedule 2099-1-1 --vmid 100 --storage vault --sync-to copy && run_shortly bad
 soon 180 "*VM 100: the backup is stored, but its sync failed*" "a failed sync is the job's result" job bad
 soon 60 '*"job-id":"bad"*backup failed*' "and is notified" n pvesh get /cluster/notifications/history --output-format json
 n pvesm compact vault > /dev/null && n pvecm fetch-backup vault /run/back.tar > /dev/null; ok "a compaction keeps the configuration"
+
+# --- a mount that hangs -----------------------------------------------------------------------------
+n sh -c 'cp -a "$0" "$0.hung" && for pack in "$0".hung/*-vm-*/data/*/*; do rm "$pack" && mkfifo "$pack"; done' $vault &&
+    n pvesm add restic hung --repository $vault.hung --password "$password"
+is "$(as_ada "/nodes/node1/vzdump/extractconfig?volume=$(newest node1 hung 100)")" "*no progress for 30 s*" \
+    "an API request does not wait long for a mount that hangs"
 
 # --- two S3 accounts --------------------------------------------------------------------------------
 if ! "$rclone" serve --help | grep -q '^ *s3 '; then

@@ -14,6 +14,7 @@ recover() { run node2 pvesm recover site-a --target-storage tank:local,big:only3
 vms_at_b() { b sh -c 'ls /etc/pve/nodes/*/qemu-server' | sed -n 's/\.conf$//p' | sort | xargs; }
 at_a() { n sh -c 'qm list; ls /etc/pve/qemu-server; find /var/log/pve/tasks -type f | sort'; }
 idle() { guest_create_idle node1 "$1" --virtio0 tank:0.01,format=raw --net0 virtio,bridge=vmbr7 "${@:2}" > /dev/null; }
+backs_up_tomorrow() { n vzdump 101 --storage offsite --quiet && [ "$(date -d "$(newest node1 offsite 101 | sed 's|.*/||')" +%s)" -gt $((EPOCHSECONDS + 3600)) ]; }
 is_allowed() { [[ $(recover --dry-run 1 --vmid 100) != *"still arrive"* ]]; }
 
 {
@@ -35,10 +36,12 @@ n pvesm add restic offsite "${server[@]}" --append-only 1; ok "site A adds the s
 guest_create node1 100 --virtio0 tank:0.05,format=raw --agent 1 --startup order=2 \
     --args "$(guest_boot 100 qga=1 | sed 's/initrd\.img/initrd-qga.img/')" > /dev/null &&
     idle 101 --startup order=1,up=3 && idle 102 --virtio0 big:0.01,format=raw && idle 103 && idle 104 && idle 105 --name earlier &&
+    fill node1 "$(path_of node1 101 virtio0)" raw &&
     n sh -c 'qm start 100 && qm start 101 && qm start 102 && vzdump 104 105 --storage offsite --quiet && qm destroy 104 && qm destroy 105' > /dev/null &&
     within 10 idle 105 --name later && guest_write 100 "paid 17 EUR"
 ok "site A has VMs" || exit
-n pvesh create /cluster/backup --id offsite --schedule "$(n date -d '+5 seconds' '+%F %T')" --all 1 --storage offsite --config-storage offsite
+n pvesh create /cluster/backup --id offsite --schedule 2099-1-1 --all 1 --storage offsite --config-storage offsite &&
+    n sh -c 'pvesh set /cluster/backup/offsite --schedule "$(date -d "+10 seconds" "+%F %T")"'
 soon 300 '*"last-result":"OK"*' "its job backs them up" n pvesh get /cluster/backup/offsite --output-format json
 is "$(run node1 vzdump 100 --storage offsite --rehearse 1)" "*starting the rehearsal*exit 0" "a backup can rehearse itself"
 
@@ -60,7 +63,7 @@ is "$(recover)" "*--site-is-off*'site-a'*exit [!0]*" "a recovery needs the confi
 is "$(recover --site-is-off site-c)" "*no backups of cluster 'site-c'*" "with the right name"
 is "$(recover --site-is-off site-a)" "*still arrive*allowed from 20*exit 1" "and is refused while backups arrive"
 n pvesh delete /cluster/backup/often && within 120 n sh -c '! pgrep -f "[t]ask run UPID:.*:vzdump:"' &&
-    lab clock node1 86400 && n qm set 101 --name forged > /dev/null && n vzdump 101 --storage offsite --quiet && lab power off node1
+    lab clock node1 86400 && n qm set 101 --name forged > /dev/null && within 120 backs_up_tomorrow && lab power off node1
 ok "site A sends a backup of tomorrow, and is destroyed"
 is "$(recover --site-is-off site-a)" "*dated in the future*still arrive*exit 1" "that delays the recovery"
 lab clock node2 1260 && lab clock node3 1260 && within 120 is_allowed; ok "by at most 20 minutes"
@@ -79,6 +82,17 @@ is "$(b qm status 103) $(b qm config 105) $(b qm config 101)" "*stopped*name: la
 same "$(lab history --overlaps 100)" "" "no VM ran twice"
 is "$(recover --site-is-off site-a)" "*nothing is left to do*exit 0" "a repeated recovery changes nothing"
 is "$(recover --site-is-off site-a --vmid 104)" "*recovered 1 VM*exit 0" "a destroyed VM is recovered on request"
+b sh -c 'qm stop 101 && qm destroy 101 && pvesh set /cluster/options --bwlimit restore=128' > /dev/null
+out=$(mktemp)
+recover --site-is-off site-a > "$out" &
+recovery=$!
+within 120 grep -q 'VM 101 runs' "$out" &&
+    b sh -c 'kill -KILL $(pgrep -n -f "^quorate task run UPID:.*:siterecover:") && qm stop 101' > /dev/null
+wait "$recovery"
+rm "$out"
+is "$(b qm config 101)" "*lock: live-restore*" "a recovery is interrupted during a copy"
+is "$(recover --site-is-off site-a)" "*VM 101: continue*VM 101 runs*recovered 1 VM*exit 0" "and is continued"
+is_unlocked node2 101 && b qemu-io -U -r -f raw -c 'read -q -P 51 5M 2M' "$(path_of node2 101 virtio0)"; ok "until the copy is complete"
 b pvecm fetch-backup site-a /run/site-a.tar > /dev/null
 is "$(b tar -xOf /run/site-a.tar etc/pve/jobs.cfg)" "*vzdump: offsite*" "site A's configuration is there too"
 

@@ -5,7 +5,7 @@
 #include "sys/clock.h"
 #include "sys/wait.h"
 
-enum { LOCK_POLL_MS = 1000 };
+enum { LOCK_POLL_MS = 1000, VMID_MAX = 999999999 };
 
 typedef struct {
     const RecoveryVm *vm;
@@ -127,13 +127,28 @@ wait_for_all(Run *run)
     }
 }
 
-static JsonObject *
-restore_parameters(const SiteRecovery *options, const RecoveryVm *vm)
+/* B11: a rehearsal must not occupy an ID that a real recovery needs. The restore chooses another
+ * one if this cluster has it. */
+static uint32_t
+temporary_id(const GArray *backups)
 {
+    uint32_t highest = 0;
+
+    for (guint i = 0; i < backups->len; i++) {
+        highest = MAX(highest, g_array_index(backups, SiteBackup, i).vmid);
+    }
+    return MIN(highest + 1, VMID_MAX);
+}
+
+static JsonObject *
+restore_parameters(const SiteSurvey *survey, const RecoveryVm *vm)
+{
+    const SiteRecovery *options = survey->options;
     const StorageVolume *volume = vm->backup->data;
     JsonObject *parameters = q_json_with_string("archive", volume->volid);
 
-    json_object_set_int_member(parameters, "vmid", vm->vmid);
+    json_object_set_int_member(parameters, "vmid",
+                               options->rehearses ? temporary_id(survey->backups) : vm->vmid);
     q_json_set_optional(parameters, "storage-map", options->storage_map);
     q_json_set_optional(parameters, "bridge-map", options->bridge_map);
     q_json_set_optional(parameters, "rehearse-bridge", options->rehearse_bridge);
@@ -154,7 +169,7 @@ start_task(Run *run, const RecoveryVm *vm)
     Restore *restore = g_new(Restore, 1);
     bool continues = vm->action == RECOVERY_CONTINUE;
     g_autoptr(JsonObject) parameters =
-        continues ? json_object_new() : restore_parameters(options, vm);
+        continues ? json_object_new() : restore_parameters(run->survey, vm);
     g_autofree char *path =
         continues ? g_strdup_printf("/nodes/%s/qemu/%u/status/start", vm->node, vm->vmid)
                   : g_strdup_printf("/nodes/%s/qemu", vm->node);

@@ -5,6 +5,7 @@
 #include "backup/vm_config.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
+#include "guest/core/restore_lock.h"
 #include "guest/core/volumes.h"
 #include "needs/needs.h"
 #include "ops/site/nodes.h"
@@ -176,7 +177,7 @@ site_vm_is_unfinished(const GuestSection *section)
 {
     const char *lock = guest_get(section, "lock");
 
-    return lock != NULL && q_is_word_of("create live-restore", lock);
+    return lock != NULL && q_is_word_of("create " GUEST_LOCK_LIVE_RESTORE, lock);
 }
 
 bool
@@ -358,7 +359,7 @@ read_backup(const SiteSurvey *survey, RecoveryVm *vm, GError **error)
 {
     const ResticBackup *backup = vm->backup->data;
     g_autoptr(BackupArchive) archive =
-        backup_archive_open(survey->set, backup->volume.volid, error);
+        backup_archive_open_unlocked(survey->set, backup->volume.volid, error);
     g_autoptr(RestoreConfig) contents =
         archive != NULL ? restore_config_read(backup_archive_header(archive), error) : NULL;
 
