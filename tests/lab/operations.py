@@ -79,6 +79,11 @@ def complete_held(vm, names):
         expect(call("qm", "start", vm.id)[0] != 0 or stays_stopped_under_ha(vm), "the VM starts during a rollback")
         repeats = [DRIVERS[name].command(vm) for name in names if name in ("rollback", "restore-diverged")]
         eventually(lambda: expect(any(call(*words)[0] == 0 for words in repeats), f"it cannot be repeated: {repeats}"))
+    if lock == "live-restore":
+        expect(lock in names, f"locked: {lock}")
+        if not vm.pid():
+            must("qm", "start", vm.id)
+        eventually(lambda: expect(vm.config().get("lock") != lock, "the node does not complete the live restore"))
     if lock == "destroyed":
         must("qm", "destroy", vm.id, "--purge", 1)
     expect(lock not in ("rollback", "destroyed") or {"rollback", "restore-diverged", "destroy"} & set(names),
@@ -101,7 +106,8 @@ def check(vm, names, before, pid):
         call("pvesr", "update", f"{vm.id}-0", "--sync", 0)
     states = {before}.union(*(DRIVERS[name].ends for name in names))
     eventually(lambda: expect(vm.state() in states, f"the VM is {vm.state()}, not one of {states}"), 30)
-    expect(vm.pid() in (None, pid) or pid is None or len(names) > 1 and "start" in names, "QEMU was restarted")
+    expect(vm.pid() in (None, pid) or pid is None or len(names) > 1 and {"start", "live-restore"} & set(names),
+           "QEMU was restarted")
     expect(vm.config_path() or "destroy" in names, "the VM is gone")
     if vm.config().get("lock") == "suspended":
         expect(not vm.pid(), "the hibernated VM runs")
@@ -111,7 +117,7 @@ def check(vm, names, before, pid):
     if vm.pid():
         eventually(vm.check_graph)
     # A rollback or a restore takes all disks back, or none.
-    goes_back = {"rollback", "restore", "restore-diverged"} & set(names)
+    goes_back = {"rollback", "restore", "live-restore", "restore-diverged"} & set(names)
     vm.check_content(vm.id, set(range(1, vm.value + 1)) if goes_back else vm.values)
     if "create" not in names:
         vm.check_content(vm.other, set(range(1, vm.value + 1)))

@@ -233,6 +233,23 @@ def with_archive(vm):
         vm.write()
 
 
+vault = threading.Lock()
+
+
+def restic_backups(vm):
+    rows = json.loads(must("pvesh", "get", f"/nodes/{NODE}/storage/vault/content", "--vmid", vm.id, "--output-format", "json"))
+    return [row["volid"] for row in rows]
+
+
+def with_restic_backup(vm):
+    with vault:
+        if "restic: vault" not in Path("/etc/pve/storage.cfg").read_text():
+            must("pvesm", "add", "restic", "vault", "--repository", "/mnt/shared/vault", "--password", "secret")
+    if not restic_backups(vm):
+        must("vzdump", vm.id, "--storage", "vault")
+        vm.write()
+
+
 def with_taker(vm):
     if not vm.config_path(vm.other):
         must("qm", "set", vm.id, "--scsi5", f"{vm.storage}:0.001")
@@ -304,6 +321,9 @@ DRIVERS = {
     "restore": Driver(lambda vm: ["qmrestore", next(Path(f"/var/tmp/{vm.id}").glob("*.vma")), vm.id, "--force", 1,
             "--storage", vm.storage],
                       STOPPED, prepare=with_archive, volumes=True),
+    # Without `volumes`, which selects the cases with a failover: the overlays stay on their node.
+    "live-restore": Driver(lambda vm: ["qmrestore", restic_backups(vm)[0], vm.id, "--force", 1, "--live-restore", 1],
+                           STOPPED, prepare=with_restic_backup, ends=("running",)),
     "restore-diverged": Driver(lambda vm: ["pvesr", "diverged", "restore", *(vm.diverged() or ["diverged-1-1"])[:1],
                                            "--force", 1], STOPPED, prepare=with_diverged),
     "template": Driver("qm template {id}", STOPPED, volumes=True),
