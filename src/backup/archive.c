@@ -134,7 +134,7 @@ open_stream(BackupArchive *archive, const char *path, GError **error)
 }
 
 static BackupArchive *
-open_archive(StorageSet *set, const char *name, bool locks, GError **error)
+open_archive(StorageSet *set, const char *name, ResticReadFlags flags, GError **error)
 {
     g_autoptr(BackupArchive) archive = g_new0(BackupArchive, 1);
     g_autoptr(VolumeId) id = set != NULL ? volume_id_parse(name, NULL) : NULL;
@@ -143,7 +143,7 @@ open_archive(StorageSet *set, const char *name, bool locks, GError **error)
     if (storage != NULL && restic_is_storage(storage_section(storage))) {
         archive->restic =
             storage_activate(storage, error)
-                ? restic_reader_open(storage_section(storage), volume_id_name(id), locks, error)
+                ? restic_reader_open(storage_section(storage), volume_id_name(id), flags, error)
                 : NULL;
         return archive->restic != NULL ? g_steal_pointer(&archive) : NULL;
     }
@@ -159,13 +159,13 @@ open_archive(StorageSet *set, const char *name, bool locks, GError **error)
 BackupArchive *
 backup_archive_open(StorageSet *set, const char *name, GError **error)
 {
-    return open_archive(set, name, true, error);
+    return open_archive(set, name, 0, error);
 }
 
 BackupArchive *
-backup_archive_open_unlocked(StorageSet *set, const char *name, GError **error)
+backup_archive_open_for_vm(StorageSet *set, const char *name, bool locks, GError **error)
 {
-    return open_archive(set, name, false, error);
+    return open_archive(set, name, RESTIC_READ_FOR_VM | (locks ? 0 : RESTIC_READ_UNLOCKED), error);
 }
 
 struct ResticReader *

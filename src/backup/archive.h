@@ -13,8 +13,10 @@ typedef struct BackupArchive BackupArchive;
  * The caller has checked the permissions.
  */
 BackupArchive *backup_archive_open(StorageSet *set, const char *name, GError **error);
-/** backup_archive_open_unlocked: the same, and writes nothing to the storage. */
-BackupArchive *backup_archive_open_unlocked(StorageSet *set, const char *name, GError **error);
+/** backup_archive_open_for_vm: the same, for a VM that is to run from a restic backup.
+ *  @locks: false: nothing is written to the storage */
+BackupArchive *backup_archive_open_for_vm(StorageSet *set, const char *name, bool locks,
+                                          GError **error);
 void backup_archive_close(BackupArchive *archive);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(BackupArchive, backup_archive_close)
 

@@ -54,6 +54,24 @@ case_kills() {
     remove 101
 }
 
+case_busy() {
+    guest_create node1 112 --virtio0 shared:0.3,format=raw --args "$(guest_boot 112 wr=4)" > /dev/null &&
+        n dd if=/dev/urandom of="$(path_of node1 112 virtio0)" bs=1M seek=8 count=96 conv=notrunc status=none && n vzdump 112 --storage vault --quiet
+    run node1 qmrestore "$(newest node1 vault 112)" 112 --force 1 --live-restore 1 --bwlimit 512 > "$out" &
+    task=$!
+    within 90 is_copying 112 && guest_write 112 before && boot=$(guest_boot_id 112); ok "a guest boots from its backup, and keeps writing"
+    for _ in 1 2; do
+        pid=$(restic_pid 112) && n kill -KILL "$pid" && within 60 has_new_mount 112 "$pid" && guest_write 112 during
+        ok "it survives a killed restic"
+    done
+    hurry 112; wait "$task"
+    is "$(cat "$out")" "*restored VM 112*exit 0" "the task completes"
+    same "$(guest_boot_id 112)" "$boot" "without a reboot"
+    n qm stop 112 > /dev/null && n qm start 112 > /dev/null
+    is "$(guest_read 112)" "*during*" "the volume has the guest's last write"
+    remove 112
+}
+
 case_guards() {
     guest_create_idle node1 102 --virtio0 local:0.01,format=raw > /dev/null && old=$(path_of node1 102 virtio0) &&
         n ha-manager add vm:102 --state stopped && within 60 ha_says node1 'vm:102.*stopped'
@@ -63,8 +81,9 @@ case_guards() {
         # shellcheck disable=SC2086 # words
         is "$(run node1 qm $command)" "*not completely restored*exit [1-9]*" "qm $command is refused"
     done
-    is "$(run node1 vzdump 102 --storage vault)" "*not completely restored*exit 1" "so is a backup"
+    is "$(run node1 vzdump 102 --storage vault)" "*locked (live-restore)*exit 1" "so is a backup"
     is "$(n ha-manager status 2>&1)" "*live restore is not complete*" "HA reports why the VM is unprotected"
+    is "$(run node1 pvesm remove vault)" "*VM 102 needs it*" "the storage cannot be removed"
     n vzdump 100 --storage vault --quiet && n pvesm prune-backups vault --keep-last 1 > /dev/null
     is "$(archives node1 vault 100)" "$backup"$'\n'"vault:*" "retention skips the backup"
 
@@ -154,7 +173,7 @@ case_rehearsals() {
 }
 
 case_rights() {
-    n qm create 110 --memory 32 --virtio0 shared:0.01 > /dev/null && n vzdump 110 --storage vault --quiet
+    n qm create 110 --memory 32 --virtio0 shared:0.01 --net0 virtio,bridge=vmbr0 > /dev/null && n vzdump 110 --storage vault --quiet
     n sh -c 'pveum user add ada@pve && pveum acl modify /storage --users ada@pve --roles PVEDatastoreUser &&
         pveum acl modify /vms/110 --users ada@pve --roles PVEVMAdmin'
     token=$(n pveum user token add ada@pve ci --privsep 0 --output-format json | jq -r .value)
@@ -166,13 +185,13 @@ case_rights() {
     is "$(as_ada "$backup" 110)" "* 403" "a user cannot rehearse the backup of another VM"
     is "$(as_ada "$own" 110)" "*VM.Allocate* 403" "nor with an ID that she may not allocate"
     n pveum acl modify /vms/111 --users ada@pve --roles PVEVMAdmin
-    is "$(as_ada "$own" 111 -d rehearse-bridge=vmbr0)" "*SDN.Use* 403" "nor on a bridge that she may not use"
+    is "$(as_ada "$own" 111 -d rehearse-bridge=vmbr1)" "*SDN.Use* 403" "nor on a bridge that she may not use"
     is "$(as_ada "$own" 111)" "*UPID* 200" "with the rights of a restore, she can"
     soon 90 "*agent did not respond*" "her rehearsal runs" n pvesh get /nodes/node1/tasks --vmid 111 --output-format json
     is "$(n pveum acl list --output-format json)" "*/vms/111*" "and her permissions on that ID stay"
 }
 
-for name in ${2:-kills guards giving_up firmware faults rehearsals rights hung}; do
+for name in ${2:-kills busy guards giving_up firmware faults rehearsals rights hung}; do
     "case_$name"
 done
 same "$(lab history --overlaps)" "" "no VM ran twice"

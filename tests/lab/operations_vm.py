@@ -237,7 +237,8 @@ vault = threading.Lock()
 
 
 def restic_backups(vm):
-    rows = json.loads(must("pvesh", "get", f"/nodes/{NODE}/storage/vault/content", "--vmid", vm.id, "--output-format", "json"))
+    rows = json.loads(must("pvesh", "get", f"/nodes/{NODE}/storage/vault/content",
+                           "--vmid", vm.id, "--output-format", "json"))
     return [row["volid"] for row in rows]
 
 

@@ -11,6 +11,7 @@
 #include "storage/base.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
+#include "storage/restic/in_use.h"
 #include "storage/storage.h"
 
 /* Definitions of storages: /etc/pve/storage.cfg. */
@@ -542,6 +543,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
 
     if (cfs == NULL || !check_copies(call, args, "", error)
+        || !restic_check_not_in_use(args->storage, error)
         || !change_file(call, cfs, args, &to_remove, error)) {
         return NULL;
     }

@@ -11,7 +11,12 @@
  */
 typedef struct ResticMount ResticMount;
 
-ResticMount *restic_mount_start(const ResticStore *store, const char *repository, GError **error);
+/** restic_mount_start: @for_vm: a VM may take it over (guest/volume/restore_mount.h). It then dies
+ *  with this process, unless restic_mount_release() is called. */
+ResticMount *restic_mount_start(const ResticStore *store, const char *repository, bool for_vm,
+                                GError **error);
+void restic_mount_release(ResticMount *mount); /* neither this process nor a stop kills it then */
+pid_t restic_mount_pid(const ResticMount *mount);
 void restic_mount_stop(ResticMount *mount); /* frees it, and never waits; NULL is fine */
 
 /** restic_mount_path: (transfer full): its directory of snapshots, which appears once restic has

@@ -228,9 +228,9 @@ blame_damage(const ResticReader *reader, const GError *cause, GError **error)
 }
 
 static bool
-mount_backup(ResticReader *reader, const ResticBackup *backup, GError **error)
+mount_backup(ResticReader *reader, const ResticBackup *backup, bool for_vm, GError **error)
 {
-    reader->mount = restic_mount_start(reader->store, reader->repository->name, error);
+    reader->mount = restic_mount_start(reader->store, reader->repository->name, for_vm, error);
     if (reader->mount == NULL) {
         return false;
     }
@@ -254,7 +254,7 @@ mount_backup(ResticReader *reader, const ResticBackup *backup, GError **error)
 }
 
 ResticReader *
-restic_reader_open(const QSection *section, const char *name, bool locks, GError **error)
+restic_reader_open(const QSection *section, const char *name, ResticReadFlags flags, GError **error)
 {
     g_autoptr(ResticReader) reader = g_new0(ResticReader, 1);
 
@@ -274,10 +274,10 @@ restic_reader_open(const QSection *section, const char *name, bool locks, GError
     }
     /* A full, read-only or locked storage must not prevent a restore. Without the lock, a prune can
      * make a read fail, but never return other data. */
-    reader->lock = !locks || reader->store->read_only
+    reader->lock = (flags & RESTIC_READ_UNLOCKED) != 0 || reader->store->read_only
                        ? NULL
                        : restic_lock_take(reader->repository, getpid(), NULL);
-    if (!mount_backup(reader, backup, error)) {
+    if (!mount_backup(reader, backup, (flags & RESTIC_READ_FOR_VM) != 0, error)) {
         q_prefix_error(error, "backup '%s': ", volume->volid);
         return NULL;
     }
@@ -316,6 +316,15 @@ const char *
 restic_reader_repository(const ResticReader *reader)
 {
     return reader->repository->name;
+}
+
+ResticMount *
+restic_reader_mount(const ResticReader *reader, const char **directory)
+{
+    if (directory != NULL) {
+        *directory = reader->shared->directory;
+    }
+    return reader->mount;
 }
 
 const ResticDisk *

@@ -1,5 +1,6 @@
 #pragma once
 #include "backup/core/vma_reader.h"
+#include "backup/restic/mount.h"
 #include "base/section_config.h"
 #include "storage/restic/core/manifest.h"
 
@@ -7,9 +8,13 @@
  * every chunk. Use a reader in the thread that opened it. */
 typedef struct ResticReader ResticReader;
 
-/** restic_reader_open: @name: "backup/vm/100/TIME" on the storage of @section.
- *  @locks: it takes restic's shared lock if it can */
-ResticReader *restic_reader_open(const QSection *section, const char *name, bool locks,
+typedef enum {
+    RESTIC_READ_UNLOCKED = 1 << 0, /* it does not even try to take restic's shared lock */
+    RESTIC_READ_FOR_VM = 1 << 1,   /* as for restic_mount_start() */
+} ResticReadFlags;
+
+/** restic_reader_open: @name: "backup/vm/100/TIME" on the storage of @section */
+ResticReader *restic_reader_open(const QSection *section, const char *name, ResticReadFlags flags,
                                  GError **error);
 void restic_reader_close(ResticReader *reader); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticReader, restic_reader_close)
@@ -17,6 +22,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticReader, restic_reader_close)
 const VmaHeader *restic_reader_header(const ResticReader *reader); /* borrowed */
 
 const char *restic_reader_repository(const ResticReader *reader); /* its name; borrowed */
+
+/** restic_reader_mount: borrowed. @directory: (out) (optional): of the backup's files; borrowed */
+ResticMount *restic_reader_mount(const ResticReader *reader, const char **directory);
 
 /** restic_reader_skip: restic_reader_run() leaves @device out. Returns: its map of data, borrowed
  */

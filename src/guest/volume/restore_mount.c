@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <unistd.h>
+#include "guest/qemu/gate.h"
 #include "guest/qemu/process_setup.h"
 #include "storage/core/volume_id.h"
 #include "storage/restic/backups.h"
@@ -28,7 +29,7 @@ typedef struct {
 
 /* ------------------------------------------------------------------ the present mount */
 
-/* @name: "pid" or "attached" */
+/* @name: "pid", "attached" or "offer" */
 static Restic
 read_process(uint32_t vmid, const char *name)
 {
@@ -88,6 +89,14 @@ restore_mount_is_attached(uint32_t vmid)
     return is_alive(read_process(vmid, "attached"));
 }
 
+pid_t
+restore_mount_pid(uint32_t vmid)
+{
+    Restic restic = read_process(vmid, "pid");
+
+    return is_alive(restic) ? restic.pid : 0;
+}
+
 uint64_t
 restore_mount_progress(uint32_t vmid)
 {
@@ -99,10 +108,11 @@ restore_mount_complaint(uint32_t vmid)
 {
     g_autofree char *path = live_restore_run_path(vmid, "log");
     char text[COMPLAINT_BYTES + 1] = "";
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    /* The log of a mount that was taken over is a link into /proc. */
+    int fd = open(path, O_RDONLY | O_CLOEXEC | (restore_mount_pid(vmid) == 0 ? O_NOFOLLOW : 0));
 
     if (fd >= 0) {
-        Q_BEST_EFFORT(read(fd, text, COMPLAINT_BYTES));
+        Q_BEST_EFFORT(pread(fd, text, COMPLAINT_BYTES, 0));
         close(fd);
     }
     g_autofree char *reason = restic_command_reason(text);
@@ -181,7 +191,8 @@ create_log(uint32_t vmid, GError **error)
 static bool
 spawn(const ResticStore *store, const LiveRestore *restore, Restic *restic, GError **error)
 {
-    static const char *const words[] = { "mount", "--no-lock", "--allow-other", MOUNT_POINT, NULL };
+    static const char *const words[] = { "mount", "--no-lock", "--allow-other", (MOUNT_POINT),
+                                         NULL };
     g_auto(GStrv) argv = restic_command_argv(store, words);
     g_auto(GStrv) own = restic_command_env(store, restore->repository);
     g_auto(GStrv) env = g_get_environ();
@@ -291,8 +302,54 @@ publish(uint32_t vmid, Restic restic, const char *snapshot, GError **error)
 }
 
 bool
+restore_mount_offer(const LiveRestore *restore, pid_t pid, const char *snapshot, GError **error)
+{
+    g_autofree char *path = live_restore_run_path(restore->vmid, "offer");
+    g_autofree char *text = g_strdup_printf("%d %" G_GUINT64_FORMAT "\n%s\n%s", pid,
+                                            q_process_start_ticks(pid), restore->id, snapshot);
+
+    return q_file_write_atomic(path, text, strlen(text), 0600, error);
+}
+
+static bool
+move_to_own_cgroup(pid_t pid)
+{
+    g_autofree char *cgroup = gate_here(NULL), *text = g_strdup_printf("%d\n", pid);
+    g_autofree char *path = cgroup != NULL ? g_build_filename(cgroup, "cgroup.procs", NULL) : NULL;
+    int fd = path != NULL ? open(path, O_WRONLY | O_CLOEXEC) : -1;
+    bool done = fd >= 0 && q_write_all(fd, text, strlen(text));
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return done;
+}
+
+static bool
+accept_offer(const LiveRestore *restore)
+{
+    Restic restic = read_process(restore->vmid, "offer");
+    g_autofree char *path = live_restore_run_path(restore->vmid, "offer");
+    g_autofree char *log = live_restore_run_path(restore->vmid, "log");
+    g_autofree char *errors = g_strdup_printf("/proc/%d/fd/%d", restic.pid, STDERR_FILENO);
+    g_autofree char *text = q_file_read_or_empty(path);
+    g_auto(GStrv) lines = g_strsplit(text, "\n", 3);
+
+    unlink(path);
+    if (g_strv_length(lines) != 3 || strcmp(lines[1], restore->id) != 0 || !is_alive(restic)) {
+        return false;
+    }
+    unlink(log);
+    return symlink(errors, log) == 0 && move_to_own_cgroup(restic.pid)
+           && publish(restore->vmid, restic, lines[2], NULL);
+}
+
+bool
 restore_mount_start(CfsClient *cfs, const LiveRestore *restore, GError **error)
 {
+    if (accept_offer(restore)) {
+        return true;
+    }
     g_autoptr(ResticStore) store = restore_mount_store(cfs, restore, error);
     Restic restic = { 0 };
     ResticId id;

@@ -3,9 +3,9 @@
 #include "storage/restic/store.h"
 
 /*
- * The `restic mount` below a VM's overlays. Unlike that of backup/restic/mount.h, it outlives the
- * task that starts it. It stays in that task's cgroup, which must be the VM's gate, and so it ends
- * with the VM. It takes no lock, and writes nothing to the storage.
+ * The `restic mount` below a VM's overlays. It outlives the task that starts it. It stays in that
+ * task's cgroup, which must be the VM's gate, and so it ends with the VM. It takes no lock, and
+ * writes nothing to the storage.
  */
 
 enum { RESTORE_MOUNT_STALL_MS = 120000 };
@@ -14,6 +14,12 @@ enum { RESTORE_MOUNT_STALL_MS = 120000 };
  *  it kills the VM's earlier mount. */
 bool restore_mount_start(CfsClient *cfs, const LiveRestore *restore, GError **error);
 void restore_mount_stop(uint32_t vmid); /* reads that wait for it fail */
+
+/** restore_mount_offer: the next restore_mount_start() takes this process over instead of loading
+ *  the repository's index again. @snapshot: the directory of the backup in its mount */
+bool restore_mount_offer(const LiveRestore *restore, pid_t pid, const char *snapshot,
+                         GError **error);
+pid_t restore_mount_pid(uint32_t vmid); /* 0: there is no mount */
 
 /** restore_mount_confirm: records that QEMU reads from the present mount. */
 bool restore_mount_confirm(uint32_t vmid, GError **error);

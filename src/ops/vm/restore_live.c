@@ -26,7 +26,6 @@ enum {
 
 /* ------------------------------------------------------------------ for both kinds */
 
-/* The reader's own mount has the repository's whole index in memory, so it is closed first. */
 static bool
 commit_vm(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
 {
@@ -40,10 +39,25 @@ commit_vm(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
     bool done = vm_restore_run(ops, plan, 0, error);
     plan->live = NULL;
     if (done) {
-        g_clear_pointer(&plan->archive, backup_archive_close);
+        const char *snapshot = NULL;
+        ResticMount *mount = restic_reader_mount(backup_archive_restic(plan->archive), &snapshot);
+
+        restore_mount_offer(live, restic_mount_pid(mount), snapshot, NULL); /* it only saves time */
     }
     restore_task_reset_backoff(plan->args.vmid);
     return done;
+}
+
+/* After the start, which has usually taken the reader's mount over. */
+static void
+close_backup(VmRestorePlan *plan)
+{
+    ResticMount *mount = restic_reader_mount(backup_archive_restic(plan->archive), NULL);
+
+    if (restore_mount_pid(plan->args.vmid) == restic_mount_pid(mount)) {
+        restic_mount_release(mount);
+    }
+    g_clear_pointer(&plan->archive, backup_archive_close);
 }
 
 void
@@ -115,7 +129,9 @@ vm_restore_live(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
     if (worker == NULL || !commit_vm(ops, plan, kib_s, error)) {
         return false;
     }
-    if (!start_vm(&guest, &cause)) {
+    bool is_running = start_vm(&guest, &cause);
+    close_backup(plan);
+    if (!is_running) {
         return q_wrap_error(error, cause, cause->code,
                             "cannot start VM %u: %s; its next start continues the live restore, or "
                             "restore it again with force",
@@ -131,16 +147,21 @@ static bool
 remove_rehearsal(Ops *ops, const GuestCall *guest, GError **error)
 {
     VmDestroy destroy = { .vmid = guest->vmid, .is_rehearsal = true };
-
-    if (!live_restore_is_rehearsal(guest->cfs, guest->vmid)) {
-        return true; /* a user has destroyed it */
-    }
     g_autoptr(Operation) operation = operation_begin(guest, OPERATION_STOP, error);
-    if (operation == NULL || !guest_kill(guest, error)) {
+
+    if (operation == NULL) {
+        return false;
+    }
+    /* A user may have destroyed or replaced it. */
+    g_autoptr(GuestFile) file = guest_file_read(guest->cfs, NULL, guest->vmid, NULL);
+    const char *lock = file != NULL ? guest_get(guest_config_main(file->config), "lock") : NULL;
+    if (lock == NULL || !q_is_word_of(GUEST_LOCK_REHEARSAL " destroyed", lock)) {
+        return true;
+    }
+    if (!guest_kill(guest, error)) {
         return false;
     }
     restore_mount_stop(guest->vmid);
-    g_clear_pointer(&operation, operation_end);
     if (!vm_destroy(ops, &destroy, error)) {
         return false;
     }

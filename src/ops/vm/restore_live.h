@@ -5,7 +5,7 @@
  * Restores in which the VM starts before its disks are copied: docs/internals/live-restore.md.
  *
  * Meanwhile the VM has `lock: live-restore` or `lock: rehearsal` (guest/core/restore_lock.h). These
- * functions must run in a task, and close the plan's archive.
+ * functions must run in a task.
  */
 
 /** vm_restore_live: returns when the copy is complete. A failure before the VM's start rolls back.

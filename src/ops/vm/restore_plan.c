@@ -286,8 +286,10 @@ isolate(VmRestorePlan *plan, GError **error)
 static BackupArchive *
 open_archive(const VmRestorePlan *plan, GError **error)
 {
-    return plan->args.rehearses ? backup_archive_open_unlocked(plan->set, plan->args.archive, error)
-                                : backup_archive_open(plan->set, plan->args.archive, error);
+    return plan->args.is_live || plan->args.rehearses
+               ? backup_archive_open_for_vm(plan->set, plan->args.archive, plan->args.is_live,
+                                            error)
+               : backup_archive_open(plan->set, plan->args.archive, error);
 }
 
 VmRestorePlan *

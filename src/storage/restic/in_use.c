@@ -6,8 +6,15 @@
 
 #define DIRECTORY Q_PVE_DIR "/" RESTIC_RESTORES_DIR
 
+static bool
+names(const char *id, const char *backup)
+{
+    return g_str_has_prefix(backup, id)
+           && backup[strlen(id)] == (strchr(id, ':') != NULL ? '\0' : ':');
+}
+
 bool
-restic_check_not_in_use(const char *volid, GError **error)
+restic_check_not_in_use(const char *id, GError **error)
 {
     g_autoptr(GArray) vmids = q_dir_numbers(DIRECTORY, ".json");
 
@@ -17,11 +24,10 @@ restic_check_not_in_use(const char *volid, GError **error)
         g_autofree char *text = q_file_read_or_empty(path);
         g_autoptr(JsonObject) record = q_json_parse_object(text, -1, NULL);
 
-        if (record != NULL && strcmp(q_json_string(record, "backup", ""), volid) == 0) {
+        if (record != NULL && names(id, q_json_string(record, "backup", ""))) {
             return q_set_error(
                 error, Q_ERROR_BUSY, "can't remove '%s': VM %u needs it until its %s has finished",
-                volid, vmid,
-                q_json_bool(record, "rehearsal", false) ? "rehearsal" : "live restore");
+                id, vmid, q_json_bool(record, "rehearsal", false) ? "rehearsal" : "live restore");
         }
     }
     return true;

@@ -6,5 +6,5 @@
 #define RESTIC_RESTORES_DIR "priv/live-restore" /* in /etc/pve: VMID.json */
 
 /** restic_check_not_in_use: reads through the mount of /etc/pve.
- *  Errors: Q_ERROR_BUSY if a live restore or a rehearsal needs the backup @volid */
-bool restic_check_not_in_use(const char *volid, GError **error);
+ *  Errors: Q_ERROR_BUSY if a live restore or a rehearsal needs the backup or storage @id */
+bool restic_check_not_in_use(const char *id, GError **error);
