@@ -29,6 +29,7 @@ if node.found() and npm.found()
     'soak-ui-times': ['times.browser.ts', '2'],
     'soak-ui-notifications': ['notifications.browser.ts'],
     'soak-ui-backup': ['backup.browser.ts', '1'],
+    'soak-ui-live-restore': ['live-restore.browser.ts', '1'],
     'soak-ui-sdn': ['sdn.browser.ts', '1'],
     'soak-ui-week': ['week.browser.ts'],
     'soak-ui-trouble': ['trouble.browser.ts', '3', '--storage', 'shared,nfs'],

@@ -20,6 +20,7 @@ interface Archive {
     format?: string;
     notes?: string;
     protected?: number;
+    rehearsal?: { state: string };
     verification?: { state: string };
 }
 
@@ -148,6 +149,13 @@ const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
         width: '8rem',
         wide: true,
         value: ({ verification }) => verification && (verification.state === 'ok' ? t('passed') : t('damaged')),
+    },
+    {
+        key: 'rehearsal',
+        title: t('Rehearsal'),
+        width: '7rem',
+        wide: true,
+        value: ({ rehearsal }) => rehearsal && (rehearsal.state === 'ok' ? t('passed') : t('not passed')),
     },
     {
         key: 'size',

@@ -67,13 +67,15 @@ export function guestActions(guest: Resource): Action[] {
     const running = guest.status === 'running';
     const off = running ? undefined : t('The VM is stopped');
     const locked = guest.lock ? t('The VM is locked: {lock}', { lock: guest.lock }) : undefined;
+    const held =
+        guest.lock === 'live-restore' || guest.lock === 'rehearsal' ? undefined : locked; /* these let it run */
     const asleep = guest.lock === 'suspended'; /* to disk: a start wakes it */
     const template = guest.template ? t('A template cannot run') : undefined;
     return [
         {
             text: t('Start'),
             icon: 'running',
-            off: template ?? (running ? t('It is already running') : asleep ? undefined : locked),
+            off: template ?? (running ? t('It is already running') : asleep ? undefined : held),
             run: () => void power(guest, 'start').then(watch, openProblem),
         },
         {
@@ -97,7 +99,7 @@ export function guestActions(guest: Resource): Action[] {
         {
             text: t('Pause'),
             icon: 'paused',
-            off: off ?? locked,
+            off: off ?? held,
             run: () =>
                 ask(guest, 'suspend', t('Pause'), t('The VM is paused and does not respond until it is resumed.')),
         },
@@ -118,7 +120,7 @@ export function guestActions(guest: Resource): Action[] {
         {
             text: t('Resume'),
             icon: 'running',
-            off: asleep ? undefined : (off ?? locked),
+            off: asleep ? undefined : (off ?? held),
             run: () => void power(guest, 'resume').then(watch, openProblem),
         },
         {
@@ -165,7 +167,7 @@ export function guestActions(guest: Resource): Action[] {
             text: t('Destroy'),
             icon: 'trash',
             danger: true,
-            off: running ? t('Stop it first') : locked,
+            off: running ? t('Stop it first') : held,
             run: () => destroy(guest),
         },
     ];

@@ -83,7 +83,7 @@ function Hindrances({ guest }: { guest: Resource }) {
                                   state: guest.qmpstatus,
                               })}
                     </span>
-                    {HALTS[guest.qmpstatus] && !guest.lock && (
+                    {HALTS[guest.qmpstatus] && (!guest.lock || guest.lock === 'live-restore') && (
                         <Button icon="running" writes onClick={() => void power(guest, 'resume').then(watch)}>
                             {t('Resume')}
                         </Button>
@@ -94,15 +94,21 @@ function Hindrances({ guest }: { guest: Resource }) {
                 <p class="banner warn" role="status">
                     <Icon name="key" />
                     <span class="space">
-                        {owner
-                            ? t('It is locked until this task of {user} ends: {task}', {
-                                  user: owner.user,
-                                  task: taskText(owner),
-                              })
-                            : t(
-                                  'It is locked, but no task of it is running. If nothing else works on it, run on {node}: qm unlock {vmid}',
-                                  { node: guest.node, vmid: guest.vmid },
-                              )}
+                        {guest.lock === 'live-restore'
+                            ? t(
+                                  'Its live restore is not complete. The copy continues while it runs; until then it cannot migrate or fail over.',
+                              )
+                            : guest.lock === 'rehearsal'
+                              ? t('It only tests a backup, and is removed afterwards.')
+                              : owner
+                                ? t('It is locked until this task of {user} ends: {task}', {
+                                      user: owner.user,
+                                      task: taskText(owner),
+                                  })
+                                : t(
+                                      'It is locked, but no task of it is running. If nothing else works on it, run on {node}: qm unlock {vmid}',
+                                      { node: guest.node, vmid: guest.vmid },
+                                  )}
                     </span>
                     {owner && log(owner)}
                 </p>

@@ -52,6 +52,24 @@ export const deBackup: Record<string, string> = {
     'New MAC addresses': 'Neue MAC-Adressen',
     'Needed if the original VM runs in the same network.': 'Nötig, wenn die ursprüngliche VM im selben Netz läuft.',
     'Start after the restore': 'Nach der Wiederherstellung starten',
+    'Live restore': 'Live-Wiederherstellung',
+    'The VM starts at once. It is slower, and cannot migrate or fail over, until its disks are copied.':
+        'Die VM startet sofort. Bis ihre Platten kopiert sind, ist sie langsamer und kann weder migrieren noch von einem anderen Knoten übernommen werden.',
+    'Rehearse: only test that it boots': 'Probelauf: nur prüfen, ob sie bootet',
+    Rehearsal: 'Probelauf',
+    'not passed': 'nicht bestanden',
+    'Isolated bridge': 'Isolierte Bridge',
+    'none: the links are down': 'keine: die Verbindungen sind getrennt',
+    'Seconds to wait for the guest agent': 'Wartezeit auf den Gast-Agenten in Sekunden',
+    'The rehearsal passes if the guest agent responds. Its temporary VM is removed afterwards.':
+        'Der Probelauf ist bestanden, wenn der Gast-Agent antwortet. Seine temporäre VM wird danach entfernt.',
+    'This gives up its live restore. What it has written since that began is lost.':
+        'Das gibt ihre Live-Wiederherstellung auf. Was sie seit deren Beginn geschrieben hat, geht verloren.',
+    'Its snapshots and configuration are replaced at once. Its old disks are deleted when the copy is complete.':
+        'Ihre Snapshots und ihre Konfiguration werden sofort ersetzt. Ihre alten Platten werden gelöscht, wenn die Kopie vollständig ist.',
+    'Its live restore is not complete. The copy continues while it runs; until then it cannot migrate or fail over.':
+        'Ihre Live-Wiederherstellung ist nicht abgeschlossen. Die Kopie geht weiter, solange sie läuft; bis dahin kann sie weder migrieren noch von einem anderen Knoten übernommen werden.',
+    'It only tests a backup, and is removed afterwards.': 'Sie prüft nur eine Sicherung und wird danach entfernt.',
     Restore: 'Wiederherstellen',
     'Its disks, snapshots and configuration are replaced. If the restore fails, it is unchanged.':
         'Ihre Platten, Snapshots und Konfiguration werden ersetzt. Schlägt die Wiederherstellung fehl, bleibt sie unverändert.',
