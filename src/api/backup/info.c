@@ -5,6 +5,7 @@
 #include "backup/vm_config.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
+#include "guest/volume/live_restore.h"
 #include "sys/clock.h"
 
 /* What the backup jobs cover, and what they do not. */
@@ -48,7 +49,8 @@ uncovered_run(ApiCall *call, const void *data, GError **error)
         JsonObject *guest = json_array_get_object_element(guests, i);
         const BackupGuest *vm = backup_guests_find(vms, (uint32_t)q_json_int(guest, "vmid", 0));
 
-        if (vm == NULL || !backup_coverage_has(coverage, vm->vmid, vm->node, vm->pool)) {
+        if (vm != NULL ? !backup_coverage_has(coverage, vm->vmid, vm->node, vm->pool)
+                       : !live_restore_is_rehearsal(cfs, (uint32_t)q_json_int(guest, "vmid", 0))) {
             JsonObject *row = json_object_new();
 
             json_object_set_int_member(row, "vmid", q_json_int(guest, "vmid", 0));
