@@ -191,6 +191,8 @@ check_vm(Backup *backup, GError **error)
     backup->result->name = guest_config_name(guest_config_main(file->config), vmid);
     json_object_set_object_member(backup->target, "identity",
                                   backup_identity(guest_config_main(file->config)));
+    json_object_set_boolean_member(backup->target, "was-stopped", !guest_running(vmid));
+    json_object_set_int_member(backup->target, "period", backup->request->period_s);
     backup->hook.name = backup->result->name;
     const char *cluster = cfs_client_cluster(backup->call.cfs);
     backup->first_repository =
@@ -484,11 +486,12 @@ record_partial(Backup *backup, GError **error)
     const char *storage = q_json_string(backup->target, "storage", NULL);
     const char *path = q_json_string(backup->target, "partial", NULL);
 
-    if (storage == NULL || path == NULL || !cluster_version_at_least(backup->call.cfs, 5)) {
+    if (path == NULL || !cluster_version_at_least(backup->call.cfs, 5)) {
         return true;
     }
     g_autofree char *name = g_path_get_basename(path);
-    backup->partial = g_strdup_printf("%s:backup/%s", storage, name);
+    backup->partial =
+        storage != NULL ? g_strdup_printf("%s:backup/%s", storage, name) : g_strdup(path);
     return operation_store(
         &backup->call,
         &(Effect){ EFFECT_ARCHIVE_BEGUN, .volume = backup->partial, .subject = name }, error);

@@ -15,11 +15,12 @@ ops = static_library('ops',
   'network/apply.c', 'network/peers.c', 'network/probe.c', 'network/tools.c',
   'update/control.c', 'update/evacuate.c', 'update/node.c', 'update/plan.c', 'update/request.c',
   'update/service.c', 'update/state.c', 'update/baseline.c', 'update/command.c', 'update/replicas.c', 'update/vms.c',
+  'site/child.c', 'site/config.c', 'site/nodes.c', 'site/recover.c', 'site/survey.c',
   'sdn/apply.c', 'sdn/apply_nodes.c', 'sdn/check.c',
   'shutdown/cluster.c', 'shutdown/control.c', 'shutdown/local.c', 'shutdown/plan.c',
   'shutdown/service.c', 'shutdown/start.c', 'shutdown/stop.c',
   'setup/apt.c', 'setup/command.c', 'setup/facts.c', 'setup/questions.c', 'setup/steps.c', 'setup/system.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
-  'vm/recover.c', 'vm/restore.c', 'vm/restore_plan.c', 'vm/retained.c',
+  'vm/recover.c', 'vm/restore.c', 'vm/restore_live.c', 'vm/restore_overlay.c', 'vm/restore_plan.c', 'vm/retained.c',
   dependencies: ops_deps)
 ops_dep = declare_dependency(link_with: ops, dependencies: ops_deps)

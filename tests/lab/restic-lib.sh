@@ -24,3 +24,9 @@ dumps() {
 
 # damage REPOSITORY: overwrites the start of its largest pack
 damage() { n sh -c 'printf "%064d" 0 | dd of="$(ls -S "$0"/data/*/* | head -n 1)" conv=notrunc status=none' "$1"; }
+
+# backups NODE STORAGE: a line for each, with its name, notes and protection
+backups() {
+    on "$1" pvesh get "/nodes/$1/storage/$2/content" --output-format json |
+        jq -r 'sort_by(.volid)[] | "\(.volid | sub("[^:]*:"; "")) \(.size) \(.notes // "-") \(.protected // 0)"'
+}

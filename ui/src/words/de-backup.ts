@@ -52,6 +52,24 @@ export const deBackup: Record<string, string> = {
     'New MAC addresses': 'Neue MAC-Adressen',
     'Needed if the original VM runs in the same network.': 'Nötig, wenn die ursprüngliche VM im selben Netz läuft.',
     'Start after the restore': 'Nach der Wiederherstellung starten',
+    'Live restore': 'Live-Wiederherstellung',
+    'The VM starts at once. It is slower, and cannot migrate or fail over, until its disks are copied.':
+        'Die VM startet sofort. Bis ihre Platten kopiert sind, ist sie langsamer und kann weder migrieren noch von einem anderen Knoten übernommen werden.',
+    'Rehearse: only test that it boots': 'Probelauf: nur prüfen, ob sie bootet',
+    Rehearsal: 'Probelauf',
+    'not passed': 'nicht bestanden',
+    'Isolated bridge': 'Isolierte Bridge',
+    'none: the links are down': 'keine: die Verbindungen sind getrennt',
+    'Seconds to wait for the guest agent': 'Wartezeit auf den Gast-Agenten in Sekunden',
+    'The rehearsal passes if the guest agent responds. Its temporary VM is removed afterwards.':
+        'Der Probelauf ist bestanden, wenn der Gast-Agent antwortet. Seine temporäre VM wird danach entfernt.',
+    'This gives up its live restore. What it has written since that began is lost.':
+        'Das gibt ihre Live-Wiederherstellung auf. Was sie seit deren Beginn geschrieben hat, geht verloren.',
+    'Its snapshots and configuration are replaced at once. Its old disks are deleted when the copy is complete.':
+        'Ihre Snapshots und ihre Konfiguration werden sofort ersetzt. Ihre alten Platten werden gelöscht, wenn die Kopie vollständig ist.',
+    'Its live restore is not complete. The copy continues while it runs; until then it cannot migrate or fail over.':
+        'Ihre Live-Wiederherstellung ist nicht abgeschlossen. Die Kopie geht weiter, solange sie läuft; bis dahin kann sie weder migrieren noch von einem anderen Knoten übernommen werden.',
+    'It only tests a backup, and is removed afterwards.': 'Sie prüft nur eine Sicherung und wird danach entfernt.',
     Restore: 'Wiederherstellen',
     'Its disks, snapshots and configuration are replaced. If the restore fails, it is unchanged.':
         'Ihre Platten, Snapshots und Konfiguration werden ersetzt. Schlägt die Wiederherstellung fehl, bleibt sie unverändert.',
@@ -79,6 +97,38 @@ export const deBackup: Record<string, string> = {
     'Only the server deletes backups.': 'Nur der Server löscht Sicherungen.',
     'Restore only': 'Nur wiederherstellen',
     'Verify backups': 'Sicherungen prüfen',
+    'Copy backups': 'Sicherungen kopieren',
+    'Copy to': 'Kopieren nach',
+    'Copies the backups that the other storage lacks. Its retention applies.':
+        'Kopiert die Sicherungen, die dem anderen Speicher fehlen. Dessen Aufbewahrung gilt.',
+    'There is no other storage of the type restic.': 'Es gibt keinen weiteren Speicher vom Typ restic.',
+    'Recover a site': 'Standort wiederherstellen',
+    "Starts a lost cluster's VMs from their newest backups, in their start order.":
+        'Startet die VMs eines verlorenen Clusters aus ihren neuesten Sicherungen, in ihrer Startreihenfolge.',
+    'Check the plan': 'Plan prüfen',
+    'Rehearse: boot each VM without a network': 'Proben: Jede VM ohne Netzwerk starten',
+    'Recover: the other site is off': 'Wiederherstellen: Der andere Standort ist aus',
+    'Lost cluster': 'Verlorener Cluster',
+    'Its VMs run twice if it is still on. A plan shows its name.':
+        'Seine VMs laufen doppelt, wenn er noch an ist. Ein Plan zeigt seinen Namen.',
+    'the only other one': 'der einzige andere',
+    'Target storage of the disks': 'Zielspeicher der Disks',
+    'Target bridge': 'Ziel-Bridge',
+    'One name, or OLD:NEW,OLD:NEW': 'Ein Name oder ALT:NEU,ALT:NEU',
+    'Ignore backups after': 'Sicherungen ignorieren nach',
+    'Verify after each backup': 'Nach jeder Sicherung prüfen',
+    'Rehearse each backup': 'Jede Sicherung proben',
+    'Boots it as a temporary VM without a network. Its guest agent must respond.':
+        'Startet sie als vorübergehende VM ohne Netzwerk. Ihr Gast-Agent muss antworten.',
+    'Configuration storage': 'Speicher für die Konfiguration',
+    'Also saves /etc/pve, with all keys, on this storage. Only root@pam can set it.':
+        'Sichert auch /etc/pve mit allen Schlüsseln auf diesem Speicher. Nur root@pam darf ihn festlegen.',
+    'These VMs are not backed up, because their node is offline: {list}':
+        'Diese VMs werden nicht gesichert, weil ihr Knoten offline ist: {list}',
+    '{n} {n:VM has|VMs have} no backup': '{n} {n:VM hat|VMs haben} keine Sicherung',
+    '{n} {n:VM has|VMs have} an overdue backup': 'Bei {n} {n:VM|VMs} ist die Sicherung überfällig',
+    'It has no recent backup. HA does not protect against deleted data.':
+        'Sie hat keine aktuelle Sicherung. HA schützt nicht vor gelöschten Daten.',
     'Free unused space': 'Ungenutzten Platz freigeben',
     Verification: 'Prüfung',
     passed: 'bestanden',
