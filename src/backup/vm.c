@@ -1,53 +1,26 @@
-#include "backup/vm.h"
 #include <string.h>
-#include <unistd.h>
 #include "backup/cancel.h"
-#include "backup/capture.h"
 #include "backup/core/progress.h"
-#include "backup/helper.h"
 #include "backup/identity.h"
 #include "backup/options.h"
-#include "backup/sha256.h"
 #include "backup/vm_config.h"
+#include "backup/vm_priv.h"
 #include "base/text_lines.h"
-#include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "guest/config/history.h"
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
-#include "storage/core/prune.h"
 #include "storage/files.h"
 #include "storage/plugin.h"
-#include "storage/restic/core/name.h"
 #include "storage/restic/store.h"
 #include "sys/clock.h"
 
 enum {
     HA_POLL_MS = 1000,
-    FINISH_STALL_MS = 4000,  /* a task that is stopped is killed after 5 s */
     QUORUM_WAIT_MS = 120000, /* for the unlock that confirms the backup of a stopped VM */
     RETRY_US = 500 * 1000,
     STOP_WAIT_MAX_MIN = 24 * 60,
 };
-
-typedef struct {
-    const BackupRequest *request;
-    GHashTable *options;
-    BackupLog *log;
-    GuestCall call;
-    BackupResult *result;
-    BackupHook hook;
-    ResticName first_repository;
-
-    StorageSet *set;
-    JsonObject *target; /* the request to the helper, which grows with each step */
-    StoragePrune retention;
-    int retention_count; /* the sum of its numbers; 0: keep all */
-    GPtrArray *volumes;
-    BackupCapture *capture;
-    int64_t ha_polled_ms;
-    char *partial; /* (nullable): the volume of its entry in the VM's journal */
-} Backup;
 
 void
 backup_result_free(BackupResult *result)
@@ -75,20 +48,11 @@ has_mode(const Backup *backup, const char *mode)
     return strcmp(backup_option(backup->options, "mode"), mode) == 0;
 }
 
-static bool
-is_restic(const Backup *backup)
-{
-    return json_object_has_member(backup->target, "series");
-}
-
 static int
 zstd_threads(const Backup *backup)
 {
     int threads = (int)backup_option_int(backup->options, "zstd");
 
-    if (strcmp(backup_option(backup->options, "compress"), "0") == 0 && !is_restic(backup)) {
-        return 0;
-    }
     return threads > 0 ? threads : (int)(g_get_num_processors() + 1) / 2;
 }
 
@@ -122,50 +86,6 @@ run_step(Backup *backup, const char *step, GError **error)
     BackupWatch watch = { backup->log, BACKUP_STALL_MS, may_continue, backup };
 
     return backup_helper_call(step, backup->target, &watch, error);
-}
-
-/* ------------------------------------------------------------------ a storage of the type restic
- */
-
-static void
-describe_repository(Backup *backup, const char *storage)
-{
-    const QSection *section = storage_set_section(backup->set, storage, NULL);
-
-    if (section != NULL && restic_is_storage(section)) {
-        json_object_set_string_member(backup->target, "series", backup->first_repository.series);
-        json_object_set_int_member(backup->target, "worker", getpid());
-        json_object_set_int_member(backup->target, "lockwait",
-                                   backup_option_int(backup->options, "lockwait"));
-    }
-}
-
-static void
-pass_on(JsonObject *result, const char *name, JsonNode *value, gpointer request)
-{
-    json_object_set_member(request, name, json_node_copy(value));
-}
-
-static void
-log_upload(Backup *backup, JsonObject *result)
-{
-    g_autofree char *data = backup_size_text((uint64_t)q_json_int(result, "data", 0));
-    g_autofree char *size = backup_size_text(backup->result->size_bytes);
-
-    backup_info(backup->log, "the backup has %s of data; uploaded %s", data, size);
-}
-
-/* A lock that stays becomes stale when this process exits. */
-static void
-unlock_repository(Backup *backup)
-{
-    BackupWatch watch = { backup->log, FINISH_STALL_MS };
-    g_autoptr(GError) error = NULL;
-    g_autoptr(JsonObject) result = backup_helper_call("finish", backup->target, &watch, &error);
-
-    if (result == NULL) {
-        backup_info(backup->log, "cannot unlock the repository: %s", error->message);
-    }
 }
 
 /* ------------------------------------------------------------------ before the VM is locked */
@@ -209,6 +129,19 @@ check_vm(Backup *backup, GError **error)
                           vmid);
 }
 
+static void
+choose_format(Backup *backup, const char *storage)
+{
+    const QSection *section = storage_set_section(backup->set, storage, NULL);
+
+    if (section != NULL && restic_is_storage(section)) {
+        backup->format = &backup_format_restic;
+    }
+    if (backup->format->describe != NULL) {
+        backup->format->describe(backup);
+    }
+}
+
 static bool
 describe_target(Backup *backup, GError **error)
 {
@@ -229,7 +162,7 @@ describe_target(Backup *backup, GError **error)
     } else if (storage != NULL) {
         json_object_set_string_member(backup->target, "storage", storage);
         json_object_set_string_member(backup->target, "storage-cfg", text);
-        describe_repository(backup, storage);
+        choose_format(backup, storage);
     } else {
         json_object_set_string_member(backup->target, "dumpdir",
                                       backup_option(backup->options, "dumpdir"));
@@ -253,18 +186,7 @@ prepare_target(Backup *backup, GError **error)
     if (result == NULL) {
         return false;
     }
-    if (is_restic(backup)) {
-        json_object_foreach_member(result, pass_on, backup->target);
-        backup->hook.archive = q_json_string(backup->target, "path", NULL);
-        return true;
-    }
-    const char *stem = q_json_string(result, "stem", "");
-    bool compresses = zstd_threads(backup) > 0;
-    g_autofree char *path = g_strconcat(stem, compresses ? ".vma.zst" : ".vma", NULL);
-    g_autofree char *partial = g_strconcat(stem, compresses ? ".vma.dat" : ".dat", NULL);
-    json_object_set_string_member(backup->target, "stem", stem);
-    json_object_set_string_member(backup->target, "path", path);
-    json_object_set_string_member(backup->target, "partial", partial);
+    backup->format->prepared(backup, result);
     backup->hook.archive = q_json_string(backup->target, "path", NULL);
     return true;
 }
@@ -386,20 +308,12 @@ static bool
 write_data(Backup *backup, GError **error)
 {
     JsonObject *target = backup->target;
-    const char *path = q_json_string(target, "path", NULL);
 
     json_object_set_array_member(target, "disks", backup_capture_disks(backup->capture));
     json_object_set_int_member(target, "threads", zstd_threads(backup));
     json_object_set_int_member(target, "bwlimit", backup_option_int(backup->options, "bwlimit"));
     json_object_set_int_member(target, "ionice", backup_option_int(backup->options, "ionice"));
-    if (is_restic(backup)) {
-        backup_info(backup->log, "creating backup '%s' in repository '%s'", path,
-                    q_json_string(target, "repository", ""));
-    } else if (path != NULL) {
-        backup_info(backup->log, "creating vzdump archive '%s'", path);
-    } else {
-        backup_info(backup->log, "sending the archive to standard output");
-    }
+    backup->format->writing(backup);
     g_autoptr(JsonObject) result = run_step(backup, "write", error);
     if (result == NULL
         || !(backup_capture_is_live(backup->capture)
@@ -407,16 +321,7 @@ write_data(Backup *backup, GError **error)
         return false;
     }
     backup->result->size_bytes = (uint64_t)q_json_int(result, "size", 0);
-    if (is_restic(backup)) {
-        json_object_foreach_member(result, pass_on, target);
-        log_upload(backup, result);
-        return true;
-    }
-    g_autofree char *size = backup_size_text(backup->result->size_bytes);
-    g_autofree char *sha256 =
-        backup_sha256_line(q_json_string(result, "sha256", ""), path != NULL ? path : "-");
-    backup_info(backup->log, "archive file size: %s", size);
-    backup_info(backup->log, "%s", sha256);
+    backup->format->written(backup, result);
     return true;
 }
 
@@ -477,45 +382,18 @@ unlock_confirming(Backup *backup, GError **error)
     }
 }
 
-/* If this node fails, the VM's next node deletes the partial archive. */
-static bool
-record_partial(Backup *backup, GError **error)
-{
-    const char *storage = q_json_string(backup->target, "storage", NULL);
-    const char *path = q_json_string(backup->target, "partial", NULL);
-
-    if (storage == NULL || path == NULL || !cluster_version_at_least(backup->call.cfs, 5)) {
-        return true;
-    }
-    g_autofree char *name = g_path_get_basename(path);
-    backup->partial = g_strdup_printf("%s:backup/%s", storage, name);
-    return operation_store(
-        &backup->call,
-        &(Effect){ EFFECT_ARCHIVE_BEGUN, .volume = backup->partial, .subject = name }, error);
-}
-
-/* Without quorum the entry stays, and finds its file renamed or deleted later. */
-static void
-forget_partial(Backup *backup)
-{
-    if (backup->partial != NULL) {
-        Q_BEST_EFFORT(stored_remove(backup->call.cfs, backup->call.vmid, EFFECT_ARCHIVE_BEGUN,
-                                    backup->partial, NULL));
-        g_clear_pointer(&backup->partial, g_free);
-    }
-}
-
 static bool
 copy(Backup *backup, GError **error)
 {
     g_autoptr(Operation) operation = operation_begin(&backup->call, OPERATION_BACKUP, error);
-    bool copied = operation != NULL && lock_vm(backup, error) && record_partial(backup, error)
+    bool copied = operation != NULL && lock_vm(backup, error)
+                  && (backup->format->locked == NULL || backup->format->locked(backup, error))
                   && copy_locked(backup, error)
                   && (backup_capture_is_live(backup->capture) || unlock_confirming(backup, error));
 
     g_clear_pointer(&backup->capture, backup_capture_free);
-    if (copied) {
-        forget_partial(backup); /* an entry that outlives its operation is undone */
+    if (copied && backup->format->copied != NULL) {
+        backup->format->copied(backup);
     }
     return copied;
 }
@@ -552,26 +430,6 @@ commit(Backup *backup, GError **error)
     return result != NULL;
 }
 
-static void
-finish(Backup *backup)
-{
-    BackupWatch watch = { backup->log,
-                          backup->result->failure != NULL ? FINISH_STALL_MS : BACKUP_STALL_MS };
-    g_autoptr(GError) error = NULL;
-
-    json_object_set_string_member(backup->target, "log", backup->log->vm->str);
-    g_autoptr(JsonObject) result = backup_helper_call("finish", backup->target, &watch, &error);
-    if (result == NULL) {
-        backup_warn(backup->log, "cannot write the log file: %s", error->message);
-        return;
-    }
-    forget_partial(backup);
-    g_autofree char *file = g_strconcat(q_json_string(backup->target, "stem", ""), ".log", NULL);
-    BackupHook hook = backup->hook;
-    hook.log_file = file;
-    backup_hook_notify(&hook, "log-end");
-}
-
 static bool
 run(Backup *backup, GError **error)
 {
@@ -589,6 +447,7 @@ backup_vm(const BackupRequest *request, uint32_t vmid)
 {
     BackupResult *result = g_new0(BackupResult, 1);
     g_auto(Backup) backup = { .request = request,
+                              .format = &backup_format_vma,
                               .options = request->options,
                               .log = request->log,
                               .call = request->guest,
@@ -623,11 +482,6 @@ backup_vm(const BackupRequest *request, uint32_t vmid)
         backup_error(request->log, "Backup of VM %u failed - %s", vmid, error->message);
         backup_hook_notify(&backup.hook, "backup-abort");
     }
-    if (result->path == NULL && json_object_has_member(backup.target, "repository")) {
-        unlock_repository(&backup);
-    }
-    if (json_object_has_member(backup.target, "stem")) {
-        finish(&backup);
-    }
+    backup.format->end(&backup);
     return result;
 }
