@@ -210,7 +210,10 @@ read_ahead_take(ReadAhead *ahead, void *buffer, size_t length, uint64_t offset, 
         }
         Request *oldest = &ahead->ring[ahead->head];
         g_assert(ahead->outstanding > 0 && oldest->offset + oldest->taken == offset + done);
-        if (!await_oldest(ahead, error)) {
+        if (oldest->taken == 0
+            && !(await_oldest(ahead, error)
+                 && replication_image_reread_saved(ahead->image, buffer_of(ahead, ahead->head),
+                                                   oldest->length, oldest->offset, error))) {
             return false;
         }
         size_t piece = MIN(length - done, oldest->length - oldest->taken);

@@ -57,7 +57,9 @@ image_new(const char *bitmap, bool maps, GError **error)
         return NULL;
     }
     image->nbd = libnbd.create();
-    image->bitmap = bitmap != NULL ? g_strconcat(BITMAP, bitmap, NULL) : NULL;
+    image->bitmap = bitmap != NULL && strcmp(bitmap, REPLICATION_ALLOCATED) != 0
+                        ? g_strconcat(BITMAP, bitmap, NULL)
+                        : g_strdup(bitmap);
     if (image->nbd == NULL || (maps && libnbd.add_meta_context(image->nbd, ALLOCATION) != 0)
         || (bitmap != NULL && libnbd.add_meta_context(image->nbd, image->bitmap) != 0)) {
         fail(error, "cannot read disk images");
@@ -525,6 +527,31 @@ read_blocks(ReplicationImage *image, char *buffer, size_t length, uint64_t offse
     }
     for (size_t i = 0; i < count; i++) {
         ok = replication_image_read_finish(image, cookies[i], ok ? error : NULL) && ok;
+    }
+    return ok;
+}
+
+/* A block that was saved before the read is allocated in the scratch image afterwards. */
+bool
+replication_image_reread_saved(ReplicationImage *image, void *buffer, size_t length,
+                               uint64_t offset, GError **error)
+{
+    size_t count = (length + REPLICATION_BLOCK_BYTES - 1) / REPLICATION_BLOCK_BYTES;
+
+    if (image->saved == NULL || count < 2) {
+        return true;
+    }
+    g_autofree uint8_t *flags = g_malloc(count);
+    bool ok = map_alone(image->saved, offset, count, flags, error);
+    for (size_t first = 0, end; ok && first < count; first = end + 1) {
+        size_t at = first * REPLICATION_BLOCK_BYTES;
+
+        for (end = first; end < count && (flags[end] & REPLICATION_CHANGED) != 0;) {
+            end++;
+        }
+        ok = replication_image_read(image, (char *)buffer + at,
+                                    MIN(end * REPLICATION_BLOCK_BYTES, length) - at, offset + at,
+                                    error);
     }
     return ok;
 }

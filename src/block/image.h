@@ -10,6 +10,9 @@ typedef struct ReplicationImage ReplicationImage;
 
 enum { REPLICATION_BLOCK_BYTES = 64 * 1024 }; /* the unit that is compared and tracked */
 
+/* In place of a bitmap: a block counts as changed if the image has allocated it, even as zeros. */
+#define REPLICATION_ALLOCATED "qemu:allocation-depth"
+
 /** replication_image_connect: @bitmap: (nullable): of the export, tells what has changed.
  *  @maps: holes are reported; else every block has data */
 ReplicationImage *replication_image_connect(const char *socket, const char *name,
@@ -37,6 +40,7 @@ bool replication_image_take_changes(ReplicationImage *image, const char *path, c
  *
  * Asked for a range that begins with such blocks and goes on with others, QEMU 7.2 answers for the
  * former from the disk as it is now. So blocks are read one by one, and what @saved has is no hole.
+ * It is connected with REPLICATION_ALLOCATED.
  */
 void replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved);
 
@@ -49,6 +53,11 @@ void replication_image_take_finder(ReplicationImage *image, ReplicationImage *fi
 int64_t replication_image_read_start(ReplicationImage *image, void *buffer, size_t length,
                                      uint64_t offset, GError **error);
 bool replication_image_read_finish(ReplicationImage *image, int64_t cookie, GError **error);
+
+/** replication_image_reread_saved: must follow such a read of several whole blocks of a held disk.
+ *  It reads those again that the VM has overwritten; see replication_image_take_saved(). */
+bool replication_image_reread_saved(ReplicationImage *image, void *buffer, size_t length,
+                                    uint64_t offset, GError **error) Q_MUST_CHECK;
 
 /** replication_image_expect_errors: from now on, the connection survives a read that fails.
  *  replication_image_was_unreadable() returns whether the disk has reported an I/O error since. */

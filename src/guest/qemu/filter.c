@@ -565,6 +565,9 @@ serve_node(Qmp *qmp, const LiveDisk *disk, const char *kind, const char *node, c
     JsonObject *object = arguments("type", "nbd", "id", id, "node-name", node, "name", id, NULL);
 
     json_object_set_boolean_member(object, "writable", writable);
+    if (strcmp(kind, SAVED_EXPORT) == 0) {
+        json_object_set_boolean_member(object, "allocation-depth", TRUE);
+    }
     if (bitmap != NULL) {
         JsonArray *bitmaps = json_array_new();
         json_array_add_object_element(bitmaps,

@@ -41,7 +41,8 @@ live_open(uint32_t vmid, const LiveDisk *disk, bool held, const char *socket, co
     g_autoptr(ReplicationImage) image = connect_to(vmid, disk, FOR_DISK, socket, bitmap, error);
 
     if (image != NULL && held) {
-        ReplicationImage *saved = connect_to(vmid, disk, FOR_SAVED, socket, NULL, error);
+        ReplicationImage *saved =
+            connect_to(vmid, disk, FOR_SAVED, socket, REPLICATION_ALLOCATED, error);
         if (saved == NULL) {
             return NULL;
         }
