@@ -36,7 +36,8 @@ typedef struct {
 
 struct BackupCapture {
     uint32_t vmid;
-    GuestProcess process; /* pid 0: the VM was stopped */
+    GuestProcess process;     /* pid 0: the VM was stopped */
+    BackupTracking *tracking; /* (nullable) */
     GPtrArray *sources;
     GPtrArray *in_qemu; /* LiveDisk: all that QEMU has open */
     GPtrArray *served;  /* those of them that are backed up */
@@ -217,9 +218,13 @@ prepare_scratch(BackupCapture *capture, const BackupCaptureOptions *options, GEr
             continue;
         }
         source->live = find_live(capture->in_qemu, source->volume->key, error);
-        source->fd = source->live != NULL
-                         ? live_prepare_in(qmp, source->live, options->scratch_dir, error)
-                         : -1;
+        if (source->live == NULL) {
+            return false;
+        }
+        if (capture->tracking != NULL) {
+            backup_tracking_begin_live(capture->tracking, qmp, source->live);
+        }
+        source->fd = live_prepare_in(qmp, source->live, options->scratch_dir, error);
         if (source->fd < 0 || !check_room(source, error)) {
             return false;
         }
@@ -299,6 +304,25 @@ hold(BackupCapture *capture, const BackupCaptureOptions *options, GError **error
     return held;
 }
 
+/* Returns: (transfer container): for live_serve() */
+static GPtrArray *
+freeze_bitmaps(const BackupCapture *capture, Qmp *qmp)
+{
+    GPtrArray *bitmaps = g_ptr_array_new();
+
+    g_ptr_array_set_size(bitmaps, (int)capture->served->len);
+    for (guint i = 0, at; capture->tracking != NULL && i < capture->in_qemu->len; i++) {
+        const LiveDisk *disk = capture->in_qemu->pdata[i];
+
+        if (g_ptr_array_find(capture->served, disk, &at)) {
+            bitmaps->pdata[at] = (char *)backup_tracking_freeze(capture->tracking, qmp, disk);
+        } else {
+            backup_tracking_drop_excluded(capture->tracking, qmp, disk);
+        }
+    }
+    return bitmaps;
+}
+
 static bool
 serve(const BackupCapture *capture, GError **error)
 {
@@ -308,7 +332,12 @@ serve(const BackupCapture *capture, GError **error)
                              ? qmp_connect(capture->vmid, MONITOR_WAIT_MS, error)
                              : NULL;
 
-    return qmp != NULL && live_serve(qmp, capture->served, true, socket, NULL, error);
+    if (qmp == NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) bitmaps = freeze_bitmaps(capture, qmp);
+    return live_serve(qmp, capture->served, true, socket, (const char *const *)bitmaps->pdata,
+                      error);
 }
 
 static bool
@@ -324,6 +353,23 @@ capture_running(BackupCapture *capture, const BackupCaptureOptions *options, GEr
 }
 
 /* ------------------------------------------------------------------ a stopped VM */
+
+static void
+track_stopped(const BackupCapture *capture, const BackupCaptureOptions *options)
+{
+    for (guint i = 0; capture->tracking != NULL && i < capture->sources->len; i++) {
+        const Source *source = capture->sources->pdata[i];
+        const char *key = source->volume->key;
+        g_autoptr(QPropertyString) drive = guest_get_properties(options->section, key, NULL);
+        g_autofree char *path =
+            storage_path(options->set, source->volume->volume, NULL, NULL, NULL, NULL);
+
+        if (!is_tpm(source)) {
+            backup_tracking_begin_stopped(capture->tracking, key, path != NULL ? path : "",
+                                          drive == NULL || q_property_bool(drive, "shared", false));
+        }
+    }
+}
 
 static bool
 capture_stopped(BackupCapture *capture, const BackupCaptureOptions *options, GError **error)
@@ -343,8 +389,12 @@ capture_stopped(BackupCapture *capture, const BackupCaptureOptions *options, GEr
         return false;
     }
     own_disks_warn(options->call);
-    return replica_settle_own(options->call->cfs, capture->vmid, error)
-           && add_sources(capture, options, error);
+    if (!replica_settle_own(options->call->cfs, capture->vmid, error)
+        || !add_sources(capture, options, error)) {
+        return false;
+    }
+    track_stopped(capture, options);
+    return true;
 }
 
 /* ------------------------------------------------------------------ both */
@@ -355,6 +405,7 @@ backup_capture_take(const BackupCaptureOptions *options, GError **error)
     BackupCapture *capture = g_new0(BackupCapture, 1);
 
     capture->vmid = options->call->vmid;
+    capture->tracking = options->tracking;
     capture->sources = g_ptr_array_new_with_free_func(source_free);
     capture->served = g_ptr_array_new();
     if (!(guest_process(capture->vmid, &capture->process)
@@ -384,6 +435,9 @@ backup_capture_disks(const BackupCapture *capture)
             json_object_set_string_member(row, "path", path);
             json_object_set_string_member(row, "format", source->volume->format);
         }
+        if (capture->tracking != NULL) {
+            backup_tracking_describe(capture->tracking, source->volume->key, row);
+        }
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -408,7 +462,8 @@ backup_capture_check(const BackupCapture *capture, GError **error)
 }
 
 ReplicationImage *
-backup_capture_connect(uint32_t vmid, const char *config, const char *key, GError **error)
+backup_capture_connect(uint32_t vmid, const char *config, const char *key, const char *bitmap,
+                       GError **error)
 {
     g_autoptr(GuestConfig) parsed = guest_config_parse(config);
     g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_WAIT_MS, error);
@@ -418,5 +473,5 @@ backup_capture_connect(uint32_t vmid, const char *config, const char *key, GErro
     g_autofree char *socket = live_socket_path(vmid);
 
     g_clear_pointer(&qmp, qmp_free);
-    return disk != NULL ? live_open(vmid, disk, true, socket, NULL, error) : NULL;
+    return disk != NULL ? live_open(vmid, disk, true, socket, bitmap, error) : NULL;
 }

@@ -1,4 +1,5 @@
 #pragma once
+#include "backup/tracking.h"
 #include "base/json.h"
 #include "guest/config/file.h"
 #include "guest/power/lifecycle.h"
@@ -16,9 +17,10 @@ typedef struct {
     const GuestCall *call;
     StorageSet *set;
     const GuestSection *section;
-    GPtrArray *volumes;      /* BackupVolume; the capture sets their formats */
-    const char *scratch_dir; /* (nullable): instead of the default place */
-    bool pause;              /* pause the VM for the capture, and do not freeze its file systems */
+    GPtrArray *volumes;       /* BackupVolume; the capture sets their formats */
+    const char *scratch_dir;  /* (nullable): instead of the default place */
+    bool pause;               /* pause the VM for the capture, and do not freeze its file systems */
+    BackupTracking *tracking; /* (nullable): it must outlive the capture */
 } BackupCaptureOptions;
 
 /** backup_capture_take: under the VM's file lock. Resumes a VM that was started with
@@ -33,6 +35,7 @@ bool backup_capture_is_live(const BackupCapture *capture);     /* the VM was run
  *  Q_ERROR_FULL: a scratch image is about to fill its file system */
 bool backup_capture_check(const BackupCapture *capture, GError **error);
 
-/** backup_capture_connect: in the helper. @config: the text of the VM's configuration */
+/** backup_capture_connect: in the helper. @config: the text of the VM's configuration.
+ *  @bitmap: (nullable): the disk's row names it */
 ReplicationImage *backup_capture_connect(uint32_t vmid, const char *config, const char *key,
-                                         GError **error);
+                                         const char *bitmap, GError **error);

@@ -12,6 +12,7 @@ G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
 enum {
     WRITEBACK_BYTES = 16 * 1024 * 1024,
     FORGET_BYTES = 16 * 1024 * 1024,
+    RELEASE_BYTES = 1024 * 1024 * 1024, /* of one request */
     LONG_HOLE_BYTES = 1024 * 1024 * 1024
 };
 
@@ -84,6 +85,12 @@ backup_disk_size(const BackupDisk *disk)
     return disk->size;
 }
 
+ReplicationImage *
+backup_disk_image(const BackupDisk *disk)
+{
+    return disk->image;
+}
+
 /* Where holes cannot be found, as on a device, everything is data. */
 static void
 map_file(const BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags)
@@ -138,6 +145,43 @@ backup_disk_map(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags, 
     return true;
 }
 
+bool
+backup_disk_map_changed(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags,
+                        GError **error)
+{
+    for (size_t at = 0, end; at < count; at = end + 1) {
+        const uint8_t *unchanged = memchr(flags + at, 0, count - at);
+
+        end = unchanged != NULL ? (size_t)(unchanged - flags) : count;
+        if (end == at) {
+            continue;
+        }
+        if (disk->image == NULL) {
+            map_file(disk, first + at, end - at, flags + at);
+        } else if (!replication_image_map(disk->image, (first + at) * VMA_CLUSTER_BYTES, end - at,
+                                          flags + at, error)) {
+            return false;
+        }
+        for (size_t i = at; i < end; i++) {
+            flags[i] |= REPLICATION_CHANGED;
+        }
+    }
+    if (disk->ahead != NULL) {
+        read_ahead_plan(disk->ahead, first, count, flags);
+    }
+    return true;
+}
+
+void
+backup_disk_release(BackupDisk *disk, uint64_t offset, uint64_t end)
+{
+    end = MIN(end, disk->size) / VMA_CLUSTER_BYTES * VMA_CLUSTER_BYTES;
+    for (uint64_t at = MAX(offset, VMA_CLUSTER_BYTES); disk->image != NULL && at < end;
+         at += RELEASE_BYTES) {
+        replication_image_forget(disk->image, MIN(end - at, RELEASE_BYTES), at);
+    }
+}
+
 void
 backup_disk_begin_pass(BackupDisk *disk, bool deep)
 {
@@ -157,7 +201,7 @@ backup_disk_passed(BackupDisk *disk, uint64_t offset)
 
     if (disk->image != NULL && end > disk->forgotten
         && (end - disk->forgotten >= FORGET_BYTES || in_hole || offset >= disk->size)) {
-        replication_image_forget(disk->image, end - disk->forgotten, disk->forgotten);
+        backup_disk_release(disk, disk->forgotten, end);
         disk->forgotten = end;
     }
     disk->forgotten = in_hole ? MAX(disk->forgotten, passed) : disk->forgotten;

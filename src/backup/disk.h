@@ -12,11 +12,21 @@ void backup_disk_close(BackupDisk *disk);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(BackupDisk, backup_disk_close)
 
 uint64_t backup_disk_size(const BackupDisk *disk);
+ReplicationImage *backup_disk_image(const BackupDisk *disk); /* borrowed: of backup_disk_of() */
 
 /** backup_disk_map: @flags: (out): REPLICATION_HAS_DATA is clear for those of the @count clusters
  *  from @first on that are holes */
 bool backup_disk_map(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags,
                      GError **error);
+
+/** backup_disk_map_changed: likewise, but only for the clusters that have REPLICATION_CHANGED in
+ *  @flags (inout). The others are not read, and may have been released. */
+bool backup_disk_map_changed(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags,
+                             GError **error);
+
+/** backup_disk_release: the bytes from @offset up to @end will not be read, as after
+ *  backup_disk_passed(). */
+void backup_disk_release(BackupDisk *disk, uint64_t offset, uint64_t end);
 
 /** backup_disk_begin_pass: the disk is read once from start to end, by backup_disk_map() and then
  *  backup_disk_read() for exactly the clusters with data. @deep: as for read_ahead_new() */

@@ -10,6 +10,7 @@
 #include "backup/report.h"
 #include "backup/task.h"
 #include "backup/task_note.h"
+#include "backup/tracking_sweep.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/config/import_hold.h"
@@ -484,4 +485,5 @@ backup_schedule_start(const char *program)
 {
     g_thread_unref(g_thread_new("backup-jobs", run_jobs, (char *)program));
     g_thread_unref(g_thread_new("backup-cleanup", run_cleanup, (char *)program));
+    backup_tracking_sweep_start(program);
 }

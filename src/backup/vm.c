@@ -35,6 +35,7 @@ static void
 backup_clear(Backup *backup)
 {
     backup_capture_free(backup->capture);
+    backup_tracking_free(backup->tracking);
     g_free(backup->partial);
     g_clear_pointer(&backup->volumes, g_ptr_array_unref);
     g_clear_pointer(&backup->target, json_object_unref);
@@ -299,6 +300,7 @@ take_capture(Backup *backup, const char *scratch_dir, GError **error)
                                      .section = section,
                                      .volumes = backup->volumes,
                                      .scratch_dir = scratch_dir,
+                                     .tracking = backup->tracking,
                                      .pause = !has_mode(backup, "snapshot") };
     backup->capture = backup_capture_take(&options, error);
     return backup->capture != NULL && add_configuration(backup, section, error);

@@ -27,6 +27,7 @@ typedef struct {
     int retention_count; /* the sum of its numbers; 0: keep all */
     GPtrArray *volumes;
     BackupCapture *capture;
+    BackupTracking *tracking; /* (nullable) */
     int64_t ha_polled_ms;
     char *partial; /* (nullable): the volume of its entry in the VM's journal */
 } Backup;

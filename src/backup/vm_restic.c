@@ -2,6 +2,8 @@
 #include "backup/core/progress.h"
 #include "backup/options.h"
 #include "backup/vm_priv.h"
+#include "notify/notify.h"
+#include "storage/restic/core/comparison.h"
 
 /* The worker's part of a backup to a storage of the type restic. */
 
@@ -26,6 +28,73 @@ pass_on(Backup *backup, JsonObject *result)
     json_object_foreach_member(result, copy_member, backup->target);
 }
 
+static const char *
+why_compare(const Backup *backup)
+{
+    int64_t time_s = q_json_int(backup->target, "time", 0);
+
+    if (backup_option_bool(backup->options, "compare")) {
+        return "the option compare is set";
+    }
+    return restic_comparison_is_due(q_json_int(backup->target, "compared", time_s), time_s)
+               ? "a comparison is due every 30 days"
+               : NULL;
+}
+
+static void
+begin_tracking(Backup *backup, JsonObject *result)
+{
+    pass_on(backup, result);
+    q_json_set_optional(backup->target, "compare", why_compare(backup));
+    backup->tracking = backup_tracking_new(backup->call.vmid, backup->target, backup->log);
+}
+
+/* Returns: (transfer full) */
+static char *
+describe_missed(const Backup *backup, JsonObject *missed)
+{
+    int64_t compared_s = q_json_int(backup->target, "compared", 0);
+    g_autofree char *time = restic_time_text(compared_s);
+    g_autoptr(GList) keys = json_object_get_members(missed);
+    GString *text = g_string_new(NULL);
+
+    g_string_printf(text, "the comparison found changes that the dirty bitmaps of VM %u lacked:",
+                    backup->call.vmid);
+    for (const GList *key = keys; key != NULL; key = key->next) {
+        int64_t count = q_json_int(missed, key->data, 0);
+
+        g_string_append_printf(text, " %" G_GINT64_FORMAT " chunk%s of %s%s", count,
+                               count == 1 ? "" : "s", (char *)key->data,
+                               key->next != NULL ? "," : ".");
+    }
+    if (compared_s < q_json_int(backup->target, "parent-time", 0)) {
+        g_string_append_printf(text,
+                               " The backups on storage '%s' between %s and this one are "
+                               "suspect.",
+                               q_json_string(backup->target, "storage", ""), time);
+    }
+    g_string_append(text, " Check whether another program writes to the VM's disks.");
+    return g_string_free(text, FALSE);
+}
+
+/* B4. The report of the task would call this backup successful, or may not be sent at all. */
+static void
+notify_missed(Backup *backup, JsonObject *missed)
+{
+    g_autofree char *text = describe_missed(backup, missed);
+    g_autofree char *title =
+        g_strdup_printf("Incremental backups of VM %u may lack changes", backup->call.vmid);
+    g_autoptr(GError) error = NULL;
+
+    backup_warn(backup->log, "%s", text);
+    text[0] = g_ascii_toupper(text[0]);
+    g_autoptr(NotifyEvent) event =
+        notify_event_new("vzdump", cfs_client_node(backup->call.cfs), NOTIFY_ERROR, title, text);
+    if (!notify_submit(event, &error)) {
+        backup_warn(backup->log, "cannot queue the notification: %s", error->message);
+    }
+}
+
 static void
 log_repository(Backup *backup)
 {
@@ -39,9 +108,14 @@ finish_upload(Backup *backup, JsonObject *result)
 {
     g_autofree char *data = backup_size_text((uint64_t)q_json_int(result, "data", 0));
     g_autofree char *size = backup_size_text(backup->result->size_bytes);
+    JsonObject *missed = q_json_object(result, "missed");
 
     pass_on(backup, result);
     backup_info(backup->log, "the backup has %s of data; uploaded %s", data, size);
+    backup_tracking_written(backup->tracking, q_json_string(result, "tree", ""), missed);
+    if (missed != NULL) {
+        notify_missed(backup, missed);
+    }
 }
 
 /* A lock that stays becomes stale when this process exits. */
@@ -60,14 +134,16 @@ unlock_repository(Backup *backup)
 static void
 clean_up(Backup *backup)
 {
-    if (backup->result->path == NULL && json_object_has_member(backup->target, "repository")) {
+    if (backup->result->path != NULL) {
+        backup_tracking_committed(backup->tracking, q_json_string(backup->target, "tree", ""));
+    } else if (json_object_has_member(backup->target, "repository")) {
         unlock_repository(backup);
     }
 }
 
 const BackupFormat backup_format_restic = {
     .describe = describe_repository,
-    .prepared = pass_on,
+    .prepared = begin_tracking,
     .writing = log_repository,
     .written = finish_upload,
     .end = clean_up,

@@ -10,6 +10,7 @@
 #include "backup/disk.h"
 #include "backup/helper_priv.h"
 #include "backup/read_ahead.h"
+#include "backup/restic/increment.h"
 #include "backup/restic/steps.h"
 #include "backup/vm_config.h"
 #include "sys/clock.h"
@@ -31,7 +32,10 @@ typedef struct {
     GPtrArray *disks; /* BackupDisk, for each row; NULL while a captured one is not connected */
     VmaHeader *header;
     VmaWriter *writer;
-    ResticWriter *chunks; /* instead of @writer */
+    ResticWriter *chunks;       /* instead of @writer */
+    const ResticParent *parent; /* (nullable) */
+    GPtrArray
+        *increments; /* with @chunks: ResticIncrement, for each row; NULL until it is needed */
     int64_t kib_s, started_ms;
     uint64_t read_bytes;
 } Writing;
@@ -136,6 +140,14 @@ output_add(Writing *writing, const VmaDevice *device, uint64_t first, size_t len
                                                                    clusters, error);
 }
 
+/* The last byte is counted when the archive is on disk. */
+static void
+count_done(Writing *writing, uint64_t length)
+{
+    writing->helper->done_bytes =
+        MIN(writing->helper->done_bytes + length, writing->helper->total_bytes - 1);
+}
+
 /* Adds up to @count clusters from @first on, all of one kind. Returns: how many; 0 on failure */
 static size_t
 add_run(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t first,
@@ -160,11 +172,22 @@ add_run(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t fi
     }
     backup_disk_passed(disk, offset + length);
     writing->read_bytes += has_data ? length : 0;
-    /* The last byte is counted when the archive is on disk. */
-    writing->helper->done_bytes =
-        MIN(writing->helper->done_bytes + length, writing->helper->total_bytes - 1);
+    count_done(writing, length);
     keep_to_limit(writing);
     return run;
+}
+
+static bool
+add_runs(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t first,
+         const uint8_t *flags, size_t count, GError **error)
+{
+    for (size_t done = 0, run; done < count; done += run) {
+        run = add_run(writing, disk, device, first + done, flags + done, count - done, error);
+        if (run == 0) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool
@@ -179,9 +202,47 @@ add_clusters(Writing *writing, BackupDisk *disk, const VmaDevice *device, GError
         if (!backup_disk_map(disk, first, count, flags, error)) {
             return q_prefix_error(error, "%s: ", device->name);
         }
-        for (size_t done = 0, run; done < count; done += run) {
-            run = add_run(writing, disk, device, first + done, flags + done, count - done, error);
-            if (run == 0) {
+        if (!add_runs(writing, disk, device, first, flags, count, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void
+add_unchanged(Writing *writing, const VmaDevice *device, uint64_t first, size_t count)
+{
+    uint64_t length =
+        MIN((uint64_t)count * VMA_CLUSTER_BYTES, device->size_bytes - first * VMA_CLUSTER_BYTES);
+
+    restic_writer_add_unchanged(writing->chunks, length);
+    count_done(writing, length);
+}
+
+static bool
+add_changed_clusters(Writing *writing, BackupDisk *disk, const VmaDevice *device,
+                     const ResticIncrement *increment, GError **error)
+{
+    uint64_t clusters = vma_device_clusters(device);
+    uint8_t flags[MAP_CLUSTERS];
+
+    for (uint64_t first = 0; first < clusters; first += MAP_CLUSTERS) {
+        size_t count = (size_t)MIN(MAP_CLUSTERS, clusters - first);
+
+        if (!restic_increment_select(increment, first, count, flags)) {
+            add_unchanged(writing, device, first, count);
+            continue;
+        }
+        if (!backup_disk_map_changed(disk, first, count, flags, error)) {
+            return q_prefix_error(error, "%s: ", device->name);
+        }
+        for (size_t at = 0, end = 0; at < count; at = end) {
+            while (end < count && (flags[end] == 0) == (flags[at] == 0)) {
+                end++;
+            }
+            if (flags[at] == 0) {
+                add_unchanged(writing, device, first + at, end - at);
+            } else if (!add_runs(writing, disk, device, first + at, flags + at, end - at, error)) {
                 return false;
             }
         }
@@ -190,10 +251,17 @@ add_clusters(Writing *writing, BackupDisk *disk, const VmaDevice *device, GError
 }
 
 static bool
-add_disk(Writing *writing, BackupDisk *disk, const VmaDevice *device, bool deep, GError **error)
+add_disk(Writing *writing, guint index, bool deep, GError **error)
 {
+    BackupDisk *disk = writing->disks->pdata[index];
+    const VmaDevice *device = writing->header->devices->pdata[index];
+    const ResticIncrement *increment =
+        writing->increments != NULL ? writing->increments->pdata[index] : NULL;
+
     backup_disk_begin_pass(disk, deep);
-    bool added = add_clusters(writing, disk, device, error);
+    bool added = restic_increment_is_used(increment)
+                     ? add_changed_clusters(writing, disk, device, increment, error)
+                     : add_clusters(writing, disk, device, error);
     backup_disk_end_pass(disk);
     return added;
 }
@@ -213,7 +281,8 @@ connect_disk(Writing *writing, guint index, GError **error)
         return true;
     }
     ReplicationImage *image = backup_capture_connect(
-        writing->helper->vmid, q_json_string(writing->helper->request, "config", ""), key, error);
+        writing->helper->vmid, q_json_string(writing->helper->request, "config", ""), key,
+        row_text(writing, index, "bitmap"), error);
     if (image == NULL) {
         return q_prefix_error(error, "%s: ", key);
     }
@@ -236,19 +305,19 @@ connect_disks(Writing *writing, GError **error)
 
 /* QEMU refuses every read of a capture that has broken, so one more read shows that it has held. */
 static bool
-add_captured_disk(Writing *writing, guint index, const VmaDevice *device, GError **error)
+add_captured_disk(Writing *writing, guint index, GError **error)
 {
     uint8_t sector[SECTOR_BYTES];
 
     if (!connect_disk(writing, index, error)) {
         return false;
     }
-    g_autoptr(BackupDisk) disk = g_steal_pointer(&writing->disks->pdata[index]);
     g_autoptr(GError) shallow = NULL;
     if (!read_ahead_enlarge_sockets(writing->helper->vmid, &shallow)) {
         helper_log("info", "%s; reading only 128 KiB at a time", shallow->message);
     }
-    bool added = add_disk(writing, disk, device, shallow == NULL, error);
+    bool added = add_disk(writing, index, shallow == NULL, error);
+    g_autoptr(BackupDisk) disk = g_steal_pointer(&writing->disks->pdata[index]);
     if (!backup_disk_read(disk, sector, sizeof sector, 0, NULL)) {
         g_clear_error(error);
         return q_set_error(error, Q_ERROR_IO,
@@ -260,20 +329,19 @@ add_captured_disk(Writing *writing, guint index, const VmaDevice *device, GError
 }
 
 static bool
+add_content(Writing *writing, guint index, GError **error)
+{
+    return row_text(writing, index, "path") != NULL ? add_disk(writing, index, true, error)
+                                                    : add_captured_disk(writing, index, error);
+}
+
+static bool
 add_disks(Writing *writing, GError **error)
 {
     bool ok = true;
 
     for (guint i = 0; ok && i < writing->disks->len; i++) {
-        const VmaDevice *device = writing->header->devices->pdata[i];
-
-        ok = (writing->chunks == NULL
-              || restic_writer_begin_disk(writing->chunks, row_text(writing, i, "key"),
-                                          device->size_bytes, error))
-             && (row_text(writing, i, "path") != NULL
-                     ? add_disk(writing, writing->disks->pdata[i], device, true, error)
-                     : add_captured_disk(writing, i, device, error))
-             && (writing->chunks == NULL || restic_writer_end_disk(writing->chunks, error));
+        ok = add_content(writing, i, error);
     }
     return ok;
 }
@@ -331,6 +399,58 @@ write_to_command(Writing *writing, const char *path, GError **error)
 }
 
 static bool
+plan_increment(Writing *writing, guint index, GError **error)
+{
+    const VmaDevice *device = writing->header->devices->pdata[index];
+
+    if (writing->increments->pdata[index] != NULL) {
+        return true;
+    }
+    if (!connect_disk(writing, index, error)) {
+        return false;
+    }
+    writing->increments->pdata[index] =
+        restic_increment_new(writing->helper, json_array_get_object_element(writing->rows, index),
+                             writing->parent, writing->disks->pdata[index], device->size_bytes);
+    return true;
+}
+
+static bool
+upload_disk(Writing *writing, guint index, GError **error)
+{
+    const VmaDevice *device = writing->header->devices->pdata[index];
+    uint64_t before_bytes = writing->read_bytes;
+
+    if (!plan_increment(writing, index, error)) {
+        return false;
+    }
+    restic_increment_log_plan(writing->increments->pdata[index]);
+    if (!restic_writer_begin_disk(writing->chunks, row_text(writing, index, "key"),
+                                  device->size_bytes, error)
+        || !add_content(writing, index, error) || !restic_writer_end_disk(writing->chunks, error)) {
+        return false;
+    }
+    restic_increment_report(writing->increments->pdata[index], writing->chunks,
+                            writing->read_bytes - before_bytes);
+    return true;
+}
+
+/* B6: the unchanged ranges of all connected disks are released before any data is read. */
+static bool
+upload_disks(Writing *writing, GError **error)
+{
+    bool ok = true;
+
+    for (guint i = 0; ok && i < MIN(writing->disks->len, CONNECTED_MAX); i++) {
+        ok = plan_increment(writing, i, error);
+    }
+    for (guint i = 0; ok && i < writing->disks->len; i++) {
+        ok = upload_disk(writing, i, error);
+    }
+    return ok;
+}
+
+static bool
 write_to_repository(Writing *writing, GError **error)
 {
     Helper *helper = writing->helper;
@@ -339,10 +459,15 @@ write_to_repository(Writing *writing, GError **error)
     if (upload == NULL) {
         return false;
     }
+    g_autoptr(GPtrArray) increments =
+        g_ptr_array_new_with_free_func((GDestroyNotify)restic_increment_free);
+    g_ptr_array_set_size(increments, (int)writing->disks->len);
+    writing->increments = increments;
+    writing->parent = restic_upload_parent(upload);
     writing->chunks = restic_upload_writer(upload);
     writing->started_ms = q_clock_mono_ms();
     helper->total_bytes = vma_header_total_bytes(writing->header);
-    if (!add_disks(writing, error) || !restic_upload_finish(upload, error)) {
+    if (!upload_disks(writing, error) || !restic_upload_finish(upload, error)) {
         return false;
     }
     helper->done_bytes = helper->total_bytes;

@@ -65,6 +65,19 @@ show_status(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
+static void
+warn_of_suspects(JsonArray *rows)
+{
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        if (q_json_bool(row, "suspect", false)) {
+            fprintf(stderr, "WARN: '%s' is suspect: it may lack a change of the VM's disks\n",
+                    q_json_string(row, "volid", ""));
+        }
+    }
+}
+
 static int
 show_volumes(const CliCall *call, JsonNode *answer)
 {
@@ -97,6 +110,7 @@ show_volumes(const CliCall *call, JsonNode *answer)
             }
         }
     }
+    warn_of_suspects(rows);
     return 0;
 }
 

@@ -17,10 +17,23 @@ is "$(run node1 vzdump 100 --storage vault)" "*has 4.0 MiB of data*exit 0" "a ru
 first=$(newest node1 vault 100)
 is "$first" "vault:backup/vm/100/20??-??-??T??:??:??Z" "under Proxmox VE's volume ID"
 
-n qm stop 100 > /dev/null && n qemu-io -f raw -c 'write -q -P 9 20M 4k' "$disk"
-is "$(run node1 vzdump 100 --storage vault --notes-template 'a,b {{vmid}}')" "*comparing with*removing backup '$first'*exit 0" \
-    "the second backup builds on the first, and retention removes that"
+# The hook overwrites a block of the changed chunk after the capture.
+monitor node1 100 'qemu-io -d virtio0/virtio-backend "write -q -P 8 512k 64k"' > /dev/null && n cp --sparse=always "$disk" /var/lib/vz/captured.raw
+lab exec node1 -- install /dev/stdin /var/lib/vz/overwrite << 'EOF'
+#!/bin/sh
+[ "$1" != post-restart ] || pvesh create /nodes/node1/qemu/100/monitor --command 'qemu-io -d virtio0/virtio-backend "write -q -P 7 64k 4k"'
+EOF
+is "$(run node1 vzdump 100 --storage vault --script /var/lib/vz/overwrite)" "*virtio0: incremental*virtio0: read 1.0 MiB*exit 0" \
+    "the next backup reads only the changed chunk"
 repo=$(repository $vault 100)
+dumps "$repo" virtio0 /var/lib/vz/captured.raw raw; ok "as it was at the capture"
+n qm stop 100 > /dev/null
+is "$(run node1 vzdump 100 --storage vault)" "*virtio0: incremental*virtio0: read 1.0 MiB*exit 0" "a stop keeps the dirty bitmap"
+first=$(newest node1 vault 100)
+
+n qemu-io -f raw -c 'write -q -P 9 20M 4k' "$disk"
+is "$(run node1 vzdump 100 --storage vault --notes-template 'a,b {{vmid}}')" "*comparing with*removing backup '$first'*exit 0" \
+    "an edited image is compared with the previous backup, and retention removes that"
 dumps "$repo" virtio0 "$disk" raw; ok "restic dumps the disk"
 
 is "$(run node1 qmrestore "$(newest node1 vault 100)" 101)" "*100%*restored VM 101*exit 0" "it is restored"

@@ -15,6 +15,7 @@ typedef struct {
     char **exclude_path;
     char *job_id;
     bool to_stdout;
+    bool compare;
 } VzdumpArgs;
 
 static const ApiParam vzdump_params[] = {
@@ -25,6 +26,9 @@ static const ApiParam vzdump_params[] = {
     API_PARAM(VzdumpArgs, job_id, API_STRING, API_NAME("job-id"), .optional = true,
               .max_length = 50, .pattern = "\\S+",
               .doc = "The field job-id of the notification (root@pam only)."),
+    API_PARAM(VzdumpArgs, compare, API_BOOLEAN, .optional = true, .def = "0", .since = 5,
+              .doc = "Read all data, also if dirty bitmaps allow an incremental backup to a "
+                     "restic storage, and check those bitmaps."),
     API_PARAM(VzdumpArgs, to_stdout, API_BOOLEAN, API_NAME("stdout"), .optional = true,
               .doc = "Write the archive of one VM to standard output (the command only)."),
     { 0 },
@@ -205,6 +209,9 @@ vzdump_run(ApiCall *call, const void *data, GError **error)
     api_backup_drop_empty(args->options);
     const char *storage = backup_options_storage(args->options, defaults);
     task.stream = stream_of(args);
+    if (args->compare) {
+        backup_options_set(args->options, "compare", "1");
+    }
     task.may_allocate =
         storage == NULL || api_require(call, "Datastore.Allocate", NULL, "/storage/%s", storage);
     g_autoptr(GArray) vmids = select_vms(call, args->options, error);

@@ -237,6 +237,7 @@ const ApiMethod *const api_qemu_methods[] = {
     &api_qemu_placement,
     &api_qemu_incoming,
     &api_qemu_incoming_state,
+    &api_qemu_incoming_bitmaps,
     &api_qemu_incoming_connections,
     NULL,
 };

@@ -25,7 +25,8 @@ extern const ApiMethod api_qemu_recover;
 extern const ApiMethod api_qemu_migrate;
 extern const ApiMethod api_qemu_migrate_check;
 extern const ApiMethod api_qemu_placement;
-extern const ApiMethod api_qemu_incoming;             /* between nodes */
+extern const ApiMethod api_qemu_incoming; /* between nodes */
+extern const ApiMethod api_qemu_incoming_bitmaps;
 extern const ApiMethod api_qemu_incoming_connections; /* between nodes */
 extern const ApiMethod api_qemu_incoming_state;       /* between nodes */
 

@@ -313,6 +313,8 @@ static const ApiColumn content_columns[] = {
     { "protected", API_BOOLEAN, .optional = true, .doc = "It cannot be deleted." },
     { "subtype", API_STRING, .optional = true, .doc = "qemu, for a backup on a restic storage." },
     { "encrypted", API_STRING, .optional = true, .doc = "1 if the backup is encrypted." },
+    { "suspect", API_BOOLEAN, .optional = true,
+      .doc = "The backup may lack a change, which a later comparison has found." },
     { "verification", API_OBJECT, .optional = true,
       .doc = "The last verification of its repository: `state` (ok or failed) and `upid`." },
     { 0 },

@@ -113,6 +113,9 @@ api_storage_describe_restic(const StorageVolume *volume, JsonObject *row)
     }
     json_object_set_string_member(row, "subtype", "qemu");
     json_object_set_string_member(row, "encrypted", "1");
+    if (backup->is_suspect) {
+        json_object_set_int_member(row, "suspect", 1);
+    }
     if (backup->verification.failed || backup->verification.time_s != 0) {
         JsonObject *verification =
             q_json_with_string("state", backup->verification.failed ? "failed" : "ok");

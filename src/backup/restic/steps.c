@@ -4,6 +4,7 @@
 #include "backup/vm_config.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
+#include "storage/restic/core/comparison.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/clock.h"
 #include "sys/wait.h"
@@ -225,6 +226,22 @@ load_parent(const Step *step, const ResticId *tree)
     return parent;
 }
 
+static JsonObject *
+disk_sizes(const ResticParent *parent)
+{
+    JsonObject *sizes = json_object_new();
+
+    for (guint i = 0; i < parent->root->len; i++) {
+        const char *key = ((const ResticNode *)parent->root->pdata[i])->name;
+        const ResticNode *image = restic_parent_disk(parent, key);
+
+        if (image != NULL) {
+            json_object_set_int_member(sizes, key, (int64_t)image->size_bytes);
+        }
+    }
+    return sizes;
+}
+
 static bool
 choose_parent(const Step *step, GError **error)
 {
@@ -234,9 +251,11 @@ choose_parent(const Step *step, GError **error)
     g_autoptr(ResticParent) parent = last != NULL ? load_parent(step, &last->tree) : NULL;
 
     if (parent != NULL) {
-        g_autofree char *time = restic_time_text(last->time_s);
+        JsonObject *result = step->helper->result;
 
-        helper_log("info", "comparing with the backup of %s", time);
+        json_object_set_int_member(result, "parent-time", last->time_s);
+        json_object_set_int_member(result, "compared", restic_compared_s(last));
+        json_object_set_object_member(result, "parent-sizes", disk_sizes(parent));
         set_id(step, "parent", &last->tree);
     }
     return snapshots != NULL;
@@ -326,6 +345,12 @@ restic_upload_writer(const ResticUpload *upload)
     return upload->writer;
 }
 
+const ResticParent *
+restic_upload_parent(const ResticUpload *upload)
+{
+    return upload->parent;
+}
+
 bool
 restic_upload_finish(ResticUpload *upload, GError **error)
 {
@@ -365,6 +390,64 @@ restic_upload_free(ResticUpload *upload)
 
 /* ------------------------------------------------------------------ commit */
 
+/* Returns: false if this backup has found no change that a dirty bitmap lacked */
+static bool
+find_missed_period(const Step *step, ResticPeriod *period)
+{
+    JsonObject *request = step->helper->request;
+
+    *period = (ResticPeriod){ q_json_int(request, "compared", 0) + 1,
+                              q_json_int(request, "parent-time", 0) };
+    return json_object_has_member(request, "missed");
+}
+
+static bool
+tag_comparison(const Step *step, ResticSnapshot *snapshot, GError **error)
+{
+    JsonObject *request = step->helper->request;
+    g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(step->repository, error);
+    ResticPeriod missed;
+
+    if (snapshots == NULL) {
+        return false;
+    }
+    g_autoptr(GArray) periods = restic_suspect_periods(snapshots);
+    if (find_missed_period(step, &missed)) {
+        g_array_append_val(periods, missed);
+    }
+    restic_suspect_tag(snapshot, periods, snapshots);
+    if (q_json_bool(request, "incremental", false)) {
+        restic_snapshot_set_number(snapshot, RESTIC_TAG_COMPARED,
+                                   (uint64_t)q_json_int(request, "compared", 0));
+    }
+    return true;
+}
+
+/* With a tag of their own, backups stay suspect when all later ones are deleted. */
+static bool
+tag_suspects(const Step *step, const ResticPeriod *missed, GError **error)
+{
+    g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(step->repository, error);
+    g_autoptr(GArray) periods = snapshots != NULL ? restic_suspect_periods(snapshots) : NULL;
+    bool ok = snapshots != NULL;
+
+    for (guint i = 0; ok && i < snapshots->len; i++) {
+        ResticSnapshot *snapshot = snapshots->pdata[i];
+
+        if (snapshot->time_s < missed->first_s || snapshot->time_s > missed->last_s) {
+            continue;
+        }
+        restic_suspect_tag(snapshot, periods, snapshots);
+        if (!json_object_has_member(snapshot->json, "original")) { /* for `restic copy` */
+            json_object_set_string_member(snapshot->json, "original",
+                                          restic_id_text(&snapshot->id).text);
+        }
+        ok = restic_repository_save_snapshot(step->repository, snapshot, error)
+             && restic_repository_remove(step->repository, "snapshots", &snapshot->id, error);
+    }
+    return ok;
+}
+
 static bool
 save_snapshot(const Step *step, GError **error)
 {
@@ -390,7 +473,8 @@ save_snapshot(const Step *step, GError **error)
                             *text_of(step, "notes") != '\0' ? text_of(step, "notes") : NULL);
     restic_snapshot_set_tag(snapshot, RESTIC_TAG_PROTECTED,
                             q_json_bool(request, "protected", false) ? "" : NULL);
-    return restic_lock_check(step->repository, &lock, error)
+    return tag_comparison(step, snapshot, error)
+           && restic_lock_check(step->repository, &lock, error)
            && restic_repository_save_snapshot(step->repository, snapshot, error);
 }
 
@@ -445,9 +529,15 @@ restic_step_commit(Helper *helper, GError **error)
 {
     g_auto(Step) step = { 0 };
     g_autoptr(GError) cause = NULL;
+    ResticPeriod missed;
 
     if (!step_begin(&step, helper, error) || !save_snapshot(&step, error)) {
         return blame_storage(&step, error);
+    }
+    if (find_missed_period(&step, &missed) && !step.store->append_only
+        && !tag_suspects(&step, &missed, &cause)) {
+        helper_log("info", "only this backup records which ones are suspect: %s", cause->message);
+        g_clear_error(&cause);
     }
     restic_lock_remove_own(step.repository, step.worker);
     if (*text_of(&step, "prune") != '\0'

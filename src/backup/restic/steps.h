@@ -12,14 +12,16 @@ bool restic_steps_apply(const Helper *helper);
 
 /** restic_step_prepare: does all that may have to wait, before the VM is captured: creates the
  *  repository, locks it within "lockwait" minutes, and fetches the parent's trees.
- *  Result: "repository", "time", the volume ID as "path", and perhaps the tree "parent" */
+ *  Result: "repository", "time", and the volume ID as "path". Of a parent: its tree "parent",
+ *  "parent-time", its disks' "parent-sizes", and the time when it was last "compared" */
 bool restic_step_prepare(Helper *helper, GError **error);
 
 /* The step "write" passes the disks to the writer between these calls. */
 typedef struct ResticUpload ResticUpload;
 
 ResticUpload *restic_upload_begin(Helper *helper, GError **error);
-ResticWriter *restic_upload_writer(const ResticUpload *upload); /* borrowed */
+ResticWriter *restic_upload_writer(const ResticUpload *upload);       /* borrowed */
+const ResticParent *restic_upload_parent(const ResticUpload *upload); /* borrowed, or NULL */
 
 /** restic_upload_finish: Result: "tree", "lock", "based-on", "size", "total", "data" */
 bool restic_upload_finish(ResticUpload *upload, GError **error) Q_MUST_CHECK;
@@ -27,7 +29,8 @@ void restic_upload_free(ResticUpload *upload);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ResticUpload, restic_upload_free)
 
 /** restic_step_commit: writes the snapshot with "notes" and "protected" if the lock has held and
- *  the parent is still there (B5). Then applies the retention "prune". */
+ *  the parent is still there (B5). Records "incremental" and "missed" (B4). Then applies the
+ * retention "prune". */
 bool restic_step_commit(Helper *helper, GError **error) Q_MUST_CHECK;
 
 /** restic_step_finish: after a failure: removes the worker's locks and the temporary files. */

@@ -211,6 +211,18 @@ choose_chunk_bytes(const ResticNode *previous, uint64_t size_bytes)
                : RESTIC_LARGE_CHUNK_BYTES;
 }
 
+size_t
+restic_writer_parent_unit(const ResticParent *parent, const char *key, uint64_t size_bytes)
+{
+    const ResticNode *previous = restic_parent_disk(parent, key);
+    uint32_t chunk_bytes = choose_chunk_bytes(previous, size_bytes);
+
+    return previous != NULL && previous->size_bytes == size_bytes
+                   && previous->chunk_count == restic_chunk_count(size_bytes, chunk_bytes)
+               ? chunk_bytes
+               : 0;
+}
+
 bool
 restic_writer_begin_disk(ResticWriter *writer, const char *key, uint64_t size_bytes, GError **error)
 {
@@ -230,9 +242,7 @@ restic_writer_begin_disk(ResticWriter *writer, const char *key, uint64_t size_by
     writer->disk = disk;
     writer->image = restic_tree_add_file(tree, RESTIC_DISK_NAME, size_bytes, count);
     writer->previous =
-        previous != NULL && previous->size_bytes == size_bytes && previous->chunk_count == count
-            ? previous
-            : NULL;
+        restic_writer_parent_unit(writer->parent, key, size_bytes) > 0 ? previous : NULL;
     writer->zero = id_of_zeros(writer, disk->chunk_bytes);
     writer->last_zero = id_of_zeros(writer, restic_disk_chunk_length(disk, count - 1));
     writer->offset = 0;
@@ -370,6 +380,13 @@ restic_writer_end_disk(ResticWriter *writer, GError **error)
     writer->disk = NULL;
     return add_tree(writer, writer->subtrees->pdata[writer->subtrees->len - 1], &directory->subtree,
                     error);
+}
+
+bool
+restic_writer_chunk_differs(const ResticWriter *writer, size_t index)
+{
+    g_assert(writer->disk == NULL && index < writer->previous->chunk_count);
+    return !restic_id_equal(&writer->image->chunks[index], &writer->previous->chunks[index]);
 }
 
 /* ------------------------------------------------------------------ the rest */

@@ -39,10 +39,17 @@ bool restic_writer_add_zeros(ResticWriter *writer, uint64_t length, GError **err
  *  same size. The caller must then compare. */
 size_t restic_writer_unchanged_unit(const ResticWriter *writer);
 
+/** restic_writer_parent_unit: the same before the disk is begun. @parent: (nullable) */
+size_t restic_writer_parent_unit(const ResticParent *parent, const char *key, uint64_t size_bytes);
+
 /** restic_writer_add_unchanged: takes whole chunks from the parent, without reading them. */
 void restic_writer_add_unchanged(ResticWriter *writer, uint64_t length);
 
 bool restic_writer_end_disk(ResticWriter *writer, GError **error) Q_MUST_CHECK;
+
+/** restic_writer_chunk_differs: from the parent's, in the disk that was ended last. That disk must
+ *  have had an unchanged unit. */
+bool restic_writer_chunk_differs(const ResticWriter *writer, size_t index);
 
 /** restic_writer_finish: adds the manifest. True if all is durable. @startup: (nullable) */
 bool restic_writer_finish(ResticWriter *writer, const char *startup, ResticWritten *written,

@@ -1,5 +1,6 @@
 #include <string.h>
 #include <unistd.h>
+#include "guest/migrate/patience.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/operation.h"
 #include "sys/clock.h"
@@ -40,31 +41,10 @@ migrate_say_aborted(const Source *source, const char *why)
     migrate_stamp(&source->job->call, "ERROR: migration aborted (%s): %s", duration, why);
 }
 
-typedef struct {
-    const char *target;
-    GCancellable *over;
-} Patience;
-
-/* Ends the wait for the target, also in the middle of a question that it will never answer. */
-static gpointer
-watch_target(gpointer data)
-{
-    const Patience *patience = data;
-    int64_t deadline_ms = q_clock_mono_ms() + TARGET_RUNS_MS;
-    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-migrate", NULL);
-
-    while (!g_cancellable_is_cancelled(patience->over) && q_clock_mono_ms() < deadline_ms
-           && (cfs == NULL || !cfs_node_is_away(cfs, patience->target, CFS_TIMEOUT_MS))) {
-        g_usleep(TARGET_POLL_MS * 1000);
-    }
-    g_cancellable_cancel(patience->over);
-    return NULL;
-}
-
 static int64_t
-ask_until_it_runs(Source *source, GCancellable *over, char **failure)
+ask_until_it_runs(Source *source, const MigratePatience *patience, char **failure)
 {
-    while (!g_cancellable_is_cancelled(over)) {
+    while (!migrate_patience_is_over(patience)) {
         g_autoptr(JsonObject) answer = migrate_ask_task(source, NULL);
         JsonObject *task = answer != NULL ? q_json_object(answer, "task") : NULL;
         const char *state = task != NULL ? q_json_string(task, "state", "") : "";
@@ -89,16 +69,10 @@ ask_until_it_runs(Source *source, GCancellable *over, char **failure)
 static int64_t
 wait_until_it_runs(Source *source, char **failure)
 {
-    g_autoptr(GCancellable) over = g_cancellable_new();
-    Patience patience = { source->job->target, over };
-    GThread *watch = g_thread_new("target", watch_target, &patience);
+    g_autoptr(MigratePatience) patience =
+        migrate_patience_begin(source->job->target, TARGET_RUNS_MS);
 
-    g_cancellable_push_current(over);
-    int64_t paused_ms = ask_until_it_runs(source, over, failure);
-    g_cancellable_pop_current(over);
-    g_cancellable_cancel(over);
-    g_thread_join(watch);
-    return paused_ms;
+    return ask_until_it_runs(source, patience, failure);
 }
 
 static void
@@ -168,6 +142,9 @@ end_here(Source *source, GError **error)
 
     if (source->view.fate == MIGRATION_TARGET) {
         read_figures(source);
+        if (!source->view.early || source->view.qemu == MIGRATION_QEMU_COMPLETED) {
+            migrate_bitmaps_export(source);
+        }
         quit_here(call);
     }
     migrate_tls_remove(NULL, call->vmid);
@@ -205,6 +182,8 @@ end_here(Source *source, GError **error)
     if (paused_ms < 0) {
         guest_say(call, "WARN: node '%s' has the VM, but has not confirmed that it runs there",
                   source->job->target);
+    } else {
+        migrate_bitmaps_send(source, true);
     }
     migrate_say_duration(source, true);
     return true;

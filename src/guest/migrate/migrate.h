@@ -70,6 +70,9 @@ typedef struct {
     /** send_connections: (nullable): calls guest_incoming_connections() on the target. With
      *  @ask_data */
     bool (*send_connections)(int index, const char *lines, gpointer data, GError **error);
+    /** send_bitmaps: (nullable): one step of the handover of the backups' dirty bitmaps. With
+     *  @ask_data. Returns: (transfer full): the response */
+    JsonObject *(*send_bitmaps)(JsonObject *parameters, gpointer data, GError **error);
 } GuestMigrate;
 
 /* Begin OPERATION_MIGRATE before the list of disks to copy is made, and end it after
@@ -110,6 +113,7 @@ typedef struct {
     int channels;          /* as in channels.h; 0: QEMU listens itself, for one connection */
     bool insecure;         /* that connection has no TLS */
     bool psk;              /* its TLS uses a key for this migration, not the nodes' certificates */
+    bool bitmaps;          /* dirty bitmaps follow after the switchover (guest/qemu/handover.h) */
     const char *volumes;   /* (nullable): as in GuestMigrate */
     GuestSourceState (*ask_source)(gpointer data);
     gpointer data;

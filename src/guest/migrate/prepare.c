@@ -86,6 +86,9 @@ ask(Source *source, bool begin, GError **error)
         if (source->paused) {
             json_object_set_boolean_member(parameters, "paused", TRUE);
         }
+        if (source->bitmaps != NULL) {
+            json_object_set_boolean_member(parameters, "bitmaps", TRUE);
+        }
         if (job->postcopy) {
             json_object_set_boolean_member(parameters, "postcopy", TRUE);
         }

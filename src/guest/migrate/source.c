@@ -6,6 +6,7 @@
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/addresses.h"
 #include "guest/operation/stored.h"
+#include "guest/qemu/tracking.h"
 #include "sys/clock.h"
 
 /*
@@ -22,6 +23,7 @@ source_clear(Source *source)
     migration_progress_clear(&source->progress);
     memory_stream_free(source->memory);
     migrate_connections_free(source->connections);
+    g_clear_pointer(&source->bitmaps, g_ptr_array_unref);
     g_clear_object(&source->socket);
     g_free(source->address);
     g_free(source->key);
@@ -350,9 +352,11 @@ guest_migrate(const GuestMigrate *job, GError **error)
     migrate_stamp(call, "starting migration of VM %u to node '%s'%s%s%s", call->vmid, job->target,
                   job->address != NULL ? " (" : "", job->address != NULL ? job->address : "",
                   job->address != NULL ? ")" : "");
+    migrate_bitmaps_plan(&source);
     if (!try_to_move(&source, running, error)) {
         return false;
     }
+    tracking_forget(call->vmid, NULL);
     guest_cloudinit_leave(call, source.file->config);
     return true;
 }

@@ -53,6 +53,7 @@ typedef struct {
     int offers;                      /* of the target to take a new stream: the last one taken */
     MemoryStream *memory;            /* that new stream */
     MigrateConnections *connections; /* (nullable) */
+    GPtrArray *bitmaps;              /* HandoverBitmap; NULL: none is handed over */
 } Source;
 
 void migrate_give_reason(Source *source, const char *format, ...) G_GNUC_PRINTF(2, 3);
@@ -99,6 +100,12 @@ void migrate_connections_begin(Source *source);   /* once the target listens */
 void migrate_connections_refresh(Source *source); /* often, while the memory is sent */
 void migrate_connections_finish(Source *source);  /* after the switch, before the ports go */
 void migrate_connections_free(MigrateConnections *connections);
+
+/* bitmaps.c: the dirty bitmaps of backups. A failure is a line in the task's log. */
+void migrate_bitmaps_plan(Source *source);
+void migrate_bitmaps_export(Source *source);     /* after the switchover, before QEMU exits */
+void migrate_bitmaps_read_saved(Source *source); /* the target has the stopped VM's disks */
+void migrate_bitmaps_send(Source *source, bool is_live); /* the VM belongs to the target */
 
 /* stopped.c */
 bool migrate_stopped(Source *source, GError **error);

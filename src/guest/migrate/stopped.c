@@ -24,6 +24,7 @@ rename_only(Source *source, GError **error)
     if (!cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, error)) {
         return false;
     }
+    migrate_bitmaps_send(source, false);
     migrate_say_duration(source, true);
     return true;
 }
@@ -55,6 +56,9 @@ decide(Source *source, bool copied, GError **error)
         }
     }
     bool moved = source->view.fate == MIGRATION_TARGET;
+    if (moved) {
+        migrate_bitmaps_send(source, false);
+    }
     migrate_say_duration(source, moved);
     return moved
            || q_set_error(error, Q_ERROR_CONFLICT, "%s",
@@ -75,6 +79,7 @@ migrate_stopped(Source *source, GError **error)
         return false;
     }
     if (job->copy_disks == NULL) {
+        migrate_bitmaps_read_saved(source);
         return rename_only(source, error);
     }
     if (!migrate_reserve(source, error)) {
@@ -82,6 +87,9 @@ migrate_stopped(Source *source, GError **error)
     }
     g_atomic_int_set(&source->ahead, 1);
     bool copied = migrate_copy_all(source, &failed);
+    if (copied) {
+        migrate_bitmaps_read_saved(source);
+    }
     g_atomic_int_set(&source->ahead, 0);
     if (!copied) {
         migrate_give_reason(source, "%s", failed->message);

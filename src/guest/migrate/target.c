@@ -11,6 +11,7 @@
 #include "guest/device/ports.h"
 #include "guest/migrate/target_priv.h"
 #include "guest/qemu/changes.h"
+#include "guest/qemu/handover.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/tcp.h"
@@ -342,6 +343,16 @@ take_channels(Target *target, GError **error)
     return target->channels != NULL;
 }
 
+static void
+expect_bitmaps(const Target *target)
+{
+    g_autoptr(GPtrArray) images = guest_images(guest_config_main(target->config));
+
+    for (guint i = 0; target->job->bitmaps && i < images->len; i++) {
+        handover_begin(target->qmp, target->job->id, ((const GuestImage *)images->pdata[i])->key);
+    }
+}
+
 static bool
 listen_for_source(Target *target, GError **error)
 {
@@ -360,6 +371,7 @@ listen_for_source(Target *target, GError **error)
         || (job->postcopy && !migrate_set_capabilities(target->qmp, postcopy, true, error))) {
         return false;
     }
+    expect_bitmaps(target);
     return job->channels > 0
                ? take_channels(target, error)
                : (job->insecure || require_tls(target, error)) && take_stream(target, error);
@@ -607,6 +619,7 @@ let_run(Target *target, GError **error)
                   target->job->paused ? "stays paused" : "runs");
     bool whole = target->view.qemu == MIGRATION_QEMU_COMPLETED || target_take_memory(target, error);
     migrate_tls_remove(target->qmp, call->vmid);
+    g_clear_pointer(&target->qmp, qmp_free); /* the handover of dirty bitmaps needs the monitor */
     if (whole) {
         /* Not before: the limit would hold for the stream, and for us while the guest waits. */
         guest_share_cpu(call, guest_config_main(target->config));

@@ -1,11 +1,15 @@
-#include "guest/qemu/changes.h"
+#include "guest/qemu/changes_priv.h"
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/property_string.h"
+#include "guest/qemu/tracking_name.h"
+#include "guest/qemu/zvol_mark.h"
 #include "storage/deadline.h"
+#include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -17,7 +21,7 @@
 #define NONE "none"
 #define NODE "kept-changes" /* such a file, while QEMU has it open */
 
-enum { LOOK_MS = 2000, WRITE_OUT_MS = 10000, CREATE_MS = 10000 };
+enum { LOOK_MS = 2000, WRITE_OUT_MS = 10000, CREATE_MS = 10000, COARSE_TIME_S = 2 };
 
 /* ------------------------------------------------------------------ marks */
 
@@ -37,21 +41,35 @@ look_free(gpointer data)
     g_free(look);
 }
 
-/* With the time of the inode, which no tool can set back. */
+/* On a file system that stores whole seconds, a write in the same second would keep the mark. */
+static void
+outlast_coarse_time(const struct statx *file)
+{
+    if (file->stx_ctime.tv_nsec == 0
+        && ABS(q_clock_wall_s() - file->stx_ctime.tv_sec) <= COARSE_TIME_S) {
+        g_usleep((gulong)COARSE_TIME_S * G_USEC_PER_SEC);
+    }
+}
+
+/* With the time of the inode, which no tool can set back. Another node may have written the file,
+ * so cached attributes do not count. */
 static void
 take_mark(gpointer data)
 {
     Look *look = data;
-    struct stat file;
+    struct statx file;
 
-    if (stat(look->through, &file) != 0 || !S_ISREG(file.st_mode)
-        || (look->durable && !q_sync_path(look->through, 0, NULL))) {
+    if (statx(AT_FDCWD, look->through, AT_STATX_FORCE_SYNC, STATX_BASIC_STATS, &file) != 0
+        || !S_ISREG(file.stx_mode) || (look->durable && !q_sync_path(look->through, 0, NULL))) {
         return;
     }
-    g_autofree char *text =
-        g_strdup_printf("%ju %jd %jd.%ld %jd.%ld %s", (uintmax_t)file.st_ino,
-                        (intmax_t)file.st_size, (intmax_t)file.st_mtim.tv_sec, file.st_mtim.tv_nsec,
-                        (intmax_t)file.st_ctim.tv_sec, file.st_ctim.tv_nsec, look->path);
+    if (look->durable) {
+        outlast_coarse_time(&file);
+    }
+    g_autofree char *text = g_strdup_printf(
+        "%ju %jd %jd.%u %jd.%u %s", (uintmax_t)file.stx_ino, (intmax_t)file.stx_size,
+        (intmax_t)file.stx_mtime.tv_sec, file.stx_mtime.tv_nsec, (intmax_t)file.stx_ctime.tv_sec,
+        file.stx_ctime.tv_nsec, look->path);
     look->mark = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
 }
 
@@ -99,10 +117,37 @@ mark_of_open(const GuestProcess *process, const char *path, bool durable)
     return NULL;
 }
 
+static bool
+has_device_open(const GuestProcess *process, const char *path)
+{
+    g_autofree char *directory = g_strdup_printf("/proc/%d/fd", process->pid);
+    g_autofree char *device = realpath(path, NULL);
+    g_autoptr(GPtrArray) fds = q_dir_names(directory, "*");
+
+    for (guint i = 0; device != NULL && i < fds->len; i++) {
+        g_autofree char *link = g_build_filename(directory, fds->pdata[i], NULL);
+        g_autofree char *opened = g_file_read_link(link, NULL);
+
+        if (g_strcmp0(opened, device) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+char *
+guest_changes_durable_mark(uint32_t vmid, const char *path)
+{
+    g_autofree char *directory = changes_directory(vmid);
+
+    return zvol_mark_applies(path) ? zvol_mark_read(directory, path)
+                                   : mark_through(path, path, true);
+}
+
 /* ------------------------------------------------------------------ files */
 
-static char *
-folder_of(uint32_t vmid)
+char *
+changes_directory(uint32_t vmid)
 {
     return g_strdup_printf(CHANGES_DIR "/%u", vmid);
 }
@@ -113,10 +158,18 @@ path_of(uint32_t vmid, const char *name, const char *mark, const char *kind)
     return g_strdup_printf(CHANGES_DIR "/%u/%s.%s.%s", vmid, name, mark, kind);
 }
 
+char *
+changes_path(uint32_t vmid, const char *name, const char *mark, int64_t changed_bytes)
+{
+    g_autofree char *bytes = g_strdup_printf("%" G_GINT64_FORMAT, changed_bytes);
+
+    return path_of(vmid, name, mark, changed_bytes >= 0 ? bytes : NONE);
+}
+
 void
 guest_changes_want(uint32_t vmid)
 {
-    g_autofree char *folder = folder_of(vmid);
+    g_autofree char *folder = changes_directory(vmid);
 
     q_file_make_dir(folder, 0700, NULL);
 }
@@ -124,7 +177,7 @@ guest_changes_want(uint32_t vmid)
 bool
 guest_changes_are_wanted(uint32_t vmid)
 {
-    g_autofree char *folder = folder_of(vmid);
+    g_autofree char *folder = changes_directory(vmid);
 
     return access(folder, F_OK) == 0;
 }
@@ -153,7 +206,10 @@ note_none(uint32_t vmid, const char *name, const char *mark)
 void
 guest_changes_begin(uint32_t vmid, const char *name, const char *path, const char *mark)
 {
-    g_autofree char *now = mark != NULL ? mark_through(path, path, true) : NULL;
+    g_autofree char *now = mark == NULL ? NULL
+                           : tracking_name_parse(name, NULL)
+                               ? guest_changes_durable_mark(vmid, path)
+                               : mark_through(path, path, true);
 
     if (now != NULL && strcmp(now, mark) == 0) {
         guest_changes_want(vmid);
@@ -164,7 +220,8 @@ guest_changes_begin(uint32_t vmid, const char *name, const char *path, const cha
 bool
 guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **file, uint64_t *bytes)
 {
-    g_autofree char *folder = folder_of(vmid), *prefix = g_strdup_printf("%s.%s.", name, mark);
+    g_autofree char *folder = changes_directory(vmid),
+                    *prefix = g_strdup_printf("%s.%s.", name, mark);
     g_autoptr(GPtrArray) files = q_dir_names(folder, "*");
 
     for (guint i = 0; i < files->len; i++) {
@@ -187,7 +244,7 @@ guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **fil
 void
 guest_changes_move(uint32_t vmid, const char *from, const char *to)
 {
-    g_autofree char *folder = folder_of(vmid);
+    g_autofree char *folder = changes_directory(vmid);
     g_autoptr(GPtrArray) files = q_dir_names(folder, "*");
 
     for (guint i = 0; i < files->len; i++) {
@@ -205,8 +262,8 @@ guest_changes_move(uint32_t vmid, const char *from, const char *to)
 void
 guest_changes_forget(uint32_t vmid, const char *prefix, const char *keep)
 {
-    g_autofree char *folder = folder_of(vmid);
-    g_autoptr(GPtrArray) files = q_dir_names(folder, "*");
+    g_autofree char *folder = changes_directory(vmid);
+    g_autoptr(GPtrArray) files = q_dir_names(folder, prefix != NULL ? "*.*" : "r-*");
 
     for (guint i = 0; i < files->len; i++) {
         const char *file = files->pdata[i];
@@ -255,7 +312,14 @@ file_below(JsonArray *nodes, JsonObject *node)
 }
 
 static bool
-open_file(Qmp *qmp, const char *path, bool read_only, GError **error)
+close_file(Qmp *qmp, GError **error)
+{
+    return qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", NODE), QMP_COMMAND_MS,
+                  error);
+}
+
+static bool
+add_file(Qmp *qmp, const char *path, bool read_only, GError **error)
 {
     JsonObject *node = json_object_new(), *file = json_object_new();
 
@@ -268,17 +332,18 @@ open_file(Qmp *qmp, const char *path, bool read_only, GError **error)
     return qmp_do(qmp, "blockdev-add", node, QMP_COMMAND_MS, error);
 }
 
+/* A process that was killed may have left the node. */
 static bool
-close_file(Qmp *qmp, GError **error)
+open_file(Qmp *qmp, const char *path, bool read_only, GError **error)
 {
+    g_autoptr(GError) cause = NULL;
 
-    return qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", NODE), QMP_COMMAND_MS,
-                  error);
+    if (add_file(qmp, path, read_only, &cause)) {
+        return true;
+    }
+    return close_file(qmp, NULL) ? add_file(qmp, path, read_only, error)
+                                 : q_propagate_error(error, &cause);
 }
-
-typedef struct {
-    const char *node, *name;
-} Bitmap;
 
 static JsonObject *
 add_action(JsonArray *actions, const char *type, const char *node)
@@ -292,9 +357,21 @@ add_action(JsonArray *actions, const char *type, const char *node)
     return data;
 }
 
-/* In one transaction: one that is there without all of @from (nullable) would be believed. */
-static bool
-make_bitmap(Qmp *qmp, const Bitmap *made, const Bitmap *from, GError **error)
+static void
+add_source(JsonArray *sources, const ChangesBitmap *bitmap)
+{
+    if (bitmap != NULL) {
+        JsonObject *source = q_json_with_string("node", bitmap->node);
+
+        json_object_set_string_member(source, "name", bitmap->name);
+        json_array_add_object_element(sources, source);
+    }
+}
+
+/* In one transaction: one that is there without all of its sources would be believed. */
+bool
+changes_unite(Qmp *qmp, const ChangesBitmap *made, const ChangesBitmap *from,
+              const ChangesBitmap *also, GError **error)
 {
     JsonObject *arguments = json_object_new();
     JsonArray *actions = json_array_new();
@@ -304,34 +381,33 @@ make_bitmap(Qmp *qmp, const Bitmap *made, const Bitmap *from, GError **error)
     json_object_set_string_member(add, "name", made->name);
     json_object_set_int_member(add, "granularity", GUEST_CHANGES_BLOCK_BYTES);
     json_object_set_boolean_member(add, "persistent", strcmp(made->node, NODE) == 0);
-    if (from != NULL) {
+    if (from != NULL || also != NULL) {
         JsonObject *merge = add_action(actions, "block-dirty-bitmap-merge", made->node);
-        JsonObject *source = json_object_new();
         JsonArray *sources = json_array_new();
 
-        json_object_set_string_member(source, "node", from->node);
-        json_object_set_string_member(source, "name", from->name);
-        json_array_add_object_element(sources, source);
+        add_source(sources, from);
+        add_source(sources, also);
         json_object_set_string_member(merge, "target", made->name);
         json_object_set_array_member(merge, "bitmaps", sources);
     }
     return qmp_do(qmp, "transaction", arguments, QMP_COMMAND_MS, error);
 }
 
-static const Bitmap in_file = { NODE, GUEST_CHANGES_BITMAP };
+static const ChangesBitmap in_file = { NODE, GUEST_CHANGES_BITMAP };
 
 /* ------------------------------------------------------------------ the end of a guest */
 
 /* QEMU writes the bitmap when it closes the file. One that it could not write it refuses later. */
-static bool
-save(Qmp *qmp, const Bitmap *bitmap, int64_t size_bytes, const char *path, GError **error)
+bool
+changes_save(Qmp *qmp, const ChangesBitmap *bitmap, int64_t size_bytes, const char *path,
+             GError **error)
 {
     g_autofree char *draft = g_strconcat(path, ".new", NULL);
     g_autofree char *size = g_strdup_printf("%" G_GINT64_FORMAT, size_bytes);
     const char *const argv[] = { "qemu-img", "create", "-q", "-f", "qcow2", draft, size, NULL };
     QRunOptions options = { .timeout_ms = CREATE_MS };
     bool open = q_run_ok(argv, &options, NULL, error) && open_file(qmp, draft, false, error);
-    bool made = open && make_bitmap(qmp, &in_file, bitmap, error);
+    bool made = open && changes_unite(qmp, &in_file, bitmap, NULL, error);
     bool saved = open && close_file(qmp, made ? error : NULL) && made
                  && ((q_sync_path(draft, 0, NULL) && rename(draft, path) == 0)
                      || q_set_error(error, Q_ERROR_IO, "cannot write '%s'", path));
@@ -341,25 +417,65 @@ save(Qmp *qmp, const Bitmap *bitmap, int64_t size_bytes, const char *path, GErro
 }
 
 static void
-keep_disk(Qmp *qmp, uint32_t vmid, JsonObject *node, const char *mark)
+warn_lost(uint32_t vmid, const char *name, const GError *error)
+{
+    q_warn("VM %u: its next %s has to compare the disks: %s", vmid,
+           tracking_name_parse(name, NULL) ? "backup" : "replication", error->message);
+}
+
+static bool
+has_backup_bitmap(JsonObject *node)
+{
+    JsonArray *bitmaps = q_json_array(node, "dirty-bitmaps");
+
+    for (guint i = 0; i < json_array_get_length(bitmaps); i++) {
+        JsonObject *row = json_array_get_object_element(bitmaps, i);
+
+        if (tracking_name_parse(q_json_string(row, "name", ""), NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* @pattern: of the names to save */
+static void
+keep_disk(Qmp *qmp, uint32_t vmid, JsonObject *node, const char *mark, const char *pattern)
 {
     JsonArray *bitmaps = q_json_array(node, "dirty-bitmaps");
     JsonObject *image = q_json_object(node, "image");
 
     for (guint i = 0; image != NULL && i < json_array_get_length(bitmaps); i++) {
         JsonObject *row = json_array_get_object_element(bitmaps, i);
-        Bitmap bitmap = { q_json_string(node, "node-name", ""), q_json_string(row, "name", "") };
-        g_autofree char *bytes = g_strdup_printf("%" G_GINT64_FORMAT, q_json_int(row, "count", 0));
-        g_autofree char *path = path_of(vmid, bitmap.name, mark, bytes);
+        ChangesBitmap bitmap = { q_json_string(node, "node-name", ""),
+                                 q_json_string(row, "name", "") };
+        g_autofree char *path =
+            changes_path(vmid, bitmap.name, mark, MAX(q_json_int(row, "count", 0), 0));
         g_autoptr(GError) error = NULL;
 
-        if (!q_matches("r-[0-9a-f-]+", bitmap.name) || !q_json_bool(row, "recording", false)) {
+        if (!q_matches(pattern, bitmap.name) || !q_json_bool(row, "recording", false)) {
             continue;
         }
-        if (!save(qmp, &bitmap, q_json_int(image, "virtual-size", 0), path, &error)) {
-            q_warn("VM %u: its next replication has to compare the disks: %s", vmid,
-                   error->message);
+        if (!changes_save(qmp, &bitmap, q_json_int(image, "virtual-size", 0), path, &error)) {
+            warn_lost(vmid, bitmap.name, error);
         }
+    }
+}
+
+static void
+keep_node(Qmp *qmp, uint32_t vmid, const GuestProcess *process, JsonObject *node, const char *path)
+{
+    g_autofree char *directory = changes_directory(vmid), *mark = NULL;
+    bool is_zvol = zvol_mark_applies(path);
+
+    if (!is_zvol) {
+        mark = mark_of_open(process, path, true);
+    } else if (has_backup_bitmap(node) && has_device_open(process, path)) {
+        mark = zvol_mark_create(directory, path);
+    }
+    if (mark != NULL) {
+        keep_disk(qmp, vmid, node, mark,
+                  is_zvol ? TRACKING_NAME_PATTERN : "r-[0-9a-f-]+|" TRACKING_NAME_PATTERN);
     }
 }
 
@@ -375,25 +491,25 @@ guest_changes_keep(Qmp *qmp, uint32_t vmid, const GuestProcess *process, int sto
         JsonObject *node = json_array_get_object_element(nodes, i);
         const char *path =
             q_json_array(node, "dirty-bitmaps") != NULL ? file_below(nodes, node) : NULL;
-        g_autofree char *mark = path != NULL ? mark_of_open(process, path, true) : NULL;
 
-        if (mark != NULL) {
-            keep_disk(qmp, vmid, node, mark);
+        if (path != NULL) {
+            keep_node(qmp, vmid, process, node, path);
         }
     }
 }
 
 /* ------------------------------------------------------------------ its next start */
 
-static bool
-load(Qmp *qmp, const Bitmap *bitmap, const char *path, GError **error)
+bool
+changes_load(Qmp *qmp, const ChangesBitmap *made, const char *path, const ChangesBitmap *also,
+             GError **error)
 {
     if (!open_file(qmp, path, true, error)) {
         return false;
     }
-    bool made = make_bitmap(qmp, bitmap, &in_file, error);
+    bool loaded = changes_unite(qmp, made, &in_file, also, error);
     close_file(qmp, NULL);
-    return made;
+    return loaded;
 }
 
 static void
@@ -401,28 +517,37 @@ go_on_with_disk(Qmp *qmp, uint32_t vmid, JsonObject *node, const char *mark, GPt
 {
     for (guint i = 0; i < files->len; i++) {
         g_auto(GStrv) parts = g_strsplit(files->pdata[i], ".", -1);
-        Bitmap bitmap = { q_json_string(node, "node-name", ""), parts[0] };
+        ChangesBitmap bitmap = { q_json_string(node, "node-name", ""), parts[0] };
         g_autofree char *path = NULL;
         g_autoptr(GError) error = NULL;
 
         if (g_strv_length(parts) == 3 && strcmp(parts[1], mark) == 0
             && guest_changes_find(vmid, bitmap.name, mark, &path, NULL)
-            && !(path != NULL ? load(qmp, &bitmap, path, &error)
-                              : make_bitmap(qmp, &bitmap, NULL, &error))) {
-            q_warn("VM %u: its next replication has to compare the disks: %s", vmid,
-                   error->message);
+            && !(path != NULL ? changes_load(qmp, &bitmap, path, NULL, &error)
+                              : changes_unite(qmp, &bitmap, NULL, NULL, &error))) {
+            warn_lost(vmid, bitmap.name, error);
         }
     }
+}
+
+static char *
+mark_at_start(const char *directory, const GuestProcess *process, const char *path)
+{
+    if (!zvol_mark_applies(path)) {
+        return mark_of_open(process, path, false);
+    }
+    return has_device_open(process, path) ? zvol_mark_read(directory, path) : NULL;
 }
 
 void
 guest_changes_go_on(Qmp *qmp, uint32_t vmid)
 {
-    g_autofree char *folder = folder_of(vmid);
-    g_autoptr(GPtrArray) files = q_dir_names(folder, "*");
+    g_autofree char *folder = changes_directory(vmid);
+    g_autoptr(GPtrArray) files = q_dir_names(folder, "*.*");
     GuestProcess process;
 
     if (files->len == 0) {
+        zvol_marks_remove(folder);
         return;
     }
     g_autoptr(JsonNode) answer = guest_process(vmid, &process) ? query_nodes(qmp) : NULL;
@@ -430,7 +555,7 @@ guest_changes_go_on(Qmp *qmp, uint32_t vmid)
     for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
         JsonObject *node = json_array_get_object_element(nodes, i);
         const char *path = file_below(nodes, node);
-        g_autofree char *mark = path != NULL ? mark_of_open(&process, path, false) : NULL;
+        g_autofree char *mark = path != NULL ? mark_at_start(folder, &process, path) : NULL;
 
         if (mark != NULL) {
             go_on_with_disk(qmp, vmid, node, mark, files);
@@ -438,6 +563,7 @@ guest_changes_go_on(Qmp *qmp, uint32_t vmid)
     }
     /* For good: what a guest writes may outlast a power cut, and the new times of its file not. */
     guest_changes_forget(vmid, "", NULL);
+    zvol_marks_remove(folder);
     g_autoptr(GError) unsynced = NULL;
     if (!q_sync_path(folder, 0, &unsynced) && unsynced->code != Q_ERROR_NOT_FOUND) {
         q_warn("VM %u: %s", vmid, unsynced->message);

@@ -3,12 +3,13 @@
 #include "guest/qemu/qmp.h"
 
 /*
- * QEMU's records of changed blocks ("r-…", made by replication) across the end of its process.
+ * QEMU's dirty bitmaps ("r-…" of replication, "b-…" of backups) across the end of its process.
  *
  * What is kept says: the image with this mark differs from what record NAME began with in these
  * blocks alone. That stays true whatever happens, as every write gives the image another mark:
  * after a crash, a rollback or anybody's tool nothing is found. Devices have no mark, so nothing is
- * kept of them. None of these calls fails: what is missing costs a comparison.
+ * kept of them, except the backups' bitmaps of a zvol (zvol_mark.h). None of these calls fails:
+ * what is missing costs a comparison.
  */
 
 #define GUEST_CHANGES_BITMAP "changes" /* in the file that guest_changes_find() names */
@@ -18,6 +19,10 @@ enum { GUEST_CHANGES_BLOCK_BYTES = 64 * 1024 };
 /** guest_changes_mark: (transfer full): of the file at @path as it is now; NULL: it is no file, or
  *  does not answer */
 char *guest_changes_mark(const char *path);
+
+/** guest_changes_durable_mark: likewise, but a power cut cannot leave it on other content, and a
+ *  zvol of VM @vmid may have one. */
+char *guest_changes_durable_mark(uint32_t vmid, const char *path);
 
 /** guest_changes_want: from now on records are kept when the guest ends on this node. */
 void guest_changes_want(uint32_t vmid);
@@ -42,7 +47,7 @@ bool guest_changes_find(uint32_t vmid, const char *name, const char *mark, char 
                         uint64_t *bytes);
 
 /** guest_changes_forget: records whose name begins with @prefix, except @keep (nullable).
- *  @prefix NULL: all, and none is wanted any more */
+ *  @prefix NULL: all of replication, which wants none any more */
 void guest_changes_forget(uint32_t vmid, const char *prefix, const char *keep);
 
 /** guest_changes_move: an image has the mark @to in place of @from, and the same content. */

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
+#include "guest/qemu/tracking_name.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -37,6 +38,7 @@ live_disk_free(LiveDisk *disk)
     g_free(disk->thread);
     g_clear_pointer(&disk->cache, json_object_unref);
     g_clear_pointer(&disk->bitmaps, g_ptr_array_unref);
+    g_clear_pointer(&disk->all_bitmaps, json_array_unref);
     g_free(disk);
 }
 
@@ -216,6 +218,7 @@ read_disk(JsonArray *nodes, GuestDrive *drive)
     bool is_whole = used_bytes > 0 && !json_object_has_member(image, "backing-filename");
     disk->used_bytes = is_whole ? MIN((uint64_t)used_bytes, disk->size) : disk->size;
     disk->cache = json_object_ref(q_json_object(top, "cache"));
+    disk->all_bitmaps = bitmaps != NULL ? json_array_ref(bitmaps) : json_array_new();
     disk->bitmaps = g_ptr_array_new_with_free_func(g_free);
     for (guint i = 0; bitmaps != NULL && i < json_array_get_length(bitmaps); i++) {
         const char *name = q_json_string(json_array_get_object_element(bitmaps, i), "name", "");
@@ -361,7 +364,8 @@ static bool
 add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
 {
     g_autofree char *name = own_name(disk, "-scratch");
-    JsonObject *node = arguments("driver", "qcow2", "node-name", name, "discard", "unmap", NULL);
+    JsonObject *node = arguments("driver", "qcow2", "node-name", name, "discard",
+                                 disk->keeps_saved ? "ignore" : "unmap", NULL);
     json_object_set_object_member(node, "file",
                                   arguments("driver", "file", "filename", path, NULL));
     return command(qmp, "blockdev-add", node, error);
@@ -550,8 +554,8 @@ live_hold(Qmp *qmp, const LiveDisk *disk, GError **error)
 
 /* A held disk refuses writes; a writable export of it accepts only replication_image_forget(). QEMU
  * would split that request at an iSCSI target's unmap granularity, which can be any number. */
-static bool
-may_forget(const LiveDisk *disk)
+bool
+live_may_forget(const LiveDisk *disk)
 {
     return disk->owner == LIVE_BACKUP
            && (disk->path[0] == '/' || strstr(disk->path, "iscsi") == NULL);
@@ -584,7 +588,7 @@ serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GEr
     g_autofree char *scratch = own_name(disk, "-scratch");
 
     return serve_node(qmp, disk, DISK_EXPORT, is_held ? held : disk->format, bitmap,
-                      is_held && may_forget(disk), error)
+                      is_held && live_may_forget(disk), error)
            && (!is_held || serve_node(qmp, disk, SAVED_EXPORT, scratch, NULL, false, error));
 }
 
@@ -716,6 +720,10 @@ release_disk(Qmp *qmp, const LiveDisk *disk, GError **error)
     g_autofree char *scratch = own_name(disk, "-scratch");
 
     command(qmp, "blockdev-del", arguments("node-name", held, NULL), NULL);
+    if (disk->owner == LIVE_BACKUP) {
+        live_bitmap_remove(qmp, disk, TRACKING_FROZEN);
+        live_bitmap_remove(qmp, disk, TRACKING_NEXT);
+    }
     bool out = take_filter_out(qmp, disk, error);
     if (out) {
         remove_stand_in(qmp, disk);

@@ -24,8 +24,10 @@ typedef struct {
     /* For live_hold(). A discard is passed on after the data in its range has been saved. */
     bool drops_discards;
     bool has_timeout;   /* a slow scratch image fails the capture instead of delaying the guest */
+    bool keeps_saved;   /* for live_prepare(): replication_image_forget() frees no scratch space */
     JsonObject *cache;  /* as the disk was opened */
     GPtrArray *bitmaps; /* char *: those of replication */
+    JsonArray *all_bitmaps; /* as QEMU reports them */
 } LiveDisk;
 void live_disk_free(LiveDisk *disk);
 
@@ -39,6 +41,7 @@ GPtrArray *live_backup_disks(Qmp *qmp, const GuestSection *config, GError **erro
 GPtrArray *live_disks_of(Qmp *qmp, const GuestSection *config, LiveOwner owner, GError **error);
 
 bool live_has_discards(const LiveDisk *disk); /* its option discard=on */
+bool live_may_forget(const LiveDisk *disk);   /* replication_image_forget() has an effect */
 
 char *live_socket_path(uint32_t vmid); /* (transfer full): of QEMU's NBD server */
 

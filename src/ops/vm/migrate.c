@@ -46,6 +46,21 @@ send_connections(int index, const char *lines, gpointer data, GError **error)
     return response != NULL;
 }
 
+static JsonObject *
+send_bitmaps(JsonObject *parameters, gpointer data, GError **error)
+{
+    const VmMigratePeer *peer = data;
+    g_autofree char *path =
+        g_strdup_printf("/nodes/%s/qemu/%u/incoming/bitmaps", peer->target, peer->vmid);
+    g_autoptr(JsonNode) response =
+        peer->ops->host->call_node(peer->ops->data, peer->target, "POST", path, parameters, error);
+
+    if (response == NULL) {
+        return NULL;
+    }
+    return JSON_NODE_HOLDS_OBJECT(response) ? json_node_dup_object(response) : json_object_new();
+}
+
 static GIOStream *
 open_tunnel(const char *path, gpointer data, GError **error)
 {
@@ -150,6 +165,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         .ask_data = &asker,
         .open = open_tunnel,
         .send_connections = send_connections,
+        .send_bitmaps = send_bitmaps,
     };
     ReplicationRun run = { .cfs = guest->cfs,
                            .open = job.insecure ? stream_open_insecure : stream_open,

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "storage/restic/core/comparison.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/log.h"
 
@@ -55,6 +56,7 @@ list_repository(ResticStore *store, const ResticEntry *entry, GPtrArray *volumes
         return true;
     }
     g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(repository, error);
+    g_autoptr(GArray) suspect = snapshots != NULL ? restic_suspect_periods(snapshots) : NULL;
     ResticBackup *last = NULL;
     for (guint i = 0; snapshots != NULL && i < snapshots->len; i++) {
         const ResticSnapshot *snapshot = snapshots->pdata[i];
@@ -64,6 +66,7 @@ list_repository(ResticStore *store, const ResticEntry *entry, GPtrArray *volumes
             last->volume.is_protected |= restic_snapshot_has_tag(snapshot, RESTIC_TAG_PROTECTED);
         } else {
             last = backup_new(store, entry, snapshot);
+            last->is_suspect = restic_periods_contain(suspect, snapshot->time_s);
             g_ptr_array_add(volumes, last);
         }
     }

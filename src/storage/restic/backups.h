@@ -13,6 +13,7 @@ typedef struct {
     ResticName name;      /* of its repository */
     ResticId snapshot;
     ResticVerification verification; /* its time is 0 unless it covers this backup */
+    bool is_suspect;                 /* core/comparison.h */
 } ResticBackup;
 
 extern const StoragePlugin storage_restic;

@@ -354,6 +354,8 @@ static const struct {
     { "GET /cluster/events", NULL, "changes as they happen" },
     { "GET /openapi", NULL, "this table as a document" },
     { "POST /nodes/{node}/qemu/{vmid}/incoming", NULL, "a migration's other half" },
+    { "POST /nodes/{node}/qemu/{vmid}/incoming/bitmaps", NULL, "between nodes" },
+    { "POST /nodes/{node}/vzdump", "compare", "checks the dirty bitmaps" },
     { "POST /nodes/{node}/qemu/{vmid}/incoming/connections", NULL, "between nodes" },
     { "GET /nodes/{node}/qemu/{vmid}/incoming", NULL, "what the other half says" },
     { "GET /nodes/{node}/stream-address", NULL, "by which network guests come" },

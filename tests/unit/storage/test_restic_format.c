@@ -1,5 +1,6 @@
 #include <string.h>
 #include "storage/restic/core/blob.h"
+#include "storage/restic/core/comparison.h"
 #include "storage/restic/core/key.h"
 #include "storage/restic/core/lock.h"
 #include "storage/restic/core/manifest.h"
@@ -234,6 +235,46 @@ test_s3_listing(void)
     g_assert_false(s3_parse_listing("<html></html>", 13, names, &next, NULL));
 }
 
+static void
+test_comparison_is_due(void)
+{
+    g_autoptr(ResticSnapshot) snapshot = restic_snapshot_new(&(ResticId){ { 0 } }, 5000, "vm");
+
+    g_assert_cmpint(restic_compared_s(snapshot), ==, 5000);
+    restic_snapshot_set_number(snapshot, RESTIC_TAG_COMPARED, 1000);
+    g_assert_cmpint(restic_compared_s(snapshot), ==, 1000);
+    g_assert_false(restic_comparison_is_due(1000, 999 + RESTIC_COMPARISON_S));
+    g_assert_true(restic_comparison_is_due(1000, 1000 + RESTIC_COMPARISON_S));
+    g_assert_false(restic_comparison_is_due(1000, 990));
+    g_assert_true(restic_comparison_is_due(1000 + RESTIC_COMPARISON_S, 1000));
+}
+
+static void
+test_suspect_periods(void)
+{
+    g_autoptr(GPtrArray) snapshots =
+        g_ptr_array_new_with_free_func((GDestroyNotify)restic_snapshot_free);
+    g_autoptr(ResticSnapshot) next = restic_snapshot_new(&(ResticId){ { 0 } }, 500, "vm");
+
+    for (int64_t time_s = 100; time_s <= 400; time_s += 100) {
+        g_ptr_array_add(snapshots, restic_snapshot_new(&(ResticId){ { 0 } }, time_s, "vm"));
+    }
+    restic_snapshot_set_tag(snapshots->pdata[2], RESTIC_TAG_SUSPECT, "1-50 101-200");
+    restic_snapshot_set_tag(snapshots->pdata[3], RESTIC_TAG_SUSPECT, "101-200 x-y 7 1-2-3 ");
+    g_autoptr(GArray) periods = restic_suspect_periods(snapshots);
+    g_assert_cmpuint(periods->len, ==, 2);
+    g_assert_false(restic_periods_contain(periods, 100));
+    g_assert_true(restic_periods_contain(periods, 200));
+    g_assert_false(restic_periods_contain(periods, 300));
+
+    restic_suspect_tag(next, periods, snapshots);
+    g_autofree char *inherited = restic_snapshot_tag(next, RESTIC_TAG_SUSPECT);
+    g_assert_cmpstr(inherited, ==, "101-200");
+    g_ptr_array_remove_index(snapshots, 1);
+    restic_suspect_tag(next, periods, snapshots);
+    g_assert_false(restic_snapshot_has_tag(next, RESTIC_TAG_SUSPECT));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -247,6 +288,8 @@ main(int argc, char **argv)
     g_test_add_func("/restic/notes-stay-text", test_notes_stay_text);
     g_test_add_func("/restic/lock-ages", test_lock_ages);
     g_test_add_func("/restic/manifest", test_manifest);
+    g_test_add_func("/restic/comparison-is-due", test_comparison_is_due);
+    g_test_add_func("/restic/suspect-periods", test_suspect_periods);
     g_test_add_func("/restic/s3-signature", test_s3_signature);
     g_test_add_func("/restic/s3-listing", test_s3_listing);
     return g_test_run();

@@ -1,6 +1,6 @@
 restic_core_deps = [base_dep, dependency('nettle'), dependency('libzstd')]
 restic_core = static_library('restic-core',
-  'blob.c', 'crypto.c', 'key.c', 'lock.c', 'manifest.c', 'name.c', 'pack.c', 's3.c', 'scrypt.c', 'snapshot.c', 'tree.c',
+  'blob.c', 'crypto.c', 'key.c', 'lock.c', 'manifest.c', 'comparison.c', 'name.c', 'pack.c', 's3.c', 'scrypt.c', 'snapshot.c', 'tree.c',
   dependencies: restic_core_deps)
 restic_core_dep = declare_dependency(link_with: restic_core, dependencies: base_dep)
 pure += restic_core
