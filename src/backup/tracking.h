@@ -15,15 +15,15 @@ typedef struct BackupTracking BackupTracking;
 BackupTracking *backup_tracking_new(uint32_t vmid, JsonObject *request, BackupLog *log);
 void backup_tracking_free(BackupTracking *tracking); /* NULL is fine */
 
-/** backup_tracking_begin_live: before the capture, and before @disk gets its scratch image. Adjusts
- *  @disk to the data that an incremental backup needs. */
-void backup_tracking_begin_live(BackupTracking *tracking, Qmp *qmp, LiveDisk *disk);
+/** backup_tracking_begin_live: before the capture, and before @live gets its scratch image. Adjusts
+ *  @live to the data that an incremental backup needs. */
+void backup_tracking_begin_live(BackupTracking *tracking, Qmp *qmp, LiveDisk *live);
 
 /** backup_tracking_drop_excluded: removes the bitmap of a disk that is not backed up. */
 void backup_tracking_drop_excluded(BackupTracking *tracking, Qmp *qmp, const LiveDisk *disk);
 
 /** backup_tracking_freeze: after the capture. Returns: (nullable): the bitmap to export */
-const char *backup_tracking_freeze(BackupTracking *tracking, Qmp *qmp, const LiveDisk *disk);
+const char *backup_tracking_freeze(BackupTracking *tracking, Qmp *qmp, const LiveDisk *live);
 
 /** backup_tracking_begin_stopped: before the image at @path, of a stopped VM, is read.
  *  @is_shared: the drive's option `shared` */

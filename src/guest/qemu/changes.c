@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/property_string.h"
+#include "guest/core/qcow2_links.h"
 #include "guest/qemu/tracking_name.h"
 #include "guest/qemu/zvol_mark.h"
 #include "storage/deadline.h"
@@ -217,6 +218,26 @@ guest_changes_begin(uint32_t vmid, const char *name, const char *path, const cha
     }
 }
 
+/* A confined QEMU has written the image, and root's tools would open the files that it names. */
+static bool
+check_image(const char *path, GError **error)
+{
+    enum { AT_CLUSTER_BITS = 23, CLUSTER_BITS = 16 }; /* the header ends with the first cluster */
+    g_autofree uint8_t *head = g_malloc(1 << CLUSTER_BITS);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t length = fd >= 0 ? read(fd, head, 1 << CLUSTER_BITS) : -1;
+    g_auto(Qcow2Links) links = { 0 };
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return (length == 1 << CLUSTER_BITS && qcow2_has_magic(head, (size_t)length)
+            && head[AT_CLUSTER_BITS] == CLUSTER_BITS
+            && qcow2_links_parse(head, (size_t)length, &links, NULL) && links.backing == NULL
+            && links.data_file == NULL)
+           || q_set_error(error, Q_ERROR_INVALID, "'%s' is damaged, or names another file", path);
+}
+
 bool
 guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **file, uint64_t *bytes)
 {
@@ -229,9 +250,10 @@ guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **fil
         const char *kind = g_str_has_prefix(found, prefix) ? found + strlen(prefix) : "";
         guint64 count = 0;
         bool some = g_ascii_string_to_unsigned(kind, 10, 0, G_MAXUINT64, &count, NULL);
+        g_autofree char *path = some ? g_build_filename(folder, found, NULL) : NULL;
 
-        if (some || strcmp(kind, NONE) == 0) {
-            *file = some ? g_build_filename(folder, found, NULL) : NULL;
+        if (some ? check_image(path, NULL) : strcmp(kind, NONE) == 0) {
+            *file = g_steal_pointer(&path);
             if (bytes != NULL) {
                 *bytes = count;
             }
@@ -504,7 +526,7 @@ bool
 changes_load(Qmp *qmp, const ChangesBitmap *made, const char *path, const ChangesBitmap *also,
              GError **error)
 {
-    if (!open_file(qmp, path, true, error)) {
+    if (!check_image(path, error) || !open_file(qmp, path, true, error)) {
         return false;
     }
     bool loaded = changes_unite(qmp, made, &in_file, also, error);
