@@ -21,6 +21,7 @@ interface Archive {
     notes?: string;
     protected?: number;
     verification?: { state: string };
+    suspect?: number;
 }
 
 const storageOf = ({ volid }: Archive) => volid.slice(0, volid.indexOf(':'));
@@ -60,6 +61,12 @@ async function openBackup({ node, vmid }: Resource, reload: () => void): Promise
                 label: t('Prune older backups'),
                 kind: 'check',
                 help: t('The retention of the storage applies.'),
+            },
+            {
+                name: 'compare',
+                label: t('Read all data'),
+                kind: 'check',
+                help: t('An incremental backup then also checks that no change was missed.'),
             },
         ],
         submit: async (values) => {
@@ -122,6 +129,11 @@ function archiveActions(node: string, archive: Archive, reload: () => void): Act
     ];
 }
 
+function verdictOf({ verification, suspect }: Archive): string | undefined {
+    if (verification && verification.state !== 'ok') return t('damaged');
+    return suspect ? t('suspect') : verification && t('passed');
+}
+
 const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
     {
         key: 'time',
@@ -147,7 +159,7 @@ const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
         title: t('Verification'),
         width: '8rem',
         wide: true,
-        value: ({ verification }) => verification && (verification.state === 'ok' ? t('passed') : t('damaged')),
+        value: verdictOf,
     },
     {
         key: 'size',

@@ -83,6 +83,10 @@ export const deBackup: Record<string, string> = {
     Verification: 'Prüfung',
     passed: 'bestanden',
     damaged: 'beschädigt',
+    suspect: 'zweifelhaft',
+    'Read all data': 'Alle Daten lesen',
+    'An incremental backup then also checks that no change was missed.':
+        'Eine inkrementelle Sicherung prüft dann auch, ob eine Änderung übersehen wurde.',
     'Back up now': 'Jetzt sichern',
     Backups: 'Sicherungen',
     Backup: 'Sicherung',
