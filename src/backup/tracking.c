@@ -1,7 +1,7 @@
 #include "backup/tracking.h"
 #include <string.h>
 #include "guest/qemu/changes.h"
-#include "guest/qemu/tracking.h"
+#include "guest/disk/tracking.h"
 #include "guest/qemu/zvol_mark.h"
 #include "storage/restic/core/manifest.h"
 

@@ -2,7 +2,7 @@
 #include <string.h>
 #include "guest/operation/operation.h"
 #include "guest/qemu/changes.h"
-#include "guest/qemu/tracking.h"
+#include "guest/disk/tracking.h"
 #include "guest/volume/disks.h"
 #include "storage/restic/store.h"
 

@@ -3,7 +3,7 @@
 #include "guest/core/drive.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/changes.h"
-#include "guest/qemu/handover.h"
+#include "guest/migrate/handover.h"
 
 /* The target's side of guest/migrate/bitmaps.c. */
 

@@ -3,12 +3,12 @@
 #include "guest/core/volumes.h"
 #include "guest/migrate/patience.h"
 #include "guest/migrate/source_priv.h"
-#include "guest/qemu/handover.h"
+#include "guest/migrate/handover.h"
 #include "guest/volume/disks.h"
 
 /*
  * The source hands the dirty bitmaps of the VM's backups over to the target
- * (guest/qemu/handover.h). A failure costs a comparison at the next backup, and changes nothing
+ * (guest/migrate/handover.h). A failure costs a comparison at the next backup, and changes nothing
  * about the migration.
  */
 

@@ -113,8 +113,8 @@ typedef struct {
     int channels;          /* as in channels.h; 0: QEMU listens itself, for one connection */
     bool insecure;         /* that connection has no TLS */
     bool psk;              /* its TLS uses a key for this migration, not the nodes' certificates */
-    bool bitmaps;          /* dirty bitmaps follow after the switchover (guest/qemu/handover.h) */
-    const char *volumes;   /* (nullable): as in GuestMigrate */
+    bool bitmaps;        /* dirty bitmaps follow after the switchover (guest/migrate/handover.h) */
+    const char *volumes; /* (nullable): as in GuestMigrate */
     GuestSourceState (*ask_source)(gpointer data);
     gpointer data;
 } GuestIncoming;

@@ -6,7 +6,7 @@
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/addresses.h"
 #include "guest/operation/stored.h"
-#include "guest/qemu/tracking.h"
+#include "guest/disk/tracking.h"
 #include "sys/clock.h"
 
 /*

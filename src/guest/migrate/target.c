@@ -11,7 +11,7 @@
 #include "guest/device/ports.h"
 #include "guest/migrate/target_priv.h"
 #include "guest/qemu/changes.h"
-#include "guest/qemu/handover.h"
+#include "guest/migrate/handover.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/tcp.h"

@@ -1,4 +1,4 @@
-#include "guest/qemu/changes_priv.h"
+#include "guest/qemu/changes_files.h"
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>

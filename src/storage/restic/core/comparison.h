@@ -11,7 +11,7 @@
 #define RESTIC_TAG_COMPARED "compared" /* of an incremental backup: the last comparison's time */
 #define RESTIC_TAG_SUSPECT "suspect"   /* "FIRST-LAST FIRST-LAST": times of suspect backups */
 
-enum { RESTIC_COMPARISON_S = 30 * 24 * 3600 };
+enum { RESTIC_COMPARISON_DAYS = 30, RESTIC_COMPARISON_S = RESTIC_COMPARISON_DAYS * 24 * 3600 };
 
 typedef struct {
     int64_t first_s, last_s; /* both included */

@@ -1,7 +1,7 @@
-#include "guest/qemu/tracking.h"
+#include "guest/disk/tracking.h"
 #include <string.h>
 #include <unistd.h>
-#include "guest/qemu/changes_priv.h"
+#include "guest/qemu/changes_files.h"
 #include "guest/qemu/zvol_mark.h"
 #include "sys/file.h"
 

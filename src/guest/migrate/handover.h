@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/qemu/tracking.h"
+#include "guest/disk/tracking.h"
 
 /*
  * A backup's dirty bitmaps on their way to another node, as qcow2 images. In a live migration the

@@ -1,10 +1,10 @@
-#include "guest/qemu/handover.h"
+#include "guest/migrate/handover.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "guest/qemu/changes_priv.h"
+#include "guest/qemu/changes_files.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/paths.h"

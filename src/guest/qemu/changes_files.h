@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/qemu/changes.h"
 
-/* The files and QMP commands of changes.c, for tracking.c and handover.c. */
+/* The files and QMP commands of changes.c, for the dirty bitmaps of backups. */
 
 #define CHANGES_TRACKED "tracked-" /* an empty file for each storage that has a backup's bitmap */
 
