@@ -84,6 +84,9 @@ foreach name : more_lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
     suite: 'lab-more', timeout: 900)
 endforeach
+foreach name : ['restic-tracking', 'restic-seeded']
+  test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 1800)
+endforeach
 # A guest has 15 s to release a device. An emulated one needs 1 s alone, and all 15 s while another lab boots many VMs.
 test('guest-day', find_program('guest-day.sh'), args: [meson.project_build_root()], suite: 'lab-more',
   is_parallel: false, priority: -1, timeout: 900)
