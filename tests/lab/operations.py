@@ -21,6 +21,7 @@ from operations_single import CASES
 from operations_vm import DRIVERS, NODE, Run, Vm, Wrong, call, eventually, expect, must
 
 ENTRIES_MAX = 60
+KEEP_BITMAPS = {"backup", "pause", "reset", "configure", "disk-attach", "disk-import", "replicate", "verify"}
 vmids = itertools.count(998, 2)
 
 
@@ -39,6 +40,8 @@ def make_vm(names, state, storage=None):
     vm.create()
     for name in sorted(names, key=lambda name: (name == "clone-target", name == "efi-keys", name != "restore-diverged")):
         DRIVERS[name].prepare(vm)
+    if vm.is_tracked:
+        eventually(lambda: must(*vm.backup_words()))
     if state != "stopped":
         must("qm", "start", vm.id)
         vm.write()
@@ -118,6 +121,8 @@ def check(vm, names, before, pid):
     if vm.pid():
         vm.write()  # QEMU is on the volumes that the configuration names
         vm.check_content(vm.id, vm.values)
+    if vm.is_tracked and vm.config_path():
+        vm.check_bitmaps(pid is not None and set(names) <= KEEP_BITMAPS)
     eventually(vm.check_journals)
 
 

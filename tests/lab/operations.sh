@@ -4,13 +4,16 @@
 #   operations.sh BUILD                      a seeded sample of each part; SEED chooses another
 #   operations.sh BUILD interrupt|pairs|failover [OPTIONS of operations.py]
 #   operations.sh BUILD single               only the cases of operations_single.py
-# Three VMs in four are confined; with CONFINE=1 all are, and with CONFINE=0 none.
+# Three VMs in four are confined; with CONFINE=1 all are, and with CONFINE=0 none. One in three has dirty bitmaps for backups.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 part=${2:-sample}
 more=("${@:3}")
 here=$(cd "$(dirname "$0")" && pwd)
+command -v restic > /dev/null || lab_skip "restic is not installed"
 lab_up 3 --profile steady --storage btrfs
+on node1 pvesm add restic vault --repository /mnt/shared/vault --password secret && caught_up node2
+ok "a storage for incremental backups is added" || exit
 
 cases() { # NODE KIND [options]
     on "$1" env "CONFINE=${CONFINE:-}" python3 -B "$here/operations.py" "$here/../../docs/reference/operations.md" \

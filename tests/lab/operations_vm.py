@@ -62,6 +62,7 @@ class Vm:
     def __init__(self, vmid, storage="local"):
         self.id, self.other, self.storage = vmid, vmid + 1, storage
         self.is_confined = int(os.environ.get("CONFINE") or zlib.crc32(str(vmid).encode()) % 4 > 0) == 1
+        self.is_tracked = zlib.crc32(str(vmid).encode()) // 4 % 3 == 0  # it has incremental backups
         self.value = 1
         self.values = {1}  # that a disk may have at 1 MiB: all have the same
         self.has_job = self.has_session = False
@@ -148,7 +149,18 @@ class Vm:
         path = Path(f"/etc/pve/ha/sync/{self.id}")
         return path.exists() and json.loads(path.read_text() or "{}").get("in-sync") == 1
 
+    def backup_words(self):
+        target = ["--storage", "vault"] if self.is_tracked else ["--dumpdir", "/var/tmp", "--compress", 0]
+        return ["vzdump", self.id, *target]
+
     # --- what must hold after every operation
+
+    def check_bitmaps(self, must_exist):
+        """A comparison reports every change that a dirty bitmap lacks."""
+        log = eventually(lambda: must(*self.backup_words(), "--compare", 1))
+        expect("lacked" not in log, f"an incremental backup would have been wrong: {log}")
+        expect(not must_exist or all(re.search(f"{key}: comparing .* because the option compare", log) for key in DISKS),
+               f"a dirty bitmap was lost: {log}")
 
     def check_journals(self):
         for vmid in (self.id, self.other):
@@ -160,8 +172,10 @@ class Vm:
             expect(all("rolled-back" in line for line in text.splitlines()), f"entries are left: {text}")
 
     def check_graph(self):
-        names = sorted(re.sub(r"-[0-9a-f]{4}$", "", node["node-name"]) for node
-                in self.qmp("query-named-block-nodes", flat=True))
+        nodes = self.qmp("query-named-block-nodes", flat=True)
+        names = sorted(re.sub(r"-[0-9a-f]{4}$", "", node["node-name"]) for node in nodes)
+        bitmaps = {bitmap.get("name") for node in nodes for bitmap in node.get("dirty-bitmaps", [])}
+        expect(not bitmaps & {"backup-next", "backup-frozen"}, f"a backup has left dirty bitmaps: {bitmaps}")
         keys = [key for key in self.config() if re.fullmatch(r"scsi\d+", key)]
         expect(names == sorted(f"{kind}-{key}" for key in keys for kind in ("drive", "file", "format")),
                 f"the block graph is {names}")
@@ -309,7 +323,7 @@ DRIVERS = {
     "template": Driver("qm template {id}", STOPPED, volumes=True),
     "destroy": Driver("qm destroy {id} --purge 1", STOPPED),
     "migrate": Driver("qm migrate {id} node2 --online 1 --with-local-disks 1"),
-    "backup": Driver(lambda vm: ["vzdump", vm.id, "--dumpdir", "/var/tmp", "--compress", 0]),
+    "backup": Driver(Vm.backup_words),
     "replicate": Driver("pvesr run {id}-0", prepare=with_replica),
     "verify": Driver("pvesr verify {id}-0", prepare=with_replica),
     "sync": Driver("pvesr run {id}-0 --session 1", LIVE, prepare=with_replica),

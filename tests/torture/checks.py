@@ -194,8 +194,26 @@ class Checks:
             if vm.seen.get("storage") == "large" and vm.seen.get("power") == "running":
                 yield from self.far_data(self.world.node_of(vmid), vmid)
 
+    def listed_backups(self):
+        return {row["volid"]: row["vmid"] for storage in self.world.backup_storages
+                for row in self.cluster.get(f"/nodes/node1/storage/{storage}/content")}
+
+    def dirty_bitmaps(self):
+        """A comparison reports each change that an incremental backup has missed, or that the next one would miss."""
+        for vmid in sorted({vmid for volume, vmid in self.listed_backups().items() if volume.startswith("vault:")}):
+            node = self.world.node_of(vmid)
+            if node is None or vmid not in self.world.vms or self.world.vms[vmid].seen.get("storage") == "large":
+                continue
+            before = self.listed_backups()
+            with contextlib.suppress(Refused):  # such as for a locked VM
+                log = self.cluster.on(node, "sh", "-c", f"vzdump {vmid} --storage vault --compare 1 --remove 0 "
+                                      "--prune-backups keep-all=1 --lockwait 1 2>&1")
+                self.archives |= self.listed_backups().keys() - before.keys()
+                if "lacked" in log:
+                    yield 4, f"the dirty bitmaps of VM {vmid} lacked a change: {log}"
+
     def restores(self):
-        listed = {row["volid"]: row["vmid"] for row in self.cluster.get("/nodes/node1/storage/backups/content")}
+        listed = self.listed_backups()
         new = {volume: vmid for volume, vmid in listed.items() if volume not in self.archives}
         for event in self.world.events:
             if event.name == "back_up" and event.outcome == "ok" and event.vmid not in new.values():
@@ -213,6 +231,7 @@ class Checks:
             except (Refused, Unknown) as error:
                 yield 4, f"{volume} is listed, and does not restore: {error}"
         self.archives = set(listed)
+        yield from self.dirty_bitmaps()
 
     def roots(self):
         return {node["node"]: pathlib.Path(f"/proc/{node['pid']}/root") for node in self.cluster.status()["nodes"]}

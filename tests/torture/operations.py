@@ -110,7 +110,8 @@ class Act:
 
     def archive(self, vmid):
         def search():
-            return [row["volid"] for row in self.get("/nodes/{node}/storage/backups/content", vmid=vmid)]
+            return [row["volid"] for storage in self.world.backup_storages
+                    for row in self.get(f"/nodes/{{node}}/storage/{storage}/content", vmid=vmid)]
 
         return self.dice.choice(self.find(search, "back_up"))
 
@@ -305,7 +306,9 @@ def back_up(act):
     mode = act.dice.choice(["snapshot", "snapshot", "suspend", "stop"])
     act.event.restarts = mode == "stop"
     shuts_down = act.vm.setup.get("agent", False)  # the other guests ignore the power button
-    task = act.ask(vmid=act.vm.vmid, storage="backups", mode=mode, compress=act.dice.choice(["0", "zstd"]),
+    # The chunk list of a large disk takes restic a minute to read.
+    storage = "backups" if act.is_large() or act.dice.random() < 0.4 else act.world.backup_storages[-1]
+    task = act.ask(vmid=act.vm.vmid, storage=storage, mode=mode, compress=act.dice.choice(["0", "zstd"]),
                    stopwait=int(shuts_down))
     if task == "OK" and act.world.node_of(act.vm.vmid) != act.node and is_entitled(act.world, act.step):
         raise NotPossible  # a node skips the VMs of other nodes, and starts no task
@@ -331,13 +334,13 @@ def restore_as_new(act):
 
 @operation(1, f"PUT {VOLUME}", after=("back_up",))
 def protect_archive(act):
-    act.ask({"storage": "backups", "volume": act.archive(act.vm.vmid)}, protected=act.dice.randrange(2), notes="drawn")
+    archive = act.archive(act.vm.vmid)
+    act.ask({"storage": archive.split(":")[0], "volume": archive}, protected=act.dice.randrange(2), notes="drawn")
 
 
 @operation(1, "DELETE /nodes/{node}/storage/{storage}/prunebackups", after=("back_up",))
 def prune(act):
-    act.archive(act.vm.vmid)
-    act.ask({"storage": "backups"}, vmid=act.vm.vmid, prune__backups="keep-last=1")
+    act.ask({"storage": act.archive(act.vm.vmid).split(":")[0]}, vmid=act.vm.vmid, prune__backups="keep-last=1")
 
 
 def replication_job(act):
@@ -521,7 +524,7 @@ def readable_paths(act):
             continue
         if not any(parameter.get("required") and parameter["name"] not in ("node", "vmid", "storage")
                    for parameter in methods["get"].get("parameters", [])):
-            for storage in ["backups", *act.world.setup["storages"]] if "{storage}" in route else [None]:
+            for storage in [*act.world.backup_storages, *act.world.setup["storages"]] if "{storage}" in route else [None]:
                 yield route.format(node=act.node, vmid=act.vm.vmid, storage=storage)
 
 

@@ -121,6 +121,15 @@ def enable_confinement(world):
     return True
 
 
+def add_vault(world):
+    """Returns the storages for backups. A release without the option confine has no type restic either."""
+    if not world.confines:
+        return ("backups",)
+    world.as_root("POST", "/storage", storage="vault", type="restic", repository="/mnt/shared/vault", password="torture",
+                  password__saved=1, prune__backups="keep-last=2")
+    return "backups", "vault"
+
+
 def build(world):
     cluster, setup = world.cluster, world.setup
     servers = [name for name in setup["storages"] if name not in ("shared", "local")]
@@ -147,6 +156,7 @@ def build(world):
     if setup.get("options"):
         root("PUT", "/cluster/options", **setup["options"])
     world.confines = enable_confinement(world)
+    world.backup_storages = add_vault(world)
     root("POST", "/cluster/firewall/ipset", name="drawn")
     root("PUT", "/cluster/firewall/options", enable=1, policy_in="ACCEPT")
 

@@ -51,6 +51,7 @@ class World:
 
     vm_options = staticmethod(setup.vm_options)
     confines = False
+    backup_storages = ("backups",)
 
     def up(self):
         self.cluster.lab("down", check=False)
