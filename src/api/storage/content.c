@@ -318,6 +318,8 @@ static const ApiColumn content_columns[] = {
       .doc = "If the VM's last rehearsal used this backup: `state` (ok or failed), `time` and "
              "`upid`." },
     { "encrypted", API_STRING, .optional = true, .doc = "1 if the backup is encrypted." },
+    { "suspect", API_BOOLEAN, .optional = true,
+      .doc = "The backup may lack a change, which a later comparison has found." },
     { "verification", API_OBJECT, .optional = true,
       .doc = "The last verification of its repository: `state` (ok or failed) and `upid`." },
     { 0 },

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "storage/restic/core/comparison.h"
 #include "storage/restic/in_use.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/log.h"
@@ -99,9 +100,11 @@ list_repository(ResticStore *store, const ResticEntry *entry, GPtrArray *volumes
         return true;
     }
     g_autoptr(GPtrArray) snapshots = restic_backups_snapshots(repository, error);
+    g_autoptr(GArray) suspect = snapshots != NULL ? restic_suspect_periods(snapshots) : NULL;
     for (guint i = 0; snapshots != NULL && i < snapshots->len; i++) {
         ResticBackup *backup = backup_new(store, entry, snapshots->pdata[i]);
 
+        backup->is_suspect = restic_periods_contain(suspect, backup->volume.ctime_s);
         drop_predecessor(volumes, backup);
         g_ptr_array_add(volumes, backup);
     }

@@ -13,6 +13,7 @@ typedef struct {
     ResticName name;      /* of its repository */
     ResticId snapshot;
     ResticVerification verification; /* its time is 0 unless it covers this backup */
+    bool is_suspect;                 /* core/comparison.h */
     bool is_ambiguous;               /* another snapshot has its time, but other content */
     bool was_stopped;                /* these three: see the tags in core/snapshot.h */
     int64_t period_s, written_s;

@@ -22,6 +22,7 @@ interface Archive {
     protected?: number;
     rehearsal?: { state: string };
     verification?: { state: string };
+    suspect?: number;
 }
 
 const storageOf = ({ volid }: Archive) => volid.slice(0, volid.indexOf(':'));
@@ -61,6 +62,12 @@ async function openBackup({ node, vmid }: Resource, reload: () => void): Promise
                 label: t('Prune older backups'),
                 kind: 'check',
                 help: t('The retention of the storage applies.'),
+            },
+            {
+                name: 'compare',
+                label: t('Read all data'),
+                kind: 'check',
+                help: t('An incremental backup then also checks that no change was missed.'),
             },
         ],
         submit: async (values) => {
@@ -123,6 +130,11 @@ function archiveActions(node: string, archive: Archive, reload: () => void): Act
     ];
 }
 
+function verdictOf({ verification, suspect }: Archive): string | undefined {
+    if (verification && verification.state !== 'ok') return t('damaged');
+    return suspect ? t('suspect') : verification && t('passed');
+}
+
 const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
     {
         key: 'time',
@@ -148,7 +160,7 @@ const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
         title: t('Verification'),
         width: '8rem',
         wide: true,
-        value: ({ verification }) => verification && (verification.state === 'ok' ? t('passed') : t('damaged')),
+        value: verdictOf,
     },
     {
         key: 'rehearsal',
