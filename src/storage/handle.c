@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include "guest/core/qcow2_links.h"
+#include "storage/core/qcow2_links.h"
 #include "storage/confined_images.h"
 #include "storage/core/image_names.h"
 #include "storage/core/type.h"

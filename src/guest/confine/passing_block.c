@@ -9,7 +9,7 @@
 #include "guest/confine/passing.h"
 #include "guest/core/block_address.h"
 #include "guest/core/ceph_keyring.h"
-#include "guest/core/qcow2_links.h"
+#include "storage/core/qcow2_links.h"
 #include "storage/confined_images.h"
 #include "storage/core/trust.h"
 #include "storage/nfs_head.h"

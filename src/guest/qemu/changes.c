@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/property_string.h"
-#include "guest/core/qcow2_links.h"
+#include "storage/core/qcow2_links.h"
 #include "guest/qemu/tracking_name.h"
 #include "guest/qemu/zvol_mark.h"
 #include "storage/deadline.h"

@@ -232,6 +232,12 @@ judge_id(const SiteSurvey *survey, RecoveryVm *vm, GError **error)
                    node == NULL   ? RECOVERY_ID_FREE
                    : file == NULL ? RECOVERY_ID_TAKEN
                                   : identify(survey, vm, file));
+    if (((const ResticBackup *)vm->backup->data)->is_suspect) {
+        ops_warn(
+            survey->ops,
+            "the backup of VM %u is suspect: a later comparison found changes that it may lack",
+            vm->vmid);
+    }
     if (vm->action == RECOVERY_CONTINUE) {
         vm->node = g_intern_string(node);
     }

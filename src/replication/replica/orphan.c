@@ -231,8 +231,8 @@ may_dispose(CfsClient *cfs, const Replica *replica, char **source)
 
 /* Found images stay when their VM is destroyed, unless they are provably the files that it has
  * left here. In a directory that nodes share, they could be those of the next VM with its ID. */
-static bool
-remove_of_destroyed(CfsClient *cfs, StorageSet *set, Replica *replica, GError **error)
+static void
+confirm_found(StorageSet *set, Replica *replica)
 {
     bool is_unchanged = replica->marks != NULL;
 
@@ -249,7 +249,6 @@ remove_of_destroyed(CfsClient *cfs, StorageSet *set, Replica *replica, GError **
                "them, and 'pvesm free' deletes them",
                replica->vmid);
     }
-    return replica_remove(replica, set, cfs, error) && !replica->found;
 }
 
 void
@@ -268,11 +267,14 @@ orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
         is_orphan(cfs, replica, jobs, over) ? storage_set_read(cfs, &error) : NULL;
     g_autofree char *source = NULL;
     bool kept = false;
+    if (set != NULL && replica->found && orphan_is_destroyed(cfs, replica)) {
+        confirm_found(set, replica);
+    }
     if (set != NULL && replica->found && !orphan_is_destroyed(cfs, replica)) {
         keep_found(replica, set);
     } else if (set != NULL
                && (orphan_is_destroyed(cfs, replica)
-                       ? remove_of_destroyed(cfs, set, replica, &error)
+                       ? replica_remove(replica, set, cfs, &error) && !replica->found
                        : may_dispose(cfs, replica, &source)
                              && orphan_dispose(cfs, set, replica, source, &kept, &error))) {
         q_notice("job %s no longer exists: %s its replica of VM %u", replica->job,

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "guest/core/ceph_keyring.h"
 #include "guest/core/confine_rule.h"
-#include "guest/core/qcow2_links.h"
+#include "storage/core/qcow2_links.h"
 #include "guest/core/snapshot.h"
 
 static void

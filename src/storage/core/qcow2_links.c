@@ -1,4 +1,4 @@
-#include "guest/core/qcow2_links.h"
+#include "storage/core/qcow2_links.h"
 #include <string.h>
 
 #define EXTENSION_BACKING_FORMAT 0xe2792acaU
