@@ -83,7 +83,7 @@ rows_restores() {
     measure mount "set -m; repository=\$(echo vault/*-vm-200-*); set -- $dir/mount; $mount_and_read"
     n qm create 201 --virtio0 local:0.01 --memory 32 "${guest_idle[@]}" > /dev/null && measure start 'qm start 201' && n qm stop 201 > /dev/null
     measure live "qmrestore $backup 202 --live-restore 1 --storage local & until qm status 202 --verbose | grep -q 'qmpstatus: running'; do sleep 0.05; done"
-    start=$((${elapsed_ms[mount]} + ${elapsed_ms[start]}))
+    start=$((elapsed_ms[mount] + elapsed_ms[start]))
     at_most "a live restore until the VM runs" "${elapsed_ms[live]}" 120 "$start" ms "a mount and a start"
     within 600 n sh -c '! grep -q ^lock: /etc/pve/qemu-server/202.conf' && n sh -c 'qm stop 202 && qm destroy 202' > /dev/null
 
@@ -94,27 +94,37 @@ rows_restores() {
 }
 
 rows_fixed_cost() {
-    local scale=$QUORATE_BUILD/tests/unit/backup/restic-scale
-    ninja -C "$QUORATE_BUILD" "${scale#"$QUORATE_BUILD/"}" > /dev/null && n mkdir $repositories/large && n "$scale" $repositories/large fill
+    local scale target=tests/unit/backup/restic-scale
+    scale=$(realpath -m "$QUORATE_BUILD/$target")
+    ninja -C "$QUORATE_BUILD" $target > /dev/null && n mkdir $repositories/large && n "$scale" $repositories/large fill
     measure ours "/usr/bin/time -f %M -o $dir/ours.kib $scale $repositories/large next"
     measure mount "set -m; repository=large/vm; set -- $dir/mount; $mount_and_read"
-    at_most "the fixed cost of 4 million chunks ($((${stored_kib[ours]} / 1024)) MiB stored with the cache), CPU time" \
+    at_most "the fixed cost of 4 million chunks ($((stored_kib[ours] / 1024)) MiB stored with the cache), CPU time" \
         "${cpu_ms[ours]}" 10 "${cpu_ms[mount]}" ms "restic mount"
     at_most "its memory" $(($(n cat "$dir/ours.kib") / 1024)) 25 $(($(n cat "$dir/mount.kib") / 1024)) MiB "restic mount"
 }
 
-median_downtime_ms() { # VMID, which is on node1 before and after
-    local round
-    for round in 1 2 3 4 5 6 7 8; do
-        on "node$((2 - round % 2))" qm migrate "$1" "node$((1 + round % 2))" --online | sed -n 's/.*- downtime \([0-9]*\) ms.*/\1/p'
-    done | sort -n | sed -n 4p
+# In turns, so that other load affects both alike. They end on node1.
+downtimes() {
+    local round vmid
+    for round in $(seq 14); do
+        for vmid in 204 205; do
+            on "node$((2 - round % 2))" qm migrate $vmid "node$((1 + round % 2))" --online | sed -n "s/.*- downtime \([0-9]*\) ms.*/$vmid \1/p"
+        done
+    done
 }
 
+median_of() { sed -n "s/^$1 //p" | sort -n | sed -n 7p; } # VMID
+
 rows_handover() {
-    local vmid
-    for vmid in 204 205; do guest_create_idle node1 $vmid --virtio0 shared:4096,format=qcow2 > /dev/null && n qm start $vmid > /dev/null; done
+    local vmid times
+    for vmid in 204 205; do
+        guest_create_idle node1 $vmid --virtio0 shared:0.01,format=qcow2 > /dev/null &&
+            n sh -ec 'qemu-img resize -q "$(pvesm path "shared:$0/vm-$0-disk-0.qcow2")" 4T; qm disk rescan --vmid "$0"; qm start "$0"' $vmid > /dev/null 2>&1
+    done
     n vzdump 205 --storage vault --quiet
-    at_most "the downtime of a migration with the bitmap of 4 TiB" "$(median_downtime_ms 205)" 110 "$(median_downtime_ms 204)" ms without
+    times=$(downtimes)
+    at_most "the downtime of a migration with the bitmap of 4 TiB" "$(median_of 205 <<< "$times")" 110 "$(median_of 204 <<< "$times")" ms without
     is "$(n vzdump 205 --storage vault 2>&1)" "*virtio0: incremental*" "after which a backup is incremental"
 }
 
@@ -125,6 +135,6 @@ restic_rows() {
         guest_create_idle node1 200 --virtio0 local:1,format=raw > /dev/null && disk=$(n pvesm path local:200/vm-200-disk-0.raw) &&
         n sh -c 'tar -c /usr 2> /dev/null | head -c 1G | dd of="$0" bs=1M conv=notrunc,fsync status=none' "$disk" &&
         n qm start 200 > /dev/null
-    ok "a VM has 1 GiB of this machine's programs, and $(restic version | cut -d ' ' -f 1,2) and $(borg -V) have repositories" || exit
+    lab_result $? "a VM has 1 GiB of this machine's programs, and $(restic version | cut -d ' ' -f 1,2) and $(borg -V) have repositories" || exit
     for rows in ${ROWS:-backups restores handover fixed_cost}; do "rows_$rows"; done
 }
