@@ -25,5 +25,5 @@ journey('the datacenter lists all changes, and explains a conflict', async (it) 
     await go(it, '/dc/changes');
     const row = it.getByRole('row', { name: /PUT \/cluster\/options/ }).first();
     await row.getByRole('button', { name: 'Revert' }).click();
-    await it.getByText(/a later change conflicts/).waitFor();
+    await it.getByText(/a later change of .* conflicts/).waitFor();
 });
