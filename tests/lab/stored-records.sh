@@ -93,7 +93,8 @@ unit node1 start quorate-schedd
 has_no_earlier_statistics() { write_statistics && [ "$(earlier_statistics)" = 0 ]; }
 within 60 has_no_earlier_statistics; ok "a VM, a node and a storage inherit no statistics from the earlier cluster"
 on node1 test $own_statistics -ef $state/own-statistics && on node1 rm $state/own-statistics; ok "the host keeps its own"
-put $state/backup/100 "1 1 boot" && on node1 touch -d yesterday $state/backup/100
+# The LRM must not see the note before it is old.
+put $state/old-note "1 1 boot" && on node1 sh -ec 'cd "$0"; touch -d yesterday old-note; mkdir -p backup; mv old-note backup/100' $state
 put $state/cluster-shutdown.json '{"cluster-id":"'"$id"'","boot":"earlier","vms":[{"vmid":100}]}'
 is "$(on node1 pvesh get /cluster/shutdown --output-format json)" '*"state":"none"*' "the earlier cluster's shutdown starts no VM"
 lab daemon restart node1 lrmd
