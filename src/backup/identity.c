@@ -1,4 +1,5 @@
 #include "backup/identity.h"
+#include <string.h>
 #include "backup/archive.h"
 #include "guest/config/history.h"
 
@@ -15,6 +16,18 @@ backup_identity(const GuestSection *section)
     q_json_set_optional(identity, "uuid",
                         smbios != NULL ? q_property_get(smbios, "uuid", NULL) : NULL);
     return identity;
+}
+
+/* A VM can be created, backed up and replaced within one second. Its successor then has the same
+ * creation time, so only the UUID tells them apart. */
+static bool
+is_from_second_of_creation(const char *name, const GuestSection *section)
+{
+    g_autoptr(GDateTime) created = g_date_time_new_from_unix_local(guest_created_s(section));
+    g_autofree char *text =
+        created != NULL ? g_date_time_format(created, "-%Y_%m_%d-%H_%M_%S.") : NULL;
+
+    return text != NULL && strstr(name, text) != NULL;
 }
 
 bool
@@ -39,10 +52,15 @@ backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identit
         const char *ours = q_json_string(identity, facts[i], NULL);
         const char *theirs = q_json_string(archived, facts[i], NULL);
 
-        if (ours != NULL && theirs != NULL && g_ascii_strcasecmp(ours, theirs) == 0) {
+        if (ours == NULL || theirs == NULL) {
+            continue;
+        }
+        if (g_ascii_strcasecmp(ours, theirs) != 0) {
+            differs = true;
+        } else if (strcmp(facts[i], "created") != 0
+                   || !is_from_second_of_creation(name, guest_config_main(config))) {
             return false;
         }
-        differs = differs || (ours != NULL && theirs != NULL);
     }
     return differs;
 }
