@@ -104,24 +104,6 @@ disk_file(const QSection *section, const char *name)
     return g_build_filename(root, slash != NULL ? slash + 1 : name, DISK_FILE, NULL);
 }
 
-/* Its callers cannot fail, and would take a failed query for a zvol. So that is repeated. */
-static char *
-get_with_retries(const char *what, const char *property)
-{
-    enum { TRIES = 3 };
-    char *value = NULL;
-
-    for (int try = 0; try < TRIES; try++) {
-        g_autoptr(GError) cause = NULL;
-
-        value = zfs_get_one(what, property, &cause);
-        if (cause == NULL || cause->code == Q_ERROR_TIMEOUT) {
-            break;
-        }
-    }
-    return value;
-}
-
 /* A volume that exists tells by its type; else what new ones become. */
 bool
 zfs_is_file(const QSection *section, const char *name)
@@ -140,7 +122,7 @@ zfs_is_file(const QSection *section, const char *name)
     }
     g_autofree char *type = zfs_get_one(what, "type", NULL);
     g_autofree char *mode =
-        type == NULL ? get_with_retries(zfs_pool(section), "quorate:volumes") : NULL;
+        type == NULL ? zfs_get_one(zfs_pool(section), "quorate:volumes", NULL) : NULL;
 
     return type != NULL ? strcmp(type, "filesystem") == 0 : g_strcmp0(mode, "file") == 0;
 }

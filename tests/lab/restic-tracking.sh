@@ -164,25 +164,25 @@ large() {
 
 # The lab has no zvols. A loop device takes the place of one, and a script that of the four commands of ZFS.
 devices() {
-    local loop zvol=/dev/zvol/tank/vm-106-disk-0
+    local loop zvol=/dev/zvol/scripted/vm-106-disk-0
     loop=$(n sh -c 'truncate -s 32M /var/lib/vz/zvol.img && losetup --find --show /var/lib/vz/zvol.img') || return
-    n sh -c 'mkdir -p "${1%/*}" /var/lib/vz/zfs && ln -s "$0" "$1"' "$loop" $zvol
+    n sh -c 'mkdir -p "${1%/*}" /var/lib/vz/zfs && ln -sf "$0" "$1"' "$loop" $zvol
     lab exec node1 -- install /dev/stdin /var/lib/vz/zfs/zfs << 'EOF'
 #!/bin/bash
-snapshot=/var/lib/vz/zfs/$(grep -o '@[^ ]*' <<< "$*") device=/dev/zvol/tank/vm-106-disk-0
+snapshot=/var/lib/vz/zfs/$(grep -o '@[^ ]*' <<< "$*") device=/dev/zvol/scripted/vm-106-disk-0
 case $* in
-"snapshot tank/vm-106-disk-0@"*) cp $device "$snapshot" ;;
-"destroy -d tank/vm-106-disk-0@"*) rm "$snapshot" ;;
+"snapshot scripted/vm-106-disk-0@"*) cp $device "$snapshot" ;;
+"destroy -d scripted/vm-106-disk-0@"*) rm "$snapshot" ;;
 *,written@*) [ -e "$snapshot" ] && echo 1 && echo 32 && cmp -l $device "$snapshot" | wc -l ;;
 *,guid*) echo 1 && echo 32 && stat -c %Y "$snapshot" ;;
-*) [ "$*" = "sync tank" ] ;;
+*) [ "$*" = "sync scripted" ] ;;
 esac
 EOF
     n ln -s zfs /var/lib/vz/zfs/zpool
     on() { lab exec "$1" -- sh -c 'PATH=/var/lib/vz/zfs:$PATH exec "$@"' sh "${@:2}" < /dev/null; }
     snapshots() { n sh -c 'ls /var/lib/vz/zfs | grep -c @'; }
 
-    create 106 local --scsi2 $zvol || return
+    create 106 local --scsi2 $zvol
     io 106 scsi2 'write -q -P 3 10M 1M' && n qm stop 106 > /dev/null
     same "$(snapshots)" 1 "a stop takes a snapshot of a zvol"
     backs_up 106 vault "scsi2: incremental*scsi2: read 1.0 MiB" "which keeps the backup of the stopped VM incremental"
@@ -194,6 +194,7 @@ EOF
     n qm stop 106 > /dev/null && n qm set 106 --scsi2 "$loop" > /dev/null && back_up 106 vault
     backs_up 106 vault "scsi2: comparing*does not show writes" "and so is any other device of a stopped VM"
     n losetup -d "$loop"
+    n sh -c 'rm "$0" && rmdir --ignore-fail-on-non-empty "${0%/*}" /dev/zvol' $zvol # the hosts share /dev with the machine
 }
 
 for part in ${2:-running suspect migration stopped large devices}; do "$part"; done
