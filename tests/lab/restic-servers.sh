@@ -52,7 +52,7 @@ n qmrestore "view:${last#*:}" 101 --force > /dev/null && n pvesm verify view --v
 same "$(changes)" "" "without a write"
 
 n qm start 100 > /dev/null && out=$(mktemp)
-run node1 vzdump 100 --storage rest --bwlimit 512 > "$out" &
+run node1 vzdump 100 --storage rest --compare 1 --bwlimit 512 > "$out" &
 backup=$!
 within 60 grep -q '% (' "$out" && n sh -c 'kill -STOP $(cat /run/restic.pid)'
 same "$(monitor node1 100 'qemu-io -d virtio0/virtio-backend "write -q -P 8 0 4M"')" "" "the VM writes while the server hangs"

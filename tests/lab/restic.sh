@@ -76,7 +76,7 @@ is "$(run node1 vzdump 100 --storage vault)" "*Backup of VM 100 failed*space*exi
 is_released node1 100 && has_no_lock; ok "the VM and the repository are released"
 
 slow_backup() {
-    run node1 vzdump 100 --storage vault --bwlimit "$1" > "$out" &
+    run node1 vzdump 100 --storage vault --compare 1 --bwlimit "$1" > "$out" &
     backup=$!
     within 60 grep -q '% (' "$out"
 }
@@ -90,7 +90,7 @@ is "$(cat "$out")" "*lock of repository*was removed*exit 1" "a backup that has l
 same "$(archives node1 vault 100)" "$before" "none of these has added or lost a backup"
 
 used=$(n du -sm "$repo" | cut -f 1)
-n sh -c 'echo "{\"compaction-due\":1}" > /etc/pve/priv/restic/vault.json'
+n mkdir -p /etc/pve/priv/restic && n sh -c 'echo "{\"compaction-due\":1}" > /etc/pve/priv/restic/vault.json'
 compacted() { n pvesh get /nodes/node1/tasks --typefilter compact --output-format json | holds '.[0].status == "OK"'; }
 within 180 compacted && [ "$(n du -sm "$repo" | cut -f 1)" -lt $((used - 30)) ]; ok "the weekly compaction frees their packs"
 n pvesh create /cluster/backup --id often --schedule '*:*:0/20' --vmid 100 --storage vault --prune-backups keep-last=1
