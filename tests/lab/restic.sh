@@ -78,7 +78,7 @@ is_released node1 100 && has_no_lock; ok "the VM and the repository are released
 slow_backup() {
     run node1 vzdump 100 --storage vault --compare 1 --bwlimit "$1" > "$out" &
     backup=$!
-    within 60 grep -q '% (' "$out"
+    within 60 grep -q 'virtio0: comparing' "$out"
 }
 n qm stop 100 > /dev/null && n fallocate -p -o 4M -l 96M "$disk" && n qm start 100 > /dev/null
 slow_backup 64
