@@ -57,6 +57,10 @@ check_others(const ResticRepository *repository, bool any, GError **error)
                 return q_set_error(error, Q_ERROR_CONFLICT, "the locks of '%s' keep changing",
                                    repository->name);
             }
+            /* A server may break off the response for a lock that is being written or removed. */
+            if (cause->code == Q_ERROR_UNREACHABLE) {
+                return q_wrap_error(error, cause, Q_ERROR_CONFLICT, "%s", cause->message);
+            }
             if (cause->code != Q_ERROR_INVALID) {
                 return q_propagate_error(error, &cause);
             }
