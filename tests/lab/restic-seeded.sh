@@ -30,7 +30,7 @@ expect_comparison() { expect compare "one two" "${1:-scsi0 scsi1}"; }
 draw_write() {
     local range="$((RANDOM % 3500 * 4))k $((RANDOM % 400 * 4 + 4))k"
     draw scsi0 scsi1; drive=$drawn
-    draw "write -q -P $((RANDOM % 255 + 1))" "write -q -P $((RANDOM % 255 + 1))" "write -q -z" "discard -q"
+    draw "write -q -P $((RANDOM % 255 + 1))" "write -q -P $((RANDOM % 255 + 1))" "aio_write -q -z" "discard -q"
     command="$drawn $range"
 }
 count_write() {
