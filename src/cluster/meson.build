@@ -22,7 +22,8 @@ cluster_heartbeat_dep = declare_dependency(link_with: cluster_heartbeat, depende
 cluster_corosync_deps = [sys_dep, cluster_core_dep, cluster_heartbeat_dep, dependency('libcpg'), dependency('libvotequorum'),
   dependency('libcmap'), dependency('libcfg'), dependency('libcorosync_common')]
 cluster_corosync = static_library('cluster-corosync',
-  'cpg.c', 'knet_mtu.c', 'link_guard.c', 'partial_partition.c', 'ping.c', 'sight.c', 'spin_guard.c', 'votequorum.c',
+  'cpg.c', 'knet_mtu.c', 'link_guard.c', 'partial_partition.c', 'ping.c', 'sight.c', 'spin_guard.c',
+  'stop_notice.c', 'votequorum.c',
   dependencies: cluster_corosync_deps)
 cluster_corosync_dep = declare_dependency(link_with: cluster_corosync,
   dependencies: cluster_corosync_deps)

@@ -30,6 +30,7 @@ typedef struct {
     int watchdog_ms;      /* signs of life at least this often; 0: none asked for */
     int ready_priority;   /* real-time priority of its main thread once it is ready; 0: its own */
     const char *before;   /* a shell command that runs first, and may fail */
+    const char *stop;     /* a shell command that runs before SIGTERM, and may fail */
 } Unit;
 
 /* quorate-apid takes seconds of CPU time to create a CA, which a node discards when it joins. So
@@ -53,7 +54,7 @@ static const Unit units[] = {
     { "quorate-watchdogd" },
     { "quorate-cfsd", .argument = "-f", .watchdog_ms = 2000 },
     { "corosync", .argument = "-f", .needs = { "/etc/corosync/corosync.conf", "/etc/corosync/authkey" },
-      .ready_priority = COROSYNC_PRIORITY },
+      .ready_priority = COROSYNC_PRIORITY, .stop = "timeout 5 corosync-cfgtool -H --force" },
     { "quorate-netd" },
     { "quorate-lrmd" },
     { "quorate-crmd" },
@@ -141,6 +142,15 @@ set_state(LabDaemon *daemon, LabDaemonState state, const char *why)
     daemon->changed(daemon, why, daemon->data);
 }
 
+void
+lab_unblock_signals(gpointer unused)
+{
+    sigset_t none;
+
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
 /* In the child. Its cgroup is its own, as systemd's units have: gates are beside it, not in it. */
 static void G_GNUC_NORETURN
 become(const LabDaemon *daemon)
@@ -149,7 +159,6 @@ become(const LabDaemon *daemon)
     g_autofree char *log = g_strdup_printf(Q_LOG_DIR "/%s.log", daemon->unit->name);
     g_autofree char *watchdog_us = g_strdup_printf("%d", daemon->unit->watchdog_ms * 1000);
     const char *argv[] = { daemon->unit->name, daemon->unit->argument, NULL };
-    sigset_t none;
     int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
 
     lab_cgroup_make(slice, NULL);
@@ -161,8 +170,7 @@ become(const LabDaemon *daemon)
     if (daemon->unit->watchdog_ms > 0) {
         setenv("WATCHDOG_USEC", watchdog_us, 1);
     }
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
+    lab_unblock_signals(NULL);
     setsid();
     if (daemon->unit->before != NULL) {
         const char *shell[] = { "/bin/sh", "-c", daemon->unit->before, NULL };
@@ -208,6 +216,22 @@ on_stop_timeout(gpointer data)
     return G_SOURCE_REMOVE;
 }
 
+/* Returns: whether a shell was started, which sends SIGTERM after the unit's command */
+static bool
+run_stop_command(const LabDaemon *daemon)
+{
+    if (daemon->unit->stop == NULL) {
+        return false;
+    }
+    g_autofree char *script = g_strdup_printf("%s; kill %d", daemon->unit->stop, (int)daemon->pid);
+    const char *shell[] = { "/bin/sh", "-c", script, NULL };
+
+    return g_spawn_async(NULL, (char **)shell, NULL,
+                         G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_STDOUT_TO_DEV_NULL
+                             | G_SPAWN_STDERR_TO_DEV_NULL,
+                         lab_unblock_signals, NULL, NULL, NULL);
+}
+
 void
 lab_daemon_stop(LabDaemon *daemon)
 {
@@ -219,7 +243,9 @@ lab_daemon_stop(LabDaemon *daemon)
         set_state(daemon, LAB_DAEMON_STOPPING, NULL);
         daemon->timer = g_timeout_add(STOP_WAIT_MS, on_stop_timeout, daemon);
     }
-    kill(daemon->pid, SIGTERM);
+    if (!run_stop_command(daemon)) {
+        kill(daemon->pid, SIGTERM);
+    }
     kill(daemon->pid, SIGCONT);
 }
 

@@ -42,3 +42,5 @@ void lab_daemon_ended(LabDaemon *daemon, int status);          /* as waitpid() g
 /** lab_daemon_look: to be called regularly: ends a daemon that promised signs of life and gives
  *  none. @slept: the supervisor itself stood still, so that nothing is known yet. */
 void lab_daemon_look(LabDaemon *daemon, bool slept);
+
+void lab_unblock_signals(gpointer unused); /* in a child of the supervisor, before exec */

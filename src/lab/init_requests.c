@@ -146,15 +146,6 @@ lab_init_shutdown_step(LabInit *init)
     g_main_loop_quit(init->loop);
 }
 
-static void
-unblock_signals(gpointer data)
-{
-    sigset_t none;
-
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-}
-
 /* As quorate-guests.service does it: while everything that a guest needs is still there. */
 static void
 end_guests(LabInit *init)
@@ -163,7 +154,7 @@ end_guests(LabInit *init)
     g_autoptr(GError) error = NULL;
 
     if (!g_spawn_async(NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_SEARCH_PATH,
-                       unblock_signals, NULL, &init->guests_pid, &error)) {
+                       lab_unblock_signals, NULL, &init->guests_pid, &error)) {
         q_warn("the guests may not be down: %s", error->message);
         init->guests_done = true;
         lab_init_shutdown_step(init);

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A node that has missed a member's status keys asks for them, and a node that is asked sends its keys again.
-# A removal reaches a node that was away.
+# A removal reaches a node that was away, and so does the announcement that Corosync stops.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 lab_up 2 --profile steady
@@ -20,6 +20,26 @@ for restart in : "unit node2 restart quorate-cfsd"; do
     unit node2 stop corosync && $restart && within 30 set_key "" && unit node2 start corosync
     soon 30 0 "and loses it if node2 has removed it while disconnected" count_keys
 done
+
+node2_seen_by_node1() {
+    on node1 python3 -c 'import json, socket
+cfsd = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+cfsd.connect("/run/quorate/cfs.sock")
+for request in {"op": "hello", "program": "test", "version": 1}, {"id": 1, "op": "members"}:
+    cfsd.send(json.dumps(request).encode())
+    response = json.loads(cfsd.recv(65536))
+print(response["ok"]["nodelist"]["node2"])'
+}
+for round in 1 2 3; do
+    within 60 lab_is_whole
+    on node1 sh -c 'pid=$(pgrep -o -x corosync); kill -STOP $pid; sleep 0.8; kill -CONT $pid' &
+    unit node2 stop corosync
+    wait $!
+    soon 10 "*'online': 0, 'restarting': 1*" "a Corosync that stops while the token is late is not taken for a power cut ($round)" \
+        node2_seen_by_node1
+    unit node2 start corosync
+done
+within 60 lab_is_whole
 
 unit node2 stop quorate-cfsd
 

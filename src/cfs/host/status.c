@@ -8,6 +8,7 @@
 #include "cfs/host/status_pack.h"
 #include "cfs/host/timekeeper.h"
 #include "cluster/cpg.h"
+#include "cluster/stop_notice.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -38,6 +39,9 @@ struct CfsStatus {
     GHashTable *left;          /* node id → Departure */
     CfsTimekeeper *timekeeper; /* NULL: none */
     GHashTable *backlogs;      /* node id → StatusBacklog */
+
+    ClusterStopNotice *stop_notice;
+    GHashTable *stopping; /* node id → when it announced the stop of its Corosync, monotonic ms */
 
     GHashTable *heard;   /* ids of the members whose send_all() has arrived */
     GHashTable *refused; /* keys whose last value was too long */
@@ -464,6 +468,26 @@ backlog_of(CfsStatus *status, uint32_t id)
     return backlog;
 }
 
+/* A stopping Corosync reports that our process has left only if it gets the token in time.
+ * Without that report, the other nodes could not tell the stop from a power cut. */
+static void
+announce_stop(gpointer data)
+{
+    send_object(data, q_json_with_string("stopping", "corosync"));
+}
+
+static void
+note_stopping(CfsStatus *status, uint32_t sender)
+{
+    int64_t now_ms = q_clock_mono_ms();
+
+    g_hash_table_insert(status->stopping, GUINT_TO_POINTER(sender),
+                        g_memdup2(&now_ms, sizeof now_ms));
+    if (status->group != NULL && sender == cluster_cpg_self(status->group).node) {
+        g_clear_pointer(&status->stop_notice, cluster_stop_notice_free); /* Corosync may stop */
+    }
+}
+
 void
 cfs_status_receive(CfsStatus *status, uint32_t sender, const void *bytes, size_t length)
 {
@@ -476,6 +500,9 @@ cfs_status_receive(CfsStatus *status, uint32_t sender, const void *bytes, size_t
     }
     if (object == NULL) {
         return;
+    }
+    if (json_object_has_member(object, "stopping")) {
+        note_stopping(status, sender);
     }
     if (json_object_has_member(object, "unpacks")) {
         g_hash_table_add(status->heard, GUINT_TO_POINTER(sender));
@@ -537,11 +564,13 @@ static void
 note_departure(CfsStatus *status, const ClusterMember *member)
 {
     Departure *departure = g_new0(Departure, 1);
+    const int64_t *stop_ms = g_hash_table_lookup(status->stopping, GUINT_TO_POINTER(member->node));
 
     *departure = (Departure){ .status = status, .at_s = q_clock_wall_s() };
-    if (member->announced) {
+    if (member->announced || (stop_ms != NULL && q_clock_mono_ms() - *stop_ms < RESTART_MS)) {
         departure->restart_source = g_timeout_add(RESTART_MS, on_restart_overdue, departure);
     }
+    g_hash_table_remove(status->stopping, GUINT_TO_POINTER(member->node));
     g_hash_table_insert(status->left, GUINT_TO_POINTER(member->node), departure);
 }
 
@@ -553,6 +582,9 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
     uint32_t self = cluster_cpg_self(status->group).node;
     uint32_t lowest = G_MAXUINT32; /* of those who were here before */
 
+    if (status->stop_notice == NULL && status->members->len == 0) {
+        status->stop_notice = cluster_stop_notice_new(announce_stop, status);
+    }
     for (size_t i = 0; i < left_count; i++) {
         note_departure(status, &left[i]);
         g_hash_table_remove(status->backlogs, GUINT_TO_POINTER(left[i].node));
@@ -593,6 +625,8 @@ forget_members(CfsStatus *status)
     g_array_set_size(status->members, 0);
     g_hash_table_remove_all(status->backlogs);
     g_hash_table_remove_all(status->heard);
+    g_hash_table_remove_all(status->stopping);
+    g_clear_pointer(&status->stop_notice, cluster_stop_notice_free);
 }
 
 static void
@@ -703,6 +737,7 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
     status->members = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     status->left = g_hash_table_new_full(NULL, NULL, NULL, departure_free);
     status->backlogs = g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify)status_backlog_free);
+    status->stopping = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     status->heard = g_hash_table_new(NULL, NULL);
     status->refused = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     status->removed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
@@ -717,6 +752,8 @@ cfs_status_free(CfsStatus *status)
         return;
     }
     cfs_timekeeper_free(status->timekeeper);
+    cluster_stop_notice_free(status->stop_notice);
+    g_hash_table_unref(status->stopping);
     cluster_cpg_free(status->group);
     g_hash_table_unref(status->backlogs);
     g_hash_table_unref(status->nodes);
