@@ -62,8 +62,10 @@ soon 120 '*"last-result":"OK"*' "site A keeps backing up" n pvesh get /cluster/b
 is "$(recover)" "*--site-is-off*'site-a'*exit [!0]*" "a recovery needs the confirmation"
 is "$(recover --site-is-off site-c)" "*no backups of cluster 'site-c'*" "with the right name"
 is "$(recover --site-is-off site-a)" "*still arrive*allowed from 20*exit 1" "and is refused while backups arrive"
+# Cluster time follows a stepped clock with a delay, so the first backups may still be of today.
 n pvesh delete /cluster/backup/often && within 120 n sh -c '! pgrep -f "[t]ask run UPID:.*:vzdump:"' &&
-    lab clock node1 86400 && n qm set 101 --name forged > /dev/null && within 120 backs_up_tomorrow && lab power off node1
+    lab clock node1 86400 && within 120 backs_up_tomorrow &&
+    n qm set 101 --name forged > /dev/null && backs_up_tomorrow && lab power off node1
 ok "site A sends a backup of tomorrow, and is destroyed"
 is "$(recover --site-is-off site-a)" "*dated in the future*still arrive*exit 1" "that delays the recovery"
 lab clock node2 1260 && lab clock node3 1260 && within 120 is_allowed; ok "by at most 20 minutes"
