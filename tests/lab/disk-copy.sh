@@ -45,6 +45,26 @@ for case in '2 nfs raw none' '2 other vmdk writeback' '4096 other qcow2 none' '4
     vmid=$((vmid + 1))
 done
 
+# QEMU 7.2 deadlocks if a job replaces a node in an I/O thread. A SCSI disk is in its thread even without a guest.
+on node1 qm create 109 --memory 32 "${guest_idle[@]}" --scsihw virtio-scsi-single --scsi0 large:0.02,format=raw,iothread=1,discard=on > /dev/null &&
+    on node1 qm start 109 2> /dev/null
+for target in 'other qcow2 1' 'large raw 2'; do
+    read -r storage format byte <<< "$target"
+    [ -z "$(on node1 pvesh create /nodes/node1/qemu/109/monitor --command "qemu-io -d scsi0 \"write -q -P $byte ${byte}M 4k\"")" ] &&
+        on node1 qm disk move 109 scsi0 "$storage" --format "$format" --delete 1 > /dev/null && is_clean 109
+    ok "a disk in an I/O thread moves to $format"
+done
+on node1 qm disk resize 109 scsi0 +1M > /dev/null && on node1 qm stop 109 &&
+    on node1 qemu-io -f raw -c 'read -q -P 1 1M 4k' -c 'read -q -P 2 2M 4k' "$(on node1 pvesm path large:109/vm-109-disk-0.raw)"
+ok "it can grow, and has the writes to both earlier volumes"
+on node1 qm destroy 109 > /dev/null
+
+guest_create node1 108 --virtio0 large:0.05,format=raw,iothread=1 > /dev/null && on node1 qm start 108 2> /dev/null && within 180 guest_beats 108 &&
+    guest_write 108 before && move 108 other qcow2 && is_clean 108 && guest_write 108 after && move 108 large raw && is_clean 108
+ok "so does a virtio disk that a guest uses in its I/O thread"
+same "$(guest_read 108)" after "with its data"
+remove_vm 108
+
 start_vm 110 2 && start_writer 110 --ignore-pause && move 110 other raw --bwlimit 4000 && stop_writer && is_clean 110 && equals_model 110
 ok "writes that arrive while the VM is paused are not lost"
 echo "# ${log//$'\n'/$'\n'# }"

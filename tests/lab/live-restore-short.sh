@@ -27,4 +27,9 @@ has_state 101 running && is_unlocked node1 101 && same_image node1 "$disk" raw "
 [[ $restored == /var/lib/vz/* && $(n du -k "$restored" | cut -f 1) -lt 5000 ]]; ok "which is thin, and on the mapped storage"
 within 10 nothing_is_left; ok "overlay and mount are gone"
 n qm stop 101 > /dev/null
+
+n qm create 102 --memory 32 "${guest_idle[@]}" --scsihw virtio-scsi-single --scsi0 local:0.01,iothread=1 > /dev/null &&
+    n vzdump 102 --storage drill --quiet
+is "$(run node1 qmrestore "$(newest node1 drill 102)" 102 --force 1 --live-restore 1)" "*restored VM 102*exit 0" "a disk in an I/O thread is restored too"
+has_state 102 running && n qm stop 102 > /dev/null; ok "and its VM runs"
 rm -f "$out"

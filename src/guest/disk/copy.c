@@ -7,6 +7,7 @@
 #include "guest/disk/copy_job.h"
 #include "guest/disk/disk_change.h"
 #include "guest/disk/graph_cleanup.h"
+#include "guest/disk/pivot.h"
 #include "guest/disk/precopy.h"
 #include "guest/qemu/filter.h"
 #include "guest/qemu/mirror.h"
@@ -460,13 +461,11 @@ guest_mirror_begin(const GuestCopy *copy, const char *key, const char *volume, G
     return true;
 }
 
+/* After the job has ended. */
 static bool
-end_job(const GuestCall *call, const char *key, bool pivot, char **failure, GError **error)
+close_nodes(const GuestCall *call, const char *key, GError **error)
 {
-    g_autofree char *id = copy_job_id(key);
-    g_autoptr(Qmp) qmp = mirror_end(call->vmid, id, pivot, failure, error)
-                             ? qmp_connect(call->vmid, COPY_MONITOR_MS, error)
-                             : NULL;
+    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, COPY_MONITOR_MS, error);
 
     if (qmp != NULL) {
         precopy_clean_up(qmp, key);
@@ -475,13 +474,22 @@ end_job(const GuestCall *call, const char *key, bool pivot, char **failure, GErr
     return qmp != NULL;
 }
 
+static bool
+end_job(const GuestCall *call, const char *key, char **failure, GError **error)
+{
+    g_autofree char *id = copy_job_id(key);
+
+    return mirror_end(call->vmid, id, false, failure, error);
+}
+
 bool
 guest_mirror_keep(const GuestCall *call, const char *key, GError **error)
 {
     g_autoptr(JsonObject) job = NULL;
     g_autofree char *failure = NULL;
 
-    if (!copy_job_find(call, key, &job, error) || !end_job(call, key, false, &failure, error)) {
+    if (!copy_job_find(call, key, &job, error) || !end_job(call, key, &failure, error)
+        || !close_nodes(call, key, error)) {
         return false;
     }
     operation_forget(call->vmid, EFFECT_MIRROR, key);
@@ -504,7 +512,9 @@ settle_drive(const GuestCopy *copy, GuestFile *file, const char *key, const Effe
 
     /* A note of an older release does not name the volumes. */
     if ((effect->target == NULL && !check_image(copy, key, error))
-        || !end_job(call, key, pivots, &failure, error)) {
+        || !(pivots ? mirror_pivot(call->vmid, copy->section, key, &failure, error)
+                    : end_job(call, key, &failure, error))
+        || !close_nodes(call, key, error)) {
         return false;
     }
     if (pivots && !check_image(copy, key, &cause)) {

@@ -1,9 +1,10 @@
 #include "guest/disk/restore_graph.h"
 #include <string.h>
 #include "guest/core/backing_node.h"
+#include "guest/disk/block_graph.h"
 #include "guest/disk/copy.h"
 #include "guest/disk/copy_job.h"
-#include "guest/disk/graph_cleanup.h"
+#include "guest/disk/pivot.h"
 #include "guest/qemu/mirror.h"
 #include "sys/wait.h"
 
@@ -11,52 +12,20 @@ enum { BUFFER_MIN_BYTES = 1 << 20, BUFFER_MAX_BYTES = 16 << 20, REOPEN_MS = 6000
 
 /* ------------------------------------------------------------------ reading the graph */
 
-/* Unlike the other queries, this one waits for no storage. Returns: (transfer full) */
-static JsonObject *
-query_graph(Qmp *qmp, GError **error)
-{
-    g_autoptr(JsonNode) graph =
-        qmp_command(qmp, "x-debug-query-block-graph", NULL, QMP_COMMAND_MS, error);
-
-    return graph != NULL ? json_node_dup_object(graph) : NULL;
-}
-
-static const char *
-node_name(JsonArray *nodes, int64_t id)
-{
-    for (guint i = 0; i < json_array_get_length(nodes); i++) {
-        JsonObject *node = json_array_get_object_element(nodes, i);
-
-        if (q_json_int(node, "id", -1) == id) {
-            return q_json_string(node, "name", "");
-        }
-    }
-    return "";
-}
-
 static bool
 is_on_volume(JsonObject *graph, const char *key)
 {
     g_autofree char *drive = g_strconcat("drive-", key, NULL);
     g_autofree char *volume = g_strdup_printf("format-%s-[0-9a-f]{4}", key);
-    JsonArray *nodes = q_json_array(graph, "nodes"), *edges = q_json_array(graph, "edges");
 
-    for (guint i = 0; i < json_array_get_length(edges); i++) {
-        JsonObject *edge = json_array_get_object_element(edges, i);
-
-        if (strcmp(node_name(nodes, q_json_int(edge, "parent", -1)), drive) == 0
-            && q_matches(volume, node_name(nodes, q_json_int(edge, "child", -1)))) {
-            return true;
-        }
-    }
-    return false;
+    return q_matches(volume, block_graph_child(graph, drive, "file"));
 }
 
 /* QEMU keeps a node that the monitor has added, and refuses to delete one that is in use. */
 static void
 close_unused_files(Qmp *qmp)
 {
-    g_autoptr(JsonObject) graph = query_graph(qmp, NULL);
+    g_autoptr(JsonObject) graph = block_graph_query(qmp, NULL);
     JsonArray *nodes = graph != NULL ? q_json_array(graph, "nodes") : NULL;
 
     for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
@@ -178,30 +147,31 @@ cancel_job(const GuestCall *call, const char *key, GError **error)
 }
 
 static bool
-end_job(const GuestCall *call, const char *key, JsonObject *job, GError **error)
+end_job(const GuestCall *call, const GuestSection *config, const char *key, JsonObject *job,
+        GError **error)
 {
-    g_autofree char *id = copy_job_id(key);
-
     if (job == NULL || mirror_has_status(job, "created running paused")) {
         return true;
     }
     return pause_vm(call, error)
-           && (mirror_has_status(job, "standby") ? cancel_job(call, key, error)
-                                                 : mirror_end(call->vmid, id, true, NULL, error));
+           && (mirror_has_status(job, "standby")
+                   ? cancel_job(call, key, error)
+                   : mirror_pivot(call->vmid, config, key, NULL, error));
 }
 
 /* A job flushes its target before it completes. Until the mark, the VM is paused, so the overlay
  * and the volume are equal. */
 static bool
-settle_drive(const GuestCall *call, const LiveRestore *restore, const char *key, GError **error)
+settle_drive(const GuestCall *call, const GuestSection *config, const LiveRestore *restore,
+             const char *key, GError **error)
 {
     g_autoptr(JsonObject) job = NULL;
 
-    if (!copy_job_find(call, key, &job, error) || !end_job(call, key, job, error)) {
+    if (!copy_job_find(call, key, &job, error) || !end_job(call, config, key, job, error)) {
         return false;
     }
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, COPY_MONITOR_MS, error);
-    g_autoptr(JsonObject) graph = qmp != NULL ? query_graph(qmp, error) : NULL;
+    g_autoptr(JsonObject) graph = qmp != NULL ? block_graph_query(qmp, error) : NULL;
     if (graph == NULL || !is_on_volume(graph, key)) {
         return graph != NULL;
     }
@@ -217,7 +187,8 @@ restore_graph_settle(const GuestCall *call, GError **error)
     bool done = file != NULL && live_restore_find(call->cfs, file, &restore, error);
 
     for (guint i = 0; done && restore != NULL && i < restore->drives->len; i++) {
-        done = settle_drive(call, restore, restore->drives->pdata[i], error);
+        done = settle_drive(call, guest_config_main(file->config), restore,
+                            restore->drives->pdata[i], error);
     }
     return done;
 }

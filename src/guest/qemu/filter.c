@@ -304,6 +304,30 @@ live_disks_of(Qmp *qmp, const GuestSection *config, LiveOwner owner, GError **er
     return disks;
 }
 
+bool
+live_find_threaded(Qmp *qmp, const GuestSection *config, const char *key, LiveDisk **disk,
+                   GError **error)
+{
+    g_autoptr(GHashTable) threads = find_threads(qmp, error);
+    const char *value = guest_get(config, key);
+    g_autoptr(GuestDrive) drive = value != NULL ? guest_drive_parse(key, value, NULL) : NULL;
+    g_autofree char *thread = threads != NULL && drive != NULL ? thread_of(drive, threads) : NULL;
+
+    if (thread == NULL) {
+        return threads != NULL;
+    }
+    g_autofree char *name = g_strconcat("drive-", key, NULL);
+    g_autoptr(JsonNode) nodes = query_nodes(qmp, error);
+    JsonObject *top = q_json_rows(nodes) != NULL ? find_node(q_json_rows(nodes), name) : NULL;
+    if (top != NULL) {
+        *disk = g_new0(LiveDisk, 1);
+        (*disk)->drive = g_steal_pointer(&drive);
+        (*disk)->thread = g_steal_pointer(&thread);
+        (*disk)->cache = json_object_ref(q_json_object(top, "cache"));
+    }
+    return nodes != NULL;
+}
+
 GPtrArray *
 live_disks(Qmp *qmp, const GuestSection *config, GError **error)
 {
@@ -531,6 +555,47 @@ is_in_thread(Qmp *qmp, const LiveDisk *disk)
 
     json_object_set_boolean_member(object, "force", TRUE);
     return command(qmp, "x-blockdev-set-iothread", object, NULL);
+}
+
+/* QEMU aborts if a reopen closes a node in an I/O thread, so another parent keeps the old image
+ * open. It is added as in hold_in_thread(). */
+static bool
+keep_open(Qmp *qmp, const LiveDisk *disk, const char *keeper, const char *nothing, GError **error)
+{
+    JsonObject *empty = stand_in_over(keeper, nothing),
+               *holding = stand_in_over(keeper, disk->format);
+    g_autoptr(JsonObject) reopen = json_object_new();
+    JsonArray *nodes = json_array_new();
+
+    json_object_set_boolean_member(empty, "read-only", TRUE);
+    json_object_set_boolean_member(holding, "read-only", TRUE);
+    json_array_add_object_element(nodes, holding);
+    json_object_set_array_member(reopen, "options", nodes);
+    command(qmp, "blockdev-add", arguments("driver", "null-co", "node-name", nothing, NULL), NULL);
+    return command(qmp, "blockdev-add", empty, error)
+           && command(qmp, "x-blockdev-set-iothread",
+                      arguments("node-name", keeper, "iothread", disk->thread, NULL), error)
+           && command(qmp, "blockdev-reopen", g_steal_pointer(&reopen), error);
+}
+
+void
+live_switch_clean_up(Qmp *qmp, const LiveDisk *disk)
+{
+    g_autofree char *keeper = node_name(disk, "switch"), *nothing = node_name(disk, "switch-null");
+
+    command(qmp, "blockdev-del", arguments("node-name", keeper, NULL), NULL);
+    command(qmp, "blockdev-del", arguments("node-name", nothing, NULL), NULL);
+}
+
+bool
+live_switch_image(Qmp *qmp, const LiveDisk *disk, const char *image, GError **error)
+{
+    g_autofree char *keeper = node_name(disk, "switch"), *nothing = node_name(disk, "switch-null");
+    bool switched = (!is_in_thread(qmp, disk) || keep_open(qmp, disk, keeper, nothing, error))
+                    && put_under_limits(qmp, disk, image, NULL, error);
+
+    live_switch_clean_up(qmp, disk);
+    return switched;
 }
 
 bool

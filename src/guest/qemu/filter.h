@@ -40,6 +40,16 @@ GPtrArray *live_backup_disks(Qmp *qmp, const GuestSection *config, GError **erro
 /** live_disks_of: one of those two, by @owner. */
 GPtrArray *live_disks_of(Qmp *qmp, const GuestSection *config, LiveOwner owner, GError **error);
 
+/** live_find_threaded: @disk: (out) (nullable): the drive @key, if it has a `thread`; without the
+ *  facts of its image, because it has two during a copy. */
+bool live_find_threaded(Qmp *qmp, const GuestSection *config, const char *key, LiveDisk **disk,
+                        GError **error);
+
+/** live_switch_image: the drive of @disk, which has no filter, continues on the node @image
+ *  instead of its `format`. The VM must be paused. */
+bool live_switch_image(Qmp *qmp, const LiveDisk *disk, const char *image, GError **error);
+void live_switch_clean_up(Qmp *qmp, const LiveDisk *disk); /* after an interrupted one */
+
 bool live_has_discards(const LiveDisk *disk); /* its option discard=on */
 bool live_may_forget(const LiveDisk *disk);   /* replication_image_forget() has an effect */
 
