@@ -157,13 +157,16 @@ case_rehearsals() {
     n pvesm add restic far --repository $vault --password "$password" --read-only 1
     guest_create_idle node1 109 --virtio0 shared:0.01 --virtio1 shared:0.01,backup=0 --protection 1 --serial1 /dev/ttyS0 > /dev/null &&
         n vzdump 109 --storage vault --quiet
-    before=$(listing)
+    before=$(listing) &&
+        n sh -c 'mkdir -p /etc/pve/firewall && echo "[RULES]" > /etc/pve/firewall/108.fw'
     rehearse "$(newest node1 far 109)" --rehearse-timeout 8 && config=$(n qm config 108)
     [[ $config == *link_down=1* && $config != *bridge=* && $config != *virtio1:* && $config != *ttyS0* ]]; ok "a rehearsal's VM is isolated"
     isnt "$(n pvesh get /cluster/backup-info/not-backed-up --output-format json)" '*"vmid":108*' "jobs ignore it"
+    is "$(run node1 ha-manager add vm:108)" "*temporary VM of a rehearsal*" "and HA refuses it"
     wait "$task"
     is "$(cat "$out")" "*has failed*agent did not respond within 8 s*exit 1" "without an agent, it fails"
     is_removed 2> /dev/null; ok "and is removed"
+    n rm /etc/pve/firewall/108.fw; ok "the firewall file of its ID stays"
     is "$(run node1 qmrestore "$backup" 108 --rehearse 1 --rehearse-bridge vmbr0)" "*not isolated*" "the VM's own bridge is refused"
     rehearse "$backup" && n kill -KILL "$(restore_pid 108)"; wait "$task"
     within 60 is_removed; ok "a killed rehearsal is removed"

@@ -6,6 +6,7 @@
 #include "api/inherit.h"
 #include "api/schema.h"
 #include "cfs/client/queries.h"
+#include "guest/core/restore_lock.h"
 #include "guest/volume/disks.h"
 #include "ha/core/model/env.h"
 #include "ha/core/model/order.h"
@@ -362,6 +363,9 @@ disks_fit(ApiCall *call, CfsClient *cfs, const char *node, uint32_t vmid, GError
         return false;
     }
     GuestSection *section = guest_config_main(file->config);
+    if (g_strcmp0(guest_get(section, "lock"), GUEST_LOCK_REHEARSAL) == 0) {
+        return api_blame(error, "sid", "VM %u is the temporary VM of a rehearsal", vmid);
+    }
     if (guest_disks_fit_ha(cfs, storages, vmid, section, NULL)) {
         return true;
     }

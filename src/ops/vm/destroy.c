@@ -174,15 +174,15 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
         && !ha_purge_rules(cfs, sid, error)) {
         return false;
     }
-    if (!fw_retire_vm_set(cfs, vmid, ops_say, ops, error)
+    if ((!args->is_rehearsal && !fw_retire_vm_set(cfs, vmid, ops_say, ops, error))
         || !replica_invalidate_all(cfs, vmid, error)
-        || !backup_forget_vm(cfs, vmid, args->purge, error)) {
+        || !backup_forget_vm(cfs, vmid, args->purge && !args->is_rehearsal, error)) {
         return false;
     }
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_remove(txn, file->path);
-    bool done = fw_store_remove_guest(cfs, txn, vmid, error)
+    bool done = (args->is_rehearsal || fw_store_remove_guest(cfs, txn, vmid, error))
                 && retained_remove_vm(cfs, txn, vmid, error)
                 && live_restore_commit_in(cfs, txn, vmid, NULL, error)
                 && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);

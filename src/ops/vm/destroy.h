@@ -7,7 +7,7 @@ typedef struct {
     bool purge; /* also remove the VM from HA and replication */
     bool skiplock;
     bool unreferenced; /* also delete its images that the configuration does not name */
-    bool is_rehearsal; /* its ID was only borrowed: the permissions on that ID stay */
+    bool is_rehearsal; /* its ID was only borrowed: its permissions, firewall and jobs stay */
 } VmDestroy;
 
 /** vm_destroy_check: whether vm_destroy() would accept the VM in @file. Changes nothing. */

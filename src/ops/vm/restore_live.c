@@ -146,7 +146,7 @@ vm_restore_live(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
 static bool
 remove_rehearsal(Ops *ops, const GuestCall *guest, GError **error)
 {
-    VmDestroy destroy = { .vmid = guest->vmid, .is_rehearsal = true };
+    VmDestroy destroy = { .vmid = guest->vmid, .purge = true, .is_rehearsal = true };
     g_autoptr(Operation) operation = operation_begin(guest, OPERATION_STOP, error);
 
     if (operation == NULL) {
