@@ -115,5 +115,10 @@ n qm destroy 100 > /dev/null && n qm create 100 --memory 32 > /dev/null &&
 is "$(archives node1 vault 100)" "$old"$'\n'"vault:*" "a new VM's retention leaves the backups of an earlier one with its ID"
 n pvesm free "$(newest node1 vault 100)" > /dev/null
 same "$(archives node1 vault 100)" "$old" "a backup is deleted"
+for _ in earlier later; do
+    n sh -c 'printf "memory: 32\nsmbios1: uuid=%s\n" "$(cat /proc/sys/kernel/random/uuid)" > /etc/pve/qemu-server/150.conf' &&
+        n vzdump 150 --storage vault --quiet && n vzdump 150 --storage vault --quiet --prune-backups keep-last=1 && n qm destroy 150 > /dev/null
+done
+same "$(archives node1 vault 150 | wc -l)" 2 "VMs without a creation time have a retention of their own too"
 n sh -c '! grep -rq "$0" /var/log/pve /var/log/quorate /etc/pve/storage.cfg' "$password"; ok "no log has the password"
 rm -f "$out"

@@ -5,6 +5,7 @@
 #include "storage/restic/command.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/clock.h"
+#include "sys/space.h"
 #include "sys/stop.h"
 #include "sys/wait.h"
 #include "task/task.h"
@@ -21,6 +22,7 @@ typedef struct {
     ResticStore *store;
     ResticCatalog *catalog;
     bool is_stopped;
+    bool has_write_failure;
 } Run;
 
 typedef bool (*Visit)(Run *run, const ResticEntry *entry, GError **error);
@@ -111,6 +113,7 @@ visit_entries(Run *run, Visit visit)
                entry->name.vmid);
         if (!visit(run, entry, &error)) {
             report(run, false, "ERROR: %s", error->message);
+            run->has_write_failure |= error->code == Q_ERROR_FULL || error->code == Q_ERROR_IO;
             failures++;
         }
     }
@@ -351,6 +354,13 @@ restic_compact(const ResticUpkeep *upkeep, GError **error)
     }
     guint failures = visit_entries(&run, compact_entry);
     failures += compact_catalog(&run);
+    if (failures > 0 && run.has_write_failure && run.store->location[0] == '/'
+        && !q_space_check(run.store->location, 1, 0, NULL)) {
+        report(&run, true,
+               "a compaction writes a lock and an index before it deletes anything: free 100 MiB "
+               "on the file system of '%s', but none of the storage's files, and run it again",
+               run.store->location);
+    }
     return conclude(&run, "compaction", failures, error)
            && restic_state_record_compaction(upkeep->cfs, run.store->id, q_clock_wall_s(), error);
 }

@@ -22,7 +22,10 @@ backup_new(const ResticStore *store, const ResticEntry *entry, const ResticSnaps
 {
     ResticBackup *backup = g_new0(ResticBackup, 1);
     g_autofree char *name = restic_volume_name(entry->name.vmid, snapshot->time_s);
+    g_autofree char *tag = restic_snapshot_tag(snapshot, RESTIC_TAG_UUID);
+    g_autofree char *uuid = g_ascii_strdown(tag != NULL ? tag : "", -1);
 
+    g_strlcpy(backup->uuid, uuid, sizeof backup->uuid);
     backup->volume = (StorageVolume){
         .volid = g_strconcat(store->id, ":", name, NULL),
         .content = g_strdup("backup"),
@@ -284,17 +287,19 @@ GPtrArray *
 restic_backups_mark(const StoragePrune *prune, const GPtrArray *volumes, int64_t now_s)
 {
     g_autoptr(GHashTable) groups =
-        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_ptr_array_unref);
     g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(now_s);
     GPtrArray *marked = g_ptr_array_new_with_free_func(g_free);
 
     for (guint i = 0; i < volumes->len; i++) {
-        const char *series = restic_backup_of(volumes->pdata[i])->name.series;
+        const ResticBackup *backup = restic_backup_of(volumes->pdata[i]);
+        const char *uuid = g_str_has_suffix(backup->name.series, "-0") ? backup->uuid : "";
+        g_autofree char *vm = g_strconcat(backup->name.series, " ", uuid, NULL);
 
-        if (!g_hash_table_contains(groups, series)) {
-            g_hash_table_insert(groups, (char *)series, g_ptr_array_new());
+        if (!g_hash_table_contains(groups, vm)) {
+            g_hash_table_insert(groups, g_strdup(vm), g_ptr_array_new());
         }
-        g_ptr_array_add(g_hash_table_lookup(groups, series), candidate_new(volumes->pdata[i]));
+        g_ptr_array_add(g_hash_table_lookup(groups, vm), candidate_new(volumes->pdata[i]));
     }
     g_autoptr(GPtrArray) names = q_sorted_keys(groups);
     for (guint i = 0; i < names->len; i++) {

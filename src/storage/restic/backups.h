@@ -17,6 +17,7 @@ typedef struct {
     bool is_ambiguous;               /* another snapshot has its time, but other content */
     bool was_stopped;                /* these three: see the tags in core/snapshot.h */
     int64_t period_s, written_s;
+    char uuid[37]; /* of the VM, in lower case; "" if it has none */
 } ResticBackup;
 
 extern const StoragePlugin storage_restic;
@@ -47,6 +48,7 @@ bool restic_backup_set_tag(const QSection *section, const char *name, const char
                            const char *value, GError **error);
 
 /** restic_backups_mark: as storage_prune(), for each series by itself: a VM never displaces the
- *  backups of an earlier one with the same ID.
+ *  backups of an earlier one with the same ID. VMs without a creation time share a series, and
+ *  differ by their UUID.
  *  Returns: (transfer full) (element-type StorageBackup): they borrow from @volumes */
 GPtrArray *restic_backups_mark(const StoragePrune *prune, const GPtrArray *volumes, int64_t now_s);
