@@ -56,6 +56,17 @@ is "$(recover --rehearse 1 --vmid 101 --rehearse-timeout 5)" "*the rehearsal fai
 same "$(vms_at_b)$(b find $served -newer /run/mark)" "" "it leaves no VM, and writes nothing to the server"
 same "$(at_a) $(guest_boot_id 100)" "$before $boot" "site A is untouched"
 
+# --- what a backup does not show --------------------------------------------------------------------
+hook=/var/lib/vz/snippets/hook
+n sh -ec 'pvesm set local --content images,snippets,iso,backup; mkdir -p "${0%/*}"; printf "#!/bin/sh\n" > "$0"; chmod +x "$0"' $hook &&
+    idle 106 --hookscript local:snippets/hook && n sh -c 'qm start 106 && vzdump 106 --storage offsite --quiet' > /dev/null
+is "$(recover --dry-run 1 --vmid 106)" "*nothing was changed*VM 106 would not start without 'local:snippets/hook'*exit 1" "a missing hook script is found"
+n sh -c 'qm stop 106 && qm destroy 106 && vzdump 103 --storage offsite --quiet' > /dev/null
+is "$(recover --dry-run 1)" "*VM 106 is skipped: it was destroyed*" "a destruction is recorded"
+n qmrestore "$(newest node1 offsite 106)" 106 > /dev/null && n vzdump 103 --storage offsite --quiet
+is "$(recover --dry-run 1)" "*VM 106 would not start*" "and withdrawn when the VM is restored"
+n sh -c 'qm destroy 106 && vzdump 103 --storage offsite --quiet' > /dev/null
+
 # --- site A is lost ---------------------------------------------------------------------------------
 n pvesh create /cluster/backup --id often --schedule '*:*:0/30' --vmid 101 --storage offsite
 soon 120 '*"last-result":"OK"*' "site A keeps backing up" n pvesh get /cluster/backup/often --output-format json
@@ -101,3 +112,10 @@ is "$(b tar -xOf /run/site-a.tar etc/pve/jobs.cfg)" "*vzdump: offsite*" "site A'
 # --- site B backs up --------------------------------------------------------------------------------
 b pvesm add restic own "${server[@]}" --append-only 1 && b vzdump 101 --storage own --quiet
 is "$(b ls $served/site-a | xargs)" "*site-a-vm-101-*site-b-vm-101-*" "site B backs up into a repository of its own"
+
+# --- site B's clocks are fast for one backup --------------------------------------------------------
+set_clocks() { lab clock node2 "$1" && lab clock node3 "$1"; }
+is_dated_ahead() { b vzdump 101 --storage own --quiet && [ "$(date -d "$(newest node2 own 101 | sed 's|.*/||')" +%s)" -gt $((EPOCHSECONDS + 90000)) ]; }
+is_incremental_today() { [[ $(b vzdump 101 --storage own 2>&1) == *"incremental since"*"$(date -u -d '+1260 seconds' +%F)"T* ]]; }
+set_clocks 180000 && within 120 is_dated_ahead && set_clocks 1260 && within 120 is_incremental_today
+ok "later backups are incremental again"

@@ -70,9 +70,10 @@ restic_site_describe(ResticSnapshot *snapshot, JsonObject *request)
 
 /* ------------------------------------------------------------------ destroyed VMs */
 
-static bool
-may_be_restored_from(const ResticCatalog *catalog, const ResticEntry *entry,
-                     const GuestSection *section)
+typedef enum { FATE_UNKNOWN, FATE_DESTROYED, FATE_EXISTS } Fate;
+
+static Fate
+compare_uuid(const ResticCatalog *catalog, const ResticEntry *entry, const GuestSection *section)
 {
     g_autoptr(JsonObject) identity = backup_identity(section);
     g_autoptr(ResticRepository) repository =
@@ -83,28 +84,35 @@ may_be_restored_from(const ResticCatalog *catalog, const ResticEntry *entry,
         snapshots != NULL && snapshots->len > 0
             ? restic_snapshot_tag(snapshots->pdata[snapshots->len - 1], RESTIC_TAG_UUID)
             : NULL;
+    const char *present = q_json_string(identity, "uuid", NULL);
 
-    return uuid == NULL || g_ascii_strcasecmp(uuid, q_json_string(identity, "uuid", uuid)) == 0;
+    if (uuid == NULL || present == NULL) {
+        return FATE_UNKNOWN;
+    }
+    return g_ascii_strcasecmp(uuid, present) == 0 ? FATE_EXISTS : FATE_DESTROYED;
 }
 
 /* A VM that was restored after its destruction has a new series. Until that has a backup, a
  * recovery needs the old one. */
-static bool
-is_destroyed(CfsClient *cfs, const ResticCatalog *catalog, const ResticEntry *entry,
-             GPtrArray *guests)
+static Fate
+find_fate(CfsClient *cfs, const ResticCatalog *catalog, const ResticEntry *entry, GPtrArray *guests)
 {
     const BackupGuest *guest = backup_guests_find(guests, entry->name.vmid);
     g_autoptr(GuestFile) file =
         guest != NULL ? guest_file_read(cfs, guest->node, guest->vmid, NULL) : NULL;
 
     if (file == NULL) {
-        return guest == NULL;
+        return guest == NULL ? FATE_DESTROYED : FATE_UNKNOWN;
     }
     const GuestSection *section = guest_config_main(file->config);
     ResticName present = own_series(cfs, guest->vmid, guest_created_s(section));
-    return strcmp(present.series, entry->name.series) != 0
-           && restic_catalog_newest(catalog, present.series) == NULL
-           && !may_be_restored_from(catalog, entry, section);
+    if (strcmp(present.series, entry->name.series) == 0) {
+        return FATE_EXISTS;
+    }
+    if (restic_catalog_newest(catalog, present.series) != NULL) {
+        return FATE_UNKNOWN;
+    }
+    return compare_uuid(catalog, entry, section);
 }
 
 /* The catalog is read first: a VM that is created meanwhile is not in it. */
@@ -119,11 +127,14 @@ restic_site_record_destroyed(CfsClient *cfs, const QSection *section, GError **e
 
     for (guint i = 0; ok && i < catalog->entries->len; i++) {
         const ResticEntry *entry = catalog->entries->pdata[i];
+        Fate fate = restic_site_has(cluster, &entry->name) ? find_fate(cfs, catalog, entry, guests)
+                                                           : FATE_UNKNOWN;
 
-        if (restic_site_has(cluster, &entry->name)
-            && restic_catalog_newest(catalog, entry->name.series) == entry
-            && restic_catalog_destroyed_s(catalog, entry->name.series) == 0
-            && is_destroyed(cfs, catalog, entry, guests)) {
+        if (fate == FATE_EXISTS && entry->destroyed_s != 0) {
+            ok = restic_catalog_record_destroyed(catalog, entry->text, 0, error);
+        } else if (fate == FATE_DESTROYED
+                   && restic_catalog_newest(catalog, entry->name.series) == entry
+                   && restic_catalog_destroyed_s(catalog, entry->name.series) == 0) {
             ok = restic_catalog_record_destroyed(catalog, entry->text, q_clock_wall_s(), error);
         }
     }

@@ -243,12 +243,26 @@ disk_sizes(const ResticParent *parent)
     return sizes;
 }
 
+/* A backup that is dated in the future would otherwise stay the parent until that date.
+ * Returns: (nullable) */
+static const ResticSnapshot *
+find_last(const GPtrArray *snapshots)
+{
+    guint count = snapshots != NULL ? snapshots->len : 0;
+
+    for (guint i = count; i > 0; i--) {
+        if (((const ResticSnapshot *)snapshots->pdata[i - 1])->time_s <= q_clock_wall_s()) {
+            return snapshots->pdata[i - 1];
+        }
+    }
+    return count > 0 ? snapshots->pdata[count - 1] : NULL;
+}
+
 static bool
 choose_parent(const Step *step, GError **error)
 {
     g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(step->repository, error);
-    const ResticSnapshot *last =
-        snapshots != NULL && snapshots->len > 0 ? snapshots->pdata[snapshots->len - 1] : NULL;
+    const ResticSnapshot *last = find_last(snapshots);
     g_autoptr(ResticParent) parent = last != NULL ? load_parent(step, &last->tree) : NULL;
 
     if (parent != NULL) {

@@ -341,11 +341,11 @@ copy_destructions(const Run *run, GError **error)
     for (guint i = 0; i < run->source->entries->len; i++) {
         const ResticEntry *entry = run->source->entries->pdata[i];
         const ResticEntry *copy = restic_catalog_newest(run->target, entry->name.series);
+        int64_t destroyed_s = restic_catalog_destroyed_s(run->source, entry->name.series);
 
-        if (copy != NULL
-            && entry->destroyed_s > restic_catalog_destroyed_s(run->target, entry->name.series)
-            && !restic_catalog_record_destroyed(run->target, copy->text, entry->destroyed_s,
-                                                error)) {
+        if (copy != NULL && copy->destroyed_s != destroyed_s
+            && restic_catalog_newest(run->source, entry->name.series) == entry
+            && !restic_catalog_record_destroyed(run->target, copy->text, destroyed_s, error)) {
             return false;
         }
     }

@@ -7,6 +7,7 @@
 #include "guest/config/history.h"
 #include "guest/core/restore_lock.h"
 #include "guest/core/volumes.h"
+#include "guest/device/resources.h"
 #include "needs/needs.h"
 #include "ops/site/nodes.h"
 #include "storage/core/volume_id.h"
@@ -360,6 +361,29 @@ add_needs(const SiteSurvey *survey, RecoveryVm *vm, const RestoreConfig *content
     }
 }
 
+/* A backup does not contain them, and a rehearsal runs without them. */
+static void
+check_snippets(const SiteSurvey *survey, const RecoveryVm *vm, const GuestConfig *config)
+{
+    g_autoptr(GuestNeeds) needs = guest_needs_new(config, vm->vmid);
+    g_autoptr(GPtrArray) resources = guest_needs_resources(needs);
+
+    for (guint i = 0; i < resources->len; i++) {
+        const char *resource = resources->pdata[i];
+        g_autoptr(GError) cause = NULL;
+
+        if ((g_str_has_prefix(resource, "hook ") || g_str_has_prefix(resource, "snippet "))
+            && !guest_resource_check(survey->ops->cfs, survey->set, NULL, resource, true, &cause)) {
+            g_ptr_array_add(
+                survey->options->rehearses ? survey->plan->warnings : survey->plan->problems,
+                g_strdup_printf(
+                    "VM %u would not start without '%s', which is not in its backup: "
+                    "%s. Create that file at this site, or leave the VM out with --vmid",
+                    vm->vmid, strchr(resource, ' ') + 1, cause->message));
+        }
+    }
+}
+
 static bool
 read_backup(const SiteSurvey *survey, RecoveryVm *vm, GError **error)
 {
@@ -380,6 +404,9 @@ read_backup(const SiteSurvey *survey, RecoveryVm *vm, GError **error)
                  vm->vmid);
     }
     add_needs(survey, vm, contents);
+    if (vm->starts) {
+        check_snippets(survey, vm, contents->config);
+    }
     return true;
 }
 

@@ -83,8 +83,10 @@ read_record(ResticCatalog *catalog, GHashTable *entries, JsonObject *state,
         entry->verification.failed = true;
         g_strlcpy(entry->verification.upid, failed, sizeof entry->verification.upid);
     }
-    entry->destroyed_s =
-        MAX(entry->destroyed_s, (int64_t)restic_snapshot_number(record, TAG_DESTROYED));
+    g_autofree char *destroyed = restic_snapshot_tag(record, TAG_DESTROYED);
+    if (destroyed != NULL) { /* the newest record counts */
+        entry->destroyed_s = (int64_t)restic_snapshot_number(record, TAG_DESTROYED);
+    }
     catalog->tree = record->tree;
     catalog->has_tree = true;
 }

@@ -45,6 +45,8 @@ ResticLock *restic_catalog_lock(const ResticCatalog *catalog, GError **error);
 
 bool restic_catalog_record_failure(ResticCatalog *catalog, const char *repository, const char *upid,
                                    GError **error);
+
+/** restic_catalog_record_destroyed: @time_s: 0 withdraws the record */
 bool restic_catalog_record_destroyed(ResticCatalog *catalog, const char *repository, int64_t time_s,
                                      GError **error);
 
