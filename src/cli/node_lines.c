@@ -112,8 +112,7 @@ finding_text(JsonObject *row)
                            q_json_string(row, "text", ""), q_json_string(row, "remedy", ""));
 }
 
-/* Uses a placeholder, because a list of names would change the meaning of "If node 'a' fails",
- * and break the command in a remedy. */
+/* What findings that differ only in their node have in common. */
 static char *
 finding_template(JsonObject *row)
 {
@@ -148,18 +147,21 @@ cli_findings_text(JsonArray *findings, bool grouped)
     for (guint i = 0; i < groups->len; i++) {
         const GPtrArray *group = groups->pdata[i];
         JsonObject *row = group->pdata[0];
-        g_autofree char *finding = group->len > 1 ? finding_template(row) : finding_text(row);
+        g_autofree char *finding = finding_text(row);
         g_autoptr(GString) lines = g_string_new(finding);
 
-        /* Otherwise "pvecm delnode NODE" would seem to mean the nodes of the next group. */
-        if (grouped && group->len == 1 && *node_of(row) != '\0') {
+        /* So that "pvecm delnode NODE" can be pasted. */
+        if (grouped && *node_of(row) != '\0') {
             g_autofree char *argument = g_strdup_printf(" %s\n", node_of(row));
             g_string_replace(lines, " NODE\n", argument, 0);
         }
         g_string_append(text, lines->str);
         if (group->len > 1) {
-            g_string_append(text, "        NODE: ");
-            append_nodes(text, group);
+            g_autoptr(GPtrArray) others = g_ptr_array_copy((GPtrArray *)group, NULL, NULL);
+
+            g_ptr_array_remove_index(others, 0);
+            g_string_append(text, "        The same applies to ");
+            append_nodes(text, others);
             g_string_append_c(text, '\n');
         }
     }

@@ -19,7 +19,7 @@ static int
 show_list(const CliCall *call, JsonNode *answer)
 {
     JsonArray *rows = json_node_get_array(answer);
-    const char *shown = json_object_has_member(call->given, "full") ? "qmpstatus" : "status";
+    bool is_full = json_object_has_member(call->given, "full");
 
     /* Nothing at all for no guests: scripts count lines. */
     if (json_array_get_length(rows) > 0 && call->header) {
@@ -28,7 +28,9 @@ show_list(const CliCall *call, JsonNode *answer)
     }
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
-        const char *status = q_json_string(row, shown, "");
+        bool is_suspended = !is_full && json_object_has_member(row, "suspension");
+        const char *status =
+            is_suspended ? "suspended" : q_json_string(row, is_full ? "qmpstatus" : "status", "");
 
         printf("%10" G_GINT64_FORMAT " %-20s %-10s %-10" G_GINT64_FORMAT
                " %12.2f %-10" G_GINT64_FORMAT "\n",

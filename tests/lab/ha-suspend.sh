@@ -60,6 +60,7 @@ case_outage() {
     cut_all
     within 60 are_suspended 4; ok "all nodes cut: every VM is suspended ($took_ms ms)"
     soon 30 "*status: ha-suspended*suspended since*resumes when*" "qm status says so" on node1 qm status 101
+    is "$(on node1 qm list | grep ' 101 ')" "* suspended *" "and so does qm list"
     soon 30 "*suspended node2: VM 102 is suspended since*" "and ha-manager status" on node2 ha-manager status
     is "$(on node1 ip -br link show tap101i0)" "*DOWN*" "its network port is down"
     isnt "$(on node1 qm resume 101 2>&1)" "" "qm resume is refused"

@@ -74,7 +74,7 @@ test_findings(void)
                     "warning 'n2' misses n10\n        check n2\n");
     g_assert_cmpstr(grouped, ==,
                     "fault   'n3' misses n10\n        check n3\n"
-                    "warning 'NODE' misses n10\n        check NODE\n        NODE: n1, n2\n"
+                    "warning 'n1' misses n10\n        check n1\n        The same applies to n2\n"
                     "warning One link\n        Add one\n");
 }
 
@@ -88,7 +88,7 @@ test_predictions(void)
     g_autofree char *grouped = cli_findings_text(rows, true);
     g_assert_cmpstr(
         grouped, ==,
-        "warning If node 'NODE' fails, VMs stop\n        Add one\n        NODE: n1, n2\n");
+        "warning If node 'n1' fails, VMs stop\n        Add one\n        The same applies to n2\n");
 }
 
 int
