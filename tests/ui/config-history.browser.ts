@@ -27,3 +27,38 @@ journey('the datacenter lists all changes, and explains a conflict', async (it) 
     await row.getByRole('button', { name: 'Revert' }).click();
     await it.getByText(/a later change of .* conflicts/).waitFor();
 });
+
+journey('the history has a filter, and its buttons fit on a phone', async (it) => {
+    await go(it, '/dc/changes');
+    await it.getByRole('searchbox', { name: 'Filter changes' }).fill('ROOT qemu-server/100');
+    await it.getByRole('row', { name: /qm create|qmcreate/ }).waitFor();
+    assert.equal(await it.getByRole('row', { name: /PUT \/cluster\/options/ }).count(), 0);
+    await inspect(it, 'config-history-filter');
+    await it.setViewportSize({ width: 390, height: 844 });
+    const box = await it.getByRole('button', { name: 'Revert' }).first().boundingBox();
+    await it.setViewportSize({ width: 1440, height: 900 });
+    assert.ok(box && box.x + box.width <= 390, 'the button is on the screen');
+});
+
+journey('a lock that was left behind is removed', async (it) => {
+    on('node1', 'qm', 'set', '100', '--lock', 'backup');
+    await go(it, '/guest/100');
+    await it.getByRole('button', { name: 'Unlock' }).click();
+    await inspect(it, 'unlock');
+    await it.getByRole('dialog').getByRole('button', { name: 'Unlock' }).click();
+    await eventually('the lock is gone', () => !on('node1', 'qm', 'config', '100').includes('lock:'));
+});
+
+journey('a failed download of the package lists is shown', async (it) => {
+    for (const directory of ['/etc/apt', '/var/lib/apt', '/var/cache/apt'])
+        on('node1', 'mount', '-t', 'tmpfs', 'apt', directory);
+    on('node1', 'sh', '-c', 'echo "deb copy:/missing ./" > /etc/apt/sources.list');
+    await go(it, '/dc/updates');
+    await it.getByRole('button', { name: 'Download the package lists' }).click();
+    await it
+        .getByText(/cannot download all package lists/)
+        .first()
+        .waitFor();
+    await inspect(it, 'package-lists');
+    on('node1', 'umount', '/etc/apt', '/var/lib/apt', '/var/cache/apt');
+});

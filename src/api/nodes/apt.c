@@ -3,10 +3,11 @@
 #include "base/text_lines.h"
 #include "sys/process.h"
 
-enum { APT_MS = 25000 };
+enum { APT_MS = 25000, DOWNLOAD_MS = 15 * 60 * 1000 };
 
 typedef struct {
     char *node;
+    bool quiet;
 } AptArgs;
 
 static const ApiParam node_params[] = {
@@ -23,14 +24,15 @@ static const ApiMethod apt_index = {
     .access = "all",
 };
 
+static const char *const apt_env[] = { "LC_ALL=C.UTF-8", "LANGUAGE=", NULL };
+
 /* (transfer full): the output of @argv, in English */
 static char *
 run_apt(const char *const *argv, GError **error)
 {
-    static const char *const env[] = { "LC_ALL=C.UTF-8", "LANGUAGE=", NULL };
     g_autofree char *out = NULL;
 
-    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = APT_MS, .env = env }, &out, error)) {
+    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = APT_MS, .env = apt_env }, &out, error)) {
         q_prefix_error(error, "cannot list package updates: ");
         return NULL;
     }
@@ -171,4 +173,56 @@ static const ApiMethod apt_updates = {
     .run = updates_run,
 };
 
-const ApiMethod *const api_nodes_apt_methods[] = { &apt_index, &apt_updates, NULL };
+static const ApiParam download_params[] = {
+    API_PARAM(AptArgs, node, API_NODE, .doc = "Node whose lists are downloaded."),
+    API_PARAM(AptArgs, quiet, API_BOOLEAN, .optional = true, .doc = "Log only errors."),
+    { 0 },
+};
+
+static void
+log_lines(ApiCall *call, const char *output)
+{
+    g_autofree char *text = q_text_utf8(output != NULL ? output : "");
+    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
+
+    for (guint i = 0; lines[i] != NULL; i++) {
+        if (*lines[i] != '\0') {
+            api_log(call, "%s", lines[i]);
+        }
+    }
+}
+
+/* By default, apt reports success although it has reached no server. */
+static JsonNode *
+download_run(ApiCall *call, const void *data, GError **error)
+{
+    const AptArgs *args = data;
+    const char *const argv[] = { "apt-get", args->quiet ? "-qq" : "-q", "--error-on=any", "update",
+                                 NULL };
+    g_autofree char *out = NULL, *err = NULL;
+    int status =
+        q_run(argv, &(QRunOptions){ .timeout_ms = DOWNLOAD_MS, .env = apt_env }, &out, &err, error);
+
+    log_lines(call, out);
+    log_lines(call, err);
+    if (status > 0) {
+        q_set_error(error, Q_ERROR_IO,
+                    "cannot download all package lists: see the log of this task");
+    }
+    return status == 0 ? q_json_node_null() : NULL;
+}
+
+static const ApiMethod apt_download = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/apt/update",
+    .doc = "Download the package lists. Installs nothing.",
+    .params = download_params,
+    .returns = API_UPID,
+    .access = "perm(/nodes/{node}, Sys.Modify)",
+    .on_node = "node",
+    .as_root = true,
+    .task = "aptupdate",
+    .run = download_run,
+};
+
+const ApiMethod *const api_nodes_apt_methods[] = { &apt_index, &apt_updates, &apt_download, NULL };

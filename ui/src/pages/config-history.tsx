@@ -117,9 +117,19 @@ function DiffDialog(props: ChangeProps): JSX.Element {
     );
 }
 
+function matches(row: Revision, words: string[]): boolean {
+    const text = [row.revision, dateTime(row.time), row.user, row.node, row.command, ...row.files]
+        .join(' ')
+        .toLowerCase();
+    return words.every((word) => text.includes(word));
+}
+
 /** The changes of the whole configuration, or those of one VM. */
 export function ConfigHistory({ vmid }: { vmid?: number }): JSX.Element {
-    const [limit, setLimit] = useState(PAGE_ROWS);
+    const [pageLimit, setLimit] = useState(PAGE_ROWS);
+    const [filter, setFilter] = useState('');
+    const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
+    const limit = words.length > 0 ? 0 : pageLimit; /* a filter searches all changes */
     const list = useLoad(
         () => call('GET /cluster/revisions', { vmid, limit }) as Promise<Revision[]>,
         [vmid, limit],
@@ -128,39 +138,51 @@ export function ConfigHistory({ vmid }: { vmid?: number }): JSX.Element {
     const propsOf = ({ revision }: Revision): ChangeProps => ({ revision, vmid, reload: list.reload });
     const open = (row: Revision): void => openDialog(() => <DiffDialog {...propsOf(row)} />);
     return (
-        <Show of={list}>
-            {(rows) => (
-                <>
-                    <Table
-                        label={t('Change History')}
-                        rows={rows}
-                        id={(row) => String(row.revision)}
-                        empty={t('No changes are recorded.')}
-                        onOpen={open}
-                        columns={[
-                            { key: 'revision', title: t('Revision'), value: (row) => row.revision, width: '6rem' },
-                            { key: 'time', title: t('Time'), value: (row) => dateTime(row.time) },
-                            { key: 'user', title: t('User'), value: (row) => row.user },
-                            { key: 'node', title: t('Node'), value: (row) => row.node, wide: true },
-                            { key: 'command', title: t('Command'), value: (row) => row.command },
-                            { key: 'files', title: t('Files'), value: (row) => few(row.files), wide: true },
-                            {
-                                ...ACTIONS_COLUMN,
-                                width: '13rem',
-                                cell: (row) => (
-                                    <span class="row-actions">
-                                        <Button onClick={() => open(row)}>{t('Diff')}</Button>
-                                        <RevertButton {...propsOf(row)} />
-                                    </span>
-                                ),
-                            },
-                        ]}
-                    />
-                    {rows.length === limit && (
-                        <Button onClick={() => setLimit(2 * limit)}>{t('Load older changes')}</Button>
-                    )}
-                </>
-            )}
-        </Show>
+        <>
+            <div class="toolbar">
+                <input
+                    type="search"
+                    value={filter}
+                    placeholder={t('Filter: user, node, command or file')}
+                    aria-label={t('Filter changes')}
+                    onInput={(event) => setFilter(event.currentTarget.value)}
+                />
+            </div>
+            <Show of={list}>
+                {(rows) => (
+                    <>
+                        <Table
+                            label={t('Change History')}
+                            rows={rows.filter((row) => matches(row, words))}
+                            layout="stacked"
+                            id={(row) => String(row.revision)}
+                            empty={rows.length > 0 ? t('No change matches the filter.') : t('No changes are recorded.')}
+                            onOpen={open}
+                            columns={[
+                                { key: 'revision', title: t('Revision'), value: (row) => row.revision, width: '6rem' },
+                                { key: 'time', title: t('Time'), value: (row) => dateTime(row.time) },
+                                { key: 'user', title: t('User'), value: (row) => row.user },
+                                { key: 'node', title: t('Node'), value: (row) => row.node, wide: true },
+                                { key: 'command', title: t('Command'), value: (row) => row.command },
+                                { key: 'files', title: t('Files'), value: (row) => few(row.files), wide: true },
+                                {
+                                    ...ACTIONS_COLUMN,
+                                    width: '13rem',
+                                    cell: (row) => (
+                                        <span class="row-actions">
+                                            <Button onClick={() => open(row)}>{t('Diff')}</Button>
+                                            <RevertButton {...propsOf(row)} />
+                                        </span>
+                                    ),
+                                },
+                            ]}
+                        />
+                        {limit > 0 && rows.length === limit && (
+                            <Button onClick={() => setLimit(2 * limit)}>{t('Load older changes')}</Button>
+                        )}
+                    </>
+                )}
+            </Show>
+        </>
     );
 }

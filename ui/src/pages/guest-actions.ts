@@ -1,4 +1,4 @@
-import { call } from '../api/call.ts';
+import { call, session } from '../api/call.ts';
 import type { Resource } from '../core/resource.ts';
 import { confirm, openProblem } from '../parts/dialog.tsx';
 import type { Action } from '../parts/menu.tsx';
@@ -58,6 +58,33 @@ export function destroy(guest: Resource): void {
                     purge: values.purge === '1',
                 }),
             );
+        },
+    });
+}
+
+/** The other locks record a state of the VM, which ends by itself or with its next start. */
+export const mayBeUnlocked = (guest: Resource): boolean =>
+    !!guest.lock && !['suspended', 'live-restore', 'rehearsal'].includes(guest.lock);
+
+export const unlockRefusal = (guest: Resource): string | undefined =>
+    session.value?.username === 'root@pam'
+        ? undefined
+        : t('Only root@pam may do that, or run on {node}: qm unlock {vmid}', { node: guest.node, vmid: guest.vmid });
+
+export function unlock(guest: Resource): void {
+    confirm({
+        title: `${t('Unlock')} ${titleOf(guest)}`,
+        text: t(
+            'The lock "{lock}" was left by an operation that did not finish. Remove it only if no program works on the VM.',
+            { lock: guest.lock },
+        ),
+        action: t('Unlock'),
+        danger: true,
+        run: async () => {
+            const vm = { node: guest.node!, vmid: guest.vmid! };
+            const { lock, digest } = await call('GET /nodes/{node}/qemu/{vmid}/config', vm);
+            if (lock !== guest.lock) throw new Error(t('The lock has changed meanwhile.'));
+            await call('PUT /nodes/{node}/qemu/{vmid}/config', { ...vm, delete: 'lock', skiplock: true, digest });
         },
     });
 }

@@ -15,7 +15,7 @@ import { openProblem } from '../parts/dialog.tsx';
 import { t } from '../words/words.ts';
 import { ConsoleTab } from './display.tsx';
 import { firewallTab } from './firewall/tab.tsx';
-import { guestActions, openConsole, power } from './guest-actions.ts';
+import { guestActions, mayBeUnlocked, openConsole, power, unlock, unlockRefusal } from './guest-actions.ts';
 import { GuestHa, WhyHere } from './guest-ha.tsx';
 import { Hardware } from './hardware.tsx';
 import { CloudInit, GuestOptions } from './options.tsx';
@@ -105,12 +105,14 @@ function Hindrances({ guest }: { guest: Resource }) {
                                       user: owner.user,
                                       task: taskText(owner),
                                   })
-                                : t(
-                                      'It is locked, but no task of it is running. If nothing else works on it, run on {node}: qm unlock {vmid}',
-                                      { node: guest.node, vmid: guest.vmid },
-                                  )}
+                                : t('It is locked, but no task of it is running.')}
                     </span>
                     {owner && log(owner)}
+                    {!owner && mayBeUnlocked(guest) && (
+                        <Button icon="key" writes off={unlockRefusal(guest)} onClick={() => unlock(guest)}>
+                            {t('Unlock')}
+                        </Button>
+                    )}
                 </p>
             )}
             {failed && (

@@ -2,12 +2,13 @@ import { useState } from 'preact/hooks';
 import { call, session } from '../api/call.ts';
 import { dateTime, later, versionText } from '../core/text.ts';
 import { nodeNames, onlineNodes, status } from '../live/store.ts';
-import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
+import { Button, confirm, Dialog, openDialog, openProblem } from '../parts/dialog.tsx';
 import { type Field, openForm, type Values } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
+import { finished, watch } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 
 /** GET /cluster/rolling-update */
@@ -64,6 +65,27 @@ const Packages = ({ node, rows }: { node: string; rows: Package[] }) => (
         />
     </Dialog>
 );
+
+/** Each node has its own task, whose failure stays on the screen. */
+function DownloadLists({ done }: { done: () => void }) {
+    const [busy, setBusy] = useState(false);
+    const download = async (node: string): Promise<void> => {
+        const upid = await call('POST /nodes/{node}/apt/update', { node }).catch(openProblem);
+        watch(upid);
+        if (typeof upid === 'string') await finished(upid);
+    };
+    const run = async (): Promise<void> => {
+        setBusy(true);
+        await Promise.allSettled(onlineNodes.value.map(download));
+        setBusy(false);
+        done();
+    };
+    return (
+        <Button off={busy && t('In progress')} onClick={() => void run()}>
+            {t('Download the package lists')}
+        </Button>
+    );
+}
 
 function Pending({ node, update }: { node: string; update: Update }) {
     const online = onlineNodes.value.includes(node);
@@ -172,7 +194,13 @@ const openStart = (started: () => void) =>
                 when: () => session.value?.username === 'root@pam',
             },
             timeoutField('7200'),
-            { name: 'health-timeout', label: t('Time to become healthy (s)'), kind: 'number', min: 1, placeholder: '300' },
+            {
+                name: 'health-timeout',
+                label: t('Time to become healthy (s)'),
+                kind: 'number',
+                min: 1,
+                placeholder: '300',
+            },
         ],
         submit: (values) => review(values, started),
     });
@@ -280,10 +308,12 @@ export function Updates() {
                             ]}
                         />
                         <p class="muted">
-                            {t('Pending updates are read from the package lists that each node downloaded last.')}{' '}
-                            {t('To download new lists, run apt-get update on the node.')}
+                            {t('Pending updates are read from the package lists that each node downloaded last.')}
                         </p>
-                        <Button onClick={() => setRefreshes(refreshes + 1)}>{t('Refresh')}</Button>
+                        <div class="toolbar">
+                            <Button onClick={() => setRefreshes(refreshes + 1)}>{t('Refresh')}</Button>
+                            <DownloadLists done={() => setRefreshes((count) => count + 1)} />
+                        </div>
                     </Card>
                     {update.log && (
                         <Card title={t('Log of the rolling update')}>

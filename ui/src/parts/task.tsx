@@ -66,6 +66,7 @@ const TYPES: Record<string, string> = {
     returnvms: later('Bring the VMs back'),
     srvreload: later('Reload the service'),
     srvrestart: later('Restart the service'),
+    aptupdate: later('Download the package lists'),
     srvstart: later('Start the service'),
     srvstop: later('Stop the service'),
     verify: later('Verify backups'),

@@ -6,7 +6,7 @@ export const deUpdates: Record<string, string> = {
     'unknown: the node is offline': 'unbekannt: Der Knoten ist offline',
     'unknown: {reason}': 'unbekannt: {reason}',
     'reading the package lists…': 'Paketlisten werden gelesen…',
-    'To download new lists, run apt-get update on the node.': 'Neue Listen laden Sie mit apt-get update auf dem Knoten.',
+    'Download the package lists': 'Paketlisten herunterladen',
     Refresh: 'Aktualisieren',
     Package: 'Paket',
     'Installed version': 'Installierte Version',

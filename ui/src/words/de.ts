@@ -1152,8 +1152,12 @@ export const de: Record<string, string> = {
         'Sie ist angehalten ({state}): Prüfen Sie ihre Konsole, und setzen Sie sie dann zurück.',
     'It is locked until this task of {user} ends: {task}':
         'Er ist gesperrt, bis diese Aufgabe von {user} endet: {task}',
-    'It is locked, but no task of it is running. If nothing else works on it, run on {node}: qm unlock {vmid}':
-        'Sie ist gesperrt, aber keine ihrer Aufgaben läuft. Wenn nichts anderes an ihr arbeitet, führen Sie auf {node} aus: qm unlock {vmid}',
+    'It is locked, but no task of it is running.': 'Sie ist gesperrt, aber keine ihrer Aufgaben läuft.',
+    'Only root@pam may do that, or run on {node}: qm unlock {vmid}':
+        'Das darf nur root@pam, oder führen Sie auf {node} aus: qm unlock {vmid}',
+    'The lock "{lock}" was left by an operation that did not finish. Remove it only if no program works on the VM.':
+        'Die Sperre "{lock}" stammt von einem Vorgang, der nicht beendet wurde. Entfernen Sie sie nur, wenn kein Programm an der VM arbeitet.',
+    'The lock has changed meanwhile.': 'Die Sperre hat sich inzwischen geändert.',
     '{task} has failed: {why}': '{task} ist fehlgeschlagen: {why}',
     'Import from': 'Importieren aus',
     'Nothing: an empty disk': 'Nichts: eine leere Platte',
