@@ -16,6 +16,7 @@ typedef struct {
     const char *level, *draid, *compression;
     int ashift;
     const char *mountpoint; /* NULL: /NAME */
+    const char *blocksize;  /* (nullable): for its storage; see disk_layout_blocksize() */
 } DiskPool;
 
 struct DiskPoolKind {

@@ -232,6 +232,12 @@ create_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     disk_settle();
+    if (pool.kind == &disk_pool_zfs) {
+        pool.blocksize = disk_layout_blocksize(pool.level, pool.draid, disks->len, pool.ashift);
+    }
+    if (pool.blocksize != NULL) {
+        api_log(call, "a storage on this pool should have the blocksize %s", pool.blocksize);
+    }
     if (args->add_storage && !disk_users_add_storage(call, &pool, error)) {
         q_prefix_error(error,
                        "%s '%s' was created, but its storage was not added: ", pool.kind->noun,

@@ -4,6 +4,7 @@
 #include "cfs/client/queries.h"
 #include "guest/core/references.h"
 #include "guest/power/lifecycle.h"
+#include "storage/core/disk_layout.h"
 #include "storage/iscsi.h"
 
 static StorageSet *
@@ -366,6 +367,22 @@ change_nodes_retrying(ApiCall *call, const char *id, bool add, GError **error)
     }
 }
 
+/* The option also applies to the pools of the other nodes, so the administrator decides. */
+static void
+warn_of_small_blocks(ApiCall *call, const DiskPool *pool)
+{
+    g_autoptr(StorageSet) set = read_storages(call, NULL);
+    const QSection *storage = set != NULL ? storage_set_section(set, pool->name, NULL) : NULL;
+
+    if (storage != NULL
+        && disk_layout_is_wasteful(q_section_get(storage, "blocksize", NULL), pool->blocksize)) {
+        api_log(call,
+                "the blocks of storage '%s' are too small for this pool, and waste space; run "
+                "'pvesm set %s --blocksize %s'",
+                pool->name, pool->name, pool->blocksize);
+    }
+}
+
 bool
 disk_users_add_storage(ApiCall *call, const DiskPool *pool, GError **error)
 {
@@ -381,12 +398,14 @@ disk_users_add_storage(ApiCall *call, const DiskPool *pool, GError **error)
                                   is_directory ? "images,rootdir,iso,vztmpl,backup,snippets"
                                                : "images,rootdir");
     q_json_set_optional(keys, "is_mountpoint", is_directory ? "1" : NULL);
+    q_json_set_optional(keys, "blocksize", pool->blocksize);
     if (request(call, API_POST, NULL, keys, &cause)) {
         return true;
     }
     if (cause->code != Q_ERROR_EXISTS) {
         return q_propagate_error(error, &cause);
     }
+    warn_of_small_blocks(call, pool);
     return disk_users_check_storage(call, pool, error)
            && change_nodes_retrying(call, pool->name, true, error);
 }

@@ -13,6 +13,21 @@
  */
 char **disk_layout_vdevs(const char *level, const char *draid, char **devices, GError **error);
 
+/**
+ * disk_layout_blocksize:
+ * @disks: their number; disk_layout_vdevs() has accepted the layout
+ *
+ * RAIDZ adds parity and padding to each block, and dRAID fills up a whole stripe. Small blocks
+ * therefore lose much of the capacity that the disks promise.
+ *
+ * Returns: (nullable): the option `blocksize` of a storage on such a pool: the smallest from 16k to
+ *   128k that loses at most a tenth. NULL if the default of ZFS loses nothing.
+ */
+const char *disk_layout_blocksize(const char *level, const char *draid, guint disks, int ashift);
+
+/** disk_layout_is_wasteful: whether @blocksize is below @derived. NULL is the default of ZFS. */
+bool disk_layout_is_wasteful(const char *blocksize, const char *derived);
+
 /** disk_layout_thin_metadata_bytes: for a thin pool that fills a volume group of @group_bytes */
 uint64_t disk_layout_thin_metadata_bytes(uint64_t group_bytes);
 

@@ -35,6 +35,42 @@ test_vdevs(void)
 }
 
 static void
+test_blocksize(void)
+{
+    static const struct {
+        const char *level, *draid;
+        guint disks;
+        int ashift;
+        const char *expected;
+    } cases[] = {
+        { "single", NULL, 1, 12, NULL },
+        { "raid10", NULL, 4, 12, NULL },
+        { "mirror", NULL, 2, 15, "32k" },
+        { "raidz", NULL, 3, 12, "16k" }, /* 4 sectors take 6 */
+        { "raidz", NULL, 4, 12, "64k" }, /* 8 take 12, and 16 take 22 */
+        { "raidz", NULL, 5, 12, "32k" }, /* 4 take 6, and 8 take 10 */
+        { "raidz", NULL, 5, 9, "16k" },
+        { "raidz2", NULL, 6, 12, "16k" },
+        { "raidz2", NULL, 10, 12, "64k" },
+        { "raidz3", NULL, 11, 12, "32k" },
+        { "raidz3", NULL, 200, 16, "128k" },
+        { "draid2", NULL, 20, 12, "32k" },
+        { "draid", "data=4,spares=1", 20, 12, "16k" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("%s of %u", cases[i].level, cases[i].disks);
+        g_assert_cmpstr(
+            disk_layout_blocksize(cases[i].level, cases[i].draid, cases[i].disks, cases[i].ashift),
+            ==, cases[i].expected);
+    }
+    g_assert_true(disk_layout_is_wasteful(NULL, "16k"));
+    g_assert_true(disk_layout_is_wasteful("16384", "32k"));
+    g_assert_false(disk_layout_is_wasteful("1M", "128k"));
+    g_assert_false(disk_layout_is_wasteful("4k", NULL));
+}
+
+static void
 test_thin_metadata(void)
 {
     g_assert_cmpuint(disk_layout_thin_metadata_bytes(0), ==, 16 << 20);
@@ -57,5 +93,6 @@ main(int argc, char **argv)
     g_test_add_func("/disk-layout/vdevs", test_vdevs);
     g_test_add_func("/disk-layout/thin-metadata", test_thin_metadata);
     g_test_add_func("/disk-layout/unit-name", test_unit_name);
+    g_test_add_func("/disk-layout/blocksize", test_blocksize);
     return g_test_run();
 }
