@@ -25,12 +25,12 @@ ask_secret(const char *prompt, GError **error)
         line[strcspn(line, "\n")] = '\0';
         return g_strdup(line);
     }
-    fprintf(stderr, "%s: ", prompt);
-    fflush(stderr);
     tcgetattr(STDIN_FILENO, &before);
     silent = before;
     silent.c_lflag &= ~(tcflag_t)ECHO;
-    tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
+    tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent); /* discards input, so the prompt follows it */
+    fprintf(stderr, "%s: ", prompt);
+    fflush(stderr);
     bool got = fgets(line, sizeof line, stdin) != NULL;
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
     fputc('\n', stderr);
