@@ -10,7 +10,7 @@ folders = [
   'sys',
   'lab',
   'history/core', 'history/store',
-  'rpc', 'netdev', 'cluster', 'witness',
+  'rpc', 'netdev', 'host', 'cluster', 'witness',
   'cfs/client', 'cfs/store', 'cfs/host', 'cfs/fuse', 'cfs/daemon', 'cfs',
   'history', 'flows', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'block',
   'guest/confine', 'guest/qemu', 'guest/config', 'guest/operation', 'guest/volume', 'guest/device', 'guest/power', 'guest/disk', 'guest/migrate', 'guest', 'guest/node',

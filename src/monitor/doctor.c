@@ -19,6 +19,7 @@
 #include "monitor/doctor_confinement.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
+#include "monitor/doctor_host.h"
 #include "monitor/doctor_keys.h"
 #include "monitor/doctor_links.h"
 #include "monitor/doctor_network.h"
@@ -669,6 +670,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     doctor_check_shutdown(&doctor);
     check_conditions(&doctor);
     doctor_check_ports(&doctor);
+    doctor_check_host(&doctor);
     doctor_check_waits(&doctor);
     doctor_check_files(&doctor);
     doctor_check_storage_links(&doctor);

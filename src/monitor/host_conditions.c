@@ -6,6 +6,7 @@
 #include "cfs/client/conditions.h"
 #include "firewall/foreign_rules.h"
 #include "guest/device/port_repair.h"
+#include "monitor/doctor_host.h"
 #include "needs/node.h"
 #include "storage/state.h"
 #include "sys/file.h"
@@ -27,6 +28,7 @@ typedef struct {
     char *program;
     CfsClient *cfs;          /* NULL: not connected */
     GPtrArray *before, *now; /* NodeCondition */
+    DoctorHostCache findings;
 } Host;
 
 /* As df counts: blocks that only root may use are not available. */
@@ -193,6 +195,7 @@ run(gpointer data)
         check_pools(host);
         check_kvm(host);
         publish_foreign_rules(host);
+        doctor_host_publish(host->cfs, &host->findings);
         check_ports(host);
         /* Also when nothing has changed: quorate-cfsd may have been restarted. */
         if (!cfs_conditions_publish(host->cfs, "host", host->now, NULL)) {

@@ -3,10 +3,10 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/utsname.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "host/kernel.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/stop.h"
@@ -210,20 +210,8 @@ update_command_run(const CommandWatch *watch, const char *command, int64_t timeo
 bool
 update_needs_reboot(void)
 {
-    static const char prefix[] = "vmlinuz-";
-    g_autoptr(GDir) boot = g_dir_open("/boot", 0, NULL);
-    struct utsname running;
-    const char *name;
+    g_autofree char *running = kernel_running(), *newest = kernel_newest("", running);
 
     /* Debian's kernel packages do not create this file themselves. */
-    if (access("/run/reboot-required", F_OK) == 0) {
-        return true;
-    }
-    while (boot != NULL && uname(&running) == 0 && (name = g_dir_read_name(boot)) != NULL) {
-        if (g_str_has_prefix(name, prefix)
-            && strverscmp(name + strlen(prefix), running.release) > 0) {
-            return true;
-        }
-    }
-    return false;
+    return access("/run/reboot-required", F_OK) == 0 || kernel_is_newer(newest, running);
 }
