@@ -2,7 +2,7 @@ ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, h
   cfs_dep, sys_dep, cc.find_library('crypt')]
 ops_deps += [notify_dep, sdn_dep, firewall_dep, monitor_dep, shutdown_core_dep, update_core_dep]
 ops_deps += [rotation_core_dep]
-ops_deps += [setup_dep, ha_watchdog_dep]
+ops_deps += [setup_dep, ha_watchdog_dep, host_dep]
 ops = static_library('ops',
   'bandwidth.c', 'config_backup.c', 'ops.c', 'stream_network.c',
   'cluster/admit.c', 'cluster/certs.c', 'cluster/create.c', 'cluster/delete.c', 'cluster/join.c', 'cluster/leave.c',
@@ -20,6 +20,7 @@ ops = static_library('ops',
   'shutdown/cluster.c', 'shutdown/control.c', 'shutdown/local.c', 'shutdown/plan.c',
   'shutdown/service.c', 'shutdown/start.c', 'shutdown/stop.c',
   'setup/apt.c', 'setup/command.c', 'setup/facts.c', 'setup/questions.c', 'setup/steps.c', 'setup/system.c',
+  'setup/admin.c', 'setup/nics.c', 'setup/watchdog.c', 'setup/zfs.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
   'vm/recover.c', 'vm/restore.c', 'vm/restore_live.c', 'vm/restore_overlay.c', 'vm/restore_plan.c', 'vm/retained.c',
   dependencies: ops_deps)

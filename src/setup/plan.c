@@ -9,6 +9,7 @@
 #define ARC_MAX_BYTES (16384 * MIB)
 #define DISK_MIN_BYTES (128 * MIB)
 #define DISK_SLACK_BYTES (16 * MIB) /* zpool refuses a larger difference within a vdev */
+#define ASHIFT 12                   /* the default of the API, which creates the pool */
 #define OWN_BRIDGE "or use --bridge 0 and create " SETUP_BRIDGE " yourself"
 
 #define ADD(LIST, ...) g_ptr_array_add((LIST), g_strdup_printf(__VA_ARGS__))
@@ -111,8 +112,16 @@ plan_watchdog(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fa
     } else if (facts->lacks_watchdog) {
         plan->steps[SETUP_STEP_SOFTDOG] = g_strdup(
             "enable the software watchdog; the host then reboots after a kernel error or lockup");
-    } else if (facts->watchdog_problem != NULL) {
-        ADD(plan->warnings, "this node cannot run HA VMs: %s", facts->watchdog_problem);
+    }
+    if (facts->watchdog_problem != NULL) {
+        ADD(plan->warnings, "%s: %s",
+            facts->has_watchdog || facts->lacks_watchdog ? "a watchdog is left unused"
+                                                         : "this node cannot run HA VMs",
+            facts->watchdog_problem);
+    }
+    if (facts->watchdog_choice != NULL) {
+        plan->steps[SETUP_STEP_WATCHDOG] =
+            g_strdup_printf("use the watchdog '%s' for HA", facts->watchdog_choice);
     }
     if (facts->is_unaccepted_vm && options->accept_virtual) {
         plan->steps[SETUP_STEP_VIRTUAL] =
@@ -175,6 +184,53 @@ plan_cluster(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fac
                     facts->link1.text != NULL ? " and link 1 on " : "", facts->link1.text, NULL);
 }
 
+/* Returns: whether apt can install what OpenZFS needs. If not, it adds why to @list. */
+static bool
+check_apt(GPtrArray *list, const SetupFacts *facts)
+{
+    if (facts->lacks_mirror) {
+        ADD(list, "apt has no Debian mirror for OpenZFS; add one with the components main and "
+                  "contrib to /etc/apt/sources.list, and run 'apt update'");
+    } else if (facts->unsupported_kernel != NULL) {
+        ADD(list,
+            "no OpenZFS in apt's sources supports kernel %s; add Debian's backports to them, or "
+            "boot Debian's standard kernel and remove this one",
+            facts->unsupported_kernel);
+    } else if (facts->apt_problem != NULL) {
+        ADD(list,
+            "apt cannot install OpenZFS: %s; check the network and apt's sources with 'apt update'",
+            facts->apt_problem);
+    } else if (facts->missing_headers != NULL) {
+        ADD(list, "apt does not offer %s; run 'apt update && apt full-upgrade' and reboot",
+            facts->missing_headers);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* OpenZFS is installed, but will not survive a boot or an update. */
+static void
+plan_zfs_repair(SetupPlan *plan, const SetupFacts *facts)
+{
+    bool blocks = facts->disk_count > 0 && facts->next_lacks_zfs;
+
+    if (facts->zfs_rejection != NULL && !facts->rejects_dkms) {
+        ADD(facts->disk_count > 0 ? plan->blockers : plan->warnings, "%s", facts->zfs_rejection);
+    }
+    if (facts->zfs_gap == NULL) {
+        return;
+    }
+    plan->installs_zfs = check_apt(blocks ? plan->blockers : plan->warnings, facts)
+                         && g_strcmp0(facts->zfs_packages, "") != 0;
+    if (plan->installs_zfs) {
+        plan->steps[SETUP_STEP_ZFS] =
+            g_strdup_printf("install %s, because %s", facts->zfs_packages, facts->zfs_gap);
+    } else {
+        ADD(plan->warnings, "%s", facts->zfs_gap);
+    }
+}
+
 static void
 plan_zfs_module(SetupPlan *plan, const SetupFacts *facts)
 {
@@ -185,34 +241,28 @@ plan_zfs_module(SetupPlan *plan, const SetupFacts *facts)
         plan->steps[SETUP_STEP_ARC] =
             g_strdup_printf("limit ZFS's ARC to %u MiB", (unsigned)(plan->arc_bytes / MIB));
     }
-    if (facts->zfs == SETUP_ZFS_USABLE) {
-        return;
-    }
-    if (facts->rejects_dkms) {
+    if (facts->zfs != SETUP_ZFS_USABLE && facts->rejects_dkms) {
+        bool installs = facts->zfs_packages != NULL && *facts->zfs_packages != '\0';
+
         ADD(plan->blockers,
             "Secure Boot is on and the key of DKMS is not enrolled, so the kernel would reject "
-            "OpenZFS; turn Secure Boot off, or install the kernel's headers and zfs-dkms from "
-            "contrib, run 'mokutil --import /var/lib/dkms/mok.pub', reboot and confirm the key");
+            "OpenZFS; turn Secure Boot off, or %s%s%srun 'mokutil --import /var/lib/dkms/mok.pub', "
+            "reboot and confirm the key",
+            installs ? "add contrib to apt's sources, run 'apt update && apt install " : "",
+            installs ? facts->zfs_packages : "", installs ? "', " : "");
     }
-    if (facts->zfs == SETUP_ZFS_UNLOADED) {
-        plan->steps[SETUP_STEP_ZFS] = g_strdup("load the module zfs");
+    if (facts->zfs == SETUP_ZFS_MISSING) {
+        check_apt(plan->blockers, facts);
+        plan->installs_zfs = true;
+        plan->steps[SETUP_STEP_ZFS] = g_strdup_printf(
+            "install OpenZFS (license: CDDL) from Debian's %s, which takes some minutes",
+            facts->zfs_is_backport ? "backports" : "contrib");
         return;
     }
-    if (facts->lacks_mirror) {
-        ADD(plan->blockers, "apt has no Debian mirror for OpenZFS; add one with the components "
-                            "main and contrib to /etc/apt/sources.list, and run 'apt update'");
-    } else if (facts->apt_problem != NULL) {
-        ADD(plan->blockers,
-            "apt cannot install OpenZFS: %s; check the network and apt's sources with 'apt update'",
-            facts->apt_problem);
-    } else if (facts->missing_headers != NULL) {
-        ADD(plan->blockers,
-            "apt does not offer %s for the running kernel; run 'apt update && apt full-upgrade' "
-            "and reboot",
-            facts->missing_headers);
+    plan_zfs_repair(plan, facts);
+    if (facts->zfs == SETUP_ZFS_UNLOADED && plan->steps[SETUP_STEP_ZFS] == NULL) {
+        plan->steps[SETUP_STEP_ZFS] = g_strdup("load the module zfs");
     }
-    plan->steps[SETUP_STEP_ZFS] =
-        g_strdup("install OpenZFS (license: CDDL) from Debian's contrib, which takes some minutes");
 }
 
 /* Returns: whether the disk has to be wiped */
@@ -249,11 +299,6 @@ plan_pool(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
     g_autoptr(GString) wiped = g_string_new(NULL);
     g_autoptr(GError) error = NULL;
 
-    plan->raidlevel = options->raidlevel != NULL ? options->raidlevel
-                      : count == 1               ? "single"
-                      : count == 2               ? "mirror"
-                      : count % 2 == 0           ? "raid10"
-                                                 : "raidz";
     g_auto(GStrv) vdevs = disk_layout_vdevs(plan->raidlevel, NULL, options->zfs, &error);
     if (vdevs == NULL) {
         ADD(plan->blockers, "%s cannot be built from %zu disk(s); change --raidlevel or --zfs",
@@ -275,6 +320,26 @@ plan_pool(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
 }
 
 static void
+plan_layout(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
+{
+    size_t count = facts->disk_count;
+
+    plan->raidlevel = options->raidlevel != NULL ? options->raidlevel
+                      : count == 1               ? "single"
+                      : count == 2               ? "mirror"
+                      : count % 2 == 0           ? "raid10"
+                                                 : "raidz";
+    plan->blocksize = disk_layout_blocksize(plan->raidlevel, NULL, (guint)count, ASHIFT);
+    if (facts->storage_is_defined && !facts->has_pool
+        && disk_layout_is_wasteful(facts->storage_blocksize, plan->blocksize)) {
+        ADD(plan->warnings,
+            "the blocks of storage '%s' are too small for this pool's %s, and waste space; run "
+            "'pvesm set %s --blocksize %s'",
+            options->storage, plan->raidlevel, options->storage, plan->blocksize);
+    }
+}
+
+static void
 plan_storage(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
 {
     if (facts->disk_count == 0) {
@@ -284,6 +349,7 @@ plan_storage(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fac
                 "'pvecm setup --zfs DISK'",
                 options->storage);
         }
+        plan_zfs_repair(plan, facts);
         return;
     }
     if (!facts->shares_system) {
@@ -301,6 +367,7 @@ plan_storage(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fac
                 options->storage, facts->disks[i].path);
         }
     }
+    plan_layout(plan, options, facts);
     if (!facts->has_pool) {
         plan_pool(plan, options, facts);
     }
@@ -319,6 +386,27 @@ plan_confinement(SetupPlan *plan, const SetupOptions *options, const SetupFacts 
         plan->steps[SETUP_STEP_CONFINE] =
             g_strdup(options->confine ? "confine the cluster's VMs from their next start"
                                       : "leave the cluster's VMs unconfined");
+    }
+}
+
+static void
+plan_nic_names(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
+{
+    if (!options->pin_nics) {
+        return;
+    }
+    if (facts->shares_system) {
+        ADD(plan->skipped, "pinning the names of the NICs");
+    }
+    if (facts->kernel_named_nics != NULL) {
+        ADD(plan->warnings,
+            "cannot pin %s, because the kernel assigns such names itself; choose other names in "
+            "files of systemd.link(5)",
+            facts->kernel_named_nics);
+    }
+    if (facts->unpinned_nics != NULL) {
+        plan->steps[SETUP_STEP_NICS] =
+            g_strdup_printf("pin the names of %s to their MAC addresses", facts->unpinned_nics);
     }
 }
 
@@ -342,6 +430,11 @@ setup_plan_new(const SetupOptions *options, const SetupFacts *facts)
     plan_watchdog(plan, options, facts);
     plan_storage(plan, options, facts);
     plan_confinement(plan, options, facts);
+    plan_nic_names(plan, options, facts);
+    /* A node that joins gets the users of the cluster. */
+    if (facts->lacks_admin && (options->join == NULL || facts->cluster != NULL)) {
+        ADD(plan->warnings, "root has no password, so the console needs another administrator");
+    }
     return plan;
 }
 

@@ -8,7 +8,7 @@ typedef struct {
     char *create, *join, *address, *link1, *storage, *raidlevel;
     char **zfs;
     int64_t pve_compat;
-    bool bridge, wipe, accept_virtual, yes, dry_run;
+    bool bridge, pin_nics, wipe, accept_virtual, yes, dry_run;
     bool confine, sets_confine; /* the second: the first was given */
 } SetupOptions;
 
@@ -35,11 +35,16 @@ typedef struct {
     const char *network_owner;        /* what configures the NIC, unless ifupdown does */
     const char *spare_nic;            /* has no address */
     bool has_bridge, bridge_is_configured, address_is_bridged, lacks_ifupdown;
+    const char *unpinned_nics, *kernel_named_nics; /* lists; the second cannot be pinned */
 
     SetupTime time;
-    bool lacks_mirror; /* apt has no network source */
-    bool lacks_watchdog, is_unaccepted_vm;
-    const char *watchdog_problem;
+    bool lacks_mirror;            /* apt has no network source */
+    bool has_watchdog;            /* that HA can use */
+    bool lacks_watchdog;          /* it has none, and softdog is the remedy */
+    const char *watchdog_problem; /* of the devices that HA cannot use */
+    const char *watchdog_choice;  /* the driver that quorate-watchdogd has to be set to */
+    bool is_unaccepted_vm;
+    bool lacks_admin; /* root has no password, and there is no other administrator */
 
     const char *cluster;         /* that this node is in */
     bool has_token_host;         /* the token is from a node of that cluster */
@@ -48,11 +53,17 @@ typedef struct {
     bool has_confine, confine;   /* the cluster's option is set; its value */
 
     SetupZfs zfs;
-    const char *missing_headers; /* the package for the running kernel, if apt lacks it */
+    const char *zfs_gap;       /* why the next kernel, or a later one, will have no module */
+    bool next_lacks_zfs;       /* it is the next one */
+    const char *zfs_rejection; /* "CAUSE; REMEDY" if the next kernel would reject its module */
+    const char *zfs_packages;  /* what apt would install; "" if it offers nothing that helps */
+    bool zfs_is_backport;
+    const char *unsupported_kernel; /* apt has no OpenZFS for it */
+    const char *missing_headers; /* the package for a kernel without the module, if apt lacks it */
     const char *apt_problem;     /* any other reason why apt cannot install OpenZFS */
     bool rejects_dkms;           /* Secure Boot without an enrolled key */
     bool has_arc_limit, has_pool, storage_is_defined, storage_has_node;
-    const char *storage_refusal;
+    const char *storage_refusal, *storage_blocksize;
     uint64_t memory_bytes;
     SetupDisk disks[SETUP_DISKS_MAX];
     size_t disk_count;
@@ -65,6 +76,7 @@ typedef enum {
     SETUP_STEP_BRIDGE,
     SETUP_STEP_HOSTS,
     SETUP_STEP_SOFTDOG,
+    SETUP_STEP_WATCHDOG,
     SETUP_STEP_VIRTUAL,
     SETUP_STEP_CLUSTER,
     SETUP_STEP_ARC,
@@ -73,6 +85,7 @@ typedef enum {
     SETUP_STEP_POOL,
     SETUP_STEP_STORAGE,
     SETUP_STEP_CONFINE,
+    SETUP_STEP_NICS,
     SETUP_STEPS,
 } SetupStep;
 
@@ -81,6 +94,8 @@ typedef struct {
     GPtrArray *blockers, *warnings, *skipped; /* char *; a blocker is "CAUSE; REMEDY" */
     char *hosts, *interfaces;                 /* the new files */
     const char *raidlevel;
+    const char *blocksize; /* of a new storage; NULL: the default of ZFS */
+    bool installs_zfs;     /* that step needs apt */
     uint64_t arc_bytes;
 } SetupPlan;
 

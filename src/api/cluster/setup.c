@@ -58,6 +58,7 @@ static const ApiParam setup_params[] = {
     OPTION(address, API_STRING, .doc = "Address of this host for its name, the bridge and Corosync's link 0; detected by default."),
     OPTION(link1, API_STRING, .doc = "Address of this host for a second Corosync link, or 'none'; detected by default."),
     OPTION(bridge, API_BOOLEAN, .def = "1", .doc = "Create the bridge vmbr0."),
+    OPTION(pin_nics, API_BOOLEAN, API_NAME("pin-nics"), .doc = "Pin the present name of each NIC to its MAC address."),
     OPTION(accept_virtual, API_BOOLEAN, API_NAME("accept-virtual"), .def = "0",
            .doc = "Allow HA on a host that is a virtual machine. It must never be paused, saved or migrated."),
     OPTION(pve_compat, API_INTEGER, API_NAME("pve-compat"), .def = "1", API_MIN(0), API_MAX(2),

@@ -1,26 +1,14 @@
 #include "api/nodes/softdog.h"
 #include <string.h>
+#include "ops/ha/watchdog.h"
 #include "sys/conf.h"
-#include "sys/file.h"
 #include "sys/service.h"
 
-#define SAMPLES "/usr/share/quorate/softdog/"
 #define DEVICE "/dev/watchdog"
-
-enum { SAMPLE_MAX_BYTES = 65536 };
 
 typedef struct {
     char *node;
 } SoftdogArgs;
-
-static bool
-install(const char *sample, const char *path, const char *service, GError **error)
-{
-    g_autofree char *text = q_file_read(sample, SAMPLE_MAX_BYTES, NULL, error);
-
-    return text != NULL && q_file_write_atomic(path, text, strlen(text), 0644, error)
-           && q_service_restart(service, error);
-}
 
 static JsonNode *
 enable_run(ApiCall *call, const void *data, GError **error)
@@ -43,11 +31,7 @@ enable_run(ApiCall *call, const void *data, GError **error)
         q_set_error(error, Q_ERROR_UNSUPPORTED, "node '%s' does not run systemd", call->node);
         return NULL;
     }
-    /* The kernel settings come first: quorate-watchdogd refuses softdog without them. */
-    if (!install(SAMPLES "sysctl.conf", "/etc/sysctl.d/softdog.conf", "systemd-sysctl", error)
-        || !install(SAMPLES "modules-load.conf", "/etc/modules-load.d/softdog.conf",
-                    "systemd-modules-load", error)) {
-        q_prefix_error(error, "cannot enable the software watchdog: ");
+    if (!ha_watchdog_enable_softdog(error)) {
         return NULL;
     }
     if (!g_file_test(DEVICE, G_FILE_TEST_EXISTS)) {

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/major.h>
 #include <linux/watchdog.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@
 #include "sys/log.h"
 
 #define IPMI_DRIVER "IPMI"
+#define AMT_DRIVER "iamt_wdt" /* of mei_wdt */
 #define IPMI_MODULE "/sys/module/ipmi_watchdog"
 
 enum { SOCKET_WAIT_MS = 200, LONGEST_MINIMUM_S = 60, SMALL_FILE_BYTES = 1024 * 1024 };
@@ -164,8 +166,15 @@ host_is_virtual(void)
 }
 
 static bool
-device_is_reliable(const char *driver, bool accept_virtual, GError **error)
+device_is_reliable(const char *driver, uint64_t options, bool accept_virtual, GError **error)
 {
+    /* Before Linux 6.4, only an open device shows its options. */
+    if ((options & WDIOF_ALARMONLY) != 0 || strcmp(driver, AMT_DRIVER) == 0) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "the watchdog '%s' only raises an alarm, and resets nothing: 'pvecm "
+                           "setup' chooses another one",
+                           driver);
+    }
     if (strcmp(driver, "Software Watchdog") == 0 && !softdog_is_safe(error)) {
         return false;
     }
@@ -209,7 +218,7 @@ hardware_start(WatchdogDevice *device, int timeout_s, bool accept_virtual, GErro
     }
     ioctl(device->fd, WDIOC_GETSUPPORT, &info); /* on failure the driver is unknown */
     device->driver = g_strndup((char *)info.identity, sizeof info.identity);
-    if (!device_is_reliable(device->driver, accept_virtual, error)) {
+    if (!device_is_reliable(device->driver, info.options, accept_virtual, error)) {
         return false;
     }
     if (strcmp(device->driver, IPMI_DRIVER) != 0 && access(IPMI_MODULE, F_OK) == 0) {
@@ -417,5 +426,60 @@ watchdog_device_check(const char *path, bool accept_virtual, GError **error)
     if (watchdog_device_runs(path)) {
         return q_set_error(error, Q_ERROR_BUSY, "another program has started watchdog '%s'", path);
     }
-    return device_is_reliable(driver, accept_virtual, error);
+    g_autofree char *options = sysfs_attribute(path, "options");
+    return device_is_reliable(driver, options != NULL ? g_ascii_strtoull(options, NULL, 16) : 0,
+                              accept_virtual, error);
+}
+
+static bool
+cannot_be_stopped(const char *path)
+{
+    g_autofree char *driver = watchdog_device_find_driver(path);
+    g_autofree char *nowayout = strcmp(driver, IPMI_DRIVER) == 0
+                                    ? q_file_read_or_empty(IPMI_MODULE "/parameters/nowayout")
+                                    : sysfs_attribute(path, "nowayout");
+
+    return nowayout != NULL && (*nowayout == '1' || *nowayout == 'Y');
+}
+
+static bool
+arm_and_disarm(const char *path, int *timeout_ms, GError **error)
+{
+    WatchdogDevice *device =
+        watchdog_device_open(path, WATCHDOG_BASE_TIMEOUT_MS / 1000, true, false, error);
+    bool works = device != NULL && watchdog_device_feed(device, error);
+
+    if (works) {
+        *timeout_ms = device->timeout_ms;
+    }
+    /* That leaves time to react if it does not stop. */
+    if (works && !device->is_socket) {
+        hardware_set_timeout(device, LONGEST_MINIMUM_S);
+    }
+    watchdog_device_close(device);
+    return works;
+}
+
+bool
+watchdog_device_probe(const char *path, int *timeout_ms, GError **error)
+{
+    sigset_t all, before;
+
+    if (!watchdog_device_check(path, true, error)) {
+        return false;
+    }
+    if (cannot_be_stopped(path)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "watchdog '%s' cannot be disarmed: load its driver with nowayout=0",
+                           path);
+    }
+    /* Ctrl-C or Ctrl-Z in between would reset the host. */
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    bool works = arm_and_disarm(path, timeout_ms, error);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return works
+           && (!watchdog_device_runs(path)
+               || q_set_error(error, Q_ERROR_IO,
+                              "watchdog '%s' did not stop, and may reset this host", path));
 }

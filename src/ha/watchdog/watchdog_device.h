@@ -24,6 +24,15 @@ WatchdogDevice *watchdog_device_open(const char *path, int timeout_s, bool accep
 /** watchdog_device_check: the errors of watchdog_device_open() that show without opening it. */
 bool watchdog_device_check(const char *path, bool accept_virtual, GError **error);
 
+/**
+ * watchdog_device_probe:
+ * @timeout_ms: (out): the shortest that it accepts, from the base timeout up
+ *
+ * Arms, feeds and disarms the device, unless it runs or could not be disarmed. HA must not be using
+ * it. A virtual host is accepted.
+ */
+bool watchdog_device_probe(const char *path, int *timeout_ms, GError **error);
+
 bool watchdog_device_feed(WatchdogDevice *device, GError **error);
 int watchdog_device_fd(const WatchdogDevice *device); /* borrowed; -1: not connected */
 int watchdog_device_timeout_ms(const WatchdogDevice *device);

@@ -6,8 +6,12 @@
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
 #include "ops/ha/times.h"
+#include "sys/service.h"
 #include "sys/wait.h"
 
+#define SAMPLES "/usr/share/quorate/softdog/"
+
+enum { SAMPLE_MAX_BYTES = 65536 };
 enum { DOWN_MS = 300000, BACK_MS = 900000, REPORT_MS = 60000, POLL_MS = 500 };
 
 JsonObject *
@@ -145,4 +149,23 @@ ha_watchdog_run_test(Ops *ops, const char *node, GError **error)
     ops_log(ops, "this node has stopped feeding its watchdog and will be reset; after the boot, "
                  "'ha-manager status' shows the result");
     return true;
+}
+
+static bool
+install(const char *sample, const char *path, const char *service, GError **error)
+{
+    g_autofree char *text = q_file_read(sample, SAMPLE_MAX_BYTES, NULL, error);
+
+    return text != NULL && q_file_write_atomic(path, text, strlen(text), 0644, error)
+           && q_service_restart(service, error);
+}
+
+bool
+ha_watchdog_enable_softdog(GError **error)
+{
+    /* The kernel settings come first: quorate-watchdogd refuses softdog without them. */
+    return (install(SAMPLES "sysctl.conf", "/etc/sysctl.d/softdog.conf", "systemd-sysctl", error)
+            && install(SAMPLES "modules-load.conf", "/etc/modules-load.d/softdog.conf",
+                       "systemd-modules-load", error))
+           || q_prefix_error(error, "cannot enable the software watchdog: ");
 }

@@ -15,3 +15,6 @@ JsonObject *ha_watchdog_report(CfsClient *cfs, const char *node);
 
 /** ha_watchdog_test_text: (transfer full): the result in @test, a report's member of that name */
 char *ha_watchdog_test_text(JsonObject *test);
+
+/** ha_watchdog_enable_softdog: loads softdog and its kernel settings, now and at each boot. */
+bool ha_watchdog_enable_softdog(GError **error);

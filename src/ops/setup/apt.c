@@ -10,6 +10,11 @@
 
 enum { SOURCE_MAX_BYTES = 1024 * 1024, APT_MS = 900000 };
 
+struct SetupApt {
+    char *scratch, *config;
+    GString *fetch_problems;
+};
+
 static bool
 edit_file(const char *from, const char *to, const char *name, SetupSources *sources, GError **error)
 {
@@ -83,36 +88,66 @@ run_apt(const char *const *argv, const char *pattern, GString *reasons)
     return status == 0;
 }
 
-static bool
-simulate(const char *config, const char *const *packages, GError **error)
+SetupApt *
+setup_apt_open(const char *from, const char *scratch, bool add_contrib, GError **error)
 {
-    g_autoptr(GString) reasons = g_string_new(NULL);
-    g_autoptr(GStrvBuilder) words = g_strv_builder_new();
+    g_autoptr(SetupApt) apt = g_new0(SetupApt, 1);
 
-    /* Its status says little: 0 for an unreachable mirror, 100 for an unrelated broken source. */
-    run_apt(ARGV("apt-get", "-c", config, "update", "-q"), "^(?:E: |W: (?=Failed))(.*)", reasons);
-    g_strv_builder_add_many(words, "apt-get", "-c", config, "install", "--simulate", "--no-remove",
-                            "--no-install-recommends", NULL);
-    g_strv_builder_addv(words, (const char **)packages);
-    g_auto(GStrv) argv = g_strv_builder_end(words);
-    if (run_apt((const char *const *)argv, "^E: (.*)", reasons)) {
-        return true;
+    *apt = (SetupApt){ g_strdup(scratch), g_build_filename(scratch, "apt.conf", NULL),
+                       g_string_new(NULL) };
+    if (!q_run_ok(ARGV("rm", "-rf", "--", scratch), NULL, NULL, error)
+        || !prepare_scratch(scratch, apt->config, error)
+        || !setup_apt_edit(from, scratch, &(SetupSources){ .add_contrib = add_contrib }, error)) {
+        return NULL;
     }
-    q_set_error(error, Q_ERROR_IO, "%s", reasons->str);
-    return q_error_set_quote(error, reasons->str);
+    /* Its status says little: 0 for an unreachable mirror, 100 for an unrelated broken source. */
+    run_apt(ARGV("apt-get", "-c", apt->config, "update", "-q"), "^(?:E: |W: (?=Failed))(.*)",
+            apt->fetch_problems);
+    return g_steal_pointer(&apt);
+}
+
+void
+setup_apt_close(SetupApt *apt)
+{
+    q_run_ok(ARGV("rm", "-rf", "--", apt->scratch), NULL, NULL, NULL);
+    g_string_free(apt->fetch_problems, TRUE);
+    g_free(apt->scratch);
+    g_free(apt->config);
+    g_free(apt);
 }
 
 bool
-setup_apt_check(const char *from, const char *scratch, bool add_contrib,
-                const char *const *packages, GError **error)
+setup_apt_has_failed(const SetupApt *apt)
 {
-    g_autofree char *config = g_build_filename(scratch, "apt.conf", NULL);
-    const char *const *clear = ARGV("rm", "-rf", "--", scratch);
-    bool works =
-        q_run_ok(clear, NULL, NULL, error) && prepare_scratch(scratch, config, error)
-        && setup_apt_edit(from, scratch, &(SetupSources){ .add_contrib = add_contrib }, error)
-        && simulate(config, packages, error);
+    return apt->fetch_problems->len > 0;
+}
 
-    q_run_ok(clear, NULL, NULL, NULL);
-    return works;
+char *
+setup_apt_query(const SetupApt *apt, const char *verb, const char *package)
+{
+    const QRunOptions options = { .timeout_ms = APT_MS, .env = ARGV("LC_ALL=C") };
+    /* With one version only, apt-cache would ignore the suite in "NAME/SUITE". */
+    const char *versions = strchr(package, '/') != NULL ? "--all-versions" : "--no-all-versions";
+    g_autofree char *messages = NULL;
+    char *out = NULL;
+
+    return q_run(ARGV("apt-cache", "-c", apt->config, versions, verb, package), &options, &out,
+                 &messages, NULL)
+                   >= 0
+               ? out
+               : g_strdup("");
+}
+
+bool
+setup_apt_simulate(const SetupApt *apt, const char *const *packages, GError **error)
+{
+    g_autoptr(GString) reasons = g_string_new(apt->fetch_problems->str);
+    g_autoptr(GStrvBuilder) words = g_strv_builder_new();
+
+    g_strv_builder_add_many(words, "apt-get", "-c", apt->config, "install", "--simulate",
+                            "--no-remove", "--no-install-recommends", NULL);
+    g_strv_builder_addv(words, (const char **)packages);
+    g_auto(GStrv) argv = g_strv_builder_end(words);
+    return run_apt((const char *const *)argv, "^E: (.*)", reasons)
+           || q_set_error(error, Q_ERROR_IO, "%s", reasons->str);
 }

@@ -26,6 +26,8 @@ setup_clear(Setup *setup)
 {
     join_token_clear(&setup->token);
     setup_plan_free(setup->plan);
+    setup_zfs_packages_clear(&setup->zfs);
+    g_clear_pointer(&setup->watchdogs, g_array_unref);
     g_ptr_array_unref(setup->strings);
     g_clear_pointer(&setup->network, json_object_unref);
     g_free(setup->storage_cfg);
@@ -36,7 +38,7 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Setup, setup_clear)
 static bool
 is_interactive(const Setup *setup)
 {
-    return !setup->options.yes && isatty(STDIN_FILENO);
+    return !setup->options.yes && !setup->options.dry_run && isatty(STDIN_FILENO);
 }
 
 /* ------------------------------------------------------------------ before the plan */
@@ -134,9 +136,17 @@ update_plan(Setup *setup, GError **error)
             ops_log(setup->ops, "plan: %s", plan->steps[step]);
         }
     }
+    if (previous == NULL) {
+        setup_log_watchdogs(setup);
+    }
     if (previous == NULL && plan->steps[SETUP_STEP_CLUSTER] != NULL && setup->options.create != NULL
         && !setup->host->is_given(setup->data, "pve-compat")) {
         ops_log(setup->ops, "hint: if Terraform will manage this cluster, add --pve-compat 2");
+    }
+    if (previous == NULL && setup->facts.unpinned_nics != NULL && !is_interactive(setup)
+        && !setup->host->is_given(setup->data, "pin-nics")) {
+        ops_log(setup->ops, "hint: a new kernel or card can rename %s; --pin-nics 1 prevents that",
+                setup->facts.unpinned_nics);
     }
     for (guint i = 0; previous == NULL && i < plan->skipped->len; i++) {
         ops_log(setup->ops, "skipped in a lab or container: %s", (char *)plan->skipped->pdata[i]);
@@ -191,6 +201,7 @@ static bool
 run_plan(Setup *setup, GError **error)
 {
     bool adds_watchdog = setup->plan->steps[SETUP_STEP_SOFTDOG] != NULL
+                         || setup->plan->steps[SETUP_STEP_WATCHDOG] != NULL
                          || setup->plan->steps[SETUP_STEP_VIRTUAL] != NULL;
 
     /* The network change may close the SSH session. */
@@ -220,8 +231,12 @@ run_plan(Setup *setup, GError **error)
     return true;
 }
 
-/* It is the last question, and no answer means no, so prepared answers of a script still fit. A
- * node that joins leaves it to the cluster. */
+/* ------------------------------------------------------------------ offers */
+
+/* These are the last questions, and no answer means no, so prepared answers of a script still fit.
+ */
+
+/* A node that joins leaves it to the cluster. */
 static void
 offer_confinement(Setup *setup)
 {
@@ -236,6 +251,37 @@ offer_confinement(Setup *setup)
                       &setup->options.confine, NULL)
         && setup->options.confine && !setup_run_step(setup, SETUP_STEP_CONFINE, &error)) {
         ops_warn(setup->ops, "VMs stay unconfined: %s", error->message);
+    }
+}
+
+static void
+offer_admin(Setup *setup)
+{
+    bool yes = true;
+
+    if (is_interactive(setup) && setup_find_admin(setup) == NULL
+        && setup_ask_yes(setup, "root has no password. Create an administrator for the console?",
+                         &yes, NULL)
+        && yes) {
+        setup_create_admin(setup);
+    }
+}
+
+static void
+offer_pinning(Setup *setup)
+{
+    const char *names = setup->facts.unpinned_nics;
+    g_autoptr(GError) error = NULL;
+
+    if (!is_interactive(setup) || names == NULL || setup->host->is_given(setup->data, "pin-nics")) {
+        return;
+    }
+    g_autofree char *question = g_strdup_printf(
+        "A new kernel or card can rename %s. Pin the names to the MAC addresses?", names);
+    bool yes = true;
+    setup->options.pin_nics = setup_ask_yes(setup, question, &yes, NULL) && yes;
+    if (setup->options.pin_nics && !setup_run_step(setup, SETUP_STEP_NICS, &error)) {
+        ops_warn(setup->ops, "the names of the NICs are not pinned: %s", error->message);
     }
 }
 
@@ -262,6 +308,7 @@ join_options(const Setup *setup)
     }
     g_string_append(text, options->bridge ? "" : " --bridge 0");
     g_string_append(text, options->accept_virtual ? " --accept-virtual 1" : "");
+    g_string_append(text, options->pin_nics ? " --pin-nics 1" : "");
     return g_string_free(text, FALSE);
 }
 
@@ -288,6 +335,24 @@ append_join_commands(Setup *setup, GString *text, GError **error)
     return true;
 }
 
+static void
+append_login(Setup *setup, GString *text)
+{
+    const char *admin = setup_find_admin(setup);
+
+    if (admin != NULL) {
+        const char *realm = strrchr(admin, '@');
+
+        g_string_append_printf(text, " (user %.*s, realm %s)\n", (int)(realm - admin), admin,
+                               realm + 1);
+        return;
+    }
+    g_string_append(text, "\nNo user can log in yet, because root has no password. Set one with "
+                          "'passwd root', or create an administrator:\n"
+                          "pveum user add admin@pve && pveum passwd admin@pve && "
+                          "pveum acl modify / --users admin@pve --roles Administrator\n");
+}
+
 /* The doctor's response, with the closing lines as "text". Tokens are stored in the cluster, so a
  * run without steps creates none. */
 static JsonNode *
@@ -299,8 +364,9 @@ report(Setup *setup, bool has_changed, GError **error)
     g_autoptr(JsonNode) result =
         setup->host->request(setup->data, "GET", "/cluster/doctor", NULL, error);
 
-    g_string_printf(text, "Console: https://%s%s%s:8006 (user root, realm pam)\n",
-                    is_ipv6 ? "[" : "", address->text, is_ipv6 ? "]" : "");
+    g_string_printf(text, "Console: https://%s%s%s:8006", is_ipv6 ? "[" : "", address->text,
+                    is_ipv6 ? "]" : "");
+    append_login(setup, text);
     if (result == NULL || (creates && has_changed && !append_join_commands(setup, text, error))) {
         q_prefix_error(error, "this node is set up, and 'pvecm token' prints a token for --join; "
                               "the final report failed: ");
@@ -355,5 +421,7 @@ setup_run(Ops *ops, const SetupOptions *options, const SetupHost *host, gpointer
         return NULL;
     }
     offer_confinement(&setup);
+    offer_admin(&setup);
+    offer_pinning(&setup);
     return report(&setup, has_steps, error);
 }

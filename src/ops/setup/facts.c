@@ -2,7 +2,6 @@
 #include <unistd.h>
 #include "cfs/client/datacenter.h"
 #include "cluster/host_address.h"
-#include "ha/watchdog/watchdog_device.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
 #include "ops/network/apply.h"
@@ -13,7 +12,6 @@
 #include "sys/service.h"
 
 #define LAB_SOCKET "/run/lab/init"
-#define WATCHDOG "/dev/watchdog"
 
 enum { QUERY_MS = 120000, SECTOR_BYTES = 512 };
 
@@ -24,9 +22,8 @@ setup_keep(Setup *setup, char *text)
     return text;
 }
 
-/* @error (nullable) as one line. */
-static const char *
-keep_error(Setup *setup, const GError *error)
+const char *
+setup_keep_error(Setup *setup, const GError *error)
 {
     return error != NULL ? setup_keep(
                setup, g_strdelimit(g_strchomp(setup->host->error_text(error, false)), "\n", ' '))
@@ -172,21 +169,6 @@ setup_is_unaccepted_vm(void)
                || setup_exists(SETUP_RESTART_MARK));
 }
 
-static void
-gather_watchdog(Setup *setup)
-{
-    g_autofree char *device = q_conf_string("watchdog", "device", WATCHDOG);
-    g_autoptr(GError) problem = NULL;
-
-    setup->facts.lacks_watchdog = strcmp(device, WATCHDOG) == 0 && !setup_exists(device);
-    setup->facts.is_unaccepted_vm = setup_is_unaccepted_vm();
-    /* On a member, our own daemon may have started the device. */
-    if (!watchdog_device_check(device, true, &problem)
-        && (problem->code != Q_ERROR_BUSY || setup->facts.cluster == NULL)) {
-        setup->facts.watchdog_problem = keep_error(setup, problem);
-    }
-}
-
 /* ------------------------------------------------------------------ the cluster */
 
 /* A token gives no access to the cluster's configuration, so dry runs find the second link. */
@@ -246,7 +228,7 @@ gather_cluster(Setup *setup)
 
         cluster_create_check(ops, &(ClusterCreate){ .link = (char **)links }, &refusal);
     }
-    facts->cluster_refusal = keep_error(setup, refusal);
+    facts->cluster_refusal = setup_keep_error(setup, refusal);
 }
 
 /* ------------------------------------------------------------------ disks and storage */
@@ -265,7 +247,7 @@ inspect_disk(Setup *setup, size_t index)
     g_autoptr(Disk) disk = disk_find(found.path, &in_use);
 
     if (disk == NULL) {
-        found.in_use = keep_error(setup, in_use);
+        found.in_use = setup_keep_error(setup, in_use);
         return found;
     }
     for (size_t i = 0; in_use == NULL && i < index; i++) {
@@ -284,8 +266,8 @@ inspect_disk(Setup *setup, size_t index)
     }
     g_autofree char *sectors = setup_output(SETUP_ARGV("blockdev", "--getsz", disk->path));
     found.size_bytes = g_ascii_strtoull(sectors, NULL, 10) * SECTOR_BYTES;
-    found.in_use = keep_error(setup, in_use);
-    found.content = keep_error(setup, content);
+    found.in_use = setup_keep_error(setup, in_use);
+    found.content = setup_keep_error(setup, content);
     return found;
 }
 
@@ -313,11 +295,13 @@ gather_storage(Setup *setup, GError **error)
 
         facts->storage_is_defined = true;
         facts->storage_has_node = g_strv_contains((const char *const *)nodes, facts->node);
+        facts->storage_blocksize =
+            setup_keep(setup, g_strdup(q_section_get(storage, "blocksize", NULL)));
         setup->host->check_storage_id(set, &pool, &refusal);
     } else if (g_regex_match_simple("^(mirror|raidz|draid|spare|log$)", pool.name, 0, 0)) {
         q_set_error(&refusal, Q_ERROR_INVALID, "ZFS reserves the name '%s'", pool.name);
     }
-    facts->storage_refusal = keep_error(setup, refusal);
+    facts->storage_refusal = setup_keep_error(setup, refusal);
     return true;
 }
 
@@ -342,7 +326,9 @@ setup_gather(Setup *setup, GError **error)
     }
     gather_network(setup);
     gather_cluster(setup);
-    gather_watchdog(setup);
+    setup_gather_watchdog(setup);
+    setup_gather_nics(setup);
+    facts->lacks_admin = setup_find_admin(setup) == NULL;
     setup_gather_system(setup);
     return gather_storage(setup, error);
 }

@@ -3,9 +3,8 @@
 
 enum { ANSWER_MAX_BYTES = 4096 };
 
-/* Returns: (transfer none): the answer, or @fallback for an empty one */
-static char *
-ask(Setup *setup, const char *question, const char *fallback, GError **error)
+char *
+setup_ask(Setup *setup, const char *question, const char *fallback, GError **error)
 {
     char line[ANSWER_MAX_BYTES];
 
@@ -23,7 +22,7 @@ setup_ask_yes(Setup *setup, const char *question, bool *yes, GError **error)
 {
     const char *answer;
 
-    while ((answer = ask(setup, question, *yes ? "yes" : "no", error)) != NULL) {
+    while ((answer = setup_ask(setup, question, *yes ? "yes" : "no", error)) != NULL) {
         g_autofree char *word = g_ascii_strdown(answer, -1);
 
         if (q_is_word_of("y yes n no", word)) {
@@ -57,7 +56,8 @@ static bool
 ask_disks(Setup *setup, GError **error)
 {
     list_unused_disks(setup);
-    const char *answer = ask(setup, "Disks for a ZFS pool, separated by commas", "none", error);
+    const char *answer =
+        setup_ask(setup, "Disks for a ZFS pool, separated by commas", "none", error);
     if (answer != NULL && strcmp(answer, "none") != 0) {
         setup->options.zfs = setup->answered_disks = q_split_list(answer);
     }
@@ -70,7 +70,8 @@ setup_ask_options(Setup *setup, bool is_member, GError **error)
     SetupOptions *options = &setup->options;
 
     if (!is_member && options->create == NULL && options->join == NULL) {
-        char *answer = ask(setup, "Name of a new cluster, or a token to join one", "home", error);
+        char *answer =
+            setup_ask(setup, "Name of a new cluster, or a token to join one", "home", error);
 
         if (answer == NULL) {
             return false;
@@ -98,7 +99,7 @@ setup_ask_link(Setup *setup, GError **error)
         return true;
     }
     options->link1 =
-        ask(setup, "Address for a second link, on a network that all nodes have, or none",
-            facts->link1.text, error);
+        setup_ask(setup, "Address for a second link, on a network that all nodes have, or none",
+                  facts->link1.text, error);
     return options->link1 != NULL && setup_gather(setup, error);
 }

@@ -1,10 +1,8 @@
 #include <string.h>
-#include <unistd.h>
 #include "ops/cluster/membership.h"
 #include "ops/network/apply.h"
 #include "ops/setup/setup_priv.h"
 #include "storage/command.h"
-#include "sys/service.h"
 
 #define NODE "/nodes/localhost"
 #define LEASES "/var/lib/dhcp/dhclient.%s.leases"
@@ -12,9 +10,9 @@
 /* A switch with spanning tree blocks a restarted port for up to 50 s. */
 enum { BRIDGE_TIMEOUT_S = 60 };
 
-/* Calls a method, and waits for its task. @pairs: names and values; a NULL value is left out */
-static bool
-request(Setup *setup, const char *verb, const char *path, const char *const *pairs, GError **error)
+bool
+setup_request(Setup *setup, const char *verb, const char *path, const char *const *pairs,
+              GError **error)
 {
     g_autoptr(JsonObject) parameters = json_object_new();
 
@@ -87,32 +85,6 @@ write_hosts(Setup *setup, GError **error)
                : q_file_write_atomic(SETUP_HOSTS, text, strlen(text), 0644, error);
 }
 
-static bool
-enable_softdog(Setup *setup, GError **error)
-{
-    return request(setup, "POST", NODE "/softdog", NULL, error);
-}
-
-static bool
-accept_virtual(Setup *setup, GError **error)
-{
-    g_autoptr(GKeyFile) file = g_key_file_new();
-
-    if (setup_exists(Q_CONF_FILE)
-        && !g_key_file_load_from_file(file, Q_CONF_FILE, G_KEY_FILE_KEEP_COMMENTS, error)) {
-        return q_prefix_error(error, Q_CONF_FILE ": ");
-    }
-    g_key_file_set_boolean(file, "watchdog", "accept_virtual", TRUE);
-    g_autofree char *text = g_key_file_to_data(file, NULL, NULL);
-    if (!q_file_write_atomic(SETUP_RESTART_MARK, "", 0, 0600, error)
-        || !q_file_write_atomic(Q_CONF_FILE, text, strlen(text), 0644, error)
-        || !q_service_restart("quorate-watchdogd", error)) {
-        return false;
-    }
-    unlink(SETUP_RESTART_MARK);
-    return true;
-}
-
 bool
 setup_join(Setup *setup, const char *link1, bool dry_run, GError **error)
 {
@@ -139,11 +111,11 @@ enter_cluster(Setup *setup, GError **error)
     }
     g_autofree char *level = g_strdup_printf("%d", (int)setup->options.pve_compat);
     /* The option comes first: a later run could not tell a new cluster from an old one. */
-    return request(setup, "PUT", "/cluster/options", SETUP_ARGV("pve-compat", level), error)
-           && request(setup, "POST", "/cluster/config",
-                      SETUP_ARGV("clustername", setup->options.create, "link0", facts->address.text,
-                                 "link1", facts->link1.text),
-                      error);
+    return setup_request(setup, "PUT", "/cluster/options", SETUP_ARGV("pve-compat", level), error)
+           && setup_request(setup, "POST", "/cluster/config",
+                            SETUP_ARGV("clustername", setup->options.create, "link0",
+                                       facts->address.text, "link1", facts->link1.text),
+                            error);
 }
 
 static bool
@@ -153,8 +125,8 @@ wipe_disks(Setup *setup, GError **error)
         const SetupDisk *disk = &setup->facts.disks[i];
 
         if (disk->content != NULL
-            && !request(setup, "PUT", NODE "/disks/wipedisk", SETUP_ARGV("disk", disk->path),
-                        error)) {
+            && !setup_request(setup, "PUT", NODE "/disks/wipedisk", SETUP_ARGV("disk", disk->path),
+                              error)) {
             return false;
         }
     }
@@ -175,10 +147,10 @@ create_pool(Setup *setup, GError **error)
 {
     g_autofree char *devices = g_strjoinv(",", setup->options.zfs);
 
-    return request(setup, "POST", NODE "/disks/zfs",
-                   SETUP_ARGV("name", setup->options.storage, "devices", devices, "raidlevel",
-                              setup->plan->raidlevel, "mountpoint", mountpoint(setup)),
-                   error);
+    return setup_request(setup, "POST", NODE "/disks/zfs",
+                         SETUP_ARGV("name", setup->options.storage, "devices", devices, "raidlevel",
+                                    setup->plan->raidlevel, "mountpoint", mountpoint(setup)),
+                         error);
 }
 
 static bool
@@ -192,11 +164,12 @@ add_storage(Setup *setup, GError **error)
         return false;
     }
     /* Sparse, or each snapshot of replication would reserve a volume's data a second time. */
-    if (request(setup, "POST", "/storage",
-                SETUP_ARGV("storage", pool.name, "type", "zfspool", "pool", pool.name, "sparse",
-                           "1", "content", "images", "nodes", setup->ops->node, "mountpoint",
-                           mountpoint(setup)),
-                &cause)) {
+    if (setup_request(setup, "POST", "/storage",
+                      SETUP_ARGV("storage", pool.name, "type", "zfspool", "pool", pool.name,
+                                 "sparse", "1", "content", "images", "nodes", setup->ops->node,
+                                 "blocksize", setup->plan->blocksize, "mountpoint",
+                                 mountpoint(setup)),
+                      &cause)) {
         return true;
     }
     return cause->code == Q_ERROR_EXISTS ? setup->host->add_storage(setup->data, &pool, error)
@@ -206,20 +179,28 @@ add_storage(Setup *setup, GError **error)
 static bool
 set_confine(Setup *setup, GError **error)
 {
-    return request(setup, "PUT", "/cluster/options",
-                   SETUP_ARGV("confine", setup->options.confine ? "1" : "0"), error);
+    return setup_request(setup, "PUT", "/cluster/options",
+                         SETUP_ARGV("confine", setup->options.confine ? "1" : "0"), error);
 }
 
 bool
 setup_run_step(Setup *setup, SetupStep step, GError **error)
 {
     static bool (*const steps[SETUP_STEPS])(Setup *, GError **) = {
-        [SETUP_STEP_TIME] = setup_start_time,  [SETUP_STEP_BRIDGE] = create_bridge,
-        [SETUP_STEP_HOSTS] = write_hosts,      [SETUP_STEP_SOFTDOG] = enable_softdog,
-        [SETUP_STEP_VIRTUAL] = accept_virtual, [SETUP_STEP_CLUSTER] = enter_cluster,
-        [SETUP_STEP_ARC] = setup_limit_arc,    [SETUP_STEP_ZFS] = setup_install_zfs,
-        [SETUP_STEP_WIPE] = wipe_disks,        [SETUP_STEP_POOL] = create_pool,
-        [SETUP_STEP_STORAGE] = add_storage,    [SETUP_STEP_CONFINE] = set_confine,
+        [SETUP_STEP_TIME] = setup_start_time,
+        [SETUP_STEP_BRIDGE] = create_bridge,
+        [SETUP_STEP_HOSTS] = write_hosts,
+        [SETUP_STEP_SOFTDOG] = setup_enable_softdog,
+        [SETUP_STEP_WATCHDOG] = setup_select_watchdog,
+        [SETUP_STEP_VIRTUAL] = setup_accept_virtual,
+        [SETUP_STEP_CLUSTER] = enter_cluster,
+        [SETUP_STEP_ARC] = setup_limit_arc,
+        [SETUP_STEP_ZFS] = setup_install_zfs,
+        [SETUP_STEP_WIPE] = wipe_disks,
+        [SETUP_STEP_POOL] = create_pool,
+        [SETUP_STEP_STORAGE] = add_storage,
+        [SETUP_STEP_CONFINE] = set_confine,
+        [SETUP_STEP_NICS] = setup_pin_nics,
     };
 
     return steps[step](setup, error);

@@ -1,4 +1,4 @@
-foreach name : ['addresses', 'files', 'plan']
+foreach name : ['addresses', 'files', 'host', 'plan']
   test('setup-' + name, executable('test-setup-' + name, 'test_' + name + '.c', kwargs: test_build, dependencies: setup_dep),
     suite: 'unit', protocol: 'tap')
 endforeach

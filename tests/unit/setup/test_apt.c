@@ -24,9 +24,12 @@ check(const char *dir, bool add_contrib, const char *pattern)
     g_autofree char *scratch = g_build_filename(dir, "scratch", NULL);
     g_autoptr(GError) error = NULL;
     const char *const packages[] = { PACKAGE, NULL };
-    const char *result =
-        setup_apt_check(dir, scratch, add_contrib, packages, &error) ? "ok" : error->message;
+    SetupApt *apt = setup_apt_open(dir, scratch, add_contrib, NULL);
+    const char *result = setup_apt_simulate(apt, packages, &error) ? "ok" : error->message;
+    g_autofree char *record = setup_apt_query(apt, "show", PACKAGE);
 
+    g_assert_cmpint(g_str_has_prefix(record, "Package: " PACKAGE), ==, error == NULL);
+    setup_apt_close(apt);
     if (!g_pattern_match_simple(pattern, result)) {
         g_test_fail_printf("expected '%s', got '%s'", pattern, result);
     }

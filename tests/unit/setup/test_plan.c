@@ -32,7 +32,7 @@ check(const SetupOptions *options, const SetupFacts *facts, const char *pattern)
     }
     g_string_append_c(text, '[');
     for (int step = 0; step < SETUP_STEPS; step++) {
-        g_string_append_len(text, &"tbhdvcazwps"[step], plan -> steps[step] != NULL);
+        g_string_append_len(text, &"tbhdDvcazwpsCn"[step], plan -> steps[step] != NULL);
     }
     g_string_append_c(text, ']');
     for (guint i = 0; i < plan->warnings->len; i++) {
@@ -120,6 +120,39 @@ test_warnings(void)
     CASE("[tbhdc]*lacks the storage*", f.disk_count = 0, f.storage_is_defined = true);
 }
 
+static void
+test_next_kernel(void)
+{
+#define INSTALLED f.zfs = SETUP_ZFS_USABLE, f.zfs_gap = "gap", f.zfs_packages = "headers"
+    CASE("[tbhdcazps]", INSTALLED);
+    CASE("[tbhdcz]", INSTALLED, f.disk_count = 0);
+    CASE("[tbhdcaps]gap", INSTALLED, f.zfs_packages = "");
+    CASE("[tbhdcaps]*offline*gap", INSTALLED, f.apt_problem = "offline");
+    CASE("!*offline*", INSTALLED, f.apt_problem = "offline", f.next_lacks_zfs = true);
+    CASE("[tbhdc]*offline*gap", INSTALLED, f.apt_problem = "offline", f.next_lacks_zfs = true,
+         f.disk_count = 0);
+    CASE("!unsigned[*", f.zfs = SETUP_ZFS_USABLE, f.zfs_rejection = "unsigned");
+    CASE("!*supports kernel 6.12*backports*", f.unsupported_kernel = "6.12");
+    CASE("!Secure Boot*apt install linux-headers-amd64 zfs-dkms', run 'mokutil*",
+         f.rejects_dkms = true, f.zfs_packages = "linux-headers-amd64 zfs-dkms");
+}
+
+static void
+test_host(void)
+{
+    CASE("[tbhdDcazps]a watchdog is left unused: alarm", f.watchdog_problem = "alarm",
+         f.watchdog_choice = "Software Watchdog");
+    CASE("[tbhcazps]this node cannot run HA VMs: busy", f.watchdog_problem = "busy",
+         f.lacks_watchdog = false);
+    CASE("[tbhdcazps]", f.unpinned_nics = "eno1");
+    CASE("[tbhdcazpsn]", f.unpinned_nics = "eno1", o.pin_nics = true);
+    CASE("[tbhdcazps]cannot pin eth0*", f.kernel_named_nics = "eth0", o.pin_nics = true);
+    CASE("[*]root has no password*", f.lacks_admin = true);
+#define RAIDZ o.raidlevel = (char *)"raidz", f.storage_is_defined = true
+    CASE("*]*--blocksize 16k'", RAIDZ);
+    CASE("*]", RAIDZ, f.storage_blocksize = "64k");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -128,5 +161,7 @@ main(int argc, char **argv)
     g_test_add_func("/setup/plan/repeated", test_repeated);
     g_test_add_func("/setup/plan/blockers", test_blockers);
     g_test_add_func("/setup/plan/warnings", test_warnings);
+    g_test_add_func("/setup/plan/next-kernel", test_next_kernel);
+    g_test_add_func("/setup/plan/host", test_host);
     return g_test_run();
 }

@@ -1,0 +1,36 @@
+#include "setup/nics.h"
+#include <string.h>
+#include "base/property_string.h"
+
+const char *
+setup_nic_mac(JsonObject *nic)
+{
+    return q_json_string(nic, "permaddr", q_json_string(nic, "address", ""));
+}
+
+bool
+setup_nic_has_kernel_name(JsonObject *nic)
+{
+    return q_matches("eth\\d+", q_json_string(nic, "ifname", ""));
+}
+
+char *
+setup_nic_link_file(JsonObject *nic, const char *interfaces)
+{
+    JsonArray *others = q_json_array(nic, "altnames");
+    GString *text = g_string_new(NULL);
+
+    /* MACAddress= would also match the bridge and the VLANs on this NIC. */
+    g_string_printf(text,
+                    "# Written by 'pvecm setup'. After a change, run 'update-initramfs -u'.\n"
+                    "[Match]\nPermanentMACAddress=%s\nType=ether\n\n[Link]\nName=%s\n",
+                    setup_nic_mac(nic), q_json_string(nic, "ifname", ""));
+    for (guint i = 0; others != NULL && i < json_array_get_length(others); i++) {
+        const char *name = q_json_string_at(others, i);
+
+        if (name != NULL && strstr(interfaces, name) != NULL) {
+            g_string_append_printf(text, "AlternativeName=%s\n", name);
+        }
+    }
+    return g_string_free(text, FALSE);
+}
