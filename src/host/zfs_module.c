@@ -258,7 +258,9 @@ zfs_boot_remedy(const ZfsBoot *boot)
         return g_strdup("run 'mokutil --import /var/lib/dkms/mok.pub', reboot and confirm the key "
                         "at the machine's console");
     case ZFS_MODULE_MISSING:
-        return g_strdup("run 'pvecm setup', which builds the module");
+        return g_strdup_printf("build the module with 'pvecm setup', or with 'apt install "
+                               "linux-headers-%s && dkms autoinstall -k %s'",
+                               boot->kernel, boot->kernel);
     case ZFS_MODULE_OK:
         break;
     }

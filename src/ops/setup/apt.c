@@ -126,16 +126,12 @@ char *
 setup_apt_query(const SetupApt *apt, const char *verb, const char *package)
 {
     const QRunOptions options = { .timeout_ms = APT_MS, .env = ARGV("LC_ALL=C") };
-    /* With one version only, apt-cache would ignore the suite in "NAME/SUITE". */
-    const char *versions = strchr(package, '/') != NULL ? "--all-versions" : "--no-all-versions";
+    const char *const *argv =
+        ARGV("apt-cache", "-c", apt->config, "-o", "APT::Cache::AllVersions=false", verb, package);
     g_autofree char *messages = NULL;
     char *out = NULL;
 
-    return q_run(ARGV("apt-cache", "-c", apt->config, versions, verb, package), &options, &out,
-                 &messages, NULL)
-                   >= 0
-               ? out
-               : g_strdup("");
+    return q_run(argv, &options, &out, &messages, NULL) >= 0 ? out : g_strdup("");
 }
 
 bool

@@ -73,7 +73,7 @@ find_unsupported(const Needs *needs, const char *record)
 }
 
 /* The tools have to come from the suite of the module.
- * Returns: "" for apt's own choice, or "/SUITE"; NULL if no version supports the kernels */
+ * Returns: "" for apt's own choice, or the suite; NULL if no version supports the kernels */
 static const char *
 choose_suite(Setup *setup, SetupApt *apt, const Needs *needs)
 {
@@ -86,12 +86,11 @@ choose_suite(Setup *setup, SetupApt *apt, const Needs *needs)
         return "";
     }
     if (suite != NULL) {
-        const char *suffix = setup_keep(setup, g_strconcat("/", suite, NULL));
-        g_autofree char *package = g_strconcat("zfs-dkms", suffix, NULL);
+        g_autofree char *package = g_strconcat("zfs-dkms/", suite, NULL);
         g_autofree char *backport = setup_apt_query(apt, "show", package);
 
         if ((kernel = find_unsupported(needs, backport)) == NULL) {
-            return suffix;
+            return setup_keep(setup, g_steal_pointer(&suite));
         }
     }
     setup->zfs.unsupported_kernel = setup_keep(setup, g_strdup(kernel));
@@ -142,7 +141,9 @@ simulate(Setup *setup, SetupApt *apt)
     g_autoptr(GError) error = NULL;
 
     g_ptr_array_extend(all, zfs->module, NULL, NULL);
-    g_ptr_array_extend(all, zfs->tools, NULL, NULL);
+    for (guint i = 0; i < zfs->tools->len; i++) {
+        add_word(setup, all, zfs->tools->pdata[i], NULL);
+    }
     g_ptr_array_add(all, NULL);
     zfs->all = setup_keep(setup, g_strjoinv(" ", (char **)all->pdata));
     if (setup_apt_simulate(apt, (const char *const *)all->pdata, &error)) {
@@ -186,11 +187,18 @@ choose_packages(Setup *setup, const Needs *needs)
         choose_headers(setup, apt, needs);
     }
     if (builds) {
-        add_word(setup, zfs->module, "zfs-dkms", suite);
+        add_word(setup, zfs->module, "zfs-dkms", NULL);
     }
     if (lacks_tools() || zfs->is_backport) {
-        add_word(setup, zfs->tools, "zfsutils-linux", suite);
-        add_word(setup, zfs->tools, "zfs-zed", suite);
+        add_word(setup, zfs->tools, "zfsutils-linux", NULL);
+        add_word(setup, zfs->tools, "zfs-zed", NULL);
+    }
+    /* With "NAME/SUITE", apt would take some of the libraries from the stable suite, and fail. */
+    if (zfs->is_backport) {
+        add_word(setup, zfs->tools, "--target-release=", suite);
+    }
+    if (zfs->is_backport && builds) {
+        add_word(setup, zfs->module, "--target-release=", suite);
     }
     simulate(setup, apt);
 }

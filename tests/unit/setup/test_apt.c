@@ -27,8 +27,10 @@ check(const char *dir, bool add_contrib, const char *pattern)
     SetupApt *apt = setup_apt_open(dir, scratch, add_contrib, NULL);
     const char *result = setup_apt_simulate(apt, packages, &error) ? "ok" : error->message;
     g_autofree char *record = setup_apt_query(apt, "show", PACKAGE);
+    g_autofree char *versions = setup_apt_query(apt, "madison", PACKAGE);
 
     g_assert_cmpint(g_str_has_prefix(record, "Package: " PACKAGE), ==, error == NULL);
+    g_assert_cmpint(g_str_has_suffix(versions, " Packages\n"), ==, error == NULL);
     setup_apt_close(apt);
     if (!g_pattern_match_simple(pattern, result)) {
         g_test_fail_printf("expected '%s', got '%s'", pattern, result);
