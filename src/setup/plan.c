@@ -196,6 +196,12 @@ check_apt(GPtrArray *list, const SetupFacts *facts)
             "no OpenZFS in apt's sources supports kernel %s; add Debian's backports to them, or "
             "boot Debian's standard kernel and remove this one",
             facts->unsupported_kernel);
+    } else if (facts->apt_problem != NULL && facts->zfs_is_backport) {
+        /* An upgrade replaces the libraries of ZFS, and setup removes no package. */
+        ADD(list,
+            "apt cannot install OpenZFS: %s; add contrib to the backports, and run 'apt update && "
+            "apt install %s' yourself",
+            facts->apt_problem, facts->zfs_packages);
     } else if (facts->apt_problem != NULL) {
         ADD(list,
             "apt cannot install OpenZFS: %s; check the network and apt's sources with 'apt update'",

@@ -131,6 +131,8 @@ test_next_kernel(void)
     CASE("!*offline*", INSTALLED, f.apt_problem = "offline", f.next_lacks_zfs = true);
     CASE("[tbhdc]*offline*gap", INSTALLED, f.apt_problem = "offline", f.next_lacks_zfs = true,
          f.disk_count = 0);
+    CASE("!*apt install zfs-dkms' yourself*", f.apt_problem = "removal", f.zfs_is_backport = true,
+         f.zfs_packages = "zfs-dkms");
     CASE("!unsigned[*", f.zfs = SETUP_ZFS_USABLE, f.zfs_rejection = "unsigned");
     CASE("!*supports kernel 6.12*backports*", f.unsupported_kernel = "6.12");
     CASE("!Secure Boot*apt install linux-headers-amd64 zfs-dkms', run 'mokutil*",
