@@ -25,7 +25,7 @@ install_data('ipmi/modules-load.conf', 'ipmi/modprobe.conf', install_dir: get_op
 install_symlink('quorate-witnessd', pointing_to: get_option('prefix') / get_option('libexecdir') / 'quorate' / 'quorate-witnessd',
   install_dir: get_option('sbindir'))
 
-install_man('man/quorate-cfsd.8', 'man/quorate-lab.8', 'man/quorate-witnessd.8') # those of the commands are made from their tables
+install_man('man/quorate.1', 'man/quorate-sim.1', 'man/quorate-cfsd.8', 'man/quorate-lab.8', 'man/quorate-witnessd.8') # those of the commands are made from their tables
 
 completions = get_option('datadir') / 'bash-completion' / 'completions'
 install_data('completions/quorate', install_dir: completions)

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The Debian packages of this build: lintian finds no error, and the lab's package works without the source tree.
+# The Debian packages of this build: lintian has no warning, and the lab's package works without the source tree.
 . "$(dirname "$0")/lib.sh"
 source=$(realpath "$(dirname "$0")/../..")
 QUORATE_BUILD=$(realpath "$QUORATE_BUILD")
@@ -10,7 +10,7 @@ chmod 755 "$unpacked"
 trap 'rm -rf "$unpacked"; lab_end' EXIT
 
 "$source/tools/package" "$QUORATE_BUILD" > /dev/null; ok "the packages are built" || exit
-lintian --fail-on error "$QUORATE_BUILD"/package/*.deb >&2; ok "lintian reports no error"
+lintian --fail-on error,warning "$QUORATE_BUILD"/package/*.changes >&2; ok "lintian reports no error and no warning"
 dpkg-deb -x "$QUORATE_BUILD"/package/quorate-lab_*.deb "$unpacked"
 same "$(grep -rlF "$source" "$unpacked")" ""    "no file of the lab's package names the source tree"
 # shellcheck disable=SC2016 # for that shell
