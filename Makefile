@@ -2,6 +2,7 @@
 BUILD ?= build
 ASAN ?= build-asan
 PACKAGES ?= build-packages
+REPOSITORY ?= build-repository
 NINJA_FLAGS ?=
 # Warnings are errors with CI's compiler, GCC 12. Those of another version must not stop a user's build.
 MESON_FLAGS ?= $(if $(filter 12,$(shell $(CC) -dumpversion 2> /dev/null))$(filter 1,$(STRICT)),-Dwerror=true)
@@ -10,7 +11,7 @@ CHECK_OPTIONS = $(if $(filter 1,$(STRICT)),--strict) $(if $(filter 1,$(RECORD)),
 # Debian leaves it out for normal users, and after `su` without `-`.
 export PATH := $(PATH):/usr/sbin
 
-.PHONY: all demo demo-lab demo-sim check check-compat check-more options-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages install clean
+.PHONY: all demo demo-lab demo-sim check check-compat check-more options-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps packages repository install clean
 # Packages are installed before the build; Ninja runs its own jobs in parallel.
 .NOTPARALLEL:
 
@@ -108,6 +109,12 @@ packages: deps-package
 	    { echo "No packages were built: the web console needs Node, npm and access to npm's registry." >&2; exit 1; }
 	@ninja -C $(PACKAGES) $(NINJA_FLAGS)
 	@tools/package $(PACKAGES)
+
+# Adds the packages of $(PACKAGES)/package to a signed apt repository, and builds them first if there are none.
+# KEY selects a key of your GnuPG keyring; tools/repository has the default.
+repository: deps-repository
+	@ls $(PACKAGES)/package/*.deb > /dev/null 2>&1 || $(MAKE) --no-print-directory packages
+	@tools/repository $(if $(KEY),--key '$(KEY)') '$(REPOSITORY)' $(PACKAGES)/package/*.deb
 
 install: all
 	@meson install -C $(BUILD)
