@@ -23,6 +23,7 @@
 #include "api/nodes/hardware.h"
 #include "api/nodes/methods.h"
 #include "api/nodes/softdog.h"
+#include "api/nodes/update_package.h"
 #include "api/notify/methods.h"
 #include "api/openapi.h"
 #include "api/pools.h"
@@ -63,6 +64,7 @@ static const ApiMethod *const *const tables[] = {
     api_tasks_methods,
     api_bulk_methods,
     api_rolling_update_methods,
+    api_update_package_methods,
     api_cluster_shutdown_methods,
     api_firewall_option_methods,
     api_firewall_rule_methods,

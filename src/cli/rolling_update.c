@@ -83,6 +83,22 @@ print_vm(JsonObject *vm, bool allow_shutdown)
     }
 }
 
+static void
+print_package(JsonObject *node)
+{
+    JsonArray *notes = q_json_array(node, "notes");
+
+    if (json_object_has_member(node, "skipped")) {
+        printf("   Skipped: it already has version %s.\n", q_json_string(node, "version", ""));
+    } else if (json_object_has_member(node, "installed")) {
+        printf("   Quorate %s -> %s\n", q_json_string(node, "installed", ""),
+               q_json_string(node, "version", ""));
+    }
+    for (guint i = 0; notes != NULL && i < json_array_get_length(notes); i++) {
+        printf("   Note: %s\n", q_json_string_at(notes, i));
+    }
+}
+
 /* The options as the user wrote them: "1", "yes", "on" or "true". */
 static bool
 is_set(const CliCall *call, const char *name)
@@ -103,6 +119,7 @@ cli_show_update_plan(const CliCall *call, JsonNode *plan)
         JsonArray *vms = q_json_array(node, "vms");
 
         printf("%u. %s\n", i + 1, q_json_string(node, "node", ""));
+        print_package(node);
         for (guint j = 0; j < json_array_get_length(vms); j++) {
             print_vm(json_array_get_object_element(vms, j), is_set(call, "allow-shutdown"));
         }
@@ -129,6 +146,9 @@ cli_show_update_status(const CliCall *call, JsonNode *answer)
     }
     print_log(state, 0);
     printf("\nState: %s\n", q_json_string(state, "state", ""));
+    if (update->package.version != NULL) {
+        printf("Package: quorate %s\n", update->package.version);
+    }
     for (guint i = 0; i < update->nodes->len; i++) {
         const UpdateNode *node = update->nodes->pdata[i];
         bool is_current = node == update_state_current(update);

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "ops/ha/request.h"
 #include "ops/update/control.h"
+#include "ops/update/distribute.h"
 #include "ops/update/evacuate.h"
 #include "ops/update/node.h"
 #include "ops/update/request.h"
@@ -17,7 +18,7 @@
 enum { COMMAND_MAX_LENGTH = 8192, TIMEOUT_MAX_S = 7 * 24 * 3600 };
 
 typedef struct {
-    char *node, *command;
+    char *node, *command, *package;
     char **nodes;
     bool reboot, allow_shutdown, dry_run, force, accept;
     int64_t timeout, health_timeout;
@@ -53,6 +54,9 @@ static const ApiParam start_params[] = {
               .max_length = COMMAND_MAX_LENGTH, .secret = true,
               .doc = "Shell command to run on each node (root@pam only). By default a "
                      "non-interactive apt-get update and dist-upgrade."),
+    API_PARAM(UpdateArgs, package, API_STRING, .optional = true, .min_length = 1, .since = 5,
+              .doc = "Package file of Quorate on this node, to check and install on each node "
+                     "instead of running a command (root@pam only)."),
     API_PARAM(UpdateArgs, reboot, API_BOOLEAN, .optional = true,
               .doc = "Reboot each node after the command. By default only if it needs that."),
     ALLOW_SHUTDOWN,
@@ -73,8 +77,33 @@ static const ApiColumn plan_columns[] = {
       .doc = "Its running VMs: vmid, name, memory, ha, and either the target or the reason why the "
              "VM cannot migrate. A VM whose task is awaited has only its lock." },
     { "problem", API_STRING, .optional = true, .doc = "Why the update would be refused." },
+    { "version", API_STRING, .optional = true, .doc = "Version of the package." },
+    { "installed", API_STRING, .optional = true, .doc = "With a package: the node's version." },
+    { "notes", API_STRINGS, .optional = true, .doc = "What the package changes on this node." },
+    { "skipped", API_BOOLEAN, .optional = true, .doc = "The node already has the package." },
     { 0 },
 };
+
+static JsonNode *
+start_with_package(ApiCall *call, const UpdateArgs *args, const UpdateOptions *options,
+                   GError **error)
+{
+    if (!api_is_root(call)) {
+        q_set_error(error, Q_ERROR_DENIED, "only root@pam may give a package");
+        return NULL;
+    }
+    if (args->command != NULL) {
+        api_blame(error, "package", "cannot be combined with 'command'");
+        return NULL;
+    }
+    if (!call->is_cli && !g_path_is_absolute(args->package)) {
+        api_blame(error, "package", "expected an absolute path on node '%s'", call->node);
+        return NULL;
+    }
+    JsonArray *plan =
+        update_with_package(api_ops(call), options, args->package, args->dry_run, error);
+    return plan != NULL ? q_json_node_array(plan) : NULL;
+}
 
 static JsonNode *
 start_run(ApiCall *call, const void *data, GError **error)
@@ -89,6 +118,9 @@ start_run(ApiCall *call, const void *data, GError **error)
                               .health_timeout_s = args->health_timeout,
                               .user = call->user };
 
+    if (args->package != NULL) {
+        return start_with_package(call, args, &options, error);
+    }
     if (args->command != NULL && !api_is_root(call)) {
         q_set_error(error, Q_ERROR_DENIED, "only root@pam may give a command");
         return NULL;
@@ -121,6 +153,7 @@ static const ApiColumn status_columns[] = {
     { "starttime", API_INTEGER, .optional = true, .doc = "Start time." },
     { "endtime", API_INTEGER, .optional = true, .doc = "When it ended or stopped." },
     { "command", API_STRING, .optional = true, .doc = "Its own command; for root@pam only." },
+    { "package", API_STRING, .optional = true, .doc = "Version of the package that it installs." },
     { "timeout", API_INTEGER, .optional = true, .doc = "Time limit of the command, in seconds." },
     { "cancel", API_BOOLEAN, .optional = true, .doc = "It is being cancelled." },
     { "error", API_STRING, .optional = true, .doc = "Why it failed." },

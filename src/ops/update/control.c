@@ -148,7 +148,9 @@ update_start(Ops *ops, const UpdateOptions *options, JsonArray *plan, GError **e
         if (problem != NULL) {
             return q_set_error(error, Q_ERROR_CONFLICT, "nothing was changed: %s", problem);
         }
-        g_ptr_array_add(nodes, (gpointer)q_json_string(row, "node", ""));
+        if (!json_object_has_member(row, "skipped")) {
+            g_ptr_array_add(nodes, (gpointer)q_json_string(row, "node", ""));
+        }
     }
     g_autoptr(HaStatus) ha = ha_status_read(ops->cfs);
     return change(ops->cfs, begin, &(Start){ options, nodes, ha }, error);

@@ -7,6 +7,7 @@
 #include "ops/update/core/turn.h"
 #include "ops/update/core/watch.h"
 #include "ops/update/evacuate.h"
+#include "ops/update/package.h"
 #include "ops/update/plan.h"
 #include "ops/update/replicas.h"
 #include "ops/update/service.h"
@@ -262,8 +263,11 @@ static bool
 run_command(Task *task, GError **error)
 {
     const char *command = task->state->command != NULL ? task->state->command : DEFAULT_COMMAND;
+    const UpdatePackage *package = &task->state->package;
+    int64_t timeout_s = task->state->timeout_s;
 
-    if (!update_command_run(&command_watch, command, task->state->timeout_s, error)) {
+    if (package->id != NULL ? !update_package_install(package, &command_watch, timeout_s, error)
+                            : !update_command_run(&command_watch, command, timeout_s, error)) {
         return false;
     }
     task->facts.needs_reboot = update_needs_reboot();

@@ -548,6 +548,31 @@ test_task_start(void)
     g_assert_null(watch.seen);
 }
 
+static void
+test_package(void)
+{
+    char id[] = "id", version[] = "0.5.0", sha256[] = "sum", node[] = "n1";
+    const UpdateOptions options = { .user = "root@pam", .package = { id, version, sha256 } };
+    g_autoptr(UpdateState) begun = update_state_from_json(NULL);
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new();
+    g_autoptr(GHashTable) in_maintenance = g_hash_table_new(g_str_hash, g_str_equal);
+
+    g_ptr_array_add(nodes, node);
+    g_assert_true(update_state_begin(begun, &options, "a", nodes, in_maintenance, NOW_S, NULL));
+    update_state_end(begun, UPDATE_FAILED, "a test", NOW_S);
+    g_autofree char *text = update_state_format(begun);
+    g_autoptr(UpdateState) state = update_state_parse(text);
+
+    g_assert_cmpstr(state->package.version, ==, version);
+    g_assert_cmpstr(state->package.sha256, ==, sha256);
+    g_assert_true(update_state_needs_package(state, id));
+    g_assert_false(update_state_needs_package(state, "other"));
+    g_assert_false(update_state_resume(state, &(UpdateResume){ 0 }, NOW_S, NULL));
+    g_assert_true(update_state_resume(state, &(UpdateResume){ .is_root = true }, NOW_S, NULL));
+    update_state_current(state)->is_done = true;
+    g_assert_false(update_state_needs_package(state, id));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -557,5 +582,6 @@ main(int argc, char **argv)
     g_test_add_func("/update-steps/after-failed-update", test_after_failed_update);
     g_test_add_func("/update-steps/stalls", test_stalls);
     g_test_add_func("/update-steps/task-start", test_task_start);
+    g_test_add_func("/update-steps/package", test_package);
     return g_test_run();
 }

@@ -62,6 +62,7 @@ const TYPES: Record<string, string> = {
     clustershutdown: later('Cluster shutdown'),
     clusterstartup: later('Cluster startup'),
     rollingupdate: later('Rolling update'),
+    packagecheck: later('Check the package'),
     evacuate: later('Empty the node'),
     returnvms: later('Bring the VMs back'),
     srvreload: later('Reload the service'),

@@ -62,6 +62,9 @@ update_state_begin(UpdateState *state, const UpdateOptions *options, const char 
     state->user = g_strdup(options->user);
     state->started_at_s = now_s;
     state->command = g_strdup(options->command);
+    state->package = (UpdatePackage){ .id = g_strdup(options->package.id),
+                                      .version = g_strdup(options->package.version),
+                                      .sha256 = g_strdup(options->package.sha256) };
     state->reboot = options->reboot;
     state->allow_shutdown = options->allow_shutdown;
     state->timeout_s = options->timeout_s;
@@ -125,9 +128,10 @@ update_state_resume(UpdateState *state, const UpdateResume *options, int64_t now
     if (current == NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT, "there is no unfinished rolling update");
     }
-    if (state->command != NULL && !options->is_root) {
+    if ((state->command != NULL || state->package.id != NULL) && !options->is_root) {
         return q_set_error(error, Q_ERROR_DENIED,
-                           "only root@pam may resume an update that has its own command");
+                           "only root@pam may resume an update that has its own %s",
+                           state->command != NULL ? "command" : "package");
     }
     if (options->accept && !current->is_checked) {
         return q_set_error(error, Q_ERROR_CONFLICT,

@@ -11,10 +11,11 @@ typedef struct {
     bool allow_shutdown;
     int64_t timeout_s, health_timeout_s;
     const char *user;
+    UpdatePackage package; /* borrowed; all NULL: none */
 } UpdateOptions;
 
 typedef struct {
-    bool is_root;      /* an update with a command of its own is refused without it */
+    bool is_root;      /* an update with its own command or package is refused without it */
     bool accept;       /* the current node counts as healthy */
     int64_t timeout_s; /* 0: as before */
 } UpdateResume;

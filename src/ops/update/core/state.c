@@ -24,6 +24,9 @@ static const QJsonField state_fields[] = {
     Q_JSON_FIELD(UpdateState, started_at_s,     "starttime",      Q_FIELD_INT),
     Q_JSON_FIELD(UpdateState, ended_at_s,       "endtime",        Q_FIELD_INT),
     Q_JSON_FIELD(UpdateState, command,          "command",        Q_FIELD_STRING),
+    Q_JSON_FIELD(UpdateState, package.version,  "package",        Q_FIELD_STRING),
+    Q_JSON_FIELD(UpdateState, package.id,       "package-id",     Q_FIELD_STRING),
+    Q_JSON_FIELD(UpdateState, package.sha256,   "package-sha256", Q_FIELD_STRING),
     Q_JSON_FIELD(UpdateState, reboot,           "reboot",         Q_FIELD_TRISTATE),
     Q_JSON_FIELD(UpdateState, allow_shutdown,   "allow-shutdown", Q_FIELD_BOOL, .is_required = true),
     Q_JSON_FIELD(UpdateState, timeout_s,        "timeout",        Q_FIELD_INT,  .is_required = true, .absent = UPDATE_COMMAND_S),
@@ -202,6 +205,12 @@ update_state_current(const UpdateState *state)
         }
     }
     return NULL;
+}
+
+bool
+update_state_needs_package(const UpdateState *state, const char *id)
+{
+    return g_strcmp0(state->package.id, id) == 0 && update_state_current(state) != NULL;
 }
 
 const char *

@@ -54,6 +54,12 @@ typedef struct {
     JsonObject *stored; /* (nullable): as it was read */
 } UpdateNode;
 
+/* A package file of Quorate, of which each node has a copy. */
+typedef struct {
+    char *id; /* of the copies; NULL: there is no package */
+    char *version, *sha256;
+} UpdatePackage;
+
 typedef struct {
     char *id, *user;
     int64_t started_at_s, ended_at_s;
@@ -62,6 +68,7 @@ typedef struct {
     QTristate reboot; /* Q_UNSET: if the node needs it */
     bool allow_shutdown;
     int64_t timeout_s, health_timeout_s;
+    UpdatePackage package; /* is installed instead of running a command */
 
     UpdateStatus status;
     char *error; /* (nullable): why it has failed */
@@ -80,6 +87,9 @@ typedef struct {
  *  Returns: NULL if it is damaged */
 UpdateState *update_state_parse(const char *text);
 char *update_state_format(const UpdateState *state);
+
+/** update_state_needs_package: whether the update has the package @id, and is not done */
+bool update_state_needs_package(const UpdateState *state, const char *id);
 
 /** update_state_from_json: (transfer full): accepts any @object; NULL gives a new state */
 UpdateState *update_state_from_json(JsonObject *object);

@@ -239,9 +239,11 @@ use_empty_node(const Step *step)
         return commit(step, TURN_ENTER_REBOOT,
                       (UpdateChange){ .step = UPDATE_STEP_REBOOT, .line = "rebooting" });
     }
-    return commit(
-        step, TURN_ENTER_COMMAND,
-        (UpdateChange){ .step = UPDATE_STEP_COMMAND, .line = "running the update command" });
+    return commit(step, TURN_ENTER_COMMAND,
+                  (UpdateChange){ .step = UPDATE_STEP_COMMAND,
+                                  .line = step->state->package.id != NULL
+                                              ? "installing the package"
+                                              : "running the update command" });
 }
 
 static UpdateAction

@@ -1,0 +1,4 @@
+/** The package of a rolling update. */
+export const dePackage: Record<string, string> = {
+    'Check the package': 'Paket prüfen',
+};
