@@ -434,10 +434,10 @@ static const ApiParam protect_params[] = {
         .prepare = prepare, .run = bulk_run, __VA_ARGS__                                           \
     }
 #define OF_NODE .on_node = "node"
-static const ApiMethod startall = BULK("/nodes/{node}/startall", "startall", "Start a node's VMs that have onboot set, in startup order.", startall_params, OF_NODE);
-static const ApiMethod stopall = BULK("/nodes/{node}/stopall", "stopall", "Shut down a node's VMs, in reverse startup order.", stopall_params, OF_NODE);
+const ApiMethod api_bulk_startall = BULK("/nodes/{node}/startall", "startall", "Start a node's VMs that have onboot set, in startup order.", startall_params, OF_NODE);
+const ApiMethod api_bulk_stopall = BULK("/nodes/{node}/stopall", "stopall", "Shut down a node's VMs, in reverse startup order.", stopall_params, OF_NODE);
 static const ApiMethod suspendall = BULK("/nodes/{node}/suspendall", "suspendall", "Suspend the VMs of a node.", suspendall_params, OF_NODE);
-static const ApiMethod migrateall = BULK("/nodes/{node}/migrateall", "migrateall", "Migrate all VMs of a node to another node.", migrateall_params, OF_NODE, .evacuates = true);
+const ApiMethod api_bulk_migrateall = BULK("/nodes/{node}/migrateall", "migrateall", "Migrate all VMs of a node to another node.", migrateall_params, OF_NODE, .evacuates = true);
 static const ApiMethod bulk_start = BULK("/cluster/bulk-action/guest/start", "bulk-start", "Start many VMs.", start_params);
 static const ApiMethod bulk_shutdown = BULK("/cluster/bulk-action/guest/shutdown", "bulk-shutdown", "Shut many VMs down.", shutdown_params);
 static const ApiMethod bulk_suspend = BULK("/cluster/bulk-action/guest/suspend", "bulk-suspend", "Suspend many VMs.", suspend_params);
@@ -450,6 +450,7 @@ static const ApiMethod bulk_guest_index = INDEX("/cluster/bulk-action/guest", "D
 /* clang-format on */
 
 const ApiMethod *const api_bulk_methods[] = {
-    &bulk_index,   &bulk_guest_index, &bulk_start, &bulk_shutdown, &bulk_suspend, &bulk_migrate,
-    &bulk_protect, &startall,         &stopall,    &suspendall,    &migrateall,   NULL,
+    &bulk_index,       &bulk_guest_index, &bulk_start,          &bulk_shutdown,
+    &bulk_suspend,     &bulk_migrate,     &bulk_protect,        &api_bulk_startall,
+    &api_bulk_stopall, &suspendall,       &api_bulk_migrateall, NULL,
 };

@@ -22,6 +22,7 @@
 #include "api/nodes/disk_setup.h"
 #include "api/nodes/hardware.h"
 #include "api/nodes/methods.h"
+#include "api/nodes/report.h"
 #include "api/nodes/softdog.h"
 #include "api/nodes/update_package.h"
 #include "api/notify/methods.h"
@@ -65,6 +66,7 @@ static const ApiMethod *const *const tables[] = {
     api_bulk_methods,
     api_rolling_update_methods,
     api_update_package_methods,
+    api_report_methods,
     api_cluster_shutdown_methods,
     api_firewall_option_methods,
     api_firewall_rule_methods,

@@ -80,7 +80,23 @@ stage_file(const Scratch *scratch, const char *name, const void *data, size_t si
 }
 
 static bool
-stage(const Scratch *scratch, GHashTable *files, JsonObject *manifest, GError **error)
+stage_files(const Scratch *scratch, GHashTable *files, GError **error)
+{
+    g_autoptr(GPtrArray) names = q_sorted_keys(files);
+
+    for (guint i = 0; i < names->len; i++) {
+        GBytes *content = g_hash_table_lookup(files, names->pdata[i]);
+
+        if (!stage_file(scratch, names->pdata[i], g_bytes_get_data(content, NULL),
+                        g_bytes_get_size(content), error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool
+stage_manifest(const Scratch *scratch, GHashTable *files, JsonObject *manifest, GError **error)
 {
     g_autoptr(GPtrArray) names = q_sorted_keys(files);
     JsonObject *sums = json_object_new();
@@ -92,31 +108,32 @@ stage(const Scratch *scratch, GHashTable *files, JsonObject *manifest, GError **
         g_autofree char *sum = g_compute_checksum_for_bytes(G_CHECKSUM_SHA256, content);
 
         json_object_set_string_member(sums, names->pdata[i], sum);
-        if (!stage_file(scratch, names->pdata[i], g_bytes_get_data(content, NULL),
-                        g_bytes_get_size(content), error)) {
-            return false;
-        }
     }
     g_autofree char *text = q_json_object_text(manifest, Q_JSON_COMPACT);
     return stage_file(scratch, MANIFEST, text, strlen(text), error);
 }
 
 static bool
-run_tar(const Scratch *scratch, int fd, GError **error)
+run_tar(const Scratch *scratch, const char *path, bool is_report, int fd, GError **error)
 {
     g_autofree char *top = member_path(scratch, "", error);
-    const char *const argv[] = { "tar", "--create", "--file=-", "--sort=name", "--directory",
-                                 top,   MANIFEST,   "etc",      "hosts",       NULL };
+    const char *compress = g_str_has_suffix(path, ".tar") ? "--no-auto-compress" : "--gzip";
+    const char *const backup[] = { "tar", "--create", "--file=-", "--sort=name", "--directory",
+                                   top,   MANIFEST,   "etc",      "hosts",       NULL };
+    const char *const report[] = { "tar",    "--create",    "--file=-", "--sort=name",
+                                   compress, "--directory", top,        CONFIG_ARCHIVE_REPORT,
+                                   NULL };
     struct stat info;
 
     if (top == NULL) {
         return false;
     }
-    if (fstat(fd, &info) != 0 || (info.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+    if (!is_report && (fstat(fd, &info) != 0 || (info.st_mode & (S_IRWXG | S_IRWXO)) != 0)) {
         return q_set_error(error, Q_ERROR_DENIED,
                            "its file system would let other users read the cluster's keys");
     }
-    return q_run_ok(argv, &(QRunOptions){ .output_fd = fd, .stall_ms = TAR_STALL_MS }, NULL, error)
+    return q_run_ok(is_report ? report : backup,
+                    &(QRunOptions){ .output_fd = fd, .stall_ms = TAR_STALL_MS }, NULL, error)
            && (fsync(fd) == 0 || q_set_error_errno(error, errno, "fsync"));
 }
 
@@ -136,21 +153,32 @@ check_target(const char *path, const char *directory, GError **error)
 }
 
 bool
-config_archive_write(const char *path, GHashTable *files, JsonObject *manifest, GError **error)
+config_archive_check_target(const char *path, GError **error)
+{
+    g_autofree char *directory = g_path_get_dirname(path);
+
+    return check_target(path, directory, error)
+           || q_prefix_error(error, "cannot write '%s': ", path);
+}
+
+/* @manifest: NULL for a report */
+static bool
+write_archive(const char *path, GHashTable *files, JsonObject *manifest, GError **error)
 {
     g_autofree char *directory = g_path_get_dirname(path);
     g_autofree char *partial = g_strconcat(path, ".partial-XXXXXX", NULL);
     g_autoptr(Scratch) scratch =
         check_target(path, directory, error) ? g_dir_make_tmp("pvecm-backup-XXXXXX", error) : NULL;
 
-    if (scratch == NULL || !stage(scratch, files, manifest, error)) {
+    if (scratch == NULL || !stage_files(scratch, files, error)
+        || (manifest != NULL && !stage_manifest(scratch, files, manifest, error))) {
         return q_prefix_error(error, "cannot write '%s': ", path);
     }
     int fd = g_mkstemp_full(partial, O_WRONLY | O_CLOEXEC, 0600);
     if (fd < 0) {
         return q_set_error_errno(error, errno, "cannot write '%s'", path);
     }
-    bool written = run_tar(scratch, fd, error);
+    bool written = run_tar(scratch, path, manifest == NULL, fd, error);
     close(fd);
     if (written && (rename(partial, path) == 0 || q_set_error_errno(error, errno, "rename"))) {
         Q_BEST_EFFORT(q_sync_path(directory, 0, NULL)); /* not every network file system can */
@@ -158,6 +186,19 @@ config_archive_write(const char *path, GHashTable *files, JsonObject *manifest, 
     }
     unlink(partial);
     return q_prefix_error(error, "cannot write '%s': ", path);
+}
+
+bool
+config_archive_write(const char *path, GHashTable *files, JsonObject *manifest, GError **error)
+{
+    g_assert(manifest != NULL);
+    return write_archive(path, files, manifest, error);
+}
+
+bool
+config_archive_write_report(const char *path, GHashTable *files, GError **error)
+{
+    return write_archive(path, files, NULL, error);
 }
 
 /* ------------------------------------------------------------------ reading */

@@ -16,6 +16,14 @@ GHashTable *config_archive_new(void); /* (transfer full): path in the archive ->
 bool config_archive_write(const char *path, GHashTable *files, JsonObject *manifest,
                           GError **error) Q_MUST_CHECK;
 
+/** config_archive_write_report: likewise for `pvecm report`, whose @files are below this directory.
+ *  It has no manifest, so it cannot be imported. It is compressed unless @path ends in ".tar". */
+#define CONFIG_ARCHIVE_REPORT "quorate-report"
+bool config_archive_write_report(const char *path, GHashTable *files, GError **error) Q_MUST_CHECK;
+
+/** config_archive_check_target: fails early for a @path that those two would refuse */
+bool config_archive_check_target(const char *path, GError **error);
+
 bool config_archive_is_tar(const char *path);
 
 /** config_archive_read: @manifest: (out) (transfer full). Returns: as config_archive_new() */

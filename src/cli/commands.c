@@ -3,6 +3,7 @@
 #include "cli/pve_firewall.h"
 #include "cli/pvecm.h"
 #include "cli/ha_manager.h"
+#include "cli/pvenode.h"
 #include "cli/pvesh.h"
 #include "cli/pvesm.h"
 #include "cli/pvesr.h"
@@ -13,8 +14,9 @@
 
 /* Every command of the house; a new file of rows adds its program here. */
 static const CliProgram *const programs[] = {
-    &cli_pvecm, &cli_ha_manager, &cli_pve_firewall, &cli_pvesh,     &cli_pvesm,  &cli_pvesr,
-    &cli_pveum, &cli_pveversion, &cli_qm,           &cli_qmrestore, &cli_vzdump,
+    &cli_pvecm,  &cli_ha_manager, &cli_pve_firewall, &cli_pvesh, &cli_pvesm,
+    &cli_pvesr,  &cli_pveum,      &cli_pveversion,   &cli_qm,    &cli_qmrestore,
+    &cli_vzdump, &cli_pvenode,    &cli_pvereport,
 };
 
 const CliProgram *

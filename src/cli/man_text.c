@@ -155,6 +155,23 @@ static const CliManText texts[] = {
         "Check an archive and write nothing." },
       { "/var/lib/vz/dump",
         "The archives on the storage 'local'." } },
+    { "pvenode",
+      "Changes the options and the certificate of a node, shows its tasks, and starts, stops or "
+      "migrates all its VMs. It acts on this node unless --node names another.",
+      { "pvenode task list --errors",
+        "List the tasks that have failed.",
+        "pvenode cert set chain.pem key.pem --force",
+        "Replace the certificate for port 8006.",
+        "pvenode migrateall node2",
+        "Migrate all VMs to node2." },
+      { "/etc/pve/nodes/NODE/config",
+        "Options of a node." } },
+    { "pvereport",
+      "Prints the versions, state and configuration of a node as text. Passwords, keys and notes "
+      "are masked. 'pvecm report' writes an archive with this text and the logs of all nodes.",
+      { "pvereport > report.txt",
+        "Save the report." },
+      { NULL } },
     { "pveversion",
       "Prints a version line in the format of Proxmox VE, for scripts that check it. The "
       "verbose form also lists the versions of Quorate, QEMU and Corosync.",

@@ -9,6 +9,7 @@
 #include "api/cluster/rolling_update.h"
 #include "api/cluster/setup.h"
 #include "api/cluster/shutdown.h"
+#include "api/nodes/report.h"
 #include "api/revisions/methods.h"
 #include "cli/node_lines.h"
 #include "cli/revisions.h"
@@ -127,6 +128,7 @@ static const CliCommand commands[] = {
     { "qdevice remove", &api_pvecm_qdevice_remove },
     { "recover", &api_pvecm_recover },
     { "backup", &api_pvecm_backup, CLI_WORDS("file") },
+    { "report", &api_pvecm_report, CLI_WORDS("file") },
     { "fetch-backup", &api_pvecm_fetch_backup, CLI_WORDS("storage", "file") },
     { "import", &api_pvecm_import, CLI_WORDS("source"), .show = show_text },
     { "rolling-update", &api_rolling_update_start, .show = cli_show_update_plan },

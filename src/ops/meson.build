@@ -1,7 +1,7 @@
 ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, ha_dep, backup_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
   cfs_dep, sys_dep, cc.find_library('crypt')]
 ops_deps += [notify_dep, sdn_dep, firewall_dep, monitor_dep, shutdown_core_dep, update_core_dep]
-ops_deps += [rotation_core_dep]
+ops_deps += [rotation_core_dep, history_core_dep]
 ops_deps += [setup_dep, ha_watchdog_dep]
 ops = static_library('ops',
   'bandwidth.c', 'config_backup.c', 'ops.c', 'stream_network.c',
@@ -16,6 +16,7 @@ ops = static_library('ops',
   'update/control.c', 'update/evacuate.c', 'update/node.c', 'update/plan.c', 'update/request.c',
   'update/service.c', 'update/state.c', 'update/baseline.c', 'update/command.c', 'update/replicas.c', 'update/vms.c',
   'update/distribute.c', 'update/package.c', 'update/package_store.c',
+  'report/archive.c', 'report/mask.c', 'report/node.c',
   'site/child.c', 'site/config.c', 'site/nodes.c', 'site/recover.c', 'site/survey.c',
   'sdn/apply.c', 'sdn/apply_nodes.c', 'sdn/check.c',
   'shutdown/cluster.c', 'shutdown/control.c', 'shutdown/local.c', 'shutdown/plan.c',

@@ -21,7 +21,7 @@ programs += { 'quorate': { 'sources': files('quorate.c'), 'dependencies': [cli_d
 programs += { 'quorate-apid': { 'sources': files('apid.c'), 'dependencies': [http_dep] } }
 programs += { 'quorate-proxyd': { 'sources': files('proxyd.c'), 'dependencies': [http_dep] } }
 command_links += ['ha-manager', 'pve-firewall', 'pvecm', 'pvesh', 'pvesm', 'pvesr', 'pveum', 'pveversion', 'qm']
-command_links += ['qmrestore', 'vzdump']
+command_links += ['qmrestore', 'vzdump', 'pvenode', 'pvereport']
 endif
 programs += { 'quorate-send': { 'sources': files('send.c'), 'dependencies': [notify_transport_dep] } }
 programs += { 'quorate-netd': { 'sources': files('netd.c'), 'dependencies': [firewall_daemon_dep, netd_daemon_dep, sdn_module_dep] } }

@@ -109,7 +109,7 @@ static const ApiColumn info_columns[] = {
 };
 /* clang-format on */
 
-static const ApiMethod certificates_info = {
+const ApiMethod api_nodes_certificates_info = {
     .verb = API_GET,
     .path = "/nodes/{node}/certificates/info",
     .doc = "Certificates of a node, and of the cluster's CA.",
@@ -214,7 +214,7 @@ static const ApiParam upload_params[] = {
     { 0 },
 };
 
-static const ApiMethod certificates_upload = {
+const ApiMethod api_nodes_certificates_upload = {
     .verb = API_POST,
     .path = "/nodes/{node}/certificates/custom",
     .doc = "Set the certificate that a node presents on port 8006.",
@@ -254,7 +254,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam delete_params[] = { PARAM_NODE, PARAM_RESTART, { 0 } };
 
-static const ApiMethod certificates_delete = {
+const ApiMethod api_nodes_certificates_delete = {
     .verb = API_DELETE,
     .path = "/nodes/{node}/certificates/custom",
     .doc = "Remove a node's custom certificate and its key.",
@@ -268,5 +268,9 @@ static const ApiMethod certificates_delete = {
 };
 
 const ApiMethod *const api_nodes_certificates_methods[] = {
-    &certificates_index, &certificates_info, &certificates_upload, &certificates_delete, NULL,
+    &certificates_index,
+    &api_nodes_certificates_info,
+    &api_nodes_certificates_upload,
+    &api_nodes_certificates_delete,
+    NULL,
 };

@@ -14,6 +14,7 @@ enum { DESCRIPTION_MAX_LENGTH = 65536 };
 
 typedef struct {
     char *node, *description, *digest;
+    char *property;
     char **delete;
     int64_t target, delay_s;
 } ConfigArgs;
@@ -29,8 +30,18 @@ read_option(const char *text, const NodeOption *option)
     return number >= 0 ? g_strdup_printf("%d", number) : NULL;
 }
 
+/* Options of Proxmox VE that Quorate lacks are reported as not set. */
+static bool
+check_property(const char *name, const char *value, GError **error)
+{
+    return node_option_find(value) != NULL || q_matches("acme|acmedomain[0-5]|wakeonlan", value)
+           || q_set_error(error, Q_ERROR_INVALID, "no such option '%s'", value);
+}
+
 static const ApiParam read_params[] = {
     API_PARAM(ConfigArgs, node, API_NODE, .doc = "Name of the node."),
+    API_PARAM(ConfigArgs, property, API_STRING, .optional = true, .check = check_property,
+              .doc = "Return only this option."),
     { 0 },
 };
 
@@ -71,6 +82,13 @@ read_run(ApiCall *call, const void *data, GError **error)
         g_autofree char *value = read_option(text, &node_options[i]);
 
         q_json_set_optional(answer, node_options[i].key, value); /* the columns set its type */
+    }
+    const char *only = ((const ConfigArgs *)data)->property;
+    g_autoptr(GList) keys = only != NULL ? json_object_get_members(answer) : NULL;
+    for (const GList *key = keys; key != NULL; key = key->next) {
+        if (strcmp(key->data, only) != 0) {
+            json_object_remove_member(answer, key->data);
+        }
     }
     return q_json_node_object(answer);
 }

@@ -50,6 +50,11 @@ extern const ApiMethod api_nodes_capabilities_cpu;
 extern const ApiMethod api_nodes_capabilities_flags;
 extern const ApiMethod api_nodes_capabilities_machines;
 
+/* certificates.c */
+extern const ApiMethod api_nodes_certificates_info;
+extern const ApiMethod api_nodes_certificates_upload;
+extern const ApiMethod api_nodes_certificates_delete;
+
 /* config.c */
 extern const ApiMethod api_nodes_config;
 extern const ApiMethod api_nodes_set_config;

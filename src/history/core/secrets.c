@@ -37,13 +37,16 @@ secrets_of(HistoryKind kind, bool to_mask)
 /* ------------------------------------------------------------------ showing */
 
 static gboolean
-mask_match(const GMatchInfo *match, GString *out, gpointer unused)
+mask_match(const GMatchInfo *match, GString *out, gpointer values)
 {
     const char *line = g_match_info_get_string(match);
     int start, end, value_start, value_end;
 
     g_match_info_fetch_pos(match, 0, &start, &end);
     g_match_info_fetch_pos(match, 1, &value_start, &value_end);
+    if (values != NULL) {
+        g_ptr_array_add(values, g_match_info_fetch(match, 1));
+    }
     g_string_append_len(out, line + start, value_start - start);
     g_string_append(out, value_end > value_start ? MASK : "");
     g_string_append_len(out, line + value_end, end - value_end);
@@ -64,9 +67,10 @@ printable(const char *text)
 }
 
 static char *
-mask_line(const GRegex *secrets, const char *line)
+mask_line(const GRegex *secrets, const char *line, GPtrArray *values)
 {
-    g_autofree char *masked = g_regex_replace_eval(secrets, line, -1, 0, 0, mask_match, NULL, NULL);
+    g_autofree char *masked =
+        g_regex_replace_eval(secrets, line, -1, 0, 0, mask_match, values, NULL);
 
     return printable(masked != NULL ? masked : MASK "\n");
 }
@@ -76,7 +80,22 @@ history_mask(HistoryKind kind, const char *line)
 {
     g_autoptr(GRegex) secrets = secrets_of(kind, true);
 
-    return mask_line(secrets, line);
+    return mask_line(secrets, line, NULL);
+}
+
+char *
+history_mask_text(HistoryKind kind, const char *text, GPtrArray *values)
+{
+    g_autoptr(GRegex) secrets = secrets_of(kind, true);
+    g_autoptr(GPtrArray) lines = history_lines(text);
+    GString *out = g_string_new(NULL);
+
+    for (guint i = 0; i < lines->len; i++) {
+        g_autofree char *line = mask_line(secrets, lines->pdata[i], values);
+
+        g_string_append(out, line);
+    }
+    return g_string_free(out, FALSE);
 }
 
 static void
@@ -87,7 +106,7 @@ mask_lines(HistoryKind kind, GPtrArray *lines)
     for (guint i = 0; i < lines->len; i++) {
         g_autofree char *line = lines->pdata[i];
 
-        lines->pdata[i] = mask_line(secrets, line);
+        lines->pdata[i] = mask_line(secrets, line, NULL);
     }
 }
 

@@ -13,6 +13,9 @@ char *history_show(HistorySide before, HistorySide after);
 
 char *history_mask(HistoryKind kind, const char *line); /* (transfer full): likewise */
 
+/** history_mask_text: (transfer full): all lines of @text. @values: (nullable): gets the secrets */
+char *history_mask_text(HistoryKind kind, const char *text, GPtrArray *values);
+
 /** history_secrets_of: (transfer full): the name of each option -> the secrets in its lines */
 GHashTable *history_secrets_of(HistoryKind kind, const char *text);
 
