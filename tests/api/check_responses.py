@@ -23,6 +23,7 @@ published = json.loads((source / "tests/golden/api/returns.json").read_text())
 paths = json.loads((source / "docs/reference/openapi.json").read_text())["paths"]
 OBJECTS_PER_LIST = 3
 TASK_SECONDS = 120
+PACKAGE_ID = "00000000-0000-4000-8000-000000000000"
 
 # Required parameters that are not in the path, and optional ones that change the response.
 QUERIES = {
@@ -33,6 +34,8 @@ QUERIES = {
     "/cluster/copies": ["vmid=503"],
     "*/copy-position": ["vmid=503"],
     "*/moved-disks": ["vmid=503"],
+    "*/update-package": [f"id={PACKAGE_ID}"],
+    "*/update-package-data": [f"id={PACKAGE_ID}&offset=0"],
     "*/vzdump/defaults": ["", "storage=more"],
     "*/feature": ["feature=snapshot"],
     "*/durability": ["volume=500/vm-500-disk-0.raw"],
@@ -161,6 +164,14 @@ def populate(api):
     api.lists.clear()
 
 
+def store_package():
+    """What a checked package leaves on a node. tests/lab/update-package.sh makes real ones."""
+    directory = Path("/var/lib/quorate/update-packages", PACKAGE_ID)
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / "quorate.deb").write_text("content")
+    (directory / "check.json").write_text(json.dumps({"installed": "0.4.0", "current": 0, "notes": ["a note"]}))
+
+
 def read_everything(api):
     for template, verbs in paths.items():
         if "get" not in verbs or template == "/cluster/events":
@@ -199,6 +210,7 @@ def main():
         return sorted(text for text in found if not any(fnmatch.fnmatchcase(text, pattern) for pattern in known))
 
     failed = report(1, "the cluster is populated", list(populate(api)))
+    store_package()
     read_everything(api)
     failed |= report(2, f"the responses of {len(api.checked)} methods have the published types", new_findings())
     miss_everything(api)

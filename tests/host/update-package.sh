@@ -15,7 +15,7 @@ disk() { echo "/srv/nfs4/images/$1/vm-$1-disk-0.raw"; }
 work=$(mktemp -d)
 version=$(dpkg-deb -f "$package" Version)+next
 dpkg-deb -R "$package" "$work/tree" && sed -i "s/^Version: .*/Version: $version/" "$work/tree/DEBIAN/control" &&
-    dpkg-deb -Zgzip -z1 -b "$work/tree" "$work/next.deb" > /dev/null && lab exec node1 -- sh -c 'cat > /root/next.deb' < "$work/next.deb"
+    dpkg-deb -Zgzip -z1 -b "$work/tree" "$work/next.deb" > /dev/null && lab exec node1 -- sh -c 'cat > /srv/next.deb' < "$work/next.deb"
 ok "node1 has a package with version $version" || exit
 rm -r "$work"
 
@@ -25,8 +25,8 @@ ok "an HA VM runs on node2, and another VM on node1" || exit
 boots=$(each cat /proc/sys/kernel/random/boot_id)
 pids=$(daemon_pids)
 
-on node1 sh -c 'setsid pvecm rolling-update --package /root/next.deb > /root/update.log 2>&1 &'
-within 900 on node1 grep -q 'emptying the node' /root/update.log && within 3600 has_ended
+on node1 sh -c 'setsid pvecm rolling-update --package /srv/next.deb > /srv/update.log 2>&1 &'
+within 900 on node1 grep -q 'emptying the node' /srv/update.log && within 3600 has_ended
 is "$(on node2 pvecm rolling-update-status)" "*State: done*" "the update ends" || exit
 same "$(each dpkg-query -W -f '${Version}\n' quorate | sort -u)" "$version" "all hosts have the new package"
 same "$(comm -12 <(echo "$pids") <(daemon_pids))" "" "and have restarted their services"
@@ -38,5 +38,5 @@ for vmid in 130 131; do
     ok "VM $vmid still writes in its first boot"
 done
 is "$(on node1 ha-manager status)" "*fencing armed*" "HA is armed"
-on node1 sh -c 'pvecm report /root/report.tar.gz && tar -xOf /root/report.tar.gz quorate-report/nodes/node3/logs/quorate-lrmd.log | grep -q .' > /dev/null
+on node1 sh -c 'pvecm report /srv/report.tar.gz && tar -xOf /srv/report.tar.gz quorate-report/nodes/node3/logs/quorate-lrmd.log | grep -q .' > /dev/null
 ok "pvecm report has the journal of another host"
