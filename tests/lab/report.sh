@@ -7,7 +7,7 @@ is_short=${2:-}
 lab_up 2
 
 # --- pvenode ----------------------------------------------------------------------------------------
-on node1 pvenode config set --description 'login: hush-notes' --startall-onboot-delay 1
+on node1 pvenode config set --description 'login: hush-notes' --startall-onboot-delay 1 --delete ballooning-target
 same "$(on node1 pvenode config get | xargs)" "#login%3A hush-notes startall-onboot-delay: 1" "pvenode sets and shows the node's options"
 same "$(on node1 pvenode config get --property startall-onboot-delay)" "startall-onboot-delay: 1" "or one of them"
 on node1 pvenode config set --delete startall-onboot-delay

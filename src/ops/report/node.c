@@ -170,11 +170,11 @@ report_node_text(Ops *ops, bool with_cluster)
 
             append_item(out, "cat ", section->host_file, report_mask_host_file(mask, text));
         }
-        if (section->files != NULL && tree == NULL) {
+        if (section->files != NULL && error != NULL) {
             g_string_append_printf(out, "\nERROR: cannot read " Q_PVE_DIR ": %s\n", error->message);
-            continue;
         }
-        for (const char *const *file = section->files; file != NULL && *file != NULL; file++) {
+        for (const char *const *file = section->files;
+             tree != NULL && file != NULL && *file != NULL; file++) {
             append_files(out, mask, tree, *file, ops->node);
         }
     }

@@ -7,7 +7,9 @@
 static void
 assert_masked(const char *text, const char *masked)
 {
-    g_test_message("%s -> %s", text, masked);
+    g_autofree char *escaped = g_strescape(text, NULL);
+
+    g_test_message("%s", escaped);
     g_assert_nonnull(masked);
     g_assert_null(strstr(masked, "hush"));
     g_assert_nonnull(strstr(masked, "kept"));
