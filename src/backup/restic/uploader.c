@@ -63,6 +63,16 @@ restic_uploader_know_chunks(ResticUploader *uploader, const ResticId *ids, size_
     g_ptr_array_add(uploader->lists, restic_id_set_new(ids, count));
 }
 
+void
+restic_uploader_forget_chunks(ResticUploader *uploader, const ResticId *ids)
+{
+    for (guint i = uploader->lists->len; i > 0; i--) {
+        if (restic_id_set_list(uploader->lists->pdata[i - 1]) == ids) {
+            g_ptr_array_remove_index(uploader->lists, i - 1);
+        }
+    }
+}
+
 /* @json: (transfer full) (nullable) */
 static bool
 save_index(const ResticUploader *uploader, char *json, GError **error)

@@ -12,8 +12,9 @@ void restic_uploader_free(ResticUploader *uploader);
 /** restic_uploader_know: the repository has this blob. @id: must outlive @uploader */
 void restic_uploader_know(ResticUploader *uploader, ResticBlobType type, const ResticId *id);
 
-/** restic_uploader_know_chunks: likewise for a chunk list, before other threads use @uploader */
+/** restic_uploader_know_chunks: likewise for a chunk list, while no other thread uses @uploader */
 void restic_uploader_know_chunks(ResticUploader *uploader, const ResticId *ids, size_t count);
+void restic_uploader_forget_chunks(ResticUploader *uploader, const ResticId *ids); /* likewise */
 
 /** restic_uploader_add: @sealer: of this thread. @id: of @bytes; must outlive @uploader. After a
  *  failure, @uploader can only be freed. */

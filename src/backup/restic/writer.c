@@ -4,7 +4,7 @@
 #include "backup/restic/uploader.h"
 #include "storage/restic/core/manifest.h"
 
-enum { THREADS_MIN = 2, THREADS_MAX = 16, SPARE_CHUNKS = 2 };
+enum { THREADS_MIN = 2, THREADS_MAX = 16, SPARE_CHUNKS = 2, LARGE_LIST_CHUNKS = 1 << 20 };
 
 /* A chunk on its way from the reading thread to a worker, which hashes and stores it. */
 typedef struct {
@@ -34,6 +34,7 @@ struct ResticWriter {
     ResticNode *image;
     const ResticNode *previous; /* (nullable): the parent's image, with the same chunks */
     ResticId zero, last_zero;   /* of a whole chunk, and of the last one */
+    uint8_t *differs;           /* at its end: for each chunk, whether `previous` had another */
     uint64_t offset;
     Chunk *current; /* (nullable) */
 };
@@ -174,6 +175,7 @@ restic_writer_free(ResticWriter *writer)
         g_clear_error(&writer->chunks[i].error);
     }
     g_free(writer->chunks);
+    g_free(writer->differs);
     g_async_queue_unref(writer->filled);
     g_async_queue_unref(writer->idle);
     g_ptr_array_unref(writer->workers);
@@ -363,12 +365,33 @@ add_tree(ResticWriter *writer, GPtrArray *tree, ResticId *id, GError **error)
     return true;
 }
 
+/* Packing the new list takes as much memory as the list itself. So a large old one is freed first,
+ * and later disks upload again what they have in common with it. */
+static void
+finish_with_previous(ResticWriter *writer)
+{
+    ResticNode *previous = (ResticNode *)writer->previous;
+
+    g_free(writer->differs);
+    writer->differs = g_malloc(previous->chunk_count);
+    for (size_t i = 0; i < previous->chunk_count; i++) {
+        writer->differs[i] = !restic_id_equal(&writer->image->chunks[i], &previous->chunks[i]);
+    }
+    if (previous->chunk_count >= LARGE_LIST_CHUNKS) {
+        restic_uploader_forget_chunks(writer->uploader, previous->chunks);
+        g_clear_pointer(&previous->chunks, g_free);
+    }
+}
+
 bool
 restic_writer_end_disk(ResticWriter *writer, GError **error)
 {
     g_assert(writer->offset == writer->disk->size_bytes);
     if (!drain(writer, error) || !settle_zeros(writer, error)) {
         return false;
+    }
+    if (writer->previous != NULL) {
+        finish_with_previous(writer);
     }
     ResticNode *directory =
         restic_tree_add_directory(writer->root, writer->disk->key, &(ResticId){ { 0 } });
@@ -382,7 +405,7 @@ bool
 restic_writer_chunk_differs(const ResticWriter *writer, size_t index)
 {
     g_assert(writer->disk == NULL && index < writer->previous->chunk_count);
-    return !restic_id_equal(&writer->image->chunks[index], &writer->previous->chunks[index]);
+    return writer->differs[index] != 0;
 }
 
 /* ------------------------------------------------------------------ the rest */

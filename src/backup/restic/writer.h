@@ -15,7 +15,8 @@ typedef struct {
     uint64_t stored_bytes; /* that were uploaded */
 } ResticWritten;
 
-/** restic_writer_new: @parent: (nullable). All arguments must outlive the writer. */
+/** restic_writer_new: @parent: (nullable). All arguments must outlive the writer. It frees large
+ *  chunk lists of @parent, which is then of no use to another writer. */
 ResticWriter *restic_writer_new(const ResticRepository *repository, const ResticParent *parent,
                                 const char *cache, int threads);
 void restic_writer_free(ResticWriter *writer);

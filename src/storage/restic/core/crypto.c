@@ -1,21 +1,20 @@
 #include "storage/restic/core/crypto.h"
+#include <gnutls/crypto.h>
 #include <nettle/aes.h>
 #include <nettle/ctr.h>
 #include <nettle/memops.h>
 #include <nettle/nettle-meta.h>
 #include <nettle/poly1305.h>
-#include <nettle/sha2.h>
 #include <string.h>
 
+/* Without SHA instructions in the CPU, GnuTLS hashes about 1.6 times as fast as nettle. */
 ResticId
 restic_id_of(const void *data, size_t length)
 {
-    struct sha256_ctx hash;
     ResticId id;
+    int status = gnutls_hash_fast(GNUTLS_DIG_SHA256, data, length, id.bytes);
 
-    sha256_init(&hash);
-    sha256_update(&hash, length, data);
-    sha256_digest(&hash, sizeof id.bytes, id.bytes);
+    g_assert(status == 0);
     return id;
 }
 

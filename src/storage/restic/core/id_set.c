@@ -53,3 +53,9 @@ restic_id_set_has(const ResticIdSet *set, const ResticId *id)
 {
     return *find_slot(set, id) != 0;
 }
+
+const ResticId *
+restic_id_set_list(const ResticIdSet *set)
+{
+    return set->ids;
+}

@@ -8,4 +8,5 @@ typedef struct ResticIdSet ResticIdSet;
 ResticIdSet *restic_id_set_new(const ResticId *ids, size_t count);
 void restic_id_set_free(ResticIdSet *set);
 
+const ResticId *restic_id_set_list(const ResticIdSet *set); /* its @ids */
 bool restic_id_set_has(const ResticIdSet *set, const ResticId *id);

@@ -1,4 +1,4 @@
-restic_core_deps = [base_dep, dependency('nettle'), dependency('libzstd')]
+restic_core_deps = [base_dep, dependency('gnutls'), dependency('nettle'), dependency('libzstd')]
 restic_core = static_library('restic-core',
   'blob.c', 'crypto.c', 'key.c', 'lock.c', 'manifest.c', 'name.c', 'pack.c', 's3.c', 'scrypt.c', 'snapshot.c', 'tree.c',
   'comparison.c', 'id_set.c', 'tree_cache.c',
