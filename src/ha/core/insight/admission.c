@@ -165,6 +165,8 @@ unplaced_rows(const Admission *admission, HaTrial *trial)
         g_autofree char *why = ha_outcome_why_down(trial, view, services[i], false);
         JsonObject *row = q_json_with_string("sid", services[i]->sid);
         json_object_set_string_member(row, "why", why);
+        json_object_set_object_member(row, "statement",
+                                      ha_outcome_stays_down(trial, view, services[i]));
         json_array_add_object_element(rows, row);
     }
     return rows;

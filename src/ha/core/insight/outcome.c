@@ -1,4 +1,5 @@
 #include "ha/core/insight/outcome.h"
+#include <string.h>
 #include "base/sorted.h"
 
 #define GIB (1024.0 * 1024 * 1024)
@@ -76,7 +77,14 @@ note_survivor(Survivors *survivors, HaTrial *trial, HaView *view, const HaServic
 }
 
 static char *
-summarize_verdicts(HaTrial *trial, HaView *view, const HaService *service)
+because(HaDownCause *cause, HaDownCause value, const char *text)
+{
+    *cause = value;
+    return g_strdup(text);
+}
+
+static char *
+summarize_verdicts(HaTrial *trial, HaView *view, const HaService *service, HaDownCause *cause)
 {
     const HaWorld *world = ha_trial_world(trial);
     const HaConfig *config = ha_world_config(world, service->sid);
@@ -90,8 +98,11 @@ summarize_verdicts(HaTrial *trial, HaView *view, const HaService *service)
             note_survivor(&survivors, trial, view, service, verdict);
     }
     g_autofree char *obstacle = survivors.obstacle;
-    if (survivors.lacks_memory && world->datacenter->holds_for_memory)
+    if (survivors.lacks_memory && world->datacenter->holds_for_memory) {
+        *cause = HA_DOWN_NO_MEMORY;
         return g_strdup_printf("no node has %.1f GiB of memory left", config->max_mem / GIB);
+    }
+    *cause = HA_DOWN_NO_NODE;
     if (survivors.in_maintenance == survivors.count && absent->len > 1)
         return g_strdup("all other nodes are in maintenance");
     if (absent->len > 0) {
@@ -99,14 +110,22 @@ summarize_verdicts(HaTrial *trial, HaView *view, const HaService *service)
         bool by_rules = survivors.any_present && obstacle == NULL && config->copies == NULL;
         return g_strconcat(by_rules ? "its rules leave no other node, and " : "", list, NULL);
     }
-    if (obstacle != NULL)
+    if (obstacle != NULL) {
+        *cause = HA_DOWN_CANNOT_START;
         return g_steal_pointer(&obstacle);
-    if (config->copies != NULL && g_hash_table_size(config->copies) == 0)
+    }
+    if (config->copies != NULL && g_hash_table_size(config->copies) == 0) {
+        bool is_one = config->local_disks != NULL && strchr(config->local_disks, ',') == NULL;
+        *cause = is_one ? HA_DOWN_LOCAL_DISK : HA_DOWN_LOCAL_DISKS;
         return g_strconcat("its disks are only on that node",
                            config->local_disks != NULL ? ": " : NULL, config->local_disks, NULL);
-    return g_strdup(config->copies != NULL  ? "no node with a replica of its disks is left"
-                    : config->unfit != NULL ? "no permitted node has its storages"
-                                            : "its rules leave no node");
+    }
+    if (config->copies != NULL)
+        return because(cause, HA_DOWN_NO_REPLICA_LEFT,
+                       "no node with a replica of its disks is left");
+    return config->unfit != NULL
+               ? because(cause, HA_DOWN_NO_STORAGE, "no permitted node has its storages")
+               : because(cause, HA_DOWN_RULES, "its rules leave no node");
 }
 
 static char *
@@ -125,50 +144,86 @@ why_held(HaRound *round, const HaService *service)
                         : "its newest replica is older than max-loss allows, or in doubt");
 }
 
-/* (nullable): what keeps it from being recovered on any node */
-static const char *
-why_not_recovered(HaTrial *trial, const HaService *service)
+/* (transfer full) (nullable): what keeps it from being recovered on any node */
+static char *
+why_not_recovered(HaTrial *trial, const HaService *service, HaDownCause *cause)
 {
     const HaWorld *world = ha_trial_world(trial);
     const HaRun *run = ha_world_config(world, service->sid)->run;
 
     if (world->status->disarm_mode != NULL)
-        return "HA is disarmed: nothing is recovered until: ha-manager crm-command arm-ha";
+        return because(cause, HA_DOWN_DISARMED,
+                       "HA is disarmed: nothing is recovered until: ha-manager crm-command arm-ha");
     if (!ha_trial_has_master(trial))
-        return "no remaining node has a working quorate-crmd, so none becomes the master";
+        return because(cause, HA_DOWN_NO_MASTER,
+                       "no remaining node has a working quorate-crmd, so none becomes the master");
     if (service->state == HA_STATE_ERROR)
-        return "it is in state error, and is not moved until it is disabled";
+        return because(cause, HA_DOWN_ERROR,
+                       "it is in state error, and is not moved until it is disabled");
     if (service->state == HA_STATE_FREEZE)
-        return "it is frozen until the LRM of its node runs again";
+        return because(cause, HA_DOWN_FROZEN, "it is frozen until the LRM of its node runs again");
     if (service->state != HA_STATE_RECOVERY)
-        return ha_trial_needs_power_off(trial)
-                   ? "no tested fence device could confirm that its node is off, which 'fencing: "
-                     "hardware' requires"
-                   : "its node is offline and not fenced";
+        return because(cause, HA_DOWN_NOT_FENCED,
+                       ha_trial_needs_power_off(trial)
+                           ? "no tested fence device could confirm that its node is off, which "
+                             "'fencing: hardware' requires"
+                           : "its node is offline and not fenced");
     if (run != NULL && ha_generation_none(run->guard) && !run->power_off && !run->stated_dead)
-        return "HA did not protect it when its node failed: it may still run there";
+        return because(cause, HA_DOWN_UNGUARDED,
+                       "HA did not protect it when its node failed: it may still run there");
     return NULL;
 }
 
-char *
-ha_outcome_why_down(HaTrial *trial, HaView *view, const HaService *service, bool brief)
+static char *
+why_down(HaTrial *trial, HaView *view, const HaService *service, bool brief, HaDownCause *cause)
 {
     const HaWorld *world = ha_trial_world(trial);
 
     if (!world->quorate) {
         g_autofree char *fault = ha_trial_quorum_fault(trial);
+        *cause = HA_DOWN_NO_QUORUM;
         return g_strconcat("too few nodes remain for quorum", fault != NULL ? ": " : NULL, fault,
                            NULL);
     }
     g_autofree char *obstacle = ha_trial_start_obstacle(trial, service);
-    if (obstacle != NULL)
+    if (obstacle != NULL) {
+        *cause = HA_DOWN_CANNOT_START;
         return g_strdup_printf("it cannot start on %s: %s", service->node, obstacle);
-    const char *why = why_not_recovered(trial, service);
+    }
+    char *why = why_not_recovered(trial, service, cause);
     if (why != NULL)
-        return g_strdup(why);
-    if (service->loss == HA_LOSS_HELD)
+        return why;
+    if (service->loss == HA_LOSS_HELD) {
+        *cause = HA_DOWN_REPLICA_HELD;
         return why_held(ha_view_round(view), service);
-    return brief ? g_strdup("no node may take it") : summarize_verdicts(trial, view, service);
+    }
+    return brief ? because(cause, HA_DOWN_NO_NODE, "no node may take it")
+                 : summarize_verdicts(trial, view, service, cause);
+}
+
+char *
+ha_outcome_why_down(HaTrial *trial, HaView *view, const HaService *service, bool brief)
+{
+    HaDownCause cause;
+
+    return why_down(trial, view, service, brief, &cause);
+}
+
+JsonObject *
+ha_outcome_stays_down(HaTrial *trial, HaView *view, const HaService *service)
+{
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(ha_trial_world(trial)->nodes);
+    g_autoptr(GPtrArray) failed = g_ptr_array_new();
+    HaDownCause cause;
+    g_autofree char *why = why_down(trial, view, service, false, &cause);
+
+    for (guint i = 0; i < nodes->len; i++) {
+        if (ha_trial_has_failed(trial, nodes->pdata[i]))
+            g_ptr_array_add(failed, nodes->pdata[i]);
+    }
+    g_ptr_array_add(failed, NULL);
+    return ha_statement_stays_down(ha_sid_vmid(service->sid), (const char *const *)failed->pdata,
+                                   cause, why);
 }
 
 /* ------------------------------------------------------------------ recoveries at risk */

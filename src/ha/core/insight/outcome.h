@@ -1,4 +1,5 @@
 #pragma once
+#include "ha/core/insight/statement.h"
 #include "ha/core/insight/trial.h"
 #include "ha/core/placement/view.h"
 
@@ -15,6 +16,10 @@ bool ha_outcome_is_down(HaTrial *trial, const HaService *service);
  * Returns: (transfer full): a clause about @service
  */
 char *ha_outcome_why_down(HaTrial *trial, HaView *view, const HaService *service, bool brief);
+
+/** ha_outcome_stays_down: (transfer full): the same as a statement (ha_statement_stays_down()),
+ *  whose nodes are those that have failed in @trial */
+JsonObject *ha_outcome_stays_down(HaTrial *trial, HaView *view, const HaService *service);
 
 /** ha_outcome_contention: (transfer full) (nullable): a host resource that the recovery @move needs
  *  on its target, as does another of @moves. How much of it the target has is not known. */

@@ -191,6 +191,8 @@ tell_unplaced(WhatIf *what)
         g_autofree char *cause = ha_outcome_why_down(what->trial, view, service, false);
         json_object_set_string_member(row, "why", why);
         json_object_set_string_member(row, "cause", cause);
+        json_object_set_object_member(row, "statement",
+                                      ha_outcome_stays_down(what->trial, view, service));
         if (service->loss == HA_LOSS_HELD && world->quorate)
             put_held_copy(row, ha_view_round(view), service, what->world->wall_s);
         json_array_add_object_element(rows, row);

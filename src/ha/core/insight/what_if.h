@@ -21,6 +21,7 @@ typedef struct {
  *   moves       [{sid, from, to, action}]: "recover", "migrate", "relocate", "start"
  *   unplaced    [{sid, node, why, cause, hold, nodes: [{node, verdict, text}]}]: do not run
  *               afterwards. cause is why, or a summary of nodes; hold needs a confirmation.
+ *               statement is the cause as data and as a sentence (statement.h).
  *               A recovery from a replica, also a held one, has replica (its node) and loss (s)
  *   staying     [{sid, node, nodes}]: cannot leave a node for its maintenance, if that is asked
  *   rules       [{rule, text}]: rules that would not be in force, and why

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "cluster.h"
 #include "ha/core/insight/admission.h"
+#include "ha/core/insight/statement.h"
 #include "ha/core/model/copies.h"
 
 static HaTiming timing;
@@ -135,6 +136,16 @@ test_disks(void)
     g_autoptr(JsonObject) alone = ha_admission(world, &timing);
     g_assert_nonnull(
         strstr(q_json_string(alone, "text", ""), "vm:100: its disks are only on that node"));
+    cluster_config(world, "vm:100")->local_disks = g_strdup("scsi0 (tank:vm-100-disk-0)");
+    g_autoptr(JsonObject) one_disk = ha_admission(world, &timing);
+    JsonArray *losses = q_json_array(q_json_object(one_disk, "one"), "losses");
+    JsonArray *unplaced = q_json_array(json_array_get_object_element(losses, 0), "unplaced");
+    JsonObject *statement = q_json_object(json_array_get_object_element(unplaced, 0), "statement");
+    g_autofree char *line = ha_statement_line(statement);
+    g_assert_cmpstr(q_json_string(statement, "cause", ""), ==, "local-disk");
+    g_assert_cmpstr(line, ==,
+                    "VM 100 would not restart if node1 fails: its disk is only on that node. "
+                    "Run: ha-manager protect 100");
     ha_copies_add(copies, "node3", 0, 60);
     g_autoptr(JsonObject) copied = ha_admission(world, &timing);
     g_assert_true(is_ok(copied, "one"));
