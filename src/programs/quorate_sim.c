@@ -28,7 +28,7 @@ static const Word words[] = {
     { "plan", sim_ha_main, "[--json] FILE", "one decision for a cluster that has lost nodes" },
     { "replay", replay_main, "FILE [NUMBER]", "replay the recorded decisions of a master" },
     { "fuzz", fast_main, "[--seeds N] [--first S] [--nodes N] [--guests N] [--hours H] [--faults LIST] "
-      "[--profile fast|steady|classic] [--rules combined] [--trace FILE] [--out FILE] [--story FILE]", "random histories of HA" },
+      "[--profile fast|steady|classic] [--rules combined|domains] [--trace FILE] [--out FILE] [--story FILE]", "random histories of HA" },
     { "exhaustive", fast_exhaustive_main, "links|pairs [--slice N/M] [--out FILE]",
       "all histories of one form" },
     { "partial", sim_partial_main, "[--seeds N] [--first S] [--trace]", "random histories of partial partitions" },

@@ -47,6 +47,12 @@ ha_failbacks_text(const HaFailbacks *failbacks, const char *target)
     if (back == NULL) {
         return NULL;
     }
+    if (back->separates) {
+        return g_strdup_printf(
+            "HA will then migrate %s to node '%s': rule '%s' prefers to keep its resources "
+            "separate. To prevent that, disable the rule, or turn off failback for its resources",
+            back->instead != NULL ? back->instead : failbacks->sid, back->node, back->rules[0]);
+    }
     g_autofree char *rules = g_strjoinv("', '", back->rules);
     g_autofree char *via =
         back->via != NULL ? g_strdup_printf(" for %s, which it is kept together with", back->via)
@@ -73,5 +79,9 @@ ha_failbacks_put(const HaFailbacks *failbacks, const char *target, JsonObject *o
     JsonObject *member = json_object_new();
     json_object_set_string_member(member, "node", back->node);
     json_object_set_array_member(member, "rules", q_json_strv(back->rules));
+    q_json_set_optional(member, "separates",
+                        !back->separates        ? NULL
+                        : back->instead != NULL ? back->instead
+                                                : failbacks->sid);
     json_object_set_object_member(object, "failback", member);
 }

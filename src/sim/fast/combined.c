@@ -4,16 +4,20 @@
  * `fuzz --rules combined`: priorities, strict nodes, keep together and keep separate at once. The
  * rules are drawn around a hidden placement, so they can always hold. Once nothing has happened for
  * a while they must hold, and the migrations must have ended (invariant 31).
+ *
+ * `--rules domains` adds keep-separate as a preference, between failure domains and between nodes.
+ * Then no VM may be left that could share less with its partners by one migration.
  */
 
 enum { QUIET_MS = 30000, MOST_MIGRATIONS = 4 };
 
-typedef enum { PREFER, STRICT, TOGETHER, SEPARATE } Kind;
+typedef enum { PREFER, STRICT, TOGETHER, SEPARATE, RATHER_SEPARATE } Kind;
 
 typedef struct {
     Kind kind;
     guint a, b;  /* guests */
     guint nodes; /* bit mask */
+    bool by_domain;
 } Rule;
 
 typedef struct {
@@ -60,6 +64,29 @@ write_node_rule(Fast *fast, QRandom *random, Rule *rule, guint home, GString *te
     }
 }
 
+static void
+draw_preferences(Fast *fast, QRandom *random, const guint *hidden, GString *text)
+{
+    guint guests = fast->result->guests;
+
+    for (guint i = 0; i < guests; i++) {
+        Rule rule = { .a = (guint)q_random_between(random, 0, guests - 1),
+                      .b = (guint)q_random_between(random, 0, guests - 1) };
+        bool is_strict = hidden[rule.a] != hidden[rule.b] && q_random_chance(random, 0.4);
+
+        if (rule.a == rule.b)
+            continue;
+        rule.kind = is_strict ? SEPARATE : RATHER_SEPARATE;
+        rule.by_domain = is_strict || q_random_chance(random, 0.5);
+        g_string_append_printf(text,
+                               "resource-affinity: rule%u\n\tresources vm:%u,vm:%u\n\taffinity "
+                               "negative\n\tscope %s\n%s\n",
+                               fast->combined->rules->len, 100 + rule.a, 100 + rule.b,
+                               rule.by_domain ? "domain" : "node", is_strict ? "" : "\tstrict 0\n");
+        g_array_append_val(fast->combined->rules, rule);
+    }
+}
+
 const char *
 combined_draw(Fast *fast, uint64_t dice)
 {
@@ -77,7 +104,7 @@ combined_draw(Fast *fast, uint64_t dice)
     g_array_set_size(fast->combined->rules, 0);
     for (guint i = 0; i < guests; i++)
         hidden[i] = (guint)q_random_between(&random, 0, MIN(fast->count, 4) - 1);
-    for (guint i = 0; i < 2 + guests; i++) {
+    for (guint i = 0; i < (fast->options->domains ? guests / 2 : 2 + guests); i++) {
         Rule rule = { (Kind)q_random_between(&random, PREFER, SEPARATE),
                       (guint)q_random_between(&random, 0, guests - 1),
                       (guint)q_random_between(&random, 0, guests - 1), 0 };
@@ -94,6 +121,8 @@ combined_draw(Fast *fast, uint64_t dice)
         g_string_append(text, "\n\n");
         g_array_append_val(fast->combined->rules, rule);
     }
+    if (fast->options->domains)
+        draw_preferences(fast, &random, hidden, text);
     fast->combined->text = fast_keep(fast, g_string_free(text, FALSE), g_free);
     return fast->combined->text;
 }
@@ -158,7 +187,8 @@ holds(Fast *fast, const Rule *rule)
 
     if (a != NULL && a->state == HA_STATE_RECOVERY)
         return false;
-    if (rule->kind == PREFER || a == NULL || a->state != HA_STATE_STARTED)
+    if (rule->kind == PREFER || rule->kind == RATHER_SEPARATE || a == NULL
+        || a->state != HA_STATE_STARTED)
         return true;
     for (guint i = 0; rule->kind == STRICT && i < fast->count; i++) {
         if (g_str_equal(fast->hosts[i]->name, a->node))
@@ -166,6 +196,59 @@ holds(Fast *fast, const Rule *rule)
     }
     return b == NULL || b->state != HA_STATE_STARTED
            || g_str_equal(a->node, b->node) == (rule->kind == TOGETHER);
+}
+
+/* What @guest would share with its partners on @host: nodes count for more than domains. G_MAXINT:
+ * it cannot go there alone. @at: by guest, its host */
+static int
+sharing(Fast *fast, const guint *at, guint guest, guint host)
+{
+    int shared = 0;
+
+    for (guint i = 0; i < fast->combined->rules->len; i++) {
+        const Rule *rule = &g_array_index(fast->combined->rules, Rule, i);
+        guint other = at[rule->a == guest ? rule->b : rule->a];
+        const char *label = fast->hosts[host]->node->domain;
+
+        if (rule->a != guest && (rule->b != guest || rule->kind <= STRICT))
+            continue;
+        if ((rule->kind == STRICT && (rule->nodes >> host & 1) == 0) || rule->kind == TOGETHER
+            || (rule->kind == SEPARATE && other == host))
+            return G_MAXINT;
+        if (rule->kind == RATHER_SEPARATE && other == host)
+            shared += 1000;
+        shared +=
+            rule->by_domain
+            && (other == host
+                || (label != NULL && g_strcmp0(label, fast->hosts[other]->node->domain) == 0));
+    }
+    return shared;
+}
+
+static void
+check_preferences(Fast *fast)
+{
+    g_autofree guint *at = g_new0(guint, fast->result->guests);
+
+    for (guint i = 0; i < fast->result->guests; i++) {
+        const HaService *service = service_of(fast, i);
+
+        if (service == NULL || service->state != HA_STATE_STARTED)
+            return;
+        while (!g_str_equal(fast->hosts[at[i]]->name, service->node))
+            at[i]++;
+    }
+    for (guint i = 0; i < fast->result->guests; i++) {
+        for (guint host = 0; host < fast->count; host++) {
+            const HaService *service = service_of(fast, i);
+
+            fast->result->checks++;
+            if (check_config(fast, service->sid)->failback
+                && sharing(fast, at, i, host) < sharing(fast, at, i, at[i]))
+                fast_violate(fast, 31, "%s stays on %s, though it would share less on %s",
+                             service->sid, service->node, fast->hosts[host]->name);
+        }
+    }
 }
 
 /* Counts the migrations that HA decides on by itself, without retries. */
@@ -204,4 +287,6 @@ combined_tick(Fast *fast)
         if (!holds(fast, &g_array_index(combined->rules, Rule, i)))
             fast_violate(fast, 31, "rule%u does not hold though nothing has happened for long", i);
     }
+    if (fast->options->domains && !fast->over)
+        check_preferences(fast);
 }

@@ -27,6 +27,7 @@ host_reset_nodes(Host *host)
             node = g_new0(HaNode, 1);
             node->name = g_strdup(other->name);
             node->weight = 1;
+            node->domain = g_strdup(other->node->domain);
             g_hash_table_insert(host->nodes, g_strdup(other->name), node);
         }
         node->online = host->ring != NULL && host->ring->member[i];

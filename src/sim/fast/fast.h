@@ -85,6 +85,7 @@ typedef struct {
     uint64_t kinds;           /* bit mask of FastFault; 0: all */
     const char *profile;      /* NULL: drawn by the seed, fast or steady */
     bool combined_rules;      /* all kinds of affinity rules at once, from the start */
+    bool domains;             /* with those: failure domains, and keep-separate as a preference */
     bool checks_availability; /* the history goes on until all is well again (availability.h) */
     FILE *trace;
 } FastOptions;

@@ -47,6 +47,33 @@ end_crash(Fast *fast, Host *host, const FaultPlan *plan)
     host_switch_on(host);
 }
 
+/* Where hosts have failure domains, every other crash is that of a whole domain. */
+static bool
+crashes_with(const Host *other, const Host *host, const FaultPlan *plan)
+{
+    return other == host
+           || (host->node->domain != NULL && fault_bit(plan->what, 0)
+               && g_strcmp0(host->node->domain, other->node->domain) == 0);
+}
+
+static void
+begin_power_cut(Fast *fast, Host *host, const FaultPlan *plan)
+{
+    for (guint i = 0; i < fast->count; i++) {
+        if (crashes_with(fast->hosts[i], host, plan))
+            begin_crash(fast, fast->hosts[i], plan);
+    }
+}
+
+static void
+end_power_cut(Fast *fast, Host *host, const FaultPlan *plan)
+{
+    for (guint i = 0; i < fast->count; i++) {
+        if (crashes_with(fast->hosts[i], host, plan))
+            end_crash(fast, fast->hosts[i], plan);
+    }
+}
+
 static void
 begin_blackout(Fast *fast, Host *host, const FaultPlan *plan)
 {
@@ -579,7 +606,7 @@ end_nodes(Fast *fast, Host *host, const FaultPlan *plan)
 
 /* clang-format off */
 static const FaultKind kinds[FAULT_END] = {
-    [FAULT_CRASH]       = { begin_crash, end_crash, false },
+    [FAULT_CRASH]       = { begin_power_cut, end_power_cut, false },
     [FAULT_BLACKOUT]    = { begin_blackout, end_blackout, false },
     [FAULT_FREEZE]      = { begin_freeze, end_freeze, false },
     [FAULT_PARTITION]   = { begin_cut, end_cut, false },

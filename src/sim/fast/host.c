@@ -505,6 +505,9 @@ host_new(Fast *fast, guint index, HaNode *node)
         node->max_mem = 64 * 1073741824.0;
         node->has_capacity = true;
         node->version = g_strdup(HA_LEVEL);
+        /* Two rooms or three. Of an odd number of hosts, the last has no label. */
+        if (fast->options->domains && (fast->count % 2 == 0 || index + 1 < fast->count))
+            node->domain = g_strdup_printf("room%u", index % (fast->count < 6 ? 2 : 3));
     }
     host->fast = fast;
     host->index = index;

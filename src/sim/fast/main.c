@@ -88,6 +88,8 @@ parse_arguments(int argc, char **argv, Fuzz *fuzz)
             continue;
         else if (g_str_equal(name, "--rules") && g_str_equal(value, "combined"))
             fuzz->options.combined_rules = true;
+        else if (g_str_equal(name, "--rules") && g_str_equal(value, "domains"))
+            fuzz->options.combined_rules = fuzz->options.domains = true;
         else if (g_str_equal(name, "--story"))
             fuzz->story = argv[i + 1];
         else if (g_str_equal(name, "--out"))
@@ -153,6 +155,7 @@ run_story(Fuzz *fuzz)
     options.length_ms = q_json_int(object, "length_ms", options.length_ms);
     options.profile = q_json_string(object, "profile", NULL);
     options.combined_rules = q_json_bool(object, "combined_rules", false);
+    options.domains = q_json_bool(object, "domains", false);
     fast_run(g_ascii_strtoull(q_json_string(object, "seed", "0"), NULL, 10), &options, faults,
              &result);
     bool bad = result.invariant != 0;

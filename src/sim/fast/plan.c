@@ -197,6 +197,8 @@ fast_story(uint64_t seed, const FastOptions *options, const GArray *faults,
         json_object_set_string_member(object, "profile", options->profile);
     if (options->combined_rules)
         json_object_set_boolean_member(object, "combined_rules", TRUE);
+    if (options->domains)
+        json_object_set_boolean_member(object, "domains", TRUE);
     json_object_set_string_member(object, "seed", number);
     json_object_set_int_member(object, "hosts", options->hosts);
     json_object_set_int_member(object, "guests", options->guests);

@@ -80,6 +80,8 @@ rules_surely_allow(const HaWorld *world, const char *sid, const char *node)
         const QSection *rule = rules->pdata[i];
         if (!may_bind(rules, rule, sid))
             continue;
+        if (has_affinity(rule, "negative") && !q_section_get_bool(rule, "strict", true))
+            continue; /* a preference keeps no VM down */
         if (q_section_get_bool(rule, "strict", false) && !lists(rule, "nodes", node))
             return false;
         if (has_affinity(rule, "negative") && is_taken(world, rules, rule, sid, node))

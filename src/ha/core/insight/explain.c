@@ -224,6 +224,8 @@ explain_rules(Explain *explain, const char *sid)
                 problem = row;
         }
         const char *kind = rule->type == HA_RULE_NODE ? "node affinity"
+                           : rule->is_preference      ? "keep separate if possible"
+                           : rule->by_domain          ? "keep separate, also by failure domain"
                            : rule->negative           ? "keep separate"
                                                       : "keep together";
         if (rule->disabled)

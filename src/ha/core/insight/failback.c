@@ -1,5 +1,6 @@
 #include "ha/core/insight/failback.h"
 #include "ha/core/insight/world_view.h"
+#include "ha/core/placement/separation.h"
 #include "ha/core/rules/motion.h"
 
 void
@@ -10,6 +11,7 @@ ha_failback_free(HaFailback *failback)
     g_free(failback->node);
     g_strfreev(failback->rules);
     g_free(failback->via);
+    g_free(failback->instead);
     g_free(failback);
 }
 
@@ -23,6 +25,8 @@ arrive(HaRound *round, const char *sid, const char *target)
         || service->state == HA_STATE_ERROR)
         return;
     service->state = HA_STATE_STARTED;
+    /* The CRM looks at it before its start is confirmed, unless it has local disks. */
+    service->running = round_config(round, sid)->copies != NULL;
     g_free(service->node);
     service->node = g_strdup(target);
     g_clear_pointer(&service->target, g_free);
@@ -62,6 +66,30 @@ name_rules(GPtrArray *rules, GPtrArray *members, const char *target, const char 
     return failback;
 }
 
+/* @next: (nullable): the node that HA would choose for @service after its migration */
+static HaFailback *
+predict_separation(HaRound *round, const HaService *service, const char *next)
+{
+    const HaService *partner = NULL;
+    const HaRule *rule = separation_objection(round, service, service->node, &partner);
+    bool stays = next == NULL || g_str_equal(next, service->node);
+
+    if (rule == NULL)
+        return NULL;
+    const HaService *moved = stays ? partner : service;
+    const char *to = stays && partner->state == HA_STATE_STARTED
+                         ? round_choose(round, partner, HA_PREFER_STAY)
+                         : next;
+    if (to == NULL || (stays && partner->state != HA_STATE_STARTED)
+        || !separation_is_less_crowded(round, moved, to))
+        return NULL;
+    HaFailback failback = { .node = g_strdup(to),
+                            .rules = g_strdupv((char *[]){ rule->id, NULL }),
+                            .separates = true,
+                            .instead = stays ? g_strdup(partner->sid) : NULL };
+    return g_memdup2(&failback, sizeof failback);
+}
+
 HaFailback *
 ha_failback_predict(const HaWorld *world, const HaTiming *timing, const char *sid,
                     const char *target)
@@ -84,8 +112,9 @@ ha_failback_predict(const HaWorld *world, const HaTiming *timing, const char *si
         arrive(round, members->pdata[i], target);
 
     const char *next = round_choose(round, service, HA_PREFER_STAY);
-    if (next == NULL || g_str_equal(next, target))
-        return NULL;
+    HaFailback *separation = predict_separation(round, service, next);
+    if (separation != NULL || next == NULL || g_str_equal(next, target))
+        return separation;
     g_autoptr(GPtrArray) rules = round_rules(round, NULL);
     g_autoptr(GPtrArray) problems = ha_rules_transform(rules, g_hash_table_size(world->nodes));
     return name_rules(rules, members, target, next);

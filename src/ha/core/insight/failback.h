@@ -1,11 +1,13 @@
 #pragma once
 #include "ha/core/model/env.h"
 
-/* Predicts whether HA would undo a manual migration because of node priorities. */
+/* Predicts whether HA would undo a manual migration because of a preference. */
 typedef struct {
     char *node;   /* where HA would migrate the resource next */
     char **rules; /* ids of the node affinity rules that prefer that node; at least one */
     char *via; /* the keep-together partner that the first rule names; NULL: the resource itself */
+    bool separates; /* rules has one keep-separate rule instead */
+    char *instead;  /* (nullable): HA would migrate this resource of that rule to node instead */
 } HaFailback;
 
 /**

@@ -209,6 +209,7 @@ ha_node_free(HaNode *node)
     g_free(node->version);
     g_free(node->refusal);
     g_free(node->cannot_write);
+    g_free(node->domain);
     ha_readiness_clear(&node->readiness);
     ha_free_memory_clear(&node->free_memory);
     g_free(node);

@@ -160,6 +160,7 @@ typedef struct {
     double reserved_mem;   /* of max_mem, for the host and ZFS's ARC */
     HaReadiness readiness; /* only in predictions */
     HaFreeMemory free_memory;
+    char *domain; /* the label of its failure domain (domains.h), or NULL */
 } HaNode;
 void ha_node_free(HaNode *node);
 double ha_node_vm_memory(const HaNode *node); /* bytes that its VMs can have */

@@ -54,6 +54,7 @@ write_node(const HaNode *node)
     ha_put_int(out, "link_flaps", node->link_flaps, 0);
     ha_put_string(out, "refusal", node->refusal);
     ha_put_string(out, "cannot_write", node->cannot_write);
+    ha_put_string(out, "domain", node->domain);
     if (ha_free_memory_is_known(&node->free_memory)) {
         g_autofree char *text = ha_free_memory_text(&node->free_memory);
         ha_put_name(out, "free_memory");
@@ -435,6 +436,7 @@ read_node(HaWorld *world, const char *name, JsonObject *row)
     node->link_flaps = q_json_bool(row, "link_flaps", false);
     node->refusal = get_string(row, "refusal");
     node->cannot_write = get_string(row, "cannot_write");
+    node->domain = get_string(row, "domain");
     node->reserved_mem = get_number(row, "reserved_mem");
     node->free_memory = ha_free_memory_parse(q_json_object(row, "free_memory"));
     g_hash_table_insert(world->nodes, g_strdup(name), node);
@@ -736,6 +738,7 @@ copy_tables(HaWorld *copy, const HaWorld *world)
         node->version = g_strdup(node->version);
         node->refusal = g_strdup(node->refusal);
         node->cannot_write = g_strdup(node->cannot_write);
+        node->domain = g_strdup(node->domain);
         node->readiness = ha_readiness_copy(&node->readiness);
         node->free_memory = ha_free_memory_copy(&node->free_memory);
         g_hash_table_insert(copy->nodes, g_strdup(key), node);

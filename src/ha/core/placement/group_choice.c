@@ -1,4 +1,5 @@
 #include "ha/core/placement/group_plan.h"
+#include "ha/core/placement/separation.h"
 
 /*
  * Chooses the node of a resource together with those that rules tie to it. placement.c ranks the
@@ -124,8 +125,19 @@ has_better_node(HaRound *round, const HaGroup *group, int priority)
 }
 
 static bool
-is_in_place(HaRound *round, const HaGroup *group, const char *node)
+is_crowded(HaRound *round, const HaGroup *group, const HaService *service)
 {
+    const HaService *partner = NULL;
+
+    return group->preferences->len > 0
+           && separation_objection(round, service, service->node, &partner) != NULL;
+}
+
+static bool
+is_in_place(HaRound *round, const HaGroup *group, const HaService *service)
+{
+    const char *node = service->node;
+
     for (guint i = 0; group->sids->len > 1 && i < group->sids->len; i++) {
         const HaService *member = ha_status_service(round->status, group->sids->pdata[i]);
         if (member == NULL || member->state == HA_STATE_STOPPED)
@@ -136,7 +148,8 @@ is_in_place(HaRound *round, const HaGroup *group, const char *node)
     }
     int priority = ha_group_priority(group, node);
     return priority != HA_FORBIDDEN && !is_taken(round, group, node)
-           && (!has_better_node(round, group, priority) || !round_group_fails_back(round, group));
+           && (!(has_better_node(round, group, priority) || is_crowded(round, group, service))
+               || !round_group_fails_back(round, group));
 }
 
 /* Its node is usable and as good as any: nearly all resources, nearly always. */
@@ -152,8 +165,7 @@ simply_stays(HaRound *round, const HaService *service, const HaGroup *group)
     if (round->content == NULL)
         round->content = g_new0(guint, ha_affinity_groups(round->crm->affinity)->len);
     /* The answer holds for all members until some resource changes. */
-    if (round->content[group->index] != round->changes + 1
-        && !is_in_place(round, group, service->node))
+    if (round->content[group->index] != round->changes + 1 && !is_in_place(round, group, service))
         return false;
     round->content[group->index] = round->changes + 1;
     return true;
@@ -292,6 +304,15 @@ typedef struct {
     HaPlanRole role;
 } Request;
 
+/* A migration for a preference enters the plan when it is first asked for, and then looks like a
+ * displacement. It is asked for twice in a round if a partner is locked. */
+static bool
+is_planned_already(HaRound *round, const Request *request, const char *node)
+{
+    return request->role == HA_PLAN_DISPLACED && request->group->preferences->len > 0
+           && g_strcmp0(group_plan_node(round, request->group), node) == 0;
+}
+
 /* The best node that the plan permits. @yields: it leaves a node to a better claim. */
 static const char *
 best_permitted(HaRound *round, const Request *request, bool yields, const char **cause)
@@ -308,7 +329,8 @@ best_permitted(HaRound *round, const Request *request, bool yields, const char *
         if (node == NULL || (stays && voluntary))
             return node;
         if ((stays || !yields || !has_rival(round, request->group, service, node))
-            && group_plan_permits(round, request->group, node, voluntary))
+            && (is_planned_already(round, request, node)
+                || group_plan_permits(round, request->group, node, voluntary)))
             return node;
         if (!g_hash_table_add(excluded, (gpointer)node))
             return NULL;

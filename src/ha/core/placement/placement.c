@@ -1,6 +1,7 @@
 #include "ha/core/placement/placement.h"
 #include "base/sorted.h"
 #include "ha/core/fencing/unkillable.h"
+#include "ha/core/placement/separation.h"
 #include <string.h>
 
 /* Where one service goes (docs/internals/ha.md), and the tables that this needs in a round. */
@@ -144,7 +145,7 @@ round_can_host(HaRound *round, const HaService *service, const char *node)
     return can_host(round, service, round_config(round, service->sid), node);
 }
 
-/* @preferred: the nodes of the highest priority; @shaky: such nodes count too, where the service is
+/* @preferred: the nodes of the highest rank; @shaky: such nodes count too, where the service is
  * not already. */
 static void
 collect_candidates(HaRound *round, const char *sid, bool shaky, GPtrArray *allowed,
@@ -157,7 +158,8 @@ collect_candidates(HaRound *round, const char *sid, bool shaky, GPtrArray *allow
     /* The newest replica counts for more than an uplink. */
     bool needs_replica = service != NULL && service->state == HA_STATE_RECOVERY && config != NULL
                          && config->copies != NULL;
-    int highest = G_MININT;
+    g_autofree int64_t *crowding = separation_crowding(round, group, service);
+    int64_t highest = G_MININT64;
 
     for (guint i = 0; i < ha_usage_nodes(round->usage); i++) {
         const char *node = ha_usage_node_name(round->usage, i);
@@ -167,12 +169,12 @@ collect_candidates(HaRound *round, const char *sid, bool shaky, GPtrArray *allow
             && (round_is_shaky(round, node) || round_own_move_avoids(round, service, node)
                 || (!needs_replica && round_lacks_uplink(round, group, sid, node))))
             continue;
-        int priority = ha_group_priority(group, node);
-        if (priority > highest) {
-            highest = priority;
+        int64_t rank = separation_rank(round, group, crowding, node);
+        if (rank > highest) {
+            highest = rank;
             g_ptr_array_set_size(preferred, 0);
         }
-        if (priority == highest)
+        if (rank == highest)
             g_ptr_array_add(preferred, (gpointer)node);
         g_ptr_array_add(allowed, (gpointer)node);
     }
@@ -259,21 +261,23 @@ apply_partners(GPtrArray *preferred, GHashTable *together, GHashTable *apart)
     }
 }
 
-/* The allowed nodes whose priority is the highest below that of @above; none if there are none. */
+/* The allowed nodes whose rank is the highest below that of @above; none if there are none. */
 static GPtrArray *
 next_class(HaRound *round, const char *sid, GPtrArray *allowed, const char *above)
 {
     GPtrArray *next = g_ptr_array_new();
     const HaGroup *group = ha_affinity_group(round->crm->affinity, sid);
-    int highest = G_MININT, limit = ha_group_priority(group, above);
+    g_autofree int64_t *crowding =
+        separation_crowding(round, group, ha_status_service(round->status, sid));
+    int64_t highest = G_MININT64, limit = separation_rank(round, group, crowding, above);
 
     for (guint i = 0; i < allowed->len; i++) {
-        int priority = ha_group_priority(group, allowed->pdata[i]);
-        if (priority >= limit || priority < highest)
+        int64_t rank = separation_rank(round, group, crowding, allowed->pdata[i]);
+        if (rank >= limit || rank < highest)
             continue;
-        if (priority > highest)
+        if (rank > highest)
             g_ptr_array_set_size(next, 0);
-        highest = priority;
+        highest = rank;
         g_ptr_array_add(next, allowed->pdata[i]);
     }
     return next;
@@ -446,16 +450,19 @@ choose(HaRound *round, const HaService *service, HaPreference preference, bool s
 
     collect_candidates(round, service->sid, shaky, allowed, preferred);
     g_autoptr(GHashTable) together = round_together(round, service->sid);
-    if (service->state == HA_STATE_RECOVERY && config != NULL && config->copies != NULL)
+    if (service->state == HA_STATE_RECOVERY && config != NULL && config->copies != NULL) {
         prefer_newest(service, config, allowed, apart, preferred);
+        separation_keep_least_crowded(round, service, preferred);
+    }
     if (preferred->len == 0)
         return NULL;
 
     const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
     bool fails_back = (config == NULL || round_failback(round, config))
                       && (group == NULL || round_group_fails_back(round, group));
-    if (preference == HA_PREFER_STAY && !fails_back && contains(allowed, service->node)
-        && partners_let_stay(service->node, together, apart))
+    if (preference == HA_PREFER_STAY && contains(allowed, service->node)
+        && partners_let_stay(service->node, together, apart)
+        && (!fails_back || separation_is_left_to_partner(round, service)))
         return service->node;
     const char *with_partners = preference == HA_PREFER_STAY && !fails_back
                                     ? partners_node(allowed, together, apart)
@@ -481,6 +488,8 @@ choose(HaRound *round, const HaService *service, HaPreference preference, bool s
     if (preferred->len == 0)
         return NULL;
     *cause = cause_of(config, allowed, first, preferred, together);
+    if (g_str_equal(*cause, "priority") && separation_excludes(round, service, allowed, first))
+        *cause = "apart";
     return choose_by_score(round, service, preference, preferred);
 }
 

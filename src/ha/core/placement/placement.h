@@ -13,7 +13,8 @@ bool round_goes_home(HaRound *round, const HaService *service);
 
 /* placement.c */
 typedef enum { HA_PREFER_STAY, HA_PREFER_BEST, HA_PREFER_NEXT } HaPreference;
-/* Nodes of the highest priority that are online, and all allowed ones. (transfer full), sorted */
+/* Nodes of the highest rank (separation.h) that are online, and all allowed ones. (transfer full),
+ * sorted */
 void round_candidates(HaRound *round, const char *sid, GPtrArray **allowed, GPtrArray **preferred);
 GHashTable *round_apart(HaRound *round, const char *sid);    /* node -> count; (transfer full) */
 GHashTable *round_together(HaRound *round, const char *sid); /* node -> count; (transfer full) */

@@ -2,6 +2,7 @@
 #include <math.h>
 #include "ha/core/placement/group_plan.h"
 #include "ha/core/placement/planned_move_priv.h"
+#include "ha/core/placement/separation.h"
 #include "ha/core/rules/motion.h"
 
 #define MIB (1024.0 * 1024)
@@ -197,7 +198,9 @@ static bool
 would_fail_back(HaRound *round, const HaService *service, const char *node)
 {
     const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
-    int here = ha_group_priority(group, service->node), there = ha_group_priority(group, node);
+    g_autofree int64_t *crowding = separation_crowding(round, group, service);
+    int64_t here = separation_rank(round, group, crowding, service->node);
+    int64_t there = separation_rank(round, group, crowding, node);
 
     return round_failback(round, round_config(round, service->sid))
            && (group == NULL || round_group_fails_back(round, group))

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "ha/core/placement/group_plan.h"
 #include "ha/core/placement/planned_move_priv.h"
+#include "ha/core/placement/separation.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 
@@ -75,7 +76,7 @@ binding_rule(const HaView *view, bool negative, const char *sid, const char *oth
     for (guint i = 0; i < rules->len; i++) {
         const HaRule *rule = rules->pdata[i];
         if (!rule->disabled && rule->type == HA_RULE_RESOURCE && rule->negative == negative
-            && names(rule, sid) && names(rule, other))
+            && !rule->is_preference && names(rule, sid) && names(rule, other))
             return rule;
     }
     return NULL;
@@ -290,6 +291,15 @@ by_priority(const Judged *judged, HaVerdict *verdict)
 }
 
 static bool
+by_separation(const Judged *judged, HaVerdict *verdict)
+{
+    g_autofree char *text =
+        separation_objection_text(judged->view->round, judged->service, verdict->node);
+
+    return text != NULL && rejects(verdict, HA_VERDICT_PRIORITY, g_steal_pointer(&text));
+}
+
+static bool
 by_partners(const Judged *judged, HaVerdict *verdict)
 {
     const char *where;
@@ -405,8 +415,9 @@ static void
 judge(const Judged *judged, HaVerdict *verdict)
 {
     static bool (*const judges[])(const Judged *, HaVerdict *) = {
-        by_state,    by_refusal,       by_power,  by_node_rule, by_disks,    by_memory,
-        by_partners, by_partner_needs, by_uplink, by_priority,  by_failures, by_flaps,
+        by_state,    by_refusal,  by_power,         by_node_rule, by_disks,
+        by_memory,   by_partners, by_partner_needs, by_uplink,    by_separation,
+        by_priority, by_failures, by_flaps,
     };
     HaRound *round = judged->view->round;
 

@@ -25,7 +25,7 @@ typedef enum {
     HA_VERDICT_CAPACITY, /* more memory than it has */
     HA_VERDICT_APART,    /* a service that it is to be apart from is there, or on its way */
     HA_VERDICT_TOGETHER, /* those that it is to be with are elsewhere */
-    HA_VERDICT_PRIORITY, /* a node of a higher priority is online */
+    HA_VERDICT_PRIORITY, /* a rule prefers other nodes */
     HA_VERDICT_FAILED,   /* a start failed there */
     HA_VERDICT_WORSE,    /* usable; another one is better */
     HA_VERDICT_CHOSEN,

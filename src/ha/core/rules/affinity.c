@@ -25,6 +25,7 @@ struct HaAffinity {
     GHashTable *resources; /* sid -> Resource */
     GPtrArray *groups;
     GPtrArray *sets;
+    GPtrArray *preferences;
     GPtrArray *components;
     GPtrArray *none; /* stands in for each list of a group that is empty, as most are */
 };
@@ -74,6 +75,7 @@ group_free(gpointer data)
     g_ptr_array_unref(group->group.node_rules);
     g_ptr_array_unref(group->group.together_rules);
     g_ptr_array_unref(group->group.sets);
+    g_ptr_array_unref(group->group.preferences);
     g_ptr_array_unref(group->group.apart);
     if (group->nodes != NULL)
         g_hash_table_unref(group->nodes);
@@ -148,6 +150,7 @@ form_groups(HaAffinity *affinity)
                                             .node_rules = g_ptr_array_ref(affinity->none),
                                             .together_rules = g_ptr_array_ref(affinity->none),
                                             .sets = g_ptr_array_ref(affinity->none),
+                                            .preferences = g_ptr_array_ref(affinity->none),
                                             .apart = g_ptr_array_ref(affinity->none),
                                             .index = affinity->groups->len };
             g_ptr_array_add(affinity->groups, root->group);
@@ -158,10 +161,31 @@ form_groups(HaAffinity *affinity)
 }
 
 static void
+attach_preference(HaAffinity *affinity, HaRule *rule)
+{
+    HaApartSet *set = g_new(HaApartSet, 1);
+
+    *set = (HaApartSet){ rule, g_ptr_array_new() };
+    g_ptr_array_add(affinity->preferences, set);
+    for (guint i = 0; i < rule->resources->len; i++) {
+        HaGroup *group = (HaGroup *)ha_affinity_group(affinity, rule->resources->pdata[i]);
+        guint known = group->preferences->len;
+
+        add_once(affinity, &group->preferences, set);
+        if (group->preferences->len > known)
+            g_ptr_array_add(set->groups, group);
+    }
+}
+
+static void
 attach_rule(HaAffinity *affinity, HaRule *rule)
 {
     HaApartSet *set = NULL;
 
+    if (rule->is_preference || rule->by_domain)
+        attach_preference(affinity, rule);
+    if (rule->is_preference)
+        return;
     if (rule->type == HA_RULE_RESOURCE && rule->negative) {
         set = g_new(HaApartSet, 1);
         *set = (HaApartSet){ rule, g_ptr_array_new() };
@@ -243,6 +267,7 @@ ha_affinity_new(GPtrArray *rules, GPtrArray *nodes)
         .resources = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, resource_free),
         .groups = g_ptr_array_new_with_free_func(group_free),
         .sets = g_ptr_array_new_with_free_func(set_free),
+        .preferences = g_ptr_array_new_with_free_func(set_free),
         .components = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref),
         .none = g_ptr_array_new(),
     };
@@ -275,6 +300,7 @@ ha_affinity_free(HaAffinity *affinity)
         return;
     g_ptr_array_unref(affinity->components);
     g_ptr_array_unref(affinity->sets);
+    g_ptr_array_unref(affinity->preferences);
     g_ptr_array_unref(affinity->groups);
     g_hash_table_unref(affinity->resources);
     g_ptr_array_unref(affinity->nodes);

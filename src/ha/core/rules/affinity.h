@@ -9,6 +9,7 @@ typedef struct {
     GPtrArray *node_rules;     /* HaRule that name a member */
     GPtrArray *together_rules; /* HaRule that join the members */
     GPtrArray *sets;           /* HaApartSet that it is in */
+    GPtrArray *preferences;    /* HaApartSet with `strict 0` or `scope domain`; no group twice */
     GPtrArray *apart;          /* HaGroup that it is kept separate from, each once */
     GPtrArray *component;      /* HaGroup that keep-separate rules connect it to, with itself */
     guint place;               /* its index in component */
@@ -16,7 +17,7 @@ typedef struct {
     int top;                   /* the highest priority that it has for any node */
 } HaGroup;
 
-/* A keep-separate rule. A group that is listed twice is a contradiction. */
+/* A keep-separate rule. In a strict one, a group that is listed twice is a contradiction. */
 typedef struct {
     HaRule *rule;
     GPtrArray *groups;

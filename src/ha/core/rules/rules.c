@@ -86,6 +86,27 @@ parse_affinity(HaRule *rule, const char *affinity, GError **error)
     return true;
 }
 
+/* In rules.cfg, a rule with an invalid scope still separates its resources by node. */
+static bool
+check_scope(const QSection *section, GError **error)
+{
+    const char *scope = q_section_get(section, "scope", "node");
+
+    return g_str_equal(scope, "node") || g_str_equal(scope, "domain")
+           || q_set_error(error, Q_ERROR_INVALID, "rule '%s': scope '%s': expected node or domain",
+                          q_section_id(section), scope);
+}
+
+static bool
+parse_resource_rule(HaRule *rule, const QSection *section, GError **error)
+{
+    if (!parse_affinity(rule, q_section_get(section, "affinity", NULL), error))
+        return false;
+    rule->is_preference = rule->negative && !q_section_get_bool(section, "strict", true);
+    rule->by_domain = rule->negative && g_str_equal(q_section_get(section, "scope", ""), "domain");
+    return true;
+}
+
 static HaRule *
 parse_rule(const QSection *section, GHashTable *node_lists, GError **error)
 {
@@ -107,7 +128,7 @@ parse_rule(const QSection *section, GHashTable *node_lists, GError **error)
     rule->comment = g_strdup(q_section_get(section, "comment", NULL));
     rule->resources = parse_resources(q_section_get(section, "resources", ""));
     if (node ? parse_nodes(rule, q_section_get(section, "nodes", ""), node_lists, error)
-             : parse_affinity(rule, q_section_get(section, "affinity", NULL), error))
+             : parse_resource_rule(rule, section, error))
         return rule;
     ha_rule_free(rule);
     return NULL;
@@ -116,7 +137,7 @@ parse_rule(const QSection *section, GHashTable *node_lists, GError **error)
 HaRule *
 ha_rule_parse(const QSection *section, GError **error)
 {
-    return parse_rule(section, NULL, error);
+    return check_scope(section, error) ? parse_rule(section, NULL, error) : NULL;
 }
 
 static gint
@@ -145,7 +166,9 @@ ha_rules_parse(const char *text, GPtrArray *warnings)
             rule = parse_rule(sections->pdata[i], node_lists, &error);
         if (rule != NULL)
             g_ptr_array_add(rules, rule);
-        else if (warnings != NULL && error != NULL)
+        if (rule != NULL && rule->negative)
+            check_scope(sections->pdata[i], &error);
+        if (warnings != NULL && error != NULL)
             g_ptr_array_add(warnings, g_strdup(error->message));
     }
     g_ptr_array_sort(rules, compare_rules);

@@ -17,8 +17,12 @@ typedef struct {
     bool strict;          /* node rules */
     bool negative;        /* resource rules */
     char *comment;        /* or NULL */
+    bool is_preference;   /* keep separate with `strict 0`: its resources may share a node */
+    bool by_domain;       /* keep separate with `scope domain`: they prefer not to share one */
 } HaRule;
 void ha_rule_free(HaRule *rule);
+
+enum { HA_RULE_PREFERENCE_SINCE = 5 }; /* the cluster version that those two options need */
 
 /**
  * ha_rules_parse:

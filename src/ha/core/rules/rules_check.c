@@ -254,6 +254,8 @@ find_problems(GPtrArray *rules, size_t nodes, bool search)
             continue; /* a preference conflicts with nothing */
         if (rule->type == HA_RULE_RESOURCE && rule->resources->len < 2)
             add_problem(&check, rule, TOO_FEW_RESOURCES, NULL);
+        else if (rule->is_preference)
+            continue;
         else if (rule->negative && rule->resources->len > nodes)
             add_problem(&check, rule, MORE_THAN_NODES, NULL);
         else
