@@ -4,6 +4,8 @@
 #include "access/core/roles.h"
 #include "access/core/user_cfg.h"
 #include "base/property_string.h"
+#include "guest/core/node_config.h"
+#include "ha/core/model/domains.h"
 
 static bool
 only(const char *text, const char *also)
@@ -22,6 +24,14 @@ is_node(const char *text)
     size_t length = strlen(text);
 
     return length <= 63 && only(text, "-") && text[0] != '-' && text[length - 1] != '-';
+}
+
+static bool
+is_node_or_domain(const char *text)
+{
+    return g_str_has_prefix(text, HA_DOMAIN_PREFIX)
+               ? node_config_domain_is_valid(text + strlen(HA_DOMAIN_PREFIX))
+               : is_node(text);
 }
 
 static bool
@@ -243,6 +253,8 @@ static const struct {
     const char *what;
 } formats[] = {
     { "pve-node",              is_node,              "a valid node name" },
+    { "failure-domain",        node_config_domain_is_valid, "a valid failure domain (" NODE_CONFIG_DOMAIN_RULE ")" },
+    { "node-or-domain",        is_node_or_domain,    "a valid node name, or domain:NAME" },
     { "pve-vmid",              is_vmid,              "a valid VM ID" },
     { "pve-storage-id",        is_storage,           "a valid storage ID (two characters or more: letters, digits, - _ ., a letter first)" },
     { "pve-configid",          is_configid,          "a valid configuration ID (two characters or more: letters, digits, - _, a letter first)" },

@@ -25,7 +25,7 @@ static const char *const file_types[] = {
 /* Keys whose values are keywords, in any letter case. */
 static const char keyword_keys[] = "state affinity content resources depends storage-loss max-loss "
                                    "network-loss on-poweroff format preallocation remove_job mode "
-                                   "sslversion";
+                                   "sslversion scope";
 
 /* Keys whose values contain neither quotes nor " #", so that these can only be decoration. */
 static const char plain_keys[] =

@@ -115,6 +115,9 @@ show_rules(const CliCall *call, JsonNode *answer)
             printf("rule '%s' is not in force: %s\n", q_json_string(row, "rule", ""),
                    json_array_get_string_element(texts, t));
         }
+        if (g_str_equal(q_json_string(row, "scope", ""), "domain")) {
+            printf("rule '%s' has the scope 'domain'\n", q_json_string(row, "rule", ""));
+        }
     }
     return 0;
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "ha/core/insight/outcome.h"
 #include "ha/core/insight/what_if.h"
+#include "ha/core/model/domains.h"
 #include "ha/core/model/snapshot.h"
 #include "ha/core/rules/affinity.h"
 #include "ha/world/fitness.h"
@@ -78,6 +79,7 @@ typedef struct {
     const char *only_node; /* (nullable): obstacles on other nodes are not reported */
     bool is_assumed;       /* the VM does not run under HA in this way yet */
     bool needs_sync;
+    bool tries_domain; /* the loss of the VM's failure domain as well */
 } Scenario;
 
 static Scenario
@@ -265,6 +267,31 @@ report_displaced(JsonObject *before, JsonObject *answer, ProtectPlan *plan)
     }
 }
 
+/* The VM survives the loss of its node. A cluster in one domain cannot do better. */
+static void
+report_domain(const Scenario *scenario, ProtectPlan *plan)
+{
+    const HaConfig *config = scenario->config;
+    const char *label = ha_domain_of(scenario->world, config->node);
+    g_auto(GStrv) nodes = label != NULL ? ha_domain_nodes(scenario->world, label) : NULL;
+
+    if (nodes == NULL || g_strv_length(nodes) == 1
+        || g_strv_length(nodes) == g_hash_table_size(scenario->world->nodes)) {
+        return;
+    }
+    HaQuestion question = { .fail = (const char *const *)nodes };
+    g_autoptr(JsonObject) answer = ha_what_if(scenario->world, scenario->timing, &question, NULL);
+    JsonObject *row = answer != NULL ? find_row(answer, "unplaced", "sid", config->sid) : NULL;
+    if (row != NULL) {
+        g_autofree char *outcome = plan->outcome;
+
+        add_once(plan->warnings, "it would not restart if failure domain '%s' fails: %s", label,
+                 q_json_string(row, "cause", ""));
+        plan->outcome =
+            g_strdup_printf("%s, but it stays down if all of '%s' fails", outcome, label);
+    }
+}
+
 /* @before: (nullable). Returns: the cost of the recovery, unless @plan gets a problem */
 static guint
 predict(Scenario *scenario, JsonObject *before, ProtectPlan *plan)
@@ -297,7 +324,11 @@ predict(Scenario *scenario, JsonObject *before, ProtectPlan *plan)
     if (before != NULL) {
         report_displaced(before, answer, plan);
     }
-    return report_recovery(scenario, answer, move, plan);
+    guint cost = report_recovery(scenario, answer, move, plan);
+    if (scenario->tries_domain) {
+        report_domain(scenario, plan);
+    }
+    return cost;
 }
 
 /* Reports what assume_started() would hide. Returns: (nullable): NULL if nothing can be predicted
@@ -345,6 +376,7 @@ protect_plan_verdict(const HaWorld *world, const HaTiming *timing, uint32_t vmid
     }
     g_auto(Scenario) scenario = scenario_of(world, timing, config->sid);
     scenario.needs_sync = sync;
+    scenario.tries_domain = true;
     if (config->state == HA_REQUEST_STOPPED) {
         assume_started(&scenario);
     }
@@ -363,6 +395,7 @@ typedef struct {
     int priority; /* by the VM's node rules */
     int received; /* jobs of all VMs to this node */
     bool chosen, sync;
+    bool is_near; /* in the VM's failure domain */
 } Target;
 
 typedef struct {
@@ -391,6 +424,7 @@ target_new(const Planner *planner, const GuestNode *node, const HaGroup *group)
             target.job = is_ours ? job : target.job;
         }
     }
+    target.is_near = ha_domain_is_shared(query->world, planner->config->node, node->name);
     target.sync = target.job != NULL && target.job->sync;
     target.rank = target.job == NULL                                ? JOB_NONE
                   : target.job->disabled                            ? JOB_DISABLED
@@ -405,6 +439,9 @@ by_preference(gconstpointer first, gconstpointer second)
 {
     const Target *a = *(Target *const *)first, *b = *(Target *const *)second;
 
+    if (a->is_near != b->is_near) {
+        return a->is_near - b->is_near;
+    }
     if (a->rank != b->rank) {
         return a->rank > b->rank ? -1 : 1;
     }
@@ -543,6 +580,7 @@ predict_with(const Planner *planner, const Target *only, ProtectPlan *plan)
         ha_copies_sync(scenario.config->copies, synced->node, 1, NULL);
     }
     scenario.only_node = only != NULL ? only->node : NULL;
+    scenario.tries_domain = only == NULL;
     assume_started(&scenario);
     return predict(&scenario, planner->before, plan);
 }
@@ -586,7 +624,8 @@ choose(Planner *planner, Target *target)
     target->sync = target->sync || (planner->query->sync && sync_target(planner) == NULL);
 }
 
-/* A job that serves is kept whatever it costs, so that a second run changes nothing. */
+/* A job that serves is kept whatever it costs, so that a second run changes nothing. A target in
+ * the VM's failure domain is the last resort, even if it has a job. */
 static void
 choose_best(Planner *planner)
 {
@@ -598,6 +637,9 @@ choose_best(Planner *planner)
     for (guint i = 0; lowest > 0 && i < planner->targets->len; i++) {
         Target *target = planner->targets->pdata[i];
 
+        if (best != NULL && target->is_near && !best->is_near) {
+            break;
+        }
         if ((required == NULL || target == required) && try_target(planner, target, problems, &cost)
             && cost < lowest) {
             best = target;

@@ -17,6 +17,7 @@
 #include "ha/watchdog/watchdog_report.h"
 #include "monitor/checks.h"
 #include "monitor/doctor_confinement.h"
+#include "monitor/doctor_domains.h"
 #include "monitor/doctor_encryption.h"
 #include "monitor/doctor_files.h"
 #include "monitor/doctor_keys.h"
@@ -681,6 +682,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_vms(&doctor);
     check_replication(&doctor);
     check_targets(&doctor);
+    doctor_check_domains(&doctor);
     doctor_check_encryption(&doctor);
     doctor_check_confinement(&doctor);
     doctor_check_restic(&doctor);

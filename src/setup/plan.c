@@ -322,6 +322,18 @@ plan_confinement(SetupPlan *plan, const SetupOptions *options, const SetupFacts 
     }
 }
 
+/* A join replaces this node's options with the cluster's. */
+static void
+plan_failure_domain(SetupPlan *plan, const SetupOptions *options, const SetupFacts *facts)
+{
+    if (options->failure_domain != NULL
+        && (g_strcmp0(options->failure_domain, facts->failure_domain) != 0
+            || (options->join != NULL && facts->cluster == NULL))) {
+        plan->steps[SETUP_STEP_DOMAIN] =
+            g_strdup_printf("put this node into the failure domain '%s'", options->failure_domain);
+    }
+}
+
 SetupPlan *
 setup_plan_new(const SetupOptions *options, const SetupFacts *facts)
 {
@@ -339,6 +351,7 @@ setup_plan_new(const SetupOptions *options, const SetupFacts *facts)
     } else {
         ADD(plan->blockers, "this host has no address; configure a NIC in /etc/network/interfaces");
     }
+    plan_failure_domain(plan, options, facts);
     plan_watchdog(plan, options, facts);
     plan_storage(plan, options, facts);
     plan_confinement(plan, options, facts);

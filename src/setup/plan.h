@@ -6,6 +6,7 @@ enum { SETUP_DISKS_MAX = 64 };
 /* The parameters of `pvecm setup`. */
 typedef struct {
     char *create, *join, *address, *link1, *storage, *raidlevel;
+    char *failure_domain;
     char **zfs;
     int64_t pve_compat;
     bool bridge, wipe, accept_virtual, yes, dry_run;
@@ -44,6 +45,7 @@ typedef struct {
     const char *cluster;         /* that this node is in */
     bool has_token_host;         /* the token is from a node of that cluster */
     const char *cluster_refusal; /* of the checks of create or join */
+    const char *failure_domain;  /* of this node */
     bool clock_differs;          /* that is the reason */
     bool has_confine, confine;   /* the cluster's option is set; its value */
 
@@ -67,6 +69,7 @@ typedef enum {
     SETUP_STEP_SOFTDOG,
     SETUP_STEP_VIRTUAL,
     SETUP_STEP_CLUSTER,
+    SETUP_STEP_DOMAIN,
     SETUP_STEP_ARC,
     SETUP_STEP_ZFS,
     SETUP_STEP_WIPE,

@@ -100,7 +100,8 @@ check_as_rule(Validation *check, const QSection *written, const QSection *as_rul
 static void
 parse_rule(const QSectionConfig *file, const QSection *section, GPtrArray *warnings)
 {
-    q_section_check_keys(section, "resources nodes affinity comment", "strict disable", warnings);
+    q_section_check_keys(section, "resources nodes affinity scope comment", "strict disable",
+                         warnings);
     if (q_section_get(section, "resources", NULL) == NULL) {
         g_ptr_array_add(warnings,
                         g_strdup_printf("rule '%s': no resources", q_section_id(section)));

@@ -3,10 +3,12 @@
 #include "base/datacenter_cfg.h"
 #include "base/section_config.h"
 #include "ha/core/model/resource.h"
+#include "ha/core/rules/rules.h"
 
 #define RESOURCES_FILE "ha/resources.cfg"
+#define RULES_FILE "ha/rules.cfg"
 
-const char *const new_options_files[] = { DATACENTER_FILE, RESOURCES_FILE, NULL };
+const char *const new_options_files[] = { DATACENTER_FILE, RESOURCES_FILE, RULES_FILE, NULL };
 
 static void
 option_free(gpointer option)
@@ -74,6 +76,22 @@ find_in_resources(GPtrArray *found, const char *text)
     }
 }
 
+static void
+find_in_rules(GPtrArray *found, const char *text)
+{
+    g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
+
+    for (guint i = 0; i < rules->len; i++) {
+        const HaRule *rule = rules->pdata[i];
+
+        if (rule->by_domain || rule->is_preference) {
+            add_option(found, HA_RULE_PREFERENCE_SINCE,
+                       g_strdup_printf("'%s' of rule '%s' in " RULES_FILE,
+                                       rule->by_domain ? "scope domain" : "strict 0", rule->id));
+        }
+    }
+}
+
 GPtrArray *
 new_options_find(const char *path, const char *text)
 {
@@ -83,6 +101,8 @@ new_options_find(const char *path, const char *text)
         find_in_datacenter(found, text);
     } else if (strcmp(path, RESOURCES_FILE) == 0) {
         find_in_resources(found, text);
+    } else if (strcmp(path, RULES_FILE) == 0) {
+        find_in_rules(found, text);
     }
     return found;
 }

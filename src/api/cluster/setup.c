@@ -57,6 +57,8 @@ static const ApiParam setup_params[] = {
     OPTION(wipe, API_BOOLEAN, .def = "0", .doc = "Erase old partitions and file systems on the named disks. A disk in use is still refused."),
     OPTION(address, API_STRING, .doc = "Address of this host for its name, the bridge and Corosync's link 0; detected by default."),
     OPTION(link1, API_STRING, .doc = "Address of this host for a second Corosync link, or 'none'; detected by default."),
+    OPTION(failure_domain, API_STRING, API_NAME("failure-domain"), .format = "failure-domain",
+           .doc = "Name of the room or rack whose nodes can fail together with this one."),
     OPTION(bridge, API_BOOLEAN, .def = "1", .doc = "Create the bridge vmbr0."),
     OPTION(accept_virtual, API_BOOLEAN, API_NAME("accept-virtual"), .def = "0",
            .doc = "Allow HA on a host that is a virtual machine. It must never be paused, saved or migrated."),

@@ -1,5 +1,6 @@
 #include <stdio.h>
 #include <string.h>
+#include "api/ha/domains.h"
 #include "api/ha/faults.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
@@ -287,10 +288,11 @@ const ApiMethod api_ha_explain = {
 /* ------------------------------------------------------------------ what-if */
 
 static const ApiParam what_if_params[] = {
-    API_PARAM(InsightArgs, fail, API_LIST, .optional = true, .format = "pve-node-list",
-              .doc = "Nodes that lose power at the same instant."),
-    API_PARAM(InsightArgs, maintenance, API_LIST, .optional = true, .format = "pve-node-list",
-              .doc = "Nodes that go into maintenance."),
+    API_PARAM(InsightArgs, fail, API_LIST, .optional = true, .format = "node-or-domain-list",
+              .doc = "Nodes that lose power at the same instant. domain:NAME stands for the nodes "
+                     "of a failure domain."),
+    API_PARAM(InsightArgs, maintenance, API_LIST, .optional = true, .format = "node-or-domain-list",
+              .doc = "Nodes that go into maintenance, or domain:NAME."),
     API_PARAM(InsightArgs, add_rule, API_ARRAY, API_NAME("add-rule"), .optional = true,
               .doc = "A rule to assume: 'TYPE NAME KEY=VALUE …', with keys and values as in "
                      "rules.cfg. It replaces a rule of the same name."),
@@ -328,8 +330,8 @@ static const ApiColumn what_if_columns[] = {
 static bool
 set_of_rule(QSection *section, char *word, GError **error)
 {
-    static const char *const keys[] = { "resources", "nodes",   "strict", "affinity",
-                                        "disable",   "comment", NULL };
+    static const char *const keys[] = { "resources", "nodes",   "strict",  "affinity",
+                                        "scope",     "disable", "comment", NULL };
     char *equals = strchr(word, '=');
 
     if (equals == NULL || equals == word) {
@@ -339,7 +341,7 @@ set_of_rule(QSection *section, char *word, GError **error)
     if (!g_strv_contains(keys, word)) {
         return api_blame(error, "add-rule",
                          "unknown rule option '%s'; expected resources, nodes, strict, affinity, "
-                         "disable or comment",
+                         "scope, disable or comment",
                          word);
     }
     bool sids = strcmp(word, "resources") == 0 && equals[1] != '\0';
@@ -440,7 +442,7 @@ what_if_run(ApiCall *call, const void *data, GError **error)
     }
     HaQuestion question = { (const char *const *)args->fail, (const char *const *)args->maintenance,
                             rules };
-    JsonObject *answer = ha_what_if(world, &timing, &question, error);
+    JsonObject *answer = ha_what_if_of_domains(call, world, &timing, &question, error);
     return answer != NULL ? q_json_node_object(answer) : NULL;
 }
 
@@ -603,4 +605,4 @@ ha_warn_admission_of_rules(ApiCall *call, const char *rules_text)
 }
 
 const ApiMethod *const api_ha_insight_methods[] = { &api_ha_explain, &api_ha_what_if,
-                                                    &api_ha_safety, NULL };
+                                                    &api_ha_safety, &api_ha_domains, NULL };

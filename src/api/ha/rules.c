@@ -3,10 +3,11 @@
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
+#include "cfs/client/cluster_version.h"
 #include "ha/core/rules/rules.h"
 
 static const char *const boolean_keys[] = { "strict", "disable", NULL };
-static const char *const optional_keys[] = { "comment", "disable", "strict", NULL };
+static const char *const optional_keys[] = { "comment", "disable", "strict", "scope", NULL };
 
 typedef struct {
     char *rule;
@@ -15,6 +16,7 @@ typedef struct {
     char *resources;
     char *nodes;
     char *affinity;
+    char *scope;
     char *comment;
     bool strict;
     bool disable;
@@ -37,7 +39,12 @@ typedef struct {
         API_PARAM(RuleArgs, nodes, API_STRING, .optional = true, .format = "pve-ha-node-list",     \
                   .doc = "Node affinity: NODE[:PRIORITY], separated by commas."),                  \
         API_PARAM(RuleArgs, strict, API_BOOLEAN, .optional = true, .def = "0",                     \
-                  .doc = "Node affinity: never run the resources on other nodes."),                \
+                  .doc = "Node affinity: never run the resources on other nodes. Keep separate: "  \
+                         "never run them on the same node; here the default is 1."),               \
+        API_PARAM(RuleArgs, scope, API_ENUM, .optional = true, .def = "node",                      \
+                  API_VALUES("node", "domain"), .since = HA_RULE_PREFERENCE_SINCE,                 \
+                  .doc = "Keep separate: with domain, the resources also prefer different "        \
+                         "failure domains."),                                                      \
         API_PARAM(                                                                                 \
             RuleArgs, affinity, API_ENUM, .optional = true, API_VALUES("positive", "negative"),    \
             .doc = "Resource affinity: keep together (positive) or keep separate (negative)."),    \
@@ -51,7 +58,10 @@ static const ApiColumn rule_columns[] = {
     { "type", API_STRING, .doc = "Rule type." },
     { "resources", API_STRING, .optional = true, .doc = "HA resources." },
     { "nodes", API_STRING, .optional = true, .doc = "Nodes with priorities." },
-    { "strict", API_BOOLEAN, .optional = true, .doc = "The resources never run on other nodes." },
+    { "strict", API_BOOLEAN, .optional = true,
+      .doc = "The resources never run on other nodes. Keep separate: never on the same node, "
+             "unless this is 0." },
+    { "scope", API_STRING, .optional = true, .doc = "Keep separate: node or domain." },
     { "affinity", API_STRING, .optional = true,
       .doc = "Keep together (positive) or keep separate (negative)." },
     { "disable", API_BOOLEAN, .optional = true, .doc = "The rule is disabled." },
@@ -156,8 +166,12 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
     if (rule == NULL) {
         return api_blame(error, "rule", "%s", cause->message);
     }
-    bool ok = check_nodes(call, cfs, rule, error)
-              && check_resources(cfs, rule, api_compat_level(call) >= 2 ? previous : "", error);
+    bool ok =
+        check_nodes(call, cfs, rule, error)
+        && (!rule->is_preference || !api_given(call, "strict")
+            || cluster_version_require(cfs, HA_RULE_PREFERENCE_SINCE,
+                                       "the option 'strict 0' of a keep-separate rule", error))
+        && check_resources(cfs, rule, api_compat_level(call) >= 2 ? previous : "", error);
     ha_rule_free(rule);
     g_autoptr(GPtrArray) nodes = ok ? ha_cluster_nodes(cfs, NULL, error) : NULL;
     if (nodes == NULL) {
@@ -198,6 +212,23 @@ ha_full_sids(const char *list, GError **error)
     return g_string_free(g_steal_pointer(&out), FALSE);
 }
 
+/* Of resource rules, only keep-separate has these options. A rule that becomes keep-together loses
+ * them. */
+static bool
+apply_separation(ApiCall *call, QSection *section, GError **error)
+{
+    static const char *const keys[] = { "scope", "strict" };
+    bool is_together = strcmp(q_section_get(section, "affinity", ""), "positive") == 0;
+
+    for (size_t i = 0; is_together && i < G_N_ELEMENTS(keys); i++) {
+        if (api_given(call, keys[i])) {
+            return api_blame(error, keys[i], "not an option of a rule with affinity 'positive'");
+        }
+        q_section_set(section, keys[i], NULL);
+    }
+    return true;
+}
+
 static bool
 apply_settings(ApiCall *call, const RuleArgs *args, QSection *section, GError **error)
 {
@@ -212,21 +243,21 @@ apply_settings(ApiCall *call, const RuleArgs *args, QSection *section, GError **
         return api_blame(error, "comment", "must be one line");
     }
     bool of_nodes = strcmp(q_section_type(section), "node-affinity") == 0;
-    if (of_nodes ? api_given(call, "affinity")
-                 : api_given(call, "nodes") || api_given(call, "strict")) {
-        return api_blame(error, of_nodes ? "affinity" : "nodes",
-                         "not an option of a rule of type '%s'", q_section_type(section));
+    const char *foreign = !of_nodes ? "nodes" : api_given(call, "scope") ? "scope" : "affinity";
+    if (api_given(call, foreign)) {
+        return api_blame(error, foreign, "not an option of a rule of type '%s'",
+                         q_section_type(section));
     }
     if (api_given(call, "nodes")) {
         g_autofree char *nodes = g_strstrip(g_strdup(args->nodes));
         q_section_set(section, "nodes", nodes);
     }
-    ha_set_given(call, section, "affinity comment strict");
+    ha_set_given(call, section, "affinity comment strict scope");
     if (api_given(call, "disable")) {
         /* Presence alone switches a rule off, so "on" is the key's absence. */
         q_section_set(section, "disable", args->disable ? "1" : NULL);
     }
-    return true;
+    return of_nodes || apply_separation(call, section, error);
 }
 
 /* ------------------------------------------------------------------ list and read */

@@ -9,11 +9,12 @@
 /* Options of one node, in the file nodes/NODE/config. Lines of other keys stay as they are. */
 
 #define DELAY_DOC "Seconds that the node waits before it starts the first VM that has onboot set."
+#define DOMAIN_DOC "Name of the room or rack whose nodes can fail together with this one."
 
 enum { DESCRIPTION_MAX_LENGTH = 65536 };
 
 typedef struct {
-    char *node, *description, *digest;
+    char *node, *description, *domain, *digest;
     char **delete;
     int64_t target, delay_s;
 } ConfigArgs;
@@ -22,6 +23,9 @@ typedef struct {
 static char *
 read_option(const char *text, const NodeOption *option)
 {
+    if (strcmp(option->key, NODE_CONFIG_DOMAIN) == 0) {
+        return node_config_domain(text);
+    }
     if (option->max == 0) {
         return node_config_description(text);
     }
@@ -38,6 +42,7 @@ static const ApiColumn read_columns[] = {
     { GUEST_BALLOON_TARGET, API_INTEGER, .optional = true,
       .doc = "Memory usage of the node that automatic ballooning aims for, in percent." },
     { NODE_CONFIG_ONBOOT_DELAY, API_INTEGER, .optional = true, .doc = DELAY_DOC },
+    { NODE_CONFIG_DOMAIN, API_STRING, .optional = true, .doc = DOMAIN_DOC },
     { "description", API_STRING, .optional = true, .doc = "Free-form description." },
     { "digest", API_STRING, .optional = true, .doc = "Digest of the file." },
     { 0 },
@@ -96,6 +101,8 @@ static const ApiParam set_params[] = {
     API_PARAM(ConfigArgs, delay_s, API_INTEGER, API_NAME(NODE_CONFIG_ONBOOT_DELAY),
               .optional = true, .def = "0", API_MIN(0), API_MAX(NODE_CONFIG_ONBOOT_DELAY_MAX_S),
               .doc = DELAY_DOC),
+    API_PARAM(ConfigArgs, domain, API_STRING, API_NAME(NODE_CONFIG_DOMAIN), .optional = true,
+              .format = "failure-domain", .since = NODE_CONFIG_DOMAIN_SINCE, .doc = DOMAIN_DOC),
     API_PARAM(ConfigArgs, description, API_STRING, .optional = true,
               .max_length = DESCRIPTION_MAX_LENGTH, .doc = "Free-form description."),
     API_PARAM(ConfigArgs, delete, API_LIST, .optional = true,

@@ -15,6 +15,20 @@ node_config_number(const char *text, const char *key, int max)
                : -1;
 }
 
+bool
+node_config_domain_is_valid(const char *name)
+{
+    return g_regex_match_simple("^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}\\z", name, G_REGEX_RAW, 0);
+}
+
+char *
+node_config_domain(const char *text)
+{
+    g_autofree char *name = q_text_option(text, NODE_CONFIG_DOMAIN);
+
+    return name != NULL && node_config_domain_is_valid(name) ? g_steal_pointer(&name) : NULL;
+}
+
 char *
 node_config_description(const char *text)
 {
@@ -85,6 +99,7 @@ const NodeOption node_options[] = {
     { "description" },
     { GUEST_BALLOON_TARGET, 100 },
     { NODE_CONFIG_ONBOOT_DELAY, NODE_CONFIG_ONBOOT_DELAY_MAX_S },
+    { NODE_CONFIG_DOMAIN },
 };
 
 const NodeOption *
@@ -108,6 +123,11 @@ line_problem(const char *line)
         return *key == '\0' || *key == '#' ? NULL : g_strdup("expected 'KEY: VALUE'");
     }
     const NodeOption *option = node_option_find(key);
+    if (option != NULL && strcmp(option->key, NODE_CONFIG_DOMAIN) == 0) {
+        g_autofree char *domain = node_config_domain(line);
+
+        return domain == NULL ? g_strdup("expected " NODE_CONFIG_DOMAIN_RULE) : NULL;
+    }
     if (option == NULL || option->max == 0) {
         return g_strdup("the option is not supported");
     }

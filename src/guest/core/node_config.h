@@ -7,6 +7,12 @@
 
 #define NODE_CONFIG_ONBOOT_DELAY "startall-onboot-delay"
 #define NODE_CONFIG_ONBOOT_DELAY_MAX_S 300
+#define NODE_CONFIG_DOMAIN "failure-domain"
+#define NODE_CONFIG_DOMAIN_RULE "up to 63 letters, digits and - _ ., a letter or digit first"
+#define NODE_CONFIG_DOMAIN_SINCE 5 /* the cluster version */
+
+bool node_config_domain_is_valid(const char *name);
+char *node_config_domain(const char *text); /* (transfer full): NULL if not set, or invalid */
 
 /** node_config_number: Returns: -1 if @key is not set to a number from 0 to @max */
 int node_config_number(const char *text, const char *key, int max);
@@ -19,10 +25,10 @@ char *node_config_with(const char *text, const char *key, const char *value);
 
 typedef struct {
     const char *key;
-    int max; /* of a number; 0: the description */
+    int max; /* of a number; 0: it is text */
 } NodeOption;
 
-enum { NODE_OPTIONS = 3 };
+enum { NODE_OPTIONS = 4 };
 extern const NodeOption node_options[NODE_OPTIONS];
 const NodeOption *node_option_find(const char *key); /* or NULL */
 

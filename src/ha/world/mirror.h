@@ -4,8 +4,8 @@
 
 /*
  * What the managers look at in the cluster filesystem, kept current by watching: files of ha/, each
- * node's lrm_status and guest configurations, datacenter.cfg, corosync.conf, run records, leases,
- * members, quorum. All of it committed (safety.md S13). Never waits.
+ * node's options, lrm_status and guest configurations, datacenter.cfg, corosync.conf, run records,
+ * leases, members, quorum. All of it committed (safety.md S13). Never waits.
  */
 typedef struct HaMirror HaMirror;
 

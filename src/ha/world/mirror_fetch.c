@@ -67,17 +67,17 @@ mirror_want(HaMirror *mirror, AskKind kind, const char *path)
 }
 
 static bool
-is_status_path(const char *path)
+is_node_file(const char *path)
 {
-    return g_str_has_prefix(path, "nodes/") && g_str_has_suffix(path, "/lrm_status");
+    return g_str_has_prefix(path, "nodes/")
+           && (g_str_has_suffix(path, "/lrm_status") || g_str_has_suffix(path, "/config"));
 }
 
 /* What changed: a file of ours, or a folder that has some. */
 static void
 want_path(HaMirror *mirror, const char *path)
 {
-    if (g_strv_contains(single_files, path) || mirror_is_listed_path(path)
-        || is_status_path(path)) {
+    if (g_strv_contains(single_files, path) || mirror_is_listed_path(path) || is_node_file(path)) {
         mirror_want(mirror, ASK_FILE, path);
     }
     if (strcmp(path, "corosync.conf") == 0 || strcmp(path, "nodes") == 0) {

@@ -107,10 +107,12 @@ take_nodes(HaMirror *mirror, JsonObject *ok)
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         const char *name = q_json_string(json_array_get_object_element(rows, i), "name", "");
         g_autofree char *status = g_strdup_printf("nodes/%s/lrm_status", name);
+        g_autofree char *options = g_strdup_printf("nodes/%s/config", name);
         g_autofree char *guests = g_strdup_printf("nodes/%s/qemu-server", name);
         g_autofree char *lease = ha_agent_lease(name);
 
         mirror_want(mirror, ASK_FILE, status);
+        mirror_want(mirror, ASK_FILE, options);
         g_autofree char *containers = g_strdup_printf("nodes/%s/lxc", name);
 
         g_ptr_array_add(mirror->nodes, g_strdup(name));

@@ -5,6 +5,7 @@
 #include "cfs/client/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
+#include "guest/core/node_config.h"
 #include "guest/core/pending.h"
 #include "ha/core/model/resource.h"
 #include "ha/world/fitness.h"
@@ -329,6 +330,21 @@ add_node(HaWorld *world, const char *name, int weight)
     g_hash_table_replace(world->nodes, g_strdup(name), node);
 }
 
+/* (transfer full) (nullable) */
+static char *
+read_domain(const HaMirror *mirror, const char *node)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s/config", node);
+    const HaFile *file = ha_mirror_file(mirror, path);
+
+    if (file != NULL && file->derived == NULL) {
+        char *domain = node_config_domain(file->text);
+
+        ha_file_derive(file, domain != NULL ? domain : g_strdup(""), g_free);
+    }
+    return file != NULL && *(char *)file->derived != '\0' ? g_strdup(file->derived) : NULL;
+}
+
 static void
 add_nodes(HaWorld *world, const HaMirror *mirror, const char *self)
 {
@@ -361,6 +377,7 @@ add_nodes(HaWorld *world, const HaMirror *mirror, const char *self)
         node->readiness.commit_ms = ha_mirror_commit_ms(mirror, node->name);
         node->in_grace = ha_mirror_awaits(mirror, node->name);
         node->boot = g_strdup(ha_mirror_boot(mirror, node->name));
+        node->domain = read_domain(mirror, node->name);
     }
 }
 

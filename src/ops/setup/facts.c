@@ -1,7 +1,9 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/client/datacenter.h"
+#include "cfs/client/queries.h"
 #include "cluster/host_address.h"
+#include "guest/core/node_config.h"
 #include "ha/watchdog/watchdog_device.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
@@ -225,6 +227,15 @@ check_join(Setup *setup, GError **error)
 }
 
 static void
+gather_failure_domain(Setup *setup)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s/config", setup->facts.node);
+    g_autofree char *text = cfs_read_or_empty(ops_cfs(setup->ops, NULL), path, NULL, NULL);
+
+    setup->facts.failure_domain = setup_keep(setup, node_config_domain(text));
+}
+
+static void
 gather_cluster(Setup *setup)
 {
     SetupFacts *facts = &setup->facts;
@@ -342,6 +353,7 @@ setup_gather(Setup *setup, GError **error)
     }
     gather_network(setup);
     gather_cluster(setup);
+    gather_failure_domain(setup);
     gather_watchdog(setup);
     setup_gather_system(setup);
     return gather_storage(setup, error);

@@ -147,6 +147,13 @@ enter_cluster(Setup *setup, GError **error)
 }
 
 static bool
+set_failure_domain(Setup *setup, GError **error)
+{
+    return request(setup, "PUT", NODE "/config",
+                   SETUP_ARGV("failure-domain", setup->options.failure_domain), error);
+}
+
+static bool
 wipe_disks(Setup *setup, GError **error)
 {
     for (size_t i = 0; i < setup->facts.disk_count; i++) {
@@ -214,12 +221,13 @@ bool
 setup_run_step(Setup *setup, SetupStep step, GError **error)
 {
     static bool (*const steps[SETUP_STEPS])(Setup *, GError **) = {
-        [SETUP_STEP_TIME] = setup_start_time,  [SETUP_STEP_BRIDGE] = create_bridge,
-        [SETUP_STEP_HOSTS] = write_hosts,      [SETUP_STEP_SOFTDOG] = enable_softdog,
-        [SETUP_STEP_VIRTUAL] = accept_virtual, [SETUP_STEP_CLUSTER] = enter_cluster,
-        [SETUP_STEP_ARC] = setup_limit_arc,    [SETUP_STEP_ZFS] = setup_install_zfs,
-        [SETUP_STEP_WIPE] = wipe_disks,        [SETUP_STEP_POOL] = create_pool,
-        [SETUP_STEP_STORAGE] = add_storage,    [SETUP_STEP_CONFINE] = set_confine,
+        [SETUP_STEP_TIME] = setup_start_time,     [SETUP_STEP_BRIDGE] = create_bridge,
+        [SETUP_STEP_HOSTS] = write_hosts,         [SETUP_STEP_SOFTDOG] = enable_softdog,
+        [SETUP_STEP_VIRTUAL] = accept_virtual,    [SETUP_STEP_CLUSTER] = enter_cluster,
+        [SETUP_STEP_ARC] = setup_limit_arc,       [SETUP_STEP_ZFS] = setup_install_zfs,
+        [SETUP_STEP_WIPE] = wipe_disks,           [SETUP_STEP_POOL] = create_pool,
+        [SETUP_STEP_STORAGE] = add_storage,       [SETUP_STEP_CONFINE] = set_confine,
+        [SETUP_STEP_DOMAIN] = set_failure_domain,
     };
 
     return steps[step](setup, error);

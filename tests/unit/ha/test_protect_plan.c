@@ -99,6 +99,34 @@ replicated_partner(HaWorld *world)
     ha_copies_add(cluster_config(world, "vm:101")->copies, "node3", world->wall_s, 60);
 }
 
+static void
+two_rooms(HaWorld *world)
+{
+    for (int i = 1; i <= 4; i++) {
+        g_autofree char *name = g_strdup_printf("node%d", i);
+
+        cluster_node(world, name)->domain = g_strdup(i <= 2 ? "room-a" : "room-b");
+    }
+    world->witness = true;
+}
+
+static void
+two_rooms_one_small(HaWorld *world)
+{
+    two_rooms(world);
+    cluster_node(world, "node3")->max_mem = cluster_node(world, "node4")->max_mem = GIB;
+}
+
+static void
+two_rooms_no_witness(HaWorld *world)
+{
+    two_rooms(world);
+    world->witness = false;
+}
+
+#define ROOMS .nodes = 4, .change = two_rooms
+#define NEAR_JOB "local: 100-0\n\ttarget node2\n"
+
 /* clang-format off */
 static const Case cases[] = {
     { "shared", SHARED, "if node1 fails, it restarts on node? and loses no completed write" },
@@ -137,6 +165,14 @@ static const Case cases[] = {
     { "locked", LOCAL, "NO it is locked (backup)*", .change = locked },
     { "together-first", LOCAL, "100-0>node2 create|if *", .rules = TOGETHER, .change = local_partner },
     { "together-second", LOCAL, "100-0>node3 create|if *", .rules = TOGETHER, .change = replicated_partner },
+    { "rooms", LOCAL, "100-0>node3 create|if * on node3 *last replication", ROOMS },
+    { "rooms-near-job", LOCAL, "100-1>node3 create|if *last replication", ROOMS, .jobs = NEAR_JOB },
+    { "rooms-both-jobs", LOCAL, "100-1>node4|if *last replication", ROOMS, .jobs = NEAR_JOB "\nlocal: 100-1\n\ttarget node4\n" },
+    { "rooms-above-priority", LOCAL, "100-0>node3 create|if *", ROOMS, .rules = NODE_RULE "node1:2,node2:1\n" },
+    { "rooms-above-memory", LOCAL, "WARN a recovery overcommits*100-0>node3 create|*", .nodes = 4, .change = two_rooms_one_small },
+    { "rooms-other-full", LOCAL, "WARN it would not restart if failure domain 'room-a' fails: *|100-0>node2 create|if *, but it stays down if all of 'room-a' fails", ROOMS, .full = "node3,node4" },
+    { "rooms-named-near", LOCAL, "WARN *'room-a' fails: *|100-0>node2 create|*", ROOMS, .targets = "node2" },
+    { "rooms-no-witness", LOCAL, "WARN *'room-a' fails: too few nodes*|100-0>node3 create|*", .nodes = 4, .change = two_rooms_no_witness },
     { "apart", LOCAL, "100-0>node3 create|if *", .rules = "resource-affinity: apart\n\tresources vm:100,vm:101\n\taffinity negative\n" },
 };
 /* clang-format on */
