@@ -241,7 +241,11 @@ check_preferences(Fast *fast)
     for (guint i = 0; i < fast->result->guests; i++) {
         for (guint host = 0; host < fast->count; host++) {
             const HaService *service = service_of(fast, i);
+            const HaFlaps *flaps =
+                g_hash_table_lookup(fast->committed->world.status->flaps, fast->hosts[host]->name);
 
+            if (flaps != NULL && flaps->back_s[0] != 0)
+                continue; /* it has failed three times, and gets no VM for a while */
             fast->result->checks++;
             if (check_config(fast, service->sid)->failback
                 && sharing(fast, at, i, host) < sharing(fast, at, i, at[i]))

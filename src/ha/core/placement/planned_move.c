@@ -187,7 +187,12 @@ round_move_wait(HaRound *round, const HaService *service, const char **target)
         || round_request(round, service->sid) != HA_REQUEST_STARTED) {
         return NULL;
     }
+    const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
     *target = round_choose(round, service, HA_PREFER_STAY);
+    /* The first choice may only settle a strict rule. A preference then moves the VM at once. */
+    if (group != NULL && group->preferences->len > 0 && g_strcmp0(*target, service->node) == 0) {
+        *target = round_choose(round, service, HA_PREFER_STAY);
+    }
     if (*target != NULL && !g_str_equal(*target, service->node)) {
         round_check_move(round, service, *target, &why);
     }
