@@ -21,6 +21,7 @@ class Cut:
     node: str
     event: object
     damage: list = dataclasses.field(default_factory=list)  # the events that have prepared it
+    others: tuple = ()  # the nodes of its failure domain that lose power with it
     fsync_delay_s: float = 0
     is_dynamic: bool = False  # HA places VMs by their measured load
     images: list = dataclasses.field(default_factory=list)  # FRESH_S before the prediction
@@ -89,7 +90,8 @@ def has_replica_advanced(cut):
 
     for vmid, node in {(image.vmid, image.node) for image in cut.event.images if image.vmid in cut.vms}:
         before = newest(cut.images, vmid, node)
-        if before + MIRROR_LAG < newest(cut.images, vmid, cut.node) and newest(cut.event.images, vmid, node) != before:
+        source = max(newest(cut.images, vmid, lost) for lost in (cut.node, *cut.others))
+        if before + MIRROR_LAG < source and newest(cut.event.images, vmid, node) != before:
             return True
     return False
 
