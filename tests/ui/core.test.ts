@@ -361,6 +361,10 @@ test('rules as the manager takes them', () => {
         }),
         undefined,
     );
+    assert.equal(
+        ruleText({ type: 'resource-affinity', resources: 'vm:1,vm:2', affinity: 'negative', domains: '1', strict: '' }),
+        'resource-affinity new-rule resources=vm:1,vm:2 affinity=negative scope=domain strict=0',
+    );
     assert.deepEqual(parseFields('n1:2,n2'), {
         'node:n1': '2',
         'node:n2': '0',

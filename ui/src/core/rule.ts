@@ -5,6 +5,8 @@ export interface RuleEntry {
     resources?: string;
     affinity?: string;
     strict?: string;
+    /** '1': keep separate also by failure domain */
+    domains?: string;
     [node: `node:${string}`]: string | undefined;
 }
 
@@ -34,5 +36,15 @@ export function ruleText(entry: RuleEntry): string | undefined {
         return `node-affinity ${name} resources=${resources} nodes=${nodes} strict=${entry.strict === '1' ? 1 : 0}`;
     }
     if (resources.split(',').length < 2 || !entry.affinity) return undefined;
-    return `resource-affinity ${name} resources=${resources} affinity=${entry.affinity}`;
+    const options = Object.entries(separationOf(entry)).map(([key, value]) => ` ${key}=${value === false ? 0 : value}`);
+    return `resource-affinity ${name} resources=${resources} affinity=${entry.affinity}${options.join('')}`;
+}
+
+/** The options of a keep-separate rule that differ from their defaults. */
+export function separationOf(entry: RuleEntry): { scope?: 'domain'; strict?: false } {
+    if (entry.affinity !== 'negative') return {};
+    return {
+        ...(entry.domains === '1' && { scope: 'domain' }),
+        ...((entry.strict ?? '1') !== '1' && { strict: false }),
+    };
 }

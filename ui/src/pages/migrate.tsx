@@ -18,7 +18,7 @@ export interface Place {
     bytes?: number;
     seconds?: number;
     'comigrated-resources'?: string[];
-    failback?: { node: string; rules: string[] };
+    failback?: { node: string; rules: string[]; separates?: string };
 }
 
 /** Every node at once: may it go there, why not, and what it costs. */
@@ -85,7 +85,17 @@ function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choo
 
 function FailbackWarning({ place }: { place?: Place }) {
     if (!place?.failback) return null;
-    const { node, rules } = place.failback;
+    const { node, rules, separates } = place.failback;
+    if (separates)
+        return (
+            <p class="banner warn" role="status">
+                {t('HA will then migrate {sid} to {node}, because the rule {rules} prefers to keep its VMs separate.', {
+                    sid: separates,
+                    node,
+                    rules: rules.join(', '),
+                })}
+            </p>
+        );
     return (
         <p class="banner warn" role="status">
             {t(

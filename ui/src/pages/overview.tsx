@@ -29,6 +29,7 @@ import { NotificationWarning } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
 import { Findings } from './findings.tsx';
 import { protect } from './protect.tsx';
+import { Rooms } from './rooms.tsx';
 import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
 
 const SENTENCE: Record<string, [IconName, string]> = {
@@ -436,6 +437,7 @@ export function Overview() {
                 <Running />
                 <Space />
             </div>
+            <Rooms />
             <Losses />
             <Findings />
             <FirstSteps />

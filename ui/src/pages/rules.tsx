@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../api/call.ts';
-import { parseFields, ruleText, type RuleEntry } from '../core/rule.ts';
+import { parseFields, ruleText, separationOf, type RuleEntry } from '../core/rule.ts';
 import { few } from '../core/text.ts';
 import { ha, nodeNames, sidText } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
@@ -18,6 +18,7 @@ interface Rule {
     nodes?: string;
     strict?: number;
     affinity?: string;
+    scope?: string;
     disable?: number;
     comment?: string;
     errors?: unknown;
@@ -96,11 +97,31 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
                           { value: 'negative', text: t('Keep Separate') },
                       ],
                   },
+                  {
+                      name: 'domains',
+                      label: t('Also by failure domain'),
+                      kind: 'check' as const,
+                      help: t('The VMs prefer different failure domains, above priority and load.'),
+                      when: (values: Values) => values.affinity === 'negative',
+                  },
+                  {
+                      name: 'strict',
+                      label: t('Strict'),
+                      kind: 'check' as const,
+                      help: t('Never on the same node. Otherwise they share one if no other is left.'),
+                      when: (values: Values) => values.affinity === 'negative',
+                  },
               ]),
         { name: 'comment', label: t('Comment') },
         { name: 'disable', label: t('Disabled'), kind: 'check' },
     ];
-    const shown = (one: Rule | undefined) => ({ ...asValues(one), ...parseFields(one?.nodes) });
+    const shown = (one: Rule | undefined) => ({
+        ...(!isNode && { strict: '1' }),
+        ...asValues(one),
+        order: '', // only the list has it, so it would look like another user's change
+        ...parseFields(one?.nodes),
+        ...(one?.scope === 'domain' && { domains: '1' }),
+    });
     const read = async () => shown((await call('GET /cluster/ha/rules/{rule}', { rule: rule!.rule })) as Rule);
     const digest = unchanged(read, shown(rule));
     openForm({
@@ -121,13 +142,16 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
                 comment: values.comment || undefined,
                 disable: values.disable === '1' || undefined,
             };
+            const separation = separationOf(values as unknown as RuleEntry);
             const own = isNode
                 ? { nodes: nodesOf(values), strict: values.strict === '1' }
-                : { affinity: values.affinity as 'positive' };
+                : { affinity: values.affinity as 'positive', ...separation };
             if (!rule) return call('POST /cluster/ha/rules', { ...common, ...own });
             const gone = [
                 !values.comment && rule.comment && 'comment',
                 values.disable !== '1' && rule.disable && 'disable',
+                rule.scope && !separation.scope && 'scope',
+                !isNode && rule.strict === 0 && separation.strict === undefined && 'strict',
             ]
                 .filter(Boolean)
                 .join(',');
@@ -165,7 +189,13 @@ export function RuleList({ resource }: { resource?: string }) {
             ? `${t('on')} ${rule.nodes}${rule.strict ? ` (${t('strict')})` : ''}`
             : rule.affinity === 'positive'
               ? t('Keep Together')
-              : t('Keep Separate');
+              : [
+                    t('Keep Separate'),
+                    rule.scope === 'domain' && t('by failure domain'),
+                    rule.strict === 0 && t('if possible'),
+                ]
+                    .filter(Boolean)
+                    .join(', ');
     return (
         <Show of={list}>
             {(rows) => (

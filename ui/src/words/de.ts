@@ -3,6 +3,7 @@ import { deFirewall } from './de-firewall.ts';
 import { deHistory } from './de-history.ts';
 import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
+import { deRooms } from './de-rooms.ts';
 import { deSuspend } from './de-suspend.ts';
 import { deSdn } from './de-sdn.ts';
 import { deShutdown } from './de-shutdown.ts';
@@ -16,6 +17,7 @@ export const de: Record<string, string> = {
     ...deHistory,
     ...deBackup,
     ...deNotify,
+    ...deRooms,
     ...deSuspend,
     ...deSdn,
     ...deShutdown,
