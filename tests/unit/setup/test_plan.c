@@ -32,7 +32,7 @@ check(const SetupOptions *options, const SetupFacts *facts, const char *pattern)
     }
     g_string_append_c(text, '[');
     for (int step = 0; step < SETUP_STEPS; step++) {
-        g_string_append_len(text, &"tbhdvcazwps"[step], plan -> steps[step] != NULL);
+        g_string_append_len(text, &"tbhdvcrazwps"[step], plan -> steps[step] != NULL);
     }
     g_string_append_c(text, ']');
     for (guint i = 0; i < plan->warnings->len; i++) {
@@ -62,6 +62,9 @@ test_steps(void)
     CASE("[tbhdvcazps]", f.is_unaccepted_vm = o.accept_virtual = true);
     CASE("[thdcazps]", f.network_owner = "netplan", o.bridge = false);
     CASE("[tbhdcazps]", f.cluster_refusal = "clock", f.clock_differs = true);
+    CASE("[tbhdcrazps]", o.failure_domain = (char *)"a", f.failure_domain = "b");
+    CASE("[tbhdcazps]", o.failure_domain = (char *)"a", f.failure_domain = "a");
+    CASE("[tbhdcazps]", f.failure_domain = "a");
     CASE("[bhc]", f.shares_system = true);
     CASE("[bhcps]", f.shares_system = true, f.zfs = SETUP_ZFS_USABLE);
 }

@@ -14,7 +14,6 @@ export const deRooms: Record<string, string> = {
     'VM {vmid} would not restart: it has no replica outside this domain.':
         'VM {vmid} würde nicht neu starten: Sie hat kein Replikat außerhalb dieses Bereichs.',
     'VM {vmid} would not restart: {why}.': 'VM {vmid} würde nicht neu starten: {why}.',
-    'The memory of {node} would be overcommitted.': 'Der Arbeitsspeicher von {node} wäre überbucht.',
     'The other HA VMs would be suspended while they wait for the witness.':
         'Die anderen HA-VMs würden angehalten, während sie auf den Witness warten.',
     'It is unknown in which domain the shared storage "{storage}" stands.':
