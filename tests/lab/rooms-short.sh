@@ -32,6 +32,7 @@ is "$(ha rules add resource-affinity db --resources 140,141 --affinity positive 
 ha rules add resource-affinity db --resources 140,141 --affinity negative --scope domain > /dev/null &&
     within 120 ha_has_started node3 141
 ok "--scope domain migrates a VM to the other room"
+is "$(ha rules list)" "!(*WARN*)" "the stored rule causes no warning"
 is "$(ha explain 141)" "*node2*rule 'db' prefers another failure domain than 'room-a', where vm:140 is*" "explain says why"
 
 label node1 --delete failure-domain && label node2 --delete failure-domain && label node3 --delete failure-domain

@@ -13,7 +13,8 @@ check_rule(const QSection *section, GPtrArray *warnings)
     if (error != NULL) {
         g_ptr_array_add(warnings, g_strdup_printf("%s; the rule is ignored", error->message));
     }
-    q_section_check_keys(section, "resources nodes affinity comment", "disable strict", warnings);
+    q_section_check_keys(section, "resources nodes affinity scope comment", "disable strict",
+                         warnings);
 }
 
 static void
