@@ -119,6 +119,13 @@ enter_cluster(Setup *setup, GError **error)
 }
 
 static bool
+set_failure_domain(Setup *setup, GError **error)
+{
+    return setup_request(setup, "PUT", NODE "/config",
+                         SETUP_ARGV("failure-domain", setup->options.failure_domain), error);
+}
+
+static bool
 wipe_disks(Setup *setup, GError **error)
 {
     for (size_t i = 0; i < setup->facts.disk_count; i++) {
@@ -201,6 +208,7 @@ setup_run_step(Setup *setup, SetupStep step, GError **error)
         [SETUP_STEP_STORAGE] = add_storage,
         [SETUP_STEP_CONFINE] = set_confine,
         [SETUP_STEP_NICS] = setup_pin_nics,
+        [SETUP_STEP_DOMAIN] = set_failure_domain,
     };
 
     return steps[step](setup, error);

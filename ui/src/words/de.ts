@@ -4,6 +4,7 @@ import { deHistory } from './de-history.ts';
 import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
 import { dePackage } from './de-package.ts';
+import { deRooms } from './de-rooms.ts';
 import { deSuspend } from './de-suspend.ts';
 import { deSdn } from './de-sdn.ts';
 import { deShutdown } from './de-shutdown.ts';
@@ -18,6 +19,7 @@ export const de: Record<string, string> = {
     ...deBackup,
     ...deNotify,
     ...dePackage,
+    ...deRooms,
     ...deSuspend,
     ...deSdn,
     ...deShutdown,
