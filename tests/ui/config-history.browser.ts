@@ -29,10 +29,13 @@ journey('the datacenter lists all changes, and explains a conflict', async (it) 
 });
 
 journey('the history has a filter, and its buttons fit on a phone', async (it) => {
+    await it.keyboard.press('Escape');
     await go(it, '/dc/changes');
+    const other = it.getByRole('row', { name: /PUT \/cluster\/options/ }).first();
+    await other.waitFor();
     await it.getByRole('searchbox', { name: 'Filter changes' }).fill('ROOT qemu-server/100');
+    await other.waitFor({ state: 'detached' });
     await it.getByRole('row', { name: /qm create|qmcreate/ }).waitFor();
-    assert.equal(await it.getByRole('row', { name: /PUT \/cluster\/options/ }).count(), 0);
     await inspect(it, 'config-history-filter');
     await it.setViewportSize({ width: 390, height: 844 });
     const box = await it.getByRole('button', { name: 'Revert' }).first().boundingBox();
