@@ -11,7 +11,7 @@ all_at_home() { for n in 1 2 3; do ha_has_started "node$n" "10$n" || return; don
 all_away_from() { all_run && [ "$(guests_beside "$1" | wc -l)" = 3 ]; }
 fences() {
     for node in $(lab_nodes); do on "$node" cat /var/log/quorate/quorate-crmd.log; done |
-        grep -c 'is fenced: its lease is ours'
+        grep -c 'is fenced: its lease has ended'
 }
 
 lab_up 3

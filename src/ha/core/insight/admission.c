@@ -1,6 +1,7 @@
 #include "ha/core/insight/admission.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "ha/core/insight/admission_statements.h"
 #include "ha/core/insight/failover_time.h"
 #include "ha/core/insight/outcome.h"
 #include "ha/core/model/commit_parts.h"
@@ -162,11 +163,10 @@ unplaced_rows(const Admission *admission, HaTrial *trial)
             continue;
         if (view == NULL)
             view = ha_trial_view(trial);
-        g_autofree char *why = ha_outcome_why_down(trial, view, services[i], false);
+        JsonObject *statement = ha_outcome_stays_down(trial, view, services[i]);
         JsonObject *row = q_json_with_string("sid", services[i]->sid);
-        json_object_set_string_member(row, "why", why);
-        json_object_set_object_member(row, "statement",
-                                      ha_outcome_stays_down(trial, view, services[i]));
+        json_object_set_string_member(row, "why", q_json_string(statement, "detail", ""));
+        json_object_set_object_member(row, "statement", statement);
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -441,6 +441,10 @@ ha_admission(const HaWorld *world, const HaTiming *timing)
     json_object_set_array_member(answer, "faults", faults);
     g_autofree char *text = sentence(&admission, answer);
     json_object_set_string_member(answer, "text", text);
+    json_object_set_int_member(answer, "quorate", world->quorate);
+    json_object_set_int_member(answer, "disarmed", world->status->disarm_mode != NULL);
+    g_autofree char *summary = ha_admission_summary(answer);
+    json_object_set_string_member(answer, "summary", summary);
     return answer;
 }
 

@@ -19,7 +19,9 @@
  *   unknown   [node]: online nodes whose memory is not known: it does not limit them here
  *   doubts    [text]: facts that are missing or stale
  *   faults    [{node, text}]: daemons, votes and witnesses that a failover cannot count on
- *   text      one sentence
+ *   quorate, disarmed
+ *   text      one sentence, as released
+ *   summary   ha_admission_summary()
  */
 JsonObject *ha_admission(const HaWorld *world, const HaTiming *timing);
 

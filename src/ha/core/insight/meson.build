@@ -1,4 +1,4 @@
 ha_core_layers += static_library('ha-core-insight',
-  'admission.c', 'decision.c', 'event_sentence.c', 'explain.c', 'explain_lrm.c', 'explain_state.c', 'failback.c', 'failover_time.c',
+  'admission.c', 'admission_statements.c', 'decision.c', 'event_sentence.c', 'explain.c', 'explain_lrm.c', 'explain_state.c', 'failback.c', 'failover_time.c',
   'outcome.c', 'statement.c', 'timeline.c', 'trial.c', 'waits.c', 'what_if.c', 'world_view.c',
   dependencies: ha_core_deps)

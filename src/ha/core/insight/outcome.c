@@ -222,8 +222,10 @@ ha_outcome_stays_down(HaTrial *trial, HaView *view, const HaService *service)
             g_ptr_array_add(failed, nodes->pdata[i]);
     }
     g_ptr_array_add(failed, NULL);
-    return ha_statement_stays_down(ha_sid_vmid(service->sid), (const char *const *)failed->pdata,
-                                   cause, why);
+    JsonObject *statement = ha_statement_stays_down(ha_sid_vmid(service->sid),
+                                                    (const char *const *)failed->pdata, cause, why);
+    json_object_set_string_member(statement, "detail", why);
+    return statement;
 }
 
 /* ------------------------------------------------------------------ recoveries at risk */

@@ -18,7 +18,7 @@ bool ha_outcome_is_down(HaTrial *trial, const HaService *service);
 char *ha_outcome_why_down(HaTrial *trial, HaView *view, const HaService *service, bool brief);
 
 /** ha_outcome_stays_down: (transfer full): the same as a statement (ha_statement_stays_down()),
- *  whose nodes are those that have failed in @trial */
+ *  whose nodes are those that have failed in @trial. Its "detail" is that clause. */
 JsonObject *ha_outcome_stays_down(HaTrial *trial, HaView *view, const HaService *service);
 
 /** ha_outcome_contention: (transfer full) (nullable): a host resource that the recovery @move needs

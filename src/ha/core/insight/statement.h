@@ -6,7 +6,7 @@
  * from it:
  *
  *   kind      a stable identifier, such as "vm-stays-down"
- *   severity  "fault", "warning" or "info"
+ *   severity  "fault", "warning", "unknown" or "info"
  *   text      one sentence without a final period: first what it means for the VM, then why
  *   command   (optional): the command that ends it
  *

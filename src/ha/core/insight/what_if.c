@@ -188,11 +188,10 @@ tell_unplaced(WhatIf *what)
             continue;
         JsonObject *row = stuck_row(what, &view, service);
         g_autofree char *why = ha_outcome_why_down(what->trial, view, service, true);
-        g_autofree char *cause = ha_outcome_why_down(what->trial, view, service, false);
+        JsonObject *statement = ha_outcome_stays_down(what->trial, view, service);
         json_object_set_string_member(row, "why", why);
-        json_object_set_string_member(row, "cause", cause);
-        json_object_set_object_member(row, "statement",
-                                      ha_outcome_stays_down(what->trial, view, service));
+        json_object_set_string_member(row, "cause", q_json_string(statement, "detail", ""));
+        json_object_set_object_member(row, "statement", statement);
         if (service->loss == HA_LOSS_HELD && world->quorate)
             put_held_copy(row, ha_view_round(view), service, what->world->wall_s);
         json_array_add_object_element(rows, row);

@@ -57,7 +57,7 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_SERVICE_REMOVED] = { "service-removed", HA_INFO, "service {sid}: no longer managed ({reason})" },
     [HA_EVENT_SERVICE_STATE] = { "service-state", HA_INFO, "service {sid}: {from} => {to}[, node {node}][, target {target}][, timeout {timeout} s][ ({reason})]" },
     [HA_EVENT_NOTIFICATION] = { "notification", HA_NOTIFY, "node {node}: {kind}" },
-    [HA_EVENT_FENCE_ACKNOWLEDGED] = { "fence-acknowledged", HA_INFO, "node {node} is fenced: its lease is ours" },
+    [HA_EVENT_FENCE_ACKNOWLEDGED] = { "fence-acknowledged", HA_INFO, "node {node} is fenced: its lease has ended, so its HA VMs have stopped" },
     [HA_EVENT_FENCE_WITHOUT_SERVICES] = { "fence-without-services", HA_NOTICE, "node {node} waits to be fenced, although no service waits for it" },
     [HA_EVENT_SERVICE_RECOVERED] = { "service-recovered", HA_INFO, "service {sid} recovered from {from} to {to}[ ({cause})]" },
     [HA_EVENT_NO_RECOVERY_NODE] = { "no-recovery-node", HA_ERR, "service {sid}, lost with {node}: no node may take it now[: {reason}]" },

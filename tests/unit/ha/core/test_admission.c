@@ -1,7 +1,7 @@
 #include <string.h>
 #include "cluster.h"
 #include "ha/core/insight/admission.h"
-#include "ha/core/insight/statement.h"
+#include "ha/core/insight/admission_statements.h"
 #include "ha/core/model/copies.h"
 
 static HaTiming timing;
@@ -146,9 +146,17 @@ test_disks(void)
     g_assert_cmpstr(line, ==,
                     "VM 100 would not restart if node1 fails: its disk is only on that node. "
                     "Run: ha-manager protect 100");
+    g_assert_cmpstr(q_json_string(one_disk, "summary", ""), ==,
+                    q_json_string(statement, "text", ""));
     ha_copies_add(copies, "node3", 0, 60);
     g_autoptr(JsonObject) copied = ha_admission(world, &timing);
     g_assert_true(is_ok(copied, "one"));
+    g_assert_cmpstr(q_json_string(copied, "summary", ""), ==,
+                    "The VMs under HA survive the loss of any one node");
+    g_autoptr(JsonArray) worse = ha_admission_changes(copied, one_disk, "one");
+    g_autoptr(JsonArray) same = ha_admission_changes(one_disk, one_disk, "one");
+    g_assert_cmpuint(json_array_get_length(worse), ==, 1);
+    g_assert_cmpuint(json_array_get_length(same), ==, 0);
 }
 
 /* Those that stay together go where one of them stayed, even if more is left elsewhere. */
