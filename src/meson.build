@@ -5,7 +5,7 @@ folders = [
   'ha/core/model', 'ha/core/fencing', 'ha/core/rules', 'ha/core/round', 'ha/core/placement', 'ha/core/crm', 'ha/core/lrm', 'ha/core/insight', 'ha/core',
   'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core', 'storage/restic/core',
-  'ops/shutdown/core', 'ops/update/core', 'ops/keys/core',
+  'ops/shutdown/core', 'ops/update/core', 'ops/keys/core', 'monitor/core',
   'needs', 'setup', 'sim',
   'sys',
   'lab',
@@ -17,7 +17,7 @@ folders = [
   'firewall/daemon',
   'replication/wire', 'replication/state', 'replication/replica', 'replication/source', 'replication/target',
   'replication/sync', 'replication/verify', 'replication/migrate', 'replication/jobs', 'replication',
-  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha/world', 'ha', 'validate', 'view', 'monitor', 'ops', 'import', 'api', 'http', 'cli', 'programs',
+  'backup', 'stats', 'ha/watchdog', 'ha/suspend', 'ha/world', 'ha', 'validate', 'view', 'monitor', 'monitor/verdict', 'ops', 'import', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

@@ -1,16 +1,20 @@
 #include "api/call.h"
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include "access/users.h"
 #include "api/answer.h"
 #include "api/await.h"
+#include "api/caution.h"
 #include "api/compat.h"
 #include "api/permission.h"
 #include "api/protection.h"
 #include "api/version_gate.h"
+#include "base/json_write.h"
 #include "cfs/client/author.h"
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/conditions.h"
+#include "ha/core/insight/statement.h"
 #include "ops/ha/tasks.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -31,6 +35,7 @@ struct ApiCallPriv {
     GBytes *text;
     char *changes;
     char *caution;
+    JsonArray *statements;
 };
 
 /* ------------------------------------------------------------------ what run may use */
@@ -129,17 +134,50 @@ api_warn(ApiCall *call, const char *format, ...)
     ops_warn(api_ops(call), "%s", text);
 }
 
-void
-api_caution(ApiCall *call, const char *text)
+static void
+keep_caution(ApiCall *call, const char *text)
 {
     char *earlier = call->priv->caution;
 
-    api_warn(call, "%s", text);
     /* A method that is retried after a conflict repeats its warnings. */
     if (earlier == NULL || strstr(earlier, text) == NULL) {
         call->priv->caution =
             earlier != NULL ? g_strjoin("\n", earlier, text, NULL) : g_strdup(text);
         g_free(earlier);
+    }
+}
+
+void
+api_caution(ApiCall *call, const char *text)
+{
+    api_warn(call, "%s", text);
+    keep_caution(call, text);
+}
+
+void
+api_caution_with(ApiCall *call, const char *text, JsonArray *statements)
+{
+    guint count = json_array_get_length(statements);
+    bool on_terminal = call->is_cli && !call->is_task && count > 0 && isatty(STDERR_FILENO);
+
+    if (text != NULL && on_terminal) {
+        keep_caution(call, text);
+    } else if (text != NULL) {
+        api_caution(call, text);
+    }
+    if (count > 0 && call->priv->statements == NULL) {
+        call->priv->statements = json_array_new();
+    }
+    for (guint i = 0; i < count; i++) {
+        JsonObject *statement = q_json_object_copy(json_array_get_object_element(statements, i));
+
+        q_json_set_optional(statement, "warning", text);
+        json_array_add_object_element(call->priv->statements, statement);
+        if (on_terminal) {
+            g_autofree char *line = ha_statement_line(statement);
+
+            api_warn(call, "%s", line);
+        }
     }
 }
 
@@ -513,6 +551,7 @@ forward(ApiCall *call, const char *node, JsonObject *raw, GError **error)
     call->priv->total = extra.total;
     call->priv->changes = extra.changes;
     call->priv->caution = extra.caution;
+    call->priv->statements = extra.statements;
     g_auto(GStrv) warnings =
         g_strsplit(call->is_cli && extra.caution != NULL ? extra.caution : "", "\n", -1);
     for (char **warning = warnings; *warning != NULL; warning++) {
@@ -684,6 +723,7 @@ priv_clear(struct ApiCallPriv *priv)
     g_clear_pointer(&priv->text, g_bytes_unref);
     g_free(priv->changes);
     g_free(priv->caution);
+    g_clear_pointer(&priv->statements, json_array_unref);
 }
 
 JsonNode *
@@ -722,6 +762,7 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
         extra->text = g_steal_pointer(&priv.text);
         extra->changes = g_steal_pointer(&priv.changes);
         extra->caution = g_steal_pointer(&priv.caution);
+        extra->statements = g_steal_pointer(&priv.statements);
     }
     priv_clear(&priv);
     return answer;

@@ -12,13 +12,14 @@ typedef struct ApiSession ApiSession;
 
 /* What stands beside an answer's data. */
 typedef struct {
-    int64_t total;   /* -1: none */
-    char *upid;      /* of the task that was started; NULL: none. For the audit. */
-    char *changes;   /* out (transfer full) (nullable): not applied yet */
-    char *caution;   /* out (transfer full) (nullable): of api_caution() */
-    bool takes_text; /* in: an answer may come as text: */
-    GBytes *text;    /* out (transfer full): JSON of the answer; the returned node is null then */
-    UserCfg *users;  /* in (nullable): as the caller has just read them; a look asks cfsd */
+    int64_t total;         /* -1: none */
+    char *upid;            /* of the task that was started; NULL: none. For the audit. */
+    char *changes;         /* out (transfer full) (nullable): not applied yet */
+    char *caution;         /* out (transfer full) (nullable): of api_caution() */
+    JsonArray *statements; /* out (transfer full) (nullable): of api_caution_with() */
+    bool takes_text;       /* in: an answer may come as text: */
+    GBytes *text;   /* out (transfer full): JSON of the answer; the returned node is null then */
+    UserCfg *users; /* in (nullable): as the caller has just read them; a look asks cfsd */
 } ApiExtra;
 
 /* What a program brings: things that stand above this folder. */

@@ -1,5 +1,5 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
-api_deps = [ops_dep, network_core_dep, monitor_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
+api_deps = [ops_dep, network_core_dep, monitor_verdict_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api_deps += history_dep
 api_deps += [firewall_dep, netd_client_dep]
 api_deps += [import_dep, ha_watchdog_dep]
@@ -23,7 +23,7 @@ api = static_library('api',
   'nodes/disk_setup.c', 'nodes/disk_sharing.c', 'nodes/disk_users.c',
   'nodes/capabilities.c', 'nodes/config.c', 'nodes/hardware.c', 'nodes/host.c', 'nodes/log.c', 'nodes/network.c',
   'nodes/network_apply.c', 'nodes/nodes.c', 'nodes/services.c', 'nodes/softdog.c', 'nodes/system.c',
-  'notify/config.c', 'notify/targets.c', 'cluster/metrics.c',
+  'notify/config.c', 'notify/targets.c', 'cluster/metrics.c', 'cluster/verdict.c',
   'qemu/admin.c', 'qemu/agent.c', 'qemu/clone.c', 'qemu/cloudinit.c', 'qemu/common.c', 'qemu/config.c',
   'qemu/create.c', 'qemu/disk.c', 'qemu/incoming.c', 'qemu/incoming_bitmaps.c', 'qemu/migrate.c', 'qemu/migrate_check.c',
   'qemu/appliance.c', 'qemu/placement.c', 'qemu/pool.c',

@@ -7,6 +7,7 @@
 #include "api/cluster/events.h"
 #include "api/cluster/mapping.h"
 #include "api/cluster/metrics.h"
+#include "api/cluster/verdict.h"
 #include "api/cluster/options.h"
 #include "api/cluster/resources.h"
 #include "api/cluster/rolling_update.h"
@@ -45,6 +46,7 @@ static const ApiMethod *const *const tables[] = {
     api_cluster_disks_methods,
     api_cluster_events_methods,
     api_cluster_metrics_methods,
+    api_cluster_verdict_methods,
     api_cluster_options_methods,
     api_cluster_resources_methods,
     api_version_methods,

@@ -1,6 +1,8 @@
 #include "cli/ha_insight.h"
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
+#include "cli/verdict.h"
 #include "ha/core/insight/outcome.h"
 #include "ha/core/insight/waits.h"
 
@@ -131,8 +133,14 @@ print_unplaced(JsonObject *answer)
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
-        printf("%s does not run: %s\n", q_json_string(row, "sid", ""),
-               q_json_string(row, "why", ""));
+        g_autofree char *line = ha_statement_line(q_json_object(row, "statement"));
+
+        if (isatty(STDOUT_FILENO)) {
+            puts(line);
+        } else {
+            printf("%s does not run: %s\n", q_json_string(row, "sid", ""),
+                   q_json_string(row, "why", ""));
+        }
         print_replica(row, "  ");
         print_verdicts(row, "  ");
     }
@@ -314,6 +322,12 @@ ha_show_safety(const CliCall *call, JsonNode *node)
     static const char *const groups[] = { "one", "two" };
     JsonObject *answer = json_node_get_object(node);
 
+    if (isatty(STDOUT_FILENO)) {
+        g_autofree char *text = cli_safety_text(answer);
+
+        fputs(text, stdout);
+        return 0;
+    }
     printf("%s\n", q_json_string(answer, "text", ""));
     for (size_t i = 0; i < G_N_ELEMENTS(groups); i++) {
         JsonObject *group = q_json_object(answer, groups[i]);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "api/cluster/verdict.h"
 #include "api/ha/methods.h"
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
@@ -10,7 +11,24 @@
 #include "backup/ages.h"
 #include "cli/node_lines.h"
 #include "cli/session.h"
+#include "cli/verdict.h"
 #include "guest/config/file.h"
+
+/* Returns: (transfer full) */
+static char *
+status_with_verdict(JsonArray *rows, bool verbose)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(JsonObject) query = json_object_new();
+    g_autoptr(JsonNode) verdict =
+        api_call(cli_session(), &api_cluster_verdict, query, NULL, &error);
+
+    if (verdict != NULL) {
+        return cli_verdict_status_text(rows, json_node_get_object(verdict), verbose);
+    }
+    g_autofree char *lines = cli_ha_status_text(rows, true);
+    return g_strdup_printf("%s\nThe verdict is unknown: %s\n", lines, error->message);
+}
 
 static int
 show_status(const CliCall *call, JsonNode *answer)
@@ -18,7 +36,8 @@ show_status(const CliCall *call, JsonNode *answer)
     JsonObject *verbose = JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
     JsonArray *rows = verbose != NULL ? q_json_array(verbose, "rows") : json_node_get_array(answer);
     JsonNode *files = verbose != NULL ? json_object_get_member(verbose, "files") : NULL;
-    g_autofree char *lines = cli_ha_status_text(rows, isatty(STDOUT_FILENO));
+    g_autofree char *lines = isatty(STDOUT_FILENO) ? status_with_verdict(rows, verbose != NULL)
+                                                   : cli_ha_status_text(rows, false);
 
     fputs(lines, stdout);
     if (files != NULL) {

@@ -9,11 +9,13 @@
 #include "api/cluster/rolling_update.h"
 #include "api/cluster/setup.h"
 #include "api/cluster/shutdown.h"
+#include "api/cluster/verdict.h"
 #include "api/revisions/methods.h"
 #include "cli/node_lines.h"
 #include "cli/revisions.h"
 #include "cli/rolling_update.h"
 #include "cli/shutdown.h"
+#include "cli/verdict.h"
 
 enum { EXIT_NOT_QUORATE = 2 };
 
@@ -71,6 +73,13 @@ static int
 show_findings(const CliCall *call, JsonNode *answer)
 {
     JsonObject *result = json_node_get_object(answer);
+
+    if (isatty(STDOUT_FILENO) && json_object_has_member(result, "verdict")) {
+        g_autofree char *text = cli_verdict_doctor_text(q_json_object(result, "verdict"));
+
+        fputs(text, stdout);
+        return 0;
+    }
     JsonArray *findings = q_json_array(result, "findings");
     g_autofree char *lines = cli_findings_text(findings, isatty(STDOUT_FILENO));
 
@@ -109,6 +118,9 @@ static const CliCommand commands[] = {
     { "delnode", &api_cluster_config_delete_node, CLI_WORDS("node") },
     { "status", &api_pvecm_status, .show = show_status },
     { "doctor", &api_cluster_doctor, .show = show_findings, .exit_status = has_faults },
+    { "verdict", &api_cluster_verdict, .show = cli_show_verdict, .exit_status = has_faults },
+    { "accept-finding", &api_cluster_verdict_accept, CLI_WORDS("findings...") },
+    { "reopen-finding", &api_cluster_verdict_reopen, CLI_WORDS("finding") },
     { "history", &api_revisions_list, CLI_WORDS("path"), .show = cli_show_history },
     { "diff", &api_revisions_diff, CLI_WORDS("revision", "path"), .show = cli_show_diff },
     { "revert", &api_revisions_revert, CLI_WORDS("revision", "path"), .show = cli_show_revert, .prepare = cli_prepare_revert },

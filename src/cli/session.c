@@ -88,6 +88,7 @@ cli_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, GE
     g_free(extra.upid);
     g_free(extra.changes);
     g_free(extra.caution);
+    g_clear_pointer(&extra.statements, json_array_unref);
     if (cause != NULL) {
         g_propagate_error(error, g_steal_pointer(&cause));
     }

@@ -77,6 +77,9 @@ http_answer_ok(HttpFormat format, JsonNode *data, const ApiExtra *extra)
     }
     q_json_set_optional(envelope, "changes", extra->changes);
     q_json_set_optional(envelope, "warning", extra->caution);
+    if (extra->statements != NULL) {
+        json_object_set_array_member(envelope, "statements", json_array_ref(extra->statements));
+    }
     if (is_extjs(format)) {
         json_object_set_int_member(envelope, "success", 1);
     }
@@ -307,6 +310,8 @@ http_answer_read(int status, const char *phrase, GBytes *body, ApiExtra *extra, 
         extra->total = q_json_int(envelope, "total", -1);
         extra->changes = g_strdup(q_json_string(envelope, "changes", NULL));
         extra->caution = g_strdup(q_json_string(envelope, "warning", NULL));
+        JsonArray *statements = q_json_array(envelope, "statements");
+        extra->statements = statements != NULL ? json_array_ref(statements) : NULL;
     }
     return json_object_dup_member(envelope, "data");
 }

@@ -24,6 +24,7 @@
 #include "http/upstream.h"
 #include "http/websocket.h"
 #include "monitor/samples.h"
+#include "monitor/verdict/latest.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -482,6 +483,7 @@ http_apid_main(void)
     apid.view = view_new("quorate-apid");
     view_announce_logs(apid.view);
     monitor_samples_record("quorate-apid", apid.view);
+    verdict_latest_start("quorate-apid", apid.view);
     apid.shared = http_shared_new();
     apid.callers = http_callers_new(CALLS_OF_ONE_MAX, CALLS_MAX);
     apid.strangers = http_callers_new(LOGINS_OF_ONE_MAX, CALLS_MAX);

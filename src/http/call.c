@@ -475,6 +475,7 @@ http_call_work(gpointer data, gpointer unused)
     }
     g_free(extra.changes);
     g_free(extra.caution);
+    g_clear_pointer(&extra.statements, json_array_unref);
     g_clear_pointer(&extra.text, g_bytes_unref);
     pack(call);
     g_idle_add(http_call_done, call);

@@ -66,6 +66,23 @@ set_node(JsonObject *row, const char *node)
     q_json_set_optional(row, "node", node);
 }
 
+static JsonObject *
+set_kind(JsonObject *row, const char *kind)
+{
+    json_object_set_string_member(row, "kind", kind);
+    return row;
+}
+
+/* Marks the warnings from number @first on. */
+static void
+mark_restated(Doctor *doctor, guint first)
+{
+    for (guint i = first; i < json_array_get_length(doctor->rows[WARNING]); i++) {
+        json_object_set_int_member(json_array_get_object_element(doctor->rows[WARNING], i),
+                                   FINDING_RESTATED, 1);
+    }
+}
+
 /* ------------------------------------------------------------------ notified conditions */
 
 static const char *
@@ -198,10 +215,10 @@ check_watchdog(Doctor *doctor, const char *node)
         g_autofree char *remedy = g_strdup_printf(
             "Migrate its VMs away, then run (it resets the node): ha-manager watchdog-test %s",
             node);
+        JsonObject *row = finding_add(doctor, WARNING, "watchdog", remedy,
+                                      "The watchdog of node '%s' has not been tested", node);
 
-        set_node(finding_add(doctor, WARNING, "watchdog", remedy,
-                             "The watchdog of node '%s' has not been tested", node),
-                 node);
+        set_node(set_kind(row, "watchdog-untested"), node);
     }
 }
 
@@ -239,7 +256,6 @@ check_fencing(Doctor *doctor)
 
 typedef struct {
     JsonObject *admission; /* NULL: the CRM did not respond */
-    bool disarmed;
 } Recovery;
 
 static void
@@ -257,7 +273,6 @@ ask_crm(gpointer data)
     g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
 
     recovery->admission = world != NULL ? ha_admission(world, &timing) : NULL;
-    recovery->disarmed = world != NULL && world->status->disarm_mode != NULL;
 }
 
 static void
@@ -346,22 +361,42 @@ add_readiness(Doctor *doctor, JsonObject *admission)
 }
 
 static void
-check_recovery(Doctor *doctor)
+ask_for_admission(Doctor *doctor)
 {
     Recovery *recovery = g_new0(Recovery, 1);
-    bool responded = storage_within(CRM_WAIT_MS, ask_crm, recovery, recovery_free);
 
-    if (!responded || recovery->admission == NULL) {
+    if (storage_within(CRM_WAIT_MS, ask_crm, recovery, recovery_free)) {
+        doctor->admission = g_steal_pointer(&recovery->admission);
+        recovery_free(recovery);
+    }
+}
+
+JsonObject *
+doctor_admission(Doctor *doctor)
+{
+    if (!doctor->uses_ha && doctor->admission == NULL) { /* else check_recovery() asks */
+        ask_for_admission(doctor);
+    }
+    return doctor->admission;
+}
+
+static void
+check_recovery(Doctor *doctor)
+{
+    guint first = json_array_get_length(doctor->rows[WARNING]);
+
+    ask_for_admission(doctor);
+    if (doctor->admission == NULL) {
         finding_add(doctor, FAULT, "recovery", "Check it with: systemctl status quorate-crmd",
                     "quorate-crmd of node '%s' does not respond, so recoveries were not checked",
                     cfs_client_node(doctor->cluster->cfs));
-    } else if (recovery->disarmed) {
+    } else if (q_json_bool(doctor->admission, "disarmed", false)) {
         finding_add(doctor, WARNING, "recovery", "Arm it with: ha-manager crm-command arm-ha",
                     "HA is disarmed: no VM is recovered");
     } else if (doctor->cluster->cluster != NULL) {
-        JsonObject *one = q_json_object(recovery->admission, "one");
+        JsonObject *one = q_json_object(doctor->admission, "one");
 
-        add_readiness(doctor, recovery->admission);
+        add_readiness(doctor, doctor->admission);
         add_losses(doctor, q_json_array(one, "losses"));
         add_overcommitted(doctor, q_json_array(one, "overcommitted"));
         add_risks(doctor, q_json_array(one, "risks"));
@@ -371,9 +406,7 @@ check_recovery(Doctor *doctor)
                         q_json_string(one, "warning", ""));
         }
     }
-    if (responded) {
-        recovery_free(recovery);
-    }
+    mark_restated(doctor, first);
 }
 
 /* ------------------------------------------------------------------ VMs */
@@ -438,6 +471,7 @@ check_vms(Doctor *doctor)
             list_add(&unsaved, vm->vmid);
         }
     }
+    guint first = json_array_get_length(doctor->rows[WARNING]);
     list_report(doctor, &unprotected, "recovery", "Running VMs that HA does not recover",
                 "Protect a VM with: ha-manager protect VMID");
     list_report(doctor, &uncovered, "backup", "VMs that no backup job selects",
@@ -447,6 +481,7 @@ check_vms(Doctor *doctor)
                 "Read the job's last result, and run it again: pvesh get /cluster/backup");
     list_report(doctor, &unsaved, "backup", "VMs without a successful backup",
                 "Wait for their job, or run it now and read its log.");
+    mark_restated(doctor, first);
 }
 
 static void
@@ -510,6 +545,7 @@ check_replication(Doctor *doctor)
         }
     }
     check_discards(doctor, jobs);
+    doctor->jobs = g_steal_pointer(&jobs);
 }
 
 static void
@@ -541,10 +577,12 @@ check_targets(Doctor *doctor)
         }
     }
     if (!any_worked) {
-        finding_add(doctor, WARNING, "notification",
-                    "Set up a target, then test it: pvesh create "
-                    "/cluster/notifications/targets/NAME/test",
-                    "No notification target has ever worked, so a fault would go unnoticed");
+        set_kind(
+            finding_add(doctor, WARNING, "notification",
+                        "Set up a target, then test it: pvesh create "
+                        "/cluster/notifications/targets/NAME/test",
+                        "No notification target has ever worked, so a fault would go unnoticed"),
+            "no-notification");
     }
 }
 
@@ -631,6 +669,7 @@ result_of(const Doctor *doctor)
 
     json_object_set_int_member(result, "warnings", json_array_get_length(warnings));
     for (guint i = 0; i < json_array_get_length(warnings); i++) {
+        json_object_remove_member(json_array_get_object_element(warnings, i), FINDING_RESTATED);
         json_array_add_element(findings, json_array_dup_element(warnings, i));
     }
     json_object_set_array_member(result, "findings", findings);
@@ -652,13 +691,22 @@ monitor_doctor_upgrade(UpgradeFrom from, GError **error)
 JsonObject *
 monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
 {
+    return monitor_doctor_then(cfs, view, NULL, NULL, error);
+}
+
+JsonObject *
+monitor_doctor_then(CfsClient *cfs, ClusterView *view, void (*then)(Doctor *doctor, gpointer data),
+                    gpointer data, GError **error)
+{
     g_autoptr(MonitorCluster) cluster = monitor_cluster_read(cfs, error);
 
     if (cluster == NULL) {
         return NULL;
     }
     g_autoptr(GPtrArray) vms = view_samples(view);
-    Doctor doctor = { cluster, vms, false, { json_array_new(), json_array_new() } };
+    Doctor doctor = { .cluster = cluster,
+                      .vms = vms,
+                      .rows = { json_array_new(), json_array_new() } };
 
     for (guint i = 0; i < vms->len; i++) {
         doctor.uses_ha = doctor.uses_ha || ((const ViewSample *)vms->pdata[i])->ha_state != NULL;
@@ -685,5 +733,10 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     doctor_check_confinement(&doctor);
     doctor_check_restic(&doctor);
     check_versions(&doctor);
+    if (then != NULL) {
+        then(&doctor, data);
+    }
+    g_clear_pointer(&doctor.admission, json_object_unref);
+    g_clear_pointer(&doctor.jobs, g_ptr_array_unref);
     return result_of(&doctor);
 }

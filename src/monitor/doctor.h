@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "monitor/findings.h"
 #include "monitor/upgrade_checks.h"
 #include "view/view.h"
 
@@ -14,6 +15,11 @@
  *   "remedy", optionally "node" and "vmid"}]}, faults first
  */
 JsonObject *monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error);
+
+/** monitor_doctor_then: the same, and calls @then (nullable) after the last check */
+JsonObject *monitor_doctor_then(CfsClient *cfs, ClusterView *view,
+                                void (*then)(Doctor *doctor, gpointer data), gpointer data,
+                                GError **error);
 
 /** monitor_doctor_upgrade: (transfer full): likewise, with only what an upgrade changes for this
  *  cluster. It needs no daemon of this release. @error: /etc/pve is not mounted */

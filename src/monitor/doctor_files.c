@@ -272,10 +272,12 @@ check_backup(const FileCheck *check)
         }
     }
     if (!covered) {
-        finding_add(
+        JsonObject *row = finding_add(
             check->doctor, WARNING, "config-backup",
             "Create a job: pvesh create /cluster/backup --schedule daily --config-dir DIRECTORY",
             "No backup job includes the cluster's configuration");
+
+        json_object_set_string_member(row, "kind", "no-config-backup");
     }
 }
 
@@ -316,6 +318,7 @@ doctor_hide_file_contents(JsonObject *result)
                 with_place(row, "a mistake; its details need Permissions.Modify on /");
 
             json_object_set_string_member(row, "text", text);
+            json_object_remove_member(row, "id"); /* a digest of those details */
         }
     }
 }

@@ -258,6 +258,7 @@ set_max_loss(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *co
             job->replica_s = job->replica_s > 0 ? job->replica_s : job->last_sync_s;
             int64_t allowed_s =
                 job->replica_s > 0 ? replication_max_loss_s(schedule, job->replica_s, zone) : 0;
+            job->late_s = allowed_s;
             automatic_s = MAX(automatic_s, allowed_s);
         }
         for (guint i = first; i < end; i++) {

@@ -59,6 +59,7 @@ typedef struct {
     int64_t duration_ms; /* -1: unknown */
     int64_t replica_s;   /* the time that the replica is of; 0: there is none */
     int64_t max_loss_s;  /* of the VM; 0: unlimited or unknown */
+    int64_t late_s;      /* the age of the replica after three missed runs; 0: unknown */
     bool sync, in_sync;  /* it is an enabled synchronous job; its replica is in sync */
     char *sync_reason;   /* (nullable): why it is not */
     char *problem;       /* (nullable): why HA would not use its replica */

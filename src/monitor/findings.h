@@ -12,13 +12,25 @@ typedef struct {
     GPtrArray *vms; /* ViewSample */
     bool uses_ha;
     JsonArray *rows[2]; /* by Severity */
+
+    /* Kept for the verdict; both are nullable. */
+    JsonObject *admission;
+    GPtrArray *jobs; /* MonitorJob */
 } Doctor;
 
 /**
  * finding_add:
  * @check: the kind of finding, e.g. "watchdog"
  *
- * Returns: (transfer none): the row; set its "node" and "vmid" if it concerns one
+ * Returns: (transfer none): the row; set its "node" and "vmid" if it concerns one. The verdict also
+ *   uses its "kind", which is @check unless it is set, and a "command" that ends the finding.
  */
 JsonObject *finding_add(Doctor *doctor, Severity severity, const char *check, const char *remedy,
                         const char *format, ...) G_GNUC_PRINTF(5, 6);
+
+/* Marks a row that the verdict states in its own way (monitor/verdict). Clients do not see it. */
+#define FINDING_RESTATED "restated"
+
+/** doctor_admission: (transfer none) (nullable): ha_admission(); NULL if the CRM does not respond
+ */
+JsonObject *doctor_admission(Doctor *doctor);

@@ -1,5 +1,5 @@
 monitor_deps = [history_dep, validate_dep, notify_dep, view_dep, ha_dep, replication_dep, storage_dep, backup_core_dep, cluster_conf_dep, cluster_pki_dep,
-  cluster_heartbeat_dep, shutdown_core_dep, update_core_dep, rotation_core_dep]
+  cluster_heartbeat_dep, shutdown_core_dep, update_core_dep, rotation_core_dep, monitor_core_dep]
 monitor = static_library('monitor',
   'checks_backup.c',
   'planned_work.c',

@@ -6,6 +6,7 @@
 #include "cfs/client/clocks.h"
 #include "cfs/client/conditions.h"
 #include "ha/core/model/status.h"
+#include "monitor/core/verdict.h"
 #include "monitor/exposition.h"
 #include "monitor/facts.h"
 #include "notify/store.h"
@@ -26,7 +27,7 @@ enum {
     M_NODE_CONDITION, M_VM_EXECUTING, M_VM_PAUSED,
     M_NEEDED_VOTES, M_HA_ARMED, M_HA_TOLERATED, M_PENDING, M_FAILED, M_DROPPED, M_HA_MASTER, M_LAST_FENCE,
     M_CLOCK_OFFSET, M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_REPLICA_USABLE, M_IN_SYNC, M_MAX_LOSS, M_LAST_BACKUP,
-    M_BACKUP_AGE, M_BACKUP_OVERDUE, METRICS
+    M_BACKUP_AGE, M_BACKUP_OVERDUE, M_VERDICT, M_VERDICT_AGE, M_FINDINGS, METRICS
 };
 
 static const ExpositionMetric metrics[METRICS] = {
@@ -89,6 +90,9 @@ static const ExpositionMetric metrics[METRICS] = {
     [M_LAST_BACKUP] = { "quorate_backup_last_success_timestamp_seconds", "Time of the VM's last successful backup." },
     [M_BACKUP_AGE] = { "quorate_backup_age_seconds", "Age of the VM's last successful backup." },
     [M_BACKUP_OVERDUE] = { "quorate_backup_overdue", "Whether that age exceeds the period of a job that selects the VM." },
+    [M_VERDICT] = { "quorate_verdict", "1 for the level of the cluster's verdict." },
+    [M_VERDICT_AGE] = { "quorate_verdict_age_seconds", "Time since the verdict was computed." },
+    [M_FINDINGS] = { "quorate_verdict_findings", "Open findings of each severity, and accepted ones." },
 };
 
 static const char *const vm_states[] = { "stopped", "request_stop", "request_start", "request_start_balance", "started",
@@ -260,6 +264,18 @@ put_cluster(const Scrape *scrape, GError **error)
                        quorate ? tolerated_failures(scrape->cluster) : -1);
     }
     return true;
+}
+
+static void
+put_verdict(const Scrape *scrape, const MonitorVerdict *verdict)
+{
+    select_cluster(scrape);
+    exposition_put_states(scrape->out, M_VERDICT, verdict_levels, verdict->level);
+    exposition_put(scrape->out, M_VERDICT_AGE, verdict->age_s);
+    exposition_put_with(scrape->out, M_FINDINGS, verdict->faults, "severity", "fault", NULL);
+    exposition_put_with(scrape->out, M_FINDINGS, verdict->warnings, "severity", "warning", NULL);
+    exposition_put_with(scrape->out, M_FINDINGS, verdict->unknown, "severity", "unknown", NULL);
+    exposition_put_with(scrape->out, M_FINDINGS, verdict->accepted, "severity", "accepted", NULL);
 }
 
 static void
@@ -599,7 +615,8 @@ put_jobs(const Scrape *scrape, GError **error)
 }
 
 GBytes *
-monitor_metrics(CfsClient *cfs, ClusterView *view, const MonitorVersion *version, GError **error)
+monitor_metrics(CfsClient *cfs, ClusterView *view, const MonitorVersion *version,
+                const MonitorVerdict *verdict, GError **error)
 {
     g_autoptr(MonitorCluster) cluster = monitor_cluster_read(cfs, error);
     g_autoptr(ParsedLedger) parsed = cluster != NULL ? read_ledger(cfs, error) : NULL;
@@ -612,6 +629,7 @@ monitor_metrics(CfsClient *cfs, ClusterView *view, const MonitorVersion *version
                             clocks };
     exposition_put_with(scrape.out, M_VERSION_INFO, 1, "release", version->release, "repoid",
                         version->repoid, "version", version->version, NULL);
+    put_verdict(&scrape, verdict);
     put_nodes(&scrape);
     put_conditions(&scrape);
     put_links(&scrape);

@@ -7,7 +7,14 @@ typedef struct {
     const char *version, *release, *repoid;
 } MonitorVersion;
 
+/* The verdict (monitor/core/verdict.h). A negative number is unknown. */
+typedef struct {
+    const char *level;
+    double faults, warnings, unknown, accepted;
+    double age_s;
+} MonitorVerdict;
+
 /** monitor_metrics: (transfer full): the whole cluster in Prometheus's text format. It asks no
  *  other node and needs no quorum. The names are listed in docs/guide/metrics.md. */
 GBytes *monitor_metrics(CfsClient *cfs, ClusterView *view, const MonitorVersion *version,
-                        GError **error);
+                        const MonitorVerdict *verdict, GError **error);

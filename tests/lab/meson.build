@@ -19,7 +19,7 @@ shared_labs = {
   'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'confinement-short', 'firewall-api', 'firewall-flows short'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges', 'key-rotation-short'],
   'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
-  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'migrate-pause short', 'notify-short',
+  'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'verdict short', 'migrate-short', 'migrate-pause short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
   'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'replace-short'],
 }
@@ -63,6 +63,7 @@ more_lab_tests = [
   'many-vms', 'ha-many-resources',
   'config-backup', 'config-mistakes',
   'limited-users',
+  'verdict',
   'restic-sync', 'second-site',
   'live-restore',
   'confinement', 'restic', 'restic-servers',

@@ -76,6 +76,12 @@ soon 120 1 "the VM boots from its ZFS disk" boots_on node1
 enter 4
 is "$said" "*VM 100 is protected*restarts on node2*" "the task names the node where it restarts"
 same "$(boots_on node2)" 1 "which has the replica"
+# Of a warning about the machine itself, the lab can change nothing.
+without_command() {
+    on node1 pvecm verdict --output-format json |
+        jq -r '.findings[] | select(.command or (.kind | test("^no-kvm$|-space$")) | not).text'
+}
+soon 120 "" "each remaining warning has a command" without_command
 
 lab power off node1
 within 180 ha_has_started node2 100 && within 60 guest_runs_on 100 node2; ok "after a power cut the VM runs on node2" || exit

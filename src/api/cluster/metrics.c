@@ -1,12 +1,13 @@
 #include "api/cluster/metrics.h"
 #include <string.h>
+#include "api/cluster/verdict.h"
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
 #include "api/version.h"
 #include "monitor/doctor.h"
-#include "monitor/doctor_files.h"
 #include "monitor/metrics.h"
 #include "monitor/samples.h"
+#include "monitor/verdict/latest.h"
 
 #define MAY_AUDIT "perm(/, Sys.Audit)"
 
@@ -17,8 +18,12 @@ prometheus_run(ApiCall *call, const void *data, GError **error)
     ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
     g_autofree char *repoid = api_version_repoid();
     const MonitorVersion version = { API_LEVEL, API_RELEASE, repoid };
-    GBytes *text = view != NULL ? monitor_metrics(cfs, view, &version, error) : NULL;
 
+    if (view == NULL) {
+        return NULL;
+    }
+    const MonitorVerdict verdict = verdict_latest();
+    GBytes *text = monitor_metrics(cfs, view, &version, &verdict, error);
     return text != NULL ? api_text(call, text, error) : NULL;
 }
 
@@ -194,19 +199,6 @@ static const ApiParam doctor_params[] = {
     { 0 },
 };
 
-static JsonObject *
-check_cluster(ApiCall *call, GError **error)
-{
-    CfsClient *cfs = api_cfs(call, error);
-    ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
-    JsonObject *result = view != NULL ? monitor_doctor(cfs, view, error) : NULL;
-
-    if (result != NULL && !api_may(call, "/", "Permissions.Modify")) {
-        doctor_hide_file_contents(result);
-    }
-    return result;
-}
-
 static JsonNode *
 doctor_run(ApiCall *call, const void *data, GError **error)
 {
@@ -215,8 +207,8 @@ doctor_run(ApiCall *call, const void *data, GError **error)
                           : g_strcmp0(from, "0.2.0") == 0 ? UPGRADE_FROM_0_2
                           : g_strcmp0(from, "0.3.0") == 0 ? UPGRADE_FROM_0_3
                                                           : UPGRADE_FROM_0_4;
-    JsonObject *result =
-        from == NULL ? check_cluster(call, error) : monitor_doctor_upgrade(release, error);
+    JsonObject *result = from == NULL ? api_check_cluster(call, false, error)
+                                      : monitor_doctor_upgrade(release, error);
 
     return result != NULL ? q_json_node_object(result) : NULL;
 }
@@ -227,6 +219,8 @@ static const ApiColumn doctor_columns[] = {
     { "findings", API_ANY,
       .doc = "Faults first. Each has check, severity, text and remedy, and may have node, vmid, "
              "file, line and revision." },
+    { "verdict", API_ANY, .optional = true,
+      .doc = "As GET /cluster/verdict; absent with upgrade-from." },
     { 0 },
 };
 

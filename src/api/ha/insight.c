@@ -7,7 +7,9 @@
 #include "guest/config/file.h"
 #include "guest/device/resources.h"
 #include "guest/node/paused.h"
+#include "api/caution.h"
 #include "ha/core/insight/admission.h"
+#include "ha/core/insight/admission_statements.h"
 #include "ha/core/insight/explain.h"
 #include "ha/core/insight/waits.h"
 #include "ha/core/insight/what_if.h"
@@ -472,6 +474,9 @@ ha_preview_rules(const char *rules_text, GError **error)
 
 static const ApiColumn safety_columns[] = {
     { "text", API_STRING, .doc = "Summary in one sentence." },
+    { "summary", API_STRING, .doc = "The same in plain words." },
+    { "quorate", API_BOOLEAN, .doc = "The cluster has quorum." },
+    { "disarmed", API_BOOLEAN, .doc = "HA is disarmed." },
     { "one", API_ANY,
       .doc = "Whether any one node can fail, the failures that cannot be tolerated, and those that "
              "overcommit memory." },
@@ -522,21 +527,35 @@ const ApiMethod api_ha_safety = {
     .run = safety_run,
 };
 
+/* The verdict lists the rest. */
+static void
+caution_with_first(ApiCall *call, const char *text, JsonArray *statements)
+{
+    enum { STATEMENTS_MAX = 3 };
+
+    while (json_array_get_length(statements) > STATEMENTS_MAX) {
+        json_array_remove_element(statements, json_array_get_length(statements) - 1);
+    }
+    api_caution_with(call, text, statements);
+}
+
 /* @world: as it is with @what */
 static void
 warn_if_less(ApiCall *call, JsonObject *before, const HaWorld *world, const HaTiming *timing,
              const char *what)
 {
-    g_autoptr(JsonObject) after =
-        ha_admission_tolerates(before, true) > 0 ? ha_admission(world, timing) : NULL;
+    g_autoptr(JsonObject) after = ha_admission(world, timing);
+    g_autoptr(JsonArray) changes = ha_admission_changes(before, after, "one");
+    bool is_less = ha_admission_tolerates(after, true) < ha_admission_tolerates(before, true)
+                   || ha_admission_tolerates(after, false) < ha_admission_tolerates(before, false);
+    g_autofree char *text =
+        is_less ? g_strdup_printf("with %s, %s", what, q_json_string(after, "text", "")) : NULL;
 
-    if (after != NULL
-        && (ha_admission_tolerates(after, true) < ha_admission_tolerates(before, true)
-            || ha_admission_tolerates(after, false) < ha_admission_tolerates(before, false))) {
-        g_autofree char *text =
-            g_strdup_printf("with %s, %s", what, q_json_string(after, "text", ""));
-        api_caution(call, text);
+    if (is_less && json_array_get_length(changes) == 0) {
+        json_array_unref(changes);
+        changes = ha_admission_changes(before, after, "two");
     }
+    caution_with_first(call, text, changes);
 }
 
 /* The snapshot does not tell where a VM can go that is no resource yet. */
@@ -573,7 +592,9 @@ ha_warn_admission(ApiCall *call, const char *sid)
     /* It is not this service that breaks it; but there it runs on longer without HA. */
     if (ha_admission_tolerates(before, true) == 0 && g_hash_table_size(world->nodes) == 2
         && !world->witness) {
-        api_caution(call, q_json_string(before, "text", ""));
+        g_autoptr(JsonArray) statements = ha_admission_statements(before, "one");
+
+        caution_with_first(call, q_json_string(before, "text", ""), statements);
     }
     add_fitness(call, config);
     /* Its LRM will protect it in a moment, if it can. */

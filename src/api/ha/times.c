@@ -238,7 +238,7 @@ const ApiMethod api_ha_times = {
 
 /* ------------------------------------------------------------------ for ha-manager status */
 
-static void
+static JsonObject *
 add_row(JsonArray *rows, const char *type, const char *node, const char *text)
 {
     JsonObject *row = json_object_new();
@@ -249,15 +249,24 @@ add_row(JsonArray *rows, const char *type, const char *node, const char *text)
     json_object_set_string_member(row, "node", node);
     json_object_set_string_member(row, "status", text);
     json_array_add_object_element(rows, row);
+    return row;
 }
 
 static void
 add_texts(JsonArray *rows, JsonArray *list)
 {
+    static const char *const numbers[] = { "failover", "next-failover" };
+
     for (guint i = 0; i < json_array_get_length(list); i++) {
         JsonObject *item = json_array_get_object_element(list, i);
+        JsonObject *row = add_row(rows, "times", q_json_string(item, "node", ""),
+                                  q_json_string(item, "text", ""));
 
-        add_row(rows, "times", q_json_string(item, "node", ""), q_json_string(item, "text", ""));
+        for (size_t k = 0; k < G_N_ELEMENTS(numbers); k++) {
+            if (!json_object_has_member(item, "kind") && json_object_has_member(item, numbers[k])) {
+                json_object_set_member(row, numbers[k], json_object_dup_member(item, numbers[k]));
+            }
+        }
     }
 }
 
@@ -285,7 +294,8 @@ ha_times_rows(CfsClient *cfs, JsonArray *rows)
         }
     }
     if (times->single_link) {
-        add_row(rows, "warning", "", COROSYNC_SINGLE_LINK_WARNING);
+        json_object_set_string_member(add_row(rows, "warning", "", COROSYNC_SINGLE_LINK_WARNING),
+                                      "kind", "single-link");
     }
 }
 

@@ -1,2 +1,4 @@
 test('monitor-upgrade-checks', executable('test-monitor-upgrade-checks', 'test_upgrade_checks.c', kwargs: test_build, dependencies: monitor_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
+test('monitor-verdict', executable('test-monitor-verdict', 'test_verdict.c', kwargs: test_build, dependencies: [monitor_core_dep, ha_core_dep]),
+  suite: 'unit', env: test_env, protocol: 'tap')

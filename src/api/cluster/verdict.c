@@ -1,0 +1,170 @@
+#include "api/cluster/verdict.h"
+#include "monitor/core/verdict.h"
+#include "monitor/doctor_files.h"
+#include "monitor/verdict/check.h"
+#include "sys/clock.h"
+
+#define MAY_ACCEPT "perm(/, Sys.Audit, Sys.Modify)"
+
+enum { LISTED_MAX = 20, REASON_CHARS_MAX = 200, SELECTOR_CHARS_MAX = 64 };
+
+JsonObject *
+api_check_cluster(ApiCall *call, bool all, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
+    JsonObject *result = view != NULL ? verdict_check(cfs, view, error) : NULL;
+
+    if (result == NULL) {
+        return NULL;
+    }
+    JsonObject *verdict = q_json_object(result, "verdict");
+    if (!all) {
+        verdict_shorten(verdict, LISTED_MAX);
+    }
+    if (!api_may(call, "/", "Permissions.Modify")) {
+        doctor_hide_file_contents(result);
+        doctor_hide_file_contents(verdict);
+    }
+    return result;
+}
+
+typedef struct {
+    bool all;
+} VerdictArgs;
+
+static const ApiParam verdict_params[] = {
+    API_PARAM(VerdictArgs, all, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "List all findings, not only the first 20 of each kind."),
+    { 0 },
+};
+
+/* clang-format off */
+static const ApiColumn verdict_columns[] = {
+    { "level",    API_STRING,  .doc = "safe, at-risk, trouble or unknown." },
+    { "text",     API_STRING,  .doc = "The level as a sentence." },
+    { "promise",  API_STRING,  .optional = true, .doc = "The node failures that the cluster survives." },
+    { "faults",   API_INTEGER, .doc = "Number of faults that are not accepted." },
+    { "warnings", API_INTEGER, .doc = "Number of warnings that are not accepted." },
+    { "unknown",  API_INTEGER, .doc = "Number of findings about missing or stale facts." },
+    { "accepted", API_INTEGER, .doc = "Number of accepted findings." },
+    { "findings", API_ANY,     .doc = "Each has id, kind, severity and text, and may have command, remedy, node, nodes, vmid, cause, age, accepted and more." },
+    { "time",     API_INTEGER, .renderer = "timestamp", .doc = "When the verdict was computed." },
+    { "node",     API_STRING,  .doc = "The node that computed it." },
+    { 0 },
+};
+/* clang-format on */
+
+static JsonNode *
+verdict_run(ApiCall *call, const void *data, GError **error)
+{
+    g_autoptr(JsonObject) result = api_check_cluster(call, ((const VerdictArgs *)data)->all, error);
+
+    return result != NULL ? json_object_dup_member(result, "verdict") : NULL;
+}
+
+const ApiMethod api_cluster_verdict = {
+    .verb = API_GET,
+    .path = "/cluster/verdict",
+    .doc = "Report whether the cluster is safe, from the doctor's findings and the recovery plan.",
+    .params = verdict_params,
+    .returns = API_OBJECT,
+    .columns = verdict_columns,
+    .access = "perm(/, Sys.Audit)",
+    .as_root = true,
+    .run = verdict_run,
+};
+
+/* ------------------------------------------------------------------ acceptances */
+
+typedef struct {
+    char **findings;
+    char *reason;
+} AcceptArgs;
+
+static bool
+check_reason(const char *name, const char *value, GError **error)
+{
+    bool has_word = false;
+
+    for (const char *c = value; *c != '\0'; c = g_utf8_next_char(c)) {
+        if (g_unichar_iscntrl(g_utf8_get_char(c))) {
+            return q_set_error(error, Q_ERROR_INVALID, "must be one line of text");
+        }
+        has_word = has_word || !g_unichar_isspace(g_utf8_get_char(c));
+    }
+    return has_word || q_set_error(error, Q_ERROR_INVALID, "must not be empty");
+}
+
+static const ApiParam accept_params[] = {
+    API_PARAM(AcceptArgs, findings, API_LIST,
+              .doc = "IDs of findings. A kind stands for all its present findings."),
+    API_PARAM(AcceptArgs, reason, API_STRING, .max_length = REASON_CHARS_MAX, .check = check_reason,
+              .doc = "Why the risk is acceptable."),
+    { 0 },
+};
+
+static JsonNode *
+accept_run(ApiCall *call, const void *data, GError **error)
+{
+    const AcceptArgs *args = data;
+    const Acceptance acceptance = { args->reason, call->user, call->node, q_clock_wall_s() };
+
+    if (args->findings == NULL || args->findings[0] == NULL) {
+        api_blame(error, "findings", "name at least one finding");
+        return NULL;
+    }
+    CfsClient *cfs = api_cfs(call, error);
+    ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
+    return view != NULL && verdict_accept(cfs, view, args->findings, &acceptance, error)
+               ? q_json_node_null()
+               : NULL;
+}
+
+const ApiMethod api_cluster_verdict_accept = {
+    .verb = API_POST,
+    .path = "/cluster/verdict/accepted",
+    .doc = "Accept findings, so that they do not count for the verdict until their facts change.",
+    .params = accept_params,
+    .access = MAY_ACCEPT,
+    .as_root = true,
+    .needs_quorum = true,
+    .since = 5,
+    .run = accept_run,
+};
+
+typedef struct {
+    char *finding;
+} ReopenArgs;
+
+static const ApiParam reopen_params[] = {
+    API_PARAM(ReopenArgs, finding, API_STRING, .max_length = SELECTOR_CHARS_MAX,
+              .doc = "ID of an accepted finding, or a kind."),
+    { 0 },
+};
+
+static JsonNode *
+reopen_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+
+    return cfs != NULL && verdict_reopen(cfs, ((const ReopenArgs *)data)->finding, error)
+               ? q_json_node_null()
+               : NULL;
+}
+
+const ApiMethod api_cluster_verdict_reopen = {
+    .verb = API_DELETE,
+    .path = "/cluster/verdict/accepted/{finding}",
+    .doc = "Let an accepted finding count for the verdict again.",
+    .params = reopen_params,
+    .access = MAY_ACCEPT,
+    .as_root = true,
+    .needs_quorum = true,
+    .since = 5,
+    .run = reopen_run,
+};
+
+const ApiMethod *const api_cluster_verdict_methods[] = { &api_cluster_verdict,
+                                                         &api_cluster_verdict_accept,
+                                                         &api_cluster_verdict_reopen, NULL };

@@ -1,0 +1,90 @@
+#!/bin/bash
+# One verdict for commands and /metrics, plain sentences on a terminal, and accepted findings. verdict.sh BUILD [short]
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/lab/notify-lib.sh
+. "$(dirname "$0")/notify-lib.sh"
+lab_up 3
+
+verdict() { on "${2:-node1}" pvecm verdict --all 1 --output-format json | jq -r "$1"; } # FILTER [NODE]
+finding() { verdict ".findings[] | select(.kind == \"$1\") | ${2:-.text}"; }
+terminal() { on node1 script -qec "$*" /dev/null | tr -d '\r'; }
+metric() { scrape node2 "$token" | sed -n 's/^quorate_verdict{.*state="\(.*\)"} 1$/\1/p'; }
+accept_warnings() {
+    on node1 pvecm accept-finding "$(verdict '[.findings[] | select(.severity == "warning" and (.accepted | not)).id] | join(",")')" --reason lab 2> /dev/null
+    [ "$(verdict .level)" = safe ]
+}
+token=$(metrics_token node1)
+
+within 120 accept_warnings; ok "with the lab's warnings accepted, the cluster is safe" || exit
+soon 60 safe "/metrics of another node agrees" metric
+soon 60 "*Safe, apart from * accepted risks. The cluster survives the loss of any one node.?A failover takes up to * s." \
+    "so does the status on a terminal" terminal ha-manager status
+is "$(on node1 ha-manager status)" "*admission any one node may fail, not any two*times node1: tolerance*" "a pipe gets the released lines"
+
+guest_create_idle node1 100 --virtio0 local:0.01 > /dev/null && on node1 qm start 100 > /dev/null
+soon 60 "*VM 100 would not restart if node1 fails: it is not protected by HA*Run: ha-manager protect 100*at risk*" \
+    "the doctor names an unprotected VM" terminal pvecm doctor
+soon 60 at-risk "and /metrics follows" metric
+is "$(on node1 pvecm accept-finding vm-unprotected --reason ' ' 2>&1)" "*reason*must not be empty*" "accepting needs a reason"
+is "$(on node1 pvecm accept-finding vm-unprotected 0123456789 --reason x 2>&1; finding vm-unprotected .accepted)" \
+    "*no finding has the ID or kind '0123456789'*null" "an unknown ID accepts nothing"
+is "$(on node1 curl -sk -w ' %{http_code}' -H "Authorization: PVEAPIToken=$token" -d findings=vm-unprotected -d reason=x \
+    https://127.0.0.1:8006/api2/json/cluster/verdict/accepted)" "* 403" "an auditor cannot accept"
+on node1 pvecm accept-finding "$(finding vm-unprotected .id)" --reason 'a "test" VM'
+is "$(on node1 pvecm verdict)" '*accepted * (vm-unprotected)*Accepted by root@pam on *: a "test" VM*' "a finding is accepted with its reason"
+
+soon 60 0 "all facts are known" verdict .unknown
+is "$(terminal ha-manager add vm:100)" "WARN: VM 100 would not restart if node1 fails: its disk is only on that node. Run: ha-manager protect 100" \
+    "a warning is one plain sentence"
+soon 60 "local-disk null" "the new finding is not accepted" finding vm-stays-down '"\(.cause) \(.accepted)"'
+soon 60 "!(*vm-unprotected*)" "the acceptance ends with its finding" on node1 cat /etc/pve/priv/accepted-findings.json
+on node1 pvecm reopen-finding no-config-backup
+same "$(finding no-config-backup .accepted)" null "a finding is reopened"
+
+if [ "${2:-}" = short ]; then
+    on node1 rm /etc/pve/priv/accepted-findings.json && on node1 pveum user delete prometheus@pve; ok "the records are removed"
+    exit
+fi
+
+# --- each command ends its finding
+for node in $(lab_nodes); do on "$node" mount -t tmpfs backups /var/backups; done
+for kind in vm-stays-down no-backup-job no-backup no-config-backup watchdog-untested confinement; do
+    own='select(.node // "node1" == "node1")'
+    soon 60 "?*" "$kind has a command" finding $kind "$own | .command // empty"
+    on node2 sh -c "$lab_said" > /dev/null 2>&1; ok "it succeeds: $lab_said"
+    within 120 node_has_booted node1
+    soon 120 "" "and ends the finding" finding $kind "$own | .text"
+    if [ $kind = no-config-backup ]; then
+        job=$(on node2 pvesh get /cluster/backup --output-format json | jq -r '.[] | select(."config-dir").id')
+        on node2 pvesh create /nodes/node2/config-backup --id "$job" > /dev/null; ok "that job works"
+    fi
+done
+within 120 accept_warnings; ok "the cluster is safe again"
+is "$(terminal ha-manager safety)" "The VMs under HA survive the loss of any one node." "safety is one sentence on a terminal"
+
+# --- stale facts
+schedd=$(daemon_pid node3 quorate-schedd)
+on node3 kill -STOP "$schedd"
+soon 120 "* of node3 is unknown: quorate-schedd last reported [0-9]* s ago" "a stale report is shown with its age" finding stale-report
+same "$(verdict '"\(.level) \(.promise)"')" "unknown null" "and nothing is promised"
+is "$(on node1 pvecm accept-finding stale-report --reason x 2>&1)" "*cannot accept*" "it cannot be accepted"
+soon 60 unknown "/metrics agrees" metric
+on node3 kill -CONT "$schedd"
+soon 120 safe "the earlier acceptances have outlasted that" verdict .level
+
+# --- an acceptance does not cover the next fault of the same kind
+lab power off node3
+soon 120 "Node node3 is down" "a node fails" finding node-down
+same "$(verdict .level)" trouble "which is trouble"
+on node1 pvecm accept-finding node-down --reason repair; ok "that is accepted"
+is "$(finding quorum-at-risk)" "HA VMs would stop and no VM could start if node1 or node2 fails*" "its consequence is not"
+lab power on node3
+soon 180 "!(*node-down*)" "the acceptance ends by itself when the node returns" on node1 cat /etc/pve/priv/accepted-findings.json
+soon 120 safe "those about that node have outlasted its reboot" verdict .level
+
+# --- a damaged record
+on node1 sh -c 'echo "{" > /etc/pve/priv/accepted-findings.json'
+is "$(finding acceptances-unknown)" "*accepted-findings.json is damaged" "a damaged record is a finding"
+is "$(on node1 pvecm accept-finding no-notification --reason x 2>&1; on node1 cat /etc/pve/priv/accepted-findings.json)" "*is damaged*{" \
+    "and is not overwritten"
