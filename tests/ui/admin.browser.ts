@@ -508,8 +508,9 @@ journey('cluster: synchronous replication, its state and its predictions', async
     await logIn(other);
     await other.locator('.page').waitFor();
     lab('power', 'off', 'node1');
+    await other.getByRole('button', { name: /^Show findings/ }).click();
     await main(other)
-        .getByText('Replication 112-0 is not in sync: a failover would lose writes')
+        .getByText('VM 112 would lose writes in a failover: its replica is not in sync')
         .first()
         .waitFor({ state: 'attached' });
     await go(other, '/dc/replication');

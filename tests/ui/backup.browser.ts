@@ -28,9 +28,10 @@ journey('the overview counts the VMs without a backup', async (it) => {
     node('qm', 'create', '100', '--name', 'web', '--scsi0', 'local:0.01', '--net0', 'virtio,bridge=vmbr0');
     node('qm', 'create', '101', '--name', 'db');
     await logIn(it);
-    await it.getByText('2 VMs are not in any backup job').waitFor();
+    const warning = it.getByRole('link', { name: 'VM 100 is not backed up: no backup job selects it' });
+    await it.getByRole('listitem').filter({ has: warning }).getByText('1 more of this kind').waitFor();
     await shoot(it, 'backup-overview');
-    await it.getByText('2 VMs are not in any backup job').click();
+    await warning.click();
 });
 
 journey('a job is created and changed', async (it) => {

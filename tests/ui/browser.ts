@@ -4,6 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, test } from 'node:test';
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
+import type { ServerVerdict } from '../../ui/src/core/safety.ts';
 
 /** A browser in front of a lab that a shell script brought up; what it sees is kept in the build folder. */
 const { UI = 'ui', BUILD = 'build', CONSOLE_URL = '', LAB_NAME = 'lab', CHROMIUM = '/usr/bin/chromium' } = process.env;
@@ -163,6 +164,21 @@ export async function eventually(what: string, holds: () => boolean): Promise<vo
         await new Promise((resolve) => setTimeout(resolve, 250));
     }
     assert.fail(`${what} ${failure}`);
+}
+
+/** Warnings about failures and replicas. The others are about the lab's machine and setup, such as KVM or backups. */
+const ABOUT_HA = /^(vm-|ha-|quorum|overcommit|node-|replica|disarmed|recovery|maintenance)/;
+
+/** Accepts the warnings that a lab has, and waits until the server and the overview find nothing else. */
+export async function isSafe(page: Page): Promise<void> {
+    await eventually('only the warnings of a lab remain', () => {
+        const { level, findings } = JSON.parse(on('node1', 'pvecm', 'verdict', '--output-format', 'json')) as ServerVerdict;
+        const open = findings.filter(({ severity, accepted }) => severity === 'warning' && !accepted);
+        const kinds = new Set(open.map(({ kind }) => kind).filter((kind) => !ABOUT_HA.test(kind)));
+        if (kinds.size > 0) on('node1', 'pvecm', 'accept-finding', ...kinds, '--reason', 'This is a lab');
+        return level === 'safe';
+    });
+    await page.getByRole('heading', { name: /^Safe, apart from \d+ accepted risks/ }).waitFor();
 }
 
 let page: Page | undefined;

@@ -247,7 +247,7 @@ journey('who is ignored by HA is not called protected', async (it) => {
     await it.getByRole('table', { name: 'Resources' }).getByText('ignored').first().waitFor();
     await go(it, '/dc/overview');
     await it.getByText('1 running VM is not protected').click();
-    await it.getByRole('button', { name: 'Protect' }).click();
+    await it.getByRole('region', { name: 'High availability' }).getByRole('button', { name: 'Protect' }).click();
     await it.getByRole('dialog').getByRole('button', { name: 'Protect' }).click();
     await it.getByText(/VM 101 is protected/).waitFor();
     await it.keyboard.press('Escape');

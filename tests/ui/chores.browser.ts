@@ -8,6 +8,7 @@ import {
     go,
     guestBoot,
     isAccessible,
+    isSafe,
     journey,
     lab,
     logIn,
@@ -28,7 +29,7 @@ journey('an unknown user is told what a wrong password is', async (it) => {
     await logIn(it, 'nobody-at-all', 'wrong');
     await it.getByText('User name, password or code is wrong.').waitFor();
     await logIn(it);
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+    await isSafe(it);
 });
 
 journey('the tree has its views, and a filter keeps the parents', async (it) => {
@@ -273,7 +274,9 @@ journey('a node whose API hangs spoils its own cards alone', async (it) => {
     } finally {
         lab('daemon', 'start', 'node3', 'proxyd');
     }
-    await it.getByRole('link', { name: 'Safe', exact: true }).waitFor();
+    await go(it, '/dc/overview');
+    await it.getByRole('region', { name: 'Verdict' }).waitFor();
+    await it.getByRole('link', { name: /^The API of node3 does not respond/ }).waitFor({ state: 'detached' });
 });
 
 journey('charts have figures, for readers as a table', async (it) => {

@@ -15,11 +15,10 @@ import {
 } from '../../ui/src/core/properties.ts';
 import { guestState, isMissing, isStuck, parseFilter, searchKey, type Resource } from '../../ui/src/core/resource.ts';
 import { consentText, secondFactor, storedConsent } from '../../ui/src/core/login.ts';
-import { isLate, isOutOfSync, isUnusable } from '../../ui/src/core/replication.ts';
+import { isLate, isOutOfSync } from '../../ui/src/core/replication.ts';
 import { progressOf } from '../../ui/src/core/progress.ts';
 import { parseFields, ruleText } from '../../ui/src/core/rule.ts';
-import { breaks, reach, type LinkEnd } from '../../ui/src/core/links.ts';
-import { judge, type Facts } from '../../ui/src/core/safety.ts';
+import { reach, type LinkEnd } from '../../ui/src/core/links.ts';
 import { episodes, parseEvent, recordsOf } from '../../ui/src/core/timeline.ts';
 import { bytes, byText, compare, duration, joinCommand, linksOf, percent } from '../../ui/src/core/text.ts';
 import { treeItems } from '../../ui/src/core/tree.ts';
@@ -136,26 +135,6 @@ test('events come in pieces, comments are signs of life', () => {
     assert.deepEqual([...rows.values()], [{ id: 'a', x: 2 }]);
 });
 
-const calm: Facts = {
-    quorate: true,
-    nodes: [{ name: 'node1', online: true }],
-    oneMayFail: true,
-    lastVote: false,
-    links: [],
-    deaf: [],
-    mayLook: true,
-    services: [],
-    disarmed: false,
-    missing: [],
-    stuck: [],
-    storagesAway: [],
-    storagesFull: [],
-    replicationsFailing: [],
-    replicationsLate: [],
-    replicationsOutOfSync: [],
-    replicationsUnusable: [],
-};
-
 /** Nodes a, b and c on two links. @down: "a1b": a does not hear b on link 1. */
 const ends = (...down: string[]): LinkEnd[] =>
     [...'abc'].flatMap((node) =>
@@ -173,22 +152,9 @@ const ends = (...down: string[]): LinkEnd[] =>
         }),
     );
 
-test('a link that is down is told once, and not for a node that is away or has only just come', () => {
-    const all = [...'abc'];
-    assert.deepEqual(breaks(ends('a1b', 'b1a', 'b1c', 'c1b'), all), [{ link: 1, node: 'b', peers: ['a', 'c'] }]);
-    assert.deepEqual(breaks(ends('a0c', 'c0a'), all), [{ link: 0, node: 'a', peers: ['c'] }]);
-    assert.deepEqual(breaks(ends('a0c'), all), []);
-    assert.deepEqual(breaks(ends('a0c', 'c0a'), ['a', 'b']), []);
+test('a node that has only just come has no link that is down', () => {
     const early = ends('a0c', 'a1c');
-    assert.deepEqual(reach(early[0]!, early, all), { up: ['b'], down: [], unknown: ['c'] });
-
-    const level = (links: LinkEnd[]) =>
-        judge({ ...calm, nodes: all.map((name) => ({ name, online: true })), links }).level;
-    assert.equal(level(ends()), 'ok');
-    assert.equal(level(ends('a0c', 'c0a')), 'warn');
-    assert.equal(level(ends().map((end) => ({ ...end, flapping: end.node === 'a' }))), 'warn');
-    assert.equal(level(ends().map((end) => (end.node === 'a' ? { ...end, up: [], unknown: end.up } : end))), 'unknown');
-    assert.equal(level([]), 'unknown');
+    assert.deepEqual(reach(early[0]!, early, [...'abc']), { up: ['b'], down: [], unknown: ['c'] });
 });
 
 test('tasks of one second stand in the order in which they began', () => {
@@ -205,20 +171,8 @@ test('tasks of one second stand in the order in which they began', () => {
     assert.deepEqual([...newest].reverse().sort(newestFirst), newest);
 });
 
-test('of the largest cluster in the worst night, each kind of trouble is one line', () => {
+test('nodes with the same text are one line', () => {
     const many = Array.from({ length: 30 }, (_, n) => n + 1);
-    const { causes } = judge({
-        ...calm,
-        nodes: many.map((n) => ({ name: `node${n}`, online: false })),
-        services: many.map((n) => ({ sid: `vm:${n}`, state: n % 2 ? 'error' : 'recovery' })),
-        stuck: many.map((vmid) => ({ vmid, name: '', state: 'io-error' })),
-        storagesFull: many.map((n) => ({ storage: 'nas', node: `node${n}` })),
-        replicationsFailing: many.map((n) => `${n}-0`),
-    });
-    assert.deepEqual(
-        causes.map(({ values }) => values.n ?? values.node),
-        [30, 15, 15, 30, 'node1, node2, node3 +27', 30],
-    );
     const said = many.map((n) => ({ node: `node${n}`, text: n === 7 ? 'full' : 'offline' }));
     assert.deepEqual(byText(said), [
         { nodes: 'node1, node2, node3 +26', text: 'offline' },
@@ -230,7 +184,6 @@ test('a guest that stands still is not shown as running, and alarms unless someb
     assert.equal(guestState(guest(1, { status: 'running', qmpstatus: 'paused' })), 'paused');
     assert.equal(isStuck(guest(1, { status: 'running', qmpstatus: 'paused' })), false);
     assert.equal(isStuck(guest(1, { status: 'running', qmpstatus: 'io-error' })), true);
-    assert.equal(judge({ ...calm, stuck: [{ vmid: 1, name: 'db', state: 'io-error' }] }).level, 'bad');
 });
 
 test('SSH keys are shown as they are typed', () => {
@@ -251,45 +204,6 @@ test('who joins a cluster of two links names both', () => {
         joinCommand('10.0.0.1', 'AB', linksOf({ ...member, ring1_addr: '10.1.0.1' })),
         'pvecm add 10.0.0.1 --fingerprint AB --link0 ADDRESS --link1 ADDRESS',
     );
-});
-
-test('the verdict is never greener than what is known', () => {
-    const cases: [Partial<Facts>, string][] = [
-        [{}, 'ok'],
-        [{ quorate: undefined }, 'unknown'],
-        [{ quorate: false }, 'bad'],
-        [{ deaf: undefined }, 'unknown'],
-        [{ deaf: ['node1'] }, 'warn'],
-        [{ mayLook: false }, 'unknown'],
-        [{ oneMayFail: undefined }, 'unknown'],
-        [{ oneMayFail: false }, 'warn'],
-        [{ lastVote: true }, 'warn'],
-        [{ disarmed: true }, 'warn'],
-        [{ nodes: [{ name: 'node2', online: false }] }, 'bad'],
-        [{ nodes: [{ name: 'node2', online: true, silent: true }] }, 'bad'],
-        [{ services: [{ sid: 'vm:1', state: 'started' }] }, 'ok'],
-        [{ services: [{ sid: 'vm:1', state: 'recovery-held' }] }, 'bad'],
-        [
-            {
-                services: [{ sid: 'vm:1', state: 'recovery' }],
-                oneMayFail: false,
-            },
-            'bad',
-        ],
-    ];
-    for (const [change, level] of cases)
-        assert.equal(judge({ ...calm, ...change }).level, level, JSON.stringify(change));
-    assert.deepEqual(
-        judge({ ...calm, disarmed: true, quorate: false }).causes.map((cause) => cause.level),
-        ['bad', 'warn'],
-    );
-    /* While HA is disarmed no node may fail: one cause, said once. */
-    assert.equal(judge({ ...calm, disarmed: true, oneMayFail: false }).causes.length, 1);
-});
-
-test('many guests that are missing are one cause', () => {
-    const missing = [1, 2, 3, 4].map((vmid) => ({ vmid, name: '' }));
-    assert.equal(judge({ ...calm, missing, lastVote: true, oneMayFail: false }).causes.length, 2);
 });
 
 test('what HA is doing: guests that wait for the same stand together, the most urgent first', () => {
@@ -479,8 +393,6 @@ test('a copy is late by its schedule, or by what its guest may lose', () => {
     assert.equal(isLate({ ...copy, allowed: '10' }, 1011), true);
     assert.equal(isLate({ ...copy, last_sync: 0 }, 1061), false);
     assert.equal(isLate({ ...copy, disable: 1 }, 1061), false);
-    const { level, causes } = judge({ ...calm, replicationsLate: ['100-0'] });
-    assert.deepEqual([level, causes[0]?.to], ['warn', '/guest/100/replication']);
 });
 
 test('a synchronous job is in sync or not, and max-loss 0 makes no scheduled job late', () => {
@@ -491,17 +403,6 @@ test('a synchronous job is in sync or not, and max-loss 0 makes no scheduled job
         assert.equal(isOutOfSync({ ...copy, 'in-sync': inSync }), inSync === 0);
     }
     assert.equal(isOutOfSync({ ...copy, 'in-sync': 0, disable: 1 }), false);
-    const { level, causes } = judge({ ...calm, replicationsOutOfSync: ['100-0'] });
-    assert.deepEqual([level, causes[0]?.to], ['warn', '/guest/100/replication']);
-});
-
-test('a job without a usable replica is a warning, unless it is reported for another reason', () => {
-    const copy = { last_sync: 1000, max_loss: 60, 'replica-problem': 'no replica' };
-    assert.deepEqual([isUnusable(copy, 1010), isUnusable(copy, 1061)], [true, false]);
-    for (const other of [{ disable: 1 }, { fail_count: 1 }, { 'in-sync': 0 }, { 'replica-problem': undefined }])
-        assert.equal(isUnusable({ ...copy, ...other }, 1010), false);
-    const { level, causes } = judge({ ...calm, replicationsUnusable: ['100-0'] });
-    assert.deepEqual([level, causes[0]?.to], ['warn', '/guest/100/replication']);
 });
 
 test('codes have six to eight digits', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readdirSync, statSync } from 'node:fs';
-import { go, isAccessible, journey, lab, logIn, shoot } from './browser.ts';
+import { go, isAccessible, isSafe, journey, lab, logIn, shoot } from './browser.ts';
 
 /* The gate: from a login to a failover that is watched. */
 
@@ -16,8 +16,8 @@ journey('a wrong password is refused, the right one lets in', async (it) => {
     await it.getByRole('heading', { name: 'lab', exact: true }).waitFor();
 });
 
-journey('the overview says that everything is safe', async (it) => {
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+journey('with the warnings of a lab accepted, the overview says that it is safe', async (it) => {
+    await isSafe(it);
     await it.getByText('3 of 3 nodes are online').waitFor();
     await isAccessible(it);
 });
@@ -105,7 +105,7 @@ journey('a running guest moves, and the log tells how', async (it) => {
 
 journey('a node loses power: it is seen at once, and the guest runs again elsewhere', async (it) => {
     await go(it, '/dc/overview');
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+    await isSafe(it);
     await it.getByText(/1 restarts in about/).waitFor();
     await shoot(it, 'overview');
     const said = await it.evaluateHandle(() => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Page } from 'playwright-core';
-import { go, isAccessible, journey, lab, newPage, on, shoot, tabTo, typeIn } from './browser.ts';
+import { go, isAccessible, isSafe, journey, lab, newPage, on, shoot, tabTo, typeIn } from './browser.ts';
 
 /* A first day, without a mouse. */
 
@@ -20,7 +20,7 @@ async function choose(it: Page, menu: string, item: string): Promise<void> {
 journey('the way in, and the overview', async (it) => {
     await typeIn(it.getByLabel('User name'), 'root');
     await typeIn(it.getByLabel('Password'), `${lab('password')}\n`);
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+    await isSafe(it);
     await tabTo(it.getByRole('link', { name: 'What if…' }), 'Enter');
     await it.getByLabel('node1 fails').waitFor();
 });
@@ -75,7 +75,7 @@ journey('a copy that is older than its guest allows is not green', async (it) =>
     await go(it, '/dc/overview');
     await it
         .getByRole('main')
-        .getByRole('link', { name: /Replication 100-0 is late/ })
+        .getByRole('link', { name: /VM 100 would lose more than max-loss allows/ })
         .waitFor();
     await go(it, '/node/node2');
     await it.getByText(/held: \d+s left/).waitFor();

@@ -5,6 +5,7 @@ import {
     eachForItself,
     go,
     isAccessible,
+    isSafe,
     journey,
     lab,
     logIn,
@@ -104,7 +105,7 @@ journey('the way in', async (it) => {
     on('node1', 'qm', 'start', '100');
     on('node1', 'ha-manager', 'add', 'vm:100');
     await logIn(it);
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+    await isSafe(it);
 });
 
 for (const colorScheme of ['light', 'dark'] as const) {
@@ -178,7 +179,7 @@ journey('nor in German, whose words are longer', async (it) => {
     await it.getByRole('button', { name: 'User root@pam' }).click();
     await it.getByRole('menuitem', { name: 'Deutsch' }).click();
     await go(it, '/dc/overview');
-    await it.getByRole('heading', { name: 'Alles ist sicher' }).waitFor();
+    await it.getByRole('heading', { name: /^Sicher, bis auf \d+ akzeptierte Risiken/ }).waitFor();
     await shoot(it, 'german');
     await open(it, '/guest/100/ha');
     await it.getByText('er läuft auf node1').waitFor();

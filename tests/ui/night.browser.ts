@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Page } from 'playwright-core';
-import { createGuest, eachForItself, go, guestBoot, isAccessible, journey, lab, logIn, on, shoot } from './browser.ts';
+import { createGuest, eachForItself, go, guestBoot, isAccessible, isSafe, journey, lab, logIn, on, shoot } from './browser.ts';
 
 /* Three in the morning: one look has to tell what is down, what is done about it until when, and what may come. */
 eachForItself();
@@ -34,7 +34,7 @@ journey('a quiet evening', async (it) => {
         .getByText(/2 restart in about \d+ s on node/)
         .waitFor();
     await card(it, 'What HA is doing').waitFor({ state: 'detached' });
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+    await isSafe(it);
     await it.waitForFunction(() => !/–|\s0 %/.test(document.querySelector<HTMLElement>('main table')!.innerText));
     await look(it, 'console'); /* docs/console.png */
 });
@@ -43,7 +43,7 @@ journey('a guest that is paused says so, and is no alarm', async (it) => {
     on('node1', 'qm', 'suspend', '100');
     await card(it, 'VMs').getByText('1 is paused').waitFor();
     await it.getByText('3 of 4 run').waitFor();
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+    await isSafe(it);
     await go(it, '/guest/100');
     await it.getByText(/It is paused/).waitFor();
     await look(it, 'paused');
@@ -51,7 +51,7 @@ journey('a guest that is paused says so, and is no alarm', async (it) => {
     await it.locator('.page-head').getByText('running').waitFor();
 });
 
-journey('a cable is pulled, and the other link holds: that is told, at the node and as a risk', async (it) => {
+journey('a cable is pulled, and the other link holds: that is told, at the node and as a fault', async (it) => {
     await go(it, '/node/node1');
     await card(it, 'Links').getByText('reaches node2, node3').nth(1).waitFor();
     lab('link', 'down', 'node2', '1');
@@ -66,18 +66,18 @@ journey('a cable is pulled, and the other link holds: that is told, at the node 
             .waitFor();
         await shoot(it, 'link-down-cluster');
         await go(it, '/dc/overview');
-        await it.getByRole('link', { name: /^Link 1 between node2 and node1, node3 is down/ }).waitFor();
-        await it.getByRole('heading', { name: 'The cluster is running, but at risk' }).waitFor();
+        await it.getByRole('link', { name: /^Corosync link 1 of node 'node2' is down/ }).waitFor();
+        await it.getByRole('heading', { name: 'Something is wrong' }).waitFor();
     } finally {
         lab('link', 'up', 'node2', '1');
     }
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+    await isSafe(it);
 });
 
 journey('a node stops telling of its links: they are not green any more', async (it) => {
     lab('daemon', 'stop', 'node2', 'schedd');
     try {
-        await it.getByRole('link', { name: 'The links of node2 are not known' }).waitFor();
+        await it.getByRole('link', { name: /of node2 (is|are) unknown: quorate-schedd last reported \d+ s ago/ }).waitFor();
         await go(it, '/node/node2');
         await card(it, 'Links').getByText('unknown').nth(1).waitFor();
     } finally {
@@ -92,7 +92,7 @@ journey('a storage is nearly full: an upload is told where it fits', async (it) 
     on('node1', 'fallocate', '-l', '199M', '/run/small/filler');
     try {
         await go(it, '/dc/overview');
-        await it.getByRole('link', { name: 'Storage small is full on node1' }).waitFor();
+        await it.getByRole('link', { name: /storage 'small' is \d+ % full/ }).waitFor();
         await go(it, '/storage/node1/small/content');
         await it.getByRole('button', { name: 'Upload' }).click();
         const file = { name: 'tiny.iso', mimeType: 'application/octet-stream', buffer: Buffer.alloc(2_000_000) };
@@ -112,7 +112,7 @@ journey('it fills up under a guest, which stands still until there is room', asy
     try {
         on('node1', 'sh', '-c', 'head -c 400M /dev/zero > /run/small/filler || true');
         await go(it, '/dc/overview');
-        const cause = it.getByRole('link', { name: /110 \(logs\) is paused: its storage is full/ });
+        const cause = it.getByRole('link', { name: /^VM 110 is paused on node 'node1'/ });
         await cause.waitFor();
         await card(it, 'VMs').getByText('1 is halted').waitFor();
         await forecast(it, 'node1').getByText('1 without HA stays down').waitFor();
@@ -165,7 +165,7 @@ journey('a node is emptied: first the plan, then how far it is, and back', async
 let badge_ms: number | undefined;
 
 journey('a node loses power: what is done about it and until when, and it comes as foretold', async (it) => {
-    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+    await isSafe(it);
     const plan = await forecast(it, 'node3')
         .getByText(/2 restart in about/)
         .innerText();
@@ -236,7 +236,7 @@ journey('without quorum nothing is green', async (it) => {
     on('node1', 'ha-manager', 'rules', 'remove', 'tied');
     await it.getByText('4 of 4 run').waitFor();
     on('node1', 'ha-manager', 'crm-command', 'disarm-ha', 'freeze'); /* so that this node is not reset */
-    await it.getByRole('button', { name: 'Arm', exact: true }).waitFor();
+    await card(it, 'High availability').getByRole('button', { name: 'Arm', exact: true }).waitFor();
     await go(it, '/dc/ha/status');
     await it.getByText(/disarmed, resource mode/).waitFor();
     await go(it, '/dc/overview');

@@ -20,16 +20,17 @@ async function submit(it: Page, action: string): Promise<void> {
     await dialog(it).waitFor({ state: 'hidden' });
 }
 
-journey('the overview warns as soon as HA is in use', async (it) => {
+journey('the overview warns that no target has worked', async (it) => {
     on('node1', 'sh', '-c', 'mkdir /run/www && touch /run/www/s3cret && busybox httpd -p 10.77.0.1:8025 -h /run/www');
     await logIn(it);
     await it.getByRole('region', { name: 'Verdict' }).waitFor();
-    assert.equal(await it.getByText(WARNING).count(), 0);
     on('node3', 'qm', 'create', '100', '--memory', '32', '--args', '-boot reboot-timeout=-1');
     on('node3', 'ha-manager', 'add', '100');
-    await it.getByText(WARNING).waitFor();
+    await it.getByRole('button', { name: /^Show findings/ }).click();
+    const warning = it.getByRole('region', { name: 'Cluster check' }).getByRole('listitem').filter({ hasText: WARNING });
+    await warning.waitFor();
     await shoot(it, 'notifications-warning');
-    await it.getByText(WARNING).click();
+    await warning.getByRole('link', { name: 'Set up' }).click();
 });
 
 journey('a test of the built-in target says why it fails', async (it) => {
@@ -99,11 +100,10 @@ journey('a matcher sends fences to the webhook, and the warning is gone', async 
     await row(it, 'fences').getByText('warning,error and exact:type=fencing').waitFor();
     await isAccessible(it);
 
-    const answered = it.waitForResponse(/notifications\/targets/);
     await go(it, '/dc/overview');
-    await (await answered).finished();
-    await it.getByRole('region', { name: 'Verdict' }).waitFor();
-    assert.equal(await it.getByText(/would go unnoticed/).count(), 0);
+    await it.getByRole('button', { name: /^Show findings/ }).click();
+    await it.getByRole('region', { name: 'Cluster check' }).waitFor();
+    await it.getByText(/would go unnoticed/).first().waitFor({ state: 'detached' });
 });
 
 journey('the timeline and the history show what was delivered, and what was not', async (it) => {

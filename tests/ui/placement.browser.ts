@@ -164,7 +164,7 @@ journey('from the list of resources: who goes along is told, and a guest is relo
 
 journey('a change that takes away that any node may fail is made, and warned of until that was read', async (it) => {
     const dialog = it.getByRole('dialog');
-    const warning = it.getByRole('alert').filter({ hasText: /^Done at \d\d:\d\d:\d\d, but/ });
+    const warning = it.getByRole('alert').filter({ hasText: /would not restart/ });
     assert.equal(await warning.count(), 0);
     await go(it, '/dc/ha/rules');
     await it.getByRole('button', { name: 'Node rule' }).click();
@@ -176,7 +176,7 @@ journey('a change that takes away that any node may fail is made, and warned of 
     await dialog.waitFor({ state: 'detached' });
     await it.getByRole('cell', { name: 'tied', exact: true }).waitFor();
     await it.waitForTimeout(6000); /* longer than good news stays */
-    assert.match(await warning.innerText(), /with this rule, NOT every single node may fail \(node2: .*vm:100/);
+    assert.match(await warning.innerText(), /^VM 100 would not restart if node2 fails: its rules leave no node/);
     await isAccessible(it);
     await shoot(it, 'caution');
     await tabTo(warning.getByRole('button', { name: 'Understood' }), 'Enter');

@@ -19,5 +19,6 @@ journey('a single link is a warning', async (it) => {
     await isAccessible(it);
     await shoot(it, 'times');
     await go(it, '/');
-    await it.getByRole('link', { name: /Corosync has only one link/ }).waitFor();
+    await it.getByRole('button', { name: /^Show findings/ }).click();
+    await it.getByRole('listitem').filter({ hasText: /Corosync has only one link/ }).getByRole('button', { name: 'Add a link' }).last().waitFor();
 });

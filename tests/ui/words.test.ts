@@ -71,8 +71,9 @@ test('every state that the API gives a service has a shape and a word', () => {
 });
 
 test('what is retold of the manager is what its source says', () => {
-    const files = ['insight/event_sentence', 'insight/explain', 'insight/explain_state', 'insight/explain_lrm', 'placement/planned_move', 'insight/waits', 'insight/what_if', 'placement/view', 'insight/admission', 'insight/outcome', 'insight/failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
-    const code = [...files, 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
+    const files = ['insight/event_sentence', 'insight/explain', 'insight/explain_state', 'insight/explain_lrm', 'placement/planned_move', 'insight/waits', 'insight/what_if', 'placement/view', 'insight/admission', 'insight/admission_statements', 'insight/statement', 'insight/outcome', 'insight/failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
+    const findings = ['checks', 'checks_node', 'doctor', 'doctor_confinement', 'doctor_files', 'doctor_waits', 'host_conditions', 'planned_work', ...['advice', 'check', 'delivery', 'reports', 'vms'].map((name) => `verdict/${name}`)].map((name) => `monitor/${name}.c`);
+    const code = [...files, ...findings, 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
         .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
         .join()
         .replace(/"\s+"/g, '');
@@ -94,6 +95,8 @@ test('sentences within sentences are retold, names and what is not known stay', 
             'mit vm:100: NICHT jeder Knoten darf ausfallen (node2: Ohne Platz: 1, etwa vm:100: seine Regeln lassen keinen Knoten übrig)',
         'any one node may fail, not any two (a and b: no majority remains, so no HA VM keeps running); memory of 2 nodes is not known and not counted':
             'jeder einzelne Knoten darf ausfallen, aber nicht beliebige zwei (a und b: Es bleibt keine Mehrheit, also läuft keine HA-VM weiter); Knoten, deren Arbeitsspeicher unbekannt ist und nicht zählt: 2',
+        'VM 102 would not restart if node1 fails: its disk is only on that node':
+            'VM 102 würde nicht neu starten, wenn node1 ausfällt: ihre Platte liegt nur auf diesem Knoten',
         'this and that, or $1': 'this and that, or $1',
         '': '',
     };

@@ -1,4 +1,5 @@
 import { signal } from '@preact/signals';
+import type { Statement } from '../core/safety.ts';
 import type { Methods } from './methods.d.ts';
 
 /** Methods of the table are checked by type; others (of another version of the cluster) are free. */
@@ -80,11 +81,17 @@ async function failure(response: Response, method: string): Promise<ApiError> {
 }
 
 /** What the cluster had to say against the last change that it has made all the same; until somebody has seen it. */
-export const caution = signal<{ text: string; at: number } | undefined>(undefined);
+export const caution = signal<{ text: string; statements: Statement[]; at: number } | undefined>(undefined);
+
+/** Counts this window's requests that may have changed something. */
+export const changesMade = signal(0);
 
 async function success(response: Response) {
     const answer = await response.json();
-    if (typeof answer.warning === 'string') caution.value = { text: answer.warning, at: clusterTime() };
+    const statements = (answer.statements ?? []) as (Statement & { warning?: string })[];
+    const lines = typeof answer.warning === 'string' ? (answer.warning as string).split('\n') : [];
+    const text = lines.filter((line) => !statements.some(({ warning }) => warning === line)).join('\n');
+    if (text !== '' || statements.length > 0) caution.value = { text, statements, at: clusterTime() };
     return answer;
 }
 
@@ -134,6 +141,7 @@ export async function ask(
             throw new ApiError(0, `${location.host} does not answer`, {}, method);
         });
         compareClocks(response);
+        if (response.ok && verb !== 'GET') changesMade.value++;
         if (response.ok) return success(response);
         if (response.status !== 401 || isLogin) throw await failure(response, method);
         await waitForLogin();

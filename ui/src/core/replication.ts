@@ -29,7 +29,3 @@ export const isOutOfSync = (copy: Copy): boolean => !copy.disable && copy['in-sy
 /** Only a scheduled job can be late. */
 export const isLate = (copy: Copy, now: number): boolean =>
     !copy.disable && copy['in-sync'] === undefined && !!copy.last_sync && now - copy.last_sync > budgetOf(copy);
-
-/** A job without a usable replica that is not already reported as failing, late or out of sync. */
-export const isUnusable = (copy: Copy, now: number): boolean =>
-    !copy.disable && !!copy['replica-problem'] && !copy.fail_count && !isOutOfSync(copy) && !isLate(copy, now);

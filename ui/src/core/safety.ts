@@ -1,197 +1,154 @@
-import { breaks, untold, type LinkEnd } from './links.ts';
-import { few, later } from './text.ts';
+import { duration, few, later } from './text.ts';
 
-/** "Is everything safe?" as a value: from what is known to a verdict. What is unknown is never green. */
+/** The server's verdict as this window shows it. What the window knows in addition can only make it worse. */
 export type Level = 'ok' | 'warn' | 'bad' | 'unknown';
+
+/** A finding or a prediction as data, with its English sentence: see docs/guide/verdict.md. */
+export interface Statement {
+    kind: string;
+    severity: 'fault' | 'warning' | 'unknown' | 'info';
+    text: string;
+    command?: string;
+    remedy?: string;
+    node?: string;
+    vmid?: number;
+    cause?: string;
+    /** the clause of the text that gives the cause */
+    reason?: string;
+}
+
+export interface Finding extends Statement {
+    /** absent if the user may not see its details */
+    id?: string;
+    /** findings of this kind that were left out after it */
+    more?: number;
+    accepted?: { reason: string; user: string; time: number };
+}
+
+/** GET /cluster/verdict */
+export interface ServerVerdict {
+    level: 'safe' | 'at-risk' | 'trouble' | 'unknown';
+    promise?: string;
+    accepted: number;
+    findings: Finding[];
+}
 
 export interface Cause {
     level: Level;
-    /** key of a sentence, see words/ */
+    /** key of a sentence, see words/; or the text of @finding */
     text: string;
     values: Record<string, string | number>;
-    /** route of the page where it is mended */
+    /** route of the page where it is fixed */
     to: string;
-}
-
-/** One of GET /cluster/doctor. */
-export interface Finding {
-    check: string;
-    severity: 'fault' | 'warning';
-    text: string;
-    remedy: string;
-    node?: string;
+    finding?: Finding;
+    /** findings of the same kind that this one stands for, itself included */
+    count: number;
 }
 
 export interface Facts {
-    /** absent: not known */
-    findings?: readonly Finding[];
-    quorate: boolean | undefined;
-    /** silent: it does not answer, and is still counted on */
-    nodes: { name: string; online: boolean; silent?: boolean }[];
-    /** text of /cluster/safety, and whether any one node may fail; undefined: not known */
-    oneMayFail: boolean | undefined;
-    /** the failure of some node would overcommit the memory of another */
-    overcommits?: boolean;
-    /** the majority ends with one more node */
-    lastVote: boolean;
-    links: readonly LinkEnd[];
-    /** members whose API does not answer; undefined: not known */
-    deaf: readonly string[] | undefined;
+    /** undefined: none has arrived yet */
+    server: ServerVerdict | undefined;
+    /** its age in seconds, if it is too old or could not be renewed */
+    staleFor?: number;
     /** the user may see the state of the cluster */
     mayLook: boolean;
-    services: { sid: string; state: string }[];
-    disarmed: boolean;
-    missing: { vmid: number; name: string }[];
-    /** state: as QEMU calls it */
-    stuck: { vmid: number; name: string; state: string }[];
-    storagesAway: { storage: string; node: string }[];
-    storagesFull: { storage: string; node: string }[];
-    /** ids of jobs: "100-0" */
-    replicationsFailing: string[];
-    replicationsLate: string[];
-    replicationsOutOfSync: string[];
-    replicationsUnusable: string[];
+    quorate: boolean | undefined;
+    /** silent: it does not respond, and is still a member */
+    nodes: { name: string; online: boolean; silent?: boolean }[];
+    /** members whose API does not respond */
+    deaf: readonly string[];
 }
 
 export interface Verdict {
     level: Level;
     causes: Cause[];
+    accepted: number;
+    promise?: string;
 }
 
-/** Of one service, and of many. */
-const TROUBLE: Record<string, [string, string]> = {
-    error: [
-        later('{sid} is in state error: HA does nothing with it until you intervene'),
-        later('{n} VMs are in state error: HA does nothing with them until you intervene'),
-    ],
-    recovery: [later('{sid} has no node to start on yet'), later('{n} VMs have no node to start on yet')],
-    'recovery-held': [
-        later('{sid} needs your confirmation: its newest replica is older than allowed'),
-        later('{n} VMs need your confirmation: their newest replicas are older than allowed'),
-    ],
-    'not found': [later('{sid} is under HA, but there is no such VM'), later('{n} VMs are under HA, but do not exist')],
-};
-/** Of more guests than this, one line: else they would hide every other cause. */
-const NAMED = 1;
-/** Likewise of nodes, storages and jobs, each of which has its own page to mend it. */
-const APART = 3;
-const RANK: Record<Level, number> = { bad: 0, warn: 1, unknown: 2, ok: 3 };
+const LEVELS = { fault: 'bad', warning: 'warn', unknown: 'unknown', info: 'ok' } as const;
+const SERVER_LEVELS = { safe: 'ok', 'at-risk': 'warn', trouble: 'bad', unknown: 'unknown' } as const;
+const WORST_FIRST: Level[] = ['bad', 'warn', 'unknown', 'ok'];
+/** Unknown facts are listed before warnings, so that these cannot hide them. */
+const LIST_ORDER: Level[] = ['bad', 'unknown', 'warn', 'ok'];
 
-type Add = (level: Level, text: string, to: string, values?: Cause['values']) => void;
+const PAGES: [RegExp, string][] = [
+    [/backup/, '/dc/backup'],
+    [/notification/, '/dc/notifications'],
+    [/^(watchdog|fence-device)/, '/dc/ha/fencing'],
+    [/^(quorum-at-risk|overcommit|failover-unknown|survivors)/, '/dc/ha/what-if'],
+    [/^disarmed/, '/dc/ha'],
+    [/^(confinement|unencrypted)/, '/dc/options'],
+    [/^replica/, '/dc/replication'],
+];
 
-function judgeLinks({ links, nodes }: Facts, add: Add): void {
-    const online = nodes.filter((node) => node.online && !node.silent).map((node) => node.name);
-    for (const { link, node, peers } of breaks(links, online)) {
-        const text = later('Link {link} between {node} and {peers} is down: another link still connects them');
-        add('warn', text, `/node/${node}`, { link, node, peers: few(peers) });
+export function pageOf({ kind, vmid, node }: Statement): string {
+    if (vmid !== undefined && !/backup-job/.test(kind)) {
+        if (/^replica/.test(kind)) return `/guest/${vmid}/replication`;
+        if (/backup/.test(kind)) return `/guest/${vmid}/backups`;
+        return /^(ha-|recovery|vm-(stays|unprotected|not-running))/.test(kind) ? `/guest/${vmid}/ha` : `/guest/${vmid}`;
     }
-    for (const { link, node } of links.filter((end) => end.flapping))
-        add('warn', later('Link {link} of {node} is flapping'), `/node/${node}`, { link, node });
-    if (nodes.length > 1 && new Set(links.map((end) => end.link)).size === 1)
-        add('warn', later('Corosync has only one link. Add a second one.'), '/dc/cluster');
-    const mute = untold(links, online);
-    if (mute.length > 0)
-        add('unknown', later('The links of {nodes} are not known'), '/dc/cluster', { nodes: few(mute) });
+    return PAGES.find(([kinds]) => kinds.test(kind))?.[1] ?? (node ? `/node/${node}` : '/dc/cluster');
 }
 
-function judgeNodes({ nodes, deaf = [] }: Facts, add: Add): void {
+export const countOf = (findings: readonly Finding[]) => findings.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
+
+/** Open findings of one kind and severity are one cause. */
+function causesOf(findings: readonly Finding[]): Cause[] {
+    const causes = new Map<string, Cause>();
+    for (const finding of findings.filter(({ accepted }) => !accepted)) {
+        const { kind, severity, text } = finding;
+        const key = `${kind} ${severity}`;
+        const cause = causes.get(key) ?? {
+            level: LEVELS[severity],
+            text,
+            values: {},
+            to: pageOf(finding),
+            finding,
+            count: 0,
+        };
+        cause.count += countOf([finding]);
+        causes.set(key, cause);
+    }
+    return [...causes.values()];
+}
+
+type Add = (level: Level, text: string, to: string, values?: Cause['values'], count?: number) => void;
+
+/** Events arrive before the next verdict does, and only the browser knows which API it reaches. */
+function addOwnFacts({ server, quorate, nodes, deaf }: Facts, add: Add): void {
+    const ofKind = (kind: string) => server?.findings.filter((finding) => finding.kind === kind) ?? [];
+    if (quorate === false && ofKind('quorum').length === 0)
+        add('bad', later('No quorum: nothing can be changed or started'), '/dc/cluster');
+    for (const { name } of nodes.filter((node) => node.silent))
+        add('bad', later('Node {name} does not respond'), `/node/${name}`, { name });
+    const down = nodes.filter((node) => !node.online);
+    const unreported = down.length - countOf(ofKind('node-down'));
+    const name = down.find((node) => !ofKind('node-down').some((finding) => finding.node === node.name))?.name;
+    if (unreported > 0 && name) add('bad', later('Node {name} is down'), `/node/${name}`, { name }, unreported);
     if (deaf.length > 0)
         add('warn', later('The API of {nodes} does not respond: no action is possible there'), `/node/${deaf[0]}`, {
             nodes: few(deaf),
         });
-    for (const { name } of nodes.filter((node) => node.silent))
-        add('bad', later('Node {name} does not respond'), `/node/${name}`, { name });
-    const down = nodes.filter((node) => !node.online).map((node) => node.name);
-    if (down.length > APART)
-        add('bad', later('{n} nodes are down: {nodes}'), '/dc/nodes', { n: down.length, nodes: few(down) });
-    else for (const name of down) add('bad', later('Node {name} is down'), `/node/${name}`, { name });
-}
-
-function judgeGuests({ services, missing, stuck }: Facts, add: Add): void {
-    for (const [state, [one, many]] of Object.entries(TROUBLE)) {
-        const sids = services.filter((service) => service.state === state).map((service) => service.sid);
-        if (sids.length > NAMED) add('bad', many, '/dc/ha/status', { n: sids.length });
-        else for (const sid of sids) add('bad', one, `/guest/${sid.replace(/^\w+:/, '')}/ha`, { sid });
-    }
-    if (missing.length > NAMED) add('bad', later('{n} VMs should run but do not'), '/dc/guests', { n: missing.length });
-    else
-        for (const { vmid, name } of missing)
-            add('bad', later('VM {vmid} ({name}) should run but does not'), `/guest/${vmid}`, { vmid, name });
-    if (stuck.length > APART) return add('bad', later('{n} VMs are paused'), '/dc/guests', { n: stuck.length });
-    for (const { vmid, name, state } of stuck) {
-        const text =
-            state === 'io-error'
-                ? later('VM {vmid} ({name}) is paused: its storage is full or has failed')
-                : later('VM {vmid} ({name}) is paused: {state}');
-        add('bad', text, `/guest/${vmid}`, { vmid, name, state });
-    }
-}
-
-/** One line a storage: a shared one is full, or away, on all nodes at once. */
-function judgeStorages(rows: Facts['storagesAway'], text: string, add: Add): void {
-    for (const storage of new Set(rows.map((row) => row.storage))) {
-        const nodes = rows.filter((row) => row.storage === storage).map((row) => row.node);
-        add('warn', text, `/storage/${nodes[0]}/${storage}`, { storage, node: few(nodes) });
-    }
-}
-
-function judgeJobs(ids: string[], one: string, many: string, add: Add): void {
-    if (ids.length > APART) add('warn', many, '/dc/replication', { n: ids.length });
-    else for (const id of ids) add('warn', one, `/guest/${parseInt(id)}/replication`, { id });
-}
-
-/** Checks whose facts this window has too. It judges those itself, at once and in the user's language. */
-const JUDGED_HERE = ['quorum', 'node-down', 'link-down', 'vm-paused', 'ha-error', 'ha-held', 'storage', 'replication'];
-
-function judgeFindings({ findings = [] }: Facts, add: Add): void {
-    for (const { check, severity, text, node } of findings) {
-        if (JUDGED_HERE.includes(check) || (severity !== 'fault' && !check.endsWith('-space'))) continue;
-        add(severity === 'fault' ? 'bad' : 'warn', '{text}', node ? `/node/${node}` : '/dc/cluster', { text });
-    }
 }
 
 export function judge(facts: Facts): Verdict {
-    const causes: Cause[] = [];
-    const add: Add = (level, text, to, values = {}) => void causes.push({ level, text, to, values });
+    const { server, staleFor, mayLook } = facts;
+    const own: Cause[] = [];
+    const add: Add = (level, text, to, values = {}, count = 1) => void own.push({ level, text, to, values, count });
 
-    if (!facts.mayLook) add('unknown', later('Viewing the cluster state requires Sys.Audit on /'), '/dc/guests');
-    else if (facts.quorate === undefined || facts.deaf === undefined)
-        add('unknown', later('The state of the cluster is not known yet'), '/');
-    if (facts.quorate === false) add('bad', later('No quorum: nothing can be changed or started'), '/dc/cluster');
-    judgeNodes(facts, add);
-    judgeGuests(facts, add);
-    judgeFindings(facts, add);
-    if (facts.disarmed) add('warn', later('High availability is disarmed: no VM is restarted elsewhere'), '/dc/ha');
-    else if (facts.quorate && facts.lastVote)
-        add('warn', later('If one more node fails, no majority is left: HA VMs stop'), '/dc/ha/what-if');
-    else if (facts.quorate && facts.oneMayFail === false)
-        add('warn', later('Not every node failure can be tolerated: some VMs would have no node'), '/dc/ha/what-if');
-    else if (facts.quorate && facts.overcommits)
-        add('warn', later('A node failure would overcommit memory'), '/dc/ha/what-if');
-    if (facts.quorate && facts.oneMayFail === undefined)
-        add('unknown', later('It is unknown whether a node failure can be tolerated'), '/dc/ha/what-if');
-    if (facts.quorate) judgeLinks(facts, add);
-    judgeStorages(facts.storagesAway, later('Storage {storage} does not respond on {node}'), add);
-    judgeStorages(facts.storagesFull, later('Storage {storage} is full on {node}'), add);
-    judgeJobs(facts.replicationsFailing, later('Replication {id} fails'), later('{n} replication jobs fail'), add);
-    judgeJobs(
-        facts.replicationsLate,
-        later('Replication {id} is late: its replica is older than allowed'),
-        later('{n} replication jobs are late: their replicas are older than allowed'),
-        add,
-    );
-    judgeJobs(
-        facts.replicationsOutOfSync,
-        later('Replication {id} is not in sync: a failover would lose writes'),
-        later('{n} replication jobs are not in sync: a failover would lose writes'),
-        add,
-    );
-    judgeJobs(
-        facts.replicationsUnusable,
-        later('Replication {id} has no usable replica'),
-        later('{n} replication jobs have no usable replica'),
-        add,
-    );
-    causes.sort((a, b) => RANK[a.level] - RANK[b.level]);
-    return { level: causes[0]?.level ?? 'ok', causes };
+    if (!mayLook) add('unknown', later('Viewing the cluster state requires Sys.Audit on /'), '/dc/guests');
+    else if (server === undefined) add('unknown', later('The state of the cluster is not known yet'), '/');
+    else if (staleFor !== undefined)
+        add('unknown', later('This verdict is {age} old: no newer one has arrived'), '/', { age: duration(staleFor) });
+    addOwnFacts(facts, add);
+    const causes = [...own, ...causesOf(server?.findings ?? [])];
+    causes.sort((a, b) => LIST_ORDER.indexOf(a.level) - LIST_ORDER.indexOf(b.level));
+    const levels = [SERVER_LEVELS[server?.level ?? 'unknown'], ...own.map((cause) => cause.level)];
+    return {
+        level: WORST_FIRST.find((level) => levels.includes(level))!,
+        causes,
+        accepted: server?.accepted ?? 0,
+        promise: own.length === 0 ? server?.promise : undefined,
+    };
 }

@@ -1,10 +1,9 @@
 import { batch, computed, signal } from '@preact/signals';
-import { ApiError, attempt, call, clusterTime, loginNeeded, may, session } from '../api/call.ts';
+import { ApiError, attempt, call, changesMade, clusterTime, loginNeeded, may, session } from '../api/call.ts';
 import { applyRows, type StreamEvent } from '../core/events.ts';
 import type { LinkEnd } from '../core/links.ts';
-import { isLate, isOutOfSync, isUnusable } from '../core/replication.ts';
-import { isGuest, isMissing, isStuck, type Resource } from '../core/resource.ts';
-import { judge, type Finding, type Verdict } from '../core/safety.ts';
+import { isGuest, type Resource } from '../core/resource.ts';
+import { judge, type ServerVerdict, type Statement, type Verdict } from '../core/safety.ts';
 import { compare } from '../core/text.ts';
 import { newestFirst } from '../core/upid.ts';
 import { asked, liveness, startStream } from './stream.ts';
@@ -43,10 +42,10 @@ export interface HaRow {
 export interface Loss {
     nodes: string[];
     quorate: number;
-    unplaced: { sid: string; why: string }[];
+    unplaced: { sid: string; why: string; statement?: Statement }[];
 }
 export interface Safety {
-    text: string;
+    summary: string;
     /** overcommitted, risks, doubts: absent on a node of an older release */
     one: {
         ok: number;
@@ -58,12 +57,6 @@ export interface Safety {
     two?: { ok: number; losses: Loss[] };
     unknown: string[];
     fencing: HaRow[];
-}
-
-/** undefined: not known, because the response or some of its facts are missing */
-function oneMayFail(facts: Safety | undefined): boolean | undefined {
-    if (facts === undefined || (facts.one.losses.length === 0 && facts.doubts?.length)) return undefined;
-    return facts.one.ok === 1;
 }
 
 interface StatusRow {
@@ -87,8 +80,8 @@ export const ha = signal<readonly HaRow[]>([]);
 export const safety = signal<Safety | undefined>(undefined);
 export const links = signal<readonly LinkEnd[]>([]);
 export const replications = signal<readonly Record<string, any>[]>([]);
-/** Members whose API did not answer the last question; undefined: the first is under way. */
-const deaf = signal<readonly string[] | undefined>(undefined);
+/** Members whose API did not answer the last question. */
+const deaf = signal<readonly string[]>([]);
 export const loaded = signal(false);
 export const now = signal(clusterTime());
 
@@ -119,57 +112,29 @@ export const armed = computed(() => ha.value.find((row) => row.type === 'fencing
 export const lastVote = computed(() => !!cluster.value && !!safety.value?.one.losses.some((loss) => !loss.quorate));
 export const runningTasks = computed(() => tasks.value.filter((task) => !task.endtime));
 
-/* As text: the clock ticks each second, and the verdict is to be made anew only when this differs. */
-const lateJobs = computed(() =>
-    replications.value
-        .filter((job) => isLate(job, now.value))
-        .map((job) => job.id)
-        .join(),
-);
+export const serverVerdict = signal<ServerVerdict | undefined>(undefined);
+const verdictRequest = signal({ answeredAt: 0, failed: false });
+const VERDICT_VALID_S = 90;
 
-export const findings = signal<Finding[]>([]);
-
-const FULL = 0.99;
+/* A signal of its own: the clock ticks each second, and the verdict is to be judged again only when this differs. */
+const staleFor = computed(() => {
+    const { answeredAt, failed } = verdictRequest.value;
+    const age = Math.max(0, Math.round(now.value - answeredAt));
+    return failed || age > VERDICT_VALID_S ? age : undefined;
+});
 
 export const verdict = computed((): Verdict =>
     judge({
-        findings: findings.value,
+        server: serverVerdict.value,
+        staleFor: staleFor.value,
+        mayLook: may('Sys.Audit'),
         quorate: quorate.value,
         nodes: nodes.value.map((row) => ({
             name: row.node!,
             online: row.status !== 'offline',
             silent: row.status === 'unknown',
         })),
-        oneMayFail: cluster.value === undefined ? true : oneMayFail(safety.value),
-        overcommits: !!cluster.value && !!safety.value?.one.overcommitted?.length,
-        lastVote: lastVote.value,
-        links: links.value,
-        deaf: deaf.value?.filter((node) => onlineNodes.value.includes(node)),
-        mayLook: may('Sys.Audit'),
-        services: ha.value
-            .filter((row) => row.type === 'service')
-            .map((row) => ({ sid: row.sid!, state: row.state ?? '' })),
-        disarmed: armed.value === 'disarmed' || armed.value === 'disarming',
-        missing: guests.value
-            .filter((row) => isMissing(row) && ['started', 'fence'].includes(row.hastate!))
-            .map((row) => ({ vmid: row.vmid!, name: row.name ?? '' })),
-        stuck: guests.value
-            .filter(isStuck)
-            .map((row) => ({ vmid: row.vmid!, name: row.name ?? '', state: row.qmpstatus! })),
-        storagesAway: storages.value
-            .filter((row) => row.status === 'unknown' && onlineNodes.value.includes(row.node!))
-            .map((row) => ({ storage: row.storage!, node: row.node! })),
-        storagesFull: storages.value
-            .filter((row) => row.disk! / row.maxdisk! >= FULL)
-            .map((row) => ({ storage: row.storage!, node: row.node! })),
-        replicationsFailing: replications.value
-            .filter((job) => (job.error || job.fail_count > 0) && !isOutOfSync(job))
-            .map((job) => String(job.id)),
-        replicationsOutOfSync: replications.value.filter(isOutOfSync).map((job) => String(job.id)),
-        replicationsUnusable: replications.value
-            .filter((job) => isUnusable(job, now.peek()))
-            .map((job) => String(job.id)),
-        replicationsLate: lateJobs.value.split(',').filter((id) => id !== ''),
+        deaf: deaf.value.filter((node) => onlineNodes.value.includes(node)),
     }),
 );
 
@@ -195,9 +160,39 @@ async function loadLinks(): Promise<void> {
     links.value = ((await attempt('GET /cluster/links')) ?? []) as LinkEnd[];
 }
 
-async function loadFindings(): Promise<void> {
-    const result = may('Sys.Audit') ? await attempt('GET /cluster/doctor') : undefined;
-    findings.value = (result?.findings ?? []) as Finding[];
+const isWatched = () => !document.hidden && session.peek() !== undefined && !loginNeeded.peek();
+
+const VERDICT_TIMEOUT_MS = 60_000;
+/** The pause between two requests is this many times as long as the last one took, within these limits. */
+const VERDICT_PAUSE = { factor: 5, min_ms: 1000, max_ms: 15_000 };
+let verdictWanted = false;
+let verdictLoading = false;
+
+async function loadVerdicts(): Promise<void> {
+    verdictLoading = true;
+    while (verdictWanted && isWatched() && may('Sys.Audit')) {
+        verdictWanted = false;
+        const began_ms = performance.now();
+        const signal = AbortSignal.timeout(VERDICT_TIMEOUT_MS);
+        const result = await call('GET /cluster/verdict', {}, signal).catch(() => undefined);
+        batch(() => {
+            if (result) serverVerdict.value = result as unknown as ServerVerdict;
+            verdictRequest.value = {
+                answeredAt: result ? clusterTime() : verdictRequest.peek().answeredAt,
+                failed: !result,
+            };
+        });
+        const { factor, min_ms, max_ms } = VERDICT_PAUSE;
+        const pause_ms = Math.min(Math.max((performance.now() - began_ms) * factor, min_ms), max_ms);
+        await new Promise((resolve) => setTimeout(resolve, pause_ms));
+    }
+    verdictLoading = false;
+}
+
+/** The server runs the doctor for each verdict, so there is one request at a time. */
+export function reloadVerdict(): void {
+    verdictWanted = true;
+    if (!verdictLoading) void loadVerdicts();
 }
 
 export async function loadTasks(): Promise<void> {
@@ -212,7 +207,7 @@ export async function reload(): Promise<void> {
     const jobs = Promise.race([loadReplications(), new Promise((resolve) => setTimeout(resolve, JOBS_MS))]);
     await Promise.all([loadHa(), loadLinks(), loadTasks(), jobs]);
     loaded.value = true;
-    findingsSoon();
+    reloadVerdict();
     asked();
 }
 
@@ -262,7 +257,6 @@ function soon(ms: number, job: () => Promise<void>): () => void {
 }
 const haSoon = soon(150, loadHa);
 const linksSoon = soon(150, loadLinks);
-const findingsSoon = soon(150, loadFindings);
 const allSoon = soon(50, reload);
 const replicationsSoon = soon(2000, loadReplications);
 
@@ -279,6 +273,8 @@ export function onChange(type: string, listener: Listener): () => void {
 }
 
 const nodeStates = () => nodes.value.map((row) => row.status).join();
+
+const VERDICT_EVENTS = ['resource', 'ha', 'quorum', 'link', 'replication', 'task'];
 
 function hear({ type, data }: StreamEvent): void {
     if (type === 'resync' || (type === 'hello' && !loaded.value)) allSoon();
@@ -302,16 +298,18 @@ function hear({ type, data }: StreamEvent): void {
     } else if (type === 'replication') {
         replicationsSoon();
     }
+    if (VERDICT_EVENTS.includes(type)) reloadVerdict();
     for (const listener of listeners.get(type) ?? []) listener(rows);
 }
 
 const POLL_MS = 5000;
 const STARTING_MS = 2000;
-const isWatched = () => !document.hidden && session.value !== undefined && !loginNeeded.value;
 
 export function startStore(): void {
     startStream(hear);
     allSoon();
+    changesMade.subscribe(reloadVerdict);
+    document.addEventListener('visibilitychange', reloadVerdict);
     setInterval(() => {
         now.value = clusterTime();
     }, 1000);
@@ -329,7 +327,7 @@ export function startStore(): void {
         if (!isWatched()) return;
         haSoon();
         linksSoon();
-        findingsSoon();
-        if (deaf.value?.length) replicationsSoon();
+        reloadVerdict();
+        if (deaf.value.length) replicationsSoon();
     }, 3 * POLL_MS);
 }

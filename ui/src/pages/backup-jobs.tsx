@@ -172,13 +172,13 @@ function Preview({ values }: { values: Values }) {
     );
 }
 
-function openAdd(reload: () => void): void {
+export function openAdd(reload: () => void, preset: Values = {}): void {
     const fields = jobFields();
     openForm({
         title: t('Add a backup job'),
         action: t('Add'),
         fields,
-        values: { ...backupDefaults(backupStorages()), schedule: '2:30', selection: 'all', enabled: '1' },
+        values: { ...backupDefaults(backupStorages()), schedule: '2:30', selection: 'all', enabled: '1', ...preset },
         preview: (values) => <Preview values={values} />,
         submit: (values) => call('POST /cluster/backup', changes(optionsOf(values, fields), {})).then(reload),
     });

@@ -130,7 +130,7 @@ function JoinInformation() {
     );
 }
 
-async function addLink(done: () => void): Promise<void> {
+export async function addLink(done: () => void): Promise<void> {
     const fields = await Promise.all(
         nodeNames.value.map(async (node): Promise<Field> => ({
             name: `node:${node}`,

@@ -1,15 +1,11 @@
-import { attempt, call, may } from '../api/call.ts';
-import { fenceNotices, type Delivery, type Notice, type Target } from '../core/notifications.ts';
+import { call } from '../api/call.ts';
+import { fenceNotices, type Delivery, type Notice } from '../core/notifications.ts';
 import { clock } from '../core/text.ts';
-import { ha } from '../live/store.ts';
-import { Icon } from '../parts/icon.tsx';
 import { useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { t } from '../words/words.ts';
 
 /* What other pages show of notifications. */
-
-const mayRead = () => ['Mapping.Audit', 'Mapping.Use', 'Mapping.Modify'].some(may);
 
 export const loadHistory = async () => (await call('GET /cluster/notifications/history')) as unknown as Notice[];
 
@@ -56,31 +52,5 @@ export function FenceDeliveries({ failover }: { failover: Parameters<typeof fenc
                 </div>
             ))}
         </>
-    );
-}
-
-export function NotificationWarning() {
-    const inUse = ha.value.some((row) => row.type === 'service');
-    const { data } = useLoad(
-        async () =>
-            inUse && mayRead()
-                ? ((await attempt('GET /cluster/notifications/targets')) as Target[] | undefined)
-                : undefined,
-        [inUse],
-        15_000,
-    );
-    const working = data?.filter((target) => target['last-success']);
-    if (working === undefined || working.some((target) => target['gets-fencing'])) return null;
-    return (
-        <p class="banner warn">
-            <Icon name="warn" />
-            <a class="wrap underlined" href="#/dc/notifications">
-                {working.length === 0
-                    ? t(
-                          'No notification target has ever worked, so a failover would go unnoticed. Set one up and test it.',
-                      )
-                    : t('No matcher sends fences to a target that has worked, so a failover would go unnoticed.')}
-            </a>
-        </p>
     );
 }

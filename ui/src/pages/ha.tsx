@@ -188,7 +188,7 @@ export function HaStatus() {
             {safety.value && (
                 <p class={`banner ${!promised ? 'warn' : verdict.value.level === 'bad' ? 'info' : 'ok'}`}>
                     <Icon name={promised ? 'shield' : 'warn'} />
-                    {said(safety.value.text)}
+                    {said(safety.value.summary)}
                 </p>
             )}
             <Doings />

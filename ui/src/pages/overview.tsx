@@ -1,5 +1,5 @@
 import { attempt, call } from '../api/call.ts';
-import { bytes, duration, few, later, shortTime } from '../core/text.ts';
+import { bytes, duration, few, shortTime } from '../core/text.ts';
 import {
     armed,
     cluster,
@@ -15,77 +15,26 @@ import {
     safety,
     status,
     storages,
-    verdict,
 } from '../live/store.ts';
 import { isMissing, isStuck, nodeState, type Resource } from '../core/resource.ts';
-import { Icon, type IconName } from '../parts/icon.tsx';
+import type { Statement } from '../core/safety.ts';
 import { Card, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Button } from '../parts/dialog.tsx';
 import { said, t } from '../words/words.ts';
 import { consequences } from './what-if.tsx';
-import { BackupWarning } from './backup-coverage.tsx';
-import { NotificationWarning } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
-import { Findings } from './findings.tsx';
+import { Verdict } from './findings.tsx';
 import { protect } from './protect.tsx';
 import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
 
-const SENTENCE: Record<string, [IconName, string]> = {
-    ok: ['shield', later('Everything is safe')],
-    warn: ['warn', later('The cluster is running, but at risk')],
-    bad: ['error', later('Something is wrong')],
-    unknown: ['unknown', later('Not everything is known')],
-};
-const WORST = 3;
 const BARE = 20;
-
-/** What a person at 3 a.m. has to see first. */
-function Verdict() {
-    const { level, causes } = verdict.value;
-    const [icon, text] = SENTENCE[level]!;
-    return (
-        <section class={`verdict ${level}`} aria-label={t('Verdict')}>
-            <Icon name={icon} />
-            <div>
-                <h2>{t(text)}</h2>
-                {causes.length === 0 ? (
-                    <p>
-                        {cluster.value
-                            ? t('Any one node may fail: all HA VMs would be recovered.')
-                            : t('This is a single node: nothing is wrong, but nothing takes over if it fails.')}
-                    </p>
-                ) : (
-                    <ul>
-                        {causes.slice(0, WORST).map((cause) => (
-                            <li key={cause.text + JSON.stringify(cause.values)}>
-                                <a href={`#${cause.to}`}>{t(cause.text, cause.values)}</a>
-                            </li>
-                        ))}
-                    </ul>
-                )}
-                {causes.length > WORST && (
-                    <details>
-                        <summary>{t('{n} more', { n: causes.length - WORST })}</summary>
-                        <ul>
-                            {causes.slice(WORST).map((cause) => (
-                                <li key={cause.text + JSON.stringify(cause.values)}>
-                                    <a href={`#${cause.to}`}>{t(cause.text, cause.values)}</a>
-                                </li>
-                            ))}
-                        </ul>
-                    </details>
-                )}
-            </div>
-        </section>
-    );
-}
 
 interface WhatIf {
     quorate: number;
     /** absent: only what would be left without a place is known */
     moves?: { sid: string; to: string }[];
-    unplaced: { sid: string; why: string; cause?: string }[];
+    unplaced: { sid: string; why: string; cause?: string; statement?: Statement }[];
     time?: { seconds: number };
 }
 
@@ -127,7 +76,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
     const doubt = running.length > bare ? recoveryDoubt(node) : undefined;
     const parts = [
         restartsText(plan, running.length - bare),
-        down && t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(down.cause ?? down.why) }),
+        down && t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(down.statement?.reason ?? down.cause ?? down.why) }),
         overcommits && t('memory would be overcommitted'),
         doubt !== undefined && t('not certain: {why}', { why: said(doubt) }),
         bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),
@@ -427,8 +376,6 @@ export function Overview() {
     return (
         <div class="overview">
             <Verdict />
-            <NotificationWarning />
-            <BackupWarning />
             <Doings />
             <div class="grid four">
                 <Votes />
@@ -437,7 +384,6 @@ export function Overview() {
                 <Space />
             </div>
             <Losses />
-            <Findings />
             <FirstSteps />
         </div>
     );

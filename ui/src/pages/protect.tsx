@@ -67,14 +67,15 @@ function Preview({ guest, values }: { guest: Resource; values: Values }) {
     );
 }
 
-/** The task of `ha-manager protect`, with its plan shown first. */
-export function protect(guest: Resource): void {
+/** The task of `ha-manager protect`, with its plan shown first. @isManaged: the VM is under HA, and lacks a replica */
+export function protect(guest: Resource, isManaged = false): void {
+    const name = `${guest.vmid} (${guest.name ?? ''})`;
     openForm({
-        title: t('Protect {name} by HA', { name: `${guest.vmid} (${guest.name ?? ''})` }),
-        action: t('Protect'),
-        intro: t(
-            'Replicates its local disks, if it has any, and adds it to HA. The VM is neither started nor stopped.',
-        ),
+        title: isManaged ? t('Replicate {name}', { name }) : t('Protect {name} by HA', { name }),
+        action: isManaged ? t('Replicate') : t('Protect'),
+        intro: isManaged
+            ? t('Replicates its local disks, so that HA can restart it on another node.')
+            : t('Replicates its local disks, if it has any, and adds it to HA. The VM is neither started nor stopped.'),
         fields: [
             {
                 name: 'target',

@@ -15,6 +15,7 @@ import { chooseLanguage, LANGUAGES, language, t } from '../words/words.ts';
 import { openCreate } from './create.tsx';
 import { Datacenter } from './datacenter.tsx';
 import { Grace } from './grace.tsx';
+import { Fix } from './fix.tsx';
 import { GuestPage } from './guest.tsx';
 import { NodePage } from './node.tsx';
 import { openPalette } from './palette.tsx';
@@ -36,6 +37,7 @@ const BADGE: Record<string, [IconName, string]> = {
 function SafetyBadge() {
     const stale = liveness.value === 'silent';
     const { level, causes } = verdict.value;
+    const count = causes.reduce((sum, cause) => sum + cause.count, 0);
     const [icon, text] = BADGE[stale ? 'unknown' : level]!;
     return (
         <span role="status">
@@ -43,7 +45,7 @@ function SafetyBadge() {
                 <Icon name={icon} />
                 <span>
                     {t(text)}
-                    {!stale && causes.length > 1 && ` (${causes.length})`}
+                    {!stale && count > 1 && ` (${count})`}
                 </span>
             </a>
         </span>
@@ -178,7 +180,7 @@ function Bars() {
                     </span>
                 </p>
             )}
-            <Caution />
+            <Caution fix={(of, onChosen) => <Fix of={of} onChosen={onChosen} />} />
         </div>
     );
 }

@@ -77,7 +77,7 @@ function Watchdog({ of: watchdog }: { of: NodeTimes['watchdog'] }) {
     return <>{t('{driver}, fired after {fired} with a timeout of {timeout}', values)}</>;
 }
 
-const testWatchdog = (node: string) =>
+export const testWatchdog = (node: string) =>
     confirm({
         title: t('Test the watchdog of {node}', { node }),
         text: t('The watchdog resets {node}. No VM may run there. The result is shown here after the boot.', { node }),

@@ -1,5 +1,6 @@
 import { attempt, call } from '../api/call.ts';
 import { SYNC_POLL_MS } from '../core/replication.ts';
+import type { Statement } from '../core/safety.ts';
 import { bytes, byText, later } from '../core/text.ts';
 import { query, setQuery } from '../live/route.ts';
 import { guestOfSid, ha, nodes, replications, sidText } from '../live/store.ts';
@@ -32,6 +33,7 @@ export interface Plan {
         sid: string;
         node: string;
         why: string;
+        statement: Statement;
         replica?: string;
         loss?: number;
         nodes: { node: string; verdict: string; text: string }[];
@@ -128,7 +130,7 @@ export function PlanSummary({ plan: whole, othersMove }: { plan: Plan; othersMov
             <First of={plan.unplaced} n={LISTED}>
                 {(one) => (
                     <p key={one.sid}>
-                        <State of="error" text={`${sidText(one.sid)}: ${said(one.why)}`} />
+                        <State of="error" text={said(one.statement.text)} />
                     </p>
                 )}
             </First>
@@ -203,7 +205,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
             from: one.node,
             to: '',
             action: 'error',
-            text: said(one.why),
+            text: said(one.statement.reason ?? one.why),
             'in-sync': undefined,
             replica: one.replica,
             loss: one.loss,

@@ -2,6 +2,7 @@ import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import { ApiError, caution } from '../api/call.ts';
+import type { Statement } from '../core/safety.ts';
 import { clock, later } from '../core/text.ts';
 import { quorate } from '../live/store.ts';
 import { said, t } from '../words/words.ts';
@@ -91,16 +92,25 @@ export function Problem({ error, what, retry }: { error: unknown; what?: string;
     );
 }
 
-/** What came with a change that was made. It stays until it is closed. */
-export function Caution() {
+/** What came with a change that was made. It stays until it is closed. @fix: the button that ends a statement */
+export function Caution({ fix }: { fix?: (of: Statement, onChosen: () => void) => ComponentChildren }) {
     if (!caution.value) return null;
-    const { text, at } = caution.value;
+    const { text, statements, at } = caution.value;
+    const close = () => (caution.value = undefined);
     return (
-        <p class="banner warn caution" role="alert">
+        <div class="banner warn caution" role="alert">
             <Icon name="warn" />
-            <span class="space wrap">{t('Done at {time}, but: {text}', { time: clock(at), text: said(text) })}</span>
-            <Button onClick={() => (caution.value = undefined)}>{t('Understood')}</Button>
-        </p>
+            <ul class="findings">
+                {statements.map((statement) => (
+                    <li key={statement.text}>
+                        <div>{said(statement.text)}</div>
+                        {fix?.(statement, close)}
+                    </li>
+                ))}
+                {text && <li>{t('Done at {time}, but: {text}', { time: clock(at), text: said(text) })}</li>}
+            </ul>
+            <Button onClick={close}>{t('Understood')}</Button>
+        </div>
     );
 }
 

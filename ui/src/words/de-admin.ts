@@ -188,10 +188,6 @@ export const deAdmin: Record<string, string> = {
         'So lange wartet ein Schreibvorgang auf das Ziel, bevor die VM allein weiterläuft.',
     'Replicates the disks of a VM to another node, so that it can be restarted there.':
         'Repliziert die Platten einer VM auf einen anderen Knoten, damit sie dort neu gestartet werden kann.',
-    'Replication {id} is not in sync: a failover would lose writes':
-        'Replikation {id} ist nicht synchron: Bei einem Failover gingen Daten verloren',
-    '{n} replication jobs are not in sync: a failover would lose writes':
-        '{n} Replikationen sind nicht synchron: Bei einem Failover gingen Daten verloren',
     'Its replica is in sync: no write is lost.': 'Ihr Replikat ist synchron: Nichts geht verloren.',
     'The replica on {node} lacks at most {seconds} s of writes.':
         'Dem Replikat auf {node} fehlen höchstens die Schreibvorgänge von {seconds} s.',

@@ -125,8 +125,6 @@ export const deBackup: Record<string, string> = {
         'Sichert auch /etc/pve mit allen Schlüsseln auf diesem Speicher. Nur root@pam darf ihn festlegen.',
     'These VMs are not backed up, because their node is offline: {list}':
         'Diese VMs werden nicht gesichert, weil ihr Knoten offline ist: {list}',
-    '{n} {n:VM has|VMs have} no backup': '{n} {n:VM hat|VMs haben} keine Sicherung',
-    '{n} {n:VM has|VMs have} an overdue backup': 'Bei {n} {n:VM|VMs} ist die Sicherung überfällig',
     'It has no recent backup. HA does not protect against deleted data.':
         'Sie hat keine aktuelle Sicherung. HA schützt nicht vor gelöschten Daten.',
     'Free unused space': 'Ungenutzten Platz freigeben',

@@ -4,7 +4,6 @@ export const deNotify: Record<string, string> = {
     'Cluster check': 'Cluster-Prüfung',
     'Show findings': 'Befunde zeigen',
     'Hide findings': 'Befunde ausblenden',
-    '{faults} {faults:fault|faults}, {n} {n:warning|warnings}': '{faults} Fehler, {n} {n:Warnung|Warnungen}',
     'sent to {name} at {time}': 'um {time} an {name} gesendet',
     'not sent to {name}: {error}': 'nicht an {name} gesendet: {error}',
     'queued for {name}': 'für {name} eingereiht',
@@ -12,8 +11,6 @@ export const deNotify: Record<string, string> = {
         'nach {n} {n:Versuch|Versuchen} noch nicht an {name} gesendet: {error}',
     'not sent: no matcher selects a target': 'nicht gesendet: Keine Regel wählt ein Ziel',
     'none in the history': 'keine im Verlauf',
-    'No notification target has ever worked, so a failover would go unnoticed. Set one up and test it.':
-        'Noch kein Benachrichtigungsziel hat funktioniert; ein Failover bliebe unbemerkt. Richten Sie eines ein und testen Sie es.',
     'built in': 'eingebaut',
     'Reset {name} to its defaults': '{name} auf die Vorgaben zurücksetzen',
     'Remove {name}': '{name} entfernen',

@@ -8,10 +8,12 @@ import { deSdn } from './de-sdn.ts';
 import { deShutdown } from './de-shutdown.ts';
 import { deTimes } from './de-times.ts';
 import { deUpdates } from './de-updates.ts';
+import { deVerdict } from './de-verdict.ts';
 
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
 export const de: Record<string, string> = {
     ...deAdmin,
+    ...deVerdict,
     ...deFirewall,
     ...deHistory,
     ...deBackup,
@@ -42,35 +44,16 @@ export const de: Record<string, string> = {
     'The state of the cluster is not known yet': 'Der Zustand des Clusters ist noch nicht bekannt',
     'No quorum: nothing can be changed or started': 'Kein Quorum: Nichts kann geändert oder gestartet werden',
     'Node {name} does not respond': 'Knoten {name} antwortet nicht',
-    '{n} nodes are down: {nodes}': '{n} Knoten sind ausgefallen: {nodes}',
-    '{n} VMs are paused': '{n} VMs sind angehalten',
     'Viewing the cluster state requires Sys.Audit on /': 'Für den Zustand des Clusters ist Sys.Audit auf / nötig',
     'The API of {nodes} does not respond: no action is possible there':
         'Die API von {nodes} antwortet nicht: Dort ist keine Aktion möglich',
     'Node {name} is down': 'Knoten {name} ist ausgefallen',
-    'VM {vmid} ({name}) is paused: its storage is full or has failed':
-        'VM {vmid} ({name}) ist angehalten: Ihr Speicher ist voll oder ausgefallen',
-    'VM {vmid} ({name}) is paused: {state}': 'VM {vmid} ({name}) ist angehalten: {state}',
-    'VM {vmid} ({name}) should run but does not': 'VM {vmid} ({name}) sollte laufen, läuft aber nicht',
     'High availability is disarmed: no VM is restarted elsewhere':
         'Hochverfügbarkeit ist entschärft: Keine VM wird anderswo neu gestartet',
-    'A node failure would overcommit memory': 'Ein Knotenausfall würde den Arbeitsspeicher überbuchen',
     'memory would be overcommitted': 'der Arbeitsspeicher wäre überbucht',
     'The memory of {node} would be overcommitted.': 'Der Arbeitsspeicher von {node} wäre überbucht.',
     'Overcommit memory in a failover': 'Arbeitsspeicher bei einem Failover überbuchen',
     'not certain: {why}': 'nicht sicher: {why}',
-    'Not every node failure can be tolerated: some VMs would have no node':
-        'Nicht jeder Knotenausfall ist abgedeckt: Manche VMs hätten keinen Knoten',
-    'It is unknown whether a node failure can be tolerated': 'Ob ein Knotenausfall abgedeckt ist, ist unbekannt',
-    'Link {link} between {node} and {peers} is down: another link still connects them':
-        'Link {link} zwischen {node} und {peers} ist ausgefallen: Ein anderer Link verbindet sie noch',
-    'Link {link} of {node} is flapping': 'Link {link} von {node} ist instabil',
-    'The links of {nodes} are not known': 'Die Links von {nodes} sind nicht bekannt',
-    'Storage {storage} does not respond on {node}': 'Speicher {storage} antwortet auf {node} nicht',
-    '{n} replication jobs fail': '{n} Replikationsjobs schlagen fehl',
-    '{n} replication jobs are late: their replicas are older than allowed':
-        '{n} Replikationsjobs sind verspätet: Ihre Replikate sind älter als erlaubt',
-    'Replication {id} fails': 'Replikation {id} schlägt fehl',
     '{space} free': '{space} frei',
     shared: 'gemeinsam',
     enabled: 'eingeschaltet',
@@ -117,8 +100,6 @@ export const de: Record<string, string> = {
     Address: 'Adresse',
     'Quorum device': 'Quorum-Gerät',
     'ADDRESS is that of the new node on each link.': 'ADDRESS ist die des neuen Knotens in jedem der Netze.',
-    '{sid} needs your confirmation: its newest replica is older than allowed':
-        '{sid} braucht Ihre Bestätigung: Das neueste Replikat ist älter als erlaubt',
     'Start {sid} without its missing disks': '{sid} ohne die fehlenden Platten starten',
     'These disks are detached, and their data stays on the failed node: {disks}':
         'Diese Platten werden getrennt, ihre Daten bleiben auf dem ausgefallenen Knoten: {disks}',
@@ -258,8 +239,6 @@ export const de: Record<string, string> = {
     'Export diverged data': 'Abweichende Daten exportieren',
     'Restore diverged data': 'Abweichende Daten wiederherstellen',
     'Verify replica': 'Replikat prüfen',
-    'Replication {id} has no usable replica': 'Replikation {id} hat kein nutzbares Replikat',
-    '{n} replication jobs have no usable replica': '{n} Replikationsjobs haben kein nutzbares Replikat',
     'no usable replica': 'kein nutzbares Replikat',
     'Verification times': 'Prüfzeiten',
     'When to compare the replica with its source, for example: sun 3:00':
@@ -476,8 +455,6 @@ export const de: Record<string, string> = {
     'not configured': 'nicht konfiguriert',
     'Never on a node that is not listed. Otherwise such nodes are the last resort.':
         'Nie auf einem nicht aufgeführten Knoten. Sonst sind solche Knoten der letzte Ausweg.',
-    'No matcher sends fences to a target that has worked, so a failover would go unnoticed.':
-        'Kein Matcher sendet Fencing-Meldungen an ein erprobtes Ziel, ein Failover bliebe also unbemerkt.',
     'Start VMs': 'VMs starten',
     'Shut down VMs': 'VMs herunterfahren',
     'Migrate VMs': 'VMs migrieren',
@@ -604,10 +581,6 @@ export const de: Record<string, string> = {
     'The cluster is running, but at risk': 'Der Cluster läuft, ist aber gefährdet',
     'Something is wrong': 'Etwas stimmt nicht',
     'Not everything is known': 'Nicht alles ist bekannt',
-    'Any one node may fail: all HA VMs would be recovered.':
-        'Jeder einzelne Knoten darf ausfallen: Alle HA-VMs würden neu gestartet.',
-    'This is a single node: nothing is wrong, but nothing takes over if it fails.':
-        'Dies ist ein einzelner Knoten: Es liegt kein Fehler vor, aber bei seinem Ausfall übernimmt nichts.',
     '{n} more': '{n} weitere',
     unknown: 'nicht bekannt',
     'No majority would be left: nothing is restarted elsewhere.':
@@ -1041,8 +1014,6 @@ export const de: Record<string, string> = {
     'HA needs a storage that other nodes reach, too, or replication.':
         'HA braucht einen Speicher, den auch andere Knoten erreichen, oder Replikation.',
     Pause: 'Anhalten',
-    'Replication {id} is late: its replica is older than allowed':
-        'Replikation {id} ist verspätet: Ihr Replikat ist älter als erlaubt',
     'late: over {time}': 'im Verzug: über {time}',
     'Next runs: {times}': 'Nächste Läufe: {times}',
     Replicate: 'Replizieren',
@@ -1086,19 +1057,6 @@ export const de: Record<string, string> = {
     'On the new node, as root. Valid for one node, until {time}.':
         'Auf dem neuen Knoten, als root. Gilt für einen Knoten, bis {time}.',
     'Only root@pam can do this': 'Das darf nur root@pam',
-    '{sid} is in state error: HA does nothing with it until you intervene':
-        '{sid} ist im Fehlerzustand: HA tut nichts damit, bis Sie eingreifen',
-    '{n} VMs are in state error: HA does nothing with them until you intervene':
-        '{n} VMs sind im Fehlerzustand: HA tut nichts mit ihnen, bis Sie eingreifen',
-    '{n} VMs have no node to start on yet': '{n} VMs haben noch keinen Knoten zum Starten',
-    '{n} VMs need your confirmation: their newest replicas are older than allowed':
-        '{n} VMs brauchen Ihre Bestätigung: Ihre neuesten Replikate sind älter als erlaubt',
-    '{n} VMs are under HA, but do not exist': '{n} VMs stehen unter HA, existieren aber nicht',
-    '{sid} has no node to start on yet': '{sid} hat noch keinen Knoten zum Starten',
-    '{sid} is under HA, but there is no such VM': '{sid} steht unter HA, aber es gibt diese VM nicht',
-    '{n} VMs should run but do not': '{n} VMs sollten laufen, laufen aber nicht',
-    'If one more node fails, no majority is left: HA VMs stop':
-        'Fällt noch ein Knoten aus, bleibt keine Mehrheit: VMs unter HA werden beendet',
     '{node} does not respond: if it stays offline, {n} {n:VM restarts|VMs restart} elsewhere':
         '{node} antwortet nicht: Bleibt er weg, {n:startet|starten} {n} {n:VM|VMs} anderswo neu',
     '{node} is being fenced: {n} {n:VM restarts|VMs restart} afterwards':
@@ -1169,5 +1127,4 @@ export const de: Record<string, string> = {
         'Die VMs laufen weiter, während sie umziehen; lokale Platten werden kopiert.',
     Safe: 'Sicher',
     '{n} {n:core|cores}': '{n} {n:Kern|Kerne}',
-    'Storage {storage} is full on {node}': 'Speicher {storage} ist auf {node} voll',
 };
