@@ -50,7 +50,7 @@ fi
 # --- each command ends its finding
 for node in $(lab_nodes); do on "$node" mount -t tmpfs backups /var/backups; done
 for kind in vm-stays-down no-backup-job no-backup no-config-backup watchdog-untested confinement; do
-    own='select(.node // "node1" == "node1")'
+    own='select((.node // "node1") == "node1")'
     soon 60 "?*" "$kind has a command" finding $kind "$own | .command // empty"
     on node2 sh -c "$lab_said" > /dev/null 2>&1; ok "it succeeds: $lab_said"
     within 120 node_has_booted node1
