@@ -15,6 +15,7 @@ if node.found() and npm.found()
     'ui-stale': ['stale.browser.ts', '2', '--profile', 'steady'],
     'ui-protect': ['protect.browser.ts', '3', '--profile', 'steady'],
     'ui-rooms': ['rooms.browser.ts', '3', '--profile', 'steady'],
+    'ui-verdict': ['verdict.browser.ts', '3', '--profile', 'steady'],
     'ui-layout': ['layout.browser.ts', '2', '--profile', 'steady'],
     'ui-copies': ['copies.browser.ts', '2', '--profile', 'steady'],
   }
