@@ -31,6 +31,7 @@ struct ApiCallPriv {
     GBytes *text;
     char *changes;
     char *caution;
+    JsonArray *deferred_cautions;
 };
 
 /* ------------------------------------------------------------------ what run may use */
@@ -140,6 +141,29 @@ api_caution(ApiCall *call, const char *text)
         call->priv->caution =
             earlier != NULL ? g_strjoin("\n", earlier, text, NULL) : g_strdup(text);
         g_free(earlier);
+    }
+}
+
+void
+api_defer_cautions(ApiCall *call, JsonArray *texts)
+{
+    g_clear_pointer(&call->priv->deferred_cautions, json_array_unref);
+    call->priv->deferred_cautions = json_array_ref(texts);
+}
+
+bool
+api_has_deferred_cautions(const ApiCall *call)
+{
+    return call->priv->deferred_cautions != NULL;
+}
+
+void
+api_give_deferred_cautions(ApiCall *call)
+{
+    g_autoptr(JsonArray) texts = g_steal_pointer(&call->priv->deferred_cautions);
+
+    for (guint i = 0; texts != NULL && i < json_array_get_length(texts); i++) {
+        api_caution(call, q_json_string_at(texts, i));
     }
 }
 
@@ -281,9 +305,9 @@ api_ask_secret(ApiCall *call, const char *prompt, GError **error)
     return host->ask(prompt, error);
 }
 
-static JsonNode *
-call_on(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
-        JsonObject *parameters, GError **error)
+JsonNode *
+api_call_on(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
+            JsonObject *parameters, GError **error)
 {
     if (strcmp(node, session->node) != 0) {
         if (session->host == NULL || session->host->forward == NULL) {
@@ -306,22 +330,29 @@ JsonNode *
 api_on_node(ApiCall *call, const char *node, ApiVerb verb, const char *path, JsonObject *parameters,
             GError **error)
 {
-    return call_on(call->priv->session, node, verb, path, parameters, error);
+    return api_call_on(call->priv->session, node, verb, path, parameters, error);
+}
+
+ApiSession
+api_root_session(const ApiCall *call)
+{
+    const ApiSession *session = call->priv->session;
+
+    return (ApiSession){ .host = session->host,
+                         .user = ACCESS_ROOT,
+                         .client = session->client,
+                         .node = session->node,
+                         .origin = API_FROM_COMMAND,
+                         .view = session->view };
 }
 
 JsonNode *
 api_as_node(ApiCall *call, const char *node, ApiVerb verb, const char *path, JsonObject *parameters,
             GError **error)
 {
-    const ApiSession *session = call->priv->session;
-    ApiSession own = { .host = session->host,
-                       .user = ACCESS_ROOT,
-                       .client = session->client,
-                       .node = session->node,
-                       .origin = API_FROM_COMMAND,
-                       .view = session->view };
+    ApiSession own = api_root_session(call);
 
-    return call_on(&own, node, verb, path, parameters, error);
+    return api_call_on(&own, node, verb, path, parameters, error);
 }
 
 GIOStream *
@@ -666,6 +697,9 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     if (cfs != NULL) {
         cfs_client_set_relay(cfs, relayed);
     }
+    if (answer != NULL) {
+        api_give_deferred_cautions(call);
+    }
     if (error != NULL && *error != NULL) {
         api_compat_check_not_found(call, error);
     }
@@ -684,6 +718,7 @@ priv_clear(struct ApiCallPriv *priv)
     g_clear_pointer(&priv->text, g_bytes_unref);
     g_free(priv->changes);
     g_free(priv->caution);
+    g_clear_pointer(&priv->deferred_cautions, json_array_unref);
 }
 
 JsonNode *

@@ -72,6 +72,21 @@ bool api_verb_parse(const char *name, ApiVerb *verb);
 JsonNode *api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw,
                    ApiExtra *extra, GError **error);
 
+/** api_call_on: calls @verb @path on @node, which may be this one. Returns: as api_on_node() */
+JsonNode *api_call_on(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
+                      JsonObject *parameters, GError **error);
+
+/** api_root_session: the session of api_as_node(). Its node and client are borrowed from @call. */
+ApiSession api_root_session(const ApiCall *call);
+
+/** api_defer_cautions: api_caution() for each of the strings @texts, if the call succeeds. They
+ *  replace those of an earlier attempt. */
+void api_defer_cautions(ApiCall *call, JsonArray *texts);
+bool api_has_deferred_cautions(const ApiCall *call);
+
+/** api_give_deferred_cautions: does so at once, for a command that should warn before it acts. */
+void api_give_deferred_cautions(ApiCall *call);
+
 /** api_task_init: what workers may use; before task_main(). */
 void api_task_init(const ApiHost *host);
 

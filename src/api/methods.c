@@ -26,6 +26,7 @@
 #include "api/notify/methods.h"
 #include "api/openapi.h"
 #include "api/pools.h"
+#include "api/preflight/preflight.h"
 #include "api/qemu/appliance.h"
 #include "api/qemu/methods.h"
 #include "api/replication/methods.h"
@@ -90,6 +91,7 @@ static const ApiMethod *const *const tables[] = {
     api_sdn_ipam_methods,
     api_sdn_node_methods,
     api_storage_methods,
+    api_preflight_methods,
     api_replication_methods,
     api_revisions_methods,
     api_rrddata_methods,

@@ -9,8 +9,10 @@
 #include "api/cluster/rolling_update.h"
 #include "api/cluster/setup.h"
 #include "api/cluster/shutdown.h"
+#include "api/preflight/preflight.h"
 #include "api/revisions/methods.h"
 #include "cli/node_lines.h"
+#include "cli/preflight.h"
 #include "cli/revisions.h"
 #include "cli/rolling_update.h"
 #include "cli/shutdown.h"
@@ -129,6 +131,7 @@ static const CliCommand commands[] = {
     { "backup", &api_pvecm_backup, CLI_WORDS("file") },
     { "fetch-backup", &api_pvecm_fetch_backup, CLI_WORDS("storage", "file") },
     { "import", &api_pvecm_import, CLI_WORDS("source"), .show = show_text },
+    { "preflight", &api_cluster_preflight, CLI_WORDS("action", "id"), .show = cli_show_preflight },
     { "rolling-update", &api_rolling_update_start, .show = cli_show_update_plan },
     { "rolling-update-status", &api_rolling_update_status, .show = cli_show_update_status },
     { "rolling-update-cancel", &api_rolling_update_cancel, .show = cli_follow_update },

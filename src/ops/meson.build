@@ -1,7 +1,7 @@
 ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, ha_dep, backup_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
   cfs_dep, sys_dep, cc.find_library('crypt')]
 ops_deps += [notify_dep, sdn_dep, firewall_dep, monitor_dep, shutdown_core_dep, update_core_dep]
-ops_deps += [rotation_core_dep]
+ops_deps += [rotation_core_dep, preflight_core_dep]
 ops_deps += [setup_dep, ha_watchdog_dep]
 ops = static_library('ops',
   'bandwidth.c', 'config_backup.c', 'ops.c', 'stream_network.c',
@@ -12,6 +12,7 @@ ops = static_library('ops',
   'ha/actions.c', 'ha/failback.c', 'ha/fence.c', 'ha/files.c', 'ha/migrate.c', 'ha/request.c', 'ha/tasks.c',
   'ha/detach.c', 'ha/node_down.c', 'ha/times.c', 'ha/watchdog.c', 'ha/protection.c', 'ha/protect.c', 'ha/protect_room.c',
   'ha/recover.c',
+  'preflight/files.c', 'preflight/preflight.c',
   'network/apply.c', 'network/peers.c', 'network/probe.c', 'network/tools.c',
   'update/control.c', 'update/evacuate.c', 'update/node.c', 'update/plan.c', 'update/request.c',
   'update/service.c', 'update/state.c', 'update/baseline.c', 'update/command.c', 'update/replicas.c', 'update/vms.c',

@@ -18,7 +18,7 @@ shared_labs = {
   'one-node-life': ['1', 'storage-read-only', 'restic-short', 'live-restore-short', 'second-site-short', 'guest-life-short', 'node-disks-short', 'config-backup-short', 'stored-records'],
   'two-nodes-rights': ['2', 'api-rights', 'ha-migrate', 'ha-cache', 'pve-compat', 'confinement-short', 'firewall-api', 'firewall-flows short'],
   'two-nodes-api': ['2', 'api-compat', 'access', 'api-edges', 'key-rotation-short'],
-  'three-nodes-ha': ['3', 'rolling-update-short', 'ha-rules', 'replication-sync-short', 'sdn'],
+  'three-nodes-ha': ['3', 'rolling-update-short', 'preflight short', 'ha-rules', 'replication-sync-short', 'sdn'],
   'three-nodes-daily': ['3', 'config-history-short', 'ha-insight-short', 'migrate-short', 'migrate-pause short', 'notify-short',
     'replica-verification-short', 'link-faults-short', 'network-short', 'procedure-addresses short'],
   'three-nodes-restarts': ['3', 'upgrade-short', 'cluster-shutdown-short', 'replace-short'],
@@ -54,6 +54,7 @@ endforeach
 more_lab_tests = [
   'setup',
   'private-build',
+  'preflight',
   'host-names', 'firewall-flows',
   'ha-freeze', 'pvecm-kill', 'migrate', 'replication', 'polling', 'status-resend',
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',

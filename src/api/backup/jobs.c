@@ -5,6 +5,7 @@
 #include "api/backup/follow_up.h"
 #include "api/compat.h"
 #include "api/inherit.h"
+#include "api/preflight/preflight.h"
 #include "api/qemu/qemu_priv.h"
 #include "api/storage/site.h"
 #include "backup/config_job.h"
@@ -695,8 +696,9 @@ static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
 {
     const IdArgs *args = data;
-    JsonNode *done = change_jobs(call, remove_job, args, error);
 
+    api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_BACKUP, .id = args->id });
+    JsonNode *done = change_jobs(call, remove_job, args, error);
     if (done != NULL) {
         g_autofree char *path = backup_job_state_path(args->id);
         CfsTxn *txn = cfs_txn_new();

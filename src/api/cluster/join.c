@@ -1,5 +1,6 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
+#include "api/preflight/preflight.h"
 #include "cluster/join_token.h"
 
 #define HOSTNAME_MAX 255
@@ -40,9 +41,18 @@ static const ApiParam join_params[] = {
     { 0 },
 };
 
+static bool
+join_prepare(ApiCall *call, const void *data, GError **error)
+{
+    api_preflight(call, &(PreflightRequest){ PREFLIGHT_JOIN });
+    return true;
+}
+
 static JsonNode *
 join_run(ApiCall *call, const void *data, GError **error)
 {
+    api_preflight(call, &(PreflightRequest){ PREFLIGHT_JOIN });
+    api_give_deferred_cautions(call);
     return cluster_join(api_ops(call), data, error) ? q_json_node_null() : NULL;
 }
 
@@ -55,6 +65,7 @@ const ApiMethod api_cluster_config_join = {
     .task = "clusterjoin",
     .access = "root",
     .as_root = true,
+    .prepare = join_prepare,
     .run = join_run,
 };
 

@@ -1,6 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
 #include "api/cluster/keys.h"
+#include "api/preflight/preflight.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "ops/cluster/tree.h"
@@ -90,6 +91,13 @@ add_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     corosync_conf_check(fresh, &warnings, NULL);
     JsonNode *answer = add_answer(fresh, warnings, args.dry_run, error);
+    if (answer != NULL && !args.replace) {
+        PreflightRequest request = { PREFLIGHT_ADD_NODE, .node = args.node, .votes = args.votes };
+
+        json_object_set_object_member(
+            json_node_get_object(answer), "preflight",
+            api_preflight_report(call, &request, API_PREFLIGHT_ACTION_MS));
+    }
     if (answer != NULL && args.dry_run) {
         g_autofree char *text = cluster_tree_text(api_cfs(call, NULL), "storage.cfg", NULL, NULL);
         q_json_set_optional(json_node_get_object(answer), "storage_cfg", text);
@@ -105,6 +113,8 @@ static const ApiColumn add_columns[] = {
     { "corosync_conf", API_STRING, .doc = "corosync.conf with the new node." },
     { "storage_cfg", API_STRING, .optional = true, .doc = "storage.cfg, after a dry run." },
     { "warnings", API_STRINGS, .doc = "Warnings." },
+    { "preflight", API_OBJECT, .optional = true,
+      .doc = "The consequences for the cluster, as from GET /cluster/preflight." },
     { 0 },
 };
 

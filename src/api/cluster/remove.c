@@ -1,6 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <unistd.h>
 #include "api/cluster/keys.h"
+#include "api/preflight/preflight.h"
 #include "cfs/client/cluster_version.h"
 #include "ops/cluster/tree.h"
 #include "ops/keys/report.h"
@@ -31,11 +32,20 @@ may_ask(ApiCall *call, const ClusterDelete *args)
 
 static const ApiParam leave_params[] = { REMOVAL_PARAMS, { 0 } };
 
+static bool
+leave_prepare(ApiCall *call, const void *data, GError **error)
+{
+    api_preflight(call, &(PreflightRequest){ PREFLIGHT_LEAVE, .node = call->node });
+    return true;
+}
+
 static JsonNode *
 leave_run(ApiCall *call, const void *data, GError **error)
 {
     ClusterDelete args = *(const ClusterDelete *)data;
 
+    api_preflight(call, &(PreflightRequest){ PREFLIGHT_LEAVE, .node = call->node });
+    api_give_deferred_cautions(call);
     args.may_ask = may_ask(call, &args);
     return cluster_leave(api_ops(call), &args, error) ? q_json_node_null() : NULL;
 }
@@ -50,6 +60,7 @@ const ApiMethod api_cluster_config_leave = {
     .task = "clusterleave",
     .access = "root",
     .as_root = true,
+    .prepare = leave_prepare,
     .run = leave_run,
 };
 
@@ -87,6 +98,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 {
     const ClusterDelete *args = data;
 
+    api_preflight(call, &(PreflightRequest){ PREFLIGHT_LEAVE, .node = args->node });
     if (!cluster_delete_node(api_ops(call), args, error))
         return NULL;
     if (args->dry_run)

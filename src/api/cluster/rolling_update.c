@@ -1,5 +1,6 @@
 #include "api/cluster/rolling_update.h"
 #include <string.h>
+#include "api/preflight/preflight.h"
 #include "ops/ha/request.h"
 #include "ops/update/control.h"
 #include "ops/update/evacuate.h"
@@ -95,7 +96,14 @@ start_run(ApiCall *call, const void *data, GError **error)
     }
     g_autoptr(JsonArray) plan =
         require_all_vms(call, error) ? update_plan(api_ops(call), &options, error) : NULL;
-    return plan != NULL && (args->dry_run || update_start(api_ops(call), &options, plan, error))
+    if (plan == NULL) {
+        return NULL;
+    }
+    PreflightRequest request = { PREFLIGHT_UPDATE, .plan = plan,
+                                 .allow_shutdown = args->allow_shutdown,
+                                 .stays_up = options.reboot == Q_NO };
+    api_preflight(call, &request);
+    return args->dry_run || update_start(api_ops(call), &options, plan, error)
                ? q_json_node_array(g_steal_pointer(&plan))
                : NULL;
 }
@@ -258,10 +266,20 @@ return_prepare(ApiCall *call, const void *data, GError **error)
 static bool
 evacuate_prepare(ApiCall *call, const void *data, GError **error)
 {
+    const UpdateArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(HaStatus) status = cfs != NULL ? ha_status_read(cfs) : NULL;
 
-    return status != NULL && require_all_vms(call, error) && ha_check_armed(status, error);
+    if (status == NULL || !require_all_vms(call, error) || !ha_check_armed(status, error)) {
+        return false;
+    }
+    /* A command comes here from node-maintenance, which has made the preflight. */
+    if (call->caller != API_CALLER_COMMAND) {
+        api_preflight(call, &(PreflightRequest){ PREFLIGHT_MAINTENANCE, .node = call->node,
+                                                 .all_vms = true,
+                                                 .allow_shutdown = args->allow_shutdown });
+    }
+    return true;
 }
 
 static JsonNode *

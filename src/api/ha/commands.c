@@ -2,6 +2,7 @@
 #include "api/cluster/rolling_update.h"
 #include "api/ha/methods.h"
 #include "api/ha/ha_priv.h"
+#include "api/preflight/preflight.h"
 #include "guest/config/import_hold.h"
 #include "ops/ha/detach.h"
 #include "ops/ha/node_down.h"
@@ -185,7 +186,13 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
         || (!enable && !check_not_updating(cfs, args->node, error))) {
         return NULL;
     }
+    if (enable) {
+        api_preflight(call, &(PreflightRequest){ PREFLIGHT_MAINTENANCE, .node = args->node,
+                                                 .all_vms = args->all_vms,
+                                                 .allow_shutdown = args->allow_shutdown });
+    }
     if (enable ? args->all_vms : evacuation_is_recorded(cfs, args->node)) {
+        api_give_deferred_cautions(call);
         return api_move_all_vms(call, args->node, enable, args->allow_shutdown, error)
                    ? q_json_node_null()
                    : NULL;

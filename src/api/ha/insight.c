@@ -457,6 +457,15 @@ const ApiMethod api_ha_what_if = {
     .run = what_if_run,
 };
 
+char *
+ha_rules_with(const char *rule, GError **error)
+{
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, error);
+
+    return world != NULL ? rules_with(world, (char *[]){ (char *)rule, NULL }, error) : NULL;
+}
+
 JsonNode *
 ha_preview_rules(const char *rules_text, GError **error)
 {

@@ -11,6 +11,9 @@ extern const ApiMethod *const api_ha_insight_methods[];
 /** ha_preview_rules: the answer of what-if for @rules_text as the whole of rules.cfg. */
 JsonNode *ha_preview_rules(const char *rules_text, GError **error);
 
+/** ha_rules_with: (transfer full): rules.cfg with @rule, which is written as for what-if. */
+char *ha_rules_with(const char *rule, GError **error);
+
 /** ha_admission_now: (transfer full): as /cluster/safety; NULL if quorate-crmd does not answer. */
 JsonObject *ha_admission_now(GError **error);
 

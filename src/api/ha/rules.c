@@ -3,6 +3,7 @@
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
+#include "api/preflight/preflight.h"
 #include "ha/core/rules/rules.h"
 
 static const char *const boolean_keys[] = { "strict", "disable", NULL };
@@ -365,10 +366,18 @@ write_or_preview(ApiCall *call, const HaSections *rules, CfsClient *cfs, bool dr
                  GError **error)
 {
     g_autofree char *text = q_section_config_text(rules->config);
+    g_autoptr(JsonObject) files = q_json_with_string(HA_RULES_FILE, text);
+    PreflightRequest request = { PREFLIGHT_CHANGE, .files = files };
 
     if (dry_run) {
-        return ha_preview_rules(text, error);
+        JsonNode *preview = ha_preview_rules(text, error);
+
+        if (preview != NULL) {
+            api_preflight_dry_run(call, &request, json_node_get_object(preview));
+        }
+        return preview;
     }
+    api_preflight(call, &request);
     ha_warn_admission_of_rules(call, text);
     return ha_sections_write(rules, cfs, error) ? q_json_node_null() : NULL;
 }

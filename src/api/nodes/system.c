@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/nodes/methods.h"
+#include "api/preflight/preflight.h"
 #include "sys/service.h"
 
 typedef struct {
@@ -23,8 +24,11 @@ static JsonNode *
 command_run(ApiCall *call, const void *data, GError **error)
 {
     const SystemArgs *args = data;
+    bool reboots = strcmp(args->command, "reboot") == 0;
 
-    return q_machine_end(strcmp(args->command, "reboot") == 0, error) ? q_json_node_null() : NULL;
+    api_preflight(call, &(PreflightRequest){ reboots ? PREFLIGHT_REBOOT : PREFLIGHT_SHUTDOWN,
+                                             .node = call->node });
+    return q_machine_end(reboots, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_nodes_command = {

@@ -3,6 +3,7 @@
 #include "api/compat.h"
 #include "api/ha/ha_priv.h"
 #include "api/inherit.h"
+#include "api/preflight/preflight.h"
 #include "api/qemu/qemu_priv.h"
 #include "api/replication/cautions.h"
 #include "api/replication/removal.h"
@@ -540,6 +541,9 @@ update_run(ApiCall *call, const void *data, GError **error)
     if (cfs == NULL || !check_may(call, args->id, "VM.Replicate", error)) {
         return NULL;
     }
+    if (args->remove_job != NULL) {
+        api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_REPLICATION, .id = args->id });
+    }
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
     QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
     if (section == NULL || !ha_sections_check_digest(jobs, args->digest, error)
@@ -595,6 +599,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
         api_blame(error, "keep", "cannot be used together with 'force'");
         return NULL;
     }
+    api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_REPLICATION, .id = args->id });
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
     QSection *section = jobs != NULL ? find_job(call, jobs, args->id, error) : NULL;
     if (section == NULL || !check_removal(call, section, args->force, error)) {

@@ -178,6 +178,8 @@ static const ApiColumn revert_columns[] = {
     { "skipped", API_STRINGS, .doc = "Changes that are not undone, with the reason." },
     { "warnings", API_STRINGS, .doc = "What needs attention afterwards." },
     { "dry-run", API_BOOLEAN, .doc = "Nothing was changed." },
+    { "preflight", API_OBJECT, .optional = true,
+      .doc = "Of a dry run: its consequences, as from GET /cluster/preflight." },
     { 0 },
 };
 

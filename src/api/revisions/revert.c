@@ -4,6 +4,7 @@
 #include <string.h>
 #include "api/access/access_priv.h"
 #include "api/firewall/firewall_priv.h"
+#include "api/preflight/preflight.h"
 #include "base/sorted.h"
 #include "guest/core/cloudinit.h"
 #include "guest/volume/attach.h"
@@ -228,10 +229,31 @@ follow_up(Revert *revert)
     }
 }
 
-static JsonNode *
-describe(const Revert *revert)
+/* Call it before the commit. @result: of the revert, which gets the report of a dry run */
+static void
+run_preflight(const Revert *revert, JsonObject *result)
 {
-    JsonObject *result = q_json_with_int("dry-run", revert->args->dry_run);
+    g_autoptr(JsonObject) files = json_object_new();
+    PreflightRequest request = { PREFLIGHT_CHANGE, .files = files };
+
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        const HistoryWrite *write = revert->plan->writes->pdata[i];
+        g_autofree char *text = history_text(write->result);
+
+        if (!g_str_has_prefix(write->path, "priv/")) {
+            json_object_set_string_member(files, write->path, text);
+        }
+    }
+    if (revert->args->dry_run) {
+        api_preflight_dry_run(revert->call, &request, result);
+    } else {
+        api_preflight(revert->call, &request);
+    }
+}
+
+static JsonNode *
+describe(const Revert *revert, JsonObject *result)
+{
     JsonArray *files = json_array_new();
     g_autoptr(GString) diff = g_string_new(NULL);
 
@@ -247,7 +269,7 @@ describe(const Revert *revert)
     json_object_set_string_member(result, "diff", diff->str);
     json_object_set_array_member(result, "skipped", q_json_strings(revert->plan->skipped));
     json_object_set_array_member(result, "warnings", q_json_strings(revert->warnings));
-    return q_json_node_object(result);
+    return q_json_node_object(json_object_ref(result));
 }
 
 JsonNode *
@@ -285,13 +307,19 @@ revert_run(ApiCall *call, const void *data, GError **error)
     if (!make_plan(&revert, selection, error)
         || (plan->writes->len > 0
             && !(revert_check_vms(&revert, error) && revert_check_files(&revert, error)
-                 && check_whole_change(&revert, selection, error)
-                 && revert_commit(&revert, error)))) {
+                 && check_whole_change(&revert, selection, error)))) {
         return NULL;
+    }
+    g_autoptr(JsonObject) result = q_json_with_int("dry-run", args->dry_run);
+    if (plan->writes->len > 0) {
+        run_preflight(&revert, result);
+        if (!revert_commit(&revert, error)) {
+            return NULL;
+        }
     }
     warn_of_users(&revert);
     if (!args->dry_run) {
         follow_up(&revert);
     }
-    return describe(&revert);
+    return describe(&revert, result);
 }

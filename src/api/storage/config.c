@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/nodes/disk_users.h"
+#include "api/preflight/preflight.h"
 #include "api/replication/removal.h"
 #include "api/storage/reserved.h"
 #include "api/storage/restic.h"
@@ -543,10 +544,14 @@ delete_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
 
     if (cfs == NULL || !check_copies(call, args, "", error)
-        || !restic_check_not_in_use(args->storage, error)
-        || !change_file(call, cfs, args, &to_remove, error)) {
+        || !restic_check_not_in_use(args->storage, error)) {
         return NULL;
     }
+    api_preflight(call, &(PreflightRequest){ PREFLIGHT_REMOVE_STORAGE, .id = args->storage });
+    if (!change_file(call, cfs, args, &to_remove, error)) {
+        return NULL;
+    }
+    api_give_deferred_cautions(call);
     warn_of_guests(call, cfs, args->storage);
     return q_json_node_null();
 }

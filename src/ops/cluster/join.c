@@ -381,6 +381,21 @@ answer_key(JsonObject *answer, gsize *length)
     return g_byte_array_free(key, FALSE);
 }
 
+/* They must not change the status of a task, which scripts compare with "OK". */
+static void
+log_preflight(Ops *ops, JsonObject *answer)
+{
+    JsonObject *report = answer != NULL ? q_json_object(answer, "preflight") : NULL;
+    JsonArray *warnings = report != NULL ? q_json_array(report, "warnings") : NULL;
+
+    for (guint i = 0; warnings != NULL && i < json_array_get_length(warnings); i++) {
+        if (ops->is_task)
+            ops_log(ops, "%s", q_json_string_at(warnings, i));
+        else
+            ops_warn(ops, "%s", q_json_string_at(warnings, i));
+    }
+}
+
 static bool
 install(Join *join, JsonObject *answer, GError **error)
 {
@@ -753,6 +768,7 @@ carry_out(Join *join, GError **error)
     if (!join->args->dry_run && !join_state_enter(&join->state, JOIN_REQUEST, error))
         return false;
     g_autoptr(JsonObject) answer = request_addition(join, error);
+    log_preflight(join->ops, answer);
     if (answer != NULL && join->args->storage_cfg != NULL) {
         g_free(*join->args->storage_cfg);
         *join->args->storage_cfg = g_strdup(q_json_string(answer, "storage_cfg", NULL));

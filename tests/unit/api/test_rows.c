@@ -173,6 +173,7 @@ static const struct {
     { "GET /nodes/{node}/scan/zfs", NULL, "pools of the node" },
     { "POST /cluster/config/join-token", NULL, "ours: joining without root's password" },
     { "GET /nodes/{node}/replication", "all", "ours: the jobs of the whole cluster" },
+    { "GET /cluster/preflight", NULL, "ours: the consequences of an action" },
     { "GET /cluster/copies", NULL, "ours: all copies of a VM's disks" },
     { "POST /nodes/{node}/discard-diverged", NULL, "ours: deleting diverged data" },
     { "POST /nodes/{node}/export-diverged", NULL, "ours: saving diverged data" },

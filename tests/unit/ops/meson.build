@@ -10,3 +10,5 @@ test('rotation-steps', executable('test-rotation-steps', 'test_rotation_steps.c'
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 test('shutdown-steps', executable('test-shutdown-steps', 'test_shutdown_steps.c', kwargs: test_build, dependencies: shutdown_core_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('preflight', executable('test-preflight', 'test_preflight.c', '../ha/core/cluster.c', kwargs: test_build, dependencies: preflight_core_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)

@@ -1,0 +1,315 @@
+#include "ops/preflight/preflight.h"
+#include <string.h>
+#include "backup/core/selection.h"
+#include "guest/config/file.h"
+#include "ha/crm_socket.h"
+#include "ha/outage_risks.h"
+#include "ops/cluster/tree.h"
+#include "ops/ha/files.h"
+#include "ops/ha/node_down.h"
+#include "ops/preflight/files.h"
+#include "ops/update/control.h"
+#include "ops/update/plan.h"
+#include "preflight/node.h"
+#include "replication/core/job.h"
+#include "replication/state/files.h"
+
+/* ------------------------------------------------------------------ requests */
+
+/* @node: (transfer full). Returns: (transfer full) */
+static JsonNode *
+deep_copy(JsonNode *node)
+{
+    g_autoptr(JsonNode) original = node;
+    g_autofree char *text = q_json_text(original, Q_JSON_COMPACT);
+
+    return q_json_parse(text, -1, NULL);
+}
+
+/* A file in /etc/pve need not be valid UTF-8, so it cannot pass through JSON text. */
+static JsonObject *
+copy_files(JsonObject *files)
+{
+    JsonObject *copy = json_object_new();
+    g_autoptr(GList) paths = json_object_get_members(files);
+
+    for (const GList *path = paths; path != NULL; path = path->next)
+        json_object_set_string_member(copy, path->data, q_json_string(files, path->data, ""));
+    return copy;
+}
+
+PreflightRequest *
+preflight_request_copy(const PreflightRequest *request)
+{
+    PreflightRequest *copy = g_memdup2(request, sizeof *request);
+    g_autoptr(JsonNode) plan =
+        request->plan != NULL ? deep_copy(q_json_node_array(json_array_ref(request->plan))) : NULL;
+
+    copy->node = g_strdup(request->node);
+    copy->id = g_strdup(request->id);
+    copy->nodes = g_strdupv(request->nodes);
+    copy->plan = plan != NULL ? json_node_dup_array(plan) : NULL;
+    copy->files = request->files != NULL ? copy_files(request->files) : NULL;
+    return copy;
+}
+
+void
+preflight_request_free(PreflightRequest *copy)
+{
+    g_free((char *)copy->node);
+    g_free((char *)copy->id);
+    g_strfreev(copy->nodes);
+    g_clear_pointer(&copy->plan, json_array_unref);
+    g_clear_pointer(&copy->files, json_object_unref);
+    g_free(copy);
+}
+
+/* ------------------------------------------------------------------ actions on nodes */
+
+static bool
+run_evacuation(Ops *ops, const PreflightRequest *request, const Prediction *prediction,
+               GError **error)
+{
+    g_autoptr(JsonArray) vms = evacuation_plan(ops, request->node, error);
+    g_autoptr(GError) refusal = NULL;
+
+    if (vms == NULL)
+        return false;
+    if (!evacuation_check_plan(vms, request->node, request->allow_shutdown, &refusal))
+        consequence_add(prediction->consequences, "refused", 0, "reason", refusal->message, NULL);
+    predict_evacuation(prediction,
+                       &(PredictedEvacuation){ request->node, vms, request->allow_shutdown });
+    return true;
+}
+
+static bool
+run_update(Ops *ops, const PreflightRequest *request, const Prediction *prediction, GError **error)
+{
+    UpdateOptions options = { .nodes = request->nodes, .allow_shutdown = request->allow_shutdown };
+    g_autoptr(JsonArray) plan =
+        request->plan != NULL ? json_array_ref(request->plan) : update_plan(ops, &options, error);
+
+    for (guint i = 0; plan != NULL && i < json_array_get_length(plan); i++) {
+        JsonObject *step = json_array_get_object_element(plan, i);
+        PredictedEvacuation evacuation = { q_json_string(step, "node", ""),
+                                           q_json_array(step, "vms"), request->allow_shutdown,
+                                           .reboots = !request->stays_up };
+
+        if (json_object_has_member(step, "problem"))
+            consequence_add(prediction->consequences, "refused", 0, "node", evacuation.node,
+                            "reason", q_json_string(step, "problem", ""), NULL);
+        predict_evacuation(prediction, &evacuation);
+    }
+    return plan != NULL;
+}
+
+/* @name: or an address. No other node keeps the configuration of the last member. */
+static bool
+run_leave(CfsClient *cfs, const Prediction *prediction, const char *name, GError **error)
+{
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, NULL);
+    CorosyncNode node;
+
+    if (conf == NULL || !corosync_conf_node(conf, name, &node))
+        return true;
+    if (g_hash_table_size(prediction->world->nodes) == 1)
+        return preflight_discard_files(cfs, prediction->consequences, error);
+    predict_leave(prediction, node.name);
+    return true;
+}
+
+static bool
+starts_at_boot(CfsClient *cfs, const char *node, uint32_t vmid)
+{
+    g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
+    const char *text = file != NULL ? guest_get(guest_config_main(file->config), "onboot") : NULL;
+    bool onboot = false;
+
+    return file == NULL || (text != NULL && q_parse_bool(text, &onboot) && onboot);
+}
+
+/* @cache: node -> its outage_risks_read(). Returns: (nullable) */
+static const char *
+why_not_suspended(CfsClient *cfs, GHashTable *cache, const char *node, uint32_t vmid)
+{
+    if (!g_hash_table_contains(cache, node))
+        g_hash_table_insert(cache, g_strdup(node), outage_risks_read(cfs, node));
+    JsonArray *risks = g_hash_table_lookup(cache, node);
+    for (guint i = 0; i < json_array_get_length(risks); i++) {
+        JsonObject *risk = json_array_get_object_element(risks, i);
+
+        if (q_json_int(risk, "vmid", 0) == vmid && q_json_bool(risk, "certain", false))
+            return q_json_string(risk, "reason", NULL);
+    }
+    return NULL;
+}
+
+/* Adds what the CRM's snapshot does not have. */
+static void
+refine_stops(CfsClient *cfs, JsonArray *consequences)
+{
+    g_autoptr(GHashTable) risks =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_array_unref);
+
+    for (guint i = 0; i < json_array_get_length(consequences); i++) {
+        JsonObject *one = json_array_get_object_element(consequences, i);
+        const char *kind = q_json_string(one, "kind", ""), *node = q_json_string(one, "node", "");
+        uint32_t vmid = (uint32_t)q_json_int(one, "vmid", 0);
+        const char *why =
+            strcmp(kind, "vm-suspended") == 0 ? why_not_suspended(cfs, risks, node, vmid) : NULL;
+
+        if (why != NULL) {
+            json_object_set_string_member(one, "kind", "vm-killed");
+            json_object_set_string_member(one, "reason", why);
+        } else if (strcmp(kind, "vm-stops") == 0
+                   && strcmp(q_json_string(one, "cause", ""), "not-ha") == 0
+                   && !starts_at_boot(cfs, node, vmid)) {
+            json_object_set_string_member(one, "kind", "vm-stays-off");
+            json_object_remove_member(one, "reason");
+        }
+    }
+}
+
+/* Without the CRM, cfsd still knows the votes, and the VMs that are tied to a lease. */
+static void
+check_quorum_only(Ops *ops, const char *node, JsonArray *consequences)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (!cfs_quorate(ops->cfs, NULL) || node_down_check(ops, node, "stops", &error)
+        || !g_error_matches(error, Q_ERROR, Q_ERROR_NO_QUORUM))
+        return;
+    g_autoptr(GPtrArray) runs = cfs_runs(ops->cfs, 0, NULL);
+    consequence_add(consequences, "quorum-lost", 0, "node", node, NULL);
+    for (guint i = 0; runs != NULL && i < runs->len; i++) {
+        const CfsRun *run = runs->pdata[i];
+
+        if (!run->dead && run->guard.epoch != 0 && strcmp(run->node, node) != 0)
+            consequence_add(consequences, "vm-suspended", run->vmid, "node", run->node, NULL);
+    }
+}
+
+static bool
+run_on_nodes(Ops *ops, const PreflightRequest *request, JsonArray *consequences, GError **error)
+{
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(ops->cfs, error);
+    HaTiming timing;
+    g_autoptr(HaWorld) world = jobs != NULL ? crm_world_ask(&timing, error) : NULL;
+    Prediction prediction = { world, &timing, jobs, consequences };
+
+    if (world == NULL) {
+        if (request->action == PREFLIGHT_REBOOT || request->action == PREFLIGHT_SHUTDOWN)
+            check_quorum_only(ops, request->node, consequences);
+        return false;
+    }
+    predict_stale_facts(&prediction);
+    switch (request->action) {
+    case PREFLIGHT_MAINTENANCE:
+        if (request->all_vms)
+            return run_evacuation(ops, request, &prediction, error);
+        predict_maintenance(&prediction, request->node);
+        return true;
+    case PREFLIGHT_UPDATE:
+        return run_update(ops, request, &prediction, error);
+    case PREFLIGHT_ADD_NODE:
+        predict_join(&prediction, request->node, (int)CLAMP(request->votes, 0, G_MAXINT16));
+        return true;
+    case PREFLIGHT_LEAVE:
+        return run_leave(ops->cfs, &prediction, request->node, error);
+    default:
+        predict_node_down(&prediction, request->node, request->action == PREFLIGHT_REBOOT);
+        refine_stops(ops->cfs, consequences);
+        return true;
+    }
+}
+
+/* ------------------------------------------------------------------ changes of files */
+
+static bool
+has_ha_resources(CfsClient *cfs)
+{
+    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, NULL);
+
+    return resources != NULL && q_section_config_sections(resources->config)->len > 0;
+}
+
+static bool
+concerns_ha(CfsClient *cfs, JsonObject *files)
+{
+    g_autoptr(GList) paths = json_object_get_members(files);
+
+    for (const GList *path = paths; path != NULL; path = path->next) {
+        if (q_matches("((storage|replication|ha/.*)\\.cfg|.*/qemu-server/.*)", path->data))
+            return has_ha_resources(cfs);
+    }
+    return false;
+}
+
+/* Without the CRM, the consequences for storages and jobs are still known. */
+static bool
+run_change(CfsClient *cfs, JsonObject *files, JsonArray *consequences, GError **error)
+{
+    g_autoptr(GError) no_crm = NULL;
+    HaTiming timing;
+    g_autoptr(HaWorld) world = concerns_ha(cfs, files) ? crm_world_ask(&timing, &no_crm) : NULL;
+    Prediction prediction = { world, &timing, .consequences = consequences };
+
+    if (world != NULL)
+        predict_stale_facts(&prediction);
+    return preflight_files(cfs, &prediction, files, error)
+           && (no_crm == NULL || q_propagate_error(error, &no_crm));
+}
+
+static bool
+run_removal(CfsClient *cfs, const char *path, const char *id, JsonArray *consequences,
+            GError **error)
+{
+    g_autoptr(HaSections) sections = ha_sections_read(cfs, path, error);
+
+    if (sections == NULL)
+        return false;
+    q_section_config_remove(sections->config, id);
+    g_autofree char *text = q_section_config_text(sections->config);
+    g_autoptr(JsonObject) files = q_json_with_string(path, text);
+    return run_change(cfs, files, consequences, error);
+}
+
+static bool
+run(Ops *ops, const PreflightRequest *request, JsonArray *consequences, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+
+    if (cfs == NULL)
+        return false;
+    switch (request->action) {
+    case PREFLIGHT_JOIN:
+        return preflight_discard_files(cfs, consequences, error);
+    case PREFLIGHT_ADD_NODE:
+        return !has_ha_resources(cfs) || run_on_nodes(ops, request, consequences, error);
+    case PREFLIGHT_REMOVE_STORAGE:
+        return run_removal(cfs, "storage.cfg", request->id, consequences, error);
+    case PREFLIGHT_REMOVE_REPLICATION: {
+        g_autofree char *id = replication_id_parse(request->id, NULL, NULL);
+
+        return id == NULL || run_removal(cfs, REPLICATION_CFG, id, consequences, error);
+    }
+    case PREFLIGHT_REMOVE_BACKUP:
+        return run_removal(cfs, BACKUP_JOBS_FILE, request->id, consequences, error);
+    case PREFLIGHT_CHANGE:
+        return run_change(cfs, request->files, consequences, error);
+    default:
+        return run_on_nodes(ops, request, consequences, error);
+    }
+}
+
+JsonArray *
+preflight_run(Ops *ops, const PreflightRequest *request)
+{
+    JsonArray *consequences = json_array_new();
+    g_autoptr(GError) error = NULL;
+
+    if (!run(ops, request, consequences, &error))
+        consequence_add(consequences, "unknown", 0, "cause", "failed", "reason", error->message,
+                        NULL);
+    return consequences;
+}

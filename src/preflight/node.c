@@ -1,0 +1,350 @@
+#include "preflight/node.h"
+#include <string.h>
+#include "base/sorted.h"
+#include "ha/core/model/snapshot.h"
+#include "preflight/jobs.h"
+#include "preflight/protection.h"
+
+#define NOT_HA "it is not under HA"
+
+static void
+begin_maintenance(HaTrial *trial, const char *node)
+{
+    g_autofree char *line = g_strconcat("enable-node-maintenance ", node, NULL);
+
+    ha_trial_command(trial, line);
+    ha_trial_run(trial);
+}
+
+/* It stays off, and HA does not recover it. */
+static void
+set_aside(HaWorld *world, HaConfig *config)
+{
+    g_clear_pointer(&config->run, ha_run_free);
+    prediction_release_vm(world, config);
+}
+
+/* Returns: whether the cluster can decide anything */
+static bool
+check_quorate(const Prediction *prediction)
+{
+    if (!prediction->world->quorate)
+        consequence_add(prediction->consequences, "unknown", 0, "cause", "no-quorum", "reason",
+                        "the cluster has no quorum", NULL);
+    return prediction->world->quorate;
+}
+
+/* ------------------------------------------------------------------ the quorum */
+
+/* (transfer full) (nullable): why the others are too few, in a @trial that has lost @node */
+static char *
+why_no_quorum(HaTrial *trial, const char *node)
+{
+    g_autofree const HaNode **nodes = q_sorted_values(ha_trial_world(trial)->nodes);
+    g_autoptr(GPtrArray) offline = g_ptr_array_new();
+    char *fault = ha_trial_quorum_fault(trial);
+
+    for (guint i = 0; nodes[i] != NULL; i++) {
+        if (!nodes[i]->online && nodes[i]->weight > 0 && strcmp(nodes[i]->name, node) != 0)
+            g_ptr_array_add(offline, nodes[i]->name);
+    }
+    if (fault != NULL || offline->len == 0)
+        return fault != NULL ? fault : g_strdup("the other nodes have too few votes");
+    g_ptr_array_add(offline, NULL);
+    g_autofree char *names = ha_statement_list((const char *const *)offline->pdata);
+    return g_strdup_printf(offline->len > 2 ? "%s are down" : "%s is down", names);
+}
+
+/* Only a VM that is tied to its node's lease is suspended. One that HA migrates there will be. */
+static void
+predict_quorum_loss(const Prediction *prediction, HaTrial *trial, const char *node)
+{
+    const HaWorld *world = ha_trial_world(trial);
+    g_autofree const HaConfig **configs = q_sorted_values(world->configs);
+    g_autofree char *why = why_no_quorum(trial, node);
+
+    if (!prediction_has_online_node(world))
+        return;
+    consequence_add(prediction->consequences, "quorum-lost", 0, "node", node, "reason", why, NULL);
+    for (guint i = 0; configs[i] != NULL; i++) {
+        const HaConfig *config = configs[i];
+
+        if (!config->unmanaged && prediction_runs_on(prediction, config->sid) != NULL
+            && ha_world_online(world, config->node)
+            && (config->run == NULL || !ha_generation_none(config->run->guard)))
+            consequence_add(prediction->consequences, "vm-suspended", ha_sid_vmid(config->sid),
+                            "node", config->node, NULL);
+    }
+}
+
+/* The nodes that are already shutting down will be gone too. */
+static void
+power_off(const Prediction *prediction, HaTrial *trial, const char *node)
+{
+    g_autoptr(GPtrArray) names = q_sorted_keys(prediction->world->nodes);
+
+    for (guint i = 0; i < names->len; i++) {
+        if (strcmp(names->pdata[i], node) == 0
+            || (ha_world_online(prediction->world, names->pdata[i])
+                && ha_world_host_goes_down(prediction->world, names->pdata[i])))
+            ha_trial_fail(trial, names->pdata[i]);
+    }
+    ha_trial_run(trial);
+}
+
+static void
+predict_rest(const Prediction *prediction, HaTrial *before, HaTrial *after, const char *node,
+             bool returns)
+{
+    if (!ha_trial_world(after)->quorate) {
+        predict_quorum_loss(prediction, after, node);
+        return;
+    }
+    predict_overcommit(prediction, before, after);
+    predict_protection(prediction, before, after, returns ? node : NULL);
+    if (!returns) /* in a cluster of three, every reboot uses up the spare vote */
+        predict_votes(prediction, ha_trial_world(before), ha_trial_world(after));
+}
+
+/* ------------------------------------------------------------------ reboot and shutdown */
+
+/* A node runs the replication jobs of its VMs once more after it has stopped them (G7). */
+static void
+stop_for_failover(const Prediction *prediction, HaWorld *world, HaConfig *config)
+{
+    g_clear_pointer(&config->run, ha_run_free);
+    if (config->copies == NULL)
+        return;
+    g_autoptr(GPtrArray) targets = q_sorted_keys(config->copies);
+    config->disks.shutdown = true;
+    for (guint i = 0; i < targets->len; i++) {
+        HaCopy *copy = g_hash_table_lookup(config->copies, targets->pdata[i]);
+
+        if (ha_world_online(world, targets->pdata[i])
+            && preflight_replicates(prediction->replication_jobs, ha_sid_vmid(config->sid),
+                                    config->node, targets->pdata[i])) {
+            copy->current = true;
+            copy->time_s = world->wall_s;
+        }
+    }
+}
+
+/* @frozen_by: (nullable): the shutdown policy, if it makes the HA VMs wait for the node.
+ * Returns: (transfer container): the sids of the VMs that HA will try to start elsewhere */
+static GPtrArray *
+stop_vms(const Prediction *prediction, HaWorld *world, const char *node, const char *frozen_by)
+{
+    g_autofree HaConfig **configs = q_sorted_values(world->configs);
+    GPtrArray *failing_over = g_ptr_array_new();
+    JsonArray *list = prediction->consequences;
+
+    for (guint i = 0; configs[i] != NULL; i++) {
+        HaConfig *config = configs[i];
+        const char *runs_on = prediction_runs_on(prediction, config->sid);
+        uint32_t vmid = ha_sid_vmid(config->sid);
+
+        if (runs_on == NULL)
+            continue;
+        if (g_strcmp0(config->node, node) != 0) {
+            if (strcmp(runs_on, node) == 0)
+                consequence_add(list, "vm-migrates", vmid, "node", node, "target", config->node,
+                                NULL);
+        } else if (prediction_service(world, config->sid) == NULL) {
+            bool is_ha = !config->unmanaged && config->state != HA_REQUEST_IGNORED;
+
+            consequence_add(list, "vm-stops", vmid, "node", is_ha ? NULL : node, "cause",
+                            is_ha ? "requested" : "not-ha", "reason",
+                            is_ha ? "HA is requested to stop it" : NOT_HA, NULL);
+            set_aside(world, config);
+        } else if (frozen_by != NULL) {
+            g_autofree char *why = g_strdup_printf("the shutdown policy is '%s'", frozen_by);
+
+            consequence_add(list, "vm-stops", vmid, "node", node, "cause", "policy", "reason", why,
+                            NULL);
+            set_aside(world, config);
+        } else {
+            stop_for_failover(prediction, world, config);
+            g_ptr_array_add(failing_over, config->sid);
+        }
+    }
+    return failing_over;
+}
+
+static void
+predict_failovers(const Prediction *prediction, HaTrial *trial, const GPtrArray *sids,
+                  const char *node)
+{
+    g_autoptr(HaView) view = ha_trial_view(trial);
+
+    for (guint i = 0; i < sids->len; i++) {
+        const HaService *service = prediction_service(ha_trial_world(trial), sids->pdata[i]);
+        uint32_t vmid = ha_sid_vmid(sids->pdata[i]);
+
+        if (service != NULL && !ha_outcome_is_down(trial, service)) {
+            consequence_add(prediction->consequences, "vm-restarts", vmid, "node", node, "target",
+                            service->node, NULL);
+        } else if (service != NULL) {
+            g_autoptr(JsonObject) down = ha_outcome_stays_down(trial, view, service);
+
+            consequence_add(prediction->consequences, "vm-stops", vmid, "node", node, "cause",
+                            q_json_string(down, "cause", NULL), "reason",
+                            q_json_string(down, "reason", NULL), NULL);
+        }
+    }
+}
+
+static void
+predict_stops_without_quorum(const Prediction *prediction, const char *node)
+{
+    g_autofree const HaConfig **configs = q_sorted_values(prediction->world->configs);
+
+    for (guint i = 0; configs[i] != NULL; i++) {
+        const HaRun *run = configs[i]->run;
+
+        if (run != NULL && !run->stated_dead && strcmp(run->node, node) == 0)
+            consequence_add(prediction->consequences, "vm-stops", ha_sid_vmid(configs[i]->sid),
+                            "cause", "no-quorum", "reason", "no VM starts without quorum", NULL);
+    }
+}
+
+/* As plan_shutdown() of the LRM. */
+void
+predict_node_down(const Prediction *prediction, const char *node, bool reboots)
+{
+    const HaWorld *world = prediction->world;
+    const char *policy = world->datacenter->shutdown_policy;
+
+    if (!check_quorate(prediction))
+        predict_stops_without_quorum(prediction, node);
+    if (!world->quorate || !ha_world_online(world, node))
+        return;
+    g_autoptr(HaTrial) before = prediction_settle(prediction, world);
+    g_autoptr(HaTrial) after = ha_trial_fork(before);
+    bool migrates = strcmp(policy, "migrate") == 0
+                    || g_hash_table_contains(ha_trial_world(before)->status->requests, node);
+    bool freezes =
+        !migrates
+        && (strcmp(policy, "freeze") == 0 || (reboots && strcmp(policy, "failover") != 0));
+
+    if (migrates)
+        begin_maintenance(after, node);
+    g_autoptr(GPtrArray) failing_over =
+        stop_vms(prediction, ha_trial_world(after), node, freezes ? policy : NULL);
+    power_off(prediction, after, node);
+    predict_failovers(prediction, after, failing_over, node);
+    predict_rest(prediction, before, after, node, true);
+}
+
+/* ------------------------------------------------------------------ maintenance and updates */
+
+void
+predict_maintenance(const Prediction *prediction, const char *node)
+{
+    const char *const nodes[] = { node, NULL };
+
+    if (!check_quorate(prediction) || !ha_world_online(prediction->world, node))
+        return;
+    predict_moves(prediction, prediction->world, &(HaQuestion){ .maintenance = nodes });
+    g_autofree const HaConfig **configs = q_sorted_values(prediction->world->configs);
+    for (guint i = 0; configs[i] != NULL; i++) {
+        if ((configs[i]->unmanaged || configs[i]->state == HA_REQUEST_IGNORED)
+            && g_strcmp0(prediction_runs_on(prediction, configs[i]->sid), node) == 0)
+            consequence_add(prediction->consequences, "vm-stays", ha_sid_vmid(configs[i]->sid),
+                            "node", node, "cause", "not-ha", "reason", NOT_HA, NULL);
+    }
+    g_autoptr(HaTrial) before = prediction_settle(prediction, prediction->world);
+    g_autoptr(HaTrial) after = ha_trial_fork(before);
+    begin_maintenance(after, node);
+    predict_protection(prediction, before, after, node);
+}
+
+/* Returns: whether the VM leaves the node */
+static bool
+add_planned_vm(const Prediction *prediction, const PredictedEvacuation *evacuation, JsonObject *vm)
+{
+    uint32_t vmid = (uint32_t)q_json_int(vm, "vmid", 0);
+    const char *why = q_json_string(vm, "reason", NULL), *lock = q_json_string(vm, "lock", NULL);
+
+    if (why != NULL) {
+        consequence_add(prediction->consequences,
+                        evacuation->allow_shutdown && lock == NULL ? "vm-stops" : "vm-stays", vmid,
+                        "node", evacuation->node, "cause", "no-target", "reason", why, NULL);
+        return false;
+    }
+    g_autofree char *waits =
+        lock != NULL ? g_strdup_printf("it waits for the task with the lock '%s'", lock) : NULL;
+    consequence_add(prediction->consequences, "vm-migrates", vmid, "node", evacuation->node,
+                    "target", q_json_string(vm, "target", NULL), "cause",
+                    q_json_bool(vm, "ha", false) ? NULL : "not-ha", "reason", waits, NULL);
+    return true;
+}
+
+void
+predict_evacuation(const Prediction *prediction, const PredictedEvacuation *evacuation)
+{
+    if (!check_quorate(prediction) || !ha_world_online(prediction->world, evacuation->node))
+        return;
+    g_autoptr(HaTrial) before = prediction_settle(prediction, prediction->world);
+    g_autoptr(HaTrial) after = ha_trial_fork(before);
+    HaWorld *world = ha_trial_world(after);
+
+    for (guint i = 0; i < json_array_get_length(evacuation->vms); i++) {
+        JsonObject *vm = json_array_get_object_element(evacuation->vms, i);
+        g_autofree char *sid = g_strdup_printf("vm:%u", (uint32_t)q_json_int(vm, "vmid", 0));
+        HaConfig *config = g_hash_table_lookup(world->configs, sid);
+
+        if (!add_planned_vm(prediction, evacuation, vm) && config != NULL)
+            set_aside(world, config);
+    }
+    begin_maintenance(after, evacuation->node);
+    if (evacuation->reboots)
+        power_off(prediction, after, evacuation->node);
+    /* An update that would lose the quorum is refused, and its plan says so. */
+    if (world->quorate)
+        predict_rest(prediction, before, after, evacuation->node, true);
+}
+
+/* ------------------------------------------------------------------ members */
+
+void
+predict_leave(const Prediction *prediction, const char *node)
+{
+    if (ha_world_node(prediction->world, node) == NULL || !check_quorate(prediction))
+        return;
+    g_autoptr(HaTrial) before = prediction_settle(prediction, prediction->world);
+    g_autoptr(HaTrial) after = ha_trial_fork(before);
+    HaWorld *world = ha_trial_world(after);
+    g_autofree const HaConfig **configs = q_sorted_values(prediction->world->configs);
+
+    for (guint i = 0; configs[i] != NULL; i++) {
+        HaConfig *settled = g_hash_table_lookup(world->configs, configs[i]->sid);
+        const char *home = settled != NULL ? settled->node : configs[i]->node;
+        uint32_t vmid = ha_sid_vmid(configs[i]->sid);
+
+        if (g_strcmp0(home, node) == 0) {
+            consequence_add(prediction->consequences, "vm-orphaned", vmid, "node", node, NULL);
+            if (settled != NULL)
+                set_aside(world, settled);
+        } else if (preflight_replicates(prediction->replication_jobs, vmid, home, node)) {
+            consequence_add(prediction->consequences, "vm-loses-replica", vmid, "node", node, NULL);
+            if (settled != NULL && settled->copies != NULL)
+                g_hash_table_remove(settled->copies, node);
+        }
+    }
+    ((HaNode *)g_hash_table_lookup(world->nodes, node))->weight = 0;
+    power_off(prediction, after, node);
+    predict_rest(prediction, before, after, node, false);
+}
+
+void
+predict_join(const Prediction *prediction, const char *node, int votes)
+{
+    g_autoptr(HaWorld) before = ha_world_copy(prediction->world);
+    HaNode *added = g_new0(HaNode, 1);
+
+    g_hash_table_remove(before->nodes, node); /* a joining node is listed without a vote */
+    g_autoptr(HaWorld) after = ha_world_copy(before);
+    *added = (HaNode){ .name = g_strdup(node), .online = true, .weight = votes };
+    g_hash_table_insert(after->nodes, g_strdup(node), added);
+    predict_votes(prediction, before, after);
+}
