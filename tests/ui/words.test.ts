@@ -72,7 +72,7 @@ test('every state that the API gives a service has a shape and a word', () => {
 
 test('what is retold of the manager is what its source says', () => {
     const files = ['insight/event_sentence', 'insight/explain', 'insight/explain_state', 'insight/explain_lrm', 'placement/planned_move', 'insight/waits', 'insight/what_if', 'placement/view', 'insight/admission', 'insight/outcome', 'insight/failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
-    const code = [...files, 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
+    const code = [...files, 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'preflight/node.c', 'preflight/protection.c', 'api/preflight/preflight.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
         .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
         .join()
         .replace(/"\s+"/g, '');
@@ -98,4 +98,16 @@ test('sentences within sentences are retold, names and what is not known stay', 
         '': '',
     };
     for (const [english, german] of Object.entries(cases)) assert.equal(retell(english), german);
+});
+
+test('every kind of consequence has a sentence in the console, and a row in the guide', () => {
+    const read = (name: string) => readFileSync(join(source, '../..', name), 'utf8');
+    const table = read('src/preflight/consequence.c');
+    const kinds = [...table.matchAll(/^ {4}\{ "([a-z-]+)", +"(?:fault|warning|info)"/gm)].map(([, kind]) => kind!);
+    const [sentences, guide] = [read('ui/src/parts/preflight.tsx'), read('docs/guide/preflight.md')];
+    assert.ok(kinds.includes('quorum-lost'));
+    assert.deepEqual(
+        kinds.filter((kind) => !new RegExp(`^ {4}'?${kind}'?: later`, 'm').test(sentences) || !guide.includes(`\`${kind}\``)),
+        [],
+    );
 });

@@ -82,8 +82,19 @@ async function failure(response: Response, method: string): Promise<ApiError> {
 /** What the cluster had to say against the last change that it has made all the same; until somebody has seen it. */
 export const caution = signal<{ text: string; at: number } | undefined>(undefined);
 
+/** The warnings that the last confirmation has shown. Its action does not repeat them. */
+export const announced = signal<string[]>([]);
+
+function dropAnnounced(answer: { warning?: unknown }): void {
+    if (typeof answer.warning !== 'string') return;
+    const lines = answer.warning.split('\n').filter((line) => !announced.value.includes(line));
+    answer.warning = lines.length > 0 ? lines.join('\n') : undefined;
+    announced.value = [];
+}
+
 async function success(response: Response) {
     const answer = await response.json();
+    dropAnnounced(answer);
     if (typeof answer.warning === 'string') caution.value = { text: answer.warning, at: clusterTime() };
     return answer;
 }
@@ -134,7 +145,8 @@ export async function ask(
             throw new ApiError(0, `${location.host} does not answer`, {}, method);
         });
         compareClocks(response);
-        if (response.ok) return success(response);
+        /* A dry run has done nothing that a banner could be about. */
+        if (response.ok) return params['dry-run'] ? response.json() : success(response);
         if (response.status !== 401 || isLogin) throw await failure(response, method);
         await waitForLogin();
     }

@@ -4,6 +4,7 @@ import { guestOf, guests, loadTasks, nodeNames, now, onlineNodes, resources, sto
 import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, changes, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
+import { Preflight } from '../parts/preflight.tsx';
 import { Ago, At, State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { watch } from '../parts/task.tsx';
@@ -284,7 +285,12 @@ function Actions({ job, reload }: { job: Job; reload: () => void }) {
             title: t('Remove {key}', { key: id }),
             action: t('Remove'),
             danger: true,
-            text: t('The backups that it has made are kept.'),
+            text: (
+                <>
+                    <p>{t('The backups that it has made are kept.')}</p>
+                    <Preflight action="remove-backup" id={id} />
+                </>
+            ),
             run: () => call('DELETE /cluster/backup/{id}', { id }).then(reload),
         });
     return (

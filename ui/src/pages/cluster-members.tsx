@@ -2,6 +2,7 @@ import { call } from '../api/call.ts';
 import { status } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { openForm, type Field } from '../parts/form.tsx';
+import { Preflight } from '../parts/preflight.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { rootOnly } from './fence-devices.tsx';
@@ -14,6 +15,7 @@ const leave = (node: string) =>
         action: t('Remove'),
         intro: t('This node becomes a single node with an empty configuration. All users must log in again.'),
         fields: [dryRunField()],
+        preview: () => <Preflight action="leave" id={node} />,
         submit: async (values) =>
             follow(await call('POST /cluster/config/leave', { 'dry-run': values['dry-run'] === '1' })),
     });
@@ -25,7 +27,12 @@ async function remove(node: string, done: () => void): Promise<void> {
         action: t('Remove'),
         danger: true,
         typed: node,
-        text: t('It must be off, and must be reinstalled before it joins again.'),
+        text: (
+            <>
+                <p>{t('It must be off, and must be reinstalled before it joins again.')}</p>
+                <Preflight action="leave" id={node} />
+            </>
+        ),
         run: () => call('DELETE /cluster/config/nodes/{node}', { node }).then(done),
     });
 }

@@ -5,6 +5,7 @@ import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { entered, openForm, type Field } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
+import { Preflight } from '../parts/preflight.tsx';
 import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { follow, followThen } from '../parts/task.tsx';
@@ -65,6 +66,7 @@ const join = () =>
             { name: 'replace', label: t('Replace the dead member of the same name'), kind: 'check' },
             dryRunField(),
         ],
+        preview: () => <Preflight action="join" />,
         submit: async (values) => follow(await call('POST /cluster/config/join', entered(values))),
     });
 

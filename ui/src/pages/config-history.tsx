@@ -4,6 +4,7 @@ import { call } from '../api/call.ts';
 import { dateTime, few } from '../core/text.ts';
 import { Button, closeDialog, closerOfThis, Dialog, openDialog, Problem } from '../parts/dialog.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
+import { Consequences, type Report } from '../parts/preflight.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 
@@ -25,6 +26,7 @@ interface Outcome {
     diff: string;
     skipped: string[];
     warnings: string[];
+    preflight?: Report;
 }
 
 interface ChangeProps {
@@ -81,6 +83,7 @@ function RevertDialog({ revision, vmid, reload }: ChangeProps): JSX.Element {
                 {(plan) => (
                     <>
                         {plan.files.length > 0 ? <Diff text={plan.diff} /> : <p>{t('There is nothing to revert.')}</p>}
+                        {!done && plan.preflight && <Consequences of={plan.preflight} />}
                         <Notes of={done ?? plan} />
                         <Problem error={error} />
                         <div class="actions">

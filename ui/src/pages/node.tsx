@@ -7,7 +7,8 @@ import { openForm, type Values } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { openMenu } from '../parts/menu.tsx';
-import { Card, Facts, First, Page, Show, useLoad } from '../parts/page.tsx';
+import { Card, Facts, Page, Show, useLoad } from '../parts/page.tsx';
+import { Preflight } from '../parts/preflight.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
@@ -23,7 +24,6 @@ import { Replication } from './replication.tsx';
 import { Storages } from './storage.tsx';
 import { TaskHistory } from './tasks.tsx';
 import { downSince, lossOf, Outcome, useFailovers } from './timeline.tsx';
-import { PlanSummary, type Plan } from './what-if.tsx';
 
 const NodeNetwork = lazy(async () => (await import('./node-network.tsx')).NodeNetwork);
 const NodeDisks = lazy(async () => (await import('./node-disks.tsx')).NodeDisks);
@@ -43,12 +43,7 @@ interface NodeStatus {
     rootfs: { total: number; used: number };
 }
 
-const LISTED = 12;
-
-/** The dialog shows the plan first. */
-async function beginMaintenance(node: string): Promise<void> {
-    const plan = (await attempt('POST /cluster/ha/what-if', { maintenance: node })) as unknown as Plan | undefined;
-    const bare = guests.value.filter((guest) => guest.node === node && guest.status === 'running' && !guest.hastate);
+function beginMaintenance(node: string): void {
     const movesAll = (values: Values) => values['all-vms'] === '1';
     openForm({
         title: t('Put {node} into maintenance', { node }),
@@ -59,23 +54,13 @@ async function beginMaintenance(node: string): Promise<void> {
             { name: 'allow-shutdown', label: t('Shut down VMs that cannot migrate'), kind: 'check', when: movesAll },
         ],
         preview: (values) => (
-            <div class="text">
-                {plan && <PlanSummary plan={plan} othersMove={movesAll(values) && bare.length > 0} />}
-                <First of={bare} n={LISTED}>
-                    {({ id, vmid, name }) => {
-                        const guest = `vm:${vmid} ${name}`;
-                        return (
-                            <p key={id}>
-                                {movesAll(values) ? (
-                                    <State of="migrate" text={t('{guest} leaves, and returns afterwards', { guest })} />
-                                ) : (
-                                    <State of="warn" text={t('{guest} stays: it is not under HA', { guest })} />
-                                )}
-                            </p>
-                        );
-                    }}
-                </First>
-            </div>
+            <Preflight
+                action="maintenance"
+                id={node}
+                all-vms={movesAll(values)}
+                allow-shutdown={movesAll(values) && values['allow-shutdown'] === '1'}
+                moves
+            />
         ),
         submit: async (values) =>
             movesAll(values)
@@ -121,9 +106,12 @@ function reboot(node: string, command: 'reboot' | 'shutdown'): void {
         title,
         danger: true,
         action: command === 'reboot' ? t('Reboot') : t('Shutdown'),
-        text: t('{n} {n:VM runs|VMs run} there. HA VMs are handled by the shutdown policy; the others are shut down.', {
-            n: here,
-        }),
+        text: (
+            <>
+                {here > 0 && <p>{t('{n} {n:VM runs|VMs run} there.', { n: here })}</p>}
+                <Preflight action={command} id={node} />
+            </>
+        ),
         run: () => call('POST /nodes/{node}/status', { node, command }),
     });
 }
@@ -350,7 +338,7 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
                     <Button
                         icon="wrench"
                         writes
-                        onClick={() => (kept ? endMaintenance(node) : void beginMaintenance(node))}
+                        onClick={() => (kept ? endMaintenance(node) : beginMaintenance(node))}
                     >
                         {kept ? t('End maintenance') : t('Maintenance')}
                     </Button>

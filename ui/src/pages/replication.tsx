@@ -17,6 +17,7 @@ import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { asValues, changes, entered, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
+import { Preflight } from '../parts/preflight.tsx';
 import { fieldsOf, schemasOf } from '../parts/schema-form.ts';
 import { Ago, State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
@@ -310,7 +311,12 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
     const remove = (job: Job) =>
         confirm({
             title: t('Remove replication {id}', { id: job.id }),
-            text: t('The replica on {node} is deleted: the VM can no longer be restarted there.', { node: job.target }),
+            text: (
+                <>
+                    <p>{t('The replica on {node} is deleted.', { node: job.target })}</p>
+                    <Preflight action="remove-replication" id={job.id} />
+                </>
+            ),
             action: t('Remove'),
             danger: true,
             run: () => call('DELETE /cluster/replication/{id}', { id: job.id }).then(list.reload),

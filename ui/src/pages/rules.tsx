@@ -6,10 +6,10 @@ import { ha, nodeNames, sidText } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Card, Show, useLoad } from '../parts/page.tsx';
+import { Preflight } from '../parts/preflight.tsx';
 import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
-import { PlanSummary, type Plan } from './what-if.tsx';
 
 interface Rule {
     rule: string;
@@ -32,32 +32,16 @@ function complaints(errors: unknown): string[] {
 
 /** While a rule is written: what it would move, or which others it contradicts. */
 function Preview({ values }: { values: Values }) {
-    const [answer, setAnswer] = useState<{ plan?: Plan; error?: string }>({});
     const text = ruleText(values as unknown as RuleEntry);
+    const rule = text !== undefined && values.disable === '1' ? `${text} disable=1` : text;
+    const [settled, setSettled] = useState(rule);
     useEffect(() => {
-        if (text === undefined) return setAnswer({});
-        const timer = setTimeout(() => {
-            call('POST /cluster/ha/what-if', { 'add-rule': [text] }).then(
-                (plan) => setAnswer({ plan: plan as unknown as Plan }),
-                (error: Error) => setAnswer({ error: error.message }),
-            );
-        }, 300);
+        const timer = setTimeout(() => setSettled(rule), 300);
         return () => clearTimeout(timer);
-    }, [text]);
-    if (text === undefined)
+    }, [rule]);
+    if (settled === undefined)
         return <p class="note">{t('What the rule would do is shown here as soon as it is complete.')}</p>;
-    const broken = answer.plan?.rules ?? [];
-    return (
-        <div class="preview" role="status" aria-label={t('Preview')}>
-            {answer.error && <State of="error" text={answer.error} />}
-            {broken.map((one) => (
-                <p key={one.rule}>
-                    <State of="error" text={t('Contradiction: {text}', { text: `${one.rule}: ${one.text}` })} />
-                </p>
-            ))}
-            {answer.plan && broken.length === 0 && <PlanSummary plan={answer.plan} />}
-        </div>
-    );
+    return <Preflight action="rule" id={settled} moves />;
 }
 
 function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): void {

@@ -5,6 +5,7 @@ import { asValues, changes, entered, openForm, unchanged, type Field } from '../
 import { Icon } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
+import { Preflight } from '../parts/preflight.tsx';
 import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
@@ -134,7 +135,12 @@ export function StorageConfig() {
             title: t('Remove storage {name}', { name: row.storage }),
             action: t('Remove'),
             danger: true,
-            text: t('Only its definition is removed; its data is kept.'),
+            text: (
+                <>
+                    <p>{t('Only its definition is removed; its data is kept.')}</p>
+                    <Preflight action="remove-storage" id={row.storage} />
+                </>
+            ),
             run: () => call('DELETE /storage/{storage}', { storage: row.storage }).then(list.reload),
         });
     return (

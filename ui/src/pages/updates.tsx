@@ -6,6 +6,7 @@ import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { type Field, openForm, type Values } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
+import { Preflight } from '../parts/preflight.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
@@ -124,7 +125,18 @@ async function review(values: Values, started: () => void) {
     if (problem) throw new Error(problem);
     confirm({
         title: t('Rolling update'),
-        text: <Plan of={plan} />,
+        text: (
+            <>
+                <Plan of={plan} />
+                <Preflight
+                    action="update"
+                    id={plan.map((row) => row.node).join(',')}
+                    allow-shutdown={values['allow-shutdown'] === '1'}
+                    reboot={values.reboot !== '0'}
+                    omit={['vm-migrates']}
+                />
+            </>
+        ),
         action: t('Start the update'),
         run: () =>
             call('POST /cluster/rolling-update', { ...options, nodes: plan.map((row) => row.node).join(',') }).then(

@@ -83,7 +83,6 @@ function LossNote({ node, seconds }: { node: string | undefined; seconds: number
     return <small>{t('The replica on {node} lacks at most {seconds} s of writes.', { node, seconds })}</small>;
 }
 
-const LISTED = 12;
 const EXPLAINED = 4; /* each is a question to the manager */
 
 /** Who cannot leave a node, and what the manager says of the others. */
@@ -112,44 +111,6 @@ const AllStaying = ({ plan }: { plan: Plan }) => (
 export function consequences<P extends { unplaced: { sid: string }[] }>(plan: P): [P, number] {
     const unplaced = plan.unplaced.filter(({ sid }) => !guestOfSid(sid)?.hastate?.startsWith('recovery'));
     return [{ ...plan, unplaced }, plan.unplaced.length - unplaced.length];
-}
-
-/** @othersMove: VMs outside HA migrate too, which the plan does not list. */
-export function PlanSummary({ plan: whole, othersMove }: { plan: Plan; othersMove?: boolean }) {
-    const [plan] = consequences(whole);
-    if (plan.moves.length === 0 && plan.unplaced.length === 0 && !plan.staying?.length && !othersMove)
-        return (
-            <p>
-                <State of="ok" text={t('No VM would move.')} />
-            </p>
-        );
-    return (
-        <>
-            <First of={plan.unplaced} n={LISTED}>
-                {(one) => (
-                    <p key={one.sid}>
-                        <State of="error" text={`${sidText(one.sid)}: ${said(one.why)}`} />
-                    </p>
-                )}
-            </First>
-            <AllStaying plan={plan} />
-            <First of={plan.moves} n={LISTED}>
-                {(move) => (
-                    <p key={`${move.sid} ${move.from}`}>
-                        <State
-                            of="migrate"
-                            text={t('{guest}: {from} → {to}', {
-                                guest: sidText(move.sid),
-                                from: move.from,
-                                to: move.to,
-                            })}
-                        />
-                        {move.warning && <small class="detail">{said(move.warning)}</small>}
-                    </p>
-                )}
-            </First>
-        </>
-    );
 }
 
 function Outcome({ plan, before }: { plan: Plan; before: number }) {

@@ -1,9 +1,11 @@
 import type { Sayings } from '../core/retell.ts';
 import { deEvents } from './de-events.ts';
+import { dePreflightReasons } from './de-preflight.ts';
 
 /** German for what the HA manager says. tests/ui/words.test.ts finds what it no longer says. */
 export const deManager: Sayings = {
     ...deEvents,
+    ...dePreflightReasons,
     /* The plan of Protect. */
     'create replication job %s to %s': 'Replikationsauftrag %1 nach %2 anlegen',
     'enable replication job %s to %s': 'Replikationsauftrag %1 nach %2 aktivieren',

@@ -3,6 +3,7 @@ import { deFirewall } from './de-firewall.ts';
 import { deHistory } from './de-history.ts';
 import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
+import { dePreflight } from './de-preflight.ts';
 import { deSuspend } from './de-suspend.ts';
 import { deSdn } from './de-sdn.ts';
 import { deShutdown } from './de-shutdown.ts';
@@ -16,6 +17,7 @@ export const de: Record<string, string> = {
     ...deHistory,
     ...deBackup,
     ...deNotify,
+    ...dePreflight,
     ...deSuspend,
     ...deSdn,
     ...deShutdown,
@@ -551,8 +553,6 @@ export const de: Record<string, string> = {
     'VMs that were migrated for the maintenance return.': 'VMs, die für die Wartung migriert wurden, kehren zurück.',
     'Reboot {node}': '{node} neu starten',
     'Shut {node} down': '{node} herunterfahren',
-    '{n} {n:VM runs|VMs run} there. HA VMs are handled by the shutdown policy; the others are shut down.':
-        'Dort {n:läuft|laufen} {n} {n:VM|VMs}. Für HA-VMs gilt die Shutdown-Richtlinie; die anderen werden heruntergefahren.',
     Load: 'Last',
     '{share} of {n} {n:CPU|CPUs}': '{share} von {n} {n:CPU|CPUs}',
     'Root disk': 'Root-Platte',
@@ -719,8 +719,6 @@ export const de: Record<string, string> = {
     'Replication {id}': 'Replikation {id}',
     'Add a replication job': 'Replikation hinzufügen',
     'Remove replication {id}': 'Replikation {id} entfernen',
-    'The replica on {node} is deleted: the VM can no longer be restarted there.':
-        'Das Replikat auf {node} wird gelöscht: Die VM kann dort nicht mehr neu starten.',
     'No replication: VMs with local disks cannot restart on another node.':
         'Keine Replikation: VMs mit lokalen Platten können nicht auf anderen Knoten neu starten.',
     Job: 'Auftrag',
@@ -733,8 +731,6 @@ export const de: Record<string, string> = {
     'Log of {id}': 'Log von {id}',
     'What the rule would do is shown here as soon as it is complete.':
         'Was die Regel bewirken würde, steht hier, sobald sie vollständig ist.',
-    Preview: 'Vorschau',
-    'Contradiction: {text}': 'Widerspruch: {text}',
     'Priority of {node}': 'Priorität von {node}',
     Strict: 'Streng',
     Affinity: 'Affinität',
@@ -891,7 +887,6 @@ export const de: Record<string, string> = {
     Filter: 'Filter',
     'Filter resources': 'Ressourcen filtern',
     'No VM would move.': 'Keine VM würde umziehen.',
-    '{guest}: {from} → {to}': '{guest}: {from} → {to}',
     '{n} {n:VM|VMs} would stay down': '{n} {n:VM bliebe|VMs blieben} aus',
     'No further VM would stay down': 'Keine weitere VM bliebe aus',
     '{n} {n:VM has|VMs have} no node in the current state.': '{n} {n:VM hat|VMs haben} schon jetzt keinen Platz.',
