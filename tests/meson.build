@@ -41,6 +41,7 @@ test('reference', find_program('house/test-reference'), suite: 'house', protocol
   args: [meson.project_build_root() / 'quorate', meson.project_source_root()])
 test('torture-methods', find_program('torture/test-methods'), suite: 'house', protocol: 'tap')
 test('torture-predictions', find_program('torture/test-predictions'), suite: 'house', protocol: 'tap')
+test('torture-preflights', find_program('torture/test-preflights'), suite: 'house', protocol: 'tap')
 test('torture-availability', find_program('torture/test-availability'), suite: 'house', protocol: 'tap')
 test('alerts', find_program('house/test-alerts'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('newest-copy', find_program('house/test-newest-copy'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])

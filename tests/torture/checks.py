@@ -9,6 +9,7 @@ import availability
 import copies
 import interruptions
 import predictions
+import preflights
 import replicas
 import settle
 from cluster import Refused, Unknown
@@ -46,7 +47,7 @@ class Checks:
             problems += [(2, f"VM {vmid} is still locked after its rollback was repeated") for vmid in locked]
         world.log("settled" if not problems else "not settled")
         found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *self.failures(), *problems,
-                 *unnotified, *predictions.check(world), *interruptions.check(world)]
+                 *unnotified, *predictions.check(world), *preflights.check(world), *interruptions.check(world)]
         if not problems:
             for check in (self.files, self.survivors, self.large_disks, self.restores, self.leftovers, self.growth):
                 found += check()

@@ -66,9 +66,9 @@ class Cluster:
     def history(self):
         return json.loads(self.lab("history", "--json"))
 
-    def log_in(self):
+    def log_in(self, via=None):
         self.ports = {node: urllib.parse.urlparse(self.lab("url", node).strip()).port for node in self.nodes}
-        ticket = self.call(self.nodes[0], "POST", "/access/ticket", None, username="root@pam",
+        ticket = self.call(via or self.nodes[0], "POST", "/access/ticket", None, username="root@pam",
                            password=self.lab("password").strip())
         self.credentials["root"] = {"Cookie": f"PVEAuthCookie={ticket['ticket']}",
                                     "CSRFPreventionToken": ticket["CSRFPreventionToken"]}

@@ -5,6 +5,7 @@ import subprocess
 import time
 
 import availability
+import preflights
 from cluster import Refused, Unknown
 from copies import census, copy_holders
 from faults import FAULTS, fault, lab
@@ -48,8 +49,9 @@ def start_all(world, dice):
 
 
 @fault(4, (5, 25), restarts=True, planned=True)
-def shutdown(world, node, _dice, _event):
-    shut_down(world, node)
+def shutdown(world, node, _dice, event):
+    with preflights.compared(world, "shutdown", node, own=(event,)):
+        shut_down(world, node)
     yield
     lab(world, "power", "on", node)
 

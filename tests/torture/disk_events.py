@@ -4,6 +4,7 @@ import itertools
 import re
 import time
 
+import preflights
 import replicas
 from cluster import Refused
 from events import event
@@ -44,7 +45,9 @@ def removed_storage(run):
     run.world.vms[vmid].apply({"storage": "local"}, True)
     require_jobs(run)
     run.change("PUT", f"/nodes/{run.node}/qemu/{vmid}/unlink", idlist="unused0", force=1)
-    remove_storage()
+    time.sleep(preflights.FRESH_S)
+    with preflights.compared(run.world, "remove-storage", "old"):
+        remove_storage()
     require_jobs(run)
     run.lose_node(run.node)
 

@@ -11,6 +11,7 @@ import subprocess
 
 import availability
 import predictions
+import preflights
 
 FAULTS = {}
 DAEMONS = ("corosync", "cfsd", "crmd", "lrmd", "watchdogd", "apid", "proxyd", "schedd", "netd")
@@ -41,8 +42,8 @@ def power(world, node, dice, event):
 
 
 @fault(2, (1, 2), restarts=True, planned=True)
-def reboot(world, node, _dice, _event):
-    with availability.goes_down(world, node, "reboot"):
+def reboot(world, node, _dice, event):
+    with preflights.compared(world, "reboot", node, own=(event,)), availability.goes_down(world, node, "reboot"):
         lab(world, "reboot", node)
     yield
 

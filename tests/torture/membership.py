@@ -1,6 +1,9 @@
 """Nodes that are replaced, deleted or leave. Each joins again in the same round, so the plan's nodes stay valid."""
+import contextlib
 import json
+import time
 
+import preflights
 from cluster import Refused, Unknown
 from copy_faults import power_off_disks, request, status_of, wait_until
 from faults import fault, lab
@@ -45,7 +48,7 @@ def lose_system_disk(world, node, member):
     wait_until(is_removable)
 
 
-def join(world, node, member, *options):
+def join(world, node, member, event, *options):
     def is_ready():
         if status_of(world, node)["power"] == "off":  # a fence device may switch it off once more
             lab(world, "power", "on", node)
@@ -54,26 +57,35 @@ def join(world, node, member, *options):
     wait_until(is_ready)
     number = node.removeprefix("node")
     token = until_done(world.cluster.on, member, "pvecm", "token").strip()
-    run(world, node, "pvecm", "add", "--token", token, "--link0", f"10.77.0.{number}", "--link1", f"10.77.1.{number}",
-        *options)
+
+    def ask():
+        return json.loads(world.cluster.on(node, "pvecm", "preflight", "join", "--output-format", "json"))
+
+    # HA may migrate VMs back to a node that has replaced their home.
+    with contextlib.nullcontext() if options else preflights.compared(world, "join", own=(event,), via=member, ask=ask):
+        run(world, node, "pvecm", "add", "--token", token, "--link0", f"10.77.0.{number}", "--link1", f"10.77.1.{number}",
+            *options)
     until_done(world.cluster.log_in)  # the ticket key has changed
 
 
 @fault(2, (1, 6), restarts=True, alone=True)
-def replace_node(world, node, dice, _event):
+def replace_node(world, node, dice, event):
     member = world.next_node(node, dice.randrange(100))
     lose_system_disk(world, node, member)
     yield
-    join(world, node, member, "--replace", 1)
+    join(world, node, member, event, "--replace", 1)
 
 
 @fault(1, (1, 6), restarts=True, alone=True)
-def delete_and_join(world, node, dice, _event):
+def delete_and_join(world, node, dice, event):
     member = world.next_node(node, dice.randrange(100))
     lose_system_disk(world, node, member)
-    run(world, member, "pvecm", "delnode", node, "--force", 1)
+    time.sleep(preflights.STAYS_DOWN_S)  # HA recovers its VMs
+    with preflights.compared(world, "leave", node, own=(event,), via=member):
+        run(world, member, "pvecm", "delnode", node, "--force", 1)
+        until_done(world.cluster.log_in, member)
     yield
-    join(world, node, member)
+    join(world, node, member, event)
 
 
 @fault(1, (1, 6), restarts=True, planned=True, alone=True)
@@ -92,9 +104,13 @@ def leave_and_join(world, _node, dice, event):
         request(world, vm.vmid, node, "stop")
     run(world, node, "ha-manager", "crm-command", "node-maintenance", "enable", node)
     wait_until(lambda: "maintenance" in world.cluster.on(node, "cat", f"/etc/pve/nodes/{node}/lrm_status"))
-    run(world, node, "pvecm", "leave", "--force", 1)
+    member = world.next_node(node, dice.randrange(100))
+    time.sleep(preflights.FRESH_S)
+    with preflights.compared(world, "leave", node, own=(event,), via=member):
+        run(world, node, "pvecm", "leave", "--force", 1)
+        until_done(world.cluster.log_in, member)
     yield
-    join(world, node, world.next_node(node, dice.randrange(100)))
+    join(world, node, member, event)
     for vm in vms:
         run(world, node, "qm", "start", vm.vmid)
         vm.allow("power", "running")

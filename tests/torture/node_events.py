@@ -5,6 +5,7 @@ import time
 import urllib.parse
 
 import availability
+import preflights
 import settle
 from availability import holds_within
 from cluster import Refused, Unknown
@@ -34,11 +35,14 @@ for verb, *units in map(str.split, sys.argv[1:]):
 
 def reboot_node(run, returns=True):
     with run.fault("reboot", nodes=(run.node,), restarts=True, planned=True, freezes=run.variant == "freeze") as record:
-        with availability.goes_down(run.world, run.node, "reboot", REBOOT_S), contextlib.suppress(Unknown):
-            run.world.log(f"rebooting {run.node}")
-            run.cluster.call(run.node, "POST", f"/nodes/{run.node}/status", command="reboot")
+        time.sleep(preflights.FRESH_S)
+        with preflights.compared(run.world, "reboot", run.node, own=(record,)):
+            with availability.goes_down(run.world, run.node, "reboot", REBOOT_S), contextlib.suppress(Unknown):
+                run.world.log(f"rebooting {run.node}")
+                run.cluster.call(run.node, "POST", f"/nodes/{run.node}/status", command="reboot")
+            if not returns:
+                lab(run.world, "power", "off", run.node)
         if not returns:
-            lab(run.world, "power", "off", run.node)
             run.stay_lost(record, run.node, extra_s=REBOOT_WAIT_S)
 
 
@@ -82,10 +86,12 @@ def maintenance_with_local_vm(run):
     """One VM can leave the node. The other cannot, and must keep running until the node reboots."""
     mobile, _ = run.create_vms({}, {"storage": "local"})
     run.world.in_maintenance.add(run.node)
-    run.world.events.append(Event("maintenance", nodes=(run.node,), outcome="ok", ended=time.monotonic()))
-    run.change("POST", "/cluster/ha/status/node-maintenance", node=run.node, action="enable")
-    if not holds_within(LEAVE_S, lambda: settle.executes(run.world, mobile) not in (None, run.node)):
-        run.world.violations.append((10, f"VM {mobile} has not left {run.node} after {LEAVE_S} s of maintenance"))
+    time.sleep(preflights.FRESH_S)
+    run.world.events.append(record := Event("maintenance", nodes=(run.node,), outcome="ok", ended=time.monotonic()))
+    with preflights.compared(run.world, "maintenance", run.node, own=(record,)):
+        run.change("POST", "/cluster/ha/status/node-maintenance", node=run.node, action="enable")
+        if not holds_within(LEAVE_S, lambda: settle.executes(run.world, mobile) not in (None, run.node)):
+            run.world.violations.append((10, f"VM {mobile} has not left {run.node} after {LEAVE_S} s of maintenance"))
     time.sleep(run.dice.uniform(0, 5))
     if run.variant == "reboot":
         reboot_node(run)

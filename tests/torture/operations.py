@@ -5,6 +5,7 @@ import pathlib
 import re
 import time
 
+import preflights
 from cluster import Refused, Unknown
 from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, HOOK, LARGE_MIB, SCHEDULE, SNAPSHOTS, Event
 
@@ -64,6 +65,9 @@ class Act:
 
     def ask(self, names=None, /, **parameters):
         return self.change(self.function.routes[0], names, **parameters)
+
+    def compared(self, action, subject, **options):
+        return preflights.compared(self.world, action, subject, own=(self.event,), via=self.via, **options)
 
     def first(self, name):
         """Mostly does the operation NAME on the same VM first, as an administrator would."""
@@ -424,7 +428,8 @@ def move_along(act, sids):
 @operation(3, "POST /cluster/ha/status/node-maintenance", allowed="never")
 def maintenance(act):
     act.world.in_maintenance.add(act.node)
-    act.ask(node=act.node, action="enable")
+    with act.compared("maintenance", act.node):
+        act.ask(node=act.node, action="enable")
 
 
 @operation(1, "POST /cluster/ha/status/disarm-ha", "POST /cluster/ha/status/arm-ha", allowed="never")
@@ -439,8 +444,10 @@ def disarm_ha(act):
            "POST /cluster/rolling-update/resume", allowed="never")
 def rolling_update(act):
     act.world.updating = True
-    act.ask(nodes=act.node, command="true", reboot=0, **{"health-timeout": 20})
-    for route in act.function.routes[1:1 + act.dice.randrange(3)]:
+    interruptions = act.function.routes[1:1 + act.dice.randrange(3)]
+    with contextlib.nullcontext() if interruptions else act.compared("update", act.node, reboot=0):
+        act.ask(nodes=act.node, command="true", reboot=0, **{"health-timeout": 20})
+    for route in interruptions:
         time.sleep(act.dice.uniform(0, 3))
         act.change(route)
 
@@ -450,11 +457,14 @@ def change_rule(act):
     name, resources = f"rule{act.vm.vmid}", f"vm:{act.vm.vmid}"
     if any(row["rule"] == name for row in act.get("/cluster/ha/rules")):
         act.change("DELETE /cluster/ha/rules/{rule}", {"rule": name})
-    elif act.dice.random() < 0.6:
-        act.ask(rule=name, type="node-affinity", resources=resources, nodes=f"{act.target}:2,{act.node}:1")
+        return
+    if act.dice.random() < 0.6:
+        kind, keys = "node-affinity", {"resources": resources, "nodes": f"{act.target}:2,{act.node}:1"}
     else:
-        act.ask(rule=name, type="resource-affinity", resources=f"{resources},vm:{act.other_vm().vmid}",
-                affinity=act.dice.choice(["positive", "negative"]))
+        kind, keys = "resource-affinity", {"resources": f"{resources},vm:{act.other_vm().vmid}",
+                                           "affinity": act.dice.choice(["positive", "negative"])}
+    with act.compared("rule", " ".join([kind, name, *(f"{key}={value}" for key, value in keys.items())])):
+        act.ask(rule=name, type=kind, **keys)
 
 
 @operation(4, f"POST {VM}/firewall/rules", f"DELETE {VM}/firewall/rules/{{pos}}")

@@ -9,6 +9,7 @@ class Summary:
         self.operations = self.succeeded = self.repeated = 0  # without those that the limited user must be refused
         self.predicted_cuts = 0
         self.predictions = collections.Counter()  # by the reason why they are void; None: compared
+        self.preflights = collections.Counter()  # likewise
 
     @property
     def done(self):
@@ -18,9 +19,10 @@ class Summary:
         if self.operations:
             yield (f"{self.done} of {self.operations} operations succeeded ({self.done / self.operations:.0%}), "
                    f"{self.repeated} of them when repeated")
-        void = {why: count for why, count in self.predictions.items() if why}
-        reasons = "; ".join(f"{why}: {count}" for why, count in sorted(void.items()))
-        yield f"{self.predictions[None]} predictions compared, {sum(void.values())} void" + (f" ({reasons})" if void else "")
+        for name, counts in (("predictions", self.predictions), ("preflights", self.preflights)):
+            void = {why: count for why, count in counts.items() if why}
+            reasons = "; ".join(f"{why}: {count}" for why, count in sorted(void.items()))
+            yield f"{counts[None]} {name} compared, {sum(void.values())} void" + (f" ({reasons})" if void else "")
 
     def shortcomings(self):
         if self.operations >= ENOUGH_OPERATIONS and 2 * self.done <= self.operations:

@@ -34,6 +34,7 @@ class World:
         self.events = []  # of this round
         self.violations = []  # (check, text)
         self.cuts = []  # of this round, with their predictions
+        self.preflights = []  # likewise
         self.unfinished = []  # this round's operations that should have succeeded, and have not
         self.summary = summary
         self.in_maintenance = set()
