@@ -12,3 +12,5 @@ test('shutdown-steps', executable('test-shutdown-steps', 'test_shutdown_steps.c'
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 test('report-mask', executable('test-report-mask', 'test_report_mask.c', kwargs: test_build, dependencies: ops_dep),
   suite: 'unit', env: test_env, protocol: 'tap')
+test('preflight', executable('test-preflight', 'test_preflight.c', '../ha/core/cluster.c', kwargs: test_build, dependencies: preflight_core_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)

@@ -86,9 +86,23 @@ export const caution = signal<{ text: string; statements: Statement[]; at: numbe
 /** Counts this window's requests that may have changed something. */
 export const changesMade = signal(0);
 
+/** The warnings that the last confirmation has shown. Its action does not repeat them. */
+export const announced = signal<string[]>([]);
+
+function dropAnnounced(answer: { warning?: unknown }): void {
+    if (typeof answer.warning !== 'string') return;
+    const lines = answer.warning.split('\n').filter((line) => !announced.value.includes(line));
+    answer.warning = lines.length > 0 ? lines.join('\n') : undefined;
+    announced.value = [];
+}
+
 async function success(response: Response) {
     const answer = await response.json();
-    const statements = (answer.statements ?? []) as (Statement & { warning?: string })[];
+    const known = announced.value;
+    dropAnnounced(answer);
+    const statements = ((answer.statements ?? []) as (Statement & { warning?: string })[]).filter(
+        ({ warning }) => warning === undefined || !known.includes(warning),
+    );
     const lines = typeof answer.warning === 'string' ? (answer.warning as string).split('\n') : [];
     const text = lines.filter((line) => !statements.some(({ warning }) => warning === line)).join('\n');
     if (text !== '' || statements.length > 0) caution.value = { text, statements, at: clusterTime() };
@@ -141,8 +155,9 @@ export async function ask(
             throw new ApiError(0, `${location.host} does not answer`, {}, method);
         });
         compareClocks(response);
-        if (response.ok && verb !== 'GET') changesMade.value++;
-        if (response.ok) return success(response);
+        if (response.ok && verb !== 'GET' && !params['dry-run']) changesMade.value++;
+        /* A dry run has done nothing that a banner could be about. */
+        if (response.ok) return params['dry-run'] ? response.json() : success(response);
         if (response.status !== 401 || isLogin) throw await failure(response, method);
         await waitForLogin();
     }
