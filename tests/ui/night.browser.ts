@@ -192,7 +192,7 @@ journey('a node loses power: what is done about it and until when, and it comes 
     assert.ok(Math.abs(fenced_s - promised_s) <= 3, `fenced ${fenced_s - promised_s} s after the time that was told`);
     await it.getByText('4 of 4 run').waitFor();
     await doing.waitFor({ state: 'detached' });
-    await it.getByRole('link', { name: /If one more node fails, no majority is left/ }).waitFor();
+    await it.getByRole('link', { name: /^HA VMs would stop and no VM could start if node1 or node2 fails/ }).waitFor();
     await forecast(it, 'node1').getByText('No majority would be left').waitFor();
     await look(it, 'after-failover');
 
