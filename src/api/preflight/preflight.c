@@ -1,7 +1,8 @@
 #include "api/preflight/preflight.h"
 #include "preflight/consequence.h"
 
-/* It runs in a thread that the call may abandon, so it borrows nothing from the call. */
+/* It runs in a thread that the call may abandon, so it borrows only the view, which lives
+ * as long as the program. */
 typedef struct {
     PreflightRequest *request;
     char *node;
@@ -63,7 +64,6 @@ run_within(ApiCall *call, const PreflightRequest *request, int limit_ms)
                   g_async_queue_ref(result) };
     job->session.node = job->node;
     job->session.client = NULL;
-    job->session.view = NULL;
     GThread *thread = g_thread_try_new("preflight", job_run, job, &error);
     if (thread == NULL) {
         job_free(job);
