@@ -129,7 +129,7 @@ char *
 kernel_package_version(const char *root, const char *kind, const char *release)
 {
     static const char installed[] = "installed ";
-    g_autofree char *database = g_strconcat("--admindir=", root, "/var/lib/dpkg", NULL);
+    g_autofree char *database = g_strconcat("--root=", root, "/", NULL);
     g_autofree char *package = g_strjoin("-", "linux", kind, kernel_flavour(release), NULL);
     const char *const argv[] = {
         "dpkg-query", database, "-Wf", "${db:Status-Status} ${Version}", package, NULL,
