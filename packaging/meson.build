@@ -25,6 +25,9 @@ install_data('ipmi/modules-load.conf', 'ipmi/modprobe.conf', install_dir: get_op
 install_symlink('quorate-witnessd', pointing_to: get_option('prefix') / get_option('libexecdir') / 'quorate' / 'quorate-witnessd',
   install_dir: get_option('sbindir'))
 
+# Messages and quorate(1) name this directory.
+install_subdir('../docs', strip_directory: true, install_dir: get_option('datadir') / 'doc' / 'quorate')
+
 install_man('man/quorate.1', 'man/quorate-sim.1', 'man/quorate-cfsd.8', 'man/quorate-lab.8', 'man/quorate-witnessd.8') # those of the commands are made from their tables
 
 completions = get_option('datadir') / 'bash-completion' / 'completions'

@@ -11,6 +11,8 @@ trap 'rm -rf "$unpacked"; lab_end' EXIT
 
 "$source/tools/package" "$QUORATE_BUILD" > /dev/null; ok "the packages are built" || exit
 lintian --fail-on error,warning "$QUORATE_BUILD"/package/*.changes >&2; ok "lintian reports no error and no warning"
+same "$(dpkg-deb -c "$QUORATE_BUILD"/package/quorate_*.deb | sed -n 's,.* \./usr/share/doc/quorate/guide/\(.\),\1,p' | sort)" \
+    "$(find "$source/docs/guide" -type f -printf '%P\n' | sort)" "the package has each file of the guide, uncompressed"
 dpkg-deb -x "$QUORATE_BUILD"/package/quorate-lab_*.deb "$unpacked"
 same "$(grep -rlF "$source" "$unpacked")" ""    "no file of the lab's package names the source tree"
 # shellcheck disable=SC2016 # for that shell
