@@ -78,6 +78,9 @@ show_findings(const CliCall *call, JsonNode *answer)
     fputs(lines, stdout);
     printf("faults: %d, warnings: %d\n", (int)q_json_int(result, "faults", 0),
            (int)q_json_int(result, "warnings", 0));
+    if (isatty(STDOUT_FILENO)) {
+        puts("The guide is in /usr/share/doc/quorate/guide, and under Help in the web console.");
+    }
     return 0;
 }
 

@@ -37,6 +37,9 @@ type_answers() { # PROMPT ANSWER…
 }
 on_terminal() { lab exec node1 -- script -qefc "pvecm setup --bridge 0 $*" /dev/null > "$screen"; }
 
+is "$(on node1 script -qc "pvecm doctor" /dev/null < /dev/null | tail -n 1)" "*/usr/share/doc/quorate/guide*" "on a terminal the doctor names the guide"
+is "$(on node1 pvecm doctor | tail -n 1)" "faults: *" "in a pipe it ends with the counts"
+
 on node1 sh -ec 'cp /etc/shadow /run/shadow; sed "s/^root:[^:]*:/root:!:/" /run/shadow > /etc/shadow'
 on_terminal --dry-run 1 < /dev/null
 is "$(< "$screen")" "*root has no password*dry run*" "a dry run reports that root is locked"

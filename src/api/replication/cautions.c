@@ -25,7 +25,8 @@ discard_text(StorageSet *set, const ReplicationJob *job, const GuestConfig *conf
                ? NULL
                : g_strdup_printf("%s: QEMU ignores the guest's discards while job '%s' is "
                                  "synchronous: plan for the full size on both nodes, or see "
-                                 "'Discards' in the guide to synchronous replication",
+                                 "'Discards' in the guide to synchronous replication "
+                                 "(/usr/share/doc/quorate/guide/synchronous-replication.md)",
                                  keys->str, job->id);
 }
 
