@@ -89,7 +89,8 @@ node = find_program('node', required: false)
 npm = find_program('npm', required: false)
 if node.found() and npm.found()
   custom_target('www', output: 'www', depfile: 'www.d', command: [find_program('ui/build'), '@OUTPUT@', '@DEPFILE@'],
-    depend_files: ['ui/package-lock.json', 'ui/build.mjs', 'ui/src/index.html', 'ui/src/console.html', 'ui/src/favicon.svg'],
+    depend_files: ['ui/package-lock.json', 'ui/build.mjs', 'ui/src/index.html', 'ui/src/console.html', 'ui/src/favicon.svg',
+      'ui/manual.mjs', 'ui/src/manual.html'],
     build_by_default: true, install: true, install_dir: get_option('datadir') / 'quorate')
 else
   warning('The web console is not built: there is no Node here (apt install nodejs npm)')

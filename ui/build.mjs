@@ -5,6 +5,7 @@ import { basename, dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
+import { writeManual } from './manual.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
 const { values, positionals } = parseArgs({
@@ -14,7 +15,7 @@ const { values, positionals } = parseArgs({
 const folder = resolve(positionals[0] ?? 'www');
 const fresh = `${folder}.new`;
 
-/** Each page names what was built for it: `{{app.js}}` becomes app-3KXW5T7Q.js. */
+/** Each page names what was built for it: `{{app.js}}` becomes app-3KXW5T7Q.js. Returns the manual's sources. */
 function writePages(outputs) {
     const built = new Map();
     for (const [file, output] of Object.entries(outputs)) {
@@ -23,14 +24,13 @@ function writePages(outputs) {
             built.set(name, relative(fresh, resolve(here, file)));
         }
     }
-    for (const page of ['index.html', 'console.html']) {
-        const text = readFileSync(join(here, 'src', page), 'utf8');
-        writeFileSync(join(fresh, page), text.replace(/\{\{(.+?)\}\}/g, (_, name) => {
-            if (!built.has(name)) throw new Error(`${page}: nothing was built from ${name}`);
-            return built.get(name);
-        }));
-    }
+    const fill = (page) => readFileSync(join(here, 'src', page), 'utf8').replace(/\{\{(.+?)\}\}/g, (_, name) => {
+        if (!built.has(name)) throw new Error(`${page}: nothing was built from ${name}`);
+        return built.get(name);
+    });
+    for (const page of ['index.html', 'console.html']) writeFileSync(join(fresh, page), fill(page));
     writeFileSync(join(fresh, 'favicon.svg'), readFileSync(join(here, 'src', 'favicon.svg')));
+    return writeManual(dirname(here), fresh, fill('manual.html'));
 }
 
 /** The bundler strips licence comments, so the notices of every bundled package go into one file. */
@@ -53,7 +53,8 @@ function writeNotices(inputs) {
 
 /** Compressed once here instead of at each request. */
 function compress() {
-    for (const name of readdirSync(fresh)) {
+    for (const name of readdirSync(fresh, { recursive: true })) {
+        if (!/\.(html|js|css|json|svg|txt)$/.test(name)) continue;
         const content = readFileSync(join(fresh, name));
         if (content.length > 1024) writeFileSync(join(fresh, `${name}.gz`), gzipSync(content, { level: 9 }));
     }
@@ -68,13 +69,13 @@ const finish = {
         });
         plugin.onEnd(({ errors, metafile }) => {
             if (errors.length > 0) return;
-            writePages(metafile.outputs);
+            const manual = writePages(metafile.outputs);
             writeNotices(Object.keys(metafile.inputs));
             compress();
             rmSync(folder, { recursive: true, force: true });
             renameSync(fresh, folder);
             if (values.depfile) {
-                const inputs = Object.keys(metafile.inputs).map((file) => resolve(here, file).replaceAll(' ', '\\ '));
+                const inputs = [...Object.keys(metafile.inputs), ...manual].map((file) => resolve(here, file).replaceAll(' ', '\\ '));
                 writeFileSync(values.depfile, `${values.target}: ${inputs.join(' ')}\n`);
             }
         });
@@ -83,7 +84,8 @@ const finish = {
 
 const options = {
     absWorkingDir: here,
-    entryPoints: ['src/app.tsx', 'src/styles/app.css', 'src/console/console.ts', 'src/console/console.css'],
+    entryPoints: ['src/app.tsx', 'src/styles/app.css', 'src/console/console.ts', 'src/console/console.css',
+        'src/manual/manual.ts', 'src/manual/manual.css'],
     entryNames: '[name]-[hash]',
     chunkNames: '[name]-[hash]',
     outdir: fresh,

@@ -136,7 +136,9 @@ load(HttpFiles *files, const char *path, const char *ending)
 bool
 http_files_find(HttpFiles *files, const char *path, bool takes_gzip, HttpFile *file)
 {
-    const char *name = strcmp(path, "/") == 0              ? "/index.html"
+    g_autofree char *index_page =
+        g_str_has_suffix(path, "/") ? g_strconcat(path, "index.html", NULL) : NULL;
+    const char *name = index_page != NULL                  ? index_page
                        : strcmp(path, "/favicon.ico") == 0 ? "/favicon.svg"
                                                            : path;
 

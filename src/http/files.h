@@ -3,7 +3,7 @@
 
 /*
  * The web console's files, made by ui/: the folder `www` beside this program (a build folder), else
- * /usr/share/quorate/www. "/" is index.html. Of NAME and NAME.gz beside it, who takes gzip
+ * /usr/share/quorate/www. "DIR/" is DIR/index.html. Of NAME and NAME.gz beside it, who takes gzip
  * gets the second.
  *
  * A name with a hash in it (app-3KXW5T7Q.js: eight capitals and digits, as esbuild writes them) is

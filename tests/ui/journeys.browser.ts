@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readdirSync, statSync } from 'node:fs';
-import { go, isAccessible, journey, lab, logIn, shoot } from './browser.ts';
+import { go, isAccessible, journey, lab, logIn, overhang, shoot } from './browser.ts';
 
 /* The gate: from a login to a failover that is watched. */
 
@@ -36,6 +36,22 @@ journey('it has come in 200 KB, and no later part but the consoles has more than
         packed.filter((name) => !/^(app|screen|terminal)-/.test(name) && size(name) > 60_000),
         [],
     );
+});
+
+journey('Help opens the guide at the page of the current tab, also on a phone', async (it) => {
+    await go(it, '/dc/ha/fencing');
+    await it.locator('a[rel=help][href*=fencing]').waitFor();
+    const [guide] = await Promise.all([
+        it.context().waitForEvent('page'),
+        it.getByRole('link', { name: 'Help' }).click(),
+    ]);
+    await guide.getByRole('heading', { level: 1, name: /fencing/i }).waitFor();
+    await guide.waitForLoadState();
+    await guide.setViewportSize({ width: 390, height: 844 });
+    assert.equal(await overhang(guide), 0);
+    await guide.goto(new URL('./', guide.url()).href);
+    await guide.getByRole('main').locator('a[href="fencing.html"]').first().waitFor();
+    await guide.close();
 });
 
 journey('a guest is created, protected and started', async (it) => {

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { findings } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
+import { WithGuideLink } from '../parts/help.tsx';
 import { Card } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { t } from '../words/words.ts';
@@ -35,7 +36,9 @@ export function Findings() {
                 <p key={finding.text}>
                     <State of={finding.severity === 'fault' ? 'error' : 'warn'} bare /> {finding.text}
                     <br />
-                    <span class="muted">{finding.remedy}</span>
+                    <span class="muted">
+                        <WithGuideLink text={finding.remedy} />
+                    </span>
                 </p>
             ))}
             {open && all.length > SHOWN_MAX && <p class="muted">{t('{n} more', { n: all.length - SHOWN_MAX })}</p>}

@@ -5,6 +5,7 @@ import { challengeOf, consentText, secondFactor } from '../core/login.ts';
 import { duration } from '../core/text.ts';
 import { greet, greeting } from '../live/greeting.ts';
 import { Button } from '../parts/dialog.tsx';
+import { Help } from '../parts/help.tsx';
 import { Mark } from '../parts/icon.tsx';
 import { useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
@@ -251,6 +252,7 @@ export function Login() {
                     ))}
                 </select>
             </label>
+            <Help base="/login" />
         </form>
     );
     return again ? (

@@ -4,6 +4,7 @@ import { until } from '../api/call.ts';
 import { query, setQuery } from '../live/route.ts';
 import { t } from '../words/words.ts';
 import { Problem } from './dialog.tsx';
+import { Help } from './help.tsx';
 import { Icon, type IconName } from './icon.tsx';
 
 export interface Tab {
@@ -46,7 +47,10 @@ export function Page({
                     <span>{title}</span>
                 </h1>
                 {state}
-                <div class="page-actions">{actions}</div>
+                <div class="page-actions">
+                    {actions}
+                    <Help base={base} tab={shown.id} />
+                </div>
             </header>
             {groups ? (
                 <SideMenu groups={groups} base={base} shown={shown} />

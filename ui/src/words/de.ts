@@ -1,5 +1,6 @@
 import { deAdmin } from './de-admin.ts';
 import { deFirewall } from './de-firewall.ts';
+import { deHelp } from './de-help.ts';
 import { deHistory } from './de-history.ts';
 import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
@@ -15,6 +16,7 @@ import { deUpdates } from './de-updates.ts';
 export const de: Record<string, string> = {
     ...deAdmin,
     ...deFirewall,
+    ...deHelp,
     ...deHistory,
     ...deBackup,
     ...deNotify,

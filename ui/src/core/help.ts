@@ -1,0 +1,84 @@
+/* Which page of the guide explains what. tests/ui/help.test.ts checks both tables against the guide. */
+
+/** By "AREA", "AREA/TAB" or "AREA/TAB/PART" of a route; the longest match counts. Values are "PAGE" or "PAGE#ANCHOR". */
+export const HELP: Record<string, string> = {
+    login: 'troubleshooting#a-login-fails',
+
+    dc: 'index',
+    'dc/overview': 'index',
+    'dc/guests': 'guests',
+    'dc/nodes': 'maintenance',
+    'dc/pools': 'access',
+    'dc/ha': 'ha',
+    'dc/ha/rules': 'affinity',
+    'dc/ha/fencing': 'fencing',
+    'dc/ha/what-if': 'ha-insight',
+    'dc/ha/timeline': 'ha-insight#failover-timeline',
+    'dc/replication': 'replication',
+    'dc/backup': 'backup',
+    'dc/storage': 'storage',
+    'dc/sdn': 'sdn',
+    'dc/firewall': 'firewall',
+    'dc/mappings': 'guests#host-directories-and-device-passthrough',
+    'dc/cluster': 'install#form-a-cluster',
+    'dc/permissions': 'access',
+    'dc/permissions/factors': 'access#two-factor-authentication',
+    'dc/permissions/realms': 'access#ldap-and-active-directory',
+    'dc/notifications': 'notifications',
+    'dc/options': 'files',
+    'dc/updates': 'updates',
+    'dc/shutdown': 'shutdown',
+    'dc/tasks': 'troubleshooting',
+    'dc/changes': 'history',
+    'dc/log': 'access#audit-log',
+
+    guest: 'guests',
+    'guest/summary': 'guests',
+    'guest/console': 'guests',
+    'guest/hardware': 'guests#hotplug-and-pending-changes',
+    'guest/cloud-init': 'guests#cloud-init',
+    'guest/options': 'guests',
+    'guest/backups': 'backup',
+    'guest/snapshots': 'guests#snapshots',
+    'guest/replication': 'replication',
+    'guest/firewall': 'firewall',
+    'guest/ha': 'ha',
+    'guest/tasks': 'troubleshooting',
+    'guest/changes': 'history',
+    'guest/permissions': 'access',
+
+    node: 'maintenance',
+    'node/summary': 'maintenance',
+    'node/guests': 'guests',
+    'node/storage': 'storage',
+    'node/disks': 'disks',
+    'node/replication': 'replication',
+    'node/network': 'install#change-the-network-configuration',
+    'node/firewall': 'firewall',
+    'node/system': 'install',
+    'node/services': 'install#services',
+    'node/journal': 'troubleshooting',
+    'node/tasks': 'troubleshooting',
+    'node/permissions': 'access',
+
+    storage: 'storage',
+    'storage/summary': 'storage',
+    'storage/content': 'storage',
+    'storage/permissions': 'access#storage-permissions',
+};
+
+/** The words with which the daemons' messages refer to the guide. */
+export const CITATIONS: Record<string, string> = {
+    'the troubleshooting guide': 'troubleshooting',
+    'the fencing guide': 'fencing',
+    "'Link mode' in the guide to faulty links": 'network-faults#link-mode',
+    "'Discards' in the guide to synchronous replication": 'synchronous-replication#discards',
+    "'Older nodes' in the guide to upgrading": 'upgrade#older-nodes',
+};
+
+/** The address of a value of these tables, relative to the console. */
+export const guideAddress = (topic: string) => `docs/guide/${topic.replace(/#|$/, '.html$&')}`;
+
+export function helpTopic(area: string, tab?: string, part?: string): string {
+    return HELP[`${area}/${tab}/${part}`] ?? HELP[`${area}/${tab}`] ?? HELP[area] ?? 'index';
+}

@@ -1,0 +1,4 @@
+/** Links to the guide. */
+export const deHelp: Record<string, string> = {
+    Help: 'Hilfe',
+};
