@@ -5,6 +5,7 @@ import { dateTime, later } from '../core/text.ts';
 import { serverVerdict, verdict } from '../live/store.ts';
 import { Button, openProblem } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
+import { WithGuideLink } from '../parts/help.tsx';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { Card } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
@@ -51,7 +52,7 @@ function Advice({ of: { accepted, remedy, command } }: { of: Finding }) {
         );
     return (
         <small class="detail">
-            {remedy && `${said(remedy)} `}
+            {remedy && <WithGuideLink text={`${said(remedy)} `} />}
             {command && !remedy?.includes(command) && <code>{command}</code>}
         </small>
     );

@@ -1,5 +1,6 @@
 import { deAdmin } from './de-admin.ts';
 import { deFirewall } from './de-firewall.ts';
+import { deHelp } from './de-help.ts';
 import { deHistory } from './de-history.ts';
 import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
@@ -18,6 +19,7 @@ export const de: Record<string, string> = {
     ...deAdmin,
     ...deVerdict,
     ...deFirewall,
+    ...deHelp,
     ...deHistory,
     ...deBackup,
     ...deNotify,
