@@ -29,6 +29,8 @@ static const Kind kinds[] = {
     { "vm-leaves-ha",       "warning", "VM {vmid} will not be protected by HA any more" },
     { "vm-unprotected",     "warning", "VM {vmid} would not restart if {node} fails[ while {while} is out of service]" },
     { "no-spare-vote",      "warning", "The cluster would lose quorum if {nodes} fails", true },
+    { "vm-needs-domain",    "warning", "VM {vmid} would not restart if failure domain '{domain}' fails[ while {while} is out of service]" },
+    { "domain-has-majority", "warning", "The cluster would lose quorum if failure domain '{domain}' fails", true },
     { "vm-loses-replica",   "warning", "VM {vmid} will not be replicated to {node} any more" },
     { "vm-loses-backup",    "warning", "VM {vmid} will not be backed up by any job" },
     { "vm-loses-volume",    "warning", "VM {vmid} will lose access to the volume '{volume}'" },

@@ -1,12 +1,14 @@
 #include "preflight/protection.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "ha/core/model/domains.h"
 
-/* The failures of single nodes in one state of the cluster. Each is tried when first needed. */
+/* The failures of single nodes and of failure domains in one state of the cluster. Each is tried
+ * when first needed. */
 typedef struct {
     const HaWorld *original; /* before any trial */
     HaTrial *state;
-    GHashTable *trials; /* node -> HaTrial */
+    GHashTable *trials; /* the nodes that fail, joined by commas -> HaTrial */
 } Failures;
 
 static Failures
@@ -39,22 +41,35 @@ reverse_replication(const HaWorld *original, HaWorld *world)
 
 /* Only the remaining nodes vote, so that a lost quorum hides no other cause. */
 static HaTrial *
-failure_of(Failures *failures, const char *node)
+failure_of(Failures *failures, const char *const *lost)
 {
-    HaTrial *trial = g_hash_table_lookup(failures->trials, node);
+    g_autofree char *key = g_strjoinv(",", (char **)lost);
+    HaTrial *trial = g_hash_table_lookup(failures->trials, key);
 
     if (trial != NULL)
         return trial;
     trial = ha_trial_fork(failures->state);
     g_autofree HaNode **nodes = q_sorted_values(ha_trial_world(trial)->nodes);
     for (guint i = 0; nodes[i] != NULL; i++)
-        nodes[i]->weight = nodes[i]->online && strcmp(nodes[i]->name, node) != 0
+        nodes[i]->weight = nodes[i]->online && !g_strv_contains(lost, nodes[i]->name)
                            && nodes[i]->readiness.vote_fault == NULL;
     reverse_replication(failures->original, ha_trial_world(trial));
-    ha_trial_fail(trial, node);
+    for (guint i = 0; lost[i] != NULL; i++)
+        ha_trial_fail(trial, lost[i]);
     ha_trial_run(trial);
-    g_hash_table_insert(failures->trials, g_strdup(node), trial);
+    g_hash_table_insert(failures->trials, g_steal_pointer(&key), trial);
     return trial;
+}
+
+/* Returns: (transfer full): @node, or all nodes of its failure domain */
+static char **
+nodes_that_fail(const Failures *failures, const char *node, bool with_domain)
+{
+    const HaWorld *world = ha_trial_world(failures->state);
+    const char *label = with_domain ? ha_domain_of(world, node) : NULL;
+
+    return label != NULL ? ha_domain_nodes(world, label)
+                         : g_strdupv((char *[]){ (char *)node, NULL });
 }
 
 /* (nullable): the node on which HA keeps @sid running */
@@ -68,13 +83,15 @@ home_of(const Failures *failures, const char *sid)
                : NULL;
 }
 
-static bool
-survives(Failures *failures, const char *sid, const char *home)
+/* Returns: (nullable): the trial in which @sid stays down after its node or domain has failed */
+static HaTrial *
+fatal_failure(Failures *failures, const char *sid, const char *home, bool with_domain)
 {
-    HaTrial *trial = failure_of(failures, home);
+    g_auto(GStrv) lost = nodes_that_fail(failures, home, with_domain);
+    HaTrial *trial = failure_of(failures, (const char *const *)lost);
     const HaService *service = prediction_service(ha_trial_world(trial), sid);
 
-    return service != NULL && !ha_outcome_is_down(trial, service);
+    return service != NULL && !ha_outcome_is_down(trial, service) ? NULL : trial;
 }
 
 static bool
@@ -90,9 +107,10 @@ has_online_replica(const HaWorld *world, const char *sid)
     return false;
 }
 
+/* @domain: (nullable): what has failed in @trial, instead of only @home */
 static void
 add_unprotected(const Prediction *prediction, HaTrial *trial, const char *sid, const char *home,
-                const char *absent)
+                const char *domain, const char *absent)
 {
     const HaWorld *world = ha_trial_world(trial);
     const HaService *service = prediction_service(world, sid);
@@ -103,6 +121,11 @@ add_unprotected(const Prediction *prediction, HaTrial *trial, const char *sid, c
     g_autoptr(JsonObject) down = ha_outcome_stays_down(trial, view, service);
     const char *cause = q_json_string(down, "cause", "");
     const char *reason = q_json_string(down, "reason", NULL);
+    GHashTable *copies = ha_world_config(world, sid)->copies;
+    g_autofree char *on_absent =
+        absent != NULL && copies != NULL && g_hash_table_contains(copies, absent)
+            ? g_strdup_printf("its replica is on %s", absent)
+            : NULL;
 
     if (!prediction_has_online_node(world)) {
         cause = "no-node";
@@ -110,10 +133,21 @@ add_unprotected(const Prediction *prediction, HaTrial *trial, const char *sid, c
     } else if (strcmp(cause, "no-replica-left") == 0 && has_online_replica(world, sid)) {
         cause = "rules";
         reason = "its rules leave no node with a replica";
+    } else if (on_absent != NULL && !has_online_replica(world, sid)) {
+        reason = on_absent;
     }
-    consequence_add(prediction->consequences, "vm-unprotected", ha_sid_vmid(sid), "node", home,
-                    "while", absent, "cause", cause, "reason", reason, "command",
+    consequence_add(prediction->consequences, domain != NULL ? "vm-needs-domain" : "vm-unprotected",
+                    ha_sid_vmid(sid), "node", home, "domain", domain, "while", absent, "cause",
+                    cause, "reason", reason, "command",
                     absent == NULL ? q_json_string(down, "command", NULL) : NULL, NULL);
+}
+
+static bool
+is_named(const Prediction *prediction, const char *sid)
+{
+    return consequence_find(prediction->consequences, "vm-cannot-start", ha_sid_vmid(sid))
+           || consequence_find(prediction->consequences, "vm-unprotected", ha_sid_vmid(sid))
+           || consequence_find(prediction->consequences, "vm-needs-domain", ha_sid_vmid(sid));
 }
 
 void
@@ -128,12 +162,16 @@ predict_protection(const Prediction *prediction, HaTrial *before, HaTrial *after
         const char *sid = sids->pdata[i];
         const char *old_home = home_of(&old, sid), *home = home_of(&new, sid);
 
-        if (old_home == NULL || home == NULL || survives(&new, sid, home)
-            || !survives(&old, sid, old_home)
-            || consequence_find(prediction->consequences, "vm-cannot-start", ha_sid_vmid(sid))
-            || consequence_find(prediction->consequences, "vm-unprotected", ha_sid_vmid(sid)))
+        if (old_home == NULL || home == NULL)
             continue;
-        add_unprotected(prediction, failure_of(&new, home), sid, home, absent);
+        const char *domain = ha_domain_of(ha_trial_world(after), home);
+        for (int with_domain = 0; with_domain <= (domain != NULL) && !is_named(prediction, sid);
+             with_domain++) {
+            HaTrial *fatal = fatal_failure(&new, sid, home, with_domain);
+
+            if (fatal != NULL && fatal_failure(&old, sid, old_home, with_domain) == NULL)
+                add_unprotected(prediction, fatal, sid, home, with_domain ? domain : NULL, absent);
+        }
     }
     g_hash_table_unref(old.trials);
     g_hash_table_unref(new.trials);
@@ -151,6 +189,21 @@ has_running_ha_vm(const Prediction *prediction)
     return false;
 }
 
+static void
+predict_domain_votes(const Prediction *prediction, const HaWorld *before, const HaWorld *after)
+{
+    g_auto(GStrv) labels = ha_domain_labels(after);
+
+    for (char **label = labels; *label != NULL; label++) {
+        g_auto(GStrv) old = ha_domain_nodes(before, *label), new = ha_domain_nodes(after, *label);
+
+        if (g_strv_length(new) > 1 && !ha_trial_keeps_quorum(after, (const char *const *)new, NULL)
+            && ha_trial_keeps_quorum(before, (const char *const *)old, NULL))
+            consequence_add(prediction->consequences, "domain-has-majority", 0, "domain", *label,
+                            NULL);
+    }
+}
+
 void
 predict_votes(const Prediction *prediction, const HaWorld *before, const HaWorld *after)
 {
@@ -166,6 +219,7 @@ predict_votes(const Prediction *prediction, const HaWorld *before, const HaWorld
             && ha_trial_keeps_quorum(before, lost, NULL))
             g_ptr_array_add(needed, nodes[i]->name);
     }
+    predict_domain_votes(prediction, before, after);
     if (needed->len == 0 || online < 2)
         return;
     g_ptr_array_add(needed, NULL);

@@ -218,11 +218,11 @@ test_replica(void)
     give_local_disk(&f, "vm:100", "node2");
     predict_node_down(&f.prediction, "node1", false);
     check(&f, "VM 100 will be shut down, and will start on another node, node2\n"
-              "VM 100 would not restart if node2 fails while node1 is out of service: node1 is "
-              "offline\n");
+              "VM 100 would not restart if node2 fails while node1 is out of service: its "
+              "replica is on node1\n");
     predict_node_down(&f.prediction, "node2", true);
-    check(&f, "VM 100 would not restart if node1 fails while node2 is out of service: node2 is "
-              "offline\n");
+    check(&f, "VM 100 would not restart if node1 fails while node2 is out of service: its "
+              "replica is on node2\n");
     predict_node_down(&f.prediction, "node3", true);
     check(&f, "");
 
@@ -299,6 +299,34 @@ test_rule_of_replicated_vm(void)
     changed->rules_text = g_strdup(HOME_RULE);
     predict_change(&f.prediction, changed);
     check(&f, "VM 100 would not restart if node1 fails: its rules leave no node with a replica\n");
+}
+
+static void
+test_rooms(void)
+{
+    g_auto(Fixture) f = fixture_new(5, 1, JOB_TO_NODE2);
+
+    for (int i = 1; i <= 4; i++) {
+        g_autofree char *name = g_strdup_printf("node%d", i);
+
+        ((HaNode *)ha_world_node(f.world, name))->domain = g_strdup(i <= 2 ? "a" : "b");
+    }
+    g_autoptr(HaWorld) ruled = ha_world_copy(f.world);
+    ruled->rules_text =
+        g_strdup("node-affinity: home\n\tresources vm:100\n\tnodes node1,node2\n\tstrict 1\n");
+    predict_change(&f.prediction, ruled);
+    check(&f, "VM 100 would not restart if failure domain 'a' fails: its rules leave no node\n");
+
+    give_local_disk(&f, "vm:100", "node2");
+    ha_copies_add(cluster_config(f.world, "vm:100")->copies, "node4", 4970, 180);
+    predict_node_down(&f.prediction, "node2", true);
+    check(&f, "");
+    predict_node_down(&f.prediction, "node4", true);
+    check(&f, "VM 100 would not restart if failure domain 'a' fails while node4 is out of service: "
+              "its replica is on node4\n");
+    predict_leave(&f.prediction, "node5");
+    check(&f, "The cluster would lose quorum if failure domain 'a' fails\n"
+              "The cluster would lose quorum if failure domain 'b' fails\n");
 }
 
 static void
@@ -406,6 +434,7 @@ main(int argc, char **argv)
     g_test_add_func("/preflight/quorum", test_quorum);
     g_test_add_func("/preflight/migrated-vm-is-suspended", test_migrated_vm_is_suspended);
     g_test_add_func("/preflight/other-node-shuts-down", test_other_node_shuts_down);
+    g_test_add_func("/preflight/rooms", test_rooms);
     g_test_add_func("/preflight/witness", test_witness);
     g_test_add_func("/preflight/single-node", test_single_node);
     g_test_add_func("/preflight/without-quorum", test_without_quorum);

@@ -15,6 +15,7 @@ interface Consequence {
     nodes?: string[];
     target?: string;
     while?: string;
+    domain?: string;
     cause?: string;
     reason?: string;
     rule?: string;
@@ -62,6 +63,11 @@ const SENTENCES: Record<string, string> = {
     'vm-unprotected': later('{guest} would not restart if {node} fails.'),
     'vm-unprotected while': later('{guest} would not restart if {node} fails while {while} is out of service.'),
     'no-spare-vote': later('The cluster would lose quorum if {nodes} fails.'),
+    'vm-needs-domain': later("{guest} would not restart if failure domain '{domain}' fails."),
+    'vm-needs-domain while': later(
+        "{guest} would not restart if failure domain '{domain}' fails while {while} is out of service.",
+    ),
+    'domain-has-majority': later("The cluster would lose quorum if failure domain '{domain}' fails."),
     'vm-loses-replica': later('{guest} will not be replicated to {node} any more.'),
     'vm-loses-backup': later('{guest} will not be backed up by any job.'),
     'vm-loses-volume': later("{guest} will lose access to the volume '{volume}'."),

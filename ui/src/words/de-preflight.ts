@@ -22,6 +22,12 @@ export const dePreflight: Record<string, string> = {
     '{guest} would not restart if {node} fails.': '{guest} würde nicht neu starten, wenn {node} ausfällt.',
     '{guest} would not restart if {node} fails while {while} is out of service.':
         '{guest} würde nicht neu starten, wenn {node} ausfällt, solange {while} außer Betrieb ist.',
+    "{guest} would not restart if failure domain '{domain}' fails.":
+        "{guest} würde nicht neu starten, wenn der Ausfallbereich '{domain}' ausfällt.",
+    "{guest} would not restart if failure domain '{domain}' fails while {while} is out of service.":
+        "{guest} würde nicht neu starten, wenn der Ausfallbereich '{domain}' ausfällt, während {while} außer Betrieb ist.",
+    "The cluster would lose quorum if failure domain '{domain}' fails.":
+        "Der Cluster würde das Quorum verlieren, wenn der Ausfallbereich '{domain}' ausfällt.",
     'The cluster would lose quorum if {nodes} fails.': 'Der Cluster würde das Quorum verlieren, wenn {nodes} ausfällt.',
     '{guest} will not be replicated to {node} any more.': '{guest} wird nicht mehr nach {node} repliziert.',
     '{guest} will not be backed up by any job.': '{guest} wird von keinem Auftrag mehr gesichert.',
@@ -56,6 +62,7 @@ export const dePreflightReasons: Record<string, string> = {
     'HA is requested to stop it': 'HA soll sie stoppen',
     "the shutdown policy is '%s'": "die Richtlinie für das Herunterfahren ist '%1'",
     'no other node is left': 'es bleibt kein anderer Knoten',
+    'its replica is on %s': 'ihr Replikat liegt auf %1',
     'its rules leave no node with a replica': 'ihre Regeln lassen keinen Knoten mit einem Replikat übrig',
     'the check took more than %s s': 'die Prüfung dauerte länger als %1 s',
 };
