@@ -95,11 +95,13 @@ doctor_check_domains(Doctor *doctor)
         }
         add_statements(doctor, q_json_array(result, "findings"));
     } else {
-        finding_add(doctor, WARNING, "failure-domain",
-                    "Check it with: systemctl status quorate-crmd",
-                    "It is unknown whether VMs would survive the loss of a failure domain: "
-                    "quorate-crmd of node '%s' does not respond",
-                    cfs_client_node(doctor->cluster->cfs));
+        JsonObject *row = finding_add(
+            doctor, WARNING, "failure-domain", "Check it with: systemctl status quorate-crmd",
+            "It is unknown whether VMs would survive the loss of a failure domain: "
+            "quorate-crmd of node '%s' does not respond",
+            cfs_client_node(doctor->cluster->cfs));
+
+        json_object_set_string_member(row, "kind", "domains-unknown");
     }
     if (responded) {
         snapshot_free(snapshot);

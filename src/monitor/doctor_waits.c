@@ -38,7 +38,9 @@ add_finding(Doctor *doctor, const HaService *service, JsonObject *wait)
     }
     json_object_set_string_member(row, "node", service->node);
     json_object_set_int_member(row, "vmid", vmid);
-    if (wait != NULL) {
+    /* Each failover of the master has a few seconds without one, and needs no command. */
+    if (wait != NULL
+        && !g_str_equal(q_json_string(wait, "reason", ""), ha_wait_row(HA_WAIT_NO_MASTER)->id)) {
         q_json_set_optional(row, "command", q_json_string(wait, "command", NULL));
     }
 }

@@ -124,8 +124,14 @@ add_replicated_vms(const HaWorld *world, const GPtrArray *jobs, JsonObject *row)
     g_autoptr(GPtrArray) sids = q_sorted_keys(inside);
     for (guint i = 0; i < sids->len; i++) {
         if (!g_hash_table_contains(outside, sids->pdata[i])) {
-            json_array_add_object_element(q_json_array(row, "findings"),
-                                          ha_domain_no_replica(ha_sid_vmid(sids->pdata[i]), label));
+            JsonObject *finding = ha_domain_no_replica(ha_sid_vmid(sids->pdata[i]), label);
+            g_autofree char *text =
+                g_strdup_printf("VM %u has no replica outside failure domain '%s'",
+                                ha_sid_vmid(sids->pdata[i]), label);
+
+            json_object_set_string_member(finding, "text",
+                                          text); /* HA would not restart it anyway */
+            json_array_add_object_element(q_json_array(row, "findings"), finding);
         }
     }
 }

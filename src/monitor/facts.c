@@ -283,6 +283,7 @@ take_health(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *con
 
         job_status_put(reader, settings, &state, row);
         job->enabled = !settings->disabled && settings->remove_job == NULL;
+        job->disabled = settings->disabled && settings->remove_job == NULL;
         job->problem = g_strdup(q_json_string(row, "replica-problem", NULL));
         g_autoptr(Verification) verification = verify_record_read(cluster->cfs, settings, NULL);
         job->damage = verification != NULL ? verification_remedy(verification, settings) : NULL;

@@ -66,6 +66,7 @@ typedef struct {
     char *damage;        /* (nullable): verification_remedy() */
     char *not_durable;   /* (nullable): why its target may lose acknowledged writes */
     bool enabled;
+    bool disabled; /* and not being removed */
 } MonitorJob;
 
 /** monitor_jobs: (transfer full) (element-type MonitorJob): sorted by VMID */

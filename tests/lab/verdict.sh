@@ -73,6 +73,12 @@ soon 60 unknown "/metrics agrees" metric
 on node3 kill -CONT "$schedd"
 soon 120 safe "the earlier acceptances have outlasted that" verdict .level
 
+# --- a replica that no job updates
+on node1 pvesr disable 100-0 2> /dev/null
+soon 60 "VM 100 is not replicated to node?: job 100-0 is disabled, and the replica is * old" "a disabled job is a finding" finding replication-disabled
+on node1 sh -c "$(finding replication-disabled .command)"
+soon 60 "" "which its command ends" finding replication-disabled
+
 # --- an acceptance does not cover the next fault of the same kind
 lab power off node3
 soon 120 "Node node3 is down" "a node fails" finding node-down

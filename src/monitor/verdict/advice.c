@@ -171,6 +171,12 @@ restate_replica_sync(Doctor *doctor, JsonObject *finding)
                 (uint32_t)q_json_int(finding, "vmid", 0));
 }
 
+static void
+restate_as_unknown(Doctor *doctor, JsonObject *finding)
+{
+    json_object_set_string_member(finding, "severity", "unknown");
+}
+
 /* clang-format off */
 static const struct {
     const char *kind;
@@ -184,6 +190,7 @@ static const struct {
     { "confinement",       restate_confinement },
     { "replica-age",       restate_replica_age },
     { "replica-sync",      restate_replica_sync },
+    { "domains-unknown",   restate_as_unknown },
 };
 /* clang-format on */
 

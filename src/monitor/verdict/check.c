@@ -38,6 +38,34 @@ promise_of(const Doctor *doctor, int failures, bool has_unprotected)
                          : "The cluster survives the loss of any two nodes";
 }
 
+static bool
+has_finding(JsonArray *findings, const char *kind, int64_t vmid)
+{
+    for (guint i = 0; i < json_array_get_length(findings); i++) {
+        JsonObject *finding = json_array_get_object_element(findings, i);
+
+        if (g_str_equal(q_json_string(finding, "kind", ""), kind)
+            && q_json_int(finding, "vmid", 0) == vmid) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What does not survive the loss of a node does not survive that of its failure domain. */
+static void
+remove_implied(JsonArray *findings)
+{
+    for (guint i = json_array_get_length(findings); i > 0; i--) {
+        JsonObject *finding = json_array_get_object_element(findings, i - 1);
+
+        if (q_is_word_of("domain-no-replica domain-vm-down", q_json_string(finding, "kind", ""))
+            && has_finding(findings, "vm-stays-down", q_json_int(finding, "vmid", 0))) {
+            json_array_remove_element(findings, i - 1);
+        }
+    }
+}
+
 static void
 judge(Doctor *doctor, gpointer result)
 {
@@ -53,6 +81,7 @@ judge(Doctor *doctor, gpointer result)
     verdict_add_backups(doctor, findings);
     verdict_add_delivery(doctor, findings);
     verdict_add_doctor_rows(doctor, WARNING, findings);
+    remove_implied(findings);
     g_autoptr(JsonObject) acceptances = read_acceptances(cluster->cfs, findings);
     JsonObject *verdict =
         verdict_judge(findings, acceptances, promise_of(doctor, failures, has_unprotected));

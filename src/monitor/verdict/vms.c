@@ -105,6 +105,30 @@ verdict_add_starting(Doctor *doctor, JsonArray *findings)
     }
 }
 
+/* HA still starts the VM from the replica, which only gets older. */
+static JsonObject *
+disabled_job(const MonitorJob *job, int64_t age_s)
+{
+    g_autofree char *age = verdict_age_text(age_s);
+    JsonObject *finding =
+        job->replica_s == 0
+            ? ha_statement_new("replication-disabled", "warning",
+                               "VM %u is not replicated to %s: job %s is disabled", job->vmid,
+                               job->target, job->id)
+            : ha_statement_new(
+                "replication-disabled", "warning",
+                "VM %u is not replicated to %s: job %s is disabled, and the replica is %s old",
+                job->vmid, job->target, job->id, age);
+
+    if (job->replica_s != 0) {
+        json_object_set_int_member(finding, "age", age_s);
+    }
+    json_object_set_int_member(finding, "vmid", job->vmid);
+    verdict_set(finding, "facts", "%s %s", job->id, job->target);
+    verdict_set(finding, "command", "pvesr enable %s", job->id);
+    return finding;
+}
+
 /* The doctor reports a job that fails. It compares only a VM's newest replica, and with max-loss.
  */
 void
@@ -114,6 +138,9 @@ verdict_add_late_replicas(Doctor *doctor, JsonArray *findings)
         const MonitorJob *job = doctor->jobs->pdata[i];
         int64_t age_s = doctor->cluster->now_s - job->replica_s;
 
+        if (job->disabled) {
+            json_array_add_object_element(findings, disabled_job(job, age_s));
+        }
         if (!job->enabled || job->sync || job->fail_count > 0 || job->late_s == 0
             || age_s <= job->late_s) {
             continue;

@@ -450,6 +450,21 @@ log_outcome(Ops *ops, uint32_t vmid, const char *verdict, const ProtectPlan *pla
             plan->unknown->len > 0 ? ", as far as is known" : "", plan->outcome);
 }
 
+/* An older replica may satisfy the verdict before the CRM has learned of a new one. */
+static bool
+knows_replicas(const HaConfig *config, const ProtectPlan *plan)
+{
+    for (guint i = 0; config != NULL && config->copies != NULL && i < plan->jobs->len; i++) {
+        const ProtectJob *job = plan->jobs->pdata[i];
+
+        if (g_strcmp0(job->target, config->node) != 0
+            && !g_hash_table_contains(config->copies, job->target)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool
 await_verdict(Ops *ops, const HaProtect *options, const ProtectPlan *plan, GError **error)
 {
@@ -466,6 +481,9 @@ await_verdict(Ops *ops, const HaProtect *options, const ProtectPlan *plan, GErro
         g_autoptr(ProtectPlan) verdict =
             protect_plan_verdict(world, &timing, options->vmid, options->sync);
         if (verdict->problems->len == 0) {
+            if (!knows_replicas(config, plan) && q_wait_pause(&wait, NULL)) {
+                continue;
+            }
             log_warnings(ops, verdict, plan);
             log_outcome(ops, options->vmid,
                         config->state == HA_REQUEST_STARTED

@@ -55,6 +55,9 @@ check_votes(Loss *loss)
     if (ha_world_goes_on(loss->world, left, loss->cluster_votes)) {
         return true;
     }
+    if (g_hash_table_size(loss->world->nodes) == 1) { /* the first node of a cluster */
+        return false;
+    }
     JsonObject *finding = add_finding(
         loss, ha_statement_new(
                   "domain-votes", "warning",
