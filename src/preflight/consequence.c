@@ -201,8 +201,6 @@ report_kind(JsonObject *report, const Kind *kind, const GPtrArray *visible,
         g_autofree char *text = make_sentence(kind, consequence);
         json_object_set_string_member(consequence, "severity", kind->severity);
         json_object_set_string_member(consequence, "text", text);
-        if (json_array_get_length(consequences) == 0)
-            json_object_set_string_member(report, "severity", kind->severity);
         json_array_add_object_element(consequences, json_object_ref(consequence));
         g_ptr_array_add(found, consequence);
     }
@@ -215,13 +213,17 @@ consequences_report(JsonArray *list, const ConsequenceRights *rights)
 {
     JsonObject *report = q_json_with_string("severity", "info");
     g_autoptr(GPtrArray) visible = g_ptr_array_new();
+    const Kind *worst = NULL; /* also of those that the caller may not see */
 
     for (guint i = 0; i < json_array_get_length(list); i++) {
         JsonObject *consequence = json_array_get_object_element(list, i);
 
+        worst = worst == NULL ? kind_of(consequence) : MIN(worst, kind_of(consequence));
         if (may_see(kind_of(consequence), consequence, rights))
             g_ptr_array_add(visible, consequence);
     }
+    if (worst != NULL)
+        json_object_set_string_member(report, "severity", worst->severity);
     json_object_set_int_member(report, "partial",
                                !rights->cluster || !rights->all_vms
                                    || visible->len < json_array_get_length(list));

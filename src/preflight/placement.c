@@ -146,7 +146,8 @@ predict_moves(const Prediction *prediction, const HaWorld *world, const HaQuesti
     for (guint i = 0; i < count_rows(result, "staying"); i++) {
         JsonObject *row = row_at(result, "staying", i);
         const char *sid = q_json_string(row, "sid", "");
-        g_autofree char *why = why_no_target(row);
+        g_autofree char *why =
+            world->status->disarm_mode != NULL ? g_strdup("HA is disarmed") : why_no_target(row);
 
         if (prediction_runs_on(prediction, sid) != NULL)
             consequence_add(list, "vm-stays", ha_sid_vmid(sid), "node",

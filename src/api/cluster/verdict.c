@@ -8,6 +8,20 @@
 
 enum { LISTED_MAX = 20, REASON_CHARS_MAX = 200, SELECTOR_CHARS_MAX = 64 };
 
+/* The level and the counts still include them. */
+static void
+hide_other_vms(ApiCall *call, JsonArray *findings)
+{
+    for (guint i = json_array_get_length(findings); i > 0; i--) {
+        uint32_t vmid =
+            (uint32_t)q_json_int(json_array_get_object_element(findings, i - 1), "vmid", 0);
+
+        if (vmid != 0 && !api_require(call, "VM.Audit", NULL, "/vms/%u", vmid)) {
+            json_array_remove_element(findings, i - 1);
+        }
+    }
+}
+
 JsonObject *
 api_check_cluster(ApiCall *call, bool all, GError **error)
 {
@@ -19,6 +33,7 @@ api_check_cluster(ApiCall *call, bool all, GError **error)
         return NULL;
     }
     JsonObject *verdict = q_json_object(result, "verdict");
+    hide_other_vms(call, q_json_array(verdict, "findings"));
     if (!all) {
         verdict_shorten(verdict, LISTED_MAX);
     }

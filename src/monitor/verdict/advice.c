@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/json_write.h"
+#include "cfs/client/queries.h"
 #include "monitor/core/verdict.h"
 #include "monitor/verdict/findings_priv.h"
 #include "view/samples.h"
@@ -101,10 +102,19 @@ restate_watchdog(Doctor *doctor, JsonObject *finding)
 {
     const char *node = q_json_string(finding, "node", "");
     g_autofree char *target = evacuation_target(doctor, node);
+    g_autofree char *text = cfs_read(doctor->cluster->cfs, "ha/rules.cfg", NULL, NULL, NULL);
+    const char *rules = text != NULL ? g_strstrip(text) : "";
 
     verdict_set(finding, "text", "The watchdog of %s has not been tested", node);
     verdict_set(finding, "remedy", "The test resets the node.");
-    if (target == NULL) {
+    /* One target cannot take all VMs if rules place them, and a failback would undo it. */
+    if (target != NULL && *rules != '\0') {
+        verdict_set(finding, "remedy",
+                    "The test resets the node. Empty it first: ha-manager crm-command "
+                    "node-maintenance enable %s --all-vms 1",
+                    node);
+    }
+    if (target == NULL || *rules != '\0') {
         verdict_set(finding, "command", "ha-manager watchdog-test %s", node);
         return;
     }

@@ -1,4 +1,5 @@
 #include "monitor/verdict/check.h"
+#include "base/property_string.h"
 #include "cfs/client/queries.h"
 #include "monitor/core/verdict.h"
 #include "monitor/doctor.h"

@@ -403,6 +403,11 @@ test_rights(void)
     consequence_add(f.prediction.consequences, "backup-job-fails", 0, "job", "a", "storage", "b",
                     NULL);
     check_as(&f, &auditor, "The action will be refused\n");
+
+    consequence_add(f.prediction.consequences, "vm-stops", 100, NULL);
+    g_autoptr(JsonObject) report = consequences_report(f.prediction.consequences, &owner);
+    g_assert_cmpuint(json_array_get_length(q_json_array(report, "consequences")), ==, 0);
+    g_assert_cmpstr(q_json_string(report, "severity", ""), ==, "warning");
 }
 
 static void

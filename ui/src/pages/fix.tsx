@@ -29,7 +29,8 @@ const confine = () =>
 function actionOf({ kind, cause, vmid, node }: Statement): Action | undefined {
     const guest = vmid === undefined ? undefined : guestOf(vmid);
     if (guest && kind === 'vm-unprotected') return { text: t('Protect'), run: () => protect(guest) };
-    if (guest && cause === 'local-disk') return { text: t('Replicate'), run: () => protect(guest, true) };
+    if (guest && (cause === 'local-disk' || kind === 'domain-no-replica'))
+        return { text: t('Replicate'), run: () => protect(guest, true) };
     switch (kind) {
         case 'disarmed':
             return { text: t('Arm'), run: () => call('POST /cluster/ha/status/arm-ha') };

@@ -34,7 +34,7 @@ const BARE = 20;
 interface WhatIf {
     quorate: number;
     /** absent: only what would be left without a place is known */
-    moves?: { sid: string; to: string }[];
+    moves?: { sid: string; to: string; action: string }[];
     unplaced: { sid: string; why: string; cause?: string; statement?: Statement }[];
     time?: { seconds: number };
 }
@@ -44,7 +44,9 @@ function restartsText({ moves, unplaced, time }: WhatIf, protectedHere: number):
     if (moves === undefined) return placed > 0 ? t('{n} {n:restarts|restart} elsewhere', { n: placed }) : undefined;
     /* What is off is only noted down elsewhere. A second move of a VM is a migration after its start. */
     const off = new Set(ha.value.filter((row) => row.request_state !== 'started').map((row) => row.sid));
-    const starts = moves.filter((move, n) => !off.has(move.sid) && moves[n - 1]?.sid !== move.sid);
+    const starts = moves
+        .filter((move, n) => !off.has(move.sid) && moves[n - 1]?.sid !== move.sid)
+        .filter((move) => move.action !== 'migrate');
     if (starts.length === 0) return undefined;
     return t('{n} {n:restarts|restart} in about {s} s on {nodes}', {
         n: starts.length,

@@ -11,7 +11,8 @@ typedef struct {
     int votes, cluster_votes;
     GPtrArray *online, *offline_outside; /* names */
     bool has_survivor;
-    GHashTable *named; /* sids that have a finding: a set */
+    bool has_witness_fault; /* there is a witness, which a node cannot use now */
+    GHashTable *named;      /* sids that have a finding: a set */
     JsonArray *findings;
 } Loss;
 
@@ -32,6 +33,7 @@ count_nodes(Loss *loss)
     for (guint i = 0; nodes[i] != NULL; i++) {
         bool is_inside = g_strcmp0(nodes[i]->domain, loss->label) == 0;
 
+        loss->has_witness_fault |= nodes[i]->readiness.witness_fault != NULL;
         loss->cluster_votes += nodes[i]->weight;
         loss->votes += is_inside ? nodes[i]->weight : 0;
         loss->has_survivor = loss->has_survivor || (!is_inside && nodes[i]->online);
@@ -52,7 +54,8 @@ check_votes(Loss *loss)
     int left = loss->cluster_votes - loss->votes;
     bool is_half = 2 * left == loss->cluster_votes;
 
-    if (ha_world_goes_on(loss->world, left, loss->cluster_votes)) {
+    if (ha_world_goes_on(loss->world, left, loss->cluster_votes)
+        || (is_half && loss->has_witness_fault)) {
         return true;
     }
     if (g_hash_table_size(loss->world->nodes) == 1) { /* the first node of a cluster */

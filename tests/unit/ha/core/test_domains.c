@@ -274,6 +274,9 @@ test_votes(void)
     assert_losses(even, "a -1 domain-quorum: * now: node4 is offline;b 0;");
     even->witness = false;
     assert_losses(even, "a -1 domain-votes: *2 of 4 votes, and the cluster has no witness;b -1 *");
+    cluster_node(even, "node4")->online = true;
+    cluster_node(even, "node3")->readiness.witness_fault = g_strdup("the witness does not respond");
+    assert_losses(even, "a -1 domain-quorum: * now: node3: the witness does not respond;b -1 *");
 }
 
 static void
