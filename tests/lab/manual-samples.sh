@@ -33,7 +33,7 @@ shows_soon guests.md 'best common model' 'AuthenticAMD|EPYC.*|x86-64-v3' on node
 
 # Before the watchdog test: it finds that the lab's device fires late, which lengthens that node's times.
 on node2 pvesh set /cluster/options --ha tolerance=15
-shows_soon ha.md 'times node1' --exact on node2 ha-manager status
+shows_soon failover-time.md 'times node1' --exact on node2 ha-manager status
 on node2 pvesh set /cluster/options --delete ha
 
 shows fencing.md 'fence-test node1' '' on node2 ha-manager fence-test node1
@@ -65,8 +65,39 @@ ok "each node runs an HA VM"
 shows ha-insight.md 'is not protected' "'tank:\S+" on node2 qm set 102 --scsi1 local:0.01,format=raw
 on node2 ha-manager remove vm:102
 on node2 qm stop 102
-shows ha-insight.md '--dry-run 1' '' \
+shows affinity.md '--dry-run 1' '' \
     on node2 ha-manager rules add resource-affinity pair --resources vm:100,vm:101 --affinity positive --dry-run 1
+shows_soon outages.md 'grep ^outage' '' on node1 ha-manager status
+
+on node1 qm create 114 --memory 32 --virtio0 local:0.01,format=raw --startup down=1 --args '-boot reboot-timeout=-1' > /dev/null
+on node1 qm start 114 > /dev/null 2>&1
+shows_soon verdict.md 'but at risk' 'f653158f09' on node1 pvecm verdict
+on node1 pvecm accept-finding vm-unprotected --reason 'Test VM'
+shows_soon verdict.md 'Accepted by' 'f653158f09' on node1 pvecm verdict
+shows_soon maintenance.md 'preflight maintenance' '' on node1 pvecm preflight maintenance node1
+shows ha.md 'ha-manager protect' '' on node1 ha-manager protect 114
+shows_soon ha.md 'quorum OK' '' on node1 ha-manager status
+within 90 ha_has_started node1 114
+shows_soon ha-insight.md 'started on node1' '' on node1 ha-manager explain vm:114
+shows_soon ha-insight.md 'what-if --fail' '' on node1 ha-manager what-if --fail node1
+shows_soon ha-insight.md 'ha-manager safety' '' on node1 ha-manager safety
+on node1 ha-manager remove vm:114
+on node1 qm stop 114
+
+on node1 ha-manager set vm:100 --probe http,address=10.77.0.200,port=8080,path=/health,grace=300
+shows_soon health.md 'http probe' '' on node1 ha-manager explain vm:100
+on node1 ha-manager set vm:100 --delete probe
+
+on node1 pvesh set /nodes/node3/config --failure-domain room-b
+shows_soon rooms.md 'domain:room-b' '' on node1 ha-manager what-if --fail domain:room-b
+on node1 pvesh set /nodes/node3/config --delete failure-domain
+
+on node1 ha-manager crm-command node-maintenance enable node1
+within 90 ha_says node1 'vm:100 (node[23], started)'
+shows_soon maintenance.md 'maintenance mode' '' on node1 ha-manager status
+shows_soon preflight.md 'stops no VM' '' on node1 pvecm preflight reboot node1
+on node1 ha-manager crm-command node-maintenance disable node1
+within 90 ha_has_started node1 100
 
 lab mtu node3 1300 0
 shows_soon network-faults.md 'has an MTU' '' on node2 pvecm status
@@ -79,11 +110,10 @@ lab power off node1
 within 90 guest_runs_on 100 node2 node3; ok "a VM fails over"
 shows_soon fencing.md 'fencing armed' '' on node2 ha-manager status
 shows_soon fencing.md 'online => unknown' 'least-load' on node2 cat /var/log/quorate/quorate-crmd.log
-shows_soon ha-insight.md 'explain vm:101' '' on node2 ha-manager explain vm:101
+shows_soon ha-insight.md 'ha-manager history' '' on node2 ha-manager history vm:100
 shows_soon ha-insight.md 'accept-loss' '\(tank:\S+' on node2 ha-manager explain vm:103
 on node2 ha-manager remove vm:103
-shows_soon ha-insight.md 'what-if --fail' '' on node2 ha-manager what-if --fail node3
-shows_soon ha-insight.md 'admission ' '' on node2 ha-manager status
+shows_soon preflight.md 'will lose quorum' '' on node2 pvecm preflight reboot node2
 
 lab partition node2 node3
 shows_soon outages.md 'ha-suspended' '' on node3 qm status 101
