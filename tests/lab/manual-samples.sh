@@ -54,6 +54,40 @@ guest_create_idle node3 101 > /dev/null
 on node3 qm set 101 --scsi1 shared:100/vm-100-disk-0.raw > /dev/null
 shows storage.md 'remove it there first' "'nas:\S+" on node1 qm destroy 100
 on node3 qm set 101 --delete scsi1 > /dev/null
+shows shared-storage.md 'Available (KiB)' 'nas +nfs' on node2 pvesm status --storage shared
+
+# VM 104 and the storages of its backups exist only for these samples.
+guest_create_idle node1 104 --virtio0 local:0.01,format=raw > /dev/null
+on node1 qm start 104 > /dev/null 2>&1
+on node1 pvesr create-local-job 104-0 node2 --schedule yearly
+within 60 on node1 pvesr run 104-0
+shows replica-verification.md 'matches its source' '' on node1 pvesr verify 104-0
+on node2 dd if=/dev/urandom of=/var/lib/vz/images/104/vm-104-disk-0.raw bs=4k count=1 conv=notrunc status=none
+within 60 on node1 pvesr run 104-0
+# A replica that a tool has changed is set aside in the state "unknown".
+shows_soon copies.md 'diverged, expires' 'diverged(?=,)' on node1 pvesr copies 104
+on node2 pvesr diverged discard "$(grep -o 'diverged-104-[0-9]*' <<< "$output")"
+on node1 pvesr update 104-0 --sync 1
+shows_soon synchronous-replication.md 'in sync' '' on node1 pvesr status
+on node1 pvesr delete 104-0
+
+newest_backup() { on node1 pvesm list "$1" | awk 'END { print $1 }'; }
+on node1 pvesm add dir nas --path /mnt/shared/nas --content backup --shared 1
+shows backup.md 'Starting Backup' "'/mnt/pve/\S+" on node1 vzdump 104 --storage nas --compress zstd
+shows restore.md 'Volid' '' on node1 pvesm list nas --content backup
+shows restore.md 'is intact' '' on node1 qmrestore "$(newest_backup nas)" --verify
+shows restore.md 'restored VM' 'scsi0' on node1 qmrestore "$(newest_backup nas)" 200 --unique
+on node1 pvesm add restic vault --repository /mnt/shared/vault --password SECRET
+on node1 vzdump 104 --storage vault --quiet
+shows incremental-backup.md 'incremental since' 'scsi0' on node1 vzdump 104 --storage vault
+shows incremental-backup.md 'Volid' '' on node1 pvesm list vault
+shows incremental-backup.md 'no errors' 'home' on node1 pvesm verify vault
+shows file-restore.md 'repository=' 'home' on node1 env RESTIC_PASSWORD=SECRET restic --no-cache -r /mnt/shared/vault/catalog snapshots
+shows live-restore.md 'running from the backup' 'scsi0' on node1 qmrestore "$(newest_backup vault)" 201 --live-restore 1 --unique
+shows config-backup.md 'Wrote ' "'/srv/\S+" on node1 pvecm backup /mnt/shared/cluster.tar
+on node1 sh -ec 'qm stop 104; qm stop 201; qm destroy 104 --purge; qm destroy 200; qm destroy 201
+    pvesm remove vault; pvesm remove nas' > /dev/null
+ok "the samples of replication and backup are cleaned up"
 
 # --- with HA
 
@@ -62,6 +96,7 @@ on node2 ha-manager add vm:100 2> /dev/null
 on node2 ha-manager add vm:101 2> /dev/null
 within 90 ha_has_started node1 100 && within 90 ha_has_started node3 101 && within 90 ha_has_started node2 102
 ok "each node runs an HA VM"
+shows_soon shared-storage.md 'Prediction only' '' on node2 ha-manager what-if --fail node1
 shows ha-insight.md 'is not protected' "'tank:\S+" on node2 qm set 102 --scsi1 local:0.01,format=raw
 on node2 ha-manager remove vm:102
 on node2 qm stop 102
@@ -77,6 +112,7 @@ on node1 ha-manager add vm:103 2> /dev/null
 within 90 ha_has_started node1 103
 lab power off node1
 within 90 guest_runs_on 100 node2 node3; ok "a VM fails over"
+shows_soon shared-storage.md 'service vm:100' '' on node2 ha-manager status
 shows_soon fencing.md 'fencing armed' '' on node2 ha-manager status
 shows_soon fencing.md 'online => unknown' 'least-load' on node2 cat /var/log/quorate/quorate-crmd.log
 shows_soon ha-insight.md 'explain vm:101' '' on node2 ha-manager explain vm:101
