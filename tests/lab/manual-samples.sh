@@ -20,6 +20,34 @@ shows_soon() {
 
 lab_up 3 --power-fencing
 
+# --- administration; this part leaves no VM, and does not start HA
+
+on node1 pveum user add ada@pve
+shows access.md 'full-tokenid' '[0-9a-f-]{36}' on node1 pveum user token add ada@pve monitor
+on node1 curl -ks -d username=ada@pve -d password=wrong https://localhost:8006/api2/json/access/ticket > /dev/null
+shows_soon access.md 'rhost=' 'rhost=\S+' on node1 cat /var/log/quorate/quorate-apid.log
+
+on node1 pvesm set shared --content iso,images
+shows history.md 'REVISION' '' on node1 pvecm history storage.cfg --since 2d
+revision=$(awk 'NR == 2 { print $1 }' <<< "$output")
+shows history.md 'would revert' '' on node1 pvecm revert "$revision" --dry-run 1
+on node1 pvecm revert "$revision" > /dev/null
+
+guest_create_idle node1 110 --name db --startup order=1 > /dev/null && on node1 qm start 110 2> /dev/null
+guest_create_idle node3 111 --name web --startup order=2 > /dev/null && on node3 qm start 111 2> /dev/null
+shows_soon shutdown.md 'stop VM' '' on node1 pvecm shutdown --dry-run 1
+shows_soon updates.md 'migrate to' '' on node1 pvecm rolling-update --dry-run 1
+secret=$(on node1 pveum user token add root@pam scrape --privsep 0 --output-format json | jq -r .value)
+shows_soon metrics.md 'pve_up' '' on node1 curl -ks -H "Authorization: PVEAPIToken=root@pam!scrape=$secret" https://localhost:8006/metrics
+on node1 sh -c 'qm stop 110; qm destroy 110' > /dev/null
+on node3 sh -c 'qm stop 111; qm destroy 111' > /dev/null
+
+on node1 qm create 112 --memory 32 --bios ovmf > /dev/null
+on node1 sh -c 'echo "efidisk0: local:112/vm-112-disk-0.raw,size=128K" >> /etc/pve/qemu-server/112.conf'
+shows debian-13.md '[efi]' '' on node1 pvecm doctor --upgrade-from 0.4.0
+on node1 rm /etc/pve/qemu-server/112.conf
+shows keys.md 'step 1 of 5' '' on node1 pvecm rotate-keys
+
 # --- without HA
 
 on node1 sh -c 'mkdir -p /tmp/draft/firewall /tmp/draft/nodes/node1/qemu-server && cd /tmp/draft &&
@@ -77,6 +105,7 @@ on node1 ha-manager add vm:103 2> /dev/null
 within 90 ha_has_started node1 103
 lab power off node1
 within 90 guest_runs_on 100 node2 node3; ok "a VM fails over"
+shows_soon node-faults.md 'is down' '' on node2 pvecm doctor
 shows_soon fencing.md 'fencing armed' '' on node2 ha-manager status
 shows_soon fencing.md 'online => unknown' 'least-load' on node2 cat /var/log/quorate/quorate-crmd.log
 shows_soon ha-insight.md 'explain vm:101' '' on node2 ha-manager explain vm:101
