@@ -22,6 +22,7 @@ lab_up 3 --power-fencing
 
 # --- without HA
 
+shows install.md 'Quorate: ' 'home' on node1 pvecm status
 on node1 sh -c 'mkdir -p /tmp/draft/firewall /tmp/draft/nodes/node1/qemu-server && cd /tmp/draft &&
     echo "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1" > nodes/node1/qemu-server/100.conf &&
     printf "[OPTIONS]\nenable: 1\n[group web]\nIN ACCEPT -p tcp -dport 80,443\n" > firewall/cluster.fw &&
@@ -77,6 +78,7 @@ on node1 ha-manager add vm:103 2> /dev/null
 within 90 ha_has_started node1 103
 lab power off node1
 within 90 guest_runs_on 100 node2 node3; ok "a VM fails over"
+shows_soon tutorial.md 'service vm:100' '' on node2 ha-manager status
 shows_soon fencing.md 'fencing armed' '' on node2 ha-manager status
 shows_soon fencing.md 'online => unknown' 'least-load' on node2 cat /var/log/quorate/quorate-crmd.log
 shows_soon ha-insight.md 'explain vm:101' '' on node2 ha-manager explain vm:101
