@@ -29,7 +29,17 @@ on node1 sh -c 'mkdir -p /tmp/draft/firewall /tmp/draft/nodes/node1/qemu-server 
 shows firewall.md 'Test packet' '' \
     on node1 pve-firewall simulate --dir /tmp/draft --from outside --to vm100 --source 203.0.113.5 --dport 443
 # The processors are those of this machine, so the models and the missing features differ.
-shows_soon guests.md 'best common model' 'AuthenticAMD|EPYC.*|x86-64-v3' on node1 pvecm cpu
+shows_soon cpu-memory.md 'best common model' 'AuthenticAMD|EPYC.*|x86-64-v3' on node1 pvecm cpu
+
+guest_create_idle node1 120 --name web1 --virtio0 shared:0.01,format=qcow2 --ide2 shared:cloudinit --ciuser admin > /dev/null
+shows cloud-image.md 'cloud-config' '' on node1 qm cloudinit dump 120 user
+on node1 qm snapshot 120 before-upgrade > /dev/null
+shows snapshots.md 'You are here' '' on node1 qm listsnapshot 120
+on node1 qm start 120 > /dev/null 2>&1
+shows migration.md 'can go there' '' on node1 qm migrate 120 node2 --online --dry-run
+shows guests.md 'are pending' '' on node1 qm set 120 --memory 64
+shows guests.md 'new memory' '' on node1 qm pending 120
+on node1 qm stop 120 && on node1 qm destroy 120 > /dev/null
 
 # Before the watchdog test: it finds that the lab's device fires late, which lengthens that node's times.
 on node2 pvesh set /cluster/options --ha tolerance=15

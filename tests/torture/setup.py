@@ -34,7 +34,7 @@ def build_boot_sector(path):
 
 
 def memory_args(mib):
-    """An unaligned size avoids QEMU's loss of memory writes: "Known issues" in docs/guide/migration.md."""
+    """An unaligned size avoids QEMU's loss of memory writes: "VMs without KVM" in docs/reference/migration.md."""
     return f"-m {(mib << 20) + 8192}B"
 
 
