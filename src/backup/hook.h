@@ -1,7 +1,7 @@
 #pragma once
 #include "backup/log.h"
 
-/* The hook script of a backup (option `script`). docs/guide/backup.md lists its phases. */
+/* The hook script of a backup (option `script`). docs/reference/backup.md lists its phases. */
 typedef struct {
     const char *script; /* NULL: there is none */
     BackupLog *log;

@@ -15,6 +15,6 @@ typedef struct {
 } MonitorVerdict;
 
 /** monitor_metrics: (transfer full): the whole cluster in Prometheus's text format. It asks no
- *  other node and needs no quorum. The names are listed in docs/guide/metrics.md. */
+ *  other node and needs no quorum. The names are listed in docs/reference/metrics.md. */
 GBytes *monitor_metrics(CfsClient *cfs, ClusterView *view, const MonitorVersion *version,
                         const MonitorVerdict *verdict, GError **error);

@@ -81,10 +81,10 @@ soon 60 "" "which its command ends" finding replication-disabled
 
 # --- rights
 on node1 sh -ec 'pveum role add NodeAudit --privs Sys.Audit; pveum user add eve@pve; pveum acl modify / --users eve@pve --roles NodeAudit'
-secret=$(on node1 pveum user token add eve@pve t --privsep 0 --output-format json | jq -r .value)
+secret=$(on node1 pveum user token add eve@pve ci --privsep 0 --output-format json | jq -r .value)
 on node1 qm create 150 --memory 32 > /dev/null
 soon 60 "*VM 150*" "a VM without a backup is a finding" finding no-backup-job
-is "$(on node1 curl -sk -H "Authorization: PVEAPIToken=eve@pve!t=$secret" https://127.0.0.1:8006/api2/json/cluster/verdict)" \
+is "$(on node1 curl -sk -H "Authorization: PVEAPIToken=eve@pve!ci=$secret" https://127.0.0.1:8006/api2/json/cluster/verdict)" \
     '!(*VM 150*)"level"!(*VM 150*)' "which a user without VM.Audit does not see"
 on node1 qm destroy 150 > /dev/null
 

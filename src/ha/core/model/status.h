@@ -1,7 +1,8 @@
 #pragma once
 #include "ha/core/model/lrm_waits.h"
 
-/* The documents of the managers: manager_status and nodes/NODE/lrm_status (docs/guide/files.md). */
+/* The documents of the managers: manager_status and nodes/NODE/lrm_status
+ * (docs/reference/files.md). */
 
 #define HA_MANAGER_LEASE "ha_manager_lock"
 char *ha_agent_lease(const char *node); /* (transfer full) "ha_agent_NODE_lock" */
