@@ -19,6 +19,9 @@ soon 60 '*pve_up{id="qemu/100"} 1*' "another node's metrics show that" scrape no
 same "$(scrape node3 "$token" | promtool check metrics 2>&1 | grep -v '^pve_')" "" "promtool objects only to inherited names"
 is "$(scrape node3 "${token%=*}=wrong" 2>&1)" "*401*" "they need a valid token"
 
+# The LRM finds a new QEMU within a second. It has done so when it publishes the pause.
+on node1 qm suspend 100 > /dev/null
+soon 60 '*"qmpstatus":"paused"*' "the LRM watches the VM" on node1 pvesh get /cluster/resources --type vm --output-format json
 on node1 pkill -KILL -F /run/qemu-server/100.pid
 within 120 has_received '.via == "hook" and .fields.type == "vm-crashed" and .fields.vmid == "100"'; ok "its crash is posted to the webhook"
 within 60 has_received '.via == "smtp25" and .to == ["ops@example.org"] and (.title | test("100"))'; ok "and mailed"
