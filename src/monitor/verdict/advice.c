@@ -128,7 +128,7 @@ static void
 restate_notification(Doctor *doctor, JsonObject *finding)
 {
     verdict_set(finding, "remedy",
-                "Mail needs a working sendmail. Other targets are in the guide.");
+                "Mail needs a working sendmail. For other targets, see the notifications guide.");
     verdict_set(finding, "command",
                 "pveum user modify root@pam --email ADDRESS && pvesh create "
                 "/cluster/notifications/targets/mail-to-root/test");

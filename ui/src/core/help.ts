@@ -73,7 +73,7 @@ export const CITATIONS: Record<string, string> = {
     'the fencing guide': 'fencing',
     'the notifications guide': 'notifications',
     "'Link mode' in the guide to faulty links": 'network-faults#link-mode',
-    "'Discards' in the guide to synchronous replication": 'synchronous-replication#discards-free-no-space',
+    "'Discards' in the guide to synchronous replication": 'synchronous-replication#discards',
     "'Older nodes' in the guide to upgrading": 'upgrade#older-nodes',
 };
 
