@@ -24,16 +24,6 @@ set_aside(HaWorld *world, HaConfig *config)
     prediction_release_vm(world, config);
 }
 
-/* Returns: whether the cluster can decide anything */
-static bool
-check_quorate(const Prediction *prediction)
-{
-    if (!prediction->world->quorate)
-        consequence_add(prediction->consequences, "unknown", 0, "cause", "no-quorum", "reason",
-                        "the cluster has no quorum", NULL);
-    return prediction->world->quorate;
-}
-
 /* ------------------------------------------------------------------ the quorum */
 
 /* (transfer full) (nullable): why the others are too few, in a @trial that has lost @node */
@@ -193,6 +183,26 @@ predict_failovers(const Prediction *prediction, HaTrial *trial, const GPtrArray 
     }
 }
 
+/* A VM that waits for its node may lack something there, such as the bridge of a pending NIC. */
+static void
+predict_failed_returns(const Prediction *prediction, const char *node)
+{
+    g_autofree const HaConfig **configs = q_sorted_values(prediction->world->configs);
+
+    for (guint i = 0; configs[i] != NULL; i++) {
+        uint32_t vmid = ha_sid_vmid(configs[i]->sid);
+        const char *obstacle = ha_obstacles_at(configs[i]->obstacles, node)->start;
+        JsonObject *stop =
+            obstacle != NULL ? consequence_find(prediction->consequences, "vm-stops", vmid) : NULL;
+
+        if (stop != NULL && json_object_has_member(stop, "node")) {
+            json_object_remove_member(stop, "node");
+            consequence_add(prediction->consequences, "vm-cannot-start", vmid, "reason", obstacle,
+                            NULL);
+        }
+    }
+}
+
 static void
 predict_stops_without_quorum(const Prediction *prediction, const char *node)
 {
@@ -214,7 +224,7 @@ predict_node_down(const Prediction *prediction, const char *node, bool reboots)
     const HaWorld *world = prediction->world;
     const char *policy = world->datacenter->shutdown_policy;
 
-    if (!check_quorate(prediction))
+    if (!prediction_check_quorate(prediction))
         predict_stops_without_quorum(prediction, node);
     if (!world->quorate || !ha_world_online(world, node))
         return;
@@ -232,6 +242,7 @@ predict_node_down(const Prediction *prediction, const char *node, bool reboots)
         stop_vms(prediction, ha_trial_world(after), node, freezes ? policy : NULL);
     power_off(prediction, after, node);
     predict_failovers(prediction, after, failing_over, node);
+    predict_failed_returns(prediction, node);
     predict_rest(prediction, before, after, node, true);
 }
 
@@ -242,7 +253,7 @@ predict_maintenance(const Prediction *prediction, const char *node)
 {
     const char *const nodes[] = { node, NULL };
 
-    if (!check_quorate(prediction) || !ha_world_online(prediction->world, node))
+    if (!prediction_check_quorate(prediction) || !ha_world_online(prediction->world, node))
         return;
     predict_moves(prediction, prediction->world, &(HaQuestion){ .maintenance = nodes });
     g_autofree const HaConfig **configs = q_sorted_values(prediction->world->configs);
@@ -282,7 +293,8 @@ add_planned_vm(const Prediction *prediction, const PredictedEvacuation *evacuati
 void
 predict_evacuation(const Prediction *prediction, const PredictedEvacuation *evacuation)
 {
-    if (!check_quorate(prediction) || !ha_world_online(prediction->world, evacuation->node))
+    if (!prediction_check_quorate(prediction)
+        || !ha_world_online(prediction->world, evacuation->node))
         return;
     g_autoptr(HaTrial) before = prediction_settle(prediction, prediction->world);
     g_autoptr(HaTrial) after = ha_trial_fork(before);
@@ -309,7 +321,7 @@ predict_evacuation(const Prediction *prediction, const PredictedEvacuation *evac
 void
 predict_leave(const Prediction *prediction, const char *node)
 {
-    if (ha_world_node(prediction->world, node) == NULL || !check_quorate(prediction))
+    if (ha_world_node(prediction->world, node) == NULL || !prediction_check_quorate(prediction))
         return;
     g_autoptr(HaTrial) before = prediction_settle(prediction, prediction->world);
     g_autoptr(HaTrial) after = ha_trial_fork(before);

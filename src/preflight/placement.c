@@ -186,10 +186,19 @@ predict_requests(const Prediction *prediction, const HaWorld *changed)
     }
 }
 
+bool
+prediction_check_quorate(const Prediction *prediction)
+{
+    if (!prediction->world->quorate)
+        consequence_add(prediction->consequences, "unknown", 0, "cause", "no-quorum", "reason",
+                        "the cluster has no quorum", NULL);
+    return prediction->world->quorate;
+}
+
 void
 predict_change(const Prediction *prediction, const HaWorld *changed)
 {
-    if (!prediction->world->quorate)
+    if (!prediction_check_quorate(prediction))
         return;
     predict_requests(prediction, changed);
     if (g_strcmp0(changed->rules_text, prediction->world->rules_text) != 0) {

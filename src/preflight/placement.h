@@ -26,3 +26,6 @@ bool prediction_has_online_node(const HaWorld *world);
 void predict_moves(const Prediction *prediction, const HaWorld *world, const HaQuestion *question);
 
 void predict_overcommit(const Prediction *prediction, HaTrial *before, HaTrial *after);
+
+/** prediction_check_quorate: without quorum, adds that the consequences are unknown. */
+bool prediction_check_quorate(const Prediction *prediction);

@@ -28,6 +28,13 @@ restate_node_down(Doctor *doctor, JsonObject *finding)
 {
     const char *node = q_json_string(finding, "node", "");
 
+    if (doctor->cluster->cluster != NULL
+        && !q_json_bool(doctor->cluster->cluster, "quorate", false)) {
+        verdict_set(finding, "text", "Node %s is unreachable from this node", node);
+        verdict_set(finding, "remedy",
+                    "It may be down, or run with the majority. Check it and the cluster network.");
+        return;
+    }
     verdict_set(finding, "text", "Node %s is down", node);
     verdict_set(finding, "remedy",
                 "Check its power and network. If it is lost permanently: pvecm delnode %s", node);

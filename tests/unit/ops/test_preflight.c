@@ -302,6 +302,21 @@ test_rule_of_replicated_vm(void)
 }
 
 static void
+test_no_return(void)
+{
+    g_auto(Fixture) f = fixture_new(3, 1, NULL);
+
+    ha_obstacles_add(&cluster_config(f.world, "vm:100")->obstacles, "node1", "no bridge 'vmbr7'",
+                     NULL, NULL);
+    predict_node_down(&f.prediction, "node1", true);
+    check(&f, "VM 100 will not be able to start again: no bridge 'vmbr7'\n"
+              "VM 100 will be shut down: the shutdown policy is 'conditional'\n");
+    f.world->quorate = false;
+    predict_change(&f.prediction, f.world);
+    check(&f, "The consequences of this action are not fully known: the cluster has no quorum\n");
+}
+
+static void
 test_rooms(void)
 {
     g_auto(Fixture) f = fixture_new(5, 1, JOB_TO_NODE2);
@@ -439,6 +454,7 @@ main(int argc, char **argv)
     g_test_add_func("/preflight/quorum", test_quorum);
     g_test_add_func("/preflight/migrated-vm-is-suspended", test_migrated_vm_is_suspended);
     g_test_add_func("/preflight/other-node-shuts-down", test_other_node_shuts_down);
+    g_test_add_func("/preflight/no-return", test_no_return);
     g_test_add_func("/preflight/rooms", test_rooms);
     g_test_add_func("/preflight/witness", test_witness);
     g_test_add_func("/preflight/single-node", test_single_node);
