@@ -214,6 +214,34 @@ predict_change(const Prediction *prediction, const HaWorld *changed)
     predict_protection(prediction, before, after, NULL);
 }
 
+static bool
+is_target(const Prediction *prediction, const char *node)
+{
+    for (guint i = 0; i < json_array_get_length(prediction->consequences); i++) {
+        JsonObject *consequence = json_array_get_object_element(prediction->consequences, i);
+
+        if (g_strcmp0(q_json_string(consequence, "target", NULL), node) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The CRM places VMs on a node whose LRM was stopped, because it expects that LRM back. */
+void
+predict_unready_targets(const Prediction *prediction)
+{
+    g_autofree const HaNode **nodes = q_sorted_values(prediction->world->nodes);
+
+    for (guint i = 0; nodes[i] != NULL; i++) {
+        if (nodes[i]->readiness.lrm_fault == NULL || !is_target(prediction, nodes[i]->name))
+            continue;
+        g_autofree char *why = g_strdup_printf("no VM starts on %s while %s", nodes[i]->name,
+                                               nodes[i]->readiness.lrm_fault);
+        consequence_add(prediction->consequences, "unknown", 0, "cause", "target-not-ready",
+                        "reason", why, NULL);
+    }
+}
+
 void
 predict_stale_facts(const Prediction *prediction)
 {

@@ -7,6 +7,7 @@
 void predict_change(const Prediction *prediction, const HaWorld *changed);
 
 void predict_stale_facts(const Prediction *prediction);
+void predict_unready_targets(const Prediction *prediction); /* after the VMs have their targets */
 
 /** prediction_release_vm: takes the VM out of HA in @world. It keeps its load if it runs. */
 void prediction_release_vm(HaWorld *world, HaConfig *config);

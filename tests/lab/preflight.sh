@@ -65,6 +65,12 @@ is "$(errors_of pvesr delete 100-0)" "*VM 100 would not restart if node1 fails: 
 within 120 lab_says "" on node1 cat /etc/pve/replication.cfg; ok "the job is gone"
 
 if [ "${2:-}" != short ]; then
+    guest_create_idle node1 102 > /dev/null && on node1 ha-manager add vm:102 2> /dev/null && within 120 ha_has_started node1 102 &&
+        unit node2 stop quorate-lrmd && unit node3 stop quorate-lrmd
+    soon 60 "*@(not fully known: no VM starts on node[23] while*|VM 102 will be shut down until node1 is back*)" \
+        "no restart is promised on a node whose LRM is stopped" preflight shutdown node1
+    unit node2 start quorate-lrmd && unit node3 start quorate-lrmd && within 120 lab_is_whole
+
     lab power off node3
     soon 120 "*will lose quorum without node2: node3 is down*VM 100 will be suspended*" "with a node down, a reboot costs the quorum" \
         preflight reboot node2

@@ -190,6 +190,29 @@ check_quorum_only(Ops *ops, const char *node, JsonArray *consequences)
 }
 
 static bool
+predict_action(Ops *ops, const PreflightRequest *request, Prediction *prediction, GError **error)
+{
+    switch (request->action) {
+    case PREFLIGHT_MAINTENANCE:
+        if (request->all_vms)
+            return run_evacuation(ops, request, prediction, error);
+        predict_maintenance(prediction, request->node);
+        return true;
+    case PREFLIGHT_UPDATE:
+        return run_update(ops, request, prediction, error);
+    case PREFLIGHT_ADD_NODE:
+        predict_join(prediction, request->node, (int)CLAMP(request->votes, 0, G_MAXINT16));
+        return true;
+    case PREFLIGHT_LEAVE:
+        return run_leave(ops->cfs, prediction, request->node, error);
+    default:
+        predict_node_down(prediction, request->node, request->action == PREFLIGHT_REBOOT);
+        refine_stops(ops->cfs, prediction->consequences);
+        return true;
+    }
+}
+
+static bool
 run_on_nodes(Ops *ops, const PreflightRequest *request, JsonArray *consequences, GError **error)
 {
     g_autoptr(GPtrArray) jobs = replication_read_jobs(ops->cfs, error);
@@ -203,24 +226,9 @@ run_on_nodes(Ops *ops, const PreflightRequest *request, JsonArray *consequences,
         return false;
     }
     predict_stale_facts(&prediction);
-    switch (request->action) {
-    case PREFLIGHT_MAINTENANCE:
-        if (request->all_vms)
-            return run_evacuation(ops, request, &prediction, error);
-        predict_maintenance(&prediction, request->node);
-        return true;
-    case PREFLIGHT_UPDATE:
-        return run_update(ops, request, &prediction, error);
-    case PREFLIGHT_ADD_NODE:
-        predict_join(&prediction, request->node, (int)CLAMP(request->votes, 0, G_MAXINT16));
-        return true;
-    case PREFLIGHT_LEAVE:
-        return run_leave(ops->cfs, &prediction, request->node, error);
-    default:
-        predict_node_down(&prediction, request->node, request->action == PREFLIGHT_REBOOT);
-        refine_stops(ops->cfs, consequences);
-        return true;
-    }
+    bool is_known = predict_action(ops, request, &prediction, error);
+    predict_unready_targets(&prediction);
+    return is_known;
 }
 
 /* ------------------------------------------------------------------ changes of files */
