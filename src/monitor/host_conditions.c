@@ -179,6 +179,18 @@ check_ports(Host *host)
     }
 }
 
+static bool
+publish_presence(Host *host)
+{
+    JsonObject *arguments = q_json_with_string("key", MONITOR_HOST_CHECKS_KEY);
+
+    json_object_set_string_member(arguments, "text", "running");
+    json_object_set_string_member(arguments, "final", MONITOR_HOST_CHECKS_STOPPED);
+    g_autoptr(JsonObject) ok =
+        cfs_client_call(host->cfs, "status.set", arguments, CFS_TIMEOUT_MS, NULL);
+    return ok != NULL;
+}
+
 static gpointer
 run(gpointer data)
 {
@@ -198,7 +210,8 @@ run(gpointer data)
         doctor_host_publish(host->cfs, &host->findings);
         check_ports(host);
         /* Also when nothing has changed: quorate-cfsd may have been restarted. */
-        if (!cfs_conditions_publish(host->cfs, "host", host->now, NULL)) {
+        if (!cfs_conditions_publish(host->cfs, "host", host->now, NULL)
+            || !publish_presence(host)) {
             g_clear_pointer(&host->cfs, cfs_client_free);
         }
         g_ptr_array_unref(host->before);

@@ -72,6 +72,11 @@ is "$(on node1 pvecm accept-finding stale-report --reason x 2>&1)" "*cannot acce
 soon 60 unknown "/metrics agrees" metric
 on node3 kill -CONT "$schedd"
 soon 120 safe "the earlier acceptances have outlasted that" verdict .level
+unit node3 stop quorate-schedd
+soon 15 "The disks and pools of node3 are unknown*" "a daemon that has exited makes its node's facts unknown at once" finding stale-report
+sleep 20 # longer than an acceptance outlasts its finding
+unit node3 start quorate-schedd
+soon 120 safe "and ends no acceptance" verdict .level
 
 # --- a replica that no job updates
 on node1 pvesr disable 100-0 2> /dev/null

@@ -126,6 +126,7 @@ export const deStatements: Sayings = Object.fromEntries([
     ['The state of %s is unknown: %t', 'Der Zustand von %1 ist unbekannt: %2'],
     ['The storages of %s are unknown: %t', 'Die Speicher von %1 sind unbekannt: %2'],
     ['The links of %s are unknown: %t', 'Die Links von %1 sind unbekannt: %2'],
+    ['The disks and pools of %s are unknown: %t', 'Die Platten und Pools von %1 sind unbekannt: %2'],
     ['%s last reported %t ago', '%1 hat sich zuletzt vor %2 gemeldet'],
     ['%s has not reported yet', '%1 hat sich noch nicht gemeldet'],
 ]);
