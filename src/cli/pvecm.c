@@ -81,14 +81,14 @@ show_findings(const CliCall *call, JsonNode *answer)
         g_autofree char *text = cli_verdict_doctor_text(q_json_object(result, "verdict"));
 
         fputs(text, stdout);
-        return 0;
-    }
-    JsonArray *findings = q_json_array(result, "findings");
-    g_autofree char *lines = cli_findings_text(findings, isatty(STDOUT_FILENO));
+    } else {
+        g_autofree char *lines =
+            cli_findings_text(q_json_array(result, "findings"), isatty(STDOUT_FILENO));
 
-    fputs(lines, stdout);
-    printf("faults: %d, warnings: %d\n", (int)q_json_int(result, "faults", 0),
-           (int)q_json_int(result, "warnings", 0));
+        fputs(lines, stdout);
+        printf("faults: %d, warnings: %d\n", (int)q_json_int(result, "faults", 0),
+               (int)q_json_int(result, "warnings", 0));
+    }
     if (isatty(STDOUT_FILENO)) {
         puts("The guide is in /usr/share/doc/quorate/guide, and under Help in the web console.");
     }
