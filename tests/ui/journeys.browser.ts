@@ -45,7 +45,7 @@ journey('Help opens the guide at the page of the current tab, also on a phone', 
         it.context().waitForEvent('page'),
         it.getByRole('link', { name: 'Help' }).click(),
     ]);
-    await guide.getByRole('heading', { level: 1, name: /fencing/i }).waitFor();
+    await guide.getByRole('heading', { level: 1, name: /watchdogs and fence devices/i }).waitFor();
     await guide.waitForLoadState();
     await guide.setViewportSize({ width: 390, height: 844 });
     assert.equal(await overhang(guide), 0);
