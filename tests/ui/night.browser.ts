@@ -51,7 +51,7 @@ journey('a guest that is paused says so, and is no alarm', async (it) => {
     await it.locator('.page-head').getByText('running').waitFor();
 });
 
-journey('a cable is pulled, and the other link holds: that is told, at the node and as a fault', async (it) => {
+journey('one of two links fails: it is shown at the node, and reported as a fault', async (it) => {
     await go(it, '/node/node1');
     await card(it, 'Links').getByText('reaches node2, node3').nth(1).waitFor();
     lab('link', 'down', 'node2', '1');
