@@ -109,6 +109,20 @@ def platform_options(bed: Bed, host: str) -> list[str]:
     return argv if has_itco or config["watchdog"] == "none" else [*argv, "-device", "i6300esb"]
 
 
+def boot_options(bed: Bed, host: str) -> list[str]:
+    """QEMU loads the kernel itself, unless the host has been switched to Secure Boot."""
+    image = os.path.dirname(bed.config["disks"][host])
+    if not os.path.exists(bed.path(host, "efivars")):
+        line = f"{KERNEL_LINE} control={control_address(host)}"
+        return ["-kernel", f"{image}/vmlinux", "-initrd", bed.path(host, "initrd"), "-append", line]
+    files = os.path.join(os.path.dirname(image), "boot")
+    argv = ["-machine", "q35,smm=on", "-global", "driver=cfi.pflash01,property=secure,value=on"]
+    argv += ["-drive", f"if=pflash,format=raw,readonly=on,file={files}/code.fd"]
+    argv += ["-drive", f"if=pflash,format=raw,file={bed.path(host, 'efivars')}"]
+    argv += ["-drive", f"if=none,id=esp,format=raw,readonly=on,file=fat:{files}/esp"]
+    return [*argv, "-device", "virtio-blk-pci,drive=esp,addr=18.0,bootindex=1"]
+
+
 def spare_nic_options(host: str) -> list[str]:
     """For passthrough: 00:10.0 is on link 0; 00:11.0 and 00:11.1 share an IOMMU group and have no cable."""
     argv = ["-netdev", f"tap,id=spare,ifname={host}-spare,script=no,downscript=no"]
@@ -125,8 +139,7 @@ def qemu_command(bed, host, events_fd):
     argv += ["-qmp", f"unix:{bed.path(host, 'qmp')},server=on,wait=off"]
     if os.path.exists(bed.path(host, "state")):
         argv += ["-incoming", state_uri("cat", os.path.realpath(bed.path(host, "state")))]
-    argv += ["-kernel", f"{os.path.dirname(config['disks'][host])}/vmlinux", "-initrd", bed.path(host, "initrd")]
-    argv += ["-append", f"{KERNEL_LINE} control={control_address(host)}"]
+    argv += boot_options(bed, host)
     argv += ["-chardev", f"file,id=console,append=on,path={bed.path(host, 'console.log')}", "-serial", "chardev:console"]
     argv += ["-serial", f"file:/proc/self/fd/{events_fd}"]
     # A power cut loses the host's page cache, not this machine's, so nothing has to reach a real disk.

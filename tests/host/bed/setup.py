@@ -378,6 +378,19 @@ def install_guest_image(bed: Bed) -> str:
     return GUEST_IMAGE
 
 
+def enable_secure_boot(bed: Bed, host: str, keys: str) -> None:
+    """Gives a running host with Debian 13 a boot menu with two kernels, and firmware with these keys."""
+    files = output_of(f"{HERE}/mkimage", "13", "boot")
+    if not os.path.exists(bed.path(host, "efivars")):
+        script = """tar -x --keep-directory-symlink -C /; mkdir -p /boot/grub
+            echo "GRUB_TIMEOUT=0 GRUB_TERMINAL=console GRUB_CMDLINE_LINUX='$(cat /proc/cmdline)'" > /etc/default/grub
+            grub-mkconfig -o /boot/grub/grub.cfg; sync"""
+        with open(f"{files}/kernels.tar", "rb") as archive:
+            bed.shell(host, script, archive.fileno())
+    shutil.copy(f"{files}/{keys}.fd", bed.path(host, "efivars.new"))
+    os.rename(bed.path(host, "efivars.new"), bed.path(host, "efivars"))
+
+
 def update_programs(bed, build, nodes):
     """Replaces the programs of running nodes and restarts their daemons. VMs keep running."""
     units = " ".join(f"quorate-{name}" for name in DAEMONS)
