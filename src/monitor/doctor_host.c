@@ -9,7 +9,10 @@
 
 #define STATUS_KEY "host-findings"
 
-enum { KERNEL_PERIOD_MS = 60000 };
+enum {
+    KERNEL_PERIOD_MS = 60000,
+    BUILD_MS = 30 * 60000, /* a new kernel has no module while DKMS compiles it */
+};
 
 /* @text: follows the node's name */
 static void
@@ -171,6 +174,45 @@ report(Doctor *doctor, const char *node, JsonNode *findings)
 
         json_object_set_string_member(finding, "node", node);
     }
+}
+
+static void
+add_notification(NotifyFindings *findings, const char *node, JsonObject *row)
+{
+    const char *check = q_json_string(row, "check", ""), *text = q_json_string(row, "text", "");
+    g_autofree char *key = g_strdup_printf("host/%s/%s/%x", node, check, g_str_hash(text));
+    g_autofree char *title = g_strdup_printf("Node '%s' %s", node, text);
+    g_autofree char *end = g_strdup_printf("The condition %s of node '%s' has ended", check, node);
+    g_autofree char *body = g_strdup_printf("%s.\n%s\n", title, q_json_string(row, "remedy", ""));
+    NotifyEvent *event = notify_event_new("node-condition", node, NOTIFY_ERROR, title, body);
+
+    notify_event_set_field(event, "condition", check);
+    notify_findings_add(findings, key, strcmp(check, "zfs-module") == 0 ? BUILD_MS : 0, 0, event,
+                        end);
+}
+
+bool
+doctor_host_notify(const MonitorCluster *cluster, NotifyFindings *findings)
+{
+    for (guint i = 0; i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        g_autofree char *prefix = g_strdup_printf("host/%s/", node->name);
+        g_autoptr(JsonNode) published =
+            node->online ? monitor_status(cluster, node->name, STATUS_KEY) : NULL;
+        JsonArray *rows = q_json_rows(published);
+
+        if (!node->online) {
+            notify_findings_unknown(findings, prefix);
+        }
+        for (guint k = 0; rows != NULL && k < json_array_get_length(rows); k++) {
+            JsonObject *row = json_array_get_object_element(rows, k);
+
+            if (q_json_bool(row, "fault", false)) {
+                add_notification(findings, node->name, row);
+            }
+        }
+    }
+    return true;
 }
 
 void

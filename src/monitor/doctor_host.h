@@ -1,10 +1,14 @@
 #pragma once
 #include "monitor/findings.h"
+#include "notify/core/conditions.h"
 
 /* Findings about a node's operating system: a next kernel without ZFS, and bridge ports that have
  * vanished. Each node publishes its own, and the doctor checks its own node itself. */
 
 void doctor_check_host(Doctor *doctor);
+
+/* "host/": the published faults, for notifications */
+bool doctor_host_notify(const MonitorCluster *cluster, NotifyFindings *findings);
 
 /* Zeroed at first. The check of the kernel runs programs, so most rounds repeat its result. */
 typedef struct {

@@ -1,6 +1,7 @@
 #include "monitor/observer.h"
 #include "base/json_write.h"
 #include "monitor/checks.h"
+#include "monitor/doctor_host.h"
 #include "notify/queue.h"
 #include "notify/store.h"
 #include "sys/clock.h"
@@ -24,6 +25,7 @@ static const struct {
     { "storage/", 2000, monitor_check_storages },
     { "link/", 2000, monitor_check_links },
     { "node/", 5000, monitor_check_nodes },
+    { "host/", 5000, doctor_host_notify },
     { "paused/", 5000, monitor_check_paused },
     { "locked/", 10000, monitor_check_locks },
     { "replica/", 2000, monitor_check_replicas },

@@ -18,6 +18,7 @@ on node2 sh -ec 'printf "\nzfspool: tank\n\tpool no-such-pool\n\tnodes node2\n" 
 is "$(findings node2)" "*fault zfs-module Node 'node2' *kernel 99.1-amd64, which boots next, has no ZFS module*pvecm setup*" \
     "the doctor checks the kernel that boots next"
 soon 90 "*fault bridge-port Node 'node2' has no NIC 'enp3s0'*'vmbr7'*probably 'enp4s0'*" "another node's doctor names the vanished port" findings node1
+soon 90 "*node-condition*has no NIC*enp3s0*" "and it is notified" on node1 pvesh get /cluster/notifications/history --output-format json
 on node2 sh -ec 'cat /run/interfaces > /etc/network/interfaces; ip link delete enp4s0'
 
 boot=$(boot_of node2)

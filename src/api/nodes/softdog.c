@@ -16,8 +16,10 @@ enable_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *device = q_conf_string("watchdog", "device", DEVICE);
 
     if (g_file_test(device, G_FILE_TEST_EXISTS)) {
-        q_set_error(error, Q_ERROR_EXISTS, "node '%s' already has a watchdog, %s", call->node,
-                    device);
+        q_set_error(error, Q_ERROR_EXISTS,
+                    "node '%s' already has a watchdog, %s; if HA cannot use it, run 'pvecm setup' "
+                    "on that node",
+                    call->node, device);
         return NULL;
     }
     if (strcmp(device, DEVICE) != 0) {
