@@ -1,5 +1,5 @@
 project('quorate', 'c',
-  version: '0.4.0',
+  version: '0.5.0',
   meson_version: '>= 1.0.0',
   default_options: [
     # Units, and what the programs look for on a host, are where a package puts them.

@@ -154,7 +154,7 @@ static const Check checks[] = {
     { UPGRADE_FROM_0_2, "mounts", { "pve/storage.cfg", "cifs|cephfs", has_section },
       "Storages of the types cifs and cephfs are mounted; they were unusable",
       "Disable those that should not be mounted, and install cifs-utils or ceph-common for the others." },
-    { UPGRADE_FROM_0_4, "efi", { VMS, "efidisk0:(?!.*efitype=4m).*", has_vm_option },
+    { UPGRADE_FROM_0_5, "efi", { VMS, "efidisk0:(?!.*efitype=4m).*", has_vm_option },
       "Debian 13 does not ship the 2 MB UEFI firmware",
       "Before you upgrade Debian, replace the EFI disk or save /usr/share/OVMF/OVMF_CODE.fd." },
 

@@ -6,7 +6,13 @@
  * the new `pvecm` can run it on a node that still has an older release installed.
  */
 
-typedef enum { UPGRADE_FROM_0_1, UPGRADE_FROM_0_2, UPGRADE_FROM_0_3, UPGRADE_FROM_0_4 } UpgradeFrom;
+typedef enum {
+    UPGRADE_FROM_0_1,
+    UPGRADE_FROM_0_2,
+    UPGRADE_FROM_0_3,
+    UPGRADE_FROM_0_4,
+    UPGRADE_FROM_0_5,
+} UpgradeFrom;
 
 /* @id: as on that page. @text: what changes, and the files that it applies to */
 typedef void (*UpgradeFindingFunc)(const char *id, const char *text, const char *remedy,

@@ -44,7 +44,7 @@ on node3 sh -c 'qm stop 111; qm destroy 111' > /dev/null
 
 on node1 qm create 112 --memory 32 --bios ovmf > /dev/null
 on node1 sh -c 'echo "efidisk0: local:112/vm-112-disk-0.raw,size=128K" >> /etc/pve/qemu-server/112.conf'
-shows debian-13.md '[efi]' '' on node1 pvecm doctor --upgrade-from 0.4.0
+shows debian-13.md '[efi]' '' on node1 pvecm doctor --upgrade-from 0.5.0
 on node1 rm /etc/pve/qemu-server/112.conf
 shows keys.md 'step 1 of 5' '' on node1 pvecm rotate-keys
 

@@ -37,7 +37,7 @@ for node in $(lab_nodes); do
         printf "%s\n" "instdir /run/installed" force-script-chrootless > /etc/dpkg/dpkg.cfg' "$private"
     ok "$node has its own package database" || exit
 done
-build old 0.4.0 && build new 0.4.1 && on node1 cp $files/old.deb /mnt/shared/old.deb; ok "the packages are built" || exit
+build old 0.5.0 && build new 0.5.1 && on node1 cp $files/old.deb /mnt/shared/old.deb; ok "the packages are built" || exit
 for node in $(lab_nodes); do on "$node" dpkg -i /mnt/shared/old.deb > /dev/null; done
 on node1 rm /mnt/shared/installed
 guest_create_idle node2 100 > /dev/null && on node2 ha-manager add vm:100 && within 120 ha_has_started node2 100
@@ -52,11 +52,11 @@ on node3 sh -c 'echo "{\"findings\": [{\"severity\": \"fault\", \"text\": \"A VM
 is "$(update new.deb)" "*nothing was changed: node3: the package's checks have failed: A VM would not start*exit 1" \
     "a check that fails on one node stops the update before the first node"
 on node3 rm /run/checks-fail
-same "$(versions), $(copies)" "0.4.0 0.4.0 0.4.0, 0" "nothing is installed, and no copy is left"
+same "$(versions), $(copies)" "0.5.0 0.5.0 0.5.0, 0" "nothing is installed, and no copy is left"
 
 if [ -z "$is_short" ]; then
-    build lower 0.3.0; build other 1.0 'Package: other'; build foreign 0.4.1 'Architecture: s390x'
-    build unmet 0.4.1 'Depends: absent (>= 2)'
+    build lower 0.3.0; build other 1.0 'Package: other'; build foreign 0.5.1 'Architecture: s390x'
+    build unmet 0.5.1 'Depends: absent (>= 2)'
     on node1 sh -c 'cd "$0"; echo text > text.deb; head -c 1000000 new.deb > cut.deb; mkfifo pipe.deb' $files
     while read -r file message; do
         is "$(update "$file")" "*$message*exit [!0]*" "$file is refused"
@@ -67,7 +67,7 @@ text.deb     not a Debian package
 other.deb    is the package 'other'
 cut.deb      node2: *package
 foreign.deb  is for s390x
-lower.deb    older than the installed 0.4.0
+lower.deb    older than the installed 0.5.0
 old.deb      already installed
 unmet.deb    Depends: absent (>= 2)
 END
@@ -76,19 +76,19 @@ END
         is "$(as_admin "/nodes/node2/$route?id=$(cat /proc/sys/kernel/random/uuid)" -i)" "HTTP/1.1 403*" "only root can use $route"
     done
     is "$(on node1 pvesh delete /nodes/node2/update-package --id .. 2>&1)" "*expected a UUID*" "an ID is not a path"
-    on node1 pvesh set /cluster/options --pve-compat 1
-    is "$(update new.deb --dry-run 1)" "*node2*Quorate 0.4.0 -> 0.4.1*Note: ?inherit? *VM 100*migrate to*node3*node1*exit 0" \
+    on node1 sh -c 'echo "efidisk0: local:199/vm-199-disk-0.raw" > /etc/pve/qemu-server/199.conf'
+    is "$(update new.deb --dry-run 1)" "*node2*Quorate 0.5.0 -> 0.5.1*Note: ?efi? *VM 100*migrate to*node3*node1*exit 0" \
         "a dry run shows the versions and the upgrade notes"
-    on node1 pvesh set /cluster/options --delete pve-compat
-    same "$(versions), $(copies)" "0.4.0 0.4.0 0.4.0, 0" "none of these has changed anything"
+    on node1 rm /etc/pve/qemu-server/199.conf
+    same "$(versions), $(copies)" "0.5.0 0.5.0 0.5.0, 0" "none of these has changed anything"
     is "$(on node1 pvecm rolling-update-status)" "There has been no*" "or has started an update"
 fi
 
 # --- the update -------------------------------------------------------------------------------------
-is "$(update new.deb --nodes node2)" "*Quorate 0.4.0 -> 0.4.1*node2: installing the package*the update is done*exit 0" \
+is "$(update new.deb --nodes node2)" "*Quorate 0.5.0 -> 0.5.1*node2: installing the package*the update is done*exit 0" \
     "node2 gets the package from node1"
-same "$(versions), $(copies)" "0.4.0 0.4.1 0.4.0, 0" "only node2 is upgraded, and no copy is left"
-same "$(on node1 cat /mnt/shared/installed)" "node2 0.4.1 0" "it had no VM then"
+same "$(versions), $(copies)" "0.5.0 0.5.1 0.5.0, 0" "only node2 is upgraded, and no copy is left"
+same "$(on node1 cat /mnt/shared/installed)" "node2 0.5.1 0" "it had no VM then"
 guest_runs_on 100 node2; ok "the VM is back"
 
 if [ -z "$is_short" ]; then
@@ -102,15 +102,15 @@ if [ -z "$is_short" ]; then
     is "$(on node1 pvecm rolling-update-resume 2>&1)" "*node3: the node is updated*node1: the update has stopped*is damaged*" \
         "it resumes, and does not install a damaged copy"
     is "$(update new.deb)" "*node1: the node is updated*exit 0" "a new update completes it"
-    same "$(versions)" "0.4.1 0.4.1 0.4.1" "all nodes are upgraded"
+    same "$(versions)" "0.5.1 0.5.1 0.5.1" "all nodes are upgraded"
     isnt "$(on node1 ha-manager status)" "*maintenance*" "and none is in maintenance"
 
-    build library 1 'Package: library' 'Replaces: quorate' && build next 0.5.0 'Depends: library' 'Replaces: library' &&
+    build library 1 'Package: library' 'Replaces: quorate' && build next 0.6.0 'Depends: library' 'Replaces: library' &&
         on node1 sh -c 'mkdir /mnt/shared/apt && cd /mnt/shared/apt && cp "$0/library.deb" . && dpkg-scanpackages . > Packages' $files 2> /dev/null &&
         on node3 sh -c 'touch /run/needs-library; echo "deb [trusted=yes] file:/mnt/shared/apt ./" > /etc/apt/sources.list; apt-get update' &> /dev/null
     ok "the next package needs a new library"
     is "$(update next.deb --nodes node3)" "*also installs or upgrades: library*run in the node's turn*exit 0" "its checks wait for that"
-    same "$(versions)" "0.4.1 0.4.1 0.5.0" "and it is installed"
+    same "$(versions)" "0.5.1 0.5.1 0.6.0" "and it is installed"
 fi
 same "$(lab history --overlaps)" "" "no VM ran twice"
 for node in $(lab_nodes); do on "$node" sh -c 'umount $0 && rm -rf /run/installed "$1"' "$private" $files; done

@@ -194,7 +194,7 @@ typedef struct {
 
 static const ApiParam doctor_params[] = {
     API_PARAM(DoctorArgs, upgrade_from, API_ENUM, API_NAME("upgrade-from"), .optional = true,
-              API_VALUES("0.1.0", "0.2.0", "0.3.0", "0.4.0"),
+              API_VALUES("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"),
               .doc = "List instead what an upgrade from this release changes for the cluster."),
     { 0 },
 };
@@ -206,7 +206,8 @@ doctor_run(ApiCall *call, const void *data, GError **error)
     UpgradeFrom release = g_strcmp0(from, "0.1.0") == 0   ? UPGRADE_FROM_0_1
                           : g_strcmp0(from, "0.2.0") == 0 ? UPGRADE_FROM_0_2
                           : g_strcmp0(from, "0.3.0") == 0 ? UPGRADE_FROM_0_3
-                                                          : UPGRADE_FROM_0_4;
+                          : g_strcmp0(from, "0.4.0") == 0 ? UPGRADE_FROM_0_4
+                                                          : UPGRADE_FROM_0_5;
     JsonObject *result = from == NULL ? api_check_cluster(call, false, error)
                                       : monitor_doctor_upgrade(release, error);
 

@@ -83,6 +83,7 @@ test_files(void)
                  "insecure pve-compat");
     assert_finds("pve/datacenter.cfg", "migration: insecure\npve-compat: 1\n", UPGRADE_FROM_0_4,
                  "inherit");
+    assert_finds("pve/datacenter.cfg", "pve-compat: 1\n", UPGRADE_FROM_0_5, "");
     assert_finds("pve/jobs.cfg", "vzdump: a\n\tenabled no\n\trepeat-missed yes\n", UPGRADE_FROM_0_1,
                  "");
 }
