@@ -42,8 +42,9 @@ find_default(const char *config, const char *environment)
 static bool
 is_named(char **words, int index, const char *name)
 {
-    if (q_matches("\\d+", name)) {
-        return g_ascii_strtoll(name, NULL, 10) == index;
+    /* GRUB skips blanks before a number, and ignores what follows it. */
+    if (q_matches("\\s*\\d.*", name)) {
+        return g_ascii_strtoll(name, NULL, 0) == index;
     }
     for (char **word = words + 1; word[0] != NULL && word[1] != NULL; word++) {
         if (q_is_word_of("--id $menuentry_id_option", word[0]) && strcmp(word[1], name) == 0) {

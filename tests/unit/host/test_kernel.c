@@ -27,6 +27,7 @@ test_grub(void)
         { "submenu 'never closed {\n}\n}\n", "", NULL },
         { MENU("0"), "saved_entry=1>1\nnext_entry=\n", NEW },
         { MENU("1>1"), "", OLD },
+        { MENU("1 > 1"), "", OLD },
         { MENU("1"), "", NEW },
         { MENU("2"), "", NULL },
         { MENU("9"), "", NEW },
