@@ -11,7 +11,8 @@
 #define WHOLE_LINE(names) "^[^\\w]*+(?:" names ")[ \\t:=]++(.+)\\n?"
 #define IN_URL "(?<=://)(\\S+)@"
 #define GENERAL WHOLE_LINE(NAME "|header") "|[ \\t,]" NAME "=" WORD "|" IN_URL
-#define FENCE_NAME "(?:[\\w-]{0,40}(?:pass|secret|token|key|community|credential)[\\w-]*|p|c)"
+#define FENCE_NAME                                                                                 \
+    "(?:[\\w-]{0,40}(?:pass|secret|token|key|community|credential|[_-]kg)[\\w-]*|p|c)"
 #define FENCE                                                                                      \
     "[ \\t](?:-{0,2}" FENCE_NAME "[ \\t]*=[ \\t]*|--" FENCE_NAME "[ \\t]+|-[pc][ \\t]*)" WORD      \
     "|" IN_URL

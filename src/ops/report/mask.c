@@ -40,12 +40,16 @@ static const char in_config[] =
     "|^group:(?:[^:\\n]*:){2}\\K[^:\\n]+"
     "|^pool:[^:\\n]*:\\K[^:\\n]+"
     "|^[ \\t]*(?:args|key)[ \\t]*:[ \\t]*\\K.+"
+    "|" SECRET_WORD "[ \\t]+=[ \\t]*\\K.+" /* as in ceph.conf */
     "|^smbios1:.*?\\bserial=\\K[^,\\n]+";
 
 static const char in_host_file[] =
     "#\\K.+"
     "|" SECRET_WORD "\\w*+[ \\t:=]+\\K.+"
-    "|[ \\t]-[pu][ \\t]+\\K.+";
+    "|[ \\t]-[pu][ \\t]+\\K.+"
+    /* The arguments of an interface's hook, unless it is one command that configures the network. */
+    "|^[ \\t]*(?:pre-|post-)?(?:up|down)[ \\t]++"
+    "(?!(?:\\S*/)?(?:ip|bridge|ethtool|sysctl|tc|nft|ip6?tables)[ \\t][^;&|(`\\n]*$)\\S++[ \\t]+\\K.+";
 /* clang-format on */
 
 struct ReportMask {
@@ -108,6 +112,27 @@ learn_matches(GHashTable *secrets, const char *pattern, const char *text, bool i
     }
 }
 
+/* QEMU repeats an option that it refuses, in the log of the task. */
+static void
+learn_qemu_args(GHashTable *secrets, const char *config)
+{
+    g_auto(GStrv) lines = g_strsplit(config, "\n", -1);
+
+    for (char **line = lines; *line != NULL; line++) {
+        g_auto(GStrv) words = NULL;
+
+        if (!g_str_has_prefix(*line, "args:")
+            || !g_shell_parse_argv(*line + strlen("args:"), NULL, &words, NULL)) {
+            continue;
+        }
+        for (char **word = words; *word != NULL; word++) {
+            if (strpbrk(*word, "={") != NULL && strlen(*word) >= LEARNED_MIN_LENGTH) {
+                g_hash_table_add(secrets, g_strdup(*word));
+            }
+        }
+    }
+}
+
 static void
 learn_file(GHashTable *secrets, const char *path, const char *text)
 {
@@ -126,7 +151,9 @@ learn_file(GHashTable *secrets, const char *path, const char *text)
     for (guint i = 0; i < values->len; i++) {
         learn(secrets, values->pdata[i]);
     }
-    if (q_matches("priv/[^/]+/.*\\.(?:pw|secret|enc)", path)) {
+    if (strstr(path, "/qemu-server/") != NULL) {
+        learn_qemu_args(secrets, text);
+    } else if (q_matches("priv/[^/]+/.*\\.(?:pw|secret|enc)", path)) {
         learn_matches(secrets, "^(?:password=)?\\K.+", text, false);
     } else if (strcmp(path, "priv/token.cfg") == 0) {
         learn_matches(secrets, " \\K\\S+$", text, false);

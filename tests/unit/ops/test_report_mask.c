@@ -39,6 +39,8 @@ test_config(void)
         { "status.cfg", "influxdb: kept\n\ttoken hush\n" },
         { "notifications.cfg", "webhook: kept\n\turl https://host/hush\n\theader name=a,value=hush\n\tbody hush\n" },
         { "ha/fence.cfg", "device a fence_ipmilan ip=kept password='a hush' -p hush\n# device b x passwd=hush\n" },
+        { "ha/fence.cfg", "device a fence_ipmilan ip=kept hexadecimal_kg=hush\n" },
+        { "ceph.conf", "[kept]\n\trgw keystone admin password = hush\n" },
         { "ha/fence-old.cfg", "device a fence_ipmilan ip=kept -p hush\n" },
         { "ha/resources.cfg", "vm: 100\n\tprobe http://kept/health?auth=hush\n" },
         { "firewall/100.fw", "IN ACCEPT -source kept # hush\n" },
@@ -120,6 +122,11 @@ test_host_files(void)
     g_autofree char *masked = report_mask_host_file(mask, text);
 
     assert_masked(text, masked);
+
+    static const char hooks[] = "post-up /sbin/ip link set kept up\n\tup mysql -phush\n"
+                                "pre-down ip a && curl https://host/hush\n";
+    g_autofree char *masked_hooks = report_mask_host_file(mask, hooks);
+    assert_masked(hooks, masked_hooks);
 }
 
 static void
@@ -134,9 +141,11 @@ test_learned(void)
         { "priv/notifications.cfg", "webhook: w\n\tsecret name=a,value=Zm91ci1odXNo\n" },
         { "ha/fence.cfg", "device a fence_ipmilan password='five hush'\n" },
         { "datacenter.cfg", "http_proxy: http://me:six-hush@host\n" },
+        { VM, "args: -object 'secret,data=seven hush' -name kept\n" },
     };
     static const char text[] =
-        "kept one hush, two-hush three-hush four-hush five hush six-hush password=hush";
+        "kept one hush, two-hush three-hush four-hush five hush six-hush password=hush "
+        "-object secret,data=seven hush: Invalid parameter";
     g_autoptr(GHashTable) tree = config_archive_new();
 
     for (size_t i = 0; i < G_N_ELEMENTS(files); i++) {
