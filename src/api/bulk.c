@@ -4,6 +4,7 @@
 #include "cfs/client/datacenter.h"
 #include "api/index.h"
 #include "guest/config/file.h"
+#include "ops/ha/files.h"
 #include "task/list.h"
 
 enum { WORKERS = 4, POLL_MS = 500 };
@@ -346,6 +347,17 @@ bulk_run(ApiCall *call, const void *data, GError **error)
     return q_json_node_null();
 }
 
+static bool
+check_target(ApiCall *call, const BulkArgs *args, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (g_strcmp0(args->node, args->target) == 0) {
+        return q_error_blame(error, "target", "the VMs are already on node '%s'", args->target);
+    }
+    return cfs != NULL && ha_check_node(cfs, "target", args->target, true, error);
+}
+
 /* Named guests: the privilege on each; else on everything, and guests with rules of their own are
  * left out by find_items(). */
 static bool
@@ -370,9 +382,12 @@ prepare(ApiCall *call, const void *data, GError **error)
             return api_denied(error, path, missing);
         }
     }
-    return (args->vms != NULL && args->vms[0] != NULL) || api_may(call, "/", privilege)
-           || q_set_error(error, Q_ERROR_DENIED,
-                          "Permission check failed (/, %s): list your own VMs in 'vms'", privilege);
+    if ((args->vms == NULL || args->vms[0] == NULL) && !api_may(call, "/", privilege)) {
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "Permission check failed (/, %s): list your own VMs in 'vms'",
+                           privilege);
+    }
+    return kind_of(call) != BULK_MIGRATE || check_target(call, args, error);
 }
 
 /* ------------------------------------------------------------------ rows */

@@ -22,6 +22,7 @@ isnt "$(on node1 pvenode cert info)" "*own.example*" "it removes the certificate
 guest_create_idle node1 100 --onboot 1 --cipassword hush-cloud --description hush-vm > /dev/null && on node1 pvenode startall > /dev/null &&
     guest_runs_on 100 node1
 ok "startall starts a VM"
+is "$(on node1 pvenode migrateall nosuch 2>&1; echo "exit $?")" "*no such cluster node*exit [!0]*" "migrateall refuses an unknown target"
 if [ -z "$is_short" ]; then
     on node1 pvenode migrateall node2 > /dev/null && guest_runs_on 100 node2 && on node1 pvenode migrateall node1 --node node2 > /dev/null
     ok "migrateall migrates it"
