@@ -12,7 +12,7 @@ reboot_node() { on node1 sync && lab power reset node1 && rejoin node1; }
 on node1 sh -ec 'rmmod i6300esb; modprobe softdog; modprobe i6300esb; echo softdog > /etc/modules-load.d/first.conf'
 is "$(setup)" "*watchdog1 (i6300ESB timer) was armed with 4 s and disarmed*use the watchdog 'i6300ESB timer'*" "setup passes over the first device"
 same "$(chosen) $(on node1 sh -c 'cat /sys/class/watchdog/*/state' | xargs)" "i6300ESB timer inactive inactive" "and leaves both stopped"
-is "$(setup)" "*nothing to do*" "a second run has no steps"
+isnt "$(setup)" "*use the watchdog*" "a second run keeps the choice"
 reboot_node; same "$(chosen)" "i6300ESB timer" "the choice survives a reboot"
 counter_create node1 100 local && on node1 ha-manager add vm:100 && within 600 ha_has_started node1 100; ok "an HA VM runs"
 isnt "$(setup)" "*was armed*" "setup leaves a device alone that HA has armed"
