@@ -189,7 +189,8 @@ check_membership(Doctor *doctor)
 
     if (!cfs_quorate(cfs, &why)) {
         set_node(finding_add(doctor, FAULT, "quorum",
-                             "Bring the missing nodes back, or fix this node: pvecm status",
+                             "Bring the missing nodes back, or fix this node: pvecm status. "
+                             "If a majority is lost permanently: pvecm recover --lost NODES",
                              "Node '%s' has no quorum: %s", cfs_client_node(cfs), why),
                  cfs_client_node(cfs));
     }

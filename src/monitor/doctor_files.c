@@ -45,6 +45,11 @@ with_place(JsonObject *row, const char *text)
 static char *
 remedy_for(const char *path, const ConfigProblem *problem, HistoryChange cause)
 {
+    if (problem->kind == CONFIG_DANGLING && problem->line == 0 && strstr(path, "/qemu-server/")) {
+        return g_strdup(
+            "The VM's node has left the cluster. Move the file to a member's directory, "
+            "or restore the VM with 'qmrestore --force'.");
+    }
     if (problem->kind == CONFIG_DANGLING) {
         return g_strdup("Remove the reference, or restore what it names: see 'pvecm history'.");
     }

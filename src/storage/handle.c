@@ -340,6 +340,13 @@ storage_read_volume(StorageSet *set, const char *volid, size_t max_bytes, size_t
 {
     g_autoptr(StorageHandle) handle = storage_handle_of(set, volid, error);
 
+    if (handle != NULL && handle->address[0] != '/') {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "cannot read '%s', because its storage is not mounted: for NFS, install the "
+                    "package nfs-common",
+                    volid);
+        return NULL;
+    }
     return handle != NULL ? q_file_read(storage_handle_address(handle), max_bytes, length, error)
                           : NULL;
 }

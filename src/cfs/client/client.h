@@ -57,7 +57,7 @@ GPtrArray *cfs_list(CfsClient *client, const char *path, GError **error);
 /** cfs_quorate: false also if cfsd cannot be asked; @why (out) (optional) (transfer full). */
 bool cfs_quorate(CfsClient *client, char **why);
 
-/** cfs_node_is_away: it is a member, and not online; false also if cfsd does not say in time. */
+/** cfs_node_is_away: it is offline or has been removed; false also if cfsd does not say in time. */
 bool cfs_node_is_away(CfsClient *client, const char *node, int timeout_ms);
 
 /* ------------------------------------------------------------------ updates */

@@ -131,7 +131,7 @@ cfs_node_is_away(CfsClient *client, const char *node, int timeout_ms)
     JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
     JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
 
-    return member != NULL && !q_json_bool(member, "online", false);
+    return list != NULL && (member == NULL || !q_json_bool(member, "online", false));
 }
 
 static void

@@ -2,6 +2,8 @@
 #include <string.h>
 #include "guest/config/file.h"
 #include "guest/config/record.h"
+#include "guest/device/resources.h"
+#include "needs/needs.h"
 #include "ops/ha/files.h"
 #include "ops/ha/recover.h"
 
@@ -83,13 +85,13 @@ recover_stopped(Ops *ops, CfsClient *cfs, uint32_t vmid, const char *node, GErro
     return true;
 }
 
-bool
-vm_recover(Ops *ops, uint32_t vmid, const char *node, const char *user, GError **error)
+static bool
+record_stop(Ops *ops, CfsClient *cfs, uint32_t vmid, const char *node, const char *user,
+            GError **error)
 {
-    CfsClient *cfs = ops_cfs(ops, error);
     g_auto(GuestRecord) record = { 0 };
 
-    if (cfs == NULL || !guest_record_read(cfs, vmid, &record, error)) {
+    if (!guest_record_read(cfs, vmid, &record, error)) {
         return false;
     }
     if (record.kind == GUEST_RECORD_NONE) {
@@ -120,5 +122,37 @@ vm_recover(Ops *ops, uint32_t vmid, const char *node, const char *user, GError *
     }
     g_autofree char *hint = hand_over(ops, cfs, vmid);
     ops_log(ops, "recorded that VM %u has stopped on node '%s'; %s", vmid, node, hint);
+    return true;
+}
+
+static bool
+has_local_disks(CfsClient *cfs, const char *node, uint32_t vmid)
+{
+    g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(GPtrArray) nodes = set != NULL ? guest_nodes_read(cfs, set, NULL) : NULL;
+
+    if (nodes == NULL || nodes->len == 0) {
+        return false;
+    }
+    g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, vmid);
+    g_autoptr(GArray) disks = guest_needs_local_disks(needs, nodes->pdata[0]);
+    return disks->len > 0;
+}
+
+bool
+vm_recover(Ops *ops, uint32_t vmid, const char *node, const char *user, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+
+    if (cfs == NULL || !record_stop(ops, cfs, vmid, node, user, error)) {
+        return false;
+    }
+    if (has_local_disks(cfs, node, vmid)) {
+        ops_log(ops,
+                "VM %u has local disks, so it starts only on a node with their replica. Without "
+                "one, restore it: qmrestore BACKUP %u --force",
+                vmid, vmid);
+    }
     return true;
 }
