@@ -275,8 +275,8 @@ netd_conntrack_import(uint16_t zone, const char *text, GError **error)
 
 typedef struct {
     Handle *handle;
-    uint16_t zone;
-    const GArray *prefixes;
+    GHashTable *zones;
+    const GArray *prefixes; /* (nullable): of the host's zone */
     int64_t syn_timeout_s;
     int failure; /* an errno value */
 } Relax;
@@ -309,7 +309,8 @@ on_relax(enum nf_conntrack_msg_type type, Entry *entry, void *data)
     uint16_t zone = nfct_get_attr_u16(entry, ATTR_ZONE);
 
     if (nfct_get_attr_u8(entry, ATTR_L4PROTO) != IPPROTO_TCP
-        || !(zone != 0 ? zone == relax->zone : has_address_in(entry, relax->prefixes))) {
+        || !(g_hash_table_contains(relax->zones, GUINT_TO_POINTER(zone))
+             || (zone == 0 && relax->prefixes != NULL && has_address_in(entry, relax->prefixes)))) {
         return NFCT_CB_CONTINUE;
     }
     /* The rest of the handshake may have passed another node. If not, the SYN is sent again. */
@@ -332,12 +333,12 @@ on_relax(enum nf_conntrack_msg_type type, Entry *entry, void *data)
     return NFCT_CB_CONTINUE;
 }
 
-bool
-netd_conntrack_relax(uint16_t zone, const GArray *prefixes, GError **error)
+static bool
+relax_entries(GHashTable *zones, const GArray *prefixes, GError **error)
 {
     g_autofree char *timeout = q_file_read_or_empty(SYN_TIMEOUT_FILE);
     g_autoptr(Handle) handle = nfct_open(CONNTRACK, 0);
-    Relax relax = { handle, zone, prefixes, g_ascii_strtoll(timeout, NULL, 10) };
+    Relax relax = { handle, zones, prefixes, g_ascii_strtoll(timeout, NULL, 10) };
 
     if (handle == NULL) {
         return q_set_error_errno(error, errno, "cannot open the conntrack table");
@@ -345,6 +346,23 @@ netd_conntrack_relax(uint16_t zone, const GArray *prefixes, GError **error)
     return dump(on_relax, &relax, error)
            && (relax.failure == 0
                || q_set_error_errno(error, relax.failure, "cannot update a conntrack entry"));
+}
+
+bool
+netd_conntrack_relax(uint16_t zone, const GArray *prefixes, GError **error)
+{
+    g_autoptr(GHashTable) zones = g_hash_table_new(NULL, NULL);
+
+    if (zone != 0) {
+        g_hash_table_add(zones, GUINT_TO_POINTER(zone));
+    }
+    return relax_entries(zones, prefixes, error);
+}
+
+bool
+netd_conntrack_relax_zones(GHashTable *zones, GError **error)
+{
+    return relax_entries(zones, NULL, error);
 }
 
 /* ------------------------------------------------------------------ flush */

@@ -34,3 +34,7 @@ bool netd_conntrack_flush(GHashTable *zones, GError **error);
  * It now stops checking their sequence numbers, and forgets handshakes that seem to be stuck.
  */
 bool netd_conntrack_relax(uint16_t zone, const GArray *prefixes, GError **error);
+
+/** netd_conntrack_relax_zones: likewise for all of @zones, a set as for netd_conntrack_flush(), in
+ *  which 0 is the host's zone. May be called from any thread. */
+bool netd_conntrack_relax_zones(GHashTable *zones, GError **error);

@@ -20,6 +20,11 @@
  * has "exited".
  */
 
+/* A stateful filter cannot know who has opened a connection that it has not seen begin. */
+#define NETD_FIREWALL_UNTRACKED                                                                    \
+    "connections that were opened without the firewall can hang, unless a rule accepts their "     \
+    "incoming packets. Reopen those that only receive"
+
 #define NETD_FIREWALL_KEY "firewall"                    /* the status key with a node's row */
 #define NETD_FIREWALL_SAVED Q_STATE_DIR "/firewall.nft" /* the host's rules for the next boot */
 

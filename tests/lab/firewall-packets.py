@@ -389,6 +389,21 @@ def converse(vm, sent):
     print(*reached)
 
 
+def download(vm, received):
+    """The VM only receives, on a TCP connection that it opens if it has received 0 bytes.
+    Exits with an error if the next packet does not reach it."""
+    wire = Wire()
+    packet = between(vm, "outside", 4, TCP, LAST_ID, 443)
+    handshake = [(vm, "outside", packet, 1, 0), ("outside", vm, reply_to(packet, SYN | ACK), 1, 2),
+                 (vm, "outside", packet._replace(flags=ACK), 2, 2)]
+    last = ("outside", vm, reply_to(packet, ACK), 2 + int(received), 2)
+    for sender, receiver, each, seq, ack in [*handshake, last] if received == "0" else [last]:
+        wire.arrived.clear()
+        wire.send_frame(sender, frame(mac_of(sender), mac_of(receiver), ip_packet(each, seq=seq, ack=ack)))
+        wire.wait(2, lambda receiver=receiver, each=each: wire.has(receiver, each))
+    sys.exit(0 if wire.has(vm, last[2]) else 1)
+
+
 def stream(vm):
     """Floods the network with an allowed and a forbidden packet for the VM, until /run/stream.stop appears."""
     sender = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
@@ -630,5 +645,5 @@ def compare(seed, count):
 
 
 if __name__ == "__main__":
-    commands = (probe, serve, reset, spoof, connect, poke, converse, stream, watch, current, compare)
+    commands = (probe, serve, reset, spoof, connect, poke, converse, download, stream, watch, current, compare)
     {command.__name__: command for command in commands}[sys.argv[1]](*sys.argv[2:])

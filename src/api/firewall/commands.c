@@ -6,6 +6,7 @@
 #include "firewall/core/nft.h"
 #include "firewall/facts.h"
 #include "netd/client.h"
+#include "netd/firewall_client.h"
 
 enum { RELOAD_WAIT_MS = 60000 };
 
@@ -162,6 +163,9 @@ control_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *request = g_strdelimit(g_strdup(call->method->name), "_", '.');
     g_autoptr(JsonObject) row = netd_call(request, NULL, RELOAD_WAIT_MS, error);
 
+    if (row != NULL && call->method == &api_firewall_stop) {
+        api_log(call, "After 'pve-firewall start', " NETD_FIREWALL_UNTRACKED ".");
+    }
     return row != NULL ? q_json_node_null() : NULL;
 }
 

@@ -12,8 +12,9 @@ struct FwEnforcer {
     NetdevMarkFilter *guard; /* NULL: the kernel cannot have one, or it was not needed yet */
     bool guard_failed;
     char **missing_helpers;
-    bool clear;         /* the kernel is known to have no rules */
-    bool logger_failed; /* and that was logged */
+    bool clear;              /* the kernel is known to have no rules */
+    bool has_missed_packets; /* it had none since they were last applied */
+    bool logger_failed;      /* and that was logged */
     void (*notify)(FwEvent event, gpointer data);
     gpointer data;
 };
@@ -181,6 +182,10 @@ fw_enforcer_apply(FwEnforcer *enforcer, const FwRuleset *ruleset, bool replace, 
         || !fw_links_call_netfilter(enforcer->links, FW_LINKS_AFTER, error)) {
         return false;
     }
+    if (enforcer->has_missed_packets) {
+        fw_links_resume_zones(enforcer->links);
+        enforcer->has_missed_packets = false;
+    }
     if (!attach_guard(enforcer)) {
         return fw_enforcer_apply(enforcer, ruleset, false, error);
     }
@@ -237,12 +242,9 @@ fw_enforcer_clear(FwEnforcer *enforcer, GError **error)
             && !fw_links_call_netfilter(enforcer->links, FW_LINKS_OFF, error))) {
         return false;
     }
-    if (enforcer->links != NULL) {
-        fw_links_drop_zones(enforcer->links);
-    }
     g_clear_pointer(&enforcer->links, fw_links_free);
     g_clear_pointer(&enforcer->logger, fw_logger_free);
-    enforcer->clear = true;
+    enforcer->clear = enforcer->has_missed_packets = true;
     return true;
 }
 

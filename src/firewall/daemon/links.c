@@ -21,8 +21,10 @@ enum {
 };
 
 typedef struct {
-    int index; /* of the bridge: a new one of the same name gets another zone */
+    int index; /* of the bridge: a new one of the same name gets another zone, unless @tap remains
+                */
     uint16_t zone;
+    int tap; /* the index of the NIC's tap; 0: a vnet, or not seen yet */
 } Zone;
 
 struct FwLinks {
@@ -401,6 +403,19 @@ has_number(gpointer name, gpointer zone, gpointer number)
     return ((const Zone *)zone)->zone == GPOINTER_TO_UINT(number);
 }
 
+/* @zones: (transfer full) */
+static gpointer
+relax_zones(gpointer zones)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (!netd_conntrack_relax_zones(zones, &error)) {
+        q_warn("connections that the firewall has not followed may hang: %s", error->message);
+    }
+    g_hash_table_unref(zones);
+    return NULL;
+}
+
 /* Zones are used in turn, so that a start rarely waits for a scan of the conntrack table. */
 static uint16_t
 next_zone(FwLinks *links)
@@ -422,7 +437,32 @@ next_zone(FwLinks *links)
     return 0;
 }
 
-/* @nft: NULL frees all zones. Returns: whether any was freed */
+static void
+note_taps(FwLinks *links)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, links->devices);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const NetdevLink *link = value;
+        uint32_t vmid = 0;
+        int index = 0;
+
+        if (!link->is_bridge && fw_device_parse(link->name, &vmid, &index) == FW_DEVICE_TAP) {
+            FwDevices devices = fw_devices(vmid, index);
+            Zone *zone = g_hash_table_lookup(links->zones, devices.bridge);
+
+            if (zone != NULL
+                && g_hash_table_contains(links->devices, GINT_TO_POINTER(zone->index))) {
+                zone->tap = link->index;
+            }
+        }
+    }
+}
+
+/* A NIC keeps its connections while its firewall bridge is recreated.
+ * Returns: whether any zone was freed */
 static bool
 free_zones(FwLinks *links, FwNft *nft, GString *commands)
 {
@@ -435,13 +475,11 @@ free_zones(FwLinks *links, FwNft *nft, GString *commands)
         const Zone *zone = value;
         const NetdevLink *link = g_hash_table_lookup(links->devices, GINT_TO_POINTER(zone->index));
 
-        if (nft != NULL && link != NULL && strcmp(link->name, name) == 0
-            && is_filtered(links, link)) {
+        if ((link != NULL && strcmp(link->name, name) == 0 && is_filtered(links, link))
+            || g_hash_table_contains(links->devices, GINT_TO_POINTER(zone->tap))) {
             continue;
         }
-        if (nft != NULL) {
-            fw_nft_set_zone(nft, name, 0, commands);
-        }
+        fw_nft_set_zone(nft, name, 0, commands);
         g_hash_table_add(freed, GUINT_TO_POINTER(zone->zone));
         g_hash_table_iter_remove(&iter);
     }
@@ -456,6 +494,7 @@ void
 fw_links_assign_zones(FwLinks *links, FwNft *nft, GString *commands)
 {
     bool changed = free_zones(links, nft, commands);
+    g_autoptr(GHashTable) resumed = g_hash_table_new(NULL, NULL);
     GHashTableIter iter;
     gpointer value;
 
@@ -466,25 +505,41 @@ fw_links_assign_zones(FwLinks *links, FwNft *nft, GString *commands)
         if (!is_filtered(links, link)) {
             continue;
         }
-        if (!g_hash_table_contains(links->zones, link->name)) {
+        Zone *known = g_hash_table_lookup(links->zones, link->name);
+        if (known == NULL) {
             Zone zone = { link->index, next_zone(links) };
 
             g_hash_table_insert(links->zones, g_strdup(link->name), g_memdup2(&zone, sizeof zone));
             changed = true;
+        } else if (known->index != link->index) {
+            known->index = link->index;
+            g_hash_table_add(resumed, GUINT_TO_POINTER(known->zone));
+            changed = true;
         }
         fw_nft_set_zone(nft, link->name, fw_links_zone(links, link->name), commands);
     }
+    note_taps(links);
     if (changed) {
         write_zones(links);
+    }
+    if (g_hash_table_size(resumed) > 0) {
+        g_thread_unref(g_thread_new("conntrack", relax_zones, g_steal_pointer(&resumed)));
     }
 }
 
 void
-fw_links_drop_zones(FwLinks *links)
+fw_links_resume_zones(const FwLinks *links)
 {
-    if (free_zones(links, NULL, NULL)) {
-        write_zones(links);
+    GHashTable *zones = g_hash_table_new(NULL, NULL);
+    GHashTableIter iter;
+    gpointer zone;
+
+    g_hash_table_add(zones, GUINT_TO_POINTER(0));
+    g_hash_table_iter_init(&iter, links->zones);
+    while (g_hash_table_iter_next(&iter, NULL, &zone)) {
+        g_hash_table_add(zones, GUINT_TO_POINTER(((const Zone *)zone)->zone));
     }
+    g_thread_unref(g_thread_new("conntrack", relax_zones, zones));
 }
 
 uint16_t

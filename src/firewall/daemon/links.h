@@ -34,8 +34,9 @@ void fw_links_assign_zones(FwLinks *links, FwNft *nft, GString *commands);
 
 uint16_t fw_links_zone(const FwLinks *links, const char *bridge); /* 0: none */
 
-/** fw_links_drop_zones: empties and frees all zones. */
-void fw_links_drop_zones(FwLinks *links);
+/** fw_links_resume_zones: after a time without rules, lets the connections that were open before it
+ *  continue, in all zones and in the host's. Their sequence numbers have advanced unseen. */
+void fw_links_resume_zones(const FwLinks *links);
 
 typedef enum {
     /* Before a transaction. A NIC's packets are dropped unless they pass the inet hooks, while a
