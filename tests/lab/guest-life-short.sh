@@ -14,6 +14,15 @@ is "$(qm start 100)" "*already running*" "a second start is refused"
 is "$(qm destroy 100)" "*is running*" "so is its removal"
 qm set 100 --cores 2 > /dev/null
 is "$(qm pending 100)" "*new cores: 2*" "a change that needs a restart is pending"
+before=$(qm pending 100)
+for change in '--cores 8000' '--vga serial3' '--net1 virtio,bridge=missing' '--net1 virtio,bridge=vmbr0,trunks=5'; do
+    # shellcheck disable=SC2086 # an option and its value
+    is "$(qm set 100 $change --name other --virtio1 shared:0.004)" "*could not start with this change*" "$change is refused"
+done
+same "$(qm pending 100)$(on node1 pvesm list shared --vmid 100 | grep disk-1)" "$before" "and none of those requests is stored"
+is "$(qm set 100 --vcpus 2 > /dev/null && qm pending 100)" "*new cores: 2*new vcpus: 2*" "a change that needs a pending one waits with it"
+is "$(qm set 100 --hotplug memory)" "*cannot start on this node*needs numa*" "an incomplete change gets a warning"
+qm set 100 --revert vcpus,hotplug > /dev/null
 qm disk resize 100 virtio0 +64M > /dev/null
 is "$(qm config 100)" "*virtio0:*size=128M*" "its disk grows while it runs"
 qm suspend 100 > /dev/null

@@ -34,9 +34,9 @@ on node1 sh -c 'qm create 900 --memory 32 --virtio0 shared:0.004,format=qcow2 &&
 on node1 qm set 103 --hotplug 0 "${guest_idle[@]}" > /dev/null && on node1 ha-manager add 103
 within 60 guest_runs_on 103 node1
 soon 30 "*vm:103 *node1 -> *" "a linked clone can be recovered" what_if
-on node1 qm set 103 --vga serial1 > /dev/null 2>&1
+on node1 qm set 103 --hotplug memory > /dev/null 2>&1
 soon 30 "*VM 103 cannot be recovered*pending changes are invalid*" "but not with an invalid pending change" doctor
-on node1 qm set 103 --revert vga > /dev/null
+on node1 qm set 103 --revert hotplug > /dev/null
 on node1 mv /mnt/shared/images/900 /mnt/shared/base
 guest_create_idle node1 105 --virtio0 shared:0.004,format=raw > /dev/null && on node1 ha-manager add 105
 within 60 ha_has_started node1 105 && on node1 mv /mnt/shared/images/105/vm-105-disk-0.raw /mnt/shared/vm-106-disk-0.raw

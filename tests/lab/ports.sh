@@ -34,9 +34,17 @@ soon 30 "*,UP*" "a port that was taken down comes up" on node1 ip link show tap1
 is_filtered "a filtered NIC is attached again, with its filter"
 on node1 ip link set tap101i0 master vmbr0
 is_filtered "a tap that bypasses its filter is put back"
+within 30 packets node1 download vm101 0;       ok "the VM opens a connection on which it only receives"
 on node1 sh -ec 'ip link delete fwbr101i0; nft flush ruleset'
 is_filtered "a deleted firewall bridge is recreated"
+within 30 packets node1 download vm101 1000000; ok "and the connection continues"
 within 30 has_rate;                             ok "the rate limit survives a flush of nftables"
+
+is "$(on node1 pve-firewall stop 2>&1)" "*opened without the firewall can hang*" "stop names the connections that a start can break"
+on node1 pve-firewall start && within 30 packets node1 download vm101 2000000; ok "one from before the stop is not among them"
+on node1 qm set 101 --net0 "$(firewall_nic 101)"
+is "$(on node1 qm set 101 --net0 "$(firewall_nic 101 firewall=1)" 2>&1)" "*net0: connections*can hang*" "a new filter warns too"
+is_filtered "and filters"
 
 on node1 sh -ec 'ip link set tap101i2 dynamic on down; ip link set tap101i1 nomaster' # the first as HA does for a suspended VM
 within 30 lab_says vmbr7 master_of node1 tap101i1
@@ -68,7 +76,7 @@ on node1 qm set 101 --net0 "$(nic net0),bridge=vmbr7,firewall=1" && on node1 qm 
 is_filtered "a filtered NIC changes its bridge twice, and keeps its filter"
 is "$(on node1 qm set 101 --net1 "$(nic net1),bridge=vmbr7,trunks=5" 2>&1)" "*trunks need a bridge that is VLAN aware*" "a change is refused"
 same "$(master_of node1 tap101i1)" vmbr8 "and leaves the port where it was"
-on node1 qm set 101 --revert net1
+same "$(pending)" "" "and nothing pending"
 on node1 qm set 101 --hotplug 0 && on node1 qm set 101 --delete net2 > /dev/null && on node1 qm set 101 --hotplug 1
 ok "a later change does not unplug a NIC whose removal is pending"
 same "$(pending)" net2: "that stays pending"

@@ -22,7 +22,9 @@
 #include "guest/operation/stored.h"
 #include "guest/operation/write.h"
 #include "guest/device/pci.h"
+#include "guest/disk/pending_check.h"
 #include "guest/disk/plug.h"
+#include "netd/firewall_client.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 
@@ -199,7 +201,9 @@ typedef struct {
     GuestFile *file;
     StorageSet *set;
     GuestChange change;
-    GPtrArray *made; /* volumes, to be freed if the change fails */
+    GPtrArray *made;            /* volumes, to be freed if the change fails */
+    const GuestSection *before; /* with its pending changes applied */
+    GPtrArray *cautions;        /* char *: for the caller, once the change is stored */
 } Setting;
 
 static bool
@@ -332,25 +336,6 @@ unset_key(Setting *setting, const char *name, GError **error)
     return true;
 }
 
-/* Terraform resends the type that a Windows VM was created with, without the pinned version. */
-static void
-keep_machine_version(const Setting *setting, char **machine)
-{
-    /* A task of pvesh counts as a command, but `qm set` never runs as a task. */
-    bool is_qm = setting->call->caller == API_CALLER_COMMAND
-                 && setting->call->method != &api_qemu_config_async;
-
-    if (is_qm || api_compat_level(setting->call) < 2) {
-        return;
-    }
-    g_autoptr(GuestConfig) effective = guest_config_effective(setting->file->config);
-    char *kept = guest_machine_keep_version(guest_config_main(effective), *machine);
-    if (kept != NULL) {
-        g_free(*machine);
-        *machine = kept;
-    }
-}
-
 static bool
 set_keys(Setting *setting, GError **error)
 {
@@ -395,9 +380,6 @@ set_keys(Setting *setting, GError **error)
             && !check_tpm(setting, present, prepared, error)) {
             return false;
         }
-        if (strcmp(name, "machine") == 0) {
-            keep_machine_version(setting, &prepared);
-        }
         if (strcmp(name, "cipassword") == 0) {
             g_autofree char *plain = prepared;
             prepared = qemu_hash_password(
@@ -429,6 +411,32 @@ pin_machine(Setting *setting, GError **error)
         guest_change_set(config, "machine", machine, &setting->change);
     }
     return true;
+}
+
+/* Without a version, a Windows VM can fall back to the hardware of QEMU 5.1. An HTTP client may
+ * compare what it reads with what it has set, so it gets the version only from pve-compat 2 on. */
+static void
+keep_machine_version(Setting *setting)
+{
+    const char *wanted = g_hash_table_lookup(setting->args->keys, "machine");
+    g_autoptr(GuestConfig) effective = guest_config_effective(setting->file->config);
+    const GuestSection *section = guest_config_main(effective);
+    const char *machine = guest_get(section, "machine");
+    g_autofree char *kept =
+        guest_machine_keep_version(setting->before, machine != NULL ? machine : "pc");
+
+    if (kept == NULL || guest_windows_version(guest_get(section, "ostype")) == 0) {
+        return;
+    }
+    if (wanted != NULL && machine != NULL
+        && (!api_is_http(setting->call) || api_compat_level(setting->call) >= 2)) {
+        guest_change_set(setting->file->config, "machine", kept, &setting->change);
+        return;
+    }
+    g_ptr_array_add(setting->cautions,
+                    g_strdup_printf("machine: without a version, Windows can see other hardware at "
+                                    "its next start. To keep the version, set machine to %s",
+                                    kept));
 }
 
 /* `--delete vmstate` alone: what was suspended to disk is given up, the guest will boot anew. */
@@ -518,6 +526,46 @@ check_boot_devices(const Setting *setting, const GuestSection *wanted, GError **
            || qemu_blame(setting->call, error, "boot", cause->message);
 }
 
+/* Returns: (transfer full): the keys that the request sets or deletes */
+static GStrv
+named_keys(const SetArgs *args)
+{
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+    g_autofree const char **set = (const char **)g_hash_table_get_keys_as_array(args->keys, NULL);
+
+    g_strv_builder_addv(builder, set);
+    if (args->delete != NULL) {
+        g_strv_builder_addv(builder, (const char **)args->delete);
+    }
+    return g_strv_builder_end(builder);
+}
+
+/* A failover applies the pending changes too, and nobody is there to correct them. */
+static bool
+check_next_start(const Setting *setting, GError **error)
+{
+    GuestCall guest = guest_of(setting);
+    g_auto(GStrv) keys = named_keys(setting->args);
+    g_autofree char *key = NULL;
+    g_autoptr(GError) cause = NULL;
+
+    if (!setting->change.running
+        || guest_pending_check(&guest, setting->file->config, (const char *const *)keys, &key,
+                               &cause)) {
+        return true;
+    }
+    if (key == NULL) {
+        g_ptr_array_add(setting->cautions,
+                        g_strdup_printf("the VM cannot start on this node with its pending "
+                                        "changes: %s",
+                                        cause->message));
+        return true;
+    }
+    g_autofree char *why =
+        g_strdup_printf("the VM could not start with this change: %s", cause->message);
+    return qemu_blame(setting->call, error, key, why);
+}
+
 static bool
 write_config(const Setting *setting, GError **error)
 {
@@ -526,7 +574,7 @@ write_config(const Setting *setting, GError **error)
         setting->set, setting->cfs, setting->file->text, text, setting->made, error);
     GuestCall guest = guest_of(setting);
 
-    return attach != NULL
+    return attach != NULL && check_next_start(setting, error)
            && operation_write(&guest, setting->file, (OperationUpdate){ setting->change.freed },
                               error);
 }
@@ -561,6 +609,7 @@ change_config(Setting *setting, GError **error)
         || (!was_windows && !pin_machine(setting, error))) {
         return false;
     }
+    keep_machine_version(setting);
     if (!setting->change.running) {
         guest_pending_apply(setting->file->config, &setting->change);
     }
@@ -594,7 +643,10 @@ blame_plugged(const Setting *setting, GError *problems, GError **error)
             && (removed == NULL || !g_strv_contains(removed, key))) {
             api_warn(setting->call, "%s: %s", key, why);
         } else if (right || !setting->call->is_task) {
-            right = qemu_blame(setting->call, error, key, why);
+            g_autofree char *text =
+                g_strconcat(why, "; the change is pending until the VM's next start", NULL);
+
+            right = qemu_blame(setting->call, error, key, text);
         }
     }
     g_error_free(problems);
@@ -617,20 +669,6 @@ blame_pending(const GuestConfig *config, const GError *cause)
         }
     }
     return problems;
-}
-
-/* Returns: (transfer full): the keys that the request sets or deletes */
-static GStrv
-named_keys(const SetArgs *args)
-{
-    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
-    g_autofree const char **set = (const char **)g_hash_table_get_keys_as_array(args->keys, NULL);
-
-    g_strv_builder_addv(builder, set);
-    if (args->delete != NULL) {
-        g_strv_builder_addv(builder, (const char **)args->delete);
-    }
-    return g_strv_builder_end(builder);
 }
 
 /* What a running guest can take now, it gets now. */
@@ -675,6 +713,45 @@ enter_gate(const Setting *setting, GError **error)
 }
 
 static bool
+is_filtered(const GuestSection *section, const char *key)
+{
+    g_autoptr(QPropertyString) nic = guest_get_properties(section, key, NULL);
+    bool on = false;
+
+    return nic != NULL && q_parse_bool(q_property_get(nic, "firewall", "0"), &on) && on;
+}
+
+static void
+note_new_filters(const Setting *setting, const GuestSection *after)
+{
+    g_autoptr(GPtrArray) keys = q_sorted_keys(setting->args->keys);
+
+    for (guint i = 0; setting->change.running && i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+
+        if (q_matches("net\\d+", key) && guest_get(setting->before, key) != NULL
+            && !is_filtered(setting->before, key) && is_filtered(after, key)
+            && netd_firewall_may_be_on(setting->cfs)) {
+            g_ptr_array_add(setting->cautions,
+                            g_strconcat(key, ": " NETD_FIREWALL_UNTRACKED, NULL));
+        }
+    }
+}
+
+/* Terraform and Cluster API take a task that ends with WARNINGS for a failure. */
+static void
+report_cautions(const Setting *setting)
+{
+    for (guint i = 0; i < setting->cautions->len; i++) {
+        if (setting->call->is_task) {
+            api_say(setting->cautions->pdata[i], setting->call);
+        } else {
+            api_caution(setting->call, setting->cautions->pdata[i]);
+        }
+    }
+}
+
+static bool
 set_config(ApiCall *call, const SetArgs *args, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
@@ -699,6 +776,8 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     if (set == NULL) {
         return false;
     }
+    g_autoptr(GuestConfig) before = guest_config_effective(file->config);
+    g_autoptr(GPtrArray) cautions = g_ptr_array_new_with_free_func(g_free);
     Setting setting = {
         .call = call,
         .args = args,
@@ -706,10 +785,11 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
         .file = file,
         .set = set,
         .made = made,
+        .before = guest_config_main(before),
+        .cautions = cautions,
         .change = { .vmid = args->vmid, .running = guest_running(args->vmid), .freed = freed },
     };
     g_autoptr(GError) failed = NULL;
-    g_autoptr(GuestConfig) before = guest_config_effective(file->config);
     g_autoptr(GPtrArray) without_effect = guest_no_effect(guest_config_main(before));
     g_autoptr(GuestHold) hold = qemu_imports(args->keys) ? enter_gate(&setting, &failed) : NULL;
     if (failed != NULL || !change_config(&setting, &failed)) {
@@ -717,6 +797,8 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     }
     g_autoptr(GuestConfig) after = guest_config_effective(file->config);
     qemu_report_no_effect(call, without_effect, guest_config_main(after), args->keys);
+    note_new_filters(&setting, guest_config_main(after));
+    report_cautions(&setting);
     api_sync_caution_disks(call, args->vmid, after, args->keys);
     return !setting.change.running || plug_in(&setting, error);
 }

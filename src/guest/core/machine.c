@@ -83,11 +83,12 @@ guest_machine_keep_version(const GuestSection *section, const char *wanted)
     }
     const char *pinned = q_property_get(old, "type", "pc"),
                *type = q_property_get(new, "type", "pc");
-    if (!(strcmp(type, "q35") == 0 && g_str_has_prefix(pinned, "pc-q35-"))
-        && !(strcmp(type, "pc") == 0 && q_matches("pc-(i440fx-)?[0-9].*", pinned))) {
+    if (!q_is_word_of("pc q35", type) || !q_matches("pc-(i440fx-|q35-)?[0-9].*", pinned)) {
         return NULL;
     }
-    q_property_set(new, "type", pinned);
+    g_autofree char *kept =
+        g_strconcat(strcmp(type, "q35") == 0 ? "pc-q35" : "pc-i440fx", strrchr(pinned, '-'), NULL);
+    q_property_set(new, "type", kept);
     return q_property_string_text(new);
 }
 

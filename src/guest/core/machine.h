@@ -39,7 +39,7 @@ bool guest_machine_since(const GuestMachine *machine, int major, int minor, int 
 char *guest_machine_pinned(const GuestSection *section, int major, int minor);
 
 /** guest_machine_keep_version: (transfer full): @wanted, a value of `machine` without a version,
- *  with the version of @section. NULL unless that is a Windows VM pinned to the same type. */
+ *  with the version of @section. NULL unless that is a Windows VM with a pinned version. */
 char *guest_machine_keep_version(const GuestSection *section, const char *wanted);
 
 int guest_windows_version(const char *ostype); /* 5 for XP … 11; 0: no Windows */

@@ -41,13 +41,19 @@ add_vlan_card(const char *card, int tag, const char *bridge, GError **error)
                            error);
 }
 
+bool
+guest_port_check_trunks(const GuestPort *port, GError **error)
+{
+    return port->tag != 0 || port->trunks == NULL || filters_vlans(port->bridge)
+           || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                          "%s: trunks need a bridge that is VLAN aware: set vlan_filtering on '%s'",
+                          port->id, port->bridge);
+}
+
 char *
 guest_port_bridge(const GuestPort *port, GError **error)
 {
-    if (port->tag == 0 && port->trunks != NULL && !filters_vlans(port->bridge)) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED,
-                    "%s: trunks need a bridge that is VLAN aware: set vlan_filtering on '%s'",
-                    port->id, port->bridge);
+    if (!guest_port_check_trunks(port, error)) {
         return NULL;
     }
     if (port->tag == 0 || filters_vlans(port->bridge)) {

@@ -31,3 +31,6 @@ bool guest_port_connect(const GuestPort *port, GError **error);
 /** guest_ports_set_up: takes every tap device of @vmid down or up; it stays in its bridge.
  *  quorate-netd leaves a tap alone that was taken down like this. It takes no lock. */
 bool guest_ports_set_up(uint32_t vmid, bool up);
+
+/** guest_port_check_trunks: Errors: Q_ERROR_UNSUPPORTED if its bridge cannot pass its trunks */
+bool guest_port_check_trunks(const GuestPort *port, GError **error);

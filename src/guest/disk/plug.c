@@ -470,6 +470,20 @@ running_mtu(Plug *plug, const char *key, const GuestSection *wanted, bool *stays
     return g_strdup_printf("%s=%d", key, (int)json_node_get_int(told));
 }
 
+/* For a change that is invalid alone, such as more vCPUs than the VM has cores until its next
+ * start.
+ */
+static bool
+needs_other_changes(Plug *plug)
+{
+    g_autoptr(GuestConfig) next = guest_config_effective(plug->file->config);
+    g_auto(GuestBuild) build = { 0 };
+    GuestCall quiet = *plug->call;
+
+    quiet.say = guest_say_nothing;
+    return guest_build(&quiet, guest_config_main(next), &build, NULL);
+}
+
 /* Returns: false with @error unset: it must wait; set: it should have worked */
 static bool
 plug_key(Plug *plug, const char *key, GError **error)
@@ -497,8 +511,9 @@ plug_key(Plug *plug, const char *key, GError **error)
         && !guest_hardware_ask(plug->call->vmid, plug->qmp, main, &hardware, error)) {
         return false;
     }
-    if (!build_for(plug, guest_config_main(wanted), hardware.cpu, &after, error)) {
-        return false;
+    g_autoptr(GError) invalid = NULL;
+    if (!build_for(plug, guest_config_main(wanted), hardware.cpu, &after, &invalid)) {
+        return !needs_other_changes(plug) && q_propagate_error(error, &invalid);
     }
     if (is_medium_change(main, guest_config_main(wanted), key)) {
         return is_named && record_drive(plug, key, error) && take_medium_out(plug, key, error)

@@ -68,6 +68,30 @@ test_old_slots(void)
 }
 
 static void
+test_keep_version(void)
+{
+    static const struct {
+        const char *config, *wanted, *machine;
+    } cases[] = {
+        { "ostype: win10\nmachine: pc-q35-7.2\n", "q35,viommu=intel", "pc-q35-7.2,viommu=intel" },
+        { "ostype: win10\nmachine: pc-i440fx-8.1+pve0\n", "q35", "pc-q35-8.1+pve0" },
+        { "ostype: win10\nmachine: pc-q35-7.2\n", "pc", "pc-i440fx-7.2" },
+        { "ostype: win10\nmachine: pc-q35-7.2\n", "pc-q35-6.1", NULL },
+        { "ostype: win10\nmachine: pc\n", "q35", NULL },
+        { "ostype: l26\nmachine: pc-q35-7.2\n", "q35", NULL },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(GuestConfig) config = guest_config_parse(cases[i].config);
+        g_autofree char *machine =
+            guest_machine_keep_version(guest_config_main(config), cases[i].wanted);
+
+        g_test_message("%s", cases[i].config);
+        g_assert_cmpstr(machine, ==, cases[i].machine);
+    }
+}
+
+static void
 test_pinned(void)
 {
     static const struct {
@@ -168,6 +192,7 @@ main(int argc, char **argv)
     g_test_add_func("/guest/machine/chosen", test_chosen);
     g_test_add_func("/guest/machine/old-slots", test_old_slots);
     g_test_add_func("/guest/machine/pinned", test_pinned);
+    g_test_add_func("/guest/machine/keep-version", test_keep_version);
     g_test_add_func("/guest/machine/since", test_since);
     g_test_add_func("/guest/machine/no-collision", test_no_collision);
     g_test_add_func("/guest/machine/known-places", test_known_places);
