@@ -54,10 +54,11 @@ commands_replace() {
 
 level 1
 same "$(client_replaces)" "7 unlimited vm:101 null q35" "level 1 keeps for a client what it was released with"
-same "$(commands_replace)" "null null vm:101 /var/lib/vz/config q35" "and nothing for commands"
+same "$(commands_replace)" "null null vm:101 /var/lib/vz/config $pinned" "commands keep only the machine's version"
+is "$(call PUT /nodes/node1/qemu/100/config -d machine=q35)" "*set machine to $pinned*HTTP 200" "a client that removes that version is warned"
 level 2
 same "$(client_replaces)" "7 unlimited vm:100,vm:101 /var/lib/vz/config $pinned" "level 2 also keeps rules, config-dir and the machine"
-same "$(commands_replace)" "null null vm:101 /var/lib/vz/config q35" "and nothing for commands"
+same "$(commands_replace)" "null null vm:101 /var/lib/vz/config $pinned" "commands keep only the machine's version"
 
 prepare
 on node1 sh -ec 'ha-manager remove vm:100 --purge 0; ha-manager add vm:100 --state ignored --inherit 1' 2> /dev/null
@@ -65,7 +66,7 @@ same "$(get $resource '."max-loss"')" unlimited "a command inherits on request"
 on node1 pvesh create /nodes/node1/qemu/100/config --machine q35 > /dev/null
 same "$(get /nodes/node1/qemu/100/config .machine)" "$pinned" "a task of pvesh keeps the machine's version"
 call PUT /nodes/node1/qemu/100/config -d machine=pc > /dev/null
-same "$(get /nodes/node1/qemu/100/config .machine)" pc "another machine type takes no version"
+same "$(get /nodes/node1/qemu/100/config .machine)" "pc-i440fx-${pinned##*-}" "so does another machine type"
 { call DELETE /cluster/backup/config; call POST /cluster/backup -d id=other -d schedule=yearly -d vmid=100; } > /dev/null
 same "$(get /cluster/backup/other '[.id, ."config-dir"]')" '["other",null]' "another backup job inherits nothing"
 on node1 pvesh delete $resource
@@ -73,8 +74,12 @@ same "$(get /cluster/ha/rules/apart .resources)" vm:100,vm:101 "pvesh leaves a r
 is "$(call PUT /cluster/ha/rules/apart -d type=resource-affinity -d comment=text)" "*HTTP 200" "such a rule can be edited"
 is "$(call PUT /cluster/ha/rules/apart -d type=resource-affinity -d resources=vm:100,vm:101)" "*HTTP 200" "also by a client that resends its resources"
 is "$(call PUT /cluster/ha/rules/apart -d type=resource-affinity -d resources=vm:100,vm:102)" "*vm:102' is not managed*" "but it takes no further VM without HA"
+on node1 sh -c "printf 'node-affinity broken\\n\\tresources vm:100,vm:101\\n\\tnodes node1\\n\\nnode-affinity: short\\n\\tresources 100,101\\n\\tnodes node1\\n' >> /etc/pve/ha/rules.cfg"
 on node1 qm destroy 100 > /dev/null
 same "$(get /cluster/ha/rules/apart .resources)" vm:101 "a destroyed VM leaves it"
+same "$(on node1 sed -n '/broken/,$p' /etc/pve/ha/rules.cfg | xargs)" "node-affinity broken resources vm:101 nodes node1 node-affinity: short resources 101 nodes node1" \
+    "and also a rule with a broken header, and one that names it by its number"
+on node1 sed -i '/broken/,$d' /etc/pve/ha/rules.cfg
 
 # --- a VM that is created as a template
 create_template() { on node1 qm create 110 --template 1 --virtio0 local:0.01,format=qcow2 > /dev/null; }

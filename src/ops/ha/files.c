@@ -170,37 +170,85 @@ ha_queue_command(CfsClient *cfs, const char *line, GError **error)
     return ha_queue_commands(cfs, (const char *const[]){ line, NULL }, error);
 }
 
+/* Returns: (transfer full): @list without @sid, which it may name by its number. NULL: it has none
+ */
+static char *
+without_resource(const char *list, const char *sid)
+{
+    g_auto(GStrv) sids = q_split_list(list);
+    g_autoptr(GString) rest = g_string_new(NULL);
+    const char *number = g_str_has_prefix(sid, "vm:") ? sid + strlen("vm:") : sid;
+    bool found = false;
+
+    for (char **each = sids; *each != NULL; each++) {
+        if (strcmp(*each, sid) == 0 || strcmp(*each, number) == 0) {
+            found = true;
+        } else {
+            g_string_append_printf(rest, "%s%s", rest->len > 0 ? "," : "", *each);
+        }
+    }
+    return found ? g_strdup(rest->str) : NULL;
+}
+
+/* The lines below a broken header belong to no rule, until the header is corrected. */
+static bool
+purge_stray_lines(HaSections *rules, const char *sid)
+{
+    g_autofree char *text = q_section_config_text(rules->config);
+    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
+    bool changed = false;
+
+    for (char **line = lines; *line != NULL; line++) {
+        if (strstr(*line, strchr(sid, ':') + 1) == NULL) {
+            continue;
+        }
+        g_autofree char *alone = g_strconcat("node-affinity: stray\n\t", *line, NULL);
+        g_autoptr(QSectionConfig) parsed = q_section_config_parse(alone);
+        const char *list = q_section_get(q_section_config_find(parsed, "stray"), "resources", "");
+        g_autofree char *rest = without_resource(list, sid);
+
+        if (rest != NULL) {
+            g_autofree char *old = *line;
+
+            *line = g_strdup_printf("%.*s%sresources %s", (int)strspn(old, " \t"), old,
+                                    *rest != '\0' ? "" : "# ", *rest != '\0' ? rest : sid);
+            changed = true;
+        }
+    }
+    if (changed) {
+        g_autofree char *purged = g_strjoinv("\n", lines);
+
+        q_section_config_free(rules->config);
+        rules->config = q_section_config_parse(purged);
+    }
+    return changed;
+}
+
 /* Takes @sid out of every rule. Returns: whether anything changed. */
 static bool
-purge_rules(QSectionConfig *rules, const char *sid)
+purge_rules(HaSections *rules, const char *sid)
 {
     g_autoptr(GPtrArray) empty = g_ptr_array_new_with_free_func(g_free);
-    GPtrArray *sections = q_section_config_sections(rules);
+    GPtrArray *sections = q_section_config_sections(rules->config);
     bool changed = false;
 
     for (guint i = 0; i < sections->len; i++) {
         QSection *rule = sections->pdata[i];
-        g_auto(GStrv) sids = q_split_list(q_section_get(rule, "resources", ""));
-        g_autoptr(GString) rest = g_string_new(NULL);
+        g_autofree char *rest = without_resource(q_section_get(rule, "resources", ""), sid);
 
-        if (!g_strv_contains((const char *const *)sids, sid)) {
+        if (rest == NULL) {
             continue;
         }
-        for (int s = 0; sids[s] != NULL; s++) {
-            if (strcmp(sids[s], sid) != 0) {
-                g_string_append_printf(rest, "%s%s", rest->len > 0 ? "," : "", sids[s]);
-            }
-        }
         changed = true;
-        q_section_set(rule, "resources", rest->str);
-        if (rest->len == 0) {
+        q_section_set(rule, "resources", rest);
+        if (*rest == '\0') {
             g_ptr_array_add(empty, g_strdup(q_section_id(rule)));
         }
     }
     for (guint i = 0; i < empty->len; i++) {
-        q_section_config_remove(rules, empty->pdata[i]);
+        q_section_config_remove(rules->config, empty->pdata[i]);
     }
-    return changed;
+    return purge_stray_lines(rules, sid) || changed;
 }
 
 bool
@@ -217,7 +265,7 @@ ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error)
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     /* In one update, so that no rule names a service that is gone. */
     return add_sections(resources, txn, error)
-           && (!purge || !purge_rules(rules->config, sid) || add_sections(rules, txn, error))
+           && (!purge || !purge_rules(rules, sid) || add_sections(rules, txn, error))
            && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }
 
@@ -226,8 +274,7 @@ ha_purge_rules(CfsClient *cfs, const char *sid, GError **error)
 {
     g_autoptr(HaSections) rules = ha_sections_read(cfs, HA_RULES_FILE, error);
 
-    return rules != NULL
-           && (!purge_rules(rules->config, sid) || ha_sections_write(rules, cfs, error));
+    return rules != NULL && (!purge_rules(rules, sid) || ha_sections_write(rules, cfs, error));
 }
 
 HaStatus *
