@@ -5,6 +5,8 @@
 #include "api/firewall/firewall_priv.h"
 #include "sys/wait.h"
 
+#define SCRATCH_PATH "priv/erase-history.tmp"
+
 enum { CATCH_UP_MS = 10000, POLL_MS = 200 };
 
 typedef struct {
@@ -94,6 +96,17 @@ present_number(CfsClient *cfs, const char *key, GError **error)
     return 0;
 }
 
+/* Each database keeps what the last update has replaced until it writes the next one. */
+static bool
+write_databases(CfsClient *cfs, GError **error)
+{
+    CfsTxn *txn = cfs_txn_new();
+
+    cfs_txn_write(txn, SCRATCH_PATH, "");
+    cfs_txn_remove(txn, SCRATCH_PATH);
+    return cfs_txn_commit(cfs, txn, NULL, error);
+}
+
 static bool
 erase_on(ApiCall *call, const char *node, JsonObject *parameters, GError **error)
 {
@@ -135,7 +148,7 @@ cluster_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(JsonObject) members = cfs != NULL ? firewall_nodes(cfs, error) : NULL;
     uint64_t number = members != NULL ? present_number(cfs, key, error) : 0;
 
-    if (number == 0) {
+    if (number == 0 || !write_databases(cfs, error)) {
         return NULL;
     }
     g_autoptr(JsonObject) parameters = q_json_with_string("path", key);

@@ -398,6 +398,18 @@ cfs_history_flush(CfsHistory *history, CfsRequest *request)
     history_recorder_flush(history->recorder, request);
 }
 
+static void
+on_scrubbed(const GError *error, gpointer data)
+{
+    history_recorder_scrubbed(((CfsHistory *)data)->recorder, error);
+}
+
+static void
+scrub(gpointer data)
+{
+    cfs_host_scrub(((CfsHistory *)data)->host, on_scrubbed, data);
+}
+
 CfsHistory *
 cfs_history_new(CfsHost *host, CfsVirtual *virtual, bool corosync, const char *directory)
 {
@@ -407,7 +419,8 @@ cfs_history_new(CfsHost *host, CfsVirtual *virtual, bool corosync, const char *d
     history->virtual = virtual;
     history->corosync = corosync;
     history->path = g_build_filename(directory, HISTORY_FILE, NULL);
-    history->recorder = history_recorder_new(history->path, send_message, on_flushed, history);
+    history->recorder =
+        history_recorder_new(history->path, send_message, on_flushed, scrub, history);
     return history;
 }
 

@@ -324,6 +324,12 @@ cfs_host_node_id(const CfsHost *host)
     return host->node_id;
 }
 
+void
+cfs_host_scrub(CfsHost *host, CfsScrubbedFunc done, gpointer data)
+{
+    cfs_store_scrub(host->store, done, data);
+}
+
 char *
 cfs_host_disk_error(CfsHost *host)
 {

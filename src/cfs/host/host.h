@@ -66,6 +66,8 @@ void cfs_host_lease(CfsHost *host, const LeaseOp *op, CfsOutcomeFunc done, gpoin
                     uint64_t *call);
 void cfs_host_cancel(CfsHost *host, uint64_t call); /* answered at once; 0 is fine */
 
+void cfs_host_scrub(CfsHost *host, CfsScrubbedFunc done, gpointer data); /* cfs_store_scrub() */
+
 /** cfs_outcome_error: (transfer full): NULL if it was done. @what: begins the message. */
 GError *cfs_outcome_error(const CfsOutcome *outcome, const char *what);
 int cfs_outcome_errno(const CfsOutcome *outcome); /* 0: done */

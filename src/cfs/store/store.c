@@ -16,8 +16,11 @@ enum {
 
 typedef struct {
     uint64_t token;
-    StoreWrite *write; /* NULL: the thread ends */
+    StoreWrite *write; /* NULL: a scrub, or else the thread ends */
     bool failed;
+    CfsScrubbedFunc scrubbed; /* this and the rest are those of a scrub */
+    gpointer data;
+    GError *error;
 } Job;
 
 struct CfsStore {
@@ -47,6 +50,7 @@ job_free(gpointer data)
     if (job->write != NULL) {
         store_write_free(job->write);
     }
+    g_clear_error(&job->error);
     g_free(job);
 }
 
@@ -61,7 +65,11 @@ deliver_done(CfsStore *store)
 
     Job *job;
     while ((job = g_queue_pop_head(&done)) != NULL) {
-        store->persisted(job->token, job->failed, store->data);
+        if (job->scrubbed != NULL) {
+            job->scrubbed(job->error, job->data);
+        } else {
+            store->persisted(job->token, job->failed, store->data);
+        }
         job_free(job);
     }
 }
@@ -116,12 +124,19 @@ report(CfsStore *store, GPtrArray *batch, bool failed)
 }
 
 static bool
+check_trusted(const CfsStore *store, GError **error)
+{
+    return store->file != NULL
+           || q_set_error(error, Q_ERROR_IO,
+                          "database '%s' is not trusted after an error, and waits to be rewritten",
+                          store->path);
+}
+
+static bool
 commit_batch(CfsStore *store, GPtrArray *batch, GError **error)
 {
-    if (store->file == NULL) {
-        return q_set_error(error, Q_ERROR_IO,
-                           "database '%s' is not trusted after an error, and waits to be rewritten",
-                           store->path);
+    if (!check_trusted(store, error)) {
+        return false;
     }
     bool ok = store_file_begin(store->file, error);
     for (guint i = 0; ok && i < batch->len; i++) {
@@ -166,8 +181,14 @@ static void
 carry_out(CfsStore *store, GPtrArray *batch)
 {
     g_autoptr(GError) error = NULL;
-    const StoreWrite *first = ((Job *)batch->pdata[0])->write;
+    Job *job = batch->pdata[0];
+    const StoreWrite *first = job->write;
 
+    if (job->scrubbed != NULL) {
+        report(store, batch,
+               !check_trusted(store, &job->error) || !store_file_scrub(&store->file, &job->error));
+        return;
+    }
     if (first->keep_aside) {
         keep_aside(store);
     }
@@ -212,7 +233,7 @@ store_thread(gpointer data)
     take_priority_of_main();
     for (;;) {
         Job *job = next != NULL ? g_steal_pointer(&next) : g_async_queue_pop(store->jobs);
-        if (job->write == NULL) {
+        if (job->write == NULL && job->scrubbed == NULL) {
             job_free(job);
             return NULL;
         }
@@ -236,6 +257,13 @@ cfs_store_write(CfsStore *store, uint64_t token, StoreWrite *write)
     job->token = token;
     job->write = write;
     g_async_queue_push(store->jobs, job);
+}
+
+void
+cfs_store_scrub(CfsStore *store, CfsScrubbedFunc done, gpointer data)
+{
+    g_async_queue_push(store->jobs,
+                       g_memdup2(&(Job){ .scrubbed = done, .data = data }, sizeof(Job)));
 }
 
 int

@@ -58,6 +58,13 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(CfsStore, cfs_store_free)
  */
 void cfs_store_write(CfsStore *store, uint64_t token, StoreWrite *write);
 
+/** @error: (nullable). Called in the main loop. */
+typedef void (*CfsScrubbedFunc)(const GError *error, gpointer data);
+
+/** cfs_store_scrub: after the writes so far, rewrites the database without the bytes of deleted or
+ *  replaced rows. Later writes wait for that. */
+void cfs_store_scrub(CfsStore *store, CfsScrubbedFunc done, gpointer data);
+
 /** cfs_store_commit_ms: how long the last transaction took. @serial: (out): counts them */
 int cfs_store_commit_ms(CfsStore *store, uint64_t *serial);
 

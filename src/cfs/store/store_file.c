@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 #include "base/wire.h"
@@ -22,6 +23,7 @@ enum {
     CACHE_KIB = 2048,
     BUSY_MS = 10000,
     COPIES_KEPT = 10,
+    SCRUB_RESERVES = 5, /* with less free space, store_reserve_refill() allocates nothing */
     CHUNKED_MIN_BYTES = 16 * 1024,
     OWNER_BYTES = 24, /* an inode as text */
 };
@@ -846,16 +848,11 @@ store_file_set_aside(const char *path, GError **error)
     return q_sync_path(base, O_DIRECTORY, error) ? g_steal_pointer(&copy) : NULL;
 }
 
-bool
-store_file_keep(StoreFile *file, const char *why, GError **error)
+static bool
+copy_to(StoreFile *file, const char *path, GError **error)
 {
-    g_autofree char *folder = copies_folder(file->path, error);
     g_autoptr(SqlStatement) copy = NULL;
 
-    if (folder == NULL) {
-        return false;
-    }
-    g_autofree char *path = copy_name(folder, why);
     if (sqlite3_prepare_v2(file->db, "VACUUM INTO ?1", -1, &copy, NULL) != SQLITE_OK
         || sqlite3_bind_text(copy, 1, path, -1, SQLITE_STATIC) != SQLITE_OK
         || sqlite3_step(copy) != SQLITE_DONE) {
@@ -863,9 +860,61 @@ store_file_keep(StoreFile *file, const char *why, GError **error)
         unlink(path);
         return false;
     }
-    if (chmod(path, 0600) != 0 || !q_sync_path(path, 0, error)) {
+    return (chmod(path, 0600) == 0 || q_set_error_errno(error, errno, "protecting '%s'", path))
+           && q_sync_path(path, 0, error);
+}
+
+bool
+store_file_keep(StoreFile *file, const char *why, GError **error)
+{
+    g_autofree char *folder = copies_folder(file->path, error);
+
+    if (folder == NULL) {
+        return false;
+    }
+    g_autofree char *path = copy_name(folder, why);
+    if (!copy_to(file, path, error)) {
         return false;
     }
     drop_old_copies(folder);
     return true;
+}
+
+/* The new file needs a reserve of its own. */
+static bool
+has_room_for_copy(const char *path, int64_t size_bytes, GError **error)
+{
+    uint64_t needed = (uint64_t)(size_bytes + (SCRUB_RESERVES * store_reserve_log_bytes(path)));
+    struct statvfs fs;
+
+    return statvfs(path, &fs) != 0 || fs.f_blocks == 0 || fs.f_bavail * fs.f_frsize >= needed
+           || q_set_error(error, Q_ERROR_FULL, "rewriting database '%s' needs %d MiB of free space",
+                          path, (int)(needed >> 20) + 1);
+}
+
+/* Deleted rows remain in the log, in free pages, and in the unused parts of pages. */
+bool
+store_file_scrub(StoreFile **file, GError **error)
+{
+    g_autofree char *path = g_strdup((*file)->path), *folder = g_path_get_dirname(path);
+    g_autofree char *draft = g_strconcat(path, ".tmp", NULL);
+    g_autofree char *fresh = g_strconcat(path, ".new", NULL);
+    struct stat info;
+
+    remove_database(draft);
+    if (!is_still_there(*file, error)
+        || (stat(path, &info) == 0 && !has_room_for_copy(path, info.st_size, error))
+        || !copy_to(*file, draft, error)) {
+        remove_database(draft);
+        return false;
+    }
+    /* After the rename, a write to the old file would be lost at the next start. */
+    g_clear_pointer(file, store_file_close);
+    if (rename(draft, fresh) != 0) {
+        return q_set_error_errno(error, errno, "replacing database '%s'", path);
+    }
+    if (q_sync_path(folder, O_DIRECTORY, error) && put_in_place(path, fresh, error)) {
+        *file = store_file_open(path, error);
+    }
+    return *file != NULL;
 }

@@ -30,6 +30,10 @@ void store_file_rollback(StoreFile *file);
  */
 StoreFile *store_file_replace(const char *path, const StoreWrite *write, GError **error);
 
+/** store_file_scrub: replaces *@file by a copy of its rows, in the same way. After an error *@file
+ *  is either unchanged, or closed and NULL. */
+bool store_file_scrub(StoreFile **file, GError **error);
+
 bool store_file_finish(const char *path, GError **error);
 
 /** store_file_set_aside: moves a file that nobody has open into FOLDER/backup/; Returns: (transfer

@@ -141,8 +141,9 @@ history_log_add(HistoryLog *log, HistoryVersion *version)
     HistoryVersion *known = history_log_find(log, version->key, version->number);
     GPtrArray *versions = g_hash_table_lookup(log->files, version->key);
 
-    if (version->is_erased && !has_expired(log, version)) {
-        log->must_purge |= known == NULL || !known->is_erased;
+    if (version->is_erased && !has_expired(log, version) && (known == NULL || !known->is_erased)) {
+        log->must_purge = true;
+        log->erasures++;
     }
     if (known != NULL || has_expired(log, version)) {
         if (known != NULL && history_version_merge(known, version)) {
@@ -183,6 +184,7 @@ history_log_erase(HistoryLog *log, const char *key, uint64_t number)
 
     if (kept != NULL) {
         kept->is_oldest = kept->is_erased = log->must_purge = true;
+        log->erasures++;
         history_log_modified(log, kept);
     }
     return kept != NULL;

@@ -11,6 +11,7 @@ typedef struct {
     GHashTable *unsaved;  /* a set of HistoryVersion that are new or changed */
     uint64_t serial;      /* counts modifications */
     bool must_purge;      /* versions were erased, and the store may still have their bytes */
+    uint64_t erasures;    /* counts how often that was set */
     HistoryLoadFunc load; /* reads content that is not in memory */
     gpointer load_data;
 } HistoryLog;

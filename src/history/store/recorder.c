@@ -22,6 +22,7 @@ typedef enum {
     JOB_MESSAGE,
     JOB_MEMBERS,
     JOB_ERASE,
+    JOB_SCRUB, /* a request as a result, and its outcome as a job */
     JOB_FLUSH,
     JOB_STOP
 } JobKind;
@@ -40,6 +41,7 @@ struct HistoryRecorder {
     char *path;
     HistorySendFunc send;
     HistoryFlushedFunc flushed;
+    HistoryScrubFunc scrub; /* NULL while the recorder is being freed */
     gpointer data;
     GThread *thread;
     GAsyncQueue *jobs, *results; /* Job */
@@ -54,7 +56,8 @@ struct HistoryRecorder {
     GQueue flushes;
     char *problem;
     uint64_t synced_serial;
-    int64_t next_sync_ms;
+    int64_t next_sync_ms, next_scrub_ms;
+    uint64_t scrubbing, scrubbed; /* as HistoryLog.erasures; scrubbing is 0 if none is running */
 };
 
 static void
@@ -196,6 +199,20 @@ take_claim(HistoryRecorder *recorder, HistoryClaim *claim)
     history_claim_free(claim);
 }
 
+/* @error: (transfer full) (nullable) */
+static void
+end_scrub(HistoryRecorder *recorder, GError *error)
+{
+    set_problem(recorder, error);
+    if (error == NULL) {
+        recorder->scrubbed = recorder->scrubbing;
+    } else {
+        recorder->next_scrub_ms = q_clock_mono_ms() + RETRY_MS;
+        g_error_free(error);
+    }
+    recorder->scrubbing = 0;
+}
+
 static void
 run_job(HistoryRecorder *recorder, Job *job)
 {
@@ -215,6 +232,8 @@ run_job(HistoryRecorder *recorder, Job *job)
             history_log_erase(history_store_log(recorder->store), job->data, job->number);
         }
         g_free(job->data);
+    } else if (job->kind == JOB_SCRUB) {
+        end_scrub(recorder, job->data);
     } else if (job->kind == JOB_MESSAGE) {
         if (recorder->exchange != NULL) {
             history_exchange_receive(recorder->exchange, job->sender, job->data);
@@ -226,6 +245,17 @@ run_job(HistoryRecorder *recorder, Job *job)
 
 /* Returns: when it is due again */
 static int64_t
+begin_scrub(HistoryRecorder *recorder, int64_t now_ms)
+{
+    if (recorder->scrubbing == 0 && now_ms >= recorder->next_scrub_ms) {
+        recorder->scrubbing = history_store_log(recorder->store)->erasures;
+        post_result(recorder, g_memdup2(&(Job){ JOB_SCRUB }, sizeof(Job)));
+    }
+    return recorder->scrubbing == 0 ? recorder->next_scrub_ms : INT64_MAX;
+}
+
+/* Returns: when it is due again */
+static int64_t
 save(HistoryRecorder *recorder, int64_t now_ms)
 {
     HistoryLog *log = history_store_log(recorder->store);
@@ -233,6 +263,9 @@ save(HistoryRecorder *recorder, int64_t now_ms)
     bool syncs = now_ms >= recorder->next_sync_ms
                  && (log->serial != recorder->synced_serial || recorder->problem != NULL);
 
+    if (log->must_purge && log->erasures != recorder->scrubbed) {
+        return begin_scrub(recorder, now_ms);
+    }
     if (syncs || recorder->flushes.length > 0) {
         history_expire(log, recorder->limits, q_clock_wall_s());
     }
@@ -259,11 +292,15 @@ answer_flushes(HistoryRecorder *recorder, int64_t now_ms)
     while (recorder->flushes.length > 0) {
         Job *job = g_queue_peek_head(&recorder->flushes);
 
+        if (recorder->scrubbing != 0 && now_ms < INT64_MAX) {
+            return INT64_MAX;
+        }
         if (fetches && now_ms < job->until_ms) {
             return job->until_ms;
         }
-        job->problem =
-            g_strdup(fetches ? "it is still being copied from another node" : recorder->problem);
+        job->problem = g_strdup(fetches ? "it is still being copied from another node"
+                                : recorder->scrubbing != 0 ? "quorate-cfsd is stopping"
+                                                           : recorder->problem);
         post_result(recorder, g_queue_pop_head(&recorder->flushes));
     }
     return INT64_MAX;
@@ -320,8 +357,10 @@ deliver_results(GSource *source, GSourceFunc unused, gpointer data)
     while ((job = g_async_queue_try_pop(recorder->results)) != NULL) {
         if (job->kind == JOB_MESSAGE) {
             recorder->send(job->data, recorder->data);
-        } else {
+        } else if (job->kind == JOB_FLUSH) {
             recorder->flushed(job->data, job->problem, recorder->data);
+        } else if (recorder->scrub != NULL) {
+            recorder->scrub(recorder->data);
         }
         g_free(job->problem);
         g_free(job);
@@ -339,7 +378,7 @@ submit(HistoryRecorder *recorder, Job job)
 
 HistoryRecorder *
 history_recorder_new(const char *path, HistorySendFunc send, HistoryFlushedFunc flushed,
-                     gpointer data)
+                     HistoryScrubFunc scrub, gpointer data)
 {
     static GSourceFuncs funcs = { .dispatch = deliver_results };
     HistoryRecorder *recorder = g_new(HistoryRecorder, 1);
@@ -347,6 +386,7 @@ history_recorder_new(const char *path, HistorySendFunc send, HistoryFlushedFunc 
     *recorder = (HistoryRecorder){ .path = g_strdup(path),
                                    .send = send,
                                    .flushed = flushed,
+                                   .scrub = scrub,
                                    .data = data,
                                    .jobs = g_async_queue_new(),
                                    .results = g_async_queue_new(),
@@ -361,6 +401,7 @@ history_recorder_new(const char *path, HistorySendFunc send, HistoryFlushedFunc 
 void
 history_recorder_free(HistoryRecorder *recorder)
 {
+    recorder->scrub = NULL;
     submit(recorder, (Job){ JOB_STOP });
     g_thread_join(recorder->thread);
     deliver_results(recorder->results_source, NULL, recorder);
@@ -424,4 +465,10 @@ void
 history_recorder_erase(HistoryRecorder *recorder, const char *key, uint64_t number)
 {
     submit(recorder, (Job){ JOB_ERASE, g_strdup(key), .number = number });
+}
+
+void
+history_recorder_scrubbed(HistoryRecorder *recorder, const GError *error)
+{
+    submit(recorder, (Job){ JOB_SCRUB, error != NULL ? g_error_copy(error) : NULL });
 }

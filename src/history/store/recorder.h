@@ -32,9 +32,14 @@ HistorySnapshot *history_snapshot_new(void);
 /** @problem: (nullable): why the file may lack changes */
 typedef void (*HistoryFlushedFunc)(gpointer request, const char *problem, gpointer data);
 
-/** history_recorder_new: both functions are called in the main loop */
+/* Asks to remove the bytes of erased versions from the tree's database. An erasure is saved only
+ * after history_recorder_scrubbed(), so a node that fails before that learns of it again. */
+typedef void (*HistoryScrubFunc)(gpointer data);
+
+/** history_recorder_new: the functions are called in the main loop */
 HistoryRecorder *history_recorder_new(const char *path, HistorySendFunc send,
-                                      HistoryFlushedFunc flushed, gpointer data);
+                                      HistoryFlushedFunc flushed, HistoryScrubFunc scrub,
+                                      gpointer data);
 void history_recorder_free(HistoryRecorder *recorder);
 
 /** history_recorder_is_full: the thread is stuck, and must not be given more */
@@ -52,3 +57,5 @@ void history_recorder_flush(HistoryRecorder *recorder, gpointer request);
 
 /** history_recorder_erase: history_log_erase(), if the version is known. A flush confirms it. */
 void history_recorder_erase(HistoryRecorder *recorder, const char *key, uint64_t number);
+
+void history_recorder_scrubbed(HistoryRecorder *recorder, const GError *error); /* (nullable) */

@@ -913,6 +913,47 @@ test_lock(Fixture *fixture, gconstpointer data)
     g_assert_error(error, Q_ERROR, Q_ERROR_BUSY);
 }
 
+static bool
+has_bytes(const char *path, const char *suffix, const char *text)
+{
+    g_autofree char *name = g_strconcat(path, suffix, NULL), *content = NULL;
+    gsize length = 0;
+
+    return g_file_get_contents(name, &content, &length, NULL)
+           && memmem(content, length, text, strlen(text)) != NULL;
+}
+
+static void
+test_scrub(Fixture *fixture, gconstpointer data)
+{
+    StoreFile *file = open_file(fixture->path);
+    g_autoptr(GString) secret = g_string_new(NULL);
+    g_autoptr(GError) error = NULL;
+    StoreWrite *first = write_new(1), *second = write_new(2), *third = write_new(3);
+
+    while (secret->len < 20000) {
+        g_string_append(secret, "hunter2 ");
+    }
+    add_file(first, 1, "notes", secret->str, secret->len);
+    put(file, first);
+    store_file_close(file); /* moves the log into the file */
+    file = open_file(fixture->path);
+    add_file(second, 1, "notes", "gone", 4);
+    put(file, second);
+    g_assert_true(has_bytes(fixture->path, "", "hunter2"));
+
+    store_file_scrub(&file, &error);
+    g_assert_no_error(error);
+    g_assert_false(has_bytes(fixture->path, "", "hunter2"));
+    g_assert_false(has_bytes(fixture->path, "-wal", "hunter2"));
+    add_file(third, 2, "more", "later", 5);
+    put(file, third);
+    store_file_close(file);
+    g_autoptr(CfsLoaded) loaded = load_path(fixture->path);
+    g_assert_cmpuint(loaded->entries->len, ==, 2);
+    g_assert_cmpuint(loaded->version, ==, 3);
+}
+
 #define ADD(name, func) g_test_add("/cfs/store/" name, Fixture, NULL, set_up, func, tear_down)
 
 int
@@ -926,6 +967,7 @@ main(int argc, char **argv)
     ADD("crash-while-replacing", test_crash_while_replacing);
     ADD("doubted-keeps-log", test_doubted_keeps_log);
     ADD("kept-copies", test_kept_copies);
+    ADD("scrub", test_scrub);
     ADD("damaged", test_damaged);
     ADD("newer", test_newer);
     ADD("set-aside", test_set_aside);
