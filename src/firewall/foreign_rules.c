@@ -219,36 +219,37 @@ append_accept(GString *command, const Source *source, const char *chain, FwForei
 
         g_string_append_printf(command, "nft %s", quoted);
     } else {
-        g_string_append_printf(command, "%s -%c FORWARD%s -j ACCEPT", source->iptables,
-                               first ? 'I' : 'A', rule->str);
+        g_string_append_printf(command, "%s -%c %s%s -j ACCEPT", source->iptables,
+                               first ? 'I' : 'A', chain, rule->str);
     }
 }
 
-static void
-add_finding(GPtrArray *found, const Source *source, const char *chain, const char *where,
-            const char *command, bool hits_filtered_nics)
+/* Returns: (transfer none) */
+static FwForeignRule *
+add_finding(GPtrArray *found, const Source *source, const char *chain, const char *what,
+            const char *command)
 {
     FwForeignRule *rule = g_new0(FwForeignRule, 1);
     g_autofree char *owner =
         source->iptables != NULL
             ? g_strdup(source->iptables)
             : g_strdup_printf("the nftables table '%s %s'", source->family, source->name);
-    g_autofree char *text =
-        g_strdup_printf("the chain %s of %s drops the %spackets of VMs%s", chain, owner,
-                        source->sees[0] == source->sees[1] ? ""
-                        : source->sees[0]                  ? "IPv4 "
-                                                           : "IPv6 ",
-                        where);
+    g_autofree char *text = g_strdup_printf("the chain %s of %s drops the %s%s", chain, owner,
+                                            source->sees[0] == source->sees[1] ? ""
+                                            : source->sees[0]                  ? "IPv4 "
+                                                                               : "IPv6 ",
+                                            what);
 
     *rule = (FwForeignRule){ g_utf8_make_valid(text, -1), g_utf8_make_valid(command, -1),
-                             source->sees[0], source->sees[1], hits_filtered_nics };
+                             source->sees[0], source->sees[1] };
     g_ptr_array_add(found, rule);
+    return rule;
 }
 
 static void
 check_ip_chain(GPtrArray *found, const Source *source, const char *chain, const GArray *paths)
 {
-    g_autoptr(GString) where = g_string_new(NULL), command = g_string_new(NULL);
+    g_autoptr(GString) where = g_string_new("packets of VMs"), command = g_string_new(NULL);
     bool hits_filtered_nics = false;
     guint count = 0;
 
@@ -277,7 +278,8 @@ check_ip_chain(GPtrArray *found, const Source *source, const char *chain, const 
         hits_filtered_nics = hits_filtered_nics || is_firewall;
     }
     if (count > 0) {
-        add_finding(found, source, chain, where->str, command->str, hits_filtered_nics);
+        add_finding(found, source, chain, where->str, command->str)->hits_filtered_nics =
+            hits_filtered_nics;
     }
 }
 
@@ -290,13 +292,40 @@ check_bridge_chain(GPtrArray *found, const Source *source, const char *chain)
 
     if (verdict != FW_FOREIGN_PASSES) {
         append_accept(command, source, chain, verdict, NULL, NULL);
-        add_finding(found, source, chain, " on all bridges", command->str, true);
+        add_finding(found, source, chain, "packets of VMs on all bridges", command->str)
+            ->hits_filtered_nics = true;
     }
 }
 
 static void
-check_output(GPtrArray *found, Source source, FwForeignSyntax syntax, const char *const *argv,
-             GArray **paths, bool firewall_is_on)
+check_output_chain(GPtrArray *found, const Source *source, const char *chain)
+{
+    g_autoptr(GArray) own = fw_own_addresses(NULL);
+    g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GString) where = g_string_new("connections that the node opens on");
+    g_autoptr(GString) command = g_string_new(NULL);
+
+    for (guint i = 0; own != NULL && i < own->len && g_hash_table_size(seen) < PATHS_MAX; i++) {
+        FwOwnAddress *address = &g_array_index(own, FwOwnAddress, i);
+        char *name = address->interface;
+        FwForeignVerdict verdict =
+            fw_foreign_judge(source->rules, chain, &(FwForeignPath){ "", name, true });
+
+        if (verdict != FW_FOREIGN_PASSES && source->sees[address->cidr.address.family == 6]
+            && q_matches("[-_.A-Za-z0-9]+", name) && g_hash_table_add(seen, name)) {
+            g_string_append_printf(where, "%s %s", command->len > 0 ? "," : "", name);
+            append_accept(command, source, chain, verdict, NULL, name);
+        }
+    }
+    if (command->len > 0) {
+        g_string_append(where, ", unless it has a rule for them");
+        add_finding(found, source, chain, where->str, command->str)->is_output = true;
+    }
+}
+
+static void
+check_listing(GPtrArray *found, Source source, FwForeignSyntax syntax, const char *const *argv,
+              GArray **paths, bool firewall_is_on)
 {
     g_autofree char *text = NULL;
 
@@ -316,6 +345,13 @@ check_output(GPtrArray *found, Source source, FwForeignSyntax syntax, const char
         owner.iptables = strcmp(chains->pdata[i], "FORWARD") == 0 ? source.iptables : NULL;
         *paths = *paths != NULL ? *paths : read_paths(firewall_is_on);
         check_ip_chain(found, &owner, chains->pdata[i], *paths);
+    }
+    chains = fw_foreign_output_chains(table);
+    for (guint i = 0; g_strcmp0(source.family, "bridge") != 0 && i < chains->len; i++) {
+        Source owner = source;
+
+        owner.iptables = strcmp(chains->pdata[i], "OUTPUT") == 0 ? source.iptables : NULL;
+        check_output_chain(found, &owner, chains->pdata[i]);
     }
 }
 
@@ -344,7 +380,7 @@ check_nft_table(GPtrArray *found, const Table *table, GArray **paths, bool firew
         source.iptables = iptables;
     }
     const char *argv[] = { "nft", "--terse", "list", "table", family, table->name, NULL };
-    check_output(found, source, FW_FOREIGN_NFT, argv, paths, firewall_is_on);
+    check_listing(found, source, FW_FOREIGN_NFT, argv, paths, firewall_is_on);
 }
 
 /* iptables-legacy-save would load the table if the kernel did not have it. */
@@ -358,8 +394,8 @@ check_legacy_table(GPtrArray *found, bool ipv6, GArray **paths, bool firewall_is
     g_autofree char *save = g_strconcat(source.iptables, "-save", NULL);
 
     if (strstr(names, "filter\n") != NULL) {
-        check_output(found, source, FW_FOREIGN_IPTABLES,
-                     (const char *[]){ save, "-t", "filter", NULL }, paths, firewall_is_on);
+        check_listing(found, source, FW_FOREIGN_IPTABLES,
+                      (const char *[]){ save, "-t", "filter", NULL }, paths, firewall_is_on);
     }
 }
 
@@ -384,12 +420,17 @@ fw_foreign_rules_text(const GPtrArray *rules)
     g_autoptr(JsonNode) list = json_node_new(JSON_NODE_ARRAY);
     JsonArray *rows = json_array_new();
 
-    for (guint i = 0; i < MIN(rules->len, RULES_MAX); i++) {
-        const FwForeignRule *rule = rules->pdata[i];
-        JsonObject *row = q_json_with_string("text", rule->text);
+    /* Those that cut VMs off come first. */
+    for (guint i = 0; i < 2 * rules->len && json_array_get_length(rows) < RULES_MAX; i++) {
+        const FwForeignRule *rule = rules->pdata[i % rules->len];
 
-        json_object_set_string_member(row, "command", rule->command);
-        json_array_add_object_element(rows, row);
+        if (rule->is_output == (i >= rules->len)) {
+            JsonObject *row = q_json_with_string("text", rule->text);
+
+            json_object_set_string_member(row, "command", rule->command);
+            json_object_set_int_member(row, "output", rule->is_output);
+            json_array_add_object_element(rows, row);
+        }
     }
     json_node_take_array(list, rows);
     return q_json_text(list, Q_JSON_COMPACT);

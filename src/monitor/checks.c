@@ -258,8 +258,8 @@ monitor_check_replicas(const MonitorCluster *cluster, NotifyFindings *findings)
 static const char *
 renewal_of(const MonitorCertificate *certificate)
 {
-    return strcmp(certificate->filename, "pveproxy-ssl.pem") == 0
-               ? "Install a new certificate on that node."
+    return strcmp(certificate->filename, MONITOR_CUSTOM_CERTIFICATE) == 0
+               ? MONITOR_CUSTOM_CERTIFICATE_REMEDY
                : "Renew it with: pvecm updatecerts --force";
 }
 

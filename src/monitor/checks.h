@@ -25,5 +25,10 @@ bool monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings
 bool monitor_check_operations(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "backup/": VMs whose last backup is older than the period of their job */
 bool monitor_check_backups(const MonitorCluster *cluster, NotifyFindings *findings);
+#define MONITOR_CUSTOM_CERTIFICATE "pveproxy-ssl.pem" /* the cluster's CA cannot renew it */
+#define MONITOR_CUSTOM_CERTIFICATE_REMEDY                                                          \
+    "Get a new certificate from its issuer, and install it on that node with: pvenode cert set "   \
+    "CERTIFICATE KEY --force 1"
+
 /* "certificate/" */
 bool monitor_check_certificates(const MonitorCluster *cluster, NotifyFindings *findings);

@@ -88,8 +88,11 @@ mark_restated(Doctor *doctor, guint first)
 /* ------------------------------------------------------------------ notified conditions */
 
 static const char *
-remedy_of(const char *check)
+remedy_of(const char *check, const NotifyEvent *event)
 {
+    if (g_strcmp0(notify_event_field(event, "filename"), MONITOR_CUSTOM_CERTIFICATE) == 0) {
+        return MONITOR_CUSTOM_CERTIFICATE_REMEDY;
+    }
     /* clang-format off */
     static const struct {
         const char *check, *remedy;
@@ -101,7 +104,7 @@ remedy_of(const char *check)
         { "storage",     "Check the storage's server and the network to it: pvesm status" },
         { "replica-sync", "Run 'pvesr status' on the VM's node, and check the job's target." },
         { "replica-age", "Run 'pvesr status' on the VM's node, and fix the job or shorten its schedule." },
-        { "certificate", "Renew it with 'pvecm updatecerts --force', or install a new custom certificate." },
+        { "certificate", "Renew it with: pvecm updatecerts --force" },
     };
     /* clang-format on */
 
@@ -137,9 +140,9 @@ check_conditions(Doctor *doctor)
         const char *check = condition != NULL ? condition : notify_event_field(event, "type");
         const char *vmid = notify_event_field(event, "vmid");
         bool link_down = condition == NULL && strcmp(check, "link") == 0;
-        JsonObject *row =
-            finding_add(doctor, event->severity == NOTIFY_ERROR || link_down ? FAULT : WARNING,
-                        link_down ? "link-down" : check, remedy_of(check), "%s", event->title);
+        JsonObject *row = finding_add(
+            doctor, event->severity == NOTIFY_ERROR || link_down ? FAULT : WARNING,
+            link_down ? "link-down" : check, remedy_of(check, event), "%s", event->title);
 
         set_node(row, notify_event_field(event, "hostname"));
         if (vmid != NULL) {

@@ -2,6 +2,7 @@
 #include "cfs/client/queries.h"
 #include "ops/keys/core/state.h"
 #include "sys/file.h"
+#include "witness/client.h"
 
 enum { ADDRESS_MAX_BYTES = 256 };
 
@@ -17,6 +18,23 @@ add_missed(Doctor *doctor, Severity severity, const char *node, const char *memb
                     "Node '%s' was offline during a key rotation, and cannot rejoin", node);
 
     json_object_set_string_member(row, "node", node);
+}
+
+/* Setting a witness up again also replaces the certificate. */
+static void
+check_witness(Doctor *doctor, const RotationState *state)
+{
+    CfsClient *cfs = doctor->cluster->cfs;
+    g_autofree char *conf = cfs_read(cfs, WITNESS_FILE, NULL, NULL, NULL);
+    g_autofree char *identity = cfs_read(cfs, WITNESS_MEMBER_FILE, NULL, NULL, NULL);
+    g_autofree char *digest =
+        identity != NULL ? g_compute_checksum_for_string(G_CHECKSUM_SHA256, identity, -1) : NULL;
+
+    if (conf != NULL && g_strcmp0(digest, state->old_witness_identity) == 0) {
+        finding_add(doctor, WARNING, "keys",
+                    "Start or upgrade the witness, and run 'pvecm rotate-keys' again.",
+                    "The witness still accepts the certificate from before the last key rotation");
+    }
 }
 
 void
@@ -44,6 +62,8 @@ doctor_check_keys(Doctor *doctor)
                     "Unless its task is still running, complete it with 'pvecm rotate-keys'.",
                     "The key rotation on node '%s' is unfinished, so old keys are still valid",
                     state->node);
+    } else if (state->old_witness_identity != NULL) {
+        check_witness(doctor, state);
     }
     for (guint i = 0; i < doctor->cluster->nodes->len; i++) {
         const MonitorNode *node = &g_array_index(doctor->cluster->nodes, MonitorNode, i);

@@ -116,12 +116,21 @@ check_foreign_rules(Doctor *doctor, const char *node)
 
     for (guint i = 0; rules != NULL && i < json_array_get_length(rules); i++) {
         JsonObject *rule = json_array_get_object_element(rules, i);
+        bool is_output = q_json_bool(rule, "output", false);
         g_autofree char *remedy = g_strdup_printf(
-            "On that node, and again after each boot, run: %s", q_json_string(rule, "command", ""));
+            "%s that node, and again after each boot, run: %s",
+            is_output ? "Add rules for the node's storages, health probes and notifications. Or on"
+                      : "On",
+            q_json_string(rule, "command", ""));
+        const char *text = q_json_string(rule, "text", "");
         JsonObject *row =
-            finding_add(doctor, FAULT, "foreign-firewall", remedy,
-                        "Another program, such as Docker, cuts off the VMs of node '%s': %s", node,
-                        q_json_string(rule, "text", ""));
+            is_output
+                ? finding_add(doctor, WARNING, "foreign-output", remedy,
+                              "Another firewall limits the connections of node '%s': %s", node,
+                              text)
+                : finding_add(doctor, FAULT, "foreign-firewall", remedy,
+                              "Another program, such as Docker, cuts off the VMs of node '%s': %s",
+                              node, text);
 
         json_object_set_string_member(row, "node", node);
     }

@@ -69,6 +69,15 @@ if [ "${2:-}" != short ]; then
     on node2 nft 'add table inet other; add chain inet other pass { type filter hook forward priority 0; }; add rule inet other pass reject'
     check_foreign "the chain pass of the nftables table 'inet other'" "a rule of nftables"
 
+    on node2 nft 'add table inet egress; add chain inet egress out { type filter hook output priority 0; }
+        add rule inet egress out ct state established,related accept; add rule inet egress out meta l4proto { tcp, udp } accept
+        add rule inet egress out oifname "vmbr0" drop'
+    soon 60 "*node 'node2': the chain out of *'inet egress' drops the connections that the node opens on vmbr0, unless*" \
+        "the doctor reports an output chain" finding foreign-output text
+    run_remedy node2 foreign-output
+    soon 60 "" "its command ends the finding" finding foreign-output text
+    on node2 nft delete table inet egress
+
     on node2 iptables-nft -A OUTPUT -p tcp -d "$address" --dport 81 -m conntrack --ctstate NEW -j DROP
     is_spared node2 "dropped by an output rule" "a probe that another program's output chain drops does not count"
     on node2 ip link add vmbr7 type bridge && on node2 ip link set vmbr7 up

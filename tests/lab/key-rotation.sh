@@ -149,7 +149,12 @@ test_members() {
     within 30 lab_says '*LISTEN*' on node3 ss -Hltn 'sport = 5407' && within 60 on node1 pvecm qdevice setup "$token" &&
         on node1 cp /etc/pve/priv/witness.pem /run/witness.pem
     is "$(witness_status /run/witness.pem)" "*enrolled*" "a witness accepts the cluster's certificate"
+    on node3 iptables-nft -A INPUT -p tcp --dport 5407 -j REJECT --reject-with tcp-reset
+    is "$(run node1 pvecm rotate-keys)" "*witness is NOT replaced*" "a rotation warns of an unreachable witness"
+    on node3 iptables-nft -F INPUT
+    is "$(run node2 pvecm doctor)" "*witness still accepts the certificate*" "so does the doctor afterwards"
     is "$(run node2 pvecm rotate-keys)" "$rotated" "the rotation is completed"
+    isnt "$(run node2 pvecm doctor)" "*witness still accepts*" "which ends that warning"
     is "$(witness_status /run/witness.pem)" "*DENIED*" "the witness refuses the old certificate"
     lab power off node2
     soon 90 "*it has granted quorum to this half*" "and still decides" on node1 pvecm status

@@ -25,8 +25,8 @@ typedef struct {
 } Chain;
 
 struct FwForeignTable {
-    GHashTable *chains; /* name -> Chain */
-    GPtrArray *forward; /* names */
+    GHashTable *chains;          /* name -> Chain */
+    GPtrArray *forward, *output; /* the names of the base chains */
 };
 
 /* ------------------------------------------------------------------ parsing */
@@ -168,6 +168,7 @@ parse_nft(FwForeignTable *table, GRegex *const patterns[PARTS], char **lines)
 
     for (char **each = lines; *each != NULL; each++) {
         const char *line = g_strstrip(*each);
+        bool is_output = g_str_has_prefix(line, "type filter hook output ");
 
         if (name == NULL && g_str_has_prefix(line, "flags dormant")) {
             return;
@@ -176,9 +177,10 @@ parse_nft(FwForeignTable *table, GRegex *const patterns[PARTS], char **lines)
             name = g_strndup(line + strlen("chain "), strcspn(line + strlen("chain "), " "));
         } else if (strcmp(line, "}") == 0) {
             g_clear_pointer(&name, g_free);
-        } else if (name != NULL && g_str_has_prefix(line, "type filter hook forward ")) {
+        } else if (name != NULL
+                   && (is_output || g_str_has_prefix(line, "type filter hook forward "))) {
             ensure_chain(table, name)->drops = strstr(line, "policy drop") != NULL;
-            g_ptr_array_add(table->forward, g_strdup(name));
+            g_ptr_array_add(is_output ? table->output : table->forward, g_strdup(name));
         } else if (name != NULL) {
             add_rule(ensure_chain(table, name), patterns, line);
         }
@@ -194,9 +196,10 @@ parse_iptables(FwForeignTable *table, GRegex *const patterns[PARTS], char **line
         if (g_strv_length(words) < 3) {
             continue;
         }
-        if (strcmp(words[0], ":FORWARD") == 0) {
-            ensure_chain(table, "FORWARD")->drops = strcmp(words[1], "DROP") == 0;
-            g_ptr_array_add(table->forward, g_strdup("FORWARD"));
+        bool is_output = strcmp(words[0], ":OUTPUT") == 0;
+        if (is_output || strcmp(words[0], ":FORWARD") == 0) {
+            ensure_chain(table, words[0] + 1)->drops = strcmp(words[1], "DROP") == 0;
+            g_ptr_array_add(is_output ? table->output : table->forward, g_strdup(words[0] + 1));
         } else if (strcmp(words[0], "-A") == 0) {
             add_rule(ensure_chain(table, words[1]), patterns, words[2]);
         }
@@ -212,6 +215,7 @@ fw_foreign_parse(FwForeignSyntax syntax, const char *text)
 
     table->chains = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, chain_free);
     table->forward = g_ptr_array_new_with_free_func(g_free);
+    table->output = g_ptr_array_new_with_free_func(g_free);
     for (int i = 0; i < PARTS; i++) {
         patterns[i] = g_regex_new(part_patterns[syntax][i], G_REGEX_RAW, 0, NULL);
         g_assert(patterns[i] != NULL);
@@ -229,6 +233,7 @@ fw_foreign_free(FwForeignTable *table)
     if (table != NULL) {
         g_hash_table_unref(table->chains);
         g_ptr_array_unref(table->forward);
+        g_ptr_array_unref(table->output);
         g_free(table);
     }
 }
@@ -237,6 +242,12 @@ const GPtrArray *
 fw_foreign_forward_chains(const FwForeignTable *table)
 {
     return table->forward;
+}
+
+const GPtrArray *
+fw_foreign_output_chains(const FwForeignTable *table)
+{
+    return table->output;
 }
 
 /* ------------------------------------------------------------------ judging */
@@ -273,7 +284,8 @@ rule_applies(const Rule *rule, const FwForeignPath *path)
     Applies out = matches_interface(&rule->out, path->out);
     Applies rest = rule->only_bridged || rule->has_addresses ? MAYBE : YES;
 
-    if (rule->only_bridged && g_strcmp0(path->in, path->out) != 0) {
+    if ((rule->only_bridged && g_strcmp0(path->in, path->out) != 0)
+        || (rule->has_addresses && path->is_from_host)) {
         return NO;
     }
     return MIN(MIN(in, out), rest);

@@ -309,13 +309,21 @@ static bool
 sign(Task *task, GError **error)
 {
     const Secrets *secrets = &task->secrets;
+    g_autofree char *identity = cfs_read_or_empty(task->cfs, WITNESS_MEMBER_FILE, NULL, error);
 
+    if (identity == NULL) {
+        return false;
+    }
     ops_log(task->ops, "step 4 of 5: changing to new certificates and the new ticket key");
     cfs_txn_if_version(task->txn, WITNESS_FILE, secrets->witness_version);
+    g_clear_pointer(&task->state->old_witness_identity, g_free);
     if (secrets->witness_identity != NULL) {
         cfs_txn_write(task->txn, WITNESS_MEMBER_FILE, secrets->witness_identity);
         g_free(task->state->witness_ca);
         task->state->witness_ca = g_strdup(secrets->witness_ca);
+    } else if (*identity != '\0') {
+        task->state->old_witness_identity =
+            g_compute_checksum_for_string(G_CHECKSUM_SHA256, identity, -1);
     }
     /* They name the fingerprint of an old certificate. */
     cfs_txn_write(task->txn, JOIN_TOKENS_FILE, "{\"tokens\":[]}\n");

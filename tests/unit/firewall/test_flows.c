@@ -204,6 +204,33 @@ test_foreign(void)
     }
 }
 
+static void
+test_foreign_output(void)
+{
+    /* clang-format off */
+    static const struct {
+        const char *text;
+        FwForeignVerdict on_vmbr0;
+    } cases[] = {
+        { "*filter\n:OUTPUT ACCEPT [0:0]\n-A OUTPUT -d 10.0.0.1/32 -j DROP\n",          FW_FOREIGN_PASSES },
+        { "*filter\n:OUTPUT DROP [0:0]\n-A OUTPUT -o vmbr0 -j ACCEPT\n",                FW_FOREIGN_PASSES },
+        { "*filter\n:OUTPUT DROP [0:0]\n-A OUTPUT -o lo -j ACCEPT\n",                   FW_FOREIGN_POLICY_DROPS },
+        { "*filter\n:OUTPUT DROP [0:0]\n-A OUTPUT -d 10.0.0.0/24 -j ACCEPT\n",          FW_FOREIGN_POLICY_DROPS },
+        { "chain OUTPUT {\ntype filter hook output priority 0; policy accept;\nreject", FW_FOREIGN_RULE_DROPS },
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(FwForeignTable) table = fw_foreign_parse(
+            cases[i].text[0] == '*' ? FW_FOREIGN_IPTABLES : FW_FOREIGN_NFT, cases[i].text);
+
+        g_test_message("case %zu", i);
+        g_assert_cmpuint(fw_foreign_output_chains(table)->len, ==, 1);
+        g_assert_cmpint(fw_foreign_judge(table, "OUTPUT", &(FwForeignPath){ "", "vmbr0", true }),
+                        ==, cases[i].on_vmbr0);
+    }
+}
+
 /* ------------------------------------------------------------------ the set of a destroyed VM */
 
 static void
@@ -241,6 +268,7 @@ main(int argc, char **argv)
     g_test_add_func("/flows/list", test_list);
     g_test_add_func("/flows/probes", test_probes);
     g_test_add_func("/flows/foreign", test_foreign);
+    g_test_add_func("/flows/foreign-output", test_foreign_output);
     g_test_add_func("/flows/disable-users", test_disable_users);
     return g_test_run();
 }

@@ -16,6 +16,7 @@ static const QJsonField fields[] = {
     Q_JSON_FIELD(RotationState, key_id,       "key-id",         Q_FIELD_TEXT),
     Q_JSON_FIELD(RotationState, missed,       "missed",         Q_FIELD_TEXT),
     Q_JSON_FIELD(RotationState, witness_ca,   "witness-ca",     Q_FIELD_STRING),
+    Q_JSON_FIELD(RotationState, old_witness_identity, "old-witness-identity", Q_FIELD_STRING),
     { 0 },
 };
 /* clang-format on */

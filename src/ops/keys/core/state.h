@@ -26,6 +26,8 @@ typedef struct {
     char *key_id;         /* of Corosync's new key */
     char *missed;         /* nodes that were offline when it was loaded, separated by commas */
     char *witness_ca;     /* (nullable): the only CA that the witness is to accept in the end */
+    /* (nullable): the SHA-256 of a certificate for the witness that could not be replaced */
+    char *old_witness_identity;
     JsonObject *stored;
 } RotationState;
 
