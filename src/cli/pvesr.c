@@ -2,6 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/json_fields.h"
+#include "base/json_write.h"
 #include "api/replication/methods.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
@@ -257,6 +259,34 @@ show_copies(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
+/* A row for each volume, and one for a set that has none yet. */
+static int
+show_diverged(const CliCall *call, JsonNode *answer)
+{
+    JsonArray *sets = json_node_get_array(answer), *rows = json_array_new();
+    g_autoptr(JsonNode) table = q_json_node_array(rows);
+
+    for (guint i = 0; i < json_array_get_length(sets); i++) {
+        JsonObject *set = json_array_get_object_element(sets, i);
+        g_autoptr(GPtrArray) volumes = q_json_objects(set, "volumes");
+
+        for (guint k = 0; k < MAX(volumes->len, 1); k++) {
+            JsonObject *row = q_json_object_copy(set);
+
+            if (k < volumes->len) {
+                JsonObject *volume = volumes->pdata[k];
+                g_autofree char *size = q_size_text((uint64_t)q_json_int(volume, "size", 0));
+
+                json_object_set_string_member(row, "disk", q_json_string(volume, "volid", ""));
+                json_object_set_string_member(row, "kept as", q_json_string(volume, "kept", ""));
+                json_object_set_string_member(row, "size", size);
+            }
+            json_array_add_object_element(rows, row);
+        }
+    }
+    return cli_show_table(call, table);
+}
+
 static int
 show_json(const CliCall *call, JsonNode *answer)
 {
@@ -341,7 +371,7 @@ static const CliCommand commands[] = {
     { "log",              &api_replication_log,          CLI_WORDS("id"),           CLI_FINDS_NODE, .prepare = find_job_node, .show = show_log },
     { "copies",           &api_replication_copies,       CLI_WORDS("vmid"),         .show = show_copies },
     { "accept-copy",      &api_replication_accept_copy,  CLI_WORDS("vmid") },
-    { "diverged list",    &api_replication_diverged },
+    { "diverged list",    &api_replication_diverged,         CLI_COLUMNS("name", "vmid", "time", "expires", "disk", "kept as", "size"), .show = show_diverged },
     { "diverged export",  &api_replication_diverged_export,  CLI_WORDS("name", "directory") },
     { "diverged restore", &api_replication_diverged_restore, CLI_WORDS("name"), CLI_FINDS_NODE, .prepare = find_diverged },
     { "diverged discard", &api_replication_diverged_discard, CLI_WORDS("name") },

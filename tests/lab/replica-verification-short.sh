@@ -20,6 +20,8 @@ job_has node1 100-0 '."verify-state" == "differs"'; ok "the status shows that"
 within 120 on node1 pvesr run 100-0
 same "$(on node2 cksum $image)" "$(on node1 cksum $image)" "the next run repairs it"
 is "$(on node2 sh -c 'tail -c +4194405 "${0%/*}"/*diverged* | head -c 1' $image)" "!" "what it has overwritten is kept"
+is "$(on node2 pvesr diverged list | tr -d '\n')" "!(*[{\"]*)" "its list has no JSON"
+is "$(on node2 pvesr diverged list)" "*kept as*diverged-100-*vm-100-disk-0*vm-100-diverged-*" "but a row for each volume"
 on node2 sh -c 'pvesr diverged list | grep -o "diverged-100-[0-9]*" | sort -u | xargs -n1 pvesr diverged discard'
 is "$(verify)" "*matches its source*exit 0" "and it matches again"
 
