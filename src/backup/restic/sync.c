@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/restic/config_archives.h"
+#include "backup/restic/task_log.h"
 #include "storage/restic/backups.h"
 #include "storage/restic/command.h"
 #include "storage/restic/shared_lock.h"
@@ -12,6 +13,7 @@ enum { LOCK_WAIT_MS = 10 * 60 * 1000, LOCK_POLL_MS = 1000 };
 
 typedef struct {
     const ResticSync *options;
+    ResticTaskLog log;
     ResticStore *source_store, *target_store;
     ResticCatalog *source, *target;
     StoragePrune retention; /* of the target */
@@ -28,18 +30,6 @@ run_clear(Run *run)
     restic_store_free(run->target_store);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Run, run_clear)
-
-G_GNUC_PRINTF(3, 4)
-static void
-report(const Run *run, bool is_warning, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    g_autofree char *line = g_strdup_vprintf(format, args);
-    va_end(args);
-    (is_warning ? run->options->warn : run->options->copy.say)(line, run->options->copy.data);
-}
 
 /* ------------------------------------------------------------------ one repository */
 
@@ -74,7 +64,7 @@ side_lock(const Run *run, Side *side, GError **error)
             return q_propagate_error(error, &cause);
         }
         if (is_first) {
-            report(run, false, "%s; waiting", cause->message);
+            restic_task_log(&run->log, RESTIC_INFO, "%s; waiting", cause->message);
         }
     }
 }
@@ -119,7 +109,8 @@ update_tags(const Run *run, const Side *source, const Side *target, GError **err
             return false;
         }
         g_autofree char *time = restic_time_text(copy->time_s);
-        report(run, false, "updated the notes and the protection of the backup of %s", time);
+        restic_task_log(&run->log, RESTIC_INFO,
+                        "updated the notes and the protection of the backup of %s", time);
     }
     return true;
 }
@@ -176,10 +167,11 @@ copy_missing(Run *run, const Side *source, Side *target, GError **error)
     g_autoptr(GError) cause = NULL;
 
     if (missing->len == 0) {
-        report(run, false, "nothing to copy");
+        restic_task_log(&run->log, RESTIC_INFO, "nothing to copy");
         return true;
     }
-    report(run, false, "copying %u of %u backups", missing->len, source->snapshots->len);
+    restic_task_log(&run->log, RESTIC_INFO, "copying %u of %u backups", missing->len,
+                    source->snapshots->len);
     if (!restic_copy(&run->options->copy, source->repository, target->repository, missing,
                      &cause)) {
         run->is_stopped = cause->code == Q_ERROR_BUSY;
@@ -206,7 +198,7 @@ apply_retention(const Run *run, const Side *target, GError **error)
         if (!restic_backup_forget(run->target_store, &backup, error)) {
             return false;
         }
-        report(run, false, "removing backup '%s'", volid);
+        restic_task_log(&run->log, RESTIC_INFO, "removing backup '%s'", volid);
     }
     return true;
 }
@@ -215,11 +207,12 @@ static bool
 skip_damaged(const Run *run, const ResticEntry *entry, GError **error)
 {
     if (restic_catalog_newest(run->source, entry->name.series) != entry) {
-        report(run, false, "skipped: it is damaged, and has a successor");
+        restic_task_log(&run->log, RESTIC_INFO, "skipped: it is damaged, and has a successor");
         return true;
     }
     if (restic_catalog_destroyed_s(run->source, entry->name.series) != 0) {
-        report(run, true, "'%s' is skipped: it is damaged, and its VM was destroyed", entry->text);
+        restic_task_log(&run->log, RESTIC_WARNING,
+                        "'%s' is skipped: it is damaged, and its VM was destroyed", entry->text);
         return true;
     }
     return q_set_error(error, Q_ERROR_IO, "it is missing or damaged: back up VM %u again",
@@ -253,7 +246,7 @@ sync_entry(Run *run, const ResticEntry *entry, GError **error)
         return q_prefix_error(error, "storage '%s': ", run->source_store->id);
     }
     if (source.repository != NULL && source.snapshots->len == 0) {
-        report(run, false, "nothing to copy");
+        restic_task_log(&run->log, RESTIC_INFO, "nothing to copy");
         return true;
     }
     if (source.repository == NULL || entry->verification.failed) {
@@ -268,7 +261,8 @@ sync_entry(Run *run, const ResticEntry *entry, GError **error)
         return false;
     }
     if (!apply_retention(run, &target, &unpruned)) {
-        report(run, true, "cannot prune older backups: %s", unpruned->message);
+        restic_task_log(&run->log, RESTIC_WARNING, "cannot prune older backups: %s",
+                        unpruned->message);
     }
     return true;
 }
@@ -287,6 +281,7 @@ static bool
 run_begin(Run *run, const ResticSync *sync, GError **error)
 {
     run->options = sync;
+    run->log = (ResticTaskLog){ sync->copy.say, sync->warn, sync->copy.data };
     if (!restic_command_check_installed(error)
         || !open_storage(sync->source, &run->source_store, &run->source, error)
         || !open_storage(sync->target, &run->target_store, &run->target, error)
@@ -306,7 +301,7 @@ run_begin(Run *run, const ResticSync *sync, GError **error)
 static void
 count_failure(Run *run, const GError *error)
 {
-    report(run, false, "ERROR: %s", error->message);
+    restic_task_log(&run->log, RESTIC_INFO, "ERROR: %s", error->message);
     run->failures++;
 }
 
@@ -325,8 +320,8 @@ sync_entries(Run *run)
             continue;
         }
         selected++;
-        report(run, false, "repository %u of %u: '%s' (VM %u)", i + 1, entries->len, entry->text,
-               entry->name.vmid);
+        restic_task_log(&run->log, RESTIC_INFO, "repository %u of %u: '%s' (VM %u)", i + 1,
+                        entries->len, entry->text, entry->name.vmid);
         if (!sync_entry(run, entry, &error)) {
             count_failure(run, error);
         }
@@ -382,8 +377,8 @@ restic_sync(const ResticSync *sync, GError **error)
         return q_set_error(error, Q_ERROR_BUSY, "interrupted by signal");
     }
     sync_catalog(&run);
-    report(&run, false, "copied %u %s to storage '%s'", run.copied,
-           run.copied == 1 ? "backup" : "backups", run.target_store->id);
+    restic_task_log(&run.log, RESTIC_INFO, "copied %u %s to storage '%s'", run.copied,
+                    run.copied == 1 ? "backup" : "backups", run.target_store->id);
     return run.failures == 0
            || q_set_error(error, Q_ERROR_IO, "the sync to storage '%s' failed for %u %s",
                           run.target_store->id, run.failures,

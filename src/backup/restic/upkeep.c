@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/restic/config_archives.h"
+#include "backup/restic/task_log.h"
 #include "storage/restic/command.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/clock.h"
@@ -19,6 +20,7 @@ enum {
 
 typedef struct {
     const ResticUpkeep *options;
+    ResticTaskLog log;
     ResticStore *store;
     ResticCatalog *catalog;
     bool is_stopped;
@@ -35,22 +37,11 @@ run_clear(Run *run)
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Run, run_clear)
 
-G_GNUC_PRINTF(3, 4)
-static void
-report(const Run *run, bool is_warning, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    g_autofree char *line = g_strdup_vprintf(format, args);
-    va_end(args);
-    (is_warning ? run->options->warn : run->options->say)(line, run->options->data);
-}
-
 static bool
 run_begin(Run *run, const ResticUpkeep *options, GError **error)
 {
     run->options = options;
+    run->log = (ResticTaskLog){ options->say, options->warn, options->data };
     return restic_command_check_installed(error)
            && (run->store = restic_store_open(options->section, NULL, error)) != NULL
            && (run->catalog = restic_catalog_open(run->store, error)) != NULL;
@@ -71,7 +62,7 @@ wait_until_idle(const Run *run, const ResticRepository *repository, GError **err
             return trial != NULL;
         }
         if (cause->code == Q_ERROR_BUSY && is_first) {
-            report(run, false, "%s; waiting", cause->message);
+            restic_task_log(&run->log, RESTIC_INFO, "%s; waiting", cause->message);
         }
         if (cause->code != Q_ERROR_BUSY || !q_wait_pause(&wait, NULL)) {
             return q_propagate_error(error, &cause);
@@ -109,10 +100,10 @@ visit_entries(Run *run, Visit visit)
         if (run->options->vmid != 0 && run->options->vmid != entry->name.vmid) {
             continue;
         }
-        report(run, false, "repository %u of %u: '%s' (VM %u)", i + 1, entries->len, entry->text,
-               entry->name.vmid);
+        restic_task_log(&run->log, RESTIC_INFO, "repository %u of %u: '%s' (VM %u)", i + 1,
+                        entries->len, entry->text, entry->name.vmid);
         if (!visit(run, entry, &error)) {
-            report(run, false, "ERROR: %s", error->message);
+            restic_task_log(&run->log, RESTIC_INFO, "ERROR: %s", error->message);
             run->has_write_failure |= error->code == Q_ERROR_FULL || error->code == Q_ERROR_IO;
             failures++;
         }
@@ -197,10 +188,11 @@ check_entry(Run *run, const ResticEntry *entry, GError **error)
         return false;
     }
     if (reads_all) {
-        report(run, false, "no errors in its structure and in all of its data");
+        restic_task_log(&run->log, RESTIC_INFO,
+                        "no errors in its structure and in all of its data");
     } else {
-        report(run, false, "no errors in its structure and in part %d of %d of its data", part,
-               PARTS);
+        restic_task_log(&run->log, RESTIC_INFO,
+                        "no errors in its structure and in part %d of %d of its data", part, PARTS);
     }
     return true;
 }
@@ -219,10 +211,12 @@ static bool
 recall_failure(const Run *run, const ResticEntry *entry, GError **error)
 {
     if (!has_backups(run, entry)) {
-        report(run, false, "skipped: it has failed before, and holds no backup");
+        restic_task_log(&run->log, RESTIC_INFO,
+                        "skipped: it has failed before, and holds no backup");
     } else if (restic_catalog_newest(run->catalog, entry->name.series) != entry) {
-        report(run, true, "'%s' has failed before; delete its backups when you no longer need them",
-               entry->text);
+        restic_task_log(&run->log, RESTIC_WARNING,
+                        "'%s' has failed before; delete its backups when you no longer need them",
+                        entry->text);
     } else {
         return q_set_error(error, Q_ERROR_IO, "it has failed before: back up VM %u again",
                            entry->name.vmid);
@@ -247,7 +241,8 @@ verify_entry(Run *run, const ResticEntry *entry, GError **error)
     g_strlcpy(result.upid, task_own_upid() != NULL ? task_own_upid() : "", sizeof result.upid);
     if (result.failed && !run->store->read_only
         && !restic_catalog_record_failure(run->catalog, entry->text, result.upid, &uncopied)) {
-        report(run, true, "cannot record the failure in the catalog: %s", uncopied->message);
+        restic_task_log(&run->log, RESTIC_WARNING, "cannot record the failure in the catalog: %s",
+                        uncopied->message);
     }
     if (!restic_state_record_verification(run->options->cfs, run->store->id, entry->text, &result,
                                           error)) {
@@ -285,7 +280,8 @@ restic_verify(const ResticUpkeep *upkeep, GError **error)
     guint failures = visit_entries(&run, verify_entry);
     if (upkeep->vmid == 0 && !run.is_stopped
         && !check(&run, run.catalog->repository, "--read-data", &cause)) {
-        report(&run, false, "ERROR: repository '" RESTIC_CATALOG "': %s", cause->message);
+        restic_task_log(&run.log, RESTIC_INFO, "ERROR: repository '" RESTIC_CATALOG "': %s",
+                        cause->message);
         failures++;
     }
     return conclude(&run, "verification", failures, error);
@@ -301,7 +297,8 @@ compact_entry(Run *run, const ResticEntry *entry, GError **error)
     g_autoptr(GError) cause = NULL;
 
     if (entry->verification.failed && has_backups(run, entry)) {
-        report(run, false, "skipped: pruning a damaged repository could lose more of it");
+        restic_task_log(&run->log, RESTIC_INFO,
+                        "skipped: pruning a damaged repository could lose more of it");
         return true;
     }
     g_autoptr(ResticRepository) repository =
@@ -323,7 +320,8 @@ compact_entry(Run *run, const ResticEntry *entry, GError **error)
         || !run_restic(run, repository, frugal, NULL)) {
         return q_propagate_error(error, &cause);
     }
-    report(run, true, "'%s': only unused packs were deleted: %s", entry->text, cause->message);
+    restic_task_log(&run->log, RESTIC_WARNING, "'%s': only unused packs were deleted: %s",
+                    entry->text, cause->message);
     return true;
 }
 
@@ -339,7 +337,8 @@ compact_catalog(Run *run)
         compact_entry(run, &(ResticEntry){ run->catalog->repository->name }, &error);
     }
     if (error != NULL) {
-        report(run, false, "ERROR: repository '" RESTIC_CATALOG "': %s", error->message);
+        restic_task_log(&run->log, RESTIC_INFO, "ERROR: repository '" RESTIC_CATALOG "': %s",
+                        error->message);
     }
     return error != NULL;
 }
@@ -356,10 +355,11 @@ restic_compact(const ResticUpkeep *upkeep, GError **error)
     failures += compact_catalog(&run);
     if (failures > 0 && run.has_write_failure && run.store->location[0] == '/'
         && !q_space_check(run.store->location, 1, 0, NULL)) {
-        report(&run, true,
-               "a compaction writes a lock and an index before it deletes anything: free 100 MiB "
-               "on the file system of '%s', but none of the storage's files, and run it again",
-               run.store->location);
+        restic_task_log(
+            &run.log, RESTIC_WARNING,
+            "a compaction writes a lock and an index before it deletes anything: free 100 MiB "
+            "on the file system of '%s', but none of the storage's files, and run it again",
+            run.store->location);
     }
     return conclude(&run, "compaction", failures, error)
            && restic_state_record_compaction(upkeep->cfs, run.store->id, q_clock_wall_s(), error);
