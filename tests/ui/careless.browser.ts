@@ -94,12 +94,12 @@ journey('the connection goes while a form is sent: it can be sent again', async 
     await it.getByRole('textbox', { name: 'Notes' }).fill('from a train');
     await it.context().setOffline(true);
     const save = it.getByRole('dialog').getByRole('button', { name: 'Save' });
-    await save.click();
-    await it
-        .getByText(/does not respond/)
-        .first()
-        .waitFor();
-    await it.context().setOffline(false);
+    try {
+        await save.click();
+        await it.getByRole('dialog').getByText(/does not respond/).waitFor();
+    } finally {
+        await it.context().setOffline(false);
+    }
     await save.click();
     await it.getByRole('cell', { name: 'from a train' }).waitFor();
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Page } from 'playwright-core';
-import { createGuest, eachForItself, go, guestBoot, isAccessible, isSafe, journey, lab, logIn, on, shoot } from './browser.ts';
+import { createGuest, eachForItself, eventually, go, guestBoot, isAccessible, isSafe, journey, lab, logIn, on, shoot } from './browser.ts';
 
 /* Three in the morning: one look has to tell what is down, what is done about it until when, and what may come. */
 eachForItself();
@@ -110,6 +110,7 @@ journey('it fills up under a guest, which stands still until there is room', asy
     on('node1', 'qm', ...words.split(' '), '--args', guestBoot('wr=5'));
     on('node1', 'qm', 'start', '110');
     try {
+        await eventually('the guest writes', () => parseInt(on('node1', 'du', '-sm', '/run/small/images')) > 5);
         on('node1', 'sh', '-c', 'head -c 400M /dev/zero > /run/small/filler || true');
         await go(it, '/dc/overview');
         const cause = it.getByRole('link', { name: /^VM 110 is paused on node 'node1'/ });
@@ -132,7 +133,8 @@ journey('a guest that is locked, and a task that failed, tell the way out', asyn
     on('node1', 'qm', 'set', '110', '--lock', 'backup');
     assert.throws(() => on('node1', 'qm', 'start', '110'));
     await go(it, '/guest/110');
-    await it.getByText('on node1: qm unlock 110').waitFor();
+    await it.getByText('It is locked, but no task of it is running.').waitFor();
+    await it.getByRole('button', { name: 'Unlock', exact: true }).waitFor();
     await it.getByText(/Start 110 has failed: .*locked/).waitFor();
     await look(it, 'locked-guest');
     on('node1', 'qm', 'destroy', '110', '--skiplock');
@@ -223,7 +225,7 @@ journey('a guest that no node may take: the overview says what it waits for', as
     lab('power', 'off', 'node2');
     const doing = card(it, 'What HA is doing');
     await doing.getByText('1 VM of node2 waits for a node to start on').waitFor();
-    await doing.getByText(/It waits for a node that can take it/).waitFor();
+    await doing.getByText(/It waits for a node that rule 'tied' allows/).waitFor();
     await doing.getByText(/node1, node3: .*tied/).waitFor();
     await look(it, 'no-place');
     await go(it, '/dc/ha/status');

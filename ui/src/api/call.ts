@@ -152,7 +152,7 @@ export async function ask(
             },
         }).catch((cause: unknown) => {
             if (signal?.aborted) throw cause;
-            throw new ApiError(0, `${location.host} does not answer`, {}, method);
+            throw new ApiError(0, `${location.host} does not respond`, {}, method);
         });
         compareClocks(response);
         if (response.ok && verb !== 'GET' && !params['dry-run']) changesMade.value++;

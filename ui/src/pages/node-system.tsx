@@ -63,7 +63,7 @@ function Expiry({ at }: { at: number }) {
 function Certificates({ node }: { node: string }) {
     const list = useLoad(() => call('GET /nodes/{node}/certificates/info', { node }), [node]);
     const custom = list.data?.some((row) => row.filename === CUSTOM_FILE);
-    const notice = t('The web server of {node} restarts; reload this page if it was loaded from there.', { node });
+    const notice = t('{node} changes its certificate at once. Open connections are not interrupted.', { node });
     const upload = () =>
         openForm({
             title: t('Upload a certificate'),
@@ -80,7 +80,6 @@ function Certificates({ node }: { node: string }) {
                     certificates,
                     key: key || undefined,
                     force: custom,
-                    restart: true,
                 }).then(list.reload),
         });
     const remove = () =>
@@ -89,7 +88,7 @@ function Certificates({ node }: { node: string }) {
             text: notice,
             action: t('Remove'),
             danger: true,
-            run: () => call('DELETE /nodes/{node}/certificates/custom', { node, restart: true }).then(list.reload),
+            run: () => call('DELETE /nodes/{node}/certificates/custom', { node }).then(list.reload),
         });
     return (
         <Card

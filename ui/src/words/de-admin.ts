@@ -133,8 +133,8 @@ export const deAdmin: Record<string, string> = {
         'Die ausstehenden Änderungen werden verworfen. Das laufende Netzwerk bleibt, wie es ist.',
     'The interface is removed when the pending changes are applied.':
         'Die Schnittstelle wird beim Anwenden der ausstehenden Änderungen entfernt.',
-    'The web server of {node} restarts; reload this page if it was loaded from there.':
-        'Der Webserver von {node} startet neu; laden Sie diese Seite neu, wenn sie von dort kommt.',
+    '{node} changes its certificate at once. Open connections are not interrupted.':
+        '{node} wechselt das Zertifikat sofort. Offene Verbindungen werden nicht unterbrochen.',
     'Upload a certificate': 'Zertifikat hochladen',
     'Certificate chain (PEM)': 'Zertifikatskette (PEM)',
     'Private key (PEM)': 'Privater Schlüssel (PEM)',
