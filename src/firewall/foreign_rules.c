@@ -414,6 +414,22 @@ fw_foreign_rules_find(void)
     return found;
 }
 
+static void
+add_rows(JsonArray *rows, const GPtrArray *rules, bool is_output)
+{
+    for (guint i = 0; i < rules->len && json_array_get_length(rows) < RULES_MAX; i++) {
+        const FwForeignRule *rule = rules->pdata[i];
+
+        if (rule->is_output == is_output) {
+            JsonObject *row = q_json_with_string("text", rule->text);
+
+            json_object_set_string_member(row, "command", rule->command);
+            json_object_set_int_member(row, "output", is_output);
+            json_array_add_object_element(rows, row);
+        }
+    }
+}
+
 char *
 fw_foreign_rules_text(const GPtrArray *rules)
 {
@@ -421,17 +437,8 @@ fw_foreign_rules_text(const GPtrArray *rules)
     JsonArray *rows = json_array_new();
 
     /* Those that cut VMs off come first. */
-    for (guint i = 0; i < 2 * rules->len && json_array_get_length(rows) < RULES_MAX; i++) {
-        const FwForeignRule *rule = rules->pdata[i % rules->len];
-
-        if (rule->is_output == (i >= rules->len)) {
-            JsonObject *row = q_json_with_string("text", rule->text);
-
-            json_object_set_string_member(row, "command", rule->command);
-            json_object_set_int_member(row, "output", rule->is_output);
-            json_array_add_object_element(rows, row);
-        }
-    }
+    add_rows(rows, rules, false);
+    add_rows(rows, rules, true);
     json_node_take_array(list, rows);
     return q_json_text(list, Q_JSON_COMPACT);
 }
