@@ -56,7 +56,7 @@ is "$(revert "$(newest replication.cfg)")" "*would be removed again*" "and does 
 n qm create 104 > /dev/null && change=$(newest) && n pveum acl modify /vms/104 --users ada@pve --roles PVEVMAdmin
 is "$(revert "$change")" "*'ada@pve' on /vms/104 would be left without its VM*" "a VM does not go without its permissions"
 n pveum acl delete /vms/104 --users ada@pve --roles PVEVMAdmin
-is "$(revert "$change")" "reverted*" "until they are removed"
+is "$(revert "$change")" "*reverted nodes/*/104.conf" "until they are removed"
 n pveum user add joe@pam && change=$(newest) && n pvesh create /access/tfa/joe@pam --type recovery > /dev/null
 is "$(revert "$change")" "*second factors of user 'joe@pam'*pveum user delete*" "the advice for a user with a later second factor works"
 n pveum user delete joe@pam && change=$(newest) && n pvecm erase-history priv/tfa.cfg > /dev/null && revert "$change" > /dev/null
