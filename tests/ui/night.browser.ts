@@ -130,12 +130,13 @@ journey('it fills up under a guest, which stands still until there is room', asy
 });
 
 journey('a guest that is locked, and a task that failed, tell the way out', async (it) => {
-    on('node1', 'qm', 'set', '110', '--lock', 'backup');
+    on('node1', 'qm', 'set', '110', '--args=-no-such-option');
     assert.throws(() => on('node1', 'qm', 'start', '110'));
+    on('node1', 'qm', 'set', '110', '--lock', 'backup');
     await go(it, '/guest/110');
     await it.getByText('It is locked, but no task of it is running.').waitFor();
     await it.getByRole('button', { name: 'Unlock', exact: true }).waitFor();
-    await it.getByText(/Start 110 has failed: .*locked/).waitFor();
+    await it.getByText(/Start 110 has failed: /).waitFor();
     await look(it, 'locked-guest');
     on('node1', 'qm', 'destroy', '110', '--skiplock');
     on('node1', 'pvesm', 'remove', 'small');
