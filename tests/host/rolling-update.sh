@@ -3,7 +3,7 @@
 # NODES selects the hosts; the last one starts the update.
 # shellcheck disable=SC2016 # the hosts' shells expand these
 . "$(dirname "$0")/lib.sh"
-package=$(lab package) || exit 2
+package=${QUORATE_HOSTS_PACKAGE:-$(lab package)} || exit 2
 bed_up 3 --storage nfs4
 nodes=${NODES:-node2 node3 node1}
 

@@ -3,7 +3,7 @@
 # shellcheck disable=SC2016 # the hosts' shells expand these
 # shellcheck source=tests/host/lib.sh
 . "$(dirname "$0")/lib.sh"
-package=$(lab package) || exit 2
+package=${QUORATE_HOSTS_PACKAGE:-$(lab package)} || exit 2
 bed_up 3 --storage nfs4
 
 each() { local node; for node in node1 node2 node3; do on "$node" "$@"; done; }
