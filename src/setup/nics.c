@@ -34,3 +34,18 @@ setup_nic_link_file(JsonObject *nic, const char *interfaces)
     }
     return g_string_free(text, FALSE);
 }
+
+char *
+setup_nic_reserve_file(const char *name)
+{
+    const char *scheme = q_matches("eno\\d.*", name)             ? "ONBOARD"
+                         : q_matches("en(?:P\\d+)?s\\d.*", name) ? "SLOT"
+                         : q_matches("en(?:P\\d+)?p\\d.*", name) ? "PATH"
+                                                                 : NULL;
+
+    return scheme == NULL
+               ? NULL
+               : g_strdup_printf("# Written by 'pvecm setup'. The name is pinned to another NIC.\n"
+                                 "[Match]\nProperty=ID_NET_NAME_%s=%s\n\n[Link]\nNamePolicy=mac\n",
+                                 scheme, name);
+}

@@ -14,3 +14,7 @@ bool setup_nic_has_kernel_name(JsonObject *nic);
 /** setup_nic_link_file: (transfer full): the .link file that pins @nic. It keeps the alternative
  *  names that the network configuration @interfaces uses. */
 char *setup_nic_link_file(JsonObject *nic, const char *interfaces);
+
+/** setup_nic_reserve_file: (transfer full) (nullable): a .link file that names a new card by its
+ * MAC address if its slot would give it the pinned @name. NULL if udev never chooses @name. */
+char *setup_nic_reserve_file(const char *name);

@@ -6,6 +6,7 @@
 
 #define LINK_DIR "/etc/systemd/network"
 #define LINK_PREFIX LINK_DIR "/70-quorate-"
+#define RESERVE_PREFIX LINK_DIR "/71-quorate-" /* the first file that matches applies */
 
 static bool
 has_entry(const char *name, const char *entry)
@@ -102,6 +103,17 @@ setup_gather_nics(Setup *setup)
     }
 }
 
+/* @text: (nullable): NULL writes nothing */
+static bool
+write_link_file(const char *prefix, const char *name, const char *text, GError **error)
+{
+    g_autofree char *path = g_strconcat(prefix, name, ".link", NULL);
+
+    return text == NULL
+           || (q_file_make_dir(LINK_DIR, 0755, error)
+               && q_file_write_atomic(path, text, strlen(text), 0644, error));
+}
+
 bool
 setup_pin_nics(Setup *setup, GError **error)
 {
@@ -112,11 +124,11 @@ setup_pin_nics(Setup *setup, GError **error)
 
     for (guint i = 0; i < nics->len; i++) {
         g_autofree char *text = setup_nic_link_file(nics->pdata[i], interfaces);
-        g_autofree char *path =
-            g_strconcat(LINK_PREFIX, q_json_string(nics->pdata[i], "ifname", ""), ".link", NULL);
+        const char *name = q_json_string(nics->pdata[i], "ifname", "");
+        g_autofree char *reserve = setup_nic_reserve_file(name);
 
-        if (!q_file_make_dir(LINK_DIR, 0755, error)
-            || !q_file_write_atomic(path, text, strlen(text), 0644, error)) {
+        if (!write_link_file(LINK_PREFIX, name, text, error)
+            || !write_link_file(RESERVE_PREFIX, name, reserve, error)) {
             return false;
         }
     }

@@ -80,6 +80,13 @@ test_link_file(void)
                                    "[Match]\nPermanentMACAddress=3c:00:00:00:00:02\nType=ether\n"
                                    "\n[Link]\nName=eno1\nAlternativeName=enp3s0\n"));
     g_assert_false(setup_nic_has_kernel_name(nic));
+
+    g_autofree char *path = setup_nic_reserve_file("enp3s0"),
+                    *slot = setup_nic_reserve_file("ens9");
+    g_assert_true(g_str_has_suffix(
+        path, "[Match]\nProperty=ID_NET_NAME_PATH=enp3s0\n\n[Link]\nNamePolicy=mac\n"));
+    g_assert_nonnull(strstr(slot, "ID_NET_NAME_SLOT=ens9\n"));
+    g_assert_null(setup_nic_reserve_file("lan1"));
 }
 
 int
