@@ -8,6 +8,7 @@ lab_up 3 --profile steady
 
 findings() { on "$1" pvesh get /cluster/doctor --output-format json | jq -r '.findings[] | "\(.severity) \(.check) \(.text) \(.remedy)"'; }
 boot_of() { on "$1" stat -c %Y /proc/1; }
+is_in_service() { ! on node1 ha-manager status | grep -q maintenance; }
 
 # --- a renamed NIC, and a kernel without ZFS --------------------------------------------------------
 on node2 sh -ec 'mount -t tmpfs boot /boot; mount -t tmpfs src /usr/src; mkdir /usr/src/zfs-2; touch /usr/src/zfs-2/dkms.conf /boot/vmlinuz-99.1-amd64'
@@ -25,10 +26,14 @@ boot=$(boot_of node2)
 is "$(on node1 pvecm rolling-update --nodes node2 --command true 2>&1)" "*node2 was not rebooted, because kernel 99.1-amd64*has no ZFS module*" \
     "an update does not reboot into it"
 same "$(boot_of node2)" "$boot" "and the node stays up"
-on node2 umount /boot /usr/src
 on node1 pvecm rolling-update-cancel > /dev/null && on node1 ha-manager crm-command node-maintenance disable node2 > /dev/null &&
     on node1 pvesm remove tank
 ok "the update is given up"
+on node2 sh -ec 'cd /boot; mkdir grub; touch "vmlinuz-$(uname -r)"
+    printf "menuentry old {\n\tlinux /boot/vmlinuz-%s\n}\n" "$(uname -r)" > grub/grub.cfg'
+within 120 is_in_service && on node1 pvecm rolling-update --nodes node2 --command true > /dev/null && [ "$(boot_of node2)" = "$boot" ]
+ok "a node whose boot menu keeps the running kernel is not rebooted"
+on node2 umount /boot /usr/src
 
 # --- root without a password ------------------------------------------------------------------------
 screen=$(mktemp)
@@ -53,5 +58,4 @@ is "$(< "$screen")" "*:8006 (user ada, realm pve)*" "on a terminal it creates an
 lab exec node1 -- pveum ticket ada@pve <<< a-long-secret > /dev/null; ok "who can log in"
 on node1 sh -c 'cat /run/shadow > /etc/shadow'
 rm "$screen"
-is_in_service() { ! on node1 ha-manager status | grep -q maintenance; }
 within 120 is_in_service; ok "no node is left in maintenance"

@@ -71,6 +71,11 @@ lower.deb    older than the installed 0.5.0
 old.deb      already installed
 unmet.deb    Depends: absent (>= 2)
 END
+    on node2 apt-mark hold quorate > /dev/null
+    is "$(update new.deb)" "*node2*apt-mark unhold*exit [!0]*" "so is a held package"
+    on node2 sh -c 'apt-mark unhold quorate > /dev/null; touch /var/lib/dpkg/updates/0000'
+    is "$(update new.deb)" "*node2*dpkg --configure -a*exit [!0]*" "and a node whose dpkg was interrupted"
+    on node2 rm /var/lib/dpkg/updates/0000
     is "$(update new.deb --command true)" "*cannot be combined*exit 255" "so is a package with a command"
     for route in update-package update-package-data; do
         is "$(as_admin "/nodes/node2/$route?id=$(cat /proc/sys/kernel/random/uuid)" -i)" "HTTP/1.1 403*" "only root can use $route"

@@ -210,8 +210,8 @@ update_command_run(const CommandWatch *watch, const char *command, int64_t timeo
 bool
 update_needs_reboot(void)
 {
-    g_autofree char *running = kernel_running(), *newest = kernel_newest("", running);
+    g_autofree char *running = kernel_running(), *next = kernel_next("", running);
 
     /* Debian's kernel packages do not create this file themselves. */
-    return access("/run/reboot-required", F_OK) == 0 || kernel_is_newer(newest, running);
+    return access("/run/reboot-required", F_OK) == 0 || kernel_is_newer(next, running);
 }

@@ -26,5 +26,5 @@ bool update_command_run(const CommandWatch *watch, const char *command, int64_t 
  *  Errors: Q_ERROR_TIMEOUT and Q_ERROR_BUSY, as above */
 bool update_command_await(const CommandWatch *watch, GError **error);
 
-/** update_needs_reboot: a package has asked for one, or a newer kernel is installed. */
+/** update_needs_reboot: a package has asked for one, or a newer kernel would boot. */
 bool update_needs_reboot(void);

@@ -174,6 +174,31 @@ join_matches(const char *pattern, const char *text)
     return g_string_free(all, FALSE);
 }
 
+/* apt does not unpack a version again whose installation has failed. */
+static bool
+is_retry(const Check *check)
+{
+    return check->is_incomplete && strcmp(check->installed, check->package->version) == 0;
+}
+
+/* A simulation by apt does not look at the journal of dpkg, and does not name a held package. */
+static bool
+check_dpkg(const Check *check, GError **error)
+{
+    g_autoptr(GPtrArray) journal = q_dir_names("/var/lib/dpkg/updates", "0*");
+    g_autofree char *wanted =
+        read_output(ARGV("dpkg-query", "-Wf", "${db:Status-Want}", "quorate"), NULL);
+
+    if (g_strcmp0(wanted, "hold") == 0) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "the package is held: run 'apt-mark unhold quorate' on that node");
+    }
+    return journal->len == 0 || is_retry(check)
+           || q_set_error(
+               error, Q_ERROR_CONFLICT,
+               "dpkg is running or was interrupted: run 'dpkg --configure -a' on that node");
+}
+
 static bool
 check_apt(Check *check, GError **error)
 {
@@ -278,7 +303,8 @@ run_checks(Check *check, GError **error)
 {
     return package_store_verify(check->package->id, check->package->sha256, error)
            && check_architecture(check, error) && check_version(check, error)
-           && check_apt(check, error) && check_with_doctor(check, error);
+           && check_dpkg(check, error) && check_apt(check, error)
+           && check_with_doctor(check, error);
 }
 
 JsonObject *
@@ -333,12 +359,11 @@ install(Check *check, const CommandWatch *watch, int64_t timeout_s, GError **err
     for (guint i = 0; i < json_array_get_length(check->notes); i++) {
         puts(json_array_get_string_element(check->notes, i));
     }
-    /* apt does not unpack a version again whose installation has failed. It completes the rest. */
-    bool is_retry = check->is_incomplete && strcmp(check->installed, check->package->version) == 0;
+    /* apt completes what dpkg leaves. */
     g_autofree char *retry = g_strdup_printf(
         "dpkg --force-confdef --force-confold --install %s || " APT_GET " %s", deb, upgrade);
-    if (is_retry ? !update_command_run(watch, retry, timeout_s, error)
-                 : !run_apt(check, upgrade, watch, timeout_s, error)) {
+    if (is_retry(check) ? !update_command_run(watch, retry, timeout_s, error)
+                        : !run_apt(check, upgrade, watch, timeout_s, error)) {
         return false;
     }
     bool is_complete = false;
