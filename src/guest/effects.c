@@ -7,6 +7,7 @@
 #include "guest/disk/copy.h"
 #include "guest/disk/disk_change.h"
 #include "guest/disk/graph_cleanup.h"
+#include "guest/disk/pivot.h"
 #include "guest/disk/plug.h"
 #include "guest/disk/restore_graph.h"
 #include "guest/disk/snapshot.h"
@@ -64,6 +65,13 @@ restore_run_state(const GuestCall *call, const Effect *effect, GError **error)
 static bool
 resume(const Undo *undo, GError **error)
 {
+    /* The entry before this one has the VM's earlier status. */
+    if (undo->effect->target != NULL) {
+        if (!undo->is_own) {
+            mirror_pivot_complete(undo->call, undo->effect);
+        }
+        return true;
+    }
     bool switches =
         undo->effect->kind == EFFECT_PAUSED
         && operation_row_named(undo->effect->operation) == operation_row(OPERATION_LIVE_RESTORE);

@@ -1,5 +1,6 @@
 #!/bin/bash
 # The raw disk of a VM that keeps writing is moved to each kind of target: the result is identical to a model, and thin.
+#   disk-copy.sh BUILD full|kill    only that fault of disk_faults.py
 # shellcheck disable=SC2016 # the host's shell expands these
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -32,6 +33,15 @@ sys.exit(vm.state() != "running" or vm.qmp("query-jobs") != [] or len(nodes) != 
 }
 move() { log=$(on node1 qm disk move "$1" virtio0 "$2" --format "$3" --delete 1 "${@:4}" 2>&1) || { echo "$log" >&2; false; }; }
 remove_vm() { on node1 qm stop "$1" && on node1 qm destroy "$1" > /dev/null; }
+
+faults() { on node1 python3 -B "$tests/disk_faults.py" "$(realpath "$QUORATE_BUILD")/tests/lab/journal-fault.so" "$1"; }
+if [ "${2:-full}" = full ]; then
+    faults full; ok "a target that fills up fails a move or a clone, and the VM continues on its disk"
+fi
+if [ "${2:-kill}" = kill ]; then
+    faults kill; ok "a VM whose move is killed at any step runs again, on the volume that its configuration names"
+fi
+[ $# -lt 2 ] || exit
 
 vmid=100
 for case in '2 nfs raw none' '2 other vmdk writeback' '4096 other qcow2 none' '4096 other raw unsafe'; do
@@ -74,6 +84,14 @@ ok "a move keeps detect_zeroes=0"
 remove_vm 110
 
 is_copying() { on node1 pgrep -x qemu-img > /dev/null; }
+is_sandboxed() { on node1 sh -c 'grep -q "^CapBnd:.0*402$" "/proc/$(pgrep -f "^qemu-img convert")/status"'; }
+on node1 pvesm set nfs --trusted 0 && guest_create_sparse node1 112 1 raw && move 112 nfs qcow2 && on node1 qm snapshot 112 one > /dev/null &&
+    on node1 qm delsnapshot 112 one > /dev/null && on node1 qm template 112 > /dev/null && on node1 qm clone 112 113 > /dev/null &&
+    on node1 qm disk resize 113 virtio0 +1M > /dev/null && on node1 vzdump 113 --storage large --quiet
+ok "QEMU's tools work on an untrusted NFS storage"
+move 113 other raw --bwlimit 500 & moving=$!
+within 60 is_sandboxed && wait $moving && has_sparse_data node1 "$(disk_path node1 113)" 1; ok "in a sandbox"
+
 start_vm 111 8
 move 111 other raw --bwlimit 300 & moving=$!
 within 60 is_copying && guest_io node1 111 'discard 1M 1G' 'discard 1G 1G' 'discard 2G 1G' && on node1 fallocate -p -o 1M -l 1M $model &&

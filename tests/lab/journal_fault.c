@@ -3,6 +3,8 @@
  * write to a VM's journal, it writes its pid and that line to FILE. Then the write fails ("fail"),
  * or the process stops after it ("stop"). "hold" also stops it, but does not count the entry of a
  * new volume: that is written under the storage's lock, which other cases need meanwhile.
+ * "monitor" counts the commands that change a disk or the run state in QEMU instead, from the
+ * first mirror job on, and stops.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -11,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 static bool
@@ -26,6 +29,39 @@ is_journal(int fd, const char *line, size_t length)
     return readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/operations/") != NULL;
 }
 
+/* Returns: false if FILE exists */
+static bool
+mark(const char *fault, const char *separator, const void *line, size_t length, const char *end)
+{
+    FILE *file = fopen(strrchr(fault, ' ') + 1, "wxe");
+
+    if (file != NULL) {
+        fprintf(file, "%d%s%.*s%s", getpid(), separator, (int)length, (const char *)line, end);
+        fclose(file);
+    }
+    return file != NULL;
+}
+
+static bool
+is_change(const struct iovec *text)
+{
+    static bool has_mirror;
+    static const char *const starts[] = { "\"execute\":\"block-job", "\"execute\":\"blockdev",
+                                          "\"execute\":\"x-blockdev", "\"execute\":\"stop",
+                                          "\"execute\":\"cont" };
+
+    has_mirror =
+        has_mirror
+        || memmem(text->iov_base, text->iov_len, "blockdev-mirror", strlen("blockdev-mirror"))
+               != NULL;
+    for (size_t i = 0; has_mirror && i < sizeof starts / sizeof *starts; i++) {
+        if (memmem(text->iov_base, text->iov_len, starts[i], strlen(starts[i])) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name): libc's names are reserved */
 __attribute__((visibility("default"))) ssize_t
 write(int fd, const void *data, size_t length)
@@ -37,21 +73,32 @@ write(int fd, const void *data, size_t length)
 
     bool is_skipped = fault != NULL && strstr(fault, " hold ") != NULL
                       && memmem(data, length, "volume-created", strlen("volume-created")) != NULL;
-    if (fault == NULL || is_skipped || !is_journal(fd, data, length)
-        || ++count != strtol(fault, &rest, 10)) {
+    if (fault == NULL || is_skipped || strstr(fault, " monitor ") != NULL
+        || !is_journal(fd, data, length) || ++count != strtol(fault, &rest, 10)) {
         return next(fd, data, length);
     }
     bool fails = strncmp(rest, " fail", strlen(" fail")) == 0;
     ssize_t written = fails ? -1 : next(fd, data, length);
-    FILE *file = fopen(strrchr(rest, ' ') + 1, "wxe");
-    if (file != NULL) {
-        fprintf(file, "%d%.*s\n", getpid(), (int)length, (const char *)data);
-        fclose(file);
-    }
-    if (!fails && file != NULL) {
+    if (mark(fault, "", data, length, "\n") && !fails) {
         raise(SIGSTOP);
     }
     errno = fails ? ENOSPC : errno;
     return written;
+}
+
+__attribute__((visibility("default"))) ssize_t
+sendmsg(int fd, const struct msghdr *message, int flags)
+{
+    static long count;
+    ssize_t (*next)(int, const struct msghdr *, int) = dlsym(RTLD_NEXT, "sendmsg");
+    const char *fault = getenv("JOURNAL_FAULT");
+    ssize_t sent = next(fd, message, flags);
+
+    if (sent > 0 && fault != NULL && strstr(fault, " monitor ") != NULL
+        && is_change(message->msg_iov) && ++count == strtol(fault, NULL, 10)
+        && mark(fault, "\n", message->msg_iov->iov_base, message->msg_iov->iov_len, "")) {
+        raise(SIGSTOP);
+    }
+    return sent;
 }
 /* NOLINTEND(readability-inconsistent-declaration-parameter-name) */

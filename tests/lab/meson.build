@@ -87,7 +87,7 @@ more_lab_tests = [
 ]
 foreach name : more_lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
-    suite: 'lab-more', timeout: 900)
+    depends: journal_fault, suite: 'lab-more', timeout: 900)
 endforeach
 foreach name : ['restic-tracking', 'restic-seeded']
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 1800)

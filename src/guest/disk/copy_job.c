@@ -92,7 +92,7 @@ copy_job_wait(const GuestCall *call, const char *key, JsonObject *target, int st
         }
         if (job == NULL || mirror_failure(job) != NULL) {
             return q_set_error(error, Q_ERROR_IO, "%s: the copy failed: %s", key,
-                               job != NULL ? mirror_failure(job) : "it ended prematurely");
+                               job != NULL ? mirror_failure_text(job) : "it ended prematurely");
         }
         int64_t done = q_json_int(job, "offset", 0), all = q_json_int(job, "len", 0);
         if (total_bytes != NULL) {

@@ -5,87 +5,119 @@
 
 enum { STALL_MS = 60000, POLL_FIRST_MS = 1, POLL_MAX_MS = 100 };
 
+typedef enum { TOLD_NOTHING, TOLD_TO_FINISH, TOLD_BY_FORCE } Told;
+
 typedef struct {
-    guint count;
+    uint32_t vmid;
+    const char *pattern;
+    bool pivot;
+    GHashTable *told; /* job ID -> Told */
+    char *failure;
+    bool needs_pause, has_paused;
+    guint count; /* of the jobs that are left */
     uint64_t copied_bytes;
-} JobsLeft;
+} Ending;
 
-/* Never with "force": QEMU then frees the job's bitmap before the guest's writes in flight have
- * completed, and crashes. @told: the jobs that have had their command. @left: (out): all others */
 static bool
-advance(uint32_t vmid, const char *pattern, bool pivot, GHashTable *told, char **failure,
-        JobsLeft *left, GError **error)
+force_cancel(Qmp *qmp, const char *id)
 {
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
-    g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, pattern, error) : NULL;
+    JsonObject *arguments = q_json_with_string("device", id);
 
-    *left = (JobsLeft){ 0 };
+    json_object_set_boolean_member(arguments, "force", TRUE);
+    return qmp_do(qmp, "block-job-cancel", arguments, QMP_COMMAND_MS, NULL);
+}
+
+static void
+note_failure(Ending *ending, const char *failure)
+{
+    if (ending->failure == NULL) {
+        ending->failure = g_strdup(failure);
+    }
+}
+
+/* A job that is not ready, or has paused after an error, can only be cancelled by force. QEMU then
+ * frees its bitmap before the guest's writes in flight have completed, and crashes. So the VM is
+ * paused first. A job can also fail while it finishes. */
+static void
+tell_job(Ending *ending, Qmp *qmp, JsonObject *job)
+{
+    const char *id = q_json_string(job, "device", "");
+    Told told = GPOINTER_TO_INT(g_hash_table_lookup(ending->told, id));
+
+    if (mirror_is_ready(job)) {
+        if (told == TOLD_NOTHING
+            && qmp_do(qmp, ending->pivot ? "block-job-complete" : "block-job-cancel",
+                      q_json_with_string("device", id), QMP_COMMAND_MS, NULL)) {
+            g_hash_table_insert(ending->told, g_strdup(id), GINT_TO_POINTER(TOLD_TO_FINISH));
+        }
+        return;
+    }
+    ending->needs_pause = true;
+    if (told != TOLD_BY_FORCE && ending->has_paused && force_cancel(qmp, id)) {
+        note_failure(ending,
+                     mirror_failure(job) != NULL ? mirror_failure_text(job) : "it was cancelled");
+        g_hash_table_insert(ending->told, g_strdup(id), GINT_TO_POINTER(TOLD_BY_FORCE));
+    }
+}
+
+/* QEMU refuses a command while the job changes its state: the next round repeats it. */
+static bool
+advance(Ending *ending, GError **error)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(ending->vmid, QMP_CONNECT_MS, error);
+    g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, ending->pattern, error) : NULL;
+
+    ending->count = 0;
+    ending->copied_bytes = 0;
     for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
         JsonObject *job = jobs->pdata[i];
-        const char *id = q_json_string(job, "device", "");
 
         if (mirror_has_status(job, "concluded")) {
-            *failure = *failure != NULL ? *failure : g_strdup(mirror_failure(job));
-            left->count += !qmp_do(qmp, "block-job-dismiss", q_json_with_string("id", id),
-                                   QMP_COMMAND_MS, NULL);
+            note_failure(ending, mirror_failure_text(job));
+            ending->count += !qmp_do(qmp, "block-job-dismiss",
+                                     q_json_with_string("id", q_json_string(job, "device", "")),
+                                     QMP_COMMAND_MS, NULL);
             continue;
         }
-        left->count++;
-        left->copied_bytes += (uint64_t)q_json_int(job, "offset", 0);
-        /* QEMU refuses while the job changes its state: the next round asks again. */
-        if (!g_hash_table_contains(told, id)
-            && mirror_has_status(job, "created running paused ready standby")
-            && qmp_do(qmp,
-                      pivot && mirror_is_ready(job) ? "block-job-complete" : "block-job-cancel",
-                      q_json_with_string("device", id), QMP_COMMAND_MS, NULL)) {
-            g_hash_table_add(told, g_strdup(id));
+        ending->count++;
+        ending->copied_bytes += (uint64_t)q_json_int(job, "offset", 0);
+        if (mirror_has_status(job, "created running paused ready standby")) {
+            tell_job(ending, qmp, job);
         }
     }
     return jobs != NULL;
-}
-
-/* QEMU treats the cancellation of a job that is not ready as forced. A pause completes the writes
- * in flight first. */
-static bool
-pause_if_unready(uint32_t vmid, const char *pattern, bool *paused, char **failure, GError **error)
-{
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
-    g_autoptr(GPtrArray) jobs = qmp != NULL ? mirror_list(qmp, pattern, error) : NULL;
-
-    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
-        *paused = *paused || mirror_has_status(jobs->pdata[i], "created running paused");
-    }
-    *failure = *paused ? g_strdup("it was cancelled") : NULL;
-    g_clear_pointer(&qmp, qmp_free);
-    return jobs != NULL && (!*paused || operation_pause(vmid, error));
 }
 
 bool
 mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, GError **error)
 {
     g_autoptr(GHashTable) told = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autofree char *why = NULL;
-    bool paused = false;
-    bool done = pause_if_unready(vmid, pattern, &paused, &why, error);
+    Ending ending = { vmid, pattern, pivot, told, .count = 1 };
     QProgress progress = q_progress_start(STALL_MS);
-    JobsLeft left = { .count = 1 };
+    bool done = true;
 
-    for (int poll_ms = POLL_FIRST_MS; done && left.count > 0;
+    for (int poll_ms = POLL_FIRST_MS; done && ending.count > 0;
          poll_ms = MIN(2 * poll_ms, POLL_MAX_MS)) {
-        done =
-            advance(vmid, pattern, pivot, told, &why, &left, error)
-            && (left.count == 0 || !q_progress_is_stalled(&progress, left.copied_bytes + left.count)
-                || q_set_error(error, Q_ERROR_TIMEOUT,
-                               "QEMU's mirror job neither exited nor made progress for %d s",
-                               STALL_MS / 1000));
-        g_usleep(done && left.count > 0 ? poll_ms * 1000UL : 0);
+        done = advance(&ending, error)
+               && (ending.count == 0
+                   || !q_progress_is_stalled(&progress, ending.copied_bytes + ending.count)
+                   || q_set_error(error, Q_ERROR_TIMEOUT,
+                                  "QEMU's mirror job neither exited nor made progress for %d s",
+                                  STALL_MS / 1000));
+        if (done && ending.needs_pause && !ending.has_paused) {
+            ending.has_paused = true;
+            done = operation_pause(vmid, error);
+            poll_ms = POLL_FIRST_MS;
+        }
+        g_usleep(done && ending.count > 0 ? poll_ms * 1000UL : 0);
     }
-    if (paused) {
+    if (ending.has_paused) {
         operation_resume(vmid, NULL);
     }
     if (failure != NULL) {
-        *failure = g_steal_pointer(&why);
+        *failure = g_steal_pointer(&ending.failure);
     }
+    g_free(ending.failure);
     return done;
 }
 
@@ -96,11 +128,7 @@ cancel_by_force(uint32_t vmid, GPtrArray *jobs, GError **error)
     g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
 
     for (guint i = 0; qmp != NULL && i < jobs->len; i++) {
-        JsonObject *arguments =
-            q_json_with_string("device", q_json_string(jobs->pdata[i], "device", ""));
-
-        json_object_set_boolean_member(arguments, "force", TRUE);
-        qmp_do(qmp, "block-job-cancel", arguments, QMP_COMMAND_MS, NULL); /* it may have ended */
+        force_cancel(qmp, q_json_string(jobs->pdata[i], "device", "")); /* it may have ended */
     }
     return qmp != NULL;
 }

@@ -10,8 +10,9 @@
  * @pivot: the drive continues on the target of a job that is ready
  * @failure: (out) (optional) (transfer full): why a target is not complete
  *
- * Ends the jobs that match @pattern, if there are any. Their targets stay open. Call it without a
- * connection to the monitor. Returns: false if one may still run
+ * Ends the jobs that match @pattern, if there are any. Their targets stay open. Pauses the VM if a
+ * job is not ready or has failed. Call it without a connection to the monitor. Returns: false if
+ * one may still run
  */
 bool mirror_end(uint32_t vmid, const char *pattern, bool pivot, char **failure, GError **error);
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/core/config.h"
+#include "guest/operation/operation.h"
 
 /**
  * mirror_pivot:
@@ -12,3 +12,12 @@
  */
 bool mirror_pivot(uint32_t vmid, const GuestSection *config, const char *key, char **failure,
                   GError **error);
+
+/** mirror_pivot_paused: likewise, for a caller that has paused the VM and resumes it. */
+bool mirror_pivot_paused(uint32_t vmid, const GuestSection *config, const char *key,
+                         GError **error);
+
+/** mirror_pivot_complete: completes the switch of a task that has died, before the VM is resumed.
+ *  If that fails, the end of the mirror gives the old volume back to the configuration.
+ *  @effect: an EFFECT_PAUSED whose subject is the drive, and whose target is the new node */
+void mirror_pivot_complete(const GuestCall *call, const Effect *effect);

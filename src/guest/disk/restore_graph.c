@@ -156,7 +156,7 @@ end_job(const GuestCall *call, const GuestSection *config, const char *key, Json
     return pause_vm(call, error)
            && (mirror_has_status(job, "standby")
                    ? cancel_job(call, key, error)
-                   : mirror_pivot(call->vmid, config, key, NULL, error));
+                   : mirror_pivot_paused(call->vmid, config, key, error));
 }
 
 /* A job flushes its target before it completes. Until the mark, the VM is paused, so the overlay

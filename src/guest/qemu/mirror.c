@@ -14,7 +14,8 @@ mirror_start_job(Qmp *qmp, const char *target, const MirrorOptions *options, GEr
     json_object_set_string_member(job, "sync", options->sync != NULL ? options->sync : "none");
     json_object_set_string_member(job, "copy-mode", "write-blocking");
     json_object_set_boolean_member(job, "auto-dismiss", FALSE);
-    q_json_set_optional(job, "on-target-error", options->stops_on_error ? "stop" : NULL);
+    json_object_set_string_member(job, "on-source-error", "stop");
+    json_object_set_string_member(job, "on-target-error", "stop");
     json_object_set_int_member(job, "speed", options->bytes_s);
     json_object_set_int_member(job, "granularity", options->granule_bytes);
     json_object_set_int_member(job, "buf-size", options->buffer_bytes);
@@ -60,6 +61,17 @@ mirror_failure(JsonObject *job)
     const char *io = q_json_string(job, "io-status", "ok");
 
     return q_json_string(job, "error", strcmp(io, "ok") != 0 ? io : NULL);
+}
+
+const char *
+mirror_failure_text(JsonObject *job)
+{
+    const char *failure = mirror_failure(job);
+
+    if (g_strcmp0(failure, "nospace") == 0) {
+        return "the storage is full";
+    }
+    return g_strcmp0(failure, "failed") == 0 ? "I/O error on the old or the new volume" : failure;
 }
 
 bool

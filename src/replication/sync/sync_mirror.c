@@ -102,8 +102,7 @@ attach(Qmp *qmp, uint32_t vmid, SyncMirrorOwner owner, const LiveDisk *disk, gui
         json_object_set_string_member(node, "detect-zeroes", "on");
     }
     MirrorOptions options = { id, disk->drive->id, .granule_bytes = GRANULE_BYTES,
-                              .buffer_bytes = BUFFER_BYTES,
-                              .stops_on_error = owner == SYNC_MIRROR_MIGRATION };
+                              .buffer_bytes = BUFFER_BYTES };
     return mirror_start(qmp, node, &options, error);
 }
 
