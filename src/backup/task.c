@@ -229,19 +229,24 @@ run_last_hook(Run *run, GError **failure)
 
 /* After a backup has shown that the storage works, and before that backup is synced. */
 static void
-record_destroyed(Run *run)
+record_vms(Run *run, uint32_t vmid)
 {
     const char *id = backup_option(run->options, "storage");
-    g_autoptr(StorageSet) set =
-        id != NULL && !run->has_recorded_destroyed ? storage_set_read(run->cfs, NULL) : NULL;
+    g_autoptr(StorageSet) set = id != NULL ? storage_set_read(run->cfs, NULL) : NULL;
     const QSection *section = set != NULL ? storage_set_section(set, id, NULL) : NULL;
-    g_autoptr(GError) error = NULL;
+    g_autoptr(GError) error = NULL, unmarked = NULL;
 
-    run->has_recorded_destroyed = true;
-    if (section != NULL && restic_is_storage(section)
-        && !restic_site_record_destroyed(run->cfs, section, &error)) {
+    if (section == NULL || !restic_is_storage(section)) {
+        return;
+    }
+    if (!restic_site_record_backup(run->cfs, section, vmid, &unmarked)) {
+        backup_warn(&run->log, "VM %u: cannot record its backup in /etc/pve: %s", vmid,
+                    unmarked->message);
+    }
+    if (!run->has_recorded_destroyed && !restic_site_record_destroyed(run->cfs, section, &error)) {
         backup_warn(&run->log, "cannot record which VMs were destroyed: %s", error->message);
     }
+    run->has_recorded_destroyed = true;
 }
 
 static void
@@ -249,7 +254,7 @@ follow_up(Run *run, BackupResult *result)
 {
     g_autoptr(GError) error = NULL;
 
-    record_destroyed(run);
+    record_vms(run, result->vmid);
     if (!run->task->follow_up(run->task->data, &run->request, result, &error)) {
         result->failure = g_strconcat("the backup is stored, but ", error->message, NULL);
         backup_error(&run->log, "VM %u: %s", result->vmid, result->failure);

@@ -120,5 +120,35 @@ for _ in earlier later; do
         n vzdump 150 --storage vault --quiet && n vzdump 150 --storage vault --quiet --prune-backups keep-last=1 && n qm destroy 150 > /dev/null
 done
 same "$(archives node1 vault 150 | wc -l)" 2 "VMs without a creation time have a retention of their own too"
+
+# --- a target that another program fills -------------------------------------------------------------
+crowded=/var/lib/vz/crowded
+crowd() { ! n dd if=/dev/zero of=$crowded/other bs=1M status=none 2> /dev/null; }
+n sh -c 'mkdir "$0" && mount -t tmpfs -o size=100m tmpfs "$0"' $crowded &&
+    n pvesm add restic crowded --repository $crowded/vault --password "$password" && n qm create 161 --memory 32 > /dev/null &&
+    guest_create_idle node1 160 --virtio0 shared:0.02,format=raw > /dev/null && disk=$(path_of node1 160 virtio0) &&
+    n vzdump 160 --storage crowded --quiet && scramble "$disk" 0 4 && n qm start 160 > /dev/null
+repo=$(repository $crowded/vault 160) pid=$(guest_pid 160)
+run node1 vzdump 160 --storage crowded --bwlimit 512 > "$out" &
+within 60 grep -q 'virtio0: \(comparing\|incremental\)' "$out" && crowd &&
+    monitor node1 160 'qemu-io -d virtio0/virtio-backend "write -q -P 8 3M 64k"' > /dev/null
+wait $!
+is "$(cat "$out")" "*Backup of VM 160 failed*space*exit 1" "a target that another program fills fails a running backup"
+is "$(run node1 vzdump 160 161 --storage crowded)" "*Backup of VM 160 failed*space*Backup of VM 161 failed*space*exit 1" "and the next ones"
+is_released node1 160 && has_no_lock && [ "$(guest_pid 160) $(n qm status 160)" = "$pid status: running" ]; ok "the VM runs on, and no lock stays"
+is "$(run node1 qmrestore "$(newest node1 crowded 160)" --verify)" "*intact*exit 0" "the earlier backup can be read"
+n rm $crowded/other && n vzdump 160 161 --storage crowded --quiet && dumps "$repo" virtio0 "$disk" raw && n pvesm verify crowded > /dev/null
+ok "backups work again once there is space"
+
+# --- a cluster that is rebuilt under its old name -----------------------------------------------------
+destroyed() { stock $crowded/vault/catalog snapshots --json | jq -r '.[] | select(any(.tags[]; startswith("destroyed="))) | .tags[]' | grep -o 'vm-[0-9]*' | xargs; }
+n qm stop 160 > /dev/null && n rm "$disk" /etc/pve/qemu-server/16{0,1}.conf && n pvesm remove crowded 2> /dev/null &&
+    n pvesm add restic crowded --repository $crowded/vault --password "$password" &&
+    n qmrestore "$(newest node1 crowded 161)" 161 > /dev/null && n vzdump 161 --storage crowded --quiet --prune-backups keep-last=1
+ok "a rebuilt cluster restores one VM, and backs it up"
+same "$(destroyed), $(archives node1 crowded 160 | wc -l)" ", 2" "the VM that awaits its restore does not count as destroyed, and keeps its backups"
+n qm destroy 161 > /dev/null && n qm create 162 --memory 32 > /dev/null && n vzdump 162 --storage crowded --quiet
+same "$(destroyed)" vm-161 "one that this cluster destroys does"
+
 n sh -c '! grep -rq "$0" /var/log/pve /var/log/quorate /etc/pve/storage.cfg' "$password"; ok "no log has the password"
 rm -f "$out"

@@ -72,6 +72,38 @@ restic_site_describe(ResticSnapshot *snapshot, JsonObject *request)
 
 typedef enum { FATE_UNKNOWN, FATE_DESTROYED, FATE_EXISTS } Fate;
 
+/* Returns: (transfer full): the member of the storage's state that marks @series as this cluster's
+ */
+static char *
+own_mark(const char *series)
+{
+    return g_strconcat("backed up ", series, NULL);
+}
+
+static bool
+is_marked(JsonObject *state, const char *series)
+{
+    g_autofree char *mark = own_mark(series);
+
+    return json_object_has_member(state, mark);
+}
+
+bool
+restic_site_record_backup(CfsClient *cfs, const QSection *section, uint32_t vmid, GError **error)
+{
+    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, error);
+    g_autoptr(JsonObject) state =
+        file != NULL ? restic_state_read(q_section_id(section), error) : NULL;
+
+    if (state == NULL) {
+        return false;
+    }
+    ResticName name = own_series(cfs, vmid, guest_created_s(guest_config_main(file->config)));
+    g_autofree char *mark = own_mark(name.series);
+    return is_marked(state, name.series)
+           || restic_state_store(cfs, q_section_id(section), mark, q_json_node_int(1), error);
+}
+
 static Fate
 compare_uuid(const ResticCatalog *catalog, const ResticEntry *entry, const GuestSection *section)
 {
@@ -115,7 +147,9 @@ find_fate(CfsClient *cfs, const ResticCatalog *catalog, const ResticEntry *entry
     return compare_uuid(catalog, entry, section);
 }
 
-/* The catalog is read first: a VM that is created meanwhile is not in it. */
+/* The catalog is read first: a VM that is created meanwhile is not in it. The cluster's name proves
+ * nothing: a cluster that was rebuilt under its old name has never had the VMs that await their
+ * restore. */
 bool
 restic_site_record_destroyed(CfsClient *cfs, const QSection *section, GError **error)
 {
@@ -123,7 +157,8 @@ restic_site_record_destroyed(CfsClient *cfs, const QSection *section, GError **e
     g_autoptr(ResticCatalog) catalog = store != NULL ? restic_catalog_open(store, error) : NULL;
     g_autoptr(GPtrArray) guests = catalog != NULL ? backup_guests(cfs, error) : NULL;
     g_autofree char *cluster = restic_site_own_name(cfs);
-    bool ok = guests != NULL;
+    g_autoptr(JsonObject) state = guests != NULL ? restic_state_read(store->id, error) : NULL;
+    bool ok = state != NULL;
 
     for (guint i = 0; ok && i < catalog->entries->len; i++) {
         const ResticEntry *entry = catalog->entries->pdata[i];
@@ -132,7 +167,7 @@ restic_site_record_destroyed(CfsClient *cfs, const QSection *section, GError **e
 
         if (fate == FATE_EXISTS && entry->destroyed_s != 0) {
             ok = restic_catalog_record_destroyed(catalog, entry->text, 0, error);
-        } else if (fate == FATE_DESTROYED
+        } else if (fate == FATE_DESTROYED && is_marked(state, entry->name.series)
                    && restic_catalog_newest(catalog, entry->name.series) == entry
                    && restic_catalog_destroyed_s(catalog, entry->name.series) == 0) {
             ok = restic_catalog_record_destroyed(catalog, entry->text, q_clock_wall_s(), error);

@@ -17,7 +17,11 @@ bool restic_site_has(const char *cluster, const ResticName *name);
  *  and "identity" of the helper's @request. */
 void restic_site_describe(ResticSnapshot *snapshot, JsonObject *request);
 
-/** restic_site_record_destroyed: marks the repositories of this cluster's destroyed VMs, so that a
+/** restic_site_record_backup: notes in /etc/pve that this cluster has backed up its VM @vmid. */
+bool restic_site_record_backup(CfsClient *cfs, const QSection *section, uint32_t vmid,
+                               GError **error) Q_MUST_CHECK;
+
+/** restic_site_record_destroyed: marks the repositories of those VMs that are destroyed, so that a
  *  recovery leaves them out. Their backups stay. */
 bool restic_site_record_destroyed(CfsClient *cfs, const QSection *section,
                                   GError **error) Q_MUST_CHECK;
