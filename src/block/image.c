@@ -136,6 +136,25 @@ reading_name(const char *path, const char *format)
     return g_strconcat("json:", text, NULL);
 }
 
+static BlockServer *
+start_server(const ReplicationImage *image, const char *const *argv, const char *path,
+             const char *format, bool writable, GError **error)
+{
+    g_autoptr(StorageHandle) handle = storage_handle_for(path, format, error);
+    QSandbox sandbox = { 0 };
+
+    if (handle == NULL) {
+        return NULL;
+    }
+    bool is_sandboxed =
+        storage_handle_sandbox(writable ? NULL : handle, writable ? handle : NULL, &sandbox);
+    BlockServer *server =
+        block_server_connect(image->nbd, argv, is_sandboxed ? &sandbox : NULL, path, error);
+    g_strfreev(sandbox.inputs);
+    g_strfreev(sandbox.outputs);
+    return server;
+}
+
 ReplicationImage *
 replication_image_open(const char *path, const char *format, bool writable, GError **error)
 {
@@ -153,19 +172,12 @@ replication_image_open(const char *path, const char *format, bool writable, GErr
                                secret,
                                NULL };
     const char *to_read[] = { "qemu-nbd", "--read-only", reading, object, secret, NULL };
-    g_autoptr(StorageHandle) handle =
-        image != NULL ? storage_handle_for(path, format, error) : NULL;
-    QSandbox sandbox = { 0 };
 
-    if (handle == NULL) {
+    if (image == NULL) {
         return NULL;
     }
-    bool is_sandboxed =
-        storage_handle_sandbox(writable ? NULL : handle, writable ? handle : NULL, &sandbox);
-    image->server = block_server_connect(image->nbd, writable ? to_write : to_read,
-                                         is_sandboxed ? &sandbox : NULL, path, error);
-    g_strfreev(sandbox.inputs);
-    g_strfreev(sandbox.outputs);
+    image->server =
+        start_server(image, writable ? to_write : to_read, path, format, writable, error);
     return image->server != NULL && look(image, error) ? g_steal_pointer(&image) : NULL;
 }
 
@@ -180,7 +192,7 @@ replication_image_take_changes(ReplicationImage *image, const char *path, const 
     if (changes == NULL) {
         return false;
     }
-    changes->server = block_server_connect(changes->nbd, argv, NULL, path, error);
+    changes->server = start_server(changes, argv, path, "qcow2", false, error);
     if (changes->server == NULL || !look(changes, error)) {
         return false;
     }

@@ -7,6 +7,7 @@
 #include "storage/core/image_names.h"
 #include "storage/core/type.h"
 #include "storage/dir_priv.h"
+#include "storage/image.h"
 #include "storage/open.h"
 #include "storage/open_volume.h"
 #include "sys/file.h"
@@ -24,6 +25,7 @@ struct StorageHandle {
     char *address, *format;
     GArray *parts; /* Part, the image first; empty unless it is a file that is checked */
     bool is_untrusted;
+    bool is_checked; /* its header, which may change; through libnfs it still has no parts */
 };
 
 /* The walk from an image to the files that it names. */
@@ -225,6 +227,7 @@ storage_handle_open(const QSection *section, const char *path, const char *forma
     if (section != NULL && files_by_nfs(section) && (nfs = files_open(section, error)) == NULL) {
         return NULL;
     }
+    handle->is_checked = true;
     Walk walk = { section, root, confined, nfs, handle->parts };
     int failed = add_part(&walk, path, false, &readable);
     if (failed != 0) {
@@ -353,9 +356,8 @@ needs_sandbox(const StorageHandle *input, const StorageHandle *output)
 {
     const StorageHandle *first = input != NULL ? input : output;
 
-    return (input != NULL && input->is_untrusted && input->parts->len > 0)
-           || (output != NULL && output->is_untrusted && output->parts->len > 0)
-           || (first != NULL && first->parts->len > 0 && q_sandbox_is_available());
+    return (input != NULL && input->is_untrusted) || (output != NULL && output->is_untrusted)
+           || (first != NULL && first->is_checked && q_sandbox_is_available());
 }
 
 static bool
@@ -364,11 +366,24 @@ needs_network(const StorageHandle *handle)
     return handle != NULL && handle->address[0] != '/';
 }
 
+/* A raw volume on iSCSI or Ceph. A header must not be able to name the file with its key. */
+static bool
+needs_keys(const StorageHandle *handle)
+{
+    return needs_network(handle) && !g_str_has_prefix(handle->address, "nfs://");
+}
+
+static bool
+has_changeable_header(const StorageHandle *handle)
+{
+    return handle != NULL && handle->is_checked && g_strcmp0(handle->format, "raw") != 0;
+}
+
 /* @writes: (nullable): NULL if @handle is only read */
 static void
 allow(const StorageHandle *handle, GStrvBuilder *reads, GStrvBuilder *writes)
 {
-    if (handle == NULL) {
+    if (handle == NULL || needs_network(handle)) {
         return;
     }
     g_autoptr(GArray) named = g_array_new(FALSE, FALSE, sizeof(Part));
@@ -390,15 +405,67 @@ allow(const StorageHandle *handle, GStrvBuilder *reads, GStrvBuilder *writes)
 bool
 storage_handle_sandbox(const StorageHandle *input, const StorageHandle *output, QSandbox *sandbox)
 {
-    if (!needs_sandbox(input, output) || needs_network(input) || needs_network(output)) {
+    if (!needs_sandbox(input, output)
+        || ((needs_network(input) || needs_network(output)) && !has_changeable_header(input)
+            && !has_changeable_header(output))) {
         return false;
     }
     g_autoptr(GStrvBuilder) reads = g_strv_builder_new(), writes = g_strv_builder_new();
     allow(input, reads, NULL);
     allow(output, reads, writes);
-    *sandbox =
-        (QSandbox){ .inputs = g_strv_builder_end(reads), .outputs = g_strv_builder_end(writes) };
+    *sandbox = (QSandbox){ .inputs = g_strv_builder_end(reads),
+                           .outputs = g_strv_builder_end(writes),
+                           .has_network = (needs_network(input) && !needs_keys(input))
+                                          || (needs_network(output) && !needs_keys(output)) };
     return true;
+}
+
+typedef struct {
+    const char *const *argv;
+    const QRunOptions *options; /* (nullable) */
+    const QSandbox *sandbox;
+    const StorageHandle *served; /* (nullable): by qemu-nbd */
+    char **out;
+} Tool;
+
+static bool
+run_confined(const Tool *tool, GError **error)
+{
+    g_autofree char *text = NULL, *complaint = NULL;
+    int status = q_sandbox_run(tool->sandbox, tool->argv, tool->options, &text, &complaint, error);
+
+    if (status > 0) {
+        const char *last = strrchr(g_strchomp(complaint), '\n');
+
+        return q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d: %s", tool->argv[0],
+                           status, last != NULL ? last + 1 : complaint);
+    }
+    if (status == 0 && tool->out != NULL) {
+        *tool->out = g_steal_pointer(&text);
+    }
+    return status == 0;
+}
+
+/* The tool gets the connection as its standard input, and not the options for the secrets. */
+static bool
+run_with_server(int nbd_fd, gconstpointer data, GError **error)
+{
+    static const char address[] =
+        "json:{\"file\":{\"driver\":\"nbd\",\"server\":{\"type\":\"fd\",\"str\":\"0\"}}}";
+    Tool tool = *(const Tool *)data;
+    QRunOptions options = tool.options != NULL ? *tool.options : (QRunOptions){ 0 };
+    g_autoptr(GStrvBuilder) words = g_strv_builder_new();
+
+    for (const char *const *word = tool.argv; *word != NULL; word++) {
+        if (!g_str_has_prefix(*word, "--object=")) {
+            g_strv_builder_add(words, strcmp(*word, tool.served->address) == 0 ? address : *word);
+        }
+    }
+    g_auto(GStrv) argv = g_strv_builder_end(words);
+    options.input_fd = nbd_fd;
+    tool.argv = (const char *const *)argv;
+    tool.options = &options;
+    return run_confined(&tool, error);
 }
 
 bool
@@ -410,20 +477,17 @@ storage_handle_run(const char *const *argv, const QRunOptions *options, const St
     if (!storage_handle_sandbox(input, output, &sandbox)) {
         return q_run_ok(argv, options, out, error);
     }
-    g_autofree char *text = NULL, *complaint = NULL;
-    int status = q_sandbox_run(&sandbox, argv, options, &text, &complaint, error);
+    const StorageHandle *served = needs_keys(input) ? input : needs_keys(output) ? output : NULL;
+    Tool tool = { argv, options, &sandbox, served, out };
+    bool done =
+        served == NULL
+            ? run_confined(&tool, error)
+            : storage_image_serve(&(StorageImageService){ served->address, "raw", served == input,
+                                                          run_with_server, &tool },
+                                  error);
     g_strfreev(sandbox.inputs);
     g_strfreev(sandbox.outputs);
-    if (status > 0) {
-        const char *last = strrchr(g_strchomp(complaint), '\n');
-
-        return q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d: %s", argv[0], status,
-                           last != NULL ? last + 1 : complaint);
-    }
-    if (status == 0 && out != NULL) {
-        *out = g_steal_pointer(&text);
-    }
-    return status == 0;
+    return done;
 }
 
 bool

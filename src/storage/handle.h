@@ -44,8 +44,9 @@ const char *storage_handle_address(const StorageHandle *handle);
  * @input, @output: (nullable): what it reads, and what it writes
  *
  * Such an image can get another header while the tool starts. So the tool runs
- * in a sandbox (sys/sandbox.h) in which it can open only the files of the handles, unless it needs
- * the network for one of them.
+ * in a sandbox (sys/sandbox.h) in which it can open only the files of the handles. For an image
+ * that it reaches through libnfs, it also gets the network. A volume on iSCSI or Ceph is opened by
+ * a qemu-nbd outside the sandbox, which alone has the keys.
  */
 bool storage_handle_run(const char *const *argv, const QRunOptions *options,
                         const StorageHandle *input, const StorageHandle *output, char **out,

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "storage/command.h"
 #include "sys/clock.h"
 #include "sys/sandbox.h"
 #include "sys/space.h"
@@ -145,8 +146,9 @@ storage_image_look(const char *path, const char *format, StorageImage *image, GE
 
 /* @nbd_fd: connected to a server for the target; 0: qemu-img opens the target itself */
 static bool
-convert(const StorageImageCopy *copy, int nbd_fd, GError **error)
+convert(int nbd_fd, gconstpointer data, GError **error)
 {
+    const StorageImageCopy *copy = data;
     bool direct = nbd_fd == 0;
     g_autofree char *format = g_strconcat("-O", copy->target_format, NULL);
     const char *target = direct ? copy->target : "driver=nbd,server.type=fd,server.str=0";
@@ -193,26 +195,37 @@ connect_server(GSubprocess *server, const char *path, GError **error)
         }
         g_usleep(CONNECT_POLL_US);
     }
-    q_set_error(error, Q_ERROR_IO, "qemu-nbd cannot open the new volume");
+    q_set_error(error, Q_ERROR_IO, "qemu-nbd cannot open the volume");
     return NULL;
 }
 
-/* The confined qemu-img has no network and no keys, so qemu-nbd opens a target on a server. */
 static bool
-convert_through_nbd(const StorageImageCopy *copy, const char *path, GError **error)
+serve_at(const char *path, const StorageImageService *service, GError **error)
 {
+    const char *const words[] = { "qemu-nbd",
+                                  service->is_read_only ? "-r" : "--cache=writeback",
+                                  "-k",
+                                  path,
+                                  "-f",
+                                  service->format,
+                                  service->address };
     g_autoptr(GSubprocessLauncher) launcher = g_subprocess_launcher_new(G_SUBPROCESS_FLAGS_NONE);
+    g_autoptr(GPtrArray) argv = g_ptr_array_new_with_free_func(g_free);
     g_autoptr(GError) cause = NULL;
 
+    for (size_t i = 0; i < G_N_ELEMENTS(words); i++) {
+        g_ptr_array_add(argv, g_strdup(words[i]));
+    }
+    storage_add_secrets(argv, service->address, service->address);
+    g_ptr_array_add(argv, NULL);
     g_subprocess_launcher_set_child_setup(launcher, exit_with_parent, NULL, NULL);
     g_autoptr(GSubprocess) server =
-        g_subprocess_launcher_spawn(launcher, &cause, "qemu-nbd", "--cache=writeback", "-k", path,
-                                    "-f", copy->target_format, copy->target, NULL);
+        g_subprocess_launcher_spawnv(launcher, (const char *const *)argv->pdata, &cause);
     if (server == NULL) {
         return q_wrap_error(error, cause, Q_ERROR_IO, "cannot run 'qemu-nbd': %s", cause->message);
     }
     g_autoptr(GSocket) socket = connect_server(server, path, error);
-    if (socket == NULL || !convert(copy, g_socket_get_fd(socket), error)) {
+    if (socket == NULL || !service->work(g_socket_get_fd(socket), service->data, error)) {
         g_subprocess_force_exit(server);
         return false;
     }
@@ -222,19 +235,26 @@ convert_through_nbd(const StorageImageCopy *copy, const char *path, GError **err
 }
 
 bool
-storage_image_copy(const StorageImageCopy *copy, GError **error)
+storage_image_serve(const StorageImageService *service, GError **error)
 {
-    if (copy->target[0] == '/') {
-        return convert(copy, 0, error);
-    }
     g_autoptr(GError) cause = NULL;
     g_autofree char *directory = g_dir_make_tmp("quorate-import-XXXXXX", &cause);
+
     if (directory == NULL) {
         return q_wrap_error(error, cause, Q_ERROR_IO, "%s", cause->message);
     }
     g_autofree char *path = g_build_filename(directory, "nbd", NULL);
-    bool copied = convert_through_nbd(copy, path, error);
+    bool done = serve_at(path, service, error);
     unlink(path);
     rmdir(directory);
-    return copied;
+    return done;
+}
+
+bool
+storage_image_copy(const StorageImageCopy *copy, GError **error)
+{
+    StorageImageService target = { copy->target, copy->target_format, .work = convert,
+                                   .data = copy };
+
+    return copy->target[0] == '/' ? convert(0, copy, error) : storage_image_serve(&target, error);
 }

@@ -35,3 +35,14 @@ typedef struct {
 
 /** storage_image_copy: converts an image from outside, in the same sandbox. */
 bool storage_image_copy(const StorageImageCopy *copy, GError **error);
+
+/* A confined tool has no network and no keys, so qemu-nbd opens a volume on a server for it. */
+typedef struct {
+    const char *address, *format;
+    bool is_read_only;
+    bool (*work)(int nbd_fd, gconstpointer data, GError **error); /* @nbd_fd: borrowed */
+    gconstpointer data;
+} StorageImageService;
+
+/** storage_image_serve: calls @service's work with a connection, and waits for the server's end. */
+bool storage_image_serve(const StorageImageService *service, GError **error);

@@ -8,6 +8,7 @@
 #include <linux/seccomp.h>
 #include <stddef.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "sys/progress.h"
@@ -82,6 +83,8 @@ static bool
 add_rules(int ruleset, const Run *run, uint64_t write_access, GError **error)
 {
     static const char *const libraries[] = { "/usr/lib", "/usr/lib64", "/lib", "/lib64" };
+    static const char *const resolver[] = { "/etc/hosts", "/etc/resolv.conf",
+                                            "/etc/nsswitch.conf" };
     g_autofree char *program = g_find_program_in_path(run->argv[0]);
 
     if (program == NULL) {
@@ -90,6 +93,9 @@ add_rules(int ruleset, const Run *run, uint64_t write_access, GError **error)
     }
     for (size_t i = 0; i < G_N_ELEMENTS(libraries); i++) {
         allow(ruleset, libraries[i], ACCESS_RUN, NULL); /* not all of them exist */
+    }
+    for (size_t i = 0; run->sandbox->has_network && i < G_N_ELEMENTS(resolver); i++) {
+        allow(ruleset, resolver[i], ACCESS_READ, NULL);
     }
     allow(ruleset, "/etc/ld.so.cache", ACCESS_READ, NULL);
     return allow(ruleset, "/dev/null", ACCESS_WRITE, error)
@@ -132,15 +138,20 @@ restrict_files(const Run *run, GError **error)
 static bool
 restrict_sockets(const Run *run, GError **error)
 {
+    const uint32_t denied = SECCOMP_RET_ERRNO | EACCES;
     struct sock_filter filter[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, NATIVE_ARCH, 0, 5),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, NATIVE_ARCH, 0, 8),
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, X32_SYSCALL_BIT, 3, 0),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_socket, 2, 0),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_io_uring_setup, 1, 0),
+        BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, X32_SYSCALL_BIT, 6, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_io_uring_setup, 5, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_socket, 1, 0),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EACCES),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args[0])),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, AF_INET, 2, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, AF_INET6, 1, 0),
+        BPF_STMT(BPF_RET | BPF_K, denied),
+        BPF_STMT(BPF_RET | BPF_K, run->sandbox->has_network ? SECCOMP_RET_ALLOW : denied),
     };
     struct sock_fprog program = { G_N_ELEMENTS(filter), filter };
 
@@ -150,10 +161,11 @@ restrict_sockets(const Run *run, GError **error)
 
 /* An uploaded file belongs to the proxy's user. The calls fail for a user without capabilities. */
 static void
-drop_capabilities(void)
+drop_capabilities(const QSandbox *sandbox)
 {
     for (int capability = 0; prctl(PR_CAPBSET_READ, capability) >= 0; capability++) {
-        if (capability != CAP_DAC_OVERRIDE) {
+        if (capability != CAP_DAC_OVERRIDE
+            && (capability != CAP_NET_BIND_SERVICE || !sandbox->has_network)) {
             prctl(PR_CAPBSET_DROP, capability);
         }
     }
@@ -162,7 +174,7 @@ drop_capabilities(void)
 static bool
 enter(const Run *run, GError **error)
 {
-    drop_capabilities();
+    drop_capabilities(run->sandbox);
     return (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 || refuse(run, "seccomp", error))
            && restrict_files(run, error) && restrict_sockets(run, error);
 }

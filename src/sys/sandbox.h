@@ -7,6 +7,7 @@ typedef struct {
     const char *output; /* (nullable): for reading and writing; it must exist */
     char **inputs;      /* (nullable): more of the first kind */
     char **outputs;     /* (nullable): more of the second kind */
+    bool has_network;   /* it may resolve names, and use TCP and UDP, from a privileged port too */
 } QSandbox;
 
 /** q_sandbox_name: (transfer full): the name by which the program opens the file @path. It cannot
@@ -18,7 +19,7 @@ char *q_sandbox_name(const char *path);
  * q_sandbox_run: as q_run(), for a program that parses untrusted data
  *
  * The program cannot open other files (Landlock) or create sockets (seccomp); both fail with
- * EACCES. Of root's capabilities it keeps only CAP_DAC_OVERRIDE.
+ * EACCES. Of root's capabilities it keeps only CAP_DAC_OVERRIDE. QSandbox.has_network relaxes both.
  *
  * Errors: also Q_ERROR_UNSUPPORTED if the kernel cannot confine it; the program is then not run
  */

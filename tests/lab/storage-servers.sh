@@ -48,6 +48,9 @@ n pvesm add iscsidirect direct --portal 10.77.0.1 --target $target --username ad
     n qm create 102 --memory 32 "${guest_idle[@]}" --virtio0 direct:lun1 --virtio1 san:0.0.2.lun2 > /dev/null
 is "$(run node1 qm start 102)" "*exit 0" "iscsidirect and names without a WWID work too"
 n qm stop 102 > /dev/null
+n pvesm add dir guests --path $work/guests --content images --trusted 0 && n qm clone 102 103 --full --storage guests --format qcow2 > /dev/null &&
+    n qemu-img compare -q "$(path_of node1 103 virtio0)" $work/bbbb
+ok "the sandbox of an untrusted storage lets a LUN be copied there"
 if ! n test -e /sys/class/iscsi_transport/tcp; then
     is "$(run node1 pvesm add lvm group --vgname group --base "$(lun 1)")" "*open-iscsi*exit [!0]*" "a base needs the kernel's initiator"
 fi
@@ -83,6 +86,9 @@ within 120 n qm start 120 && within 120 n vzdump 120 --quiet && n qm stop 120 > 
 within 120 n qm start 120 && n qm disk move 120 virtio0 local --format raw > /dev/null && n qm disk move 120 virtio0 nine > /dev/null &&
     n qm stop 120 > /dev/null && n sh -c 'qemu-img compare -q "$(pvesm path "$(qm config 120 | sed -n "s/^virtio0: \([^,]*\).*/\1/p")")" "$0"' $work/aaaa
 ok "a running VM's disk is moved out of the pool and back"
+n qm disk move 120 virtio0 guests --format qcow2 > /dev/null && n qm disk move 120 virtio0 nine > /dev/null &&
+    n qemu-img compare -q "$(path_of node1 120 virtio0)" $work/aaaa
+ok "and a stopped one's, by way of an untrusted storage"
 n pvesm remove eight 2> /dev/null && n pvesm set rbd --disable 1
 
 # A stopped process is a client whose node has died: it keeps its watch and its lock.

@@ -203,6 +203,25 @@ test_change_after_check(Fixture *f, gconstpointer data)
     g_assert_nonnull(strstr(error->message, "Permission denied"));
 }
 
+/* QEMU's null driver stands for iSCSI and Ceph: its address is not a file either. */
+static void
+test_change_before_copy_to_server(Fixture *f, gconstpointer data)
+{
+    shell(f, "cd store/images/100; " QCOW2 "b.qcow2 512");
+    g_autoptr(StorageHandle) qcow2 = storage_handle_of(f->set, "his:100/b.qcow2", NULL);
+    g_autoptr(StorageHandle) target = storage_handle_open(NULL, "null-co://", "raw", NULL);
+    const char *argv[] = { "qemu-img",   "convert", "-n",  "-f",
+                           "qcow2",      "-O",      "raw", storage_handle_address(qcow2),
+                           "null-co://", NULL };
+    g_autoptr(GError) error = NULL;
+
+    storage_handle_run(argv, NULL, qcow2, target, NULL, &error);
+    g_assert_no_error(error);
+    shell(f, "qemu-img rebase -u -F raw -b \"$0/host/a.raw\" store/images/100/b.qcow2");
+    g_assert_false(storage_handle_run(argv, NULL, qcow2, target, NULL, &error));
+    g_assert_nonnull(strstr(error->message, "Permission denied"));
+}
+
 static void
 test_ordinary_work(Fixture *f, gconstpointer data)
 {
@@ -344,6 +363,8 @@ main(int argc, char **argv)
     g_test_add("/open/damaged-header", Fixture, NULL, set_up, test_damaged_header, tear_down);
     g_test_add("/open/change-after-check", Fixture, NULL, set_up, test_change_after_check,
                tear_down);
+    g_test_add("/open/change-before-copy-to-server", Fixture, NULL, set_up,
+               test_change_before_copy_to_server, tear_down);
     g_test_add("/open/ordinary-work", Fixture, NULL, set_up, test_ordinary_work, tear_down);
     g_test_add("/open/copy-of-trusted-clone", Fixture, NULL, set_up, test_copy_of_trusted_clone,
                tear_down);

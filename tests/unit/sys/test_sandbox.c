@@ -27,6 +27,20 @@ test_files(void)
 }
 
 static void
+test_network(void)
+{
+    const char *const sends[] = { "bash", "-c", ": > /dev/udp/127.0.0.1/9", NULL };
+    const char *const reads[] = { "cat", "/etc/group", NULL };
+    g_autofree char *refused = NULL, *said = NULL, *denied = NULL;
+
+    g_assert_cmpint(q_sandbox_run(&(QSandbox){ 0 }, sends, NULL, NULL, &refused, NULL), ==, 1);
+    g_assert_cmpint(
+        q_sandbox_run(&(QSandbox){ .has_network = true }, sends, NULL, NULL, &said, NULL), ==, 0);
+    g_assert_cmpint(
+        q_sandbox_run(&(QSandbox){ .has_network = true }, reads, NULL, NULL, &denied, NULL), ==, 1);
+}
+
+static void
 test_without_landlock(void)
 {
     struct sock_filter filter[] = {
@@ -54,6 +68,7 @@ main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/sys/sandbox/files", test_files);
+    g_test_add_func("/sys/sandbox/network", test_network);
     g_test_add_func("/sys/sandbox/without-landlock", test_without_landlock);
     return g_test_run();
 }
