@@ -1,6 +1,7 @@
 #include "host/zfs_module.h"
 #include <string.h>
 #include <sys/stat.h>
+#include "base/property_string.h"
 #include "host/kernel.h"
 #include "sys/file.h"
 #include "sys/process.h"
@@ -36,6 +37,18 @@ exists(const char *root, const char *name)
     g_autofree char *path = g_strconcat(root, name, NULL);
 
     return g_file_test(path, G_FILE_TEST_EXISTS);
+}
+
+/* Fixed in 2.2.8 and 2.3.3. Debian reported it against its package 2.3.2-1, and ships 2.3.2-2. */
+char *
+zfs_module_send_fault(const char *root)
+{
+    size_t length = 0;
+    g_autofree char *version = g_strchomp(read_file(root, "/sys/module/zfs/version", &length));
+
+    return q_matches("2\\.([01]\\.\\d+|2\\.[0-7]|3\\.[01])(\\D.*)?|2\\.3\\.2-1(\\D.*)?", version)
+               ? g_steal_pointer(&version)
+               : NULL;
 }
 
 /* ------------------------------------------------------------------ the module's files */

@@ -6,13 +6,16 @@
 #include "netdev/interfaces_file.h"
 #include "storage/storage.h"
 #include "sys/clock.h"
+#include "sys/process.h"
 
 #define STATUS_KEY "host-findings"
 
-enum { KERNEL_PERIOD_MS = 60000 };
+#define SEND_CHECK "zfs-encrypted-send"
+
+enum { KERNEL_PERIOD_MS = 60000, ZFS_MS = 5000 };
 
 /* @text: follows the node's name */
-static void
+static JsonObject *
 add_row(JsonArray *rows, Severity severity, const char *check, const char *text, const char *remedy)
 {
     JsonObject *row = q_json_with_string("check", check);
@@ -21,9 +24,18 @@ add_row(JsonArray *rows, Severity severity, const char *check, const char *text,
     json_object_set_string_member(row, "text", text);
     json_object_set_string_member(row, "remedy", remedy);
     json_array_add_object_element(rows, row);
+    return row;
 }
 
 /* ------------------------------------------------------------------ the next kernel */
+
+static bool
+is_zfs_here(CfsClient *cfs, const QSection *storage)
+{
+    return strcmp(q_section_type(storage), "zfspool") == 0
+           && !q_section_get_bool(storage, "disable", false)
+           && storage_section_is_on(storage, cfs_client_node(cfs));
+}
 
 /* A storage counts too, because its pool is not imported under a kernel without the module. */
 static bool
@@ -35,11 +47,7 @@ needs_zfs(CfsClient *cfs, const char *running)
     g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
     g_autoptr(GPtrArray) ids = set != NULL ? storage_set_ids(set) : NULL;
     for (guint i = 0; ids != NULL && i < ids->len; i++) {
-        const QSection *storage = storage_set_section(set, ids->pdata[i], NULL);
-
-        if (strcmp(q_section_type(storage), "zfspool") == 0
-            && !q_section_get_bool(storage, "disable", false)
-            && storage_section_is_on(storage, cfs_client_node(cfs))) {
+        if (is_zfs_here(cfs, storage_set_section(set, ids->pdata[i], NULL))) {
             return true;
         }
     }
@@ -90,6 +98,65 @@ doctor_host_check_reboot(CfsClient *cfs, GError **error)
                cfs_client_node(cfs), fault, remedy);
 }
 
+/* ------------------------------------------------------------------ encrypted datasets */
+
+static bool
+is_encrypted(const QSection *storage)
+{
+    const char *const argv[] = {
+        "zfs", "get", "-H", "-o", "value", "encryption", q_section_get(storage, "pool", ""), NULL
+    };
+    g_autofree char *cipher = NULL;
+
+    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = ZFS_MS }, &cipher, NULL)
+           && g_str_has_prefix(cipher, "aes");
+}
+
+static JsonArray *
+check_sending(CfsClient *cfs)
+{
+    JsonArray *rows = json_array_new();
+    g_autofree char *version = *cfs_client_cluster(cfs) != '\0' ? zfs_module_send_fault("") : NULL;
+    g_autoptr(StorageSet) set = version != NULL ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(GPtrArray) ids = set != NULL ? storage_set_ids(set) : NULL;
+
+    for (guint i = 0; ids != NULL && i < ids->len; i++) {
+        const QSection *storage = storage_set_section(set, ids->pdata[i], NULL);
+
+        if (is_zfs_here(cfs, storage) && is_encrypted(storage)) {
+            g_autofree char *text = g_strdup_printf(
+                "has OpenZFS %s, which can damage snapshots on the encrypted storage '%s' when "
+                "replication or a migration sends them",
+                version, q_section_id(storage));
+            JsonObject *row = add_row(rows, WARNING, SEND_CHECK, text,
+                                      "Upgrade that node to Debian 13, or to OpenZFS 2.2.8, 2.3.3 "
+                                      "or later, and reboot it.");
+
+            json_object_set_string_member(row, "storage", q_section_id(storage));
+        }
+    }
+    return rows;
+}
+
+char *
+doctor_host_send_warning(CfsClient *cfs, const char *node, const char *storage)
+{
+    g_autofree char *text = cfs_status_get(cfs, node, STATUS_KEY, NULL);
+    g_autoptr(JsonNode) findings = text != NULL ? q_json_parse(text, -1, NULL) : NULL;
+    JsonArray *rows = q_json_rows(findings);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        if (strcmp(q_json_string(row, "check", ""), SEND_CHECK) == 0
+            && strcmp(q_json_string(row, "storage", ""), storage) == 0) {
+            return g_strdup_printf("node '%s' %s. %s", node, q_json_string(row, "text", ""),
+                                   q_json_string(row, "remedy", ""));
+        }
+    }
+    return NULL;
+}
+
 /* ------------------------------------------------------------------ bridge ports */
 
 static void
@@ -113,9 +180,9 @@ add_lost_port(JsonArray *rows, const LostPort *port)
     add_row(rows, FAULT, "bridge-port", text, remedy);
 }
 
-/* Returns: (transfer full): @kernel's rows, and those of the ports */
+/* Returns: (transfer full): the rows of @kernel and @sending, and those of the ports */
 static JsonNode *
-add_ports(JsonArray *kernel)
+add_ports(JsonArray *kernel, JsonArray *sending)
 {
     JsonArray *rows = json_array_new();
     g_autofree char *text = interfaces_file_read(INTERFACES_FILE, NULL);
@@ -130,6 +197,9 @@ add_ports(JsonArray *kernel)
     for (guint i = 0; i < json_array_get_length(kernel); i++) {
         json_array_add_element(rows, json_array_dup_element(kernel, i));
     }
+    for (guint i = 0; i < json_array_get_length(sending); i++) {
+        json_array_add_element(rows, json_array_dup_element(sending, i));
+    }
     for (guint i = 0; lost != NULL && i < lost->len; i++) {
         add_lost_port(rows, lost->pdata[i]);
     }
@@ -141,14 +211,19 @@ add_ports(JsonArray *kernel)
 void
 doctor_host_publish(CfsClient *cfs, DoctorHostCache *cache)
 {
+    bool has_expired = cache->kernel == NULL || q_clock_mono_ms() >= cache->expires_ms;
+
     /* A finding has to end soon after its repair. */
-    if (cache->kernel == NULL || json_array_get_length(cache->kernel) > 0
-        || q_clock_mono_ms() >= cache->expires_ms) {
+    if (has_expired || json_array_get_length(cache->kernel) > 0) {
         g_clear_pointer(&cache->kernel, json_array_unref);
         cache->kernel = check_kernel(cfs);
+    }
+    if (has_expired) {
+        g_clear_pointer(&cache->sending, json_array_unref);
+        cache->sending = check_sending(cfs);
         cache->expires_ms = q_clock_mono_ms() + KERNEL_PERIOD_MS;
     }
-    g_autoptr(JsonNode) rows = add_ports(cache->kernel);
+    g_autoptr(JsonNode) rows = add_ports(cache->kernel, cache->sending);
     g_autofree char *text = q_json_text(rows, Q_JSON_COMPACT);
     g_autofree char *published = cfs_status_get(cfs, NULL, STATUS_KEY, NULL);
 
@@ -179,7 +254,8 @@ doctor_check_host(Doctor *doctor)
     const MonitorCluster *cluster = doctor->cluster;
     const char *own = cfs_client_node(cluster->cfs);
     g_autoptr(JsonArray) kernel = check_kernel(cluster->cfs);
-    g_autoptr(JsonNode) findings = add_ports(kernel);
+    g_autoptr(JsonArray) sending = check_sending(cluster->cfs);
+    g_autoptr(JsonNode) findings = add_ports(kernel, sending);
 
     report(doctor, own, findings);
     for (guint i = 0; i < cluster->nodes->len; i++) {

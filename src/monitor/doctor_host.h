@@ -1,18 +1,23 @@
 #pragma once
 #include "monitor/findings.h"
 
-/* Findings about a node's operating system: a next kernel without ZFS, and bridge ports that have
- * vanished. Each node publishes its own, and the doctor checks its own node itself. */
+/* Findings about a node's operating system: a next kernel without ZFS, a faulty ZFS, and bridge
+ * ports that have vanished. Each node publishes its own, and the doctor checks its own node itself.
+ */
 
 void doctor_check_host(Doctor *doctor);
 
 /* Zeroed at first. The check of the kernel runs programs, so most rounds repeat its result. */
 typedef struct {
-    JsonArray *kernel;
+    JsonArray *kernel, *sending;
     int64_t expires_ms;
 } DoctorHostCache;
 
 void doctor_host_publish(CfsClient *cfs, DoctorHostCache *cache);
+
+/** doctor_host_send_warning: (transfer full) (nullable): what @node has published, up to a minute
+ *  ago, against sending the volumes of @storage */
+char *doctor_host_send_warning(CfsClient *cfs, const char *node, const char *storage);
 
 /** doctor_host_check_reboot: Errors: Q_ERROR_CONFLICT if this node would boot without its pools */
 bool doctor_host_check_reboot(CfsClient *cfs, GError **error);

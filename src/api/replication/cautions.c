@@ -3,6 +3,7 @@
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/core/drive.h"
+#include "monitor/doctor_host.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 
@@ -59,6 +60,23 @@ durability_text(ApiCall *call, CfsClient *cfs, StorageSet *set, const Replicatio
     return NULL;
 }
 
+/* The target sends too, once the VM runs there. */
+static char *
+encryption_text(CfsClient *cfs, StorageSet *set, const ReplicationJob *job, const char *node,
+                const GuestConfig *config)
+{
+    g_autoptr(GPtrArray) volids = replication_needed_volumes(set, config, job->vmid, false);
+    char *text = NULL;
+
+    for (guint i = 0; text == NULL && i < volids->len; i++) {
+        g_autofree char *storage = g_strndup(volids->pdata[i], strcspn(volids->pdata[i], ":"));
+
+        text = doctor_host_send_warning(cfs, node, storage);
+        text = text != NULL ? text : doctor_host_send_warning(cfs, job->target, storage);
+    }
+    return text;
+}
+
 /* Terraform and Cluster API take a task that ends with WARNINGS for a failure. */
 static void
 report(ApiCall *call, const char *text)
@@ -76,18 +94,24 @@ api_sync_caution_job(ApiCall *call, const char *id)
     CfsClient *cfs = api_cfs(call, NULL);
     g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, NULL) : NULL;
     const ReplicationJob *job = jobs != NULL ? replication_jobs_find(jobs, id) : NULL;
-    g_autofree char *node = job != NULL && job->sync ? guest_find_node(cfs, job->vmid, NULL) : NULL;
+    g_autofree char *node = job != NULL ? guest_find_node(cfs, job->vmid, NULL) : NULL;
     g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, job->vmid, NULL) : NULL;
     g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
 
     if (set == NULL) {
         return;
     }
-    g_autofree char *discards = discard_text(set, job, file->config, NULL);
-    g_autofree char *durability = durability_text(call, cfs, set, job, file->config);
-    g_autofree char *both =
-        discards != NULL && durability != NULL ? g_strjoin("\n", discards, durability, NULL) : NULL;
-    report(call, both != NULL ? both : discards != NULL ? discards : durability);
+    char *texts[] = { job->sync ? discard_text(set, job, file->config, NULL) : NULL,
+                      job->sync ? durability_text(call, cfs, set, job, file->config) : NULL,
+                      encryption_text(cfs, set, job, node, file->config) };
+    g_autoptr(GString) all = g_string_new(NULL);
+    for (size_t i = 0; i < G_N_ELEMENTS(texts); i++) {
+        if (texts[i] != NULL) {
+            g_string_append_printf(all, "%s%s", all->len > 0 ? "\n" : "", texts[i]);
+        }
+        g_free(texts[i]);
+    }
+    report(call, all->len > 0 ? all->str : NULL);
 }
 
 void

@@ -2,7 +2,7 @@
 #include "api/method.h"
 #include "guest/core/config.h"
 
-/* Warnings about what a synchronous job cannot do. They never fail the call. */
+/* Warnings about what a job, mostly a synchronous one, cannot do. They never fail the call. */
 
 /** api_sync_caution_job: after the job @id was created, or was made synchronous. */
 void api_sync_caution_job(ApiCall *call, const char *id);

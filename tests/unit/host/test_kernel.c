@@ -123,6 +123,32 @@ test_next_boot(void)
     change(root, "rm -r \"$0\"");
 }
 
+static void
+test_send_fault(void)
+{
+    static const struct {
+        const char *version;
+        bool has_fault;
+    } cases[] = {
+        { "", false },        { "2.1.11-1+deb12u1", true }, { "2.2.7-1~bpo12+1", true },
+        { "2.2.8-1", false }, { "2.2.10-1", false },        { "2.3.1-1", true },
+        { "2.3.2-1", true },  { "2.3.2-2", false },         { "2.3.10-1", false },
+        { "2.4.0-1", false },
+    };
+    const char *script =
+        "mkdir -p \"$0/sys/module/zfs\"; echo \"$1\" > \"$0/sys/module/zfs/version\"";
+    g_autofree char *root = g_dir_make_tmp("zfs-XXXXXX", NULL);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        const char *const argv[] = { "sh", "-ec", script, root, cases[i].version, NULL };
+
+        g_assert_true(q_run_ok(argv, NULL, NULL, NULL));
+        g_autofree char *found = zfs_module_send_fault(root);
+        g_assert_cmpstr(found, ==, cases[i].has_fault ? cases[i].version : NULL);
+    }
+    g_assert_true(q_run_ok((const char *[]){ "rm", "-r", root, NULL }, NULL, NULL, NULL));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -130,6 +156,7 @@ main(int argc, char **argv)
 
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/host/grub", test_grub);
+    g_test_add_func("/host/send-fault", test_send_fault);
     if (dpkg != NULL) {
         g_test_add_func("/host/order", test_order);
         g_test_add_func("/host/next-boot", test_next_boot);
