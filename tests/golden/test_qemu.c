@@ -31,8 +31,8 @@ host_value(const char *text, const char *name, int fallback)
     return strtol(digits, NULL, 10);
 }
 
-/* `local` and `shared` are folders, `lvm` and `krbd` devices, and `ceph` uses librbd; anything
- * absolute is itself. */
+/* `local` and `shared` are folders, `lvm`, `krbd` and the shared `san` devices, and `ceph` uses
+ * librbd; anything absolute is itself. */
 static GuestVolume *
 resolve(const char *file, bool cached)
 {
@@ -47,7 +47,8 @@ resolve(const char *file, bool cached)
         found->shared = true;
         return found;
     }
-    if (q_is_word_of("lvm krbd", storage)) {
+    if (q_is_word_of("lvm krbd san", storage)) {
+        found->shared = strcmp(storage, "san") == 0;
         found->path = g_build_filename("/dev", storage, volume_id_name(id), NULL);
         found->format = g_strdup("raw");
         found->ring = strcmp(storage, "lvm") == 0 ? GUEST_RING_HANGS : GUEST_RING_DIRECT;
@@ -144,6 +145,7 @@ build(const char *conf, const char *host_text)
         .vhost = host_value(host_text, "vhost", 1),
         .io_uring = host_value(host_text, "io_uring", 1),
         .guarded = host_value(host_text, "guarded", 0),
+        .padding = (GuestPadding)host_value(host_text, "padding", GUEST_PADDING_NONE),
         .newest_major = host_value(host_text, "newest", 7),
         .newest_minor = newest != NULL ? (int)strtol(strchr(newest, '.') + 1, NULL, 10) : 2,
         .volumes = volumes,

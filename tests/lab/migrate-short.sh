@@ -25,4 +25,13 @@ soon 60 "" "the source keeps no disk" on node2 find /var/lib/vz/images -name 'vm
 checksum() { on "$1" sh -c 'cat /var/lib/vz/images/100/vm-100-disk-* | cksum'; }
 on node3 qm stop 100 && before=$(checksum node3) && on node3 qm migrate 100 node1 > /dev/null; ok "the stopped VM migrates"
 same "$(checksum node1)" "$before" "with the content of its disk"
+
+# Without KVM, QEMU before 9.0 needs 8 KiB more memory to migrate it correctly. The guest above has them from its args.
+extra_bytes() { on "$1" qm monitor 101 'info memory_size_summary' | awk '/^base/ { print $3 % 1048576 }'; }
+expected=$(qemu-system-x86_64 --version | awk -F '[ .]' 'NR == 1 { print $4 < 9 ? 8192 : 0 }')
+guest_create_idle node1 101 --virtio0 shared:0.01 --kvm 0 > /dev/null && on node1 qm start 101 > /dev/null &&
+    on node1 qm migrate 101 node2 --online > /dev/null && on node2 qm suspend 101 --todisk 1 > /dev/null && on node2 qm resume 101 > /dev/null
+ok "an emulated VM migrates and hibernates"
+same "$(extra_bytes node2)" "$expected" "with a size of memory that this QEMU migrates correctly"
+on node2 qm stop 101 > /dev/null && on node2 qm destroy 101 > /dev/null
 same "$(lab history --overlaps)" "" "it never ran twice"

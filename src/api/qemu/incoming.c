@@ -27,6 +27,7 @@ typedef struct {
     bool insecure;
     int64_t channels;
     bool psk;
+    bool padded;
     bool bitmaps;
     char *generation;
     char *migration_network;
@@ -186,6 +187,8 @@ static const ApiParam incoming_params[] = {
               .doc = "The single stream has no TLS."),
     API_PARAM(IncomingArgs, psk, API_BOOLEAN, .optional = true, .def = "0", .since = 5,
               .doc = "The TLS of the single stream uses a key for this migration alone."),
+    API_PARAM(IncomingArgs, padded, API_BOOLEAN, .optional = true, .def = "0", .since = 5,
+              .doc = "It has 8 KiB more memory than configured."),
     API_PARAM(IncomingArgs, bitmaps, API_BOOLEAN, .optional = true, .def = "0", .since = 5,
               .doc = "The dirty bitmaps of its backups follow after the switchover."),
     API_PARAM(IncomingArgs, volumes, API_STRING, .optional = true, .max_length = 65536,
@@ -272,6 +275,7 @@ incoming_run(ApiCall *call, const void *data, GError **error)
         .channels = (int)args->channels,
         .insecure = args->insecure,
         .psk = args->psk,
+        .is_padded = args->padded,
         .bitmaps = args->bitmaps,
         .volumes = args->volumes,
         .ask_source = ask_source,

@@ -8,7 +8,7 @@ is_left_out(const char *name)
     const GuestKey *key = guest_key_find(name, NULL);
 
     return q_is_word_of("lock parent snaptime snapstate template vmstate runningmachine runningcpu "
-                        "running-nets-host-mtu protection",
+                        "running-nets-host-mtu running-padded protection",
                         name)
            || (key != NULL
                && (key->properties == guest_unused_rows || key->properties == guest_efidisk_rows

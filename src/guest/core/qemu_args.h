@@ -29,6 +29,19 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestVolume, guest_volume_free)
 /** guest_ha_cache: (nullable): the cache mode that replaces that of @drive under HA, if any */
 const char *guest_ha_cache(const GuestDrive *drive, const GuestVolume *volume);
 
+/** guest_ha_replaces_aio: whether the mode aio=io_uring of @drive is not used under HA */
+bool guest_ha_replaces_aio(const GuestDrive *drive, const GuestVolume *volume);
+
+/* Without KVM, QEMU before 9.0 loses writes in a live migration if the size of the memory is a
+ * multiple of GUEST_UNSAFE_MEMORY_BYTES. A little more memory avoids that. */
+enum { GUEST_UNSAFE_MEMORY_BYTES = 256 << 10, GUEST_PADDING_BYTES = 8 << 10, GUEST_SAFE_QEMU = 9 };
+
+typedef enum {
+    GUEST_PADDING_NONE,
+    GUEST_PADDING_IF_NEEDED, /* the VM boots */
+    GUEST_PADDING_KEPT,      /* it continues with memory that is padded */
+} GuestPadding;
+
 #define GUEST_WARNING "WARN: " /* begins those of GuestCommand.notes that are warnings */
 
 typedef struct {
@@ -46,6 +59,7 @@ typedef struct {
     const char *cpu_vendor; /* of its processors: "AuthenticAMD"; NULL: that of the VM's model */
     const char *keyboard;   /* (nullable): of datacenter.cfg, for a guest that names none */
     const char *nets_mtu;   /* (nullable): likewise, what cards are told: "net0=9000,net1=0" */
+    GuestPadding padding;
     GHashTable *volumes;    /* drive id -> GuestVolume, for every drive that is not empty */
     GHashTable *bridge_mtu; /* bridge -> MTU as GINT_TO_POINTER */
     GHashTable *pci;    /* (nullable): "01:00" -> its functions on this node: "01:00.0;01:00.1" */

@@ -301,6 +301,14 @@ qemu_add_cpu(QemuBuild *build, GError **error)
     }
     g_autofree char *model = guest_cpu_model_of(text);
     bool later = hotplugs(build->section, "cpu");
+    /* Not a GUEST_WARNING: some clients take a task with warnings for a failure. */
+    if (!build->command->kvm && !build->machine.arm && plugged > 1
+        && build->host->newest_major < 8) {
+        qemu_note(build,
+                  "without KVM, Linux can hang on several vCPUs of QEMU %d.%d: give the VM "
+                  "one vCPU, or use a node with KVM",
+                  build->host->newest_major, build->host->newest_minor);
+    }
     qemu_add(build, "-smp",
              "%" G_GINT64_FORMAT ",sockets=%" G_GINT64_FORMAT ",cores=%" G_GINT64_FORMAT
              ",maxcpus=%" G_GINT64_FORMAT,
@@ -450,6 +458,20 @@ add_modules(QemuBuild *build, const char *backend, int64_t mib, GError **error)
     return true;
 }
 
+/* The memory of a VM with backends has to be as large as those, and args may add some. */
+static bool
+is_padded(const QemuBuild *build, bool has_backend)
+{
+    const char *args = guest_get(build->section, "args");
+
+    if (has_backend || build->host->padding != GUEST_PADDING_IF_NEEDED) {
+        return !has_backend && build->host->padding == GUEST_PADDING_KEPT;
+    }
+    return !build->command->kvm && !build->machine.arm
+           && build->host->newest_major < GUEST_SAFE_QEMU
+           && (args == NULL || !q_matches("(?s).*(-numa|memory-backend|-mem-path).*", args));
+}
+
 bool
 qemu_add_memory(QemuBuild *build, GError **error)
 {
@@ -480,6 +502,8 @@ qemu_add_memory(QemuBuild *build, GError **error)
     if (modules) {
         qemu_add(build, "-m", "size=%d,slots=%d,maxmem=%" G_GINT64_FORMAT "M", STATIC_MIB,
                  DIMM_SLOTS, most_mib(build));
+    } else if (is_padded(build, numa || qemu_has_folders(build))) {
+        qemu_add(build, "-m", "%" G_GINT64_FORMAT "B", (mib << 20) + GUEST_PADDING_BYTES);
     } else {
         qemu_add(build, "-m", "%" G_GINT64_FORMAT, mib);
     }

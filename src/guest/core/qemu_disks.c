@@ -67,16 +67,34 @@ cache_mode(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume,
     return true;
 }
 
+bool
+guest_ha_replaces_aio(const GuestDrive *drive, const GuestVolume *volume)
+{
+    return strcmp(q_property_get(drive->options, "aio", ""), "io_uring") == 0 && volume->shared
+           && g_str_has_prefix(volume->path, "/dev/") && !drive->cdrom
+           && !q_property_bool(drive->options, "ro", false);
+}
+
 /* An io_uring request may still be on its way to the device when its process is gone; native and
  * threaded requests are waited for. So a guest that another node may take over uses no io_uring on
  * shared disks unless its user says so. Nor does any VM on a shared block device: it may be put
- * under HA while it runs, and the proof of its end (S30) cannot see such a request. */
+ * under HA while it runs, and the proof of its end (S30) cannot see such a request. There
+ * HA overrides the user too. */
 static const char *
 aio_mode(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume, bool direct)
 {
     const char *given = q_property_get(drive->options, "aio", NULL);
     bool is_device = g_str_has_prefix(volume->path, "/dev/");
 
+    if (build->host->guarded && guest_ha_replaces_aio(drive, volume)) {
+        const char *safe = direct ? "native" : "threads";
+
+        qemu_note(build,
+                  GUEST_WARNING "%s: aio=io_uring on a shared block device is not safe under HA, "
+                                "so the disk uses aio=%s",
+                  drive->id, safe);
+        return safe;
+    }
     if (given != NULL) {
         if (strcmp(given, "io_uring") == 0 && !build->host->io_uring) {
             qemu_note(build, "%s: aio=io_uring may hang with this node's QEMU or kernel",

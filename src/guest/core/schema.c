@@ -77,6 +77,7 @@ const GuestKey guest_keys[] = {
     { "reboot",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .standard = "1", .doc = "Allow reboots; with 0 the VM stops instead." },
     { "rng",           1, GUEST_PROPERTIES, guest_rng_rows,      GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Random number generator." },
     { "running-nets-host-mtu", 0, GUEST_STRING, NULL,            GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },
+    { "running-padded", 0, GUEST_BOOL,      NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },
     { "runningcpu",    0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },
     { "runningmachine", 0, GUEST_STRING,    NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },
     { "sata",          6, GUEST_PROPERTIES, guest_disk_rows,     GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .doc = "SATA disk or CD." },

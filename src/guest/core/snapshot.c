@@ -11,7 +11,7 @@ stays_out(const char *key)
 
     return (row != NULL && row->properties == guest_unused_rows)
            || q_is_word_of("description lock vmstate runningmachine runningcpu "
-                           "running-nets-host-mtu snapstate",
+                           "running-nets-host-mtu running-padded snapstate",
                            key);
 }
 
@@ -165,7 +165,7 @@ void
 guest_forget_state(GuestSection *main, GPtrArray *freed)
 {
     static const char *const keys[] = { "vmstate", "runningmachine", "runningcpu",
-                                        "running-nets-host-mtu" };
+                                        "running-nets-host-mtu", "running-padded" };
     const char *volume = guest_get(main, "vmstate");
 
     if (volume != NULL) {

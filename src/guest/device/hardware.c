@@ -1,5 +1,6 @@
 #include "guest/device/hardware.h"
 #include <string.h>
+#include "guest/core/qemu_args.h"
 #include "guest/device/cpu.h"
 
 char *
@@ -54,6 +55,29 @@ read_nets_mtu(Qmp *qmp, const GuestSection *section)
     return g_string_free(text, text->len == 0);
 }
 
+static bool
+read_padding(Qmp *qmp, const GuestSection *section, GuestHardware *hardware, GError **error)
+{
+    g_autoptr(JsonNode) memory =
+        qmp_command(qmp, "query-memory-size-summary", NULL, QMP_COMMAND_MS, error);
+    g_autoptr(JsonNode) version =
+        memory != NULL ? qmp_command(qmp, "query-version", NULL, QMP_COMMAND_MS, error) : NULL;
+
+    if (version == NULL) {
+        return false;
+    }
+    int64_t rest_bytes =
+        q_json_int(json_node_get_object(memory), "base-memory", 0) % GUEST_UNSAFE_MEMORY_BYTES;
+    int64_t major = q_json_int(q_json_object(json_node_get_object(version), "qemu"), "major", 0);
+    const char *args = guest_get(section, "args");
+    /* A size in args overrides ours, and applies wherever the VM continues. */
+    hardware->is_padded =
+        rest_bytes == GUEST_PADDING_BYTES
+        && (args == NULL || !q_matches("(?s)(.*\\s)?--?m\\s+(\\d|.*size=).*", args));
+    hardware->may_lose_writes = !hardware->kvm && rest_bytes == 0 && major < GUEST_SAFE_QEMU;
+    return true;
+}
+
 bool
 guest_hardware_ask(uint32_t vmid, Qmp *qmp, const GuestSection *section, GuestHardware *hardware,
                    GError **error)
@@ -67,7 +91,7 @@ guest_hardware_ask(uint32_t vmid, Qmp *qmp, const GuestSection *section, GuestHa
         JSON_NODE_HOLDS_OBJECT(kvm) && q_json_bool(json_node_get_object(kvm), "enabled", false);
     hardware->nets_mtu = read_nets_mtu(qmp, section);
     hardware->cpu = guest_cpu_running(vmid, qmp, section, hardware->kvm, error);
-    return hardware->cpu != NULL;
+    return hardware->cpu != NULL && read_padding(qmp, section, hardware, error);
 }
 
 bool

@@ -9,6 +9,8 @@ typedef struct {
     char *cpu;     /* guest_cpu_running() */
     bool kvm;
     char *nets_mtu; /* what its virtio cards were told, 0: nothing: "net0=9000,net1=0"; or NULL */
+    bool is_padded; /* its memory: see GuestPadding */
+    bool may_lose_writes; /* to its memory in a live migration, for lack of that */
 } GuestHardware;
 
 void guest_hardware_clear(GuestHardware *hardware);

@@ -108,6 +108,7 @@ typedef struct {
     const char *nets_mtu;  /* (nullable): as in GuestHardware */
     const char *cpu;       /* (nullable): likewise; an older source does not send it */
     bool kvm;              /* it runs with KVM */
+    bool is_padded;        /* as in GuestHardware */
     bool paused;           /* by its user, and is to stay so */
     bool postcopy;         /* it may come ahead of its memory */
     int channels;          /* as in channels.h; 0: QEMU listens itself, for one connection */

@@ -50,10 +50,18 @@ look_at_state(Source *source, GError **error)
 bool
 migrate_look_here(Source *source, GError **error)
 {
-    return check_record(source, error)
-           && guest_hardware_read(source->job->call.vmid, guest_config_main(source->file->config),
-                                  &source->hardware, error)
-           && look_at_state(source, error);
+    if (!check_record(source, error)
+        || !guest_hardware_read(source->job->call.vmid, guest_config_main(source->file->config),
+                                &source->hardware, error)
+        || !look_at_state(source, error)) {
+        return false;
+    }
+    if (source->hardware.may_lose_writes && !source->paused) {
+        guest_say(&source->job->call,
+                  "caution: without KVM, this QEMU can lose writes to the VM's memory in a live "
+                  "migration: see 'VMs without KVM' in the reference on migration");
+    }
+    return true;
 }
 
 /* ------------------------------------------------------------------ the target */
@@ -85,6 +93,9 @@ ask(Source *source, bool begin, GError **error)
         q_json_set_optional(parameters, "volumes", job->volumes);
         if (source->paused) {
             json_object_set_boolean_member(parameters, "paused", TRUE);
+        }
+        if (source->hardware.is_padded) {
+            json_object_set_boolean_member(parameters, "padded", TRUE);
         }
         if (source->bitmaps != NULL) {
             json_object_set_boolean_member(parameters, "bitmaps", TRUE);

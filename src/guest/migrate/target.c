@@ -214,6 +214,7 @@ run_qemu(Target *target, GError **error)
     GuestSection *section = guest_config_main(target->config);
     target->build.machine = job->machine; /* of the QEMU there, whatever is newest here */
     target->build.nets_mtu = job->nets_mtu;
+    target->build.is_padded = job->is_padded;
     target->build.cpu = job->cpu;
     if (!guest_hook_arriving(&job->call, job->source, "pre-start", &target->given_up, error)
         || !guest_cloudinit_arrive(&job->call, target->config, error)

@@ -32,6 +32,7 @@ typedef struct {
     const char *machine;  /* (nullable): set before: type to run with, whatever is configured */
     const char *nets_mtu; /* (nullable): likewise, as in GuestHardware */
     const char *cpu;      /* (nullable): likewise */
+    bool is_padded;       /* likewise, if @machine is set */
     bool defers_locks;    /* set before: guest_disks_open_unlocked() is used */
     const struct LiveRestore *restore; /* (nullable): set before: its overlays replace volumes */
     char *cpu_here;                    /* guest_cpu_continue() of it */

@@ -187,6 +187,7 @@ guest_state_describe(const GuestCall *call, const GuestSection *main, GuestSecti
     guest_set(to, "runningmachine", hardware.machine);
     guest_set(to, "runningcpu", hardware.cpu);
     guest_set(to, "running-nets-host-mtu", hardware.nets_mtu);
+    guest_set(to, "running-padded", hardware.is_padded ? "1" : NULL);
     return true;
 }
 

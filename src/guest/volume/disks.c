@@ -250,6 +250,12 @@ guest_disks_fit_ha(CfsClient *cfs, StorageSet *set, uint32_t vmid, const GuestSe
                                "down first, and HA starts it with cache=%s",
                                drive->id, q_property_get(drive->options, "cache", ""), vmid, safe);
         }
+        if (volume != NULL && guest_ha_replaces_aio(drive, volume)) {
+            return q_set_error(error, Q_ERROR_INVALID,
+                               "%s: aio=io_uring on a shared block device is not safe under HA: "
+                               "shut VM %u down first, and HA starts it with aio=native",
+                               drive->id, vmid);
+        }
     }
     return true;
 }
