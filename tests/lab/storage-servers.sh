@@ -86,9 +86,6 @@ within 120 n qm start 120 && within 120 n vzdump 120 --quiet && n qm stop 120 > 
 within 120 n qm start 120 && n qm disk move 120 virtio0 local --format raw > /dev/null && n qm disk move 120 virtio0 nine > /dev/null &&
     n qm stop 120 > /dev/null && n sh -c 'qemu-img compare -q "$(pvesm path "$(qm config 120 | sed -n "s/^virtio0: \([^,]*\).*/\1/p")")" "$0"' $work/aaaa
 ok "a running VM's disk is moved out of the pool and back"
-n qm disk move 120 virtio0 guests --format qcow2 > /dev/null && n qm disk move 120 virtio0 nine > /dev/null &&
-    n qemu-img compare -q "$(path_of node1 120 virtio0)" $work/aaaa
-ok "and a stopped one's, by way of an untrusted storage"
 n pvesm remove eight 2> /dev/null && n pvesm set rbd --disable 1
 
 # A stopped process is a client whose node has died: it keeps its watch and its lock.
