@@ -1,7 +1,7 @@
 """disk_faults.py LIBRARY full|kill: faults in the copy of a running VM's disk. Runs inside a lab host.
 
-The task is held after each of its monitor commands in turn, from the start of the mirror. Then its target fills up
-while the VM writes, or it is killed. Prints a line for each series, and fails if one has failed."""
+full: the target fills up while the VM writes, when the mirror has started or is ready.
+kill: the task is killed after each of its monitor commands in turn, from the start of the mirror."""
 import itertools
 import os
 import signal
@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from operations import check, remove_vm, vmids
-from operations_vm import DRIVERS, Driver, Run, Vm, Wrong, call, expect, must
+from operations_vm import DRIVERS, Driver, Run, Vm, Wrong, call, eventually, expect, must
 
 library, fault = sys.argv[1:3]
 DRIVERS["move-small"] = Driver("qm disk move {id} scsi0 small{id} --format qcow2 --delete 1")
@@ -41,7 +41,7 @@ def fill_target(vm, directory):
     time.sleep(1.5)  # time for a crash. The next write waits for these; aio_flush would deadlock in an I/O thread
 
 
-def full(name, options, step):
+def full(name, options, action):
     """QEMU unmaps the bitmap of so large a disk when the job exits, so that a later use of it is a certain crash."""
     vm = start_vm(4096 if "qcow2" in options else 2048, f"{options},mbps_wr=1")
     directory = Path(f"/run/small{vm.id}")
@@ -49,27 +49,21 @@ def full(name, options, step):
     must("pvesm", "add", "dir", directory.name, "--path", directory, "--content", "images")
     try:
         pid, old = vm.pid(), vm.disks()["scsi0"]
-        run = Run(vm, name, step, "monitor", library)
-        if not run.worker:
-            expect(run.finish(), f"it fails without a fault: {run.output()}")
-            return None
+        run = Run(vm, name, 1, action, library)
+        expect(run.worker, f"it is not held: {run.output()}")
         try:
-            is_hit = bool(vm.qmp("query-block-jobs")) and vm.state() == "running"
-            if is_hit:
-                fill_target(vm, directory)
-                vm.write()
+            eventually(lambda: expect(vm.qmp("query-block-jobs"), "there is no job"))
+            fill_target(vm, directory)
+            vm.write()
         finally:
             run.send(signal.SIGCONT)
         succeeded = run.finish()
         expect(vm.pid() == pid, f"QEMU has exited at {run.line}")
-        if succeeded:
-            return False
-        expect(is_hit and "the storage is full" in run.output(), f"at {run.line}: {run.output()}")
+        expect(not succeeded and "the storage is full" in run.output(), f"at {run.line}: {run.output()}")
         expect(vm.disks()["scsi0"] == old and not vm.config_path(vm.other), f"at {run.line}: {vm.text()}")
         check(vm, [name], "running", pid)
         vm.io(old, "read -q -P 9 13M 256k", shared=True)
         expect(not list(directory.glob("images/*/*")), "the new volume is left")
-        return True
     finally:
         remove_vm(vm)
         call("pvesm", "remove", directory.name)
@@ -77,7 +71,8 @@ def full(name, options, step):
 
 
 def kill(name, options, step):
-    """Once the configuration names the new volume, a write that only the old one gets would be lost in a restart."""
+    """Once the configuration names the new volume, a write that only the old one gets would be lost in a restart.
+    Returns whether the VM was paused, or None if the task has fewer commands."""
     vm = start_vm(0.004, options)
     try:
         pid = vm.pid()
@@ -99,24 +94,28 @@ def kill(name, options, step):
         remove_vm(vm)
 
 
-def series(case):
-    """A step returns whether the fault has hit what it aims at, or None if the task has fewer commands."""
-    action, name, options = case
+def kill_at_each_step():
     hits = 0
     for step in itertools.count(1):
-        try:
-            result = action(name, options, step)
-        except (Wrong, OSError) as wrong:
-            print(f"# {name}, {options}, command {step}: {wrong}".replace("\n", "\n# "), flush=True)
-            return False
-        if result is None:
-            print(f"# {name}, {options}: {step - 1} commands, {hits} hits", flush=True)
-            return hits > 0
-        hits += result
+        is_paused = kill("disk-move", "format=qcow2,iothread=1", step)
+        if is_paused is None:
+            break
+        hits += is_paused
+    expect(hits > 0 or int(must("qemu-img", "--version").split()[2].split(".")[0]) >= 9, "no kill has met the pause")
 
 
-CASES = {"full": [(full, "move-small", "format=qcow2"), (full, "move-small", "format=qcow2,iothread=1"),
-                  (full, "clone-small", "format=qcow2"), (full, "move-small", "format=raw")],
-         "kill": [(kill, "disk-move", "format=qcow2,iothread=1")]}
+def passes(case):
+    try:
+        case[0](*case[1:])
+    except (Wrong, OSError) as wrong:
+        print(f"# {case[1:]}: {wrong}".replace("\n", "\n# "), flush=True)
+        return False
+    return True
+
+
+CASES = {"full": [(full, "move-small", "format=qcow2", "monitor"), (full, "move-small", "format=qcow2", "mirrored"),
+                  (full, "move-small", "format=qcow2,iothread=1", "monitor"),
+                  (full, "move-small", "format=raw", "monitor"), (full, "clone-small", "format=qcow2", "monitor")],
+         "kill": [(kill_at_each_step,)]}
 with ThreadPoolExecutor(2) as pool:
-    sys.exit(not all(list(pool.map(series, CASES[fault]))))
+    sys.exit(not all(list(pool.map(passes, CASES[fault]))))

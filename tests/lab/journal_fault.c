@@ -4,7 +4,7 @@
  * or the process stops after it ("stop"). "hold" also stops it, but does not count the entry of a
  * new volume: that is written under the storage's lock, which other cases need meanwhile.
  * "monitor" counts the commands that change a disk or the run state in QEMU instead, from the
- * first mirror job on, and stops.
+ * first mirror job on, and stops. "mirrored" counts the journal's entries from then on, and stops.
  */
 #include <dlfcn.h>
 #include <errno.h>
@@ -15,6 +15,8 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+static bool has_mirror;
 
 static bool
 is_journal(int fd, const char *line, size_t length)
@@ -45,7 +47,6 @@ mark(const char *fault, const char *separator, const void *line, size_t length, 
 static bool
 is_change(const struct iovec *text)
 {
-    static bool has_mirror;
     static const char *const starts[] = { "\"execute\":\"block-job", "\"execute\":\"blockdev",
                                           "\"execute\":\"x-blockdev", "\"execute\":\"stop",
                                           "\"execute\":\"cont" };
@@ -73,6 +74,8 @@ write(int fd, const void *data, size_t length)
 
     bool is_skipped = fault != NULL && strstr(fault, " hold ") != NULL
                       && memmem(data, length, "volume-created", strlen("volume-created")) != NULL;
+    is_skipped =
+        is_skipped || (fault != NULL && strstr(fault, " mirrored ") != NULL && !has_mirror);
     if (fault == NULL || is_skipped || strstr(fault, " monitor ") != NULL
         || !is_journal(fd, data, length) || ++count != strtol(fault, &rest, 10)) {
         return next(fd, data, length);
@@ -94,8 +97,8 @@ sendmsg(int fd, const struct msghdr *message, int flags)
     const char *fault = getenv("JOURNAL_FAULT");
     ssize_t sent = next(fd, message, flags);
 
-    if (sent > 0 && fault != NULL && strstr(fault, " monitor ") != NULL
-        && is_change(message->msg_iov) && ++count == strtol(fault, NULL, 10)
+    if (sent > 0 && is_change(message->msg_iov) && fault != NULL
+        && strstr(fault, " monitor ") != NULL && ++count == strtol(fault, NULL, 10)
         && mark(fault, "\n", message->msg_iov->iov_base, message->msg_iov->iov_len, "")) {
         raise(SIGSTOP);
     }
