@@ -252,7 +252,8 @@ env_submit(HaEnv *env, const HaJob *job, int *rc)
 {
     HaHost *host = (HaHost *)env;
 
-    if (job->kind == HA_JOB_START && guest_startup_is_held(ha_sid_vmid(job->sid))) {
+    if (job->kind == HA_JOB_START
+        && guest_startup_is_held(ha_sid_vmid(job->sid), &host->startup_asked_ms)) {
         return HA_REFUSED;
     }
     return ha_jobs_submit(host->jobs, job, ha_world_config(host->world, job->sid), rc);

@@ -82,6 +82,8 @@ struct HaHost {
     GHashTable *guests;  /* vmid -> Guest *: processes watched for their end */
     bool adopted;        /* the question of S18 is answered */
     HaGeneration opened; /* whose gate is open */
+
+    int64_t startup_asked_ms; /* for guest_startup_is_held() */
 };
 
 /* host_read.c */

@@ -39,9 +39,10 @@ guest_create_idle node3 100 --startup order=1,down=1 > /dev/null && on node3 qm 
     guest_create_idle node1 104 --startup order=5,down=1 > /dev/null && on node1 qm start 104 &&
     within 90 ha_has_started node2 102 && within 90 ha_has_started node3 103 105
 ok "VMs with and without HA alternate in the order" || exit
-begin_shutdown node1 --wait 3 && within 90 all_off node1 node2 node3 && power_on node1 node2 && within 180 guest_runs_on 104 node1 &&
-    in_order start 105 101 102 103 104
-ok "they start in order without node3"
+begin_shutdown node1 --wait 3 && within 90 all_off node1 node2 node3 && power_on node1 node2 && within 180 guest_runs_on 101 node1
+ok "the first VMs start without node3"
+for node in node1 node2; do on $node pkill -KILL -f '^quorate task run UPID.*clusterstartup'; ok "the startup task of $node is killed"; done
+within 180 guest_runs_on 104 node1 && in_order start 105 101 102 103 104; ok "all start in order"
 starts_after 102 101 10; ok "an HA VM waits for the delay of a VM outside HA, though HA was armed for an earlier one"
 starts_after 104 103 10; ok "and a VM outside HA for that of a recovered VM"
 same "$(lab history --overlaps)" "" "no VM ran twice"

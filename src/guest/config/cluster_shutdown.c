@@ -41,9 +41,26 @@ guest_startup_hold(const GArray *vmids, GError **error)
     return q_file_write_atomic(SHUTDOWN_STARTING_FILE, text->str, text->len, 0600, error);
 }
 
-bool
-guest_startup_is_held(uint32_t vmid)
+/* Returns: whether the startup task of this boot has yet to end its first round */
+static bool
+awaits_first_hold(int64_t *asked_ms)
 {
+    if (g_file_test(SHUTDOWN_STARTING_FILE, G_FILE_TEST_EXISTS)
+        || !guest_cluster_shutdown_has_list()) {
+        return false;
+    }
+    if (*asked_ms == 0) {
+        *asked_ms = q_clock_boot_ms();
+    }
+    return q_clock_boot_ms() - *asked_ms < HOLD_MS;
+}
+
+bool
+guest_startup_is_held(uint32_t vmid, int64_t *asked_ms)
+{
+    if (awaits_first_hold(asked_ms)) {
+        return true;
+    }
     g_autofree char *text = q_file_read_or_empty(SHUTDOWN_STARTING_FILE);
     g_autofree char *word = g_strdup_printf(" %u ", vmid);
 

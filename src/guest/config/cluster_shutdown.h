@@ -28,4 +28,12 @@ bool guest_cluster_shutdown_is_pending(void);
  * The hold expires after half a minute unless it is renewed, so it ends with that task.
  */
 bool guest_startup_hold(const GArray *vmids, GError **error);
-bool guest_startup_is_held(uint32_t vmid);
+
+/**
+ * guest_startup_is_held:
+ * @asked_ms: (inout): kept by the caller between calls; 0 at first
+ *
+ * On a node that has booted with a list of VMs, all VMs are held until the task's first hold, for
+ * half a minute at most.
+ */
+bool guest_startup_is_held(uint32_t vmid, int64_t *asked_ms);

@@ -31,6 +31,7 @@ typedef struct {
     Ops *ops;
     ShutdownReporter reporter;
     ShutdownStart core;
+    bool has_hold; /* this task has ended a round; until then, its predecessor's hold applies */
 } Start;
 
 /* One round, and what its facts point to. */
@@ -241,7 +242,8 @@ gather_resources(Round *round)
     for (const GList *item = services; item != NULL; item = item->next) {
         const HaService *service = item->data;
 
-        if (g_str_has_prefix(service->sid, "vm:")) {
+        if (g_str_has_prefix(service->sid, "vm:") && service->state != HA_STATE_STOPPED
+            && service->state != HA_STATE_ERROR) {
             g_hash_table_add(round->facts.resources, GUINT_TO_POINTER(ha_sid_vmid(service->sid)));
         }
         if (service->node != NULL) {
@@ -365,6 +367,7 @@ carry_out(Round *round, const ShutdownStartAction *action)
     case SHUTDOWN_START_END_ROUND:
         /* Without the hold, VMs start too early at worst. */
         guest_startup_hold(round->start->core.held, NULL);
+        round->start->has_hold = true;
         if (round->report->phase == SHUTDOWN_DONE) {
             mark_list_used(round);
         }
@@ -397,7 +400,9 @@ run_round(Start *start)
     Round round;
 
     if (!cluster->view->quorate || shutdown_in_progress(cluster->view) != NULL) {
-        guest_startup_hold(start->core.held, NULL);
+        if (start->has_hold) {
+            guest_startup_hold(start->core.held, NULL);
+        }
         return false;
     }
     round_begin(&round, start, cluster);
@@ -415,12 +420,11 @@ bool
 shutdown_start_run(Ops *ops, GError **error)
 {
     g_autoptr(QFileLock) lock = shutdown_task_lock(LOCK_WAIT_MS, error);
-    g_autoptr(GArray) none = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     QWait wait = q_wait_begin(Q_WAIT_FOREVER, ROUND_MS);
     Start start = { .ops = ops };
     bool done = false;
 
-    if (lock == NULL || !guest_startup_hold(none, error)) {
+    if (lock == NULL) {
         return false;
     }
     shutdown_reporter_open(&start.reporter);
@@ -430,9 +434,9 @@ shutdown_start_run(Ops *ops, GError **error)
     } while (!done && !shutdown_is_requested() && q_wait_pause(&wait, NULL));
     shutdown_start_clear(&start.core);
     shutdown_reporter_close(&start.reporter);
-    unlink(SHUTDOWN_STARTING_FILE);
     if (done) {
         Q_BEST_EFFORT(q_record_remove(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, NULL));
     }
+    unlink(SHUTDOWN_STARTING_FILE); /* last: a list without a hold makes the LRM wait */
     return true;
 }

@@ -6,7 +6,7 @@
 #include "ops/shutdown/core/stop.h"
 #include "ops/shutdown/core/view.h"
 
-enum { NODES = 3, VMS = 4, TICK_MS = 1000, TICKS_MAX = 300, TIMEOUT_S = 40, WAIT_S = 3 };
+enum { NODES = 3, VMS = 6, TICK_MS = 1000, TICKS_MAX = 300, TIMEOUT_S = 40, WAIT_S = 3 };
 
 typedef enum {
     NO_FAULT,
@@ -26,6 +26,7 @@ typedef struct {
     int boots;
     bool is_on, is_plain, has_replicated;
     char *request, *published; /* until the next boot */
+    GArray *hold;              /* likewise: the VMs that HA must not start here; or NULL */
     char *list;                /* on the system disk */
 
     TaskKind task;
@@ -93,6 +94,7 @@ power_off(World *world, Node *node)
     end_task(node);
     replace(&node->request, NULL);
     replace(&node->published, NULL);
+    g_clear_pointer(&node->hold, g_array_unref);
     node->is_on = false;
     EACH_VM(vm)
     {
@@ -357,13 +359,7 @@ start_vm(World *world, Vm *vm)
     g_assert_false(vm->runs);
     EACH_VM(earlier)
     {
-        /* Once the record is closed, only a task's memory has the VMs that HA is recovering. */
-        bool is_forgotten = world->scenario == THIRD_STAYS_OFF && earlier->home == 2
-                            && world->must_be_armed
-                            && (world->fault == KILL_BEFORE || world->fault == KILL_AFTER);
-
-        g_assert_true(earlier->rank >= vm->rank || earlier->has_started || earlier->is_excused
-                      || is_forgotten || world->fault == POWER_LOSS);
+        g_assert_true(earlier->rank >= vm->rank || earlier->has_started || earlier->is_excused);
     }
     vm->runs = vm->has_started = true;
 }
@@ -371,7 +367,8 @@ start_vm(World *world, Vm *vm)
 static void
 commit_change(World *world, const ShutdownStartAction *action)
 {
-    bool closes = action->record->state == SHUTDOWN_RECORD_DONE;
+    g_autoptr(ShutdownRecord) former = shutdown_record_parse(world->record);
+    bool closes = action->record->state == SHUTDOWN_RECORD_DONE && shutdown_record_is_open(former);
 
     g_assert_cmpstr(action->ha_commands, ==, closes ? "arm-ha\n" : NULL);
     EACH_NODE(node)
@@ -380,7 +377,7 @@ commit_change(World *world, const ShutdownStartAction *action)
                       || shutdown_record_node(action->record, node->name) == NULL);
     }
     replace(&world->record, shutdown_record_format(action->record));
-    world->must_be_armed = closes;
+    world->must_be_armed = action->record->state == SHUTDOWN_RECORD_DONE;
 }
 
 static void
@@ -446,14 +443,15 @@ run_actions(World *world, Node *node, ShutdownStartFacts *facts)
         bool is_idle = action.kind == SHUTDOWN_START_OBSERVE
                        || (action.kind == SHUTDOWN_START_END_ROUND && is_published(node));
 
-        fault = is_idle ? NO_FAULT
-                        : next_fault(world, action.kind == SHUTDOWN_START_ON_PLAIN_NODE
-                                                ? THIRD_IS_PLAIN
-                                                : THIRD_STAYS_OFF);
+        fault = is_idle ? NO_FAULT : next_fault(world, THIRD_IS_PLAIN);
         world->start_stages |= 1U << node->start.stage;
         set_results(world, node, &action, facts, observed);
         if (fault != KILL_BEFORE && fault != FAIL) {
             carry_out_start(world, node, &action, facts);
+        }
+        if (action.kind == SHUTDOWN_START_END_ROUND && fault != KILL_BEFORE) {
+            g_clear_pointer(&node->hold, g_array_unref);
+            node->hold = g_array_copy(node->start.held);
         }
         if (fault == NEW_SHUTDOWN) {
             request_shutdown(world, node);
@@ -490,6 +488,7 @@ run_start(World *world, Node *node, const ShutdownView *view)
     if (shutdown_phase_is(node->report, SHUTDOWN_DONE)) {
         end_task(node);
         replace(&node->list, NULL);
+        g_clear_pointer(&node->hold, g_array_unref);
     }
 }
 
@@ -522,14 +521,14 @@ run_node(World *world, Node *node)
 static bool
 is_held(const Vm *vm)
 {
-    const GArray *held = vm->node->task == START_TASK ? vm->node->start.held : NULL;
+    const GArray *held = vm->node->hold;
 
     for (guint i = 0; held != NULL && i < held->len; i++) {
         if (g_array_index(held, uint32_t, i) == vm->vmid) {
             return true;
         }
     }
-    return false;
+    return held == NULL && vm->node->list != NULL; /* until the task's first round */
 }
 
 /* The guests and HA. Returns: whether a VM has changed */
@@ -545,8 +544,11 @@ run_vms(World *world)
             vm->runs = vm->stops = false;
         } else if (vm->is_ha && !vm->runs && world->is_armed && world->nodes[0].is_on) {
             vm->node = vm->node->is_on ? vm->node : &world->nodes[0];
-            vm->runs = !is_held(vm);
-            vm->has_started = vm->has_started || vm->runs;
+            if (world->record == NULL) { /* an ordinary recovery, before the shutdown */
+                vm->runs = true;
+            } else if (!is_held(vm)) {
+                start_vm(world, vm);
+            }
             has_changed = true;
         }
     }
@@ -601,7 +603,8 @@ static void
 world_begin(World *world)
 {
     static const Vm vms[VMS] = {
-        { 100, 0, 1, true }, { 101, 1, 3 }, { 102, 2, 2, true }, { 103, 2, 3 }
+        { 100, 0, 1, true }, { 101, 1, 3 },       { 102, 2, 2, true },
+        { 103, 2, 3 },       { 104, 0, 4, true }, { 105, 1, 5 },
     };
 
     world->now_ms = 1000000;
@@ -669,7 +672,7 @@ run_cycle(World *world)
     g_assert_true(world->is_armed);
     EACH_VM(vm)
     {
-        bool must_run = !vm->is_excused || (vm->node->is_plain && world->fault == NO_FAULT);
+        bool must_run = !vm->is_excused || (vm->node->is_plain && world->fault != FAIL);
 
         g_assert_true(vm->runs || !must_run);
     }

@@ -5,6 +5,7 @@ enum {
     START_TRIES = 3,
     RETRY_MS = 10000,
     START_LATE_MS = 120000, /* other VMs wait this long for one whose turn has come */
+    REPORT_WAIT_MS = 30000, /* from a node's return to the first report of its task */
 };
 
 static void G_GNUC_PRINTF(2, 3) log_line(ShutdownStart *start, const char *format, ...)
@@ -95,7 +96,9 @@ watch_vm(ShutdownStart *start, ShutdownVm *vm, const ShutdownObserved *observed,
 static ShutdownStartAction
 end_round(ShutdownStart *start, const ShutdownStartFacts *facts)
 {
-    bool is_done = !shutdown_record_is_open(facts->view->record) && !start->holds_absent;
+    const ShutdownRecord *record = facts->view->record;
+    bool is_done =
+        !shutdown_record_is_open(record) && record->starter == NULL && !start->holds_absent;
 
     for (guint i = 0; i < start->report->vms->len; i++) {
         is_done = is_done && !shutdown_vm_is_pending(start->report->vms->pdata[i]);
@@ -241,11 +244,45 @@ find_missing(ShutdownStart *start, const ShutdownStartFacts *facts)
     return g_string_free(missing, FALSE);
 }
 
+/* The node may have lost its power during the startup, and is about to start its VMs again. */
+static bool
+is_about_to_report(const ShutdownView *view, const char *node)
+{
+    return shutdown_is_online(view, node) && !is_plain(view, node) && !g_str_equal(node, view->node)
+           && shutdown_report_of(view, node) == NULL;
+}
+
+/* After the record is closed. The VMs are copies, because the record may be committed again. */
+static void
+add_unreported(ShutdownStart *start, const ShutdownStartFacts *facts)
+{
+    const ShutdownView *view = facts->view;
+
+    for (guint i = 0; i < view->record->vms->len; i++) {
+        const ShutdownVm *vm = view->record->vms->pdata[i];
+        bool is_awaited = shutdown_is_online(view, vm->node) ? is_about_to_report(view, vm->node)
+                                                             : has_vm(facts->resources, vm);
+
+        if (is_awaited && shutdown_vm_find(start->absent, vm->vmid) == NULL) {
+            ShutdownVm *copy = shutdown_vms_create(start->absent, vm->vmid, vm->name, vm->node);
+
+            copy->rank = vm->rank;
+            copy->up_s = vm->up_s;
+            copy->has_probe = vm->has_probe;
+            start->recovery_end_ms = facts->now_ms + START_LATE_MS;
+            start->report_end_ms = facts->now_ms + REPORT_WAIT_MS;
+        }
+    }
+}
+
 static void
 watch_recovery(const ShutdownStart *start, const ShutdownStartFacts *facts, ShutdownVm *vm)
 {
     int64_t end_ms = vm->rank <= start->turn ? start->recovery_end_ms : G_MAXINT64;
 
+    if (is_about_to_report(facts->view, vm->node) && facts->now_ms < start->report_end_ms) {
+        return;
+    }
     if (vm->up_ms == SHUTDOWN_UNSET && has_vm(facts->recovered, vm)) {
         vm->up_ms = facts->now_ms + vm->up_s * 1000;
     }
@@ -264,6 +301,7 @@ update_absent(ShutdownStart *start, const ShutdownStartFacts *facts)
         start->recovery_end_ms = facts->now_ms + START_LATE_MS;
         return;
     }
+    add_unreported(start, facts);
     for (guint i = 0; i < start->absent->len; i++) {
         watch_recovery(start, facts, start->absent->pdata[i]);
     }
@@ -333,7 +371,7 @@ commit(ShutdownStart *start, ShutdownStartStage stage)
     const ShutdownRecord *record = &start->proposal;
 
     g_clear_pointer(&start->ha_commands, g_free);
-    if (record->state == SHUTDOWN_RECORD_DONE && record->ha != NULL) {
+    if (stage == START_CLOSE_RECORD && record->ha != NULL) {
         start->ha_commands = arms_ha(record)
                                  ? g_strdup("arm-ha\n")
                                  : g_strdup_printf("arm-ha\ndisarm-ha %s\n", record->ha);
@@ -341,6 +379,23 @@ commit(ShutdownStart *start, ShutdownStartStage stage)
     start->stage = stage;
     return (ShutdownStartAction){ SHUTDOWN_START_COMMIT, .record = record,
                                   .ha_commands = start->ha_commands };
+}
+
+static bool
+is_on_plain_node(const ShutdownView *view, const ShutdownVm *vm)
+{
+    return is_plain(view, vm->node) && shutdown_start_is_back(view, vm->node);
+}
+
+static bool
+has_plain_vms(const ShutdownView *view)
+{
+    for (guint i = 0; i < view->record->vms->len; i++) {
+        if (is_on_plain_node(view, view->record->vms->pdata[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static ShutdownStartAction
@@ -358,6 +413,7 @@ advance_record(ShutdownStart *start, const ShutdownStartFacts *facts, const GPtr
     }
     if ((!waits && is_turn_of_ha(start, vms)) || (is_incomplete && facts->was_armed_by_hand)) {
         start->proposal.state = SHUTDOWN_RECORD_DONE;
+        start->proposal.starter = has_plain_vms(facts->view) ? (char *)facts->view->node : NULL;
         return commit(start, START_CLOSE_RECORD);
     }
     if (waits && left_s <= 0) {
@@ -378,26 +434,48 @@ next_plain_vm(ShutdownStart *start, const ShutdownView *view)
 {
     const GPtrArray *vms = view->record->vms;
 
-    while (start->next < vms->len) {
+    while (!start->has_started_plain && start->next < vms->len) {
         const ShutdownVm *vm = vms->pdata[vms->len - ++start->next];
 
-        if (is_plain(view, vm->node) && shutdown_start_is_back(view, vm->node)) {
+        if (is_on_plain_node(view, vm)) {
             return act(start, START_ON_PLAIN_NODE, SHUTDOWN_START_ON_PLAIN_NODE, vm);
         }
     }
-    return observe(start);
+    start->has_started_plain = true;
+    start->proposal = *view->record;
+    start->proposal.starter = NULL;
+    return commit(start, START_END_PLAIN_NODES);
+}
+
+/* The node that has closed the record starts these VMs. The others replace it if it is lost. */
+static ShutdownStartAction
+start_plain_vms(ShutdownStart *start, const ShutdownStartFacts *facts)
+{
+    const ShutdownView *view = facts->view;
+    const char *starter = view->record->starter;
+
+    if (starter == NULL) {
+        return observe(start);
+    }
+    if (start->takeover_ms == 0) {
+        start->takeover_ms = facts->now_ms + START_LATE_MS;
+    }
+    if (!g_str_equal(starter, view->node) && facts->now_ms < start->takeover_ms
+        && shutdown_phase_is(shutdown_report_of(view, starter), SHUTDOWN_STARTING)) {
+        return observe(start);
+    }
+    start->next = 0;
+    return next_plain_vm(start, view);
 }
 
 static ShutdownStartAction
 after_closing(ShutdownStart *start, const ShutdownStartFacts *facts)
 {
-    if (!facts->has_succeeded) {
-        return observe(start);
+    if (facts->has_succeeded) {
+        log_line(start, "the cluster is up%s%s%s", *start->missing != '\0' ? " without " : "",
+                 start->missing, arms_ha(facts->view->record) ? "; arming HA" : "");
     }
-    log_line(start, "the cluster is up%s%s%s", *start->missing != '\0' ? " without " : "",
-             start->missing, arms_ha(facts->view->record) ? "; arming HA" : "");
-    start->next = 0;
-    return next_plain_vm(start, facts->view);
+    return observe(start);
 }
 
 /* ------------------------------------------------------------------ a round */
@@ -408,9 +486,12 @@ begin_round(ShutdownStart *start, const ShutdownStartFacts *facts)
     const ShutdownView *view = facts->view;
     g_autoptr(GPtrArray) all = shutdown_vms_new();
 
+    update_absent(start, facts);
+    shutdown_vms_add_all(all, start->absent);
     if (!shutdown_phase_is(shutdown_report_of(view, view->node), SHUTDOWN_STARTING)) {
         /* The view lacks this node's VMs until its report is published. */
-        hold_later_vms(start, facts, start->report->vms, G_MININT64);
+        shutdown_vms_add_all(all, start->report->vms);
+        hold_later_vms(start, facts, all, G_MININT64);
         return act(start, START_IDLE, SHUTDOWN_START_END_ROUND, NULL);
     }
     for (guint i = 0; i < view->online->len; i++) {
@@ -420,12 +501,10 @@ begin_round(ShutdownStart *start, const ShutdownStartFacts *facts)
             shutdown_vms_add_all(all, report->vms);
         }
     }
-    update_absent(start, facts);
-    shutdown_vms_add_all(all, start->absent);
     start->holds_absent = hold_later_vms(start, facts, all, shutdown_order_starting_rank(all));
     start->may_start = waited_s(start, facts) >= facts->initial_delay_s;
     return shutdown_record_is_open(view->record) ? advance_record(start, facts, all)
-                                                 : observe(start);
+                                                 : start_plain_vms(start, facts);
 }
 
 /* A restored image of the system disk brings back a list whose VMs may have been stopped since.
@@ -469,6 +548,7 @@ shutdown_start_step(ShutdownStart *start, const ShutdownStartFacts *facts)
         start->report->phase = SHUTDOWN_STARTING;
         return begin_round(start, facts);
     case START_OPEN_RECORD:
+    case START_END_PLAIN_NODES:
         return observe(start);
     case START_END_WAIT:
         if (facts->has_succeeded) {

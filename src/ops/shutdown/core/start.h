@@ -5,7 +5,8 @@
  * The decisions of a node that comes up after a cluster shutdown. Its task works in rounds, each
  * with one view of a quorate cluster. In a round it calls shutdown_start_step() and carries out the
  * action, until that is SHUTDOWN_START_END_ROUND. Facts that are slow to get are the results of
- * actions. Only the report and the record survive the task. All times are on CLOCK_BOOTTIME.
+ * actions. Only the report and the record survive the task, so a restarted task derives everything
+ * else from them. All times are on CLOCK_BOOTTIME.
  */
 
 typedef enum {
@@ -58,7 +59,7 @@ typedef struct {
 
     /* Of the round. The tables are sets. */
     const ShutdownView *view;
-    GHashTable *resources;  /* the IDs of HA's VMs */
+    GHashTable *resources;  /* the IDs of HA's VMs, unless they are stopped or in error */
     GHashTable *recovered;  /* those of ShutdownStart.absent that run again and pass their probe */
     GHashTable *ha_nodes;   /* the names of the nodes that have resources */
     GHashTable *removed;    /* those of the record's nodes that have left the cluster */
@@ -85,6 +86,7 @@ typedef enum {
     START_END_WAIT,
     START_CLOSE_RECORD,
     START_ON_PLAIN_NODE,
+    START_END_PLAIN_NODES,
     START_OBSERVE,
     START_INSPECT,
     START_LAUNCH,
@@ -97,8 +99,11 @@ typedef struct {
     GPtrArray *warnings;    /* likewise */
 
     char *awaited;           /* the nodes that were last logged as awaited */
-    GPtrArray *absent;       /* the awaited VMs of missing nodes, when the record was last open */
+    GPtrArray *absent;       /* the awaited VMs of the nodes that have no report */
     int64_t recovery_end_ms; /* until then, later VMs wait for HA to recover them */
+    int64_t report_end_ms;   /* and until then for the first report of a node that is online */
+    int64_t takeover_ms;     /* when this node replaces the record's starter; 0: not set */
+    bool has_started_plain;  /* this task has started the VMs of the plain nodes */
     int64_t turn;            /* the rank that starts now */
 
     /* Of the round: */

@@ -68,9 +68,10 @@ static const QJsonField line_fields[] = {
 };
 
 static const QJsonField record_fields[] = {
-    Q_JSON_FIELD(ShutdownRecord, state,      "state",  Q_FIELD_ENUM, .words = record_words),
-    Q_JSON_FIELD(ShutdownRecord, ha,         "ha",     Q_FIELD_STRING),
-    Q_JSON_FIELD(ShutdownRecord, has_waited, "waited", Q_FIELD_BOOL),
+    Q_JSON_FIELD(ShutdownRecord, state,      "state",   Q_FIELD_ENUM, .words = record_words),
+    Q_JSON_FIELD(ShutdownRecord, ha,         "ha",      Q_FIELD_STRING),
+    Q_JSON_FIELD(ShutdownRecord, has_waited, "waited",  Q_FIELD_BOOL),
+    Q_JSON_FIELD(ShutdownRecord, starter,    "starter", Q_FIELD_STRING),
     { 0 },
 };
 

@@ -148,6 +148,7 @@ typedef struct {
     GPtrArray *vms;
     char *ha; /* if the shutdown has disarmed HA: SHUTDOWN_HA_ARMED, or the mode to restore */
     bool has_waited; /* the wait for missing nodes has ended */
+    char *starter;   /* (nullable): the node that has yet to start the VMs of the plain nodes */
     JsonObject *stored;
 } ShutdownRecord;
 

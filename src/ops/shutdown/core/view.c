@@ -129,6 +129,10 @@ inherit(ShutdownRecord *record, const ShutdownRecord *former)
         ShutdownVm *vm = former->vms->pdata[i];
         const ShutdownNode *entry = shutdown_record_node(former, vm->node);
 
+        /* Of a closed record, only the VMs of the plain nodes have yet to start. */
+        if (!shutdown_record_is_open(former) && (entry == NULL || !entry->is_plain)) {
+            continue;
+        }
         if (shutdown_vm_find(record->vms, vm->vmid) == NULL) {
             shutdown_vms_add(record->vms, vm);
         }
@@ -167,7 +171,7 @@ shutdown_record_begin(const ShutdownView *view, ShutdownRequest *request, const 
         shutdown_record_add_node(record, node, shutdown_boot_of(view, node, ""),
                                  g_ptr_array_find_with_equal_func(plain, node, g_str_equal, NULL));
     }
-    if (shutdown_record_is_open(view->record)) {
+    if (shutdown_record_is_open(view->record) || view->record->starter != NULL) {
         inherit(record, view->record);
     }
     return record;
