@@ -41,10 +41,13 @@ set_timer(HaHost *host)
 static void
 step(HaHost *host)
 {
+    int64_t began_ms = q_clock_boot_ms();
+
     ha_host_try_device(host);
     host->in_step = true;
     host->calls.step(&host->env, host->manager);
     host->in_step = false;
+    ha_host_end_renewals(host, began_ms);
     ha_host_retime(host);
     ha_host_publish_watchdog(host, false);
     if (ha_beacon_step(host->beacon)) {
@@ -311,7 +314,7 @@ ha_host_refusal(const HaHost *host)
 
 /* ------------------------------------------------------------------ life */
 
-/* They attach to the thread-default context: the lease thread's, or the CRM's main loop. */
+/* They attach to the thread-default context, which is the lease thread's meanwhile. */
 static void
 new_lease_parts(HaHost *host, const char *program)
 {
@@ -320,10 +323,8 @@ new_lease_parts(HaHost *host, const char *program)
     g_autofree char *process = g_strdup_printf("crmd-%d", (int)getpid());
 
     host->news_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (local) {
-        host->thread = ha_lease_thread_new();
-        g_main_context_push_thread_default(ha_lease_thread_context(host->thread));
-    }
+    host->thread = ha_lease_thread_new();
+    g_main_context_push_thread_default(ha_lease_thread_context(host->thread));
     host->leases = cfs_client_new_async(program, on_leases_connected, NULL, host);
     host->own = ha_keeper_new(host->leases, local ? agent : HA_MANAGER_LEASE,
                               local ? NULL : process, on_lease_news, host);
@@ -331,8 +332,13 @@ new_lease_parts(HaHost *host, const char *program)
         host->watchdog =
             watchdog_client_new(Q_WATCHDOG_SOCKET, Q_RUN_DIR "/deadlines", on_lease_news, host);
         host->end = ha_local_end_new(on_lease_news, host);
-        g_main_context_pop_thread_default(ha_lease_thread_context(host->thread));
+    }
+    g_main_context_pop_thread_default(ha_lease_thread_context(host->thread));
+    if (local) {
         ha_host_start_lease_loop(host);
+    } else {
+        host->fences = cfs_client_new_async(program, on_leases_connected, NULL, host);
+        ha_host_start_renewals(host);
     }
 }
 
@@ -408,6 +414,7 @@ ha_host_free(HaHost *host)
     /* Clients first: they answer all that is under way, to parts that must still be there. */
     cfs_client_free(host->cfs);
     cfs_client_free(host->leases);
+    cfs_client_free(host->fences);
     ha_beacon_free(host->beacon);
     ha_world_cache_free(host->cache);
     ha_mirror_free(host->mirror);

@@ -142,6 +142,8 @@ hold_own_agent(HaHost *host, HaLease *lease)
 static HaOutcome
 hold_manager(HaHost *host, HaLease *lease)
 {
+    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
+
     if (ha_keeper_idle(host->own)) {
         if (host->refusal != NULL || !host->configured) {
             lease->left_ms = -1;
@@ -152,7 +154,9 @@ hold_manager(HaHost *host, HaLease *lease)
             ha_keeper_hurry(host->own);
         }
     }
-    return ha_keeper_hold(host->own, &host->timing, lease);
+    HaOutcome outcome = ha_keeper_hold(host->own, &host->timing, lease);
+    host->busy.held_ms = outcome == HA_DONE ? q_clock_boot_ms() : 0;
+    return outcome;
 }
 
 static HaOutcome
@@ -168,7 +172,7 @@ fence(HaHost *host, const char *name, HaLease *lease)
         return HA_DONE;
     }
     if (keeper == NULL) {
-        keeper = ha_keeper_new(host->leases, name, NULL, (HaKeeperNews)ha_host_step_soon, host);
+        keeper = ha_keeper_new(host->fences, name, NULL, (HaKeeperNews)ha_host_step_soon, host);
         g_hash_table_replace(host->fenced, g_strdup(name), keeper);
     }
     if (ha_host_power_is_off(host, view)) {

@@ -1,4 +1,5 @@
 #pragma once
+#include <sys/types.h>
 #include "cfs/client/client.h"
 #include "ha/beacon.h"
 #include "ha/core/fencing/retime.h"
@@ -13,6 +14,13 @@
 #include "ha/watchdog/watchdog_client.h"
 #include "ha/world/mirror.h"
 #include "ha/world/world_cache.h"
+
+/* What the CRM's lease thread knows of the main thread (host_renew.c). */
+typedef struct {
+    clockid_t clock; /* its CPU time */
+    int64_t held_ms; /* when it last held the manager lease; 0: its last step did not */
+    int64_t checked_ms, cpu_ns;
+} HaBusy;
 
 struct HaHost {
     HaEnv env; /* first: the core hands it back */
@@ -42,7 +50,8 @@ struct HaHost {
     int64_t terminated_ms;
 
     CfsClient *cfs;    /* reads and updates */
-    CfsClient *leases; /* leases alone: a renewal waits behind nothing */
+    CfsClient *leases; /* its own lease alone: a renewal waits behind nothing */
+    CfsClient *fences; /* CRM: the leases of other nodes */
     HaMirror *mirror;
     HaBeacon *beacon;
     HaKeeper *own;      /* the manager's or this node's agent lease */
@@ -67,11 +76,13 @@ struct HaHost {
     void (*current)(gpointer data); /* waits for the mirror to catch up; NULL: nobody does */
     gpointer current_data;
 
+    /* It runs leases, own, watchdog and end; the main loop uses them, and writes timing and busy,
+     * with its lock. */
+    HaLeaseThread *thread;
+    HaBusy busy; /* CRM */
+
     /* LRM */
     HaLocal local;
-    /* It runs leases, own, watchdog and end; the main loop uses them, and writes timing, with its
-     * lock. NULL in the CRM, whose lease has to lapse when its main loop is blocked. */
-    HaLeaseThread *thread;
     LeaseLoop *lease_loop;
     HaEnv lease_env; /* of the lease loop: reaches only what that lock covers */
     WatchdogClient *watchdog;
@@ -104,6 +115,11 @@ HaOutcome ha_host_lease_hold(HaEnv *env, const char *name, HaLease *lease);
 HaOutcome ha_host_lease_release(HaEnv *env, const char *name, HaGeneration generation);
 HaOutcome ha_host_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime deadline);
 void ha_host_try_device(HaHost *host); /* whether one that was refused works again */
+
+/* host_renew.c */
+void ha_host_start_renewals(HaHost *host); /* from the main thread */
+/* After each step: a CRM that has not held its lease in it does not want that lease any more. */
+void ha_host_end_renewals(HaHost *host, int64_t step_began_ms);
 
 /* host_power.c */
 HaOutcome ha_host_power(HaEnv *env, const HaPowerRun *run, GError **error);

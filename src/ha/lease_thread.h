@@ -3,9 +3,10 @@
 #include <stdint.h>
 
 /*
- * The thread in which quorate-lrmd runs its lease loop (ha/core/lrm/lease_loop.h), with a main
- * context of its own. It holds one lock except while it sleeps. Other threads take that lock to use
- * anything that is attached to the context, and must not block while they hold it.
+ * The thread in which quorate-lrmd runs its lease loop (ha/core/lrm/lease_loop.h), and quorate-crmd
+ * renews its lease during a long step. It has a main context of its own. It holds one lock except
+ * while it sleeps. Other threads take that lock to use anything that is attached to the context,
+ * and must not block while they hold it.
  */
 typedef struct HaLeaseThread HaLeaseThread;
 

@@ -40,6 +40,17 @@ if [ "${2:-}" = bound ]; then
     exit
 fi
 
+# ptrace stops only the main thread. The lease thread renews for a master that computes, but not for this one.
+on node2 python3 -c 'import ctypes, os, sys, time
+for request in (0x4206, 0x4207):  # PTRACE_SEIZE, PTRACE_INTERRUPT
+    assert ctypes.CDLL(None).ptrace(request, int(sys.argv[1]), 0, 0) == 0
+while not os.path.exists("/run/release-crmd"):
+    time.sleep(0.2)' "$(daemon_pid node2 quorate-crmd)" &
+tracer=$!
+has_other_master() { on node1 cat /etc/pve/ha/manager_status | holds '.master_node != "node2"'; }
+within 60 has_other_master; ok "a master whose main loop is blocked is replaced ($took_ms ms)"
+on node2 touch /run/release-crmd && wait "$tracer"
+
 on node1 qm create 300 --memory 32 && on node1 qm snapshot 300 s1; ok "another VM has a snapshot"
 is "$(on node1 sh -c 'pvesh set /nodes/node1/qemu/300/snapshot/s1/config --description "$(yes ab | head -n 3000)"' 2>&1)" \
     "*description: value may only be 8192 characters long*" "an overlong description is refused"

@@ -110,19 +110,31 @@ drop_lease(Crm *crm, HaEnv *env)
     crm->has_asked = false;
 }
 
+static bool
+was_renewed(const Crm *crm, HaEnv *env, HaTime now)
+{
+    HaLease lease = { .left_ms = -1 };
+
+    return env->lease_hold(env, HA_MANAGER_LEASE, &lease) == HA_DONE
+           && ha_generation_compare(lease.generation, crm->lease.generation) == 0
+           && ha_elapsed_ms(lease.heard, now) < env->timing->local_end_ms;
+}
+
 /* Holds the manager lease at this instant: taken or renewed, and not past s + K. */
 static bool
 hold(Crm *crm, HaEnv *env)
 {
     HaTime now = env->now(env);
     const HaTiming *timing = env->timing;
+    HaLease lease = { .left_ms = -1 };
 
-    /* The clock first: what ran out stays so, whatever was heard meanwhile (S20). */
-    if (crm->has_lease && ha_elapsed_ms(crm->lease.heard, now) >= timing->local_end_ms) {
+    /* The environment may have renewed it during a long step. It believes no response that arrives
+     * after s + K, so what ran out stays so (S20). */
+    if (crm->has_lease && ha_elapsed_ms(crm->lease.heard, now) >= timing->local_end_ms
+        && !was_renewed(crm, env, now)) {
         drop_lease(crm, env);
         return false;
     }
-    HaLease lease = { .left_ms = -1 };
     lease.renew = !crm->has_asked || ha_elapsed_ms(crm->asked, now) >= timing->renew_ms;
     if (lease.renew) {
         crm->asked = now;

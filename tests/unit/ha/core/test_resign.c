@@ -9,7 +9,8 @@ typedef struct {
     int64_t now_ms;
     HaWorld *world;
     HaTiming timing;
-    Crm crm; /* of node2 */
+    Crm crm;          /* of node2 */
+    int64_t heard_ms; /* the last confirmed renewal of its lease */
 } Fixture;
 
 static HaTime
@@ -152,6 +153,63 @@ test_stuck_on_slow_disk(Fixture *f, gconstpointer data)
     g_assert_cmpint(resigns_after(f, "node3", NULL, 60000), ==, 32000);
 }
 
+static const HaWorld *
+read_world(HaEnv *env)
+{
+    return ((Fixture *)env)->world;
+}
+
+static HaOutcome
+hold_lease(HaEnv *env, const char *name, HaLease *lease)
+{
+    int64_t heard_ms = ((Fixture *)env)->heard_ms;
+
+    lease->generation = (HaGeneration){ 1, 1 };
+    lease->heard = (HaTime){ heard_ms, heard_ms };
+    return HA_DONE;
+}
+
+static HaOutcome
+release_lease(HaEnv *env, const char *name, HaGeneration generation)
+{
+    return HA_DONE;
+}
+
+static HaOutcome
+accept_commit(HaEnv *env, const HaCommit *commit, GError **error)
+{
+    return HA_DONE;
+}
+
+static void
+ignore_event(HaEnv *env, const HaEvent *event)
+{
+}
+
+/* The daemon renews the lease while a step takes longer than the lease lives. */
+static void
+test_long_step(Fixture *f, gconstpointer data)
+{
+    f->env.read = read_world;
+    f->env.lease_hold = hold_lease;
+    f->env.lease_release = release_lease;
+    f->env.commit = accept_commit;
+    f->env.emit = ignore_event;
+    Crm *crm = crm_new(&f->env);
+
+    f->heard_ms = f->now_ms;
+    crm_step(crm, &f->env);
+    g_assert_true(crm_is_master(crm));
+    f->now_ms += 2L * f->timing.local_end_ms;
+    f->heard_ms = f->now_ms - STEP_MS;
+    crm_step(crm, &f->env);
+    g_assert_true(crm_is_master(crm));
+    f->now_ms += f->timing.local_end_ms;
+    crm_step(crm, &f->env);
+    g_assert_false(crm_is_master(crm));
+    crm_free(crm);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -169,5 +227,6 @@ main(int argc, char **argv)
                tear_down);
     g_test_add("/ha/core/resign/stuck-on-slow-disk", Fixture, NULL, set_up, test_stuck_on_slow_disk,
                tear_down);
+    g_test_add("/ha/core/resign/long-step", Fixture, NULL, set_up, test_long_step, tear_down);
     return g_test_run();
 }
