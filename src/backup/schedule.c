@@ -11,6 +11,7 @@
 #include "backup/task.h"
 #include "backup/task_note.h"
 #include "backup/tracking_sweep.h"
+#include "base/plural.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/config/import_hold.h"
@@ -220,7 +221,8 @@ begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, 
         backup_job_state_fail_run(state, failure);
     }
     if (backup_job_state_write(schedule->cfs, q_section_id(job), state, version, NULL)) {
-        q_info("backup job '%s' is due: %u VMs", q_section_id(job), vmids->len);
+        q_info("backup job '%s' is due: %u %s", q_section_id(job), vmids->len,
+               q_plural(vmids->len, "VM", "VMs"));
         report_vms(schedule, job, "is due again, but its previous run has not backed up VM",
                    overdue);
         report_vms(schedule, job, "lists IDs for which there is no VM:", missing);

@@ -1,6 +1,7 @@
 #include "monitor/checks.h"
 #include <inttypes.h>
 #include <string.h>
+#include "base/plural.h"
 #include "cluster/corosync_conf.h"
 #include "storage/state.h"
 
@@ -284,7 +285,7 @@ check_certificate(const MonitorCluster *cluster, const MonitorCertificate *certi
                      : g_strdup_printf("Certificate %s of the cluster", certificate->filename);
     g_autofree char *title = left_s <= 0 ? g_strdup_printf("%s has expired", name)
                                          : g_strdup_printf("%s expires within %" PRId64 " %s", name,
-                                                           days, days == 1 ? "day" : "days");
+                                                           days, q_plural(days, "day", "days"));
     g_autofree char *end = g_strdup_printf("%s was replaced or removed", name);
     g_autofree char *body =
         g_strdup_printf("%s is valid until %s.\n%s\n", name, date, renewal_of(certificate));

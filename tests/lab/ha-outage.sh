@@ -160,7 +160,7 @@ case_load() {
             grep -h 'killed' "$directory"/nodes/*/disk/var-log/quorate/quorate-lrmd.log | sed 's/^/# /'
         before=$(alive); sleep 5
     done
-    grep -h 'VMs are suspended' "$directory"/nodes/*/disk/var-log/quorate/quorate-lrmd.log | sed 's/^/# /'
+    grep -h 'VMs suspended:' "$directory"/nodes/*/disk/var-log/quorate/quorate-lrmd.log | sed 's/^/# /'
     for vmid in $(seq 101 $((100 + ${VMS:-12}))); do is_writing "node$((vmid % 3 + 1))" "$vmid"; ok "VM $vmid writes again"; done
 }
 

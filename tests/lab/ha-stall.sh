@@ -77,7 +77,7 @@ same "$(guest_pid 100) $(resets)" "$pid 0" "the VM's process is the same, and no
 
 block_main_loop node1 100; ok "it is blocked again"
 lab partition node1 node2,node3 > /dev/null
-soon 30 "*1 VMs are suspended*" "cut off, node1 suspends its VM without the main loop" lrmd_log node1
+soon 30 "*VMs suspended: 1,*" "cut off, node1 suspends its VM without the main loop" lrmd_log node1
 within 60 guest_runs_on 100 node2 node3; ok "the VM is recovered on another node"
 main_loop_is_blocked node1; ok "the main loop was blocked throughout"
 same "$(resets)" 0 "no host was reset"

@@ -200,8 +200,8 @@ case_many() {
     for round in $(seq "${OUTAGES:-10}"); do
         within 120 during 3 qemus_are_idle node1; before=$(alive)
         cut_all; sleep 8
-        said=$(on node1 grep 'VMs are suspended' /var/log/quorate/quorate-lrmd.log | sed -n "${round}p")
-        [[ $said =~ " $count VMs are suspended".*" "([0-9]+)" ms" ]] && [ "${BASH_REMATCH[1]}" -le 750 ]; ok "they are suspended within 750 ms: $said"
+        said=$(on node1 grep 'VMs suspended:' /var/log/quorate/quorate-lrmd.log | sed -n "${round}p")
+        [[ $said =~ " VMs suspended: $count,".*" "([0-9]+)" ms" ]] && [ "${BASH_REMATCH[1]}" -le 750 ]; ok "they are suspended within 750 ms: $said"
         on node1 grep -m 1 'killed by self-fencing' /var/log/quorate/quorate-lrmd.log | sed 's/^/# /'
         heal
         all_resume "$before" "$count VMs"

@@ -4,6 +4,7 @@
 #include "access/realms.h"
 #include "access/users.h"
 #include "api/access/access_priv.h"
+#include "base/plural.h"
 #include "base/property_string.h"
 
 /* Users and groups of a directory become ours: POST /access/domains/{realm}/sync. */
@@ -174,7 +175,9 @@ carry_out(ApiCall *call, const Sync *sync, bool dry_run, GError **error)
     for (guint i = 0; i < sync->said->len; i++) {
         api_say(sync->said->pdata[i], call);
     }
-    api_log(call, "read: %u users, %u groups%s", sync->users->len, sync->groups->len,
+    api_log(call, "read: %u %s, %u %s%s", sync->users->len,
+            q_plural(sync->users->len, "user", "users"), sync->groups->len,
+            q_plural(sync->groups->len, "group", "groups"),
             dry_run ? "; a dry run, nothing was changed" : "");
     return true;
 }

@@ -2,6 +2,7 @@
 #include "api/files.h"
 #include "api/storage/storage_priv.h"
 #include "backup/identity.h"
+#include "base/plural.h"
 #include "guest/config/file.h"
 #include "guest/volume/release.h"
 #include "storage/backup.h"
@@ -257,7 +258,8 @@ prune_run(ApiCall *call, const void *data, GError **error)
         }
     }
     if (failed > 0) {
-        q_set_error(error, Q_ERROR_IO, "%d backups could not be removed", failed);
+        q_set_error(error, Q_ERROR_IO, "%d %s could not be removed", failed,
+                    q_plural(failed, "backup", "backups"));
     }
     return backups != NULL && failed == 0 ? q_json_node_null() : NULL;
 }

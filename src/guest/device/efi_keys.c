@@ -1,6 +1,7 @@
 #include "guest/device/efi_keys.h"
 #include <string.h>
 #include <unistd.h>
+#include "base/plural.h"
 #include "guest/core/efi_vars.h"
 #include "guest/core/qemu_args.h"
 #include "guest/operation/hold.h"
@@ -67,7 +68,8 @@ enroll_in_image(const GuestCall *call, const StorageHandle *image, const char *f
                  && run_tool(save, raw, image, error)))) {
         return NULL;
     }
-    guest_say(call, "efidisk0: %d certificates were added", added);
+    guest_say(call, "efidisk0: %d %s added", added,
+              q_plural(added, "certificate was", "certificates were"));
     return certificate_level(store);
 }
 

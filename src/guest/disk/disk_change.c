@@ -1,5 +1,6 @@
 #include "guest/disk/disk_change.h"
 #include <string.h>
+#include "base/plural.h"
 #include "guest/config/history.h"
 #include "guest/core/drive.h"
 #include "guest/core/round_trip.h"
@@ -254,11 +255,13 @@ check_no_snapshots(const Disk *disk, GError **error)
         return q_set_error(error, Q_ERROR_INVALID,
                            "you can't move a disk with snapshots and delete the source");
     }
-    return first == NULL ? snapshots != NULL
-                         : q_set_error(error, Q_ERROR_INVALID,
-                                       "'%s' has %u snapshots of its own ('%s'), which would be "
-                                       "lost: move it without --delete",
-                                       disk->volume, snapshots->len, first->name);
+    return first == NULL
+               ? snapshots != NULL
+               : q_set_error(error, Q_ERROR_INVALID,
+                             "'%s' has %u %s of its own ('%s'), which would be "
+                             "lost: move it without --delete",
+                             disk->volume, snapshots->len,
+                             q_plural(snapshots->len, "snapshot", "snapshots"), first->name);
 }
 
 /* @format: (out) (transfer full): that the disk gets there */

@@ -1,6 +1,7 @@
 #include <ifaddrs.h>
 #include <netinet/in.h>
 #include <string.h>
+#include "base/plural.h"
 #include "guest/device/port_filter.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/migrate/target_priv.h"
@@ -154,8 +155,10 @@ migrate_connections_finish(Source *source)
     send_all(source);
     for (int i = 0; i < NICS_MAX; i++) {
         if (connections->nics[i] != NULL) {
-            migrate_stamp(&source->job->call, "net%d: copied the state of %u connections", i,
-                          netd_conntrack_export_count(connections->nics[i]));
+            guint count = netd_conntrack_export_count(connections->nics[i]);
+
+            migrate_stamp(&source->job->call, "net%d: copied the state of %u %s", i, count,
+                          q_plural(count, "connection", "connections"));
         }
     }
 }

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
+#include "base/plural.h"
 #include "guest/core/pending.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/stored.h"
@@ -135,10 +136,8 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
     }
     guest_say(call, "importing '%s' to '%s'", source, volume);
     if (image.is.snapshots > 0) {
-        guest_say(
-            call,
-            "WARN: importing only the current state; the image's %d snapshots are not imported",
-            image.is.snapshots);
+        guest_say(call, "WARN: importing only the current state; the image's %d %s not imported",
+                  image.is.snapshots, q_plural(image.is.snapshots, "snapshot is", "snapshots are"));
     }
     q_stop_hold();
     bool done = path != NULL

@@ -1,6 +1,7 @@
 #include "monitor/core/verdict.h"
 #include <inttypes.h>
 #include <string.h>
+#include "base/plural.h"
 
 enum { ID_DIGITS = 10 };
 
@@ -55,7 +56,7 @@ set_level(JsonObject *verdict, const int *counts)
     g_autofree char *safe = accepted == 0
                                 ? g_strdup("Everything is safe")
                                 : g_strdup_printf("Safe, apart from %d accepted %s", accepted,
-                                                  accepted == 1 ? "risk" : "risks");
+                                                  q_plural(accepted, "risk", "risks"));
     const char *level = "safe", *text = safe;
 
     if (counts[GROUP_FAULT] > 0) {

@@ -1,5 +1,6 @@
 #include "ops/cluster/replace.h"
 #include <string.h>
+#include "base/plural.h"
 #include "cluster/host_address.h"
 #include "cluster/join_client.h"
 #include "ops/cluster/certs.h"
@@ -81,8 +82,8 @@ inherit(const CorosyncNode *old, const ClusterAdmit *args, CorosyncNode *node, G
 
     if (!votes_fit || (args->nodeid != 0 && args->nodeid != old->id)) {
         return q_set_error(error, Q_ERROR_EXISTS,
-                           "cannot replace node '%s': its entry has nodeid %u and %u votes",
-                           old->name, old->id, old->votes);
+                           "cannot replace node '%s': its entry has nodeid %u and %u %s", old->name,
+                           old->id, old->votes, q_plural(old->votes, "vote", "votes"));
     }
     node->id = old->id;
     node->votes = old->votes > 0 ? old->votes : (uint32_t)args->votes;

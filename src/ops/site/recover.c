@@ -1,6 +1,7 @@
 #include "ops/site/recover.h"
 #include <string.h>
 #include "backup/core/progress.h"
+#include "base/plural.h"
 #include "guest/config/file.h"
 #include "sys/clock.h"
 #include "sys/wait.h"
@@ -322,6 +323,6 @@ site_recover(Ops *ops, const SiteRecovery *options, GError **error)
             options->rehearses ? "the rehearsal passed for %u %s of cluster '%s'"
                                : "recovered %u %s of cluster '%s'; HA resources and backup jobs "
                                  "are not part of a VM's backup",
-            count, count == 1 ? "VM" : "VMs", survey.cluster);
+            count, q_plural(count, "VM", "VMs"), survey.cluster);
     return true;
 }

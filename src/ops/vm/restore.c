@@ -2,6 +2,7 @@
 #include <string.h>
 #include "backup/core/progress.h"
 #include "backup/extract.h"
+#include "base/plural.h"
 #include "guest/operation/addresses.h"
 #include "guest/disk/clone.h"
 #include "guest/core/pending.h"
@@ -471,9 +472,10 @@ log_archive(Ops *ops, const char *verb, const char *name, const BackupArchive *a
     const VmaHeader *header = backup_archive_header(archive);
     g_autofree char *size = backup_size_text(vma_header_total_bytes(header));
 
-    ops_log(ops, "%s %s: %s (%u disks, %s)", verb,
+    ops_log(ops, "%s %s: %s (%u %s, %s)", verb,
             backup_archive_is_restic(archive) ? "restic backup" : "vma archive",
-            backup_is_stream_path(name) ? "standard input" : name, header->devices->len, size);
+            backup_is_stream_path(name) ? "standard input" : name, header->devices->len,
+            q_plural(header->devices->len, "disk", "disks"), size);
 }
 
 bool

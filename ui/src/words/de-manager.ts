@@ -260,6 +260,8 @@ export const deManager: Sayings = {
     'until the leases of the lost nodes have expired': 'bis die Leases der verlorenen Knoten sicher abgelaufen sind',
     'the decision and its commit': 'die Entscheidung und ihr Festschreiben',
     '%s starts on %s, %s at a time, %s s each': 'Starts auf %2: %1, je %3 zugleich, jeder %4 s',
+    '%s start on %s, %s at a time, %s s each': 'Starts auf %2: %1, je %3 zugleich, jeder %4 s',
+    '%s migration off %s, %s at a time, %s s each': 'Migrationen von %2: %1, je %3 zugleich, jeder %4 s',
     '%s migrations off %s, %s at a time, %s s each': 'Migrationen von %2: %1, je %3 zugleich, jeder %4 s',
     'until the remaining nodes have quorum again': 'bis die übrigen Knoten wieder ein Quorum haben',
     '%s writes to the disk of %s, %s ms each': 'Schreibvorgänge auf %2: %1, jeder %3 ms',

@@ -1,5 +1,6 @@
 #include "ha/core/insight/failover_time.h"
 #include <math.h>
+#include "base/plural.h"
 #include "base/sorted.h"
 #include "ha/core/insight/outcome.h"
 #include "ha/core/model/order.h"
@@ -359,12 +360,14 @@ ha_failover_time(const HaWorld *world, const HaTiming *timing, HaTrial *trial, G
         add_futile_wait(&estimate, recovered);
         add_order(&estimate, recovered);
         add_part(&estimate, ceil((double)starts / workers) * START_S,
-                 "%d starts on %s, %d at a time, %d s each", starts, node, workers, START_S);
+                 "%d %s on %s, %d at a time, %d s each", starts,
+                 q_plural(starts, "start", "starts"), node, workers, START_S);
     }
     int leaving = longest_queue(&estimate, false, &node);
     if (leaving > 0)
         add_part(&estimate, ceil((double)leaving / workers) * MOVE_S,
-                 "%d migrations off %s, %d at a time, %d s each", leaving, node, workers, MOVE_S);
+                 "%d %s off %s, %d at a time, %d s each", leaving,
+                 q_plural(leaving, "migration", "migrations"), node, workers, MOVE_S);
     json_object_set_double_member(time, "seconds", estimate.seconds);
     json_object_set_array_member(time, "parts", estimate.parts);
     return time;

@@ -1,4 +1,5 @@
 #include "ha/core/model/ends.h"
+#include "base/plural.h"
 
 /* Three ends within the window cost nothing, after that 2 s, 4 s, and 8 s from then on: who has
  * mended what was wrong does not wait for long. */
@@ -56,7 +57,6 @@ ha_ends_text(const HaResult *result, int64_t wall_s)
 
     if (count == 0)
         return NULL;
-    return g_strdup_printf("ended %d time%s in the last %d minutes, last %" G_GINT64_FORMAT
-                           " s ago",
-                           count, count == 1 ? "" : "s", WINDOW_S / 60, last_s);
+    return g_strdup_printf("ended %d %s in the last %d minutes, last %" G_GINT64_FORMAT " s ago",
+                           count, q_plural(count, "time", "times"), WINDOW_S / 60, last_s);
 }

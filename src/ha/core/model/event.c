@@ -144,7 +144,7 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_CANNOT_LEAVE] = { "cannot-leave", HA_WARN, "service {sid}: stays on {node} despite its maintenance, because no other node can take it now: {reason}" },
     [HA_EVENT_MOVE_AGAIN] = { "move-again", HA_WARN, "service {sid}: migration to {to} failed (attempt {tries})[: {reason}]; retrying in {seconds} s" },
     [HA_EVENT_SUSPENDING] = { "suspending", HA_ERR, "HA lease {generation} has expired: suspending the HA VMs of this node" },
-    [HA_EVENT_SUSPENSION_DONE] = { "suspension-done", HA_NOTICE, "HA lease {generation}: {services} VMs are suspended, and no other is left[, after {text}]" },
+    [HA_EVENT_SUSPENSION_DONE] = { "suspension-done", HA_NOTICE, "HA lease {generation}: VMs suspended: {services}, and no other is left[, after {text}]" },
     [HA_EVENT_SERVICE_SUSPENDED] = { "service-suspended", HA_WARN, "service {sid}: suspended[; {reason}]" },
     [HA_EVENT_SERVICE_RESUMED] = { "service-resumed", HA_NOTICE, "service {sid}: resumed" },
     [HA_EVENT_SERVICE_KILLED] = { "service-killed", HA_ERR, "[service {sid}: ]killed by self-fencing: {reason}" },
