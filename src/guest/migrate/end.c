@@ -3,6 +3,7 @@
 #include "guest/migrate/patience.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/operation.h"
+#include "guest/qemu/start_mark.h"
 #include "sys/clock.h"
 
 /* When it is decided: the guest goes on here, or what is left of it here ends. */
@@ -128,6 +129,7 @@ quit_here(const GuestCall *call)
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, NULL);
     GuestProcess process;
 
+    guest_start_unmark(call->vmid);
     if (qmp != NULL && qmp_do(qmp, "quit", NULL, QUIT_MS, NULL)
         && guest_process(call->vmid, &process)) {
         guest_process_wait(&process, QUIT_MS);

@@ -42,6 +42,23 @@ pause_new(const char *vmid, const char *state, const char *detail)
     return pause;
 }
 
+static void
+mark_suspended(GPtrArray *pauses, JsonArray *vmids)
+{
+    for (guint i = 0; vmids != NULL && i < json_array_get_length(vmids); i++) {
+        GuestPause *pause =
+            (GuestPause *)guest_pauses_find(pauses, (uint32_t)json_array_get_int_element(vmids, i));
+
+        if (pause != NULL && g_str_equal(pause->state, "paused")) {
+            g_free(pause->cause);
+            pause->cause = g_strdup("HA has suspended it, because its node has lost its HA lease");
+        }
+        if (pause != NULL) {
+            pause->is_by_ha = true;
+        }
+    }
+}
+
 static int
 compare_pauses(gconstpointer a, gconstpointer b)
 {
@@ -64,6 +81,7 @@ guest_pauses_parse(const char *text)
                         pause_new(vmid->data, q_json_string(guests, vmid->data, ""),
                                   errors != NULL ? q_json_string(errors, vmid->data, NULL) : NULL));
     }
+    mark_suspended(pauses, value != NULL ? q_json_array(value, "suspended") : NULL);
     g_ptr_array_sort(pauses, compare_pauses);
     return pauses;
 }

@@ -7,7 +7,8 @@ typedef struct {
     uint32_t vmid;
     char *state;   /* QEMU's: "paused", "suspended", "io-error", "guest-panicked", … */
     char *cause;   /* "a disk reported an I/O error: No space left on device" */
-    bool is_fault; /* false: a user or the guest asked for it */
+    bool is_fault; /* false: a user or the guest asked for it, or HA */
+    bool is_by_ha; /* its node has suspended it, after the loss of its HA lease */
 } GuestPause;
 
 /** guest_pauses_read: (transfer full) (element-type GuestPause): sorted by VMID. @node must be

@@ -280,6 +280,7 @@ tell_halted(GuestSteward *steward)
     json_object_set_string_member(value, "node", node);
     json_object_set_object_member(value, "guests", guests);
     json_object_set_object_member(value, "errors", guest_watch_io_errors(steward->watch));
+    json_object_set_array_member(value, "suspended", guest_watch_suspended(steward->watch));
     g_autofree char *text = q_json_object_text(value, Q_JSON_COMPACT);
     JsonObject *arguments = json_object_new();
     json_object_set_string_member(arguments, "key", GUEST_HALTED_KEY);

@@ -17,6 +17,7 @@
 #include "guest/qemu/poweroff.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
+#include "guest/qemu/start_mark.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/file.h"
@@ -41,6 +42,7 @@ typedef struct {
     char *io_error;   /* (nullable): of the last I/O error that paused it */
     bool has_run;     /* a QEMU that fails before is reported by its start or migration */
     bool is_expected; /* the guest has powered off, or QEMU was asked to quit */
+    bool is_frozen;   /* by HA, when that was last checked */
     HaGuestState state;
 } Watched;
 
@@ -189,6 +191,7 @@ take_status(Watched *guest, const char *status)
     set_phase(guest, phase_of(status));
     if (halt != guest->halt) {
         guest->halt = halt;
+        guest->is_frozen = guest_is_frozen(guest->vmid);
         tell(guest, GUEST_WATCH_HALT);
     }
 }
@@ -312,26 +315,35 @@ read_rest(Watched *guest)
     }
 }
 
+/* @status: as of guest_crash_status() */
 static void
-report_if_crashed(Watched *guest)
+report_crash(GuestWatch *watch, uint32_t vmid, int status)
 {
-    GuestWatch *watch = guest->watch;
-    int status = guest_crash_status(&guest->process, guest->pid_fd); /* before init reaps it */
-    gpointer key = GUINT_TO_POINTER(guest->vmid), last_s;
-
-    read_rest(guest);
-    if (guest_kill_is_marked(&guest->process) || guest->is_expected || !guest->has_run) {
-        return;
-    }
-    g_autofree char *output = guest_crash_output(guest->vmid);
+    /* A later start has replaced the output. */
+    g_autofree char *output = guest_running(vmid) ? NULL : guest_crash_output(vmid);
     g_autofree char *cause =
         guest_crash_cause(status, guest_oom_kills() > watch->oom_kills[1], output);
     guint now_s = (guint)(q_clock_boot_ms() / 1000);
-    q_warn("QEMU of VM %u ended unexpectedly: %s", guest->vmid, cause);
+    gpointer key = GUINT_TO_POINTER(vmid), last_s;
+
+    q_warn("QEMU of VM %u ended unexpectedly: %s", vmid, cause);
     if (!g_hash_table_lookup_extended(watch->reported, key, NULL, &last_s)
         || now_s - GPOINTER_TO_UINT(last_s) >= CRASH_REPORT_S) {
         g_hash_table_insert(watch->reported, key, GUINT_TO_POINTER(now_s));
-        guest_crash_report(guest->vmid, cause);
+        guest_crash_report(vmid, cause);
+    }
+}
+
+static void
+report_if_crashed(Watched *guest)
+{
+    int status = guest_crash_status(&guest->process, guest->pid_fd); /* before init reaps it */
+    bool was_started = guest_start_mark_take(&guest->process);
+
+    read_rest(guest);
+    if (!guest_kill_is_marked(&guest->process) && !guest->is_expected
+        && (guest->has_run || was_started)) {
+        report_crash(guest->watch, guest->vmid, status);
     }
 }
 
@@ -384,14 +396,48 @@ is_news(GuestWatch *watch, uint32_t vmid)
     return true;
 }
 
+/* A frozen QEMU sends no event. */
+static void
+note_suspension(Watched *guest, const HaSuspensionNote *note)
+{
+    bool is_frozen = guest_frozen_find(note, guest->vmid) != NULL;
+
+    if (is_frozen != guest->is_frozen) {
+        guest->is_frozen = is_frozen;
+        tell(guest, GUEST_WATCH_HALT);
+    }
+}
+
+/* A QEMU that was started and has exited between two scans has left only its mark. */
+static void
+check_starts(GuestWatch *watch)
+{
+    g_autoptr(GArray) starts = guest_start_marks();
+
+    for (guint i = 0; i < starts->len; i++) {
+        const GuestStartMark *start = &g_array_index(starts, GuestStartMark, i);
+        Watched *guest = g_hash_table_lookup(watch->guests, GUINT_TO_POINTER(start->vmid));
+
+        if (guest != NULL && guest->process.pid == start->process.pid) {
+            guest->has_run = guest_start_mark_take(&guest->process) || guest->has_run;
+        } else if (!q_process_alive(start->process.pid, start->process.start_ticks)
+                   && guest_start_mark_take(&start->process)
+                   && !guest_kill_is_marked(&start->process)) {
+            report_crash(watch, start->vmid, -1);
+        }
+    }
+}
+
 static gboolean
 scan(gpointer data)
 {
     GuestWatch *watch = data;
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note();
     g_autoptr(GArray) vmids = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
 
     watch->oom_kills[1] = watch->oom_kills[0];
     watch->oom_kills[0] = guest_oom_kills();
+    check_starts(watch);
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         GuestProcess process;
@@ -400,6 +446,9 @@ scan(gpointer data)
         if (guest == NULL && guest_process(vmid, &process)) {
             watch_process(watch, vmid, &process);
             guest = g_hash_table_lookup(watch->guests, GUINT_TO_POINTER(vmid));
+        }
+        if (guest != NULL) {
+            note_suspension(guest, note);
         }
         if (guest != NULL && guest->socket < 0) {
             open_events(guest);
@@ -451,12 +500,30 @@ guest_watch_halted(const GuestWatch *watch)
     g_hash_table_iter_init(&iter, watch->guests);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         const Watched *guest = value;
-        if (guest->halt != NULL) {
+        if (guest->halt != NULL || guest->is_frozen) {
             g_autofree char *vmid = g_strdup_printf("%u", guest->vmid);
-            json_object_set_string_member(halted, vmid, guest->halt);
+            json_object_set_string_member(halted, vmid,
+                                          guest->halt != NULL ? guest->halt : "paused");
         }
     }
     return halted;
+}
+
+JsonArray *
+guest_watch_suspended(const GuestWatch *watch)
+{
+    JsonArray *vmids = json_array_new();
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, watch->guests);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const Watched *guest = value;
+        if (guest->is_frozen) {
+            json_array_add_int_element(vmids, guest->vmid);
+        }
+    }
+    return vmids;
 }
 
 JsonObject *

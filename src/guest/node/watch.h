@@ -32,5 +32,7 @@ HaGuestState guest_watch_state(const GuestWatch *watch, uint32_t vmid, const Gue
  * for a moment of a start or a move. Returns: (transfer full): {VMID: QEMU's word for its state} */
 JsonObject *guest_watch_halted(const GuestWatch *watch);
 
+JsonArray *guest_watch_suspended(const GuestWatch *watch); /* (transfer full): VMIDs, by HA */
+
 /** guest_watch_io_errors: (transfer full): {VMID: the error that has paused it}, where known */
 JsonObject *guest_watch_io_errors(const GuestWatch *watch);

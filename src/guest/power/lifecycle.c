@@ -15,6 +15,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/poweroff.h"
 #include "guest/qemu/qmp.h"
+#include "guest/qemu/start_mark.h"
 #include "guest/volume/disks.h"
 #include "storage/activation.h"
 #include "sys/clock.h"
@@ -177,6 +178,7 @@ end_process(const GuestCall *call, const GuestProcess *process, int timeout_s)
             operation_record(call->vmid, &(Effect){ EFFECT_PAUSED, .subject = status }, NULL));
         guest_changes_keep(qmp, call->vmid, process, timeout_s * 1000);
     }
+    guest_start_unmark(call->vmid);
     if (qmp != NULL && qmp_do(qmp, "quit", NULL, QUIT_MS, &error)
         && guest_process_wait(process, timeout_s * 1000)) {
         return;

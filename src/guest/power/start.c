@@ -27,6 +27,7 @@
 #include "guest/qemu/gate_notes.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/qmp.h"
+#include "guest/qemu/start_mark.h"
 #include "guest/volume/disks.h"
 #include "guest/volume/restore_mount.h"
 #include "storage/activation.h"
@@ -523,6 +524,7 @@ let_run(Start *start, GError **error)
         return false;
     }
     guest_watch_memory(qmp);
+    guest_start_mark(start->call->vmid);
     Effect paused = { EFFECT_PAUSED, .owner = "", .subject = "running" };
     return guest_set_links(qmp, start->build.command, error) && set_balloon(qmp, start, error)
            && (frozen

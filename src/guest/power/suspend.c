@@ -3,6 +3,7 @@
 #include "guest/operation/operation.h"
 #include "guest/power/state.h"
 #include "guest/qemu/changes.h"
+#include "guest/qemu/start_mark.h"
 
 /*
  * Suspend to disk. While memory is written the file says `lock: suspending`; `suspended` is
@@ -89,6 +90,7 @@ end(const GuestCall *call, GError **error)
         && guest_process(call->vmid, &process)) {
         guest_changes_keep(qmp, call->vmid, &process, SUSPEND_QUIT_MS);
     }
+    guest_start_unmark(call->vmid);
     if (qmp != NULL) {
         qmp_do(qmp, "quit", NULL, SUSPEND_QUIT_MS, NULL);
     }
