@@ -45,6 +45,9 @@ typedef struct {
     bool no_route;   /* this host could not send the request */
     bool http_error; /* the service has responded, with an error */
     bool fs_frozen;
+    bool no_channel;    /* this QEMU was started without the option `agent` */
+    bool has_responded; /* to any check of this process */
+    bool lacks_agent;   /* as it was last logged */
     /* Something on this node blocks the probe now, or did so at the previous check. */
     bool is_blocked, was_blocked;
     GInetAddress *source; /* (nullable): this node's address in the last connection */
@@ -202,7 +205,8 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
     Patient *patient = data;
 
     patient->fs_frozen = operation_has_effect(patient->vmid, EFFECT_FROZEN);
-    patient->now.sent_bytes = patient->probe->quiet ? sent_bytes(patient->vmid) : 0;
+    patient->now.sent_bytes =
+        patient->probe->quiet || !patient->has_responded ? sent_bytes(patient->vmid) : 0;
     read_disk_bytes(patient->vmid, &patient->now);
     if (patient->probe->type == HA_PROBE_AGENT) {
         patient->port_closed = !guest_agent_port_is_open(patient->vmid);
@@ -219,6 +223,34 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
     g_task_return_boolean(task, true);
 }
 
+/* A4: a guest without an agent cannot respond, and a restart would not give it one. A guest that
+ * has neither written nor sent anything has not booted, so its failed checks count.
+ * Returns: (nullable): why the guest has no agent */
+static const char *
+why_no_agent(const Patient *patient)
+{
+    bool has_booted = patient->now.written_bytes > 0 || patient->now.sent_bytes > CHATTER_BYTES;
+
+    if (patient->probe->type != HA_PROBE_AGENT || patient->has_responded) {
+        return NULL;
+    }
+    if (patient->no_channel) {
+        return "the VM was started without the option 'agent'";
+    }
+    return patient->port_closed && has_booted ? "the guest has not started an agent" : NULL;
+}
+
+static void
+log_missing_agent(Patient *patient)
+{
+    const char *why = why_no_agent(patient);
+
+    if (why != NULL && !patient->lacks_agent && patient->state.grace_left_ms == 0) {
+        q_warn("VM %u: the health probe does not count, because %s", patient->vmid, why);
+        patient->lacks_agent = true;
+    }
+}
+
 static HaCheckResult
 classify_failure(const Patient *patient)
 {
@@ -230,7 +262,7 @@ classify_failure(const Patient *patient)
 
     /* A rule that was removed a moment ago may still have blocked this check. */
     if (patient->fs_frozen || patient->no_route || patient->is_blocked || patient->was_blocked
-        || (patient->probe->quiet && moves)) {
+        || (patient->probe->quiet && moves) || why_no_agent(patient) != NULL) {
         return HA_CHECK_IGNORED;
     }
     return !patient->http_error && (patient->port_closed || writes) ? HA_CHECK_SERVICE_DOWN
@@ -243,6 +275,7 @@ on_activity(GObject *source, GAsyncResult *result, gpointer data)
     Patient *patient = data;
 
     looked(patient, classify_failure(patient), g_steal_pointer(&patient->failed));
+    log_missing_agent(patient);
     patient->before = patient->now;
     patient->failed_before = true;
     patient_unref(patient);
@@ -254,6 +287,7 @@ look_is_over(Patient *patient, char *why)
 {
     if (why == NULL) {
         patient->failed_before = patient->is_blocked = false;
+        patient->has_responded = true;
         patient->unneeded_nics = patient->down_nics & patient->down_nics_at_begin;
         looked(patient, HA_CHECK_PASSED, NULL);
         patient_unref(patient);
@@ -289,10 +323,10 @@ on_agent(GObject *source, GAsyncResult *result, gpointer data)
 {
     Patient *patient = data;
     g_autoptr(GError) error = NULL;
+    bool has_passed = g_task_propagate_boolean(G_TASK(result), &error);
 
-    look_is_over(patient, g_task_propagate_boolean(G_TASK(result), &error)
-                              ? NULL
-                              : g_strdup(error->message));
+    patient->no_channel = g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND);
+    look_is_over(patient, has_passed ? NULL : g_strdup(error->message));
 }
 
 /* One question over the network, from connect to the first line of the answer. */

@@ -1,9 +1,13 @@
 #include "monitor/doctor_waits.h"
+#include "guest/node/paused.h"
+#include "guest/qemu/frozen.h"
 #include "ha/core/insight/explain.h"
 #include "ha/core/insight/waits.h"
 #include "ha/core/insight/world_view.h"
+#include "ha/core/model/order.h"
 #include "ha/crm_socket.h"
 #include "notify/store.h"
+#include "view/samples.h"
 
 enum { EXPLAINED_MAX = 200 }; /* each one costs a placement */
 
@@ -84,12 +88,84 @@ check_services(Doctor *doctor, const HaStatus *status, HaView *view)
     }
 }
 
+/* HA ignores the failed checks of a guest that has no agent (ha/health.c). */
+static void
+check_agent_probes(Doctor *doctor, const HaWorld *world)
+{
+    for (guint i = 0; world->quorate && i < doctor->vms->len; i++) {
+        const ViewSample *vm = doctor->vms->pdata[i];
+        g_autofree char *sid = g_strdup_printf("vm:%u", vm->vmid);
+        const HaConfig *config = ha_world_config(world, sid);
+        const HaProbe *probe = config != NULL ? config->probe : NULL;
+
+        if (probe == NULL || probe->type != HA_PROBE_AGENT || config->state != HA_REQUEST_STARTED
+            || !g_str_equal(vm->status, "running") || vm->halt != NULL || vm->lock != NULL
+            || vm->values[VIEW_UPTIME] <= probe->grace_s + probe->interval_s + probe->timeout_s
+            || ha_order_is_up(world, config)) {
+            continue;
+        }
+        g_autofree char *remedy = g_strdup_printf(
+            "Unless the guest is rebooting, install qemu-guest-agent in it, and start the VM with "
+            "the option 'agent'. Or remove the probe: ha-manager set %s --delete probe",
+            sid);
+        JsonObject *row = finding_add(
+            doctor, WARNING, "ha-probe", remedy,
+            "HA may not notice if VM %u hangs: no guest agent has responded to its probe",
+            vm->vmid);
+        json_object_set_int_member(row, "vmid", vm->vmid);
+    }
+}
+
+static void
+add_suspended(Doctor *doctor, const char *node, uint32_t vmid)
+{
+    JsonObject *row = finding_add(
+        doctor, FAULT, "vm-suspended",
+        "Restore the node's quorum. The VM then resumes, unless it has restarted on another node.",
+        "VM %u is suspended on node '%s', which has lost its HA lease", vmid, node);
+
+    json_object_set_string_member(row, "node", node);
+    json_object_set_int_member(row, "vmid", vmid);
+}
+
+/* This node's note is current even if its LRM publishes nothing. */
+static void
+check_suspended(Doctor *doctor)
+{
+    const MonitorCluster *cluster = doctor->cluster;
+    const char *own = cfs_client_node(cluster->cfs);
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note();
+
+    for (guint i = 0; i < note->vms->len; i++) {
+        uint32_t vmid = ha_sid_vmid(((const HaSuspended *)note->vms->pdata[i])->sid);
+
+        if (guest_frozen_find(note, vmid) != NULL) {
+            add_suspended(doctor, own, vmid);
+        }
+    }
+    for (guint i = 0; i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        g_autoptr(GPtrArray) pauses = node->online && !g_str_equal(node->name, own)
+                                          ? guest_pauses_read(cluster->cfs, node->name)
+                                          : NULL;
+
+        for (guint k = 0; pauses != NULL && k < pauses->len; k++) {
+            const GuestPause *pause = pauses->pdata[k];
+
+            if (pause->is_by_ha) {
+                add_suspended(doctor, node->name, pause->vmid);
+            }
+        }
+    }
+}
+
 void
 doctor_check_waits(Doctor *doctor)
 {
     CfsClient *cfs = doctor->cluster->cfs;
     HaTiming timing;
 
+    check_suspended(doctor);
     if (!doctor->uses_ha) {
         return;
     }
@@ -98,6 +174,7 @@ doctor_check_waits(Doctor *doctor)
         g_autoptr(HaView) view = ha_view_new(world, &timing, cfs_client_node(cfs));
 
         check_services(doctor, world->status, view);
+        check_agent_probes(doctor, world);
         return;
     }
     /* Without this node's CRM, only the states are known. */

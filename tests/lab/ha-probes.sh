@@ -5,6 +5,7 @@
 keen=interval=1,timeout=3,failures=3
 is_ready() { on node1 cat /etc/pve/nodes/node1/lrm_status | jq -e --arg sid "vm:$1" '.ready | index($sid)'; }
 was_reset() { on node1 grep -q "vm:$1: .*${2:-}.*reset 1 within an hour" /var/log/quorate/quorate-lrmd.log; } # VMID [WHY]
+lrmd_log() { on node1 cat /var/log/quorate/quorate-lrmd.log; }
 is_left_alone() { ! was_reset "$1"; }
 empty_guest() { on node1 qm create "$1" --memory 64 "${@:2}"; } # it has nothing to boot, and does nothing
 leave() { on node1 ha-manager set "$1" --delete probe; on node1 ha-manager crm-command stop "vm:$1" 0; }
@@ -30,6 +31,17 @@ empty_guest 102 --agent 1
 on node1 ha-manager add 102 --probe "agent,$keen,grace=0"
 within 60 was_reset 102 agent; ok "agent: so is one whose agent is silent"
 leave 102
+
+empty_guest 106
+is "$(on node1 ha-manager add 106 --probe "agent,$keen,grace=0" 2>&1)" "*no effect while VM 106 has no guest agent*" \
+    "agent: a VM without the option is warned of"
+guest_create node1 107 --agent 1 && on node1 qm start 107 && within 180 guest_beats 107 && on node1 ha-manager add 107 --probe "agent,$keen,grace=0"
+soon 60 "*VM 106: the health probe does not count*option 'agent'*" "its probe does not count" lrmd_log
+soon 60 "*VM 107: the health probe does not count*has not started an agent*" "nor does that of a guest that runs no agent" lrmd_log
+during 15 is_left_alone '10[67]'; ok "both are left alone"
+soon 60 "*if VM 106 hangs*if VM 107 hangs*" "the doctor names both" on node1 pvecm doctor
+is "$(on node1 qm set 107 --delete agent 2>&1)" "*WARN: HA will not notice if VM 107 hangs*" "removing the option warns"
+leave 106; leave 107
 
 on node1 sh -c 'mkdir /run/www && echo well > /run/www/health && busybox httpd -p 127.0.0.1:8080 -h /run/www'
 empty_guest 103

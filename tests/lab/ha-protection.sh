@@ -34,7 +34,9 @@ is "$(on node1 ha-manager what-if --maintenance node1)" "*vm:102 cannot leave no
 is "$(on node1 qm set 100 --virtio1 btrfs:0.001 2>&1)" "*WARN: VM 100 is not protected*virtio1*job 100-0 runs now*" \
     "a new disk warns, and starts a run"
 within 90 recovers 100; ok "which restores the protection"
-is "$(on node1 pvesr disable 100-0 2>&1)" "*WARN: VM 100 is not protected*no enabled replication job*" "a disabled job warns"
+is "$(on node1 pvesr disable 100-0 2>&1)" "WARN: VM 100 would lose all further writes in a failover to node2: job 100-0 is disabled*" \
+    "a disabled job warns"
+recovers 100; ok "and the VM still fails over"
 on node1 qm set 100 --virtio2 btrfs:0.001 2> /dev/null
 on node1 pvesr disable 101-0 2> /dev/null
 on node1 qm resize 101 virtio0 +1M > /dev/null

@@ -19,13 +19,13 @@ soon 60 '*pve_up{id="qemu/100"} 1*' "another node's metrics show that" scrape no
 same "$(scrape node3 "$token" | promtool check metrics 2>&1 | grep -v '^pve_')" "" "promtool objects only to inherited names"
 is "$(scrape node3 "${token%=*}=wrong" 2>&1)" "*401*" "they need a valid token"
 
-# The LRM finds a new QEMU within a second. It has done so when it publishes the pause.
-on node1 qm suspend 100 > /dev/null
-soon 60 '*"qmpstatus":"paused"*' "the LRM watches the VM" on node1 pvesh get /cluster/resources --type vm --output-format json
-on node1 pkill -KILL -F /run/qemu-server/100.pid
+# The LRM scans for new VMs once a second, so it usually sees neither of these two processes. Only the second one crashes.
+crashes=$(on node1 grep -c 'QEMU of VM 100 ended unexpectedly' /var/log/quorate/quorate-lrmd.log)
+on node1 sh -ec 'qm stop 100; qm start 100; qm stop 100; qm start 100; pkill -KILL -F /run/qemu-server/100.pid'
 within 120 has_received '.via == "hook" and .fields.type == "vm-crashed" and .fields.vmid == "100"'; ok "its crash is posted to the webhook"
 within 60 has_received '.via == "smtp25" and .to == ["ops@example.org"] and (.title | test("100"))'; ok "and mailed"
 same "$(received true 'map(.id) | unique | length')" 1 "the matcher lets no other event through"
 within 60 history_has node3 '.type == "vm-crashed" and ([.targets[] | select(.state == "sent") | .name] | sort) == ["hook", "mail"]'
 ok "the history has the result for each target"
+same "$(on node1 grep -c 'QEMU of VM 100 ended unexpectedly' /var/log/quorate/quorate-lrmd.log)" "$((crashes + 1))" "a stop is no crash"
 soon 60 '*pve_up{id="qemu/100"} 0*' "the metrics follow" scrape node3 "$token"

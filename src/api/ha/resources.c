@@ -7,6 +7,7 @@
 #include "api/schema.h"
 #include "cfs/client/queries.h"
 #include "guest/core/restore_lock.h"
+#include "guest/device/agent.h"
 #include "guest/volume/disks.h"
 #include "ha/core/model/env.h"
 #include "ha/core/model/order.h"
@@ -396,12 +397,21 @@ warn_of_deaf_probe(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, cons
     const char *text = given(args, "probe");
     g_autoptr(HaProbe) probe = text != NULL ? ha_probe_parse(text, NULL) : NULL;
 
-    if (probe == NULL || probe->type != HA_PROBE_PANIC) {
+    if (probe == NULL || (probe->type != HA_PROBE_PANIC && probe->type != HA_PROBE_AGENT)) {
         return;
     }
     g_autofree char *node = ha_guest_node(cfs, sid, NULL);
     g_autoptr(GuestFile) file =
         node != NULL ? guest_file_read(cfs, node, ha_sid_vmid(sid), NULL) : NULL;
+    if (probe->type == HA_PROBE_AGENT) {
+        if (file != NULL && !guest_agent_is_enabled(guest_config_main(file->config))) {
+            api_warn(call,
+                     "the probe has no effect while VM %u has no guest agent: run 'qm set %u "
+                     "--agent 1', install qemu-guest-agent in the guest, and start the VM again",
+                     file->vmid, file->vmid);
+        }
+        return;
+    }
     const char *words = file != NULL ? guest_get(guest_config_main(file->config), "args") : NULL;
     if (words == NULL || strstr(words, "pvpanic") == NULL) {
         api_warn(call,

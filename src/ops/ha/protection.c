@@ -1,8 +1,12 @@
 #include "ops/ha/protection.h"
 #include <string.h>
+#include "base/plural.h"
 #include "guest/config/file.h"
+#include "guest/core/pending.h"
+#include "guest/device/agent.h"
 #include "guest/device/resources.h"
 #include "guest/volume/disks.h"
+#include "ha/core/model/probe.h"
 #include "ops/ha/files.h"
 #include "replication/state/files.h"
 
@@ -69,17 +73,26 @@ ha_protection_free(HaProtection *protection)
 
 /* ------------------------------------------------------------------ one VM and one node */
 
+/* (nullable) */
 static const ReplicationJob *
-active_job(const Cluster *cluster, uint32_t vmid, const char *target)
+find_job(const Cluster *cluster, uint32_t vmid, const char *target)
 {
     for (guint i = 0; i < cluster->jobs->len; i++) {
         const ReplicationJob *job = cluster->jobs->pdata[i];
 
         if (job->vmid == vmid && strcmp(job->target, target) == 0) {
-            return job->disabled || job->remove_job != NULL ? NULL : job;
+            return job->remove_job != NULL ? NULL : job;
         }
     }
     return NULL;
+}
+
+static const ReplicationJob *
+active_job(const Cluster *cluster, uint32_t vmid, const char *target)
+{
+    const ReplicationJob *job = find_job(cluster, vmid, target);
+
+    return job != NULL && !job->disabled ? job : NULL;
 }
 
 /* A replica that is usable now protects the VM only as long as it is kept up to date. */
@@ -302,8 +315,59 @@ append_loss(GString *text, const Cluster *cluster, const GuestFile *file, const 
     return true;
 }
 
+/* HA still starts the VM from the replica of a disabled job. Returns: (transfer full) (nullable) */
 static char *
-warning_of(CfsClient *cfs, const Cluster *cluster, const Protected *before)
+disabled_job_warning(const Cluster *cluster, uint32_t vmid, const GuestNeeds *needs,
+                     const GuestNode *node)
+{
+    const ReplicationJob *job = find_job(cluster, vmid, node->name);
+
+    if (job == NULL || !job->disabled) {
+        return NULL;
+    }
+    g_autoptr(GArray) disks = guest_needs_local_disks(needs, node);
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, false);
+    g_autofree char *obstacle = guest_obstacles_text(obstacles, true);
+    if (disks->len == 0 || obstacle != NULL) {
+        return NULL;
+    }
+    return g_strdup_printf("VM %u would lose all further writes in a failover to %s: job %s is "
+                           "disabled. Beyond max-loss, that failover waits for your confirmation",
+                           vmid, node->name, job->id);
+}
+
+/* From the VM's next start on. */
+static bool
+has_agent(const GuestFile *file)
+{
+    g_autoptr(GPtrArray) rows = guest_pending_rows(file->config);
+
+    for (guint i = 0; i < rows->len; i++) {
+        const GuestPendingRow *row = rows->pdata[i];
+
+        if (g_str_equal(row->key, "agent") && row->removal == 0) {
+            return guest_agent_is_enabled(row->pending != NULL ? guest_config_pending(file->config)
+                                                               : guest_config_main(file->config));
+        }
+    }
+    return false;
+}
+
+static bool
+has_agent_probe(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, NULL);
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+    const QSection *section =
+        resources != NULL ? q_section_config_find(resources->config, id) : NULL;
+    const char *text = section != NULL ? q_section_get(section, "probe", NULL) : NULL;
+    g_autoptr(HaProbe) probe = text != NULL ? ha_probe_parse(text, NULL) : NULL;
+
+    return probe != NULL && probe->type == HA_PROBE_AGENT;
+}
+
+static void
+add_warnings(CfsClient *cfs, const Cluster *cluster, const Protected *before, GPtrArray *warnings)
 {
     g_autoptr(GuestFile) file = guest_file_read(cfs, before->file->node, before->file->vmid, NULL);
     g_autoptr(GuestNeeds) needs = file != NULL ? guest_needs_new(file->config, file->vmid) : NULL;
@@ -319,17 +383,29 @@ warning_of(CfsClient *cfs, const Cluster *cluster, const Protected *before)
         if (strcmp(node->name, cfs_client_node(cfs)) == 0) {
             refresh_bridges(cfs, cluster, needs, node);
         }
+        char *disabled = disabled_job_warning(cluster, file->vmid, needs, node);
+        if (disabled != NULL) {
+            g_ptr_array_add(warnings, disabled);
+            continue;
+        }
         lost += append_loss(losses, cluster, file, before, needs, node,
                             strcmp(file->node, cfs_client_node(cfs)) == 0);
     }
-    if (lost == 0) {
-        return NULL;
+    if (lost > 0) {
+        g_ptr_array_add(warnings,
+                        g_strdup_printf("VM %u %s to %s", file->vmid,
+                                        lost == before->targets->len
+                                            ? "is not protected by HA now: it cannot fail over"
+                                            : "cannot fail over",
+                                        losses->str));
     }
-    return g_strdup_printf("VM %u %s to %s", file->vmid,
-                           lost == before->targets->len
-                               ? "is not protected by HA now: it cannot fail over"
-                               : "cannot fail over",
-                           losses->str);
+    if (file != NULL && file->version != before->file->version && has_agent(before->file)
+        && !has_agent(file) && has_agent_probe(cfs, file->vmid)) {
+        g_ptr_array_add(warnings,
+                        g_strdup_printf("HA will not notice if VM %u hangs after its next start: "
+                                        "its health probe needs the option 'agent'",
+                                        file->vmid));
+    }
 }
 
 static void
@@ -363,18 +439,18 @@ ha_protection_compare(CfsClient *cfs, const HaProtection *before)
         return warnings;
     }
     for (guint i = 0; i < before->vms->len; i++) {
-        g_autofree char *warning = warning_of(cfs, &cluster, before->vms->pdata[i]);
+        guint count = warnings->len;
 
-        if (warning != NULL && warnings->len < WARNINGS_MAX) {
-            g_ptr_array_add(warnings, g_steal_pointer(&warning));
-        } else {
-            more += warning != NULL;
+        add_warnings(cfs, &cluster, before->vms->pdata[i], warnings);
+        if (count >= WARNINGS_MAX && warnings->len > count) {
+            g_ptr_array_set_size(warnings, (gint)count);
+            more++;
         }
     }
     if (more > 0) {
-        g_ptr_array_add(warnings, g_strdup_printf("%u more VMs have lost a node to fail over to: "
+        g_ptr_array_add(warnings, g_strdup_printf("%u more %s lost a node to fail over to: "
                                                   "see ha-manager safety",
-                                                  more));
+                                                  more, q_plural(more, "VM has", "VMs have")));
     }
     return warnings;
 }

@@ -65,6 +65,12 @@ export const deManager: Sayings = {
         'seinen nächsten Start, in %1 s: Er endet zu oft, um sofort gestartet zu werden',
     'a response to its %s probe; %s failures in a row reset it':
         'eine Antwort auf seine %1-Probe; nach %2 Fehlern in Folge wird er zurückgesetzt',
+    'a response to its %s probe; %s failure resets it':
+        'eine Antwort auf seine %1-Probe; nach %2 Fehler wird er zurückgesetzt',
+    'a response to its %s probe; %s failures in a row reset it, unless the guest has no agent':
+        'eine Antwort auf seine %1-Probe; nach %2 Fehlern in Folge wird er zurückgesetzt, außer der Gast hat keinen Agenten',
+    'a response to its %s probe; %s failure resets it, unless the guest has no agent':
+        'eine Antwort auf seine %1-Probe; nach %2 Fehler wird er zurückgesetzt, außer der Gast hat keinen Agenten',
     'its requested state is %s': 'verlangt ist: %1',
     "the CRM's next round, which stops it": 'die nächste Runde des CRM, die ihn stoppt',
     'it runs on %s': 'er läuft auf %1',
@@ -72,6 +78,8 @@ export const deManager: Sayings = {
         'die Übernahme durch den LRM von %1: Bis dahin wird er nicht anderswo neu gestartet',
     'starts failed: %s so far, at most %s other nodes are tried':
         'fehlgeschlagene Starts: bisher %1; höchstens %2 andere Knoten werden versucht',
+    'starts failed: %s so far, at most %s other node is tried':
+        'fehlgeschlagene Starts: bisher %1; höchstens %2 anderer Knoten wird versucht',
     'its disks are only on %s: it cannot start elsewhere until they are replicated (%t)':
         'seine Platten liegen allein auf %1: Anderswo kann er erst starten, wenn sie repliziert sind (%2)',
     'its disks are replicated to %s; that replica is %s s old%t':

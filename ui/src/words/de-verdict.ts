@@ -65,6 +65,14 @@ export const deStatements: Sayings = Object.fromEntries([
     ['VM %s should run, but does not', 'VM %1 sollte laufen, läuft aber nicht'],
     ['VM %s is in HA state error', 'VM %1 ist im HA-Zustand error'],
     ['The recovery of VM %s is blocked: %t', 'Die Wiederherstellung von VM %1 ist blockiert: %2'],
+    [
+        "VM %s is suspended on node '%s', which has lost its HA lease",
+        'VM %1 ist auf %2 angehalten: Der Knoten hat seine HA-Lease verloren',
+    ],
+    [
+        'HA may not notice if VM %s hangs: no guest agent has responded to its probe',
+        'HA bemerkt vielleicht nicht, wenn VM %1 hängt: Kein Gast-Agent hat auf die Probe geantwortet',
+    ],
     ["VM %s is paused on node '%s': %t", 'VM %1 ist auf %2 angehalten: %3'],
     ["Storage '%s' is offline on node '%s'", 'Speicher %1 ist auf %2 offline'],
     ["Corosync link %s of node '%s' is down", 'Corosync-Link %1 von %2 ist ausgefallen'],

@@ -29,6 +29,9 @@ void explain_state(Explain *explain, GPtrArray *verdicts);
 /** explain_is_running: a start of it is on record, and lives */
 bool explain_is_running(const Explain *explain);
 
+/* explain_locks.c: a migration that a lock in the VM's affinity rules keeps from being planned */
+void explain_locked_partner(Explain *explain);
+
 /* explain_lrm.c */
 void explain_attempts(Explain *explain);   /* of a VM that its LRM is to start */
 bool explain_unkillable(Explain *explain); /* false: it is not */

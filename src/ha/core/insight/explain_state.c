@@ -1,3 +1,4 @@
+#include "base/plural.h"
 #include "ha/core/crm/frozen.h"
 #include "ha/core/fencing/fence.h"
 #include "ha/core/fencing/proof.h"
@@ -150,6 +151,8 @@ explain_planned_move(Explain *explain)
         explain_wait(explain, explain->config->lock != NULL ? HA_WAIT_LOCK : HA_WAIT_OBSTACLE,
                      service->node, -1, "the end of a lock before it migrates to %s: %s", target,
                      lock);
+    else
+        explain_locked_partner(explain);
 }
 
 static bool
@@ -282,10 +285,12 @@ explain_probe(Explain *explain)
 {
     const HaConfig *config = explain->config;
 
-    if (config->probe != NULL && config->run != NULL && !ha_order_is_up(explain->world, config))
-        explain_wait(explain, HA_WAIT_PROBE, NULL, -1,
-                     "a response to its %s probe; %d failures in a row reset it",
-                     ha_probe_type_name(config->probe->type), config->probe->failures);
+    if (config->probe == NULL || config->run == NULL || ha_order_is_up(explain->world, config))
+        return;
+    explain_wait(explain, HA_WAIT_PROBE, NULL, -1, "a response to its %s probe; %d %s it%s",
+                 ha_probe_type_name(config->probe->type), config->probe->failures,
+                 q_plural(config->probe->failures, "failure resets", "failures in a row reset"),
+                 config->probe->type == HA_PROBE_AGENT ? ", unless the guest has no agent" : "");
 }
 
 static void
@@ -314,10 +319,11 @@ explain_started(Explain *explain)
         explain_not_running(explain);
     }
     explain_ends(explain);
+    int relocations = explain->config != NULL ? explain->config->max_relocate : 1;
     if (service->failed_nodes != NULL && service->failed_nodes->len > 0)
-        explain_say(explain, "starts failed: %u so far, at most %d other nodes are tried",
-                    service->failed_nodes->len,
-                    explain->config != NULL ? explain->config->max_relocate : 1);
+        explain_say(explain, "starts failed: %u so far, at most %d other %s tried",
+                    service->failed_nodes->len, relocations,
+                    q_plural(relocations, "node is", "nodes are"));
     explain_home(explain);
     explain_planned_move(explain);
 }
