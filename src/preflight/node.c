@@ -183,6 +183,43 @@ predict_failovers(const Prediction *prediction, HaTrial *trial, const GPtrArray 
     }
 }
 
+static bool
+has_partner_on(const Prediction *prediction, HaView *view, const char *sid, const char *node)
+{
+    GPtrArray *together = ha_affinity_together(ha_view_round(view)->crm->affinity, sid);
+
+    for (guint i = 0; together != NULL && i < together->len; i++) {
+        if (g_strcmp0(prediction_runs_on(prediction, together->pdata[i]), node) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The VMs of other nodes that follow one of @node, or make room for it. */
+static void
+predict_partner_moves(const Prediction *prediction, HaTrial *before, HaTrial *after,
+                      const char *node)
+{
+    g_autofree const HaConfig **configs = q_sorted_values(ha_trial_world(after)->configs);
+    g_autoptr(HaView) view = ha_trial_view(before);
+
+    for (guint i = 0; configs[i] != NULL; i++) {
+        const HaConfig *config = configs[i];
+        const char *runs_on = prediction_runs_on(prediction, config->sid);
+        const char *settled = ha_world_config(ha_trial_world(before), config->sid)->node;
+        uint32_t vmid = ha_sid_vmid(config->sid);
+
+        if (runs_on == NULL || config->node == NULL || strcmp(runs_on, node) == 0
+            || strcmp(runs_on, config->node) == 0 || g_strcmp0(settled, node) == 0
+            || !ha_world_online(ha_trial_world(after), runs_on))
+            continue;
+        if (g_strcmp0(settled, config->node) != 0
+            || has_partner_on(prediction, view, config->sid, node))
+            consequence_add(prediction->consequences, "vm-migrates", vmid, "node", runs_on,
+                            "target", config->node, NULL);
+    }
+}
+
 /* A VM that waits for its node may lack something there, such as the bridge of a pending NIC. */
 static void
 predict_failed_returns(const Prediction *prediction, const char *node)
@@ -242,6 +279,7 @@ predict_node_down(const Prediction *prediction, const char *node, bool reboots)
         stop_vms(prediction, ha_trial_world(after), node, freezes ? policy : NULL);
     power_off(prediction, after, node);
     predict_failovers(prediction, after, failing_over, node);
+    predict_partner_moves(prediction, before, after, node);
     predict_failed_returns(prediction, node);
     predict_rest(prediction, before, after, node, true);
 }

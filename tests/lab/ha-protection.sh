@@ -19,6 +19,13 @@ for vmid in 100 101 102; do on node1 ha-manager add $vmid 2> /dev/null; done
 within 90 ha_has_started node1 100 101 102 && within 90 recovers 100 && within 90 recovers 101
 ok "three VMs are protected"
 
+idle 109 --virtio0 local:0.001 && on node1 pvesr create-local-job 109-0 node2 --sync 1 > /dev/null && on node1 ha-manager add 109 2> /dev/null &&
+    within 90 ha_has_started node1 109
+soon 90 "*that replica is in sync*" "a fourth has a synchronous job" on node2 ha-manager explain 109
+on node1 pvesr update 109-0 --sync 0 && within 60 lab_says "*that replica is * s old*" on node2 ha-manager explain 109
+isnt "$(on node2 ha-manager explain 109)" "*in sync*" "explain does not expect a scheduled job to be in sync"
+on node1 ha-manager remove 109
+
 same "$(on node1 qm set 102 --description text 2>&1 | grep WARN)" "" "a harmless change does not warn"
 is "$(on node1 qm set 102 --hookscript local:snippets/hook 2>&1)" \
     "*WARN: VM 102 is not protected by HA now: it cannot fail over to node2 (hookscript: *) or node3 (*" \

@@ -247,9 +247,10 @@ apply_sync(HaConfig *config, const HaReplication *replication, const GuestNode *
                         .session = published ? replica.session : record->session };
 
     if (!sync_record_holds(record, &facts)) {
-        ha_copies_sync(config->copies, node->name, 0,
-                       record->reason != NULL ? record->reason
-                                              : "its node has not confirmed that yet");
+        const char *why =
+            record->reason != NULL ? record->reason : "its node has not confirmed that yet";
+
+        ha_copies_sync(config->copies, node->name, 0, replication->is_scheduled ? NULL : why);
     } else if (published) {
         ha_copies_sync(config->copies, node->name, replication->record_version, NULL);
     } else if (!reports) {

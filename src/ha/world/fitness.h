@@ -21,6 +21,7 @@ typedef struct {
     const DataHistory *history;
     const SyncRecord *record;                 /* (nullable) */
     uint64_t history_version, record_version; /* of their files */
+    bool is_scheduled; /* it has jobs, and none is synchronous: @record is from an earlier one */
 } HaReplication;
 
 /** ha_fitness_apply_replication: after that, for a VM with copies: ranks them, and fills disks. */

@@ -515,29 +515,43 @@ check_firewalls(const HaMirror *mirror, const GPtrArray *nodes)
     }
 }
 
-/* (nullable) (element-type utf8). A job's source becomes its target after a migration. */
-static const GPtrArray *
-job_nodes(const HaMirror *mirror, uint32_t vmid)
+/* The replication jobs of one VM. */
+typedef struct {
+    GPtrArray *nodes; /* their names. A job's source becomes its target after a migration. */
+    bool has_sync;
+} VmJobs;
+
+static void
+vm_jobs_free(gpointer jobs)
+{
+    g_ptr_array_unref(((VmJobs *)jobs)->nodes);
+    g_free(jobs);
+}
+
+/* (nullable) */
+static const VmJobs *
+jobs_of(const HaMirror *mirror, uint32_t vmid)
 {
     const HaFile *file = ha_mirror_file(mirror, REPLICATION_CFG);
 
     if (file != NULL && file->derived == NULL) {
         g_autoptr(QSectionConfig) sections = q_section_config_parse(file->text);
         g_autoptr(GPtrArray) jobs = replication_jobs(sections, NULL);
-        GHashTable *by_vm =
-            g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify)g_ptr_array_unref);
+        GHashTable *by_vm = g_hash_table_new_full(NULL, NULL, NULL, vm_jobs_free);
 
         for (guint i = 0; i < jobs->len; i++) {
             const ReplicationJob *job = jobs->pdata[i];
-            GPtrArray *names = g_hash_table_lookup(by_vm, GUINT_TO_POINTER(job->vmid));
+            VmJobs *its = g_hash_table_lookup(by_vm, GUINT_TO_POINTER(job->vmid));
 
-            if (names == NULL) {
-                names = g_ptr_array_new_with_free_func(g_free);
-                g_hash_table_insert(by_vm, GUINT_TO_POINTER(job->vmid), names);
+            if (its == NULL) {
+                its = g_new0(VmJobs, 1);
+                its->nodes = g_ptr_array_new_with_free_func(g_free);
+                g_hash_table_insert(by_vm, GUINT_TO_POINTER(job->vmid), its);
             }
-            g_ptr_array_add(names, g_strdup(job->target));
+            its->has_sync = its->has_sync || job->sync;
+            g_ptr_array_add(its->nodes, g_strdup(job->target));
             if (job->source != NULL) {
-                g_ptr_array_add(names, g_strdup(job->source));
+                g_ptr_array_add(its->nodes, g_strdup(job->source));
             }
         }
         ha_file_derive(file, by_vm, (GDestroyNotify)g_hash_table_unref);
@@ -591,7 +605,9 @@ add_replication(HaConfig *config, const GuestNeeds *needs, const HaMirror *mirro
                 const GPtrArray *nodes)
 {
     uint32_t vmid = ha_sid_vmid(config->sid);
-    HaReplication replication = { .job_nodes = job_nodes(mirror, vmid) };
+    const VmJobs *jobs = jobs_of(mirror, vmid);
+    HaReplication replication = { .job_nodes = jobs != NULL ? jobs->nodes : NULL,
+                                  .is_scheduled = jobs != NULL && !jobs->has_sync };
 
     if (replication.job_nodes == NULL && config->copies == NULL) {
         return;

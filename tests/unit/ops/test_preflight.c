@@ -132,6 +132,38 @@ test_policies(void)
     }
 }
 
+/* VM 100 is only allowed on node1 and node3, and VM 101 has to leave node3 for it. */
+static void
+test_partner_moves(void)
+{
+    static const char *const policies[] = { "migrate", "failover" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(policies); i++) {
+        g_auto(Fixture) f = fixture_new(5, 2, NULL);
+
+        set_policy(&f, policies[i]);
+        f.world->rules_text = g_strdup(
+            "node-affinity: only\n\tresources vm:100\n\tnodes node1:2,node2:1\n\tstrict 1\n\n"
+            "resource-affinity: apart\n\tresources vm:100,vm:101\n\taffinity negative\n\n");
+        predict_node_down(&f.prediction, "node1", false);
+        g_assert_nonnull(consequence_find(f.prediction.consequences, "vm-migrates", 101));
+    }
+}
+
+/* HA has yet to bring the two together, on a third node. */
+static void
+test_partner_follows(void)
+{
+    g_auto(Fixture) f = fixture_new(5, 2, NULL);
+
+    set_policy(&f, "failover");
+    f.world->rules_text =
+        g_strdup("resource-affinity: pair\n\tresources vm:100,vm:101\n\taffinity positive\n\n"
+                 "node-affinity: home\n\tresources vm:100\n\tnodes node3\n\n");
+    predict_node_down(&f.prediction, "node1", false);
+    check(&f, "VM 100 will migrate from node1 to node3\nVM 101 will migrate from node2 to node3\n");
+}
+
 #define QUORUM_LOST "The cluster will lose quorum without node2: node3 is down\n"
 #define SUSPENDED(vmid) "VM " vmid " will be suspended until the cluster has quorum again\n"
 
@@ -451,6 +483,8 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_assert_true(ha_timing("fast", &facts, &timing, NULL));
     g_test_add_func("/preflight/policies", test_policies);
+    g_test_add_func("/preflight/partner-moves", test_partner_moves);
+    g_test_add_func("/preflight/partner-follows", test_partner_follows);
     g_test_add_func("/preflight/quorum", test_quorum);
     g_test_add_func("/preflight/migrated-vm-is-suspended", test_migrated_vm_is_suspended);
     g_test_add_func("/preflight/other-node-shuts-down", test_other_node_shuts_down);

@@ -86,7 +86,7 @@ trial_lease_hold(HaEnv *env, const char *name, HaLease *lease)
 {
     HaTrial *trial = (HaTrial *)env;
 
-    lease->generation = (HaGeneration){ G_MAXUINT32, 1 };
+    lease->generation = (HaGeneration){ G_MAXUINT32, trial->world->status_version };
     lease->heard = trial_now(env);
     return g_str_equal(name, HA_MANAGER_LEASE) ? HA_DONE
            : is_proven_off(trial, name)        ? fence(trial->world, name)
@@ -296,14 +296,19 @@ char *
 ha_trial_start_obstacle(const HaTrial *trial, const HaService *service)
 {
     const HaConfig *config = ha_world_config(trial->world, service->sid);
+    bool is_frozen = service->state == HA_STATE_FREEZE && trial->world->status->disarm_mode == NULL;
 
-    if (service->state != HA_STATE_STARTED || service->running || config == NULL
+    if ((service->state != HA_STATE_STARTED && !is_frozen) || service->running || config == NULL
         || !ha_world_online(trial->world, service->node)
         || (config->run != NULL && g_strcmp0(config->run->node, service->node) == 0))
         return NULL;
     const char *fault = ha_trial_lrm_fault(trial, service->node);
     if (fault != NULL)
         return g_strdup(fault);
+    if (is_frozen)
+        return g_strdup(ha_world_host_goes_down(trial->world, service->node)
+                            ? "that node is shutting down"
+                            : "its LRM is restarting");
     if (!ha_config_fits(config, service->node))
         return g_strdup(HA_STORAGE_LOST_TEXT);
     if (ha_config_lacks(config, service->node) != NULL)
@@ -610,6 +615,9 @@ take_office(HaTrial *trial)
         return false;
     if (trial->crm == NULL || g_strcmp0(trial->env.node, node) != 0) {
         crm_free(trial->crm);
+        /* Each master needs its own lease generation, also in a fork. Else it would repeat UIDs,
+         * and take old results of the LRMs for those of its orders. */
+        trial->world->status_version++;
         trial->env.node = node;
         trial->crm = crm_new(&trial->env);
         trial->crm->predicts = true;

@@ -11,6 +11,7 @@
 #define ONLY "node-affinity: only\n\tresources vm:100\n\tnodes node2\n\tstrict 1\n\n"
 #define PAIR "resource-affinity: pair\n\tresources vm:100,vm:103\n\taffinity positive\n\n"
 #define APART "resource-affinity: apart\n\tresources vm:100,vm:103\n\taffinity negative\n\n"
+#define AWAY "node-affinity: away\n\tresources vm:103\n\tnodes node3:10\n\n"
 #define EMPTY "enable-node-maintenance node1"
 
 static HaTiming timing;
@@ -182,6 +183,8 @@ test_locks(void)
         { NULL, EMPTY, "vm:100", "snapshot", "12", "32" },
         { PAIR, EMPTY, "vm:103", "backup",   "11", "22" },
         { HOME, NULL,  "vm:100", "backup",   "11", "21" },
+        { HOME PAIR, NULL, "vm:100", "backup", "11", "22" },
+        { HOME PAIR, NULL, "vm:103", "backup", "11", "22" },
         { ONLY, NULL,  "vm:100", "backup",   "11", "21" },
     };
     /* clang-format on */
@@ -197,6 +200,36 @@ test_locks(void)
                     cases[i].lock);
         g_clear_pointer(&cluster_config(ha_trial_world(trial), cases[i].sid)->lock, g_free);
         assert_nodes(trial, cases[i].after);
+    }
+}
+
+/* VM 103 has to leave node2 before VM 100 can fail back to it. */
+static void
+test_locked_separate_partner(void)
+{
+    static const char *const rules[] = {
+        HOME APART AWAY,
+        ONLY APART AWAY,
+        ONLY APART,
+        HOME AWAY "resource-affinity: apart\n\tresources vm:100,vm:103\n\taffinity negative\n"
+                  "\tstrict 0\n\n",
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(rules); i++) {
+        g_test_message("case %zu", i);
+        g_autoptr(HaWorld) world = cluster_new(3, 6);
+        g_autoptr(HaTrial) trial = trial_new(world, NULL, "migrate vm:103 node2");
+
+        assert_nodes(trial, "12");
+        HaConfig *partner = cluster_config(ha_trial_world(trial), "vm:103");
+        partner->lock = g_strdup("backup");
+        ha_trial_set_rules(trial, rules[i]);
+        assert_nodes(trial, "12");
+        assert_wait(trial, "obstacle", "vm:103, which has to move too, is locked (backup)");
+        g_clear_pointer(&partner->lock, g_free);
+        g_assert_true(ha_trial_run(trial));
+        g_assert_cmpstr(cluster_service(ha_trial_world(trial), "vm:100")->node, ==, "node2");
+        g_assert_cmpstr(cluster_service(ha_trial_world(trial), "vm:103")->node, !=, "node2");
     }
 }
 
@@ -283,6 +316,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/planned-move/overcommitted-hosts", test_overcommitted_hosts);
     g_test_add_func("/ha/core/planned-move/recovery", test_recovery_is_not_planned);
     g_test_add_func("/ha/core/planned-move/locks", test_locks);
+    g_test_add_func("/ha/core/planned-move/locked-separate-partner", test_locked_separate_partner);
     g_test_add_func("/ha/core/planned-move/shutdown", test_shutdown_cancels_backup);
     g_test_add_func("/ha/core/planned-move/optional", test_move_is_marked_optional);
     g_test_add_func("/ha/core/planned-move/what-if", test_what_if);

@@ -250,6 +250,23 @@ test_frozen(void)
     expect_down(world, "it is frozen");
 }
 
+/* An LRM that exits in order announces a restart. The CRM uses its node as a last resort, and
+ * freezes the VM there without a start. */
+static void
+test_targets_with_stopped_lrms(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaReports stopped = healthy;
+
+    stopped.lrm.text = "{\"fault\":\"quorate-lrmd is stopped\"}";
+    ((HaLrmStatus *)g_hash_table_lookup(world->lrm, "node2"))->mode = HA_MODE_RESTART;
+    report(world, "node2", &stopped);
+    expect_restart(world, "node3");
+    ((HaLrmStatus *)g_hash_table_lookup(world->lrm, "node3"))->mode = HA_MODE_RESTART;
+    report(world, "node3", &stopped);
+    expect_down(world, "it cannot start on node2: quorate-lrmd is stopped");
+}
+
 /* ------------------------------------------------------------------ quorum */
 
 static void
@@ -652,6 +669,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/idle-lrm-beside-stopped-one",
                     test_idle_lrm_beside_stopped_one);
     g_test_add_func("/ha/core/readiness/frozen", test_frozen);
+    g_test_add_func("/ha/core/readiness/targets-with-stopped-lrms", test_targets_with_stopped_lrms);
     g_test_add_func("/ha/core/readiness/votes", test_votes);
     g_test_add_func("/ha/core/readiness/node-already-off", test_node_already_off);
     g_test_add_func("/ha/core/readiness/witness", test_witness);
