@@ -35,24 +35,6 @@ is_to_run(const HaConfig *config)
 
 /* ------------------------------------------------------------------ shared storage */
 
-/* (transfer full): a set of IDs */
-static GHashTable *
-shared_storages(CfsClient *cfs)
-{
-    GHashTable *shared = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
-    g_autoptr(GPtrArray) ids = set != NULL ? storage_set_ids(set) : g_ptr_array_new();
-
-    for (guint i = 0; i < ids->len; i++) {
-        const QSection *section = storage_set_section(set, ids->pdata[i], NULL);
-
-        if (section != NULL && storage_section_is_shared(section)) {
-            g_hash_table_add(shared, g_strdup(ids->pdata[i]));
-        }
-    }
-    return shared;
-}
-
 static JsonObject *
 unlocated_storage(const char *id)
 {
@@ -63,20 +45,43 @@ unlocated_storage(const char *id)
         id);
 
     json_object_set_string_member(statement, "storage", id);
+    json_object_set_array_member(statement, "vmids", json_array_new());
     return statement;
 }
 
+/* (transfer full): ID -> its statement */
+static GHashTable *
+shared_storages(CfsClient *cfs)
+{
+    GHashTable *shared =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_object_unref);
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(GPtrArray) ids = set != NULL ? storage_set_ids(set) : g_ptr_array_new();
+
+    for (guint i = 0; i < ids->len; i++) {
+        const QSection *section = storage_set_section(set, ids->pdata[i], NULL);
+
+        if (section != NULL && storage_section_is_shared(section)) {
+            g_hash_table_insert(shared, g_strdup(ids->pdata[i]), unlocated_storage(ids->pdata[i]));
+        }
+    }
+    return shared;
+}
+
+/* Stopped VMs are among the "vmids" too, so that a stop changes no finding of the verdict. */
 JsonArray *
 monitor_unlocated_storages(CfsClient *cfs, const HaWorld *world)
 {
-    g_autoptr(GHashTable) unseen = shared_storages(cfs);
+    g_autoptr(GHashTable) shared = shared_storages(cfs);
+    g_autoptr(GHashTable) listed = g_hash_table_new(NULL, NULL);
     g_autofree const HaConfig **configs = q_sorted_values(world->configs);
     JsonArray *statements = json_array_new();
 
-    for (guint i = 0; configs[i] != NULL && g_hash_table_size(unseen) > 0; i++) {
+    for (guint i = 0; configs[i] != NULL && g_hash_table_size(shared) > 0; i++) {
         uint32_t vmid = ha_sid_vmid(configs[i]->sid);
-        g_autoptr(GuestFile) file =
-            is_to_run(configs[i]) ? guest_file_read(cfs, configs[i]->node, vmid, NULL) : NULL;
+        g_autoptr(GuestFile) file = !configs[i]->unmanaged && configs[i]->node != NULL
+                                        ? guest_file_read(cfs, configs[i]->node, vmid, NULL)
+                                        : NULL;
 
         if (file == NULL) {
             continue;
@@ -84,8 +89,14 @@ monitor_unlocated_storages(CfsClient *cfs, const HaWorld *world)
         g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, vmid);
         g_autoptr(GPtrArray) ids = guest_needs_storages(needs, false);
         for (guint k = 0; k < ids->len; k++) {
-            if (g_hash_table_remove(unseen, ids->pdata[k])) {
-                json_array_add_object_element(statements, unlocated_storage(ids->pdata[k]));
+            JsonObject *statement = g_hash_table_lookup(shared, ids->pdata[k]);
+
+            if (statement == NULL) {
+                continue;
+            }
+            json_array_add_int_element(q_json_array(statement, "vmids"), vmid);
+            if (is_to_run(configs[i]) && g_hash_table_add(listed, statement)) {
+                json_array_add_object_element(statements, json_object_ref(statement));
             }
         }
     }

@@ -11,7 +11,7 @@ bool monitor_has_domains(const MonitorCluster *cluster); /* a node has a label *
  *
  * Returns: (transfer full):
  *   domains   ha_domain_losses(), also with the replicated VMs that HA is not to start
- *   findings  statements of the kind domain-storage-unknown, with storage
+ *   findings  statements of the kind domain-storage-unknown, with storage and vmids
  */
 JsonObject *monitor_domains(CfsClient *cfs, const HaWorld *world, const HaTiming *timing);
 

@@ -83,6 +83,7 @@ judge(Doctor *doctor, gpointer result)
     verdict_add_delivery(doctor, findings);
     verdict_add_doctor_rows(doctor, WARNING, findings);
     remove_implied(findings);
+    verdict_bind_to_vms(doctor, findings);
     g_autoptr(JsonObject) acceptances = read_acceptances(cluster->cfs, findings);
     JsonObject *verdict =
         verdict_judge(findings, acceptances, promise_of(doctor, failures, has_unprotected));

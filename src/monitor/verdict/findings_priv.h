@@ -18,6 +18,10 @@ bool verdict_add_unprotected(Doctor *doctor, JsonArray *findings);
  *  Returns: how many nodes may fail for certain: 0, 1 or 2 */
 int verdict_add_recovery(Doctor *doctor, JsonArray *findings);
 
+/** verdict_bind_to_vms: adds the VMs of "vmid" and "vmids" to the facts of each finding, with their
+ *  names, because another VM may get an ID. So an acceptance covers no later VM. */
+void verdict_bind_to_vms(const Doctor *doctor, JsonArray *findings);
+
 bool verdict_is_online(const MonitorCluster *cluster, const char *name);
 
 /** verdict_set: a member of @finding, such as "command" */

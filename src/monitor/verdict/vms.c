@@ -5,13 +5,45 @@
 #include "storage/core/storage_cfg.h"
 #include "view/samples.h"
 
-/* The VM's name is among the facts, because another VM may get its ID. Its node is not, so a
- * migration leaves an acceptance in force. */
+static void
+append_name(GString *facts, GHashTable *names, int64_t vmid)
+{
+    const char *name = g_hash_table_lookup(names, GUINT_TO_POINTER((guint)vmid));
+
+    g_string_append(facts, name != NULL ? name : "");
+}
+
+void
+verdict_bind_to_vms(const Doctor *doctor, JsonArray *findings)
+{
+    g_autoptr(GHashTable) names = g_hash_table_new(NULL, NULL);
+
+    for (guint i = 0; i < doctor->vms->len; i++) {
+        const ViewSample *vm = doctor->vms->pdata[i];
+
+        g_hash_table_insert(names, GUINT_TO_POINTER(vm->vmid), vm->name);
+    }
+    for (guint i = 0; i < json_array_get_length(findings); i++) {
+        JsonObject *finding = json_array_get_object_element(findings, i);
+        JsonArray *vmids = q_json_array(finding, "vmids");
+        g_autoptr(GString) facts =
+            g_string_new(q_json_string(finding, "facts", q_json_string(finding, "text", "")));
+
+        append_name(facts, names, q_json_int(finding, "vmid", 0));
+        for (guint k = 0; vmids != NULL && k < json_array_get_length(vmids); k++) {
+            g_string_append_printf(facts, "\n%d ", (int)json_array_get_int_element(vmids, k));
+            append_name(facts, names, json_array_get_int_element(vmids, k));
+        }
+        json_object_set_string_member(finding, "facts", facts->str);
+    }
+}
+
+/* The VM's node is not among the facts, so a migration leaves an acceptance in force. */
 static JsonObject *
 add_for_vm(JsonArray *findings, const ViewSample *vm, JsonObject *finding)
 {
     json_object_set_int_member(finding, "vmid", vm->vmid);
-    json_object_set_string_member(finding, "facts", vm->name != NULL ? vm->name : "");
+    json_object_set_string_member(finding, "facts", "");
     json_array_add_object_element(findings, finding);
     return finding;
 }
