@@ -122,9 +122,10 @@ count_parse(const QField *field, const char *text, void *member)
     bool is_number = g_ascii_string_to_signed(text, 10, G_MININT64, G_MAXINT64, &number, NULL);
 
     *(int *)member = is_number ? (int)CLAMP(number, 0, Q_FIELD_COUNT_MAX) : standard_number(field);
-    return is_number && number >= 0 ? NULL
-                                    : g_strdup_printf("%s '%s' is not a number; using %d",
-                                                      field->name, text, standard_number(field));
+    return is_number && number >= 0
+               ? NULL
+               : g_strdup_printf("%s '%s' is %s; using %d", field->name, text,
+                                 is_number ? "negative" : "not a number", *(int *)member);
 }
 
 static void

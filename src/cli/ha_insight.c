@@ -12,6 +12,7 @@ static void
 print_verdicts(JsonObject *row, const char *indent)
 {
     JsonArray *nodes = q_json_array(row, "nodes");
+    bool has_scores = false;
 
     for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
         JsonObject *node = json_array_get_object_element(nodes, i);
@@ -25,8 +26,13 @@ print_verdicts(JsonObject *row, const char *indent)
         }
         if (json_object_has_member(node, "score")) {
             printf(" (score %.4g)", json_object_get_double_member(node, "score"));
+            has_scores = true;
         }
         printf("\n");
+    }
+    if (has_scores) {
+        printf("%sa lower score means less load; it counts only when the VM needs a new node\n",
+               indent);
     }
 }
 

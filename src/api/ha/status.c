@@ -423,9 +423,9 @@ add_service(View *view, JsonArray *rows, const char *sid)
     if (section != NULL) {
         json_object_set_string_member(row, "request_state", ha_request_name(request));
         json_object_set_int_member(row, "max_restart",
-                                   q_section_get_int(section, "max_restart", 1));
+                                   MAX(q_section_get_int(section, "max_restart", 1), 0));
         json_object_set_int_member(row, "max_relocate",
-                                   q_section_get_int(section, "max_relocate", 1));
+                                   MAX(q_section_get_int(section, "max_relocate", 1), 0));
         json_object_set_int_member(row, "failback", q_section_get_bool(section, "failback", true));
         if (q_section_get(section, "comment", NULL) != NULL) {
             json_object_set_string_member(row, "comment", q_section_get(section, "comment", ""));

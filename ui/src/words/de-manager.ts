@@ -253,6 +253,7 @@ export const deManager: Sayings = {
     chosen: 'gewählt',
     'chosen despite: %t': 'gewählt, trotz: %1',
     'usable, but another is better': 'brauchbar, ein anderer ist besser',
+    'usable, but the VM need not move': 'brauchbar, aber die VM muss nicht umziehen',
     /* What if. */
     'too few nodes remain for quorum': 'es bleiben zu wenige Knoten, um etwas zu entscheiden',
     'HA is disarmed: nothing is recovered until: ha-manager crm-command arm-ha':

@@ -491,13 +491,15 @@ ha_view_verdicts(HaView *view, const HaService *service)
         .with = with,
         .chosen = choice(view, service),
     };
+    bool stays = service->state == HA_STATE_STARTED && g_strcmp0(judged.chosen, service->node) == 0;
 
     find_top(&judged);
     for (guint i = 0; i < nodes->len; i++) {
         HaVerdict *verdict = g_new0(HaVerdict, 1);
         *verdict = (HaVerdict){ .node = nodes->pdata[i],
                                 .kind = HA_VERDICT_WORSE,
-                                .text = g_strdup("usable, but another is better"),
+                                .text = g_strdup(stays ? "usable, but the VM need not move"
+                                                       : "usable, but another is better"),
                                 .score = NAN };
         judge(&judged, verdict);
         g_ptr_array_add(verdicts, verdict);

@@ -72,6 +72,7 @@ test_values(void)
         { "\tstate enabled\n", "{'state':'started'}" },
         { "\tstate up\n", "{'state':'ignored'}", "state 'up' is unknown; the service is left alone" },
         { "\tfailback maybe\n", "{'state':'started'}", "failback 'maybe' is neither 0 nor 1; using 1" },
+        { "\tmax_restart -1\n", "{'state':'started','max_restart':0}", "max_restart '-1' is negative; using 0" },
         { "\tmax_restart many\n", "{'state':'started'}", "max_restart 'many' is not a number; using 1" },
         { "\tmax_restart 99999\n", "{'state':'started','max_restart':32767}" },
         { "\tprobe tcp\n", "{'state':'started'}", "probe: tcp needs address and port; it is not probed" },
