@@ -3,7 +3,7 @@
 #include "guest/migrate/patience.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/operation/operation.h"
-#include "guest/qemu/start_mark.h"
+#include "guest/qemu/kill_mark.h"
 #include "sys/clock.h"
 
 /* When it is decided: the guest goes on here, or what is left of it here ends. */

@@ -17,7 +17,6 @@
 #include "guest/qemu/poweroff.h"
 #include "guest/qemu/process.h"
 #include "guest/qemu/qmp.h"
-#include "guest/qemu/start_mark.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/file.h"

@@ -3,7 +3,7 @@
 #include "guest/operation/operation.h"
 #include "guest/power/state.h"
 #include "guest/qemu/changes.h"
-#include "guest/qemu/start_mark.h"
+#include "guest/qemu/kill_mark.h"
 
 /*
  * Suspend to disk. While memory is written the file says `lock: suspending`; `suspended` is

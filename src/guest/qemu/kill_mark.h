@@ -7,3 +7,24 @@ void guest_kill_mark(pid_t pid); /* before the signal */
 
 /** guest_kill_is_marked: for a process that has exited. Also removes old marks. */
 bool guest_kill_is_marked(const GuestProcess *process);
+
+/*
+ * The QEMU processes that a start has set up are marked too. The LRM scans for new processes only
+ * once a second, and finds by these marks the ones that have crashed before.
+ */
+
+typedef struct {
+    uint32_t vmid;
+    GuestProcess process;
+} GuestStartMark;
+
+void guest_start_mark(uint32_t vmid);
+
+/** guest_start_unmark: before the VM's QEMU is told to quit. Its exit is no crash, even if the LRM
+ *  does not receive its events yet. */
+void guest_start_unmark(uint32_t vmid);
+
+/** guest_start_marks: (transfer full) (element-type GuestStartMark). Also removes old marks. */
+GArray *guest_start_marks(void);
+
+bool guest_start_mark_take(const GuestProcess *process); /* removes it; false: it has none */
