@@ -26,6 +26,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/gate_notes.h"
+#include "guest/qemu/kill_mark.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
@@ -539,6 +540,7 @@ let_run(Start *start, GError **error)
         return false;
     }
     guest_watch_memory(qmp);
+    guest_start_mark(start->call->vmid);
     Effect paused = { EFFECT_PAUSED, .owner = "", .subject = "running" };
     return guest_set_links(qmp, start->build.command, error) && set_balloon(qmp, start, error)
            && (frozen
