@@ -3,6 +3,7 @@
 #include <string.h>
 #include "base/text_lines.h"
 #include "ops/update/package_store.h"
+#include "sys/file.h"
 #include "sys/space.h"
 #include "sys/version.h"
 
