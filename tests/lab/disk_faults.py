@@ -115,6 +115,7 @@ def passes(case):
 
 CASES = {"full": [(full, "move-small", "format=qcow2", "monitor"), (full, "move-small", "format=qcow2", "mirrored"),
                   (full, "move-small", "format=qcow2,iothread=1", "monitor"),
+                  (full, "move-small", "format=qcow2,iothread=1", "mirrored"),
                   (full, "move-small", "format=raw", "monitor"), (full, "clone-small", "format=qcow2", "monitor")],
          "kill": [(kill_at_each_step,)]}
 with ThreadPoolExecutor(2) as pool:

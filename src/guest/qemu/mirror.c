@@ -60,6 +60,12 @@ mirror_failure(JsonObject *job)
 {
     const char *io = q_json_string(job, "io-status", "ok");
 
+    /* Resuming the VM resets the I/O status. The job stays paused, and its target lacks writes. */
+    if (strcmp(io, "ok") == 0 && mirror_has_status(job, "standby")
+        && q_json_bool(job, "paused", false)
+        && q_json_int(job, "offset", 0) < q_json_int(job, "len", 0)) {
+        io = "failed";
+    }
     return q_json_string(job, "error", strcmp(io, "ok") != 0 ? io : NULL);
 }
 
