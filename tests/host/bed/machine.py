@@ -120,7 +120,7 @@ def boot_options(bed: Bed, host: str) -> list[str]:
     argv += ["-drive", f"if=pflash,format=raw,readonly=on,file={files}/code.fd"]
     argv += ["-drive", f"if=pflash,format=raw,file={bed.path(host, 'efivars')}"]
     argv += ["-drive", f"if=none,id=esp,format=raw,readonly=on,file=fat:{files}/esp"]
-    return [*argv, "-device", "virtio-blk-pci,drive=esp,addr=18.0,bootindex=1"]
+    return [*argv, "-device", "virtio-blk-pci,drive=esp,addr=18.0,bootindex=0"]
 
 
 def spare_nic_options(host: str) -> list[str]:
@@ -144,8 +144,9 @@ def qemu_command(bed, host, events_fd):
     argv += ["-serial", f"file:/proc/self/fd/{events_fd}"]
     # A power cut loses the host's page cache, not this machine's, so nothing has to reach a real disk.
     for disk in ("vda", "vdb", "vdc"):
+        order = ",bootindex=1" if disk == "vda" and "-kernel" not in argv else ""  # OVMF shows GRUB only such disks
         argv += ["-drive", f"if=none,id={disk},file={bed.path(host, disk)},format=qcow2,cache=unsafe"]
-        argv += ["-device", f"virtio-blk-pci,drive={disk}"]
+        argv += ["-device", f"virtio-blk-pci,drive={disk}{order}"]
     for link in LINKS:
         argv += ["-netdev", f"tap,id=link{link},ifname={host}-{link},script=no,downscript=no"]
         argv += ["-device", f"virtio-net-pci,netdev=link{link},romfile=,mac=52:54:00:00:0{link}:{number(host):02x}"]
@@ -179,7 +180,8 @@ def supervise(bed, host):
                     del pending[fd]
                 for line in lines:
                     if fd == events:
-                        bed.log(host, line.decode(errors="replace").strip())
+                        if (text := line.decode(errors="replace").strip()).isprintable():  # firmware writes here too
+                            bed.log(host, text)
                     elif not line.startswith(b"{"):  # a failed assertion of the emulator
                         bed.log(host, f"crashed: {line.decode(errors='replace')}")
                     elif (event := json.loads(line).get("event")) in ("RESET", "WATCHDOG"):
