@@ -18,6 +18,7 @@ typedef enum {
     CLI_ANY_USER = 1 << 2,     /* does not need root */
     CLI_NO_DIGEST = 1 << 3,    /* the file's digest is not shown, in no format */
     CLI_FINDS_NODE = 1 << 4,   /* .prepare sets the method's .on_node parameter unless given */
+    CLI_KEEPS_ORDER = 1 << 5,  /* the table is not sorted by its first column */
 } CliFlags;
 
 typedef struct {

@@ -29,6 +29,8 @@ print_table(const CliCall *call, JsonArray *rows, const char *const *columns,
                        .border = call->border,
                        .human = call->human,
                        .utf8 = strcmp(nl_langinfo(CODESET), "UTF-8") == 0,
+                       .keeps_order =
+                           call->command != NULL && (call->command->flags & CLI_KEEPS_ORDER) != 0,
                        .width = terminal_width() };
     g_autofree char *text = cli_table_text(&table, rows);
 

@@ -10,7 +10,7 @@ int cli_output(const CliCall *call, JsonNode *answer);
 typedef struct {
     const char *const *columns; /* names, NULL-terminated; NULL: by @described, else all keys */
     const ApiColumn *described; /* (nullable) */
-    bool header, border, human, utf8;
+    bool header, border, human, utf8, keeps_order;
     int width;
 } CliTable;
 char *cli_table_text(const CliTable *table, JsonArray *rows);

@@ -380,7 +380,9 @@ cli_table_text(const CliTable *table, JsonArray *rows)
         heads[i] = (char *)column->title;
         column->width = table->header ? MAX(column->width, text_width(heads[i])) : column->width;
     }
-    g_ptr_array_sort(cells, compare_cells);
+    if (!table->keeps_order) {
+        g_ptr_array_sort(cells, compare_cells);
+    }
     if (!fit(table, columns, WRAP_MIN)) {
         put_blocks(table, out, columns, cells);
         return g_string_free(out, FALSE);

@@ -31,6 +31,7 @@ on node1 pvenode stopall --timeout 0 > /dev/null
 is "$(on node1 qm status 100)" "*stopped" "stopall stops it"
 upid=$(on node1 pvenode task list --typefilter startall --limit 1 --output-format json | jq -r '.[0].upid')
 is "$(on node1 pvenode task list --vmid 100)" "*qmstart*100*root@pam*OK*" "it lists tasks"
+same "$(on node1 pvenode task list | grep -o 'UPID:[^ ]*')" "$(on node1 pvenode task list --output-format json | jq -r '.[].upid')" "the newest first"
 is "$(on node2 pvenode task status "$upid")" "*exitstatus*OK*" "and finds one of another node"
 is "$(on node2 pvenode task log "$upid")" "*100*TASK OK" "with its log"
 
