@@ -45,9 +45,10 @@ typedef struct {
     bool no_route;   /* this host could not send the request */
     bool http_error; /* the service has responded, with an error */
     bool fs_frozen;
-    bool no_channel;    /* this QEMU was started without the option `agent` */
-    bool has_responded; /* to any check of this process */
-    bool lacks_agent;   /* as it was last logged */
+    bool no_channel;     /* this QEMU was started without the option `agent` */
+    bool port_is_serial; /* QEMU then cannot tell whether the guest has opened it */
+    bool has_responded;  /* to any check of this process */
+    bool lacks_agent;    /* as it was last logged */
     /* Something on this node blocks the probe now, or did so at the previous check. */
     bool is_blocked, was_blocked;
     GInetAddress *source; /* (nullable): this node's address in the last connection */
@@ -210,6 +211,8 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
     read_disk_bytes(patient->vmid, &patient->now);
     if (patient->probe->type == HA_PROBE_AGENT) {
         patient->port_closed = !guest_agent_port_is_open(patient->vmid);
+        patient->port_is_serial =
+            !patient->has_responded && guest_agent_port_is_serial(patient->vmid);
     } else if (patient->probe->address != NULL) {
         bool had_route = !patient->no_route;
 
@@ -237,7 +240,9 @@ why_no_agent(const Patient *patient)
     if (patient->no_channel) {
         return "the VM was started without the option 'agent'";
     }
-    return patient->port_closed && has_booted ? "the guest has not started an agent" : NULL;
+    return (patient->port_closed || patient->port_is_serial) && has_booted
+               ? "the guest has not started an agent"
+               : NULL;
 }
 
 static void

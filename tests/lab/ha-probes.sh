@@ -38,10 +38,12 @@ is "$(on node1 ha-manager add 106 --probe "agent,$keen,grace=0" 2>&1)" "*no effe
 guest_create node1 107 --agent 1 && on node1 qm start 107 && within 180 guest_beats 107 && on node1 ha-manager add 107 --probe "agent,$keen,grace=0"
 soon 60 "*VM 106: the health probe does not count*option 'agent'*" "its probe does not count" lrmd_log
 soon 60 "*VM 107: the health probe does not count*has not started an agent*" "nor does that of a guest that runs no agent" lrmd_log
-during 15 is_left_alone '10[67]'; ok "both are left alone"
-soon 60 "*if VM 106 hangs*if VM 107 hangs*" "the doctor names both" on node1 pvecm doctor
+guest_create node1 108 --agent 1,type=isa && on node1 qm start 108 && within 180 guest_beats 108 && on node1 ha-manager add 108 --probe "agent,$keen,grace=0"
+soon 60 "*VM 108: the health probe does not count*has not started an agent*" "also on a serial port" lrmd_log
+during 15 is_left_alone '10[678]'; ok "all are left alone"
+soon 60 "*if VM 106 hangs*if VM 107 hangs*" "the doctor names them" on node1 pvecm doctor
 is "$(on node1 qm set 107 --delete agent 2>&1)" "*WARN: HA will not notice if VM 107 hangs*" "removing the option warns"
-leave 106; leave 107
+leave 106; leave 107; leave 108
 
 on node1 sh -c 'mkdir /run/www && echo well > /run/www/health && busybox httpd -p 127.0.0.1:8080 -h /run/www'
 empty_guest 103

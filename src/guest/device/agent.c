@@ -61,6 +61,24 @@ guest_agent_port_is_open(uint32_t vmid)
     return true;
 }
 
+/* The controller of a virtio port is the device "qga0"; a serial port has no ID. */
+bool
+guest_agent_port_is_serial(uint32_t vmid)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
+    g_autoptr(JsonNode) answer = qmp_command(
+        qmp, "qom-list", q_json_with_string("path", "/machine/peripheral"), QMP_COMMAND_MS, NULL);
+    JsonArray *rows = q_json_rows(answer);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        if (strcmp(q_json_string(json_array_get_object_element(rows, i), "name", ""), "qga0")
+            == 0) {
+            return false;
+        }
+    }
+    return rows != NULL;
+}
+
 JsonNode *
 guest_agent(CfsClient *cfs, uint32_t vmid, const char *command, JsonObject *arguments,
             int timeout_ms, GError **error)
