@@ -35,6 +35,13 @@ on node2 sh -ec 'pveum user add confined@pve; pveum acl modify /vms/100 --users 
 token=$(on node2 pveum user token add confined@pve test --privsep 0 --output-format json | jq -r '.["full-tokenid"] + "=" + .value')
 same "$(user_qemu node2 PUT 100/config confine=0) $(user_qemu node2 PUT 100/config delete=confine)" "403 403" \
     "the VM's administrator cannot turn it off"
+same "$(user_qemu node2 POST 100/migrate 'target=node1&online=1&postcopy=1')" 403 "nor reduce it by post-copy"
+on node2 sh -ec 'qm create 101 --memory 32 --args -S --confine 0; qm snapshot 101 exempt; qm set 101 --delete args,confine
+    pveum acl modify /vms/101 --users confined@pve --roles PVEVMAdmin; pveum acl modify /vms/102 --users confined@pve --roles PVEVMAdmin' > /dev/null
+same "$(user_qemu node2 POST 101/snapshot/exempt/rollback start=0) $(user_qemu node2 POST 101/clone 'newid=102&snapname=exempt')" "403 403" \
+    "nor by a snapshot with args"
+is "$(on node2 sh -ec 'qm set 101 --confine 1; qm clone 101 102 --snapname exempt; qm config 102; qm destroy 101; qm destroy 102')" "*confine: 1*" \
+    "the clone of a snapshot gets the present option"
 on node2 qm set 100 --confine 0 > /dev/null
 same "$(user_qemu node2 PUT 100/config confine=1)" 200 "but on"
 on node2 rm /mnt/shared/public.raw

@@ -1,9 +1,11 @@
 #include <string.h>
 #include "api/bandwidth.h"
+#include "api/files.h"
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
 #include "cfs/client/cluster_version.h"
 #include "cfs/client/datacenter.h"
+#include "guest/power/confine.h"
 #include "ops/ha/failback.h"
 #include "ops/ha/migrate.h"
 
@@ -123,6 +125,20 @@ check_storages(ApiCall *call, CfsClient *cfs, const char *pairs, GError **error)
     return set != NULL;
 }
 
+/* The target's QEMU would keep a capability for it. */
+static bool
+check_postcopy(ApiCall *call, const MigrateArgs *args, GError **error)
+{
+    if (!args->postcopy || api_is_root(call)) {
+        return true;
+    }
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
+    return file != NULL
+           && (!guest_will_be_confined(api_cfs(call, NULL), guest_config_main(file->config))
+               || q_set_error(error, Q_ERROR_DENIED,
+                              "only root can reduce the confinement of a VM, as 'postcopy' does"));
+}
+
 static bool
 migrate_prepare(ApiCall *call, const void *data, GError **error)
 {
@@ -138,7 +154,8 @@ migrate_prepare(ApiCall *call, const void *data, GError **error)
         return q_set_error(error, Q_ERROR_DENIED,
                            "only root may use 'force' and 'migration_network'");
     }
-    if (!check_storages(call, cfs, args->targetstorage, error)) {
+    if (!check_postcopy(call, args, error)
+        || !check_storages(call, cfs, args->targetstorage, error)) {
         return false;
     }
     if (args->dry_run) {

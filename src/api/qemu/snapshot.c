@@ -5,6 +5,7 @@
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
 #include "guest/disk/snapshot.h"
+#include "guest/power/confine.h"
 #include "replication/replica/claim.h"
 #include "replication/state/files.h"
 #include "replication/replica/points.h"
@@ -238,6 +239,31 @@ static const ApiParam rollback_params[] = {
     { 0 },
 };
 
+bool
+qemu_check_snapshot_confinement(ApiCall *call, const GuestFile *file, const char *snapshot,
+                                GError **error)
+{
+    const GuestSection *section = guest_config_snapshot(file->config, snapshot);
+
+    return api_is_root(call) || section == NULL
+           || !guest_confine_ends_with(guest_config_main(file->config), section,
+                                       guest_confine_by_default(api_cfs(call, NULL)))
+           || q_set_error(error, Q_ERROR_DENIED,
+                          "only root can reduce the confinement of a VM: snapshot '%s' has the "
+                          "option args. To keep the VM confined, first run: qm set %u --confine 1",
+                          snapshot, file->vmid);
+}
+
+static bool
+rollback_prepare(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    g_autoptr(GuestFile) file =
+        exists_prepare(call, data, error) ? api_read_vm(call, args->vmid, error) : NULL;
+
+    return file != NULL && qemu_check_snapshot_confinement(call, file, args->snapname, error);
+}
+
 static JsonNode *
 rollback_run(ApiCall *call, const void *data, GError **error)
 {
@@ -266,7 +292,7 @@ const ApiMethod api_qemu_rollback = {
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,
-    .prepare = exists_prepare,
+    .prepare = rollback_prepare,
     .run = rollback_run,
 };
 

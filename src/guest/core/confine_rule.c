@@ -13,6 +13,14 @@ guest_confine_rule(const GuestSection *section, bool by_default)
     return guest_get(section, "args") != NULL ? GUEST_CONFINE_HAS_ARGS : GUEST_CONFINE_ON;
 }
 
+/* The option itself keeps its present value. */
+bool
+guest_confine_ends_with(const GuestSection *section, const GuestSection *snapshot, bool by_default)
+{
+    return guest_confine_rule(section, by_default) == GUEST_CONFINE_ON
+           && guest_get(section, "confine") == NULL && guest_get(snapshot, "args") != NULL;
+}
+
 /* 0 for off, 2 for on, and 1 for whatever the cluster says. */
 static int
 strength(const char *value)

@@ -12,6 +12,11 @@ typedef enum {
  *  @by_default: the option `confine` of datacenter.cfg */
 GuestConfineRule guest_confine_rule(const GuestSection *section, bool by_default);
 
+/** guest_confine_ends_with: whether a VM with @section would not be confined after a rollback to
+ *  @snapshot, although it is now. The same holds for a clone of @snapshot. */
+bool guest_confine_ends_with(const GuestSection *section, const GuestSection *snapshot,
+                             bool by_default);
+
 /** guest_confine_may_weaken: whether changing the VM's option from @present to @value can leave it
  *  less confined. Each is NULL if unset. */
 bool guest_confine_may_weaken(const char *present, const char *value);

@@ -291,6 +291,8 @@ fill(Cloning *cloning, GError **error)
         return false;
     }
     guest_clone_section(source_section(cloning), cloning->call->vmid, to, &clone->identity);
+    /* As in a rollback: a snapshot may be from a time when the VM was exempt. */
+    guest_set(to, "confine", guest_get(guest_config_main(cloning->file->config), "confine"));
     guest_set_created(to, q_clock_wall_s());
     rename_cloudinit(cloning, to);
     if (!clone_images(cloning, to, error) || !end_mirrors(cloning, error)) {
