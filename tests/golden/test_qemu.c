@@ -139,6 +139,8 @@ build(const char *conf, const char *host_text)
         .node = "node1",
         .run_dir = "/var/run/qemu-server",
         .cpus = host_value(host_text, "cpus", 8),
+        .cpu_list = "0-7",
+        .numa_list = "0",
         .address_bits = host_value(host_text, "bits", 46),
         .cpu_vendor = host_value(host_text, "amd", 0) ? "AuthenticAMD" : "GenuineIntel",
         .kvm = host_value(host_text, "kvm", 1),

@@ -51,6 +51,15 @@ address_bits(void)
     return __get_cpuid(CPUID_ADDRESS, &a, &b, &c, &d) ? a & 0xff : 0;
 }
 
+/* Returns: (nullable): NULL if the kernel does not tell */
+static const char *
+kernel_list(const char *path)
+{
+    g_autofree char *list = g_strchomp(q_file_read_or_empty(path));
+
+    return *list != '\0' ? g_intern_string(list) : NULL;
+}
+
 /* "AuthenticAMD" */
 static const char *
 cpu_vendor(void)
@@ -336,6 +345,8 @@ guest_host_look(const char *node, GuestHost *host, GError **error)
         .node = node,
         .run_dir = Q_GUEST_RUN_DIR,
         .cpus = sysconf(_SC_NPROCESSORS_ONLN),
+        .cpu_list = kernel_list("/sys/devices/system/cpu/online"),
+        .numa_list = kernel_list("/sys/devices/system/node/has_memory"),
         .address_bits = address_bits(),
         .cpu_vendor = cpu_vendor(),
         .kvm = guest_host_kvm(),

@@ -115,6 +115,7 @@ static const Rule rules[] = {
     { "spice_enhancements", NULL,             NULL,        NULL,                NO_SPICE },
     { "audio",              "driver",         "spice|",    NULL,                NO_SPICE ", so the sound card is silent" },
     { "usb",                "host",           "(?i)spice", NULL,                NO_SPICE },
+    { "vga",                "type",           "virtio-gl", NULL,                "OpenGL is not supported, so the VM gets the card virtio" },
     { "bootdisk",           NULL,             NULL,        has_legacy_boot,     "boot has an order" },
     { "efidisk",            NULL,             NULL,        has_uefi,            "it needs bios=ovmf" },
     { "keephugepages",      NULL,             NULL,        has_huge_pages,      "it needs hugepages" },

@@ -384,7 +384,8 @@ first_difference(const char *before, const char *after)
         i++;
     }
     const char *line = new[i] != NULL ? new[i] : "";
-    return g_strdup_printf("QEMU's %.*s", (int)strcspn(line, " "), line);
+    return line[0] == '-' ? g_strdup_printf("QEMU's %.*s", (int)strcspn(line, " "), line)
+                          : g_strdup("it");
 }
 
 GPtrArray *

@@ -496,10 +496,11 @@ guest_qemu_command(uint32_t vmid, const GuestSection *section, const GuestHost *
     command->folders = g_ptr_array_new_with_free_func(folder_free);
     command->links_down = g_ptr_array_new_with_free_func(g_free);
     command->notes = g_ptr_array_new_with_free_func(g_free);
-    if (guest_get(section, "affinity") != NULL) {
+    const char *affinity = guest_get(section, "affinity");
+    if (affinity != NULL && qemu_keeps_pinning(&build, "affinity", affinity, host->cpu_list)) {
         g_ptr_array_add(command->argv, g_strdup("taskset"));
         g_ptr_array_add(command->argv, g_strdup("--cpu-list"));
-        g_ptr_array_add(command->argv, g_strdup(guest_get(section, "affinity")));
+        g_ptr_array_add(command->argv, g_strdup(affinity));
     }
     g_ptr_array_add(command->argv,
                     g_strdup(guest_is_arm(section) ? "qemu-system-aarch64" : "qemu-system-x86_64"));

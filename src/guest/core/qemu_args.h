@@ -46,16 +46,17 @@ typedef enum {
 
 typedef struct {
     const char *node;
-    const char *run_dir;            /* /var/run/qemu-server */
-    int cpus;                       /* of the node */
-    int address_bits;               /* of its processors; 0: not known */
-    bool kvm;                       /* works here */
-    bool vhost;                     /* /dev/vhost-net is there */
-    bool io_uring;                  /* QEMU and kernel have it, and it works */
-    bool guarded;                   /* under HA: will be recovered by other nodes */
-    int newest_major, newest_minor; /* machine version of the installed QEMU */
-    const char *machine;            /* (nullable): type to run with, whatever is configured */
-    const char *cpu;                /* (nullable): likewise, the value of -cpu */
+    const char *run_dir;              /* /var/run/qemu-server */
+    int cpus;                         /* of the node */
+    const char *cpu_list, *numa_list; /* (nullable): its CPUs and NUMA nodes: "0-3,8" */
+    int address_bits;                 /* of its processors; 0: not known */
+    bool kvm;                         /* works here */
+    bool vhost;                       /* /dev/vhost-net is there */
+    bool io_uring;                    /* QEMU and kernel have it, and it works */
+    bool guarded;                     /* under HA: will be recovered by other nodes */
+    int newest_major, newest_minor;   /* machine version of the installed QEMU */
+    const char *machine;              /* (nullable): type to run with, whatever is configured */
+    const char *cpu;                  /* (nullable): likewise, the value of -cpu */
     const char *cpu_vendor; /* of its processors: "AuthenticAMD"; NULL: that of the VM's model */
     const char *keyboard;   /* (nullable): of datacenter.cfg, for a guest that names none */
     const char *nets_mtu;   /* (nullable): likewise, what cards are told: "net0=9000,net1=0" */

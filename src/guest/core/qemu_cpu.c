@@ -358,6 +358,37 @@ list_options(const char *name, const char *list)
     return g_strdup(out->str);
 }
 
+/* @range: "3" or "3-5" */
+static uint64_t
+range_end(const char *range)
+{
+    const char *dash = strchr(range, '-');
+
+    return g_ascii_strtoull(dash != NULL ? dash + 1 : range, NULL, 10);
+}
+
+/* After a failover to a smaller node, a slower VM is better than none. */
+bool
+qemu_keeps_pinning(QemuBuild *build, const char *key, const char *wanted, const char *present)
+{
+    if (!build->host->guarded || present == NULL) {
+        return true;
+    }
+    g_auto(GStrv) ours = g_strsplit_set(wanted, ",;", -1);
+    g_auto(GStrv) theirs = g_strsplit(present, ",", -1);
+    for (char **a = ours; *a != NULL; a++) {
+        for (char **b = theirs; *b != NULL; b++) {
+            if (g_ascii_strtoull(*a, NULL, 10) <= range_end(*b)
+                && g_ascii_strtoull(*b, NULL, 10) <= range_end(*a)) {
+                return true;
+            }
+        }
+    }
+    qemu_note(build, GUEST_WARNING "%s: the VM is not pinned to %s, because node '%s' has only %s",
+              key, wanted, build->host->node, present);
+    return false;
+}
+
 /* Nodes as the user has described them. @mib: what they have in all; 0: there are none */
 static bool
 add_described_nodes(QemuBuild *build, const char *backend, int64_t *mib, GError **error)
@@ -380,6 +411,9 @@ add_described_nodes(QemuBuild *build, const char *backend, int64_t *mib, GError 
             return q_set_error(error, Q_ERROR_INVALID,
                                size <= 0 ? "%s: memory is missing" : "%s: hostnodes needs a policy",
                                key);
+        }
+        if (nodes != NULL && !qemu_keeps_pinning(build, key, nodes, build->host->numa_list)) {
+            nodes = NULL;
         }
         g_autofree char *cpus = list_options("cpus", q_property_get(numa, "cpus", ""));
         g_autofree char *host = nodes != NULL ? list_options("host-nodes", nodes) : g_strdup("");

@@ -93,12 +93,16 @@ add_shared_memory(QemuBuild *build, GError **error)
     if (shared == NULL) {
         return guest_get(build->section, "ivshmem") == NULL;
     }
+    int64_t size_mib = q_property_int(shared, "size", 1);
+    if ((size_mib & (size_mib - 1)) != 0) { /* it becomes a PCI memory region */
+        return q_set_error(error, Q_ERROR_INVALID, "ivshmem: the size must be a power of two");
+    }
     g_autofree char *path = guest_shared_memory(build->vmid, build->section);
     g_autofree char *address = qemu_address(build, "ivshmem");
     qemu_add(build, "-object",
              "memory-backend-file,id=shmmem-ivshmem,share=on,mem-path=%s,"
              "size=%" G_GINT64_FORMAT "M",
-             path, q_property_int(shared, "size", 1));
+             path, size_mib);
     qemu_add(build, "-device", "ivshmem-plain,memdev=shmmem-ivshmem,%s", address);
     return true;
 }

@@ -11,7 +11,7 @@ static const struct {
     { "vmware",    "vmware-svga",   "vgamem_mb" },
     { "qxl",       "qxl-vga",       "vgamem_mb" },
     { "virtio",    "virtio-vga",    "max_hostmem" },
-    { "virtio-gl", "virtio-vga-gl", "max_hostmem" },
+    { "virtio-gl", "virtio-vga",    "max_hostmem" }, /* without OpenGL: no_effect.c */
 };
 /* clang-format on */
 

@@ -32,6 +32,9 @@ char *qemu_arm_cpu(const QemuBuild *build, GError **error); /* the value of -cpu
 void qemu_arm_board(QemuBuild *build);
 
 bool qemu_add_cpu(QemuBuild *build, GError **error);
+/** qemu_keeps_pinning: false if the VM of @build is to start without the option @key, because the
+ *  node has none of the CPUs or NUMA nodes in @wanted. @present: (nullable): as in GuestHost */
+bool qemu_keeps_pinning(QemuBuild *build, const char *key, const char *wanted, const char *present);
 bool qemu_add_memory(QemuBuild *build, GError **error);
 bool qemu_add_display(QemuBuild *build, GError **error);
 bool qemu_add_drives(QemuBuild *build, GError **error);
