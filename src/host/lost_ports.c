@@ -141,8 +141,9 @@ common_ends(const char *a, const char *b)
 static int
 score(const Search *search, const LostPort *port, const NetdevLink *link)
 {
-    const NetdevLink *bridge = find_link(search, port->bridge);
-    const char *configured = option(search, port->bridge, "hwaddress");
+    const NetdevLink *bridge = port->bridge != NULL ? find_link(search, port->bridge) : NULL;
+    const char *configured =
+        port->bridge != NULL ? option(search, port->bridge, "hwaddress") : NULL;
     g_autofree char *address = g_ascii_strdown(configured != NULL ? configured : "", -1);
     g_autofree char *mac =
         g_strdup_printf("%02x:%02x:%02x:%02x:%02x:%02x", link->mac[0], link->mac[1], link->mac[2],
@@ -203,7 +204,22 @@ lost_ports_find(const Interfaces *file, const GArray *links, GHashTable *alt_nam
             walk(&search, name, name, 0);
         }
     }
+    for (guint i = 0; i < names->len; i++) {
+        const char *name = names->pdata[i];
+
+        if (q_matches("(en|eth|bond)[^:]*", name) && option(&search, name, "address") != NULL) {
+            walk(&search, NULL, name, 1);
+        }
+    }
     while (match_one(&search)) {
+    }
+    /* Without a successor it may just be unplugged, and no VM depends on it. */
+    for (guint i = search.lost->len; i-- > 0;) {
+        const LostPort *port = search.lost->pdata[i];
+
+        if (port->bridge == NULL && port->new_name == NULL) {
+            g_ptr_array_remove_index(search.lost, i);
+        }
     }
     return search.lost;
 }

@@ -169,12 +169,15 @@ add_lost_port(JsonArray *rows, const LostPort *port)
     g_autofree char *guess =
         port->new_name != NULL ? g_strdup_printf(": its new name is probably '%s'", port->new_name)
                                : g_strdup("");
-    g_autofree char *text = g_strdup_printf("has no NIC '%s', which its bridge '%s' needs%s",
-                                            port->name, port->bridge, guess);
+    g_autofree char *text =
+        port->bridge != NULL ? g_strdup_printf("has no NIC '%s', which its bridge '%s' needs%s",
+                                               port->name, port->bridge, guess)
+                             : g_strdup_printf("has no NIC '%s', which has one of its addresses%s",
+                                               port->name, guess);
     g_autofree char *remedy =
         port->new_name != NULL
             ? g_strdup_printf("On that node, replace %s with %s in " INTERFACES_FILE
-                              ", and reboot. "
+                              " or the files that it sources, and reboot. "
                               "'pvecm setup --pin-nics 1' keeps the names from then on.",
                               port->name, port->new_name)
             : g_strdup(
@@ -231,7 +234,8 @@ doctor_host_publish(CfsClient *cfs, DoctorHostCache *cache)
     g_autofree char *text = q_json_text(rows, Q_JSON_COMPACT);
     g_autofree char *published = cfs_status_get(cfs, NULL, STATUS_KEY, NULL);
 
-    if (strcmp(text, published != NULL ? published : "[]") != 0) {
+    /* Also an empty list: the other nodes still have the one from before a reboot. */
+    if (g_strcmp0(text, published) != 0) {
         cfs_status_set(cfs, STATUS_KEY, text, NULL);
     }
 }

@@ -163,7 +163,7 @@ publish_foreign_rules(Host *host)
     g_autofree char *text = fw_foreign_rules_text(rules);
     g_autofree char *published = cfs_status_get(host->cfs, NULL, FW_FOREIGN_KEY, NULL);
 
-    if (strcmp(text, published != NULL ? published : "[]") != 0) {
+    if (g_strcmp0(text, published) != 0) { /* an empty list replaces that of the last boot */
         cfs_status_set(host->cfs, FW_FOREIGN_KEY, text, NULL);
     }
 }

@@ -335,8 +335,20 @@ plan_layout(SetupPlan *plan, const SetupOptions *options, const SetupFacts *fact
                       : count == 2               ? "mirror"
                       : count % 2 == 0           ? "raid10"
                                                  : "raidz";
-    plan->blocksize = disk_layout_blocksize(plan->raidlevel, NULL, (guint)count, ASHIFT);
-    if (facts->storage_is_defined && !facts->has_pool
+    if (facts->pool_raidz != NULL) {
+        plan->raidlevel = facts->pool_raidz;
+        count = facts->pool_width;
+    }
+    bool has_no_parity = facts->has_pool && facts->pool_raidz == NULL;
+    plan->blocksize =
+        has_no_parity ? NULL : disk_layout_blocksize(plan->raidlevel, NULL, (guint)count, ASHIFT);
+    if (options->raidlevel != NULL
+        && (has_no_parity ? g_str_has_prefix(options->raidlevel, "raidz")
+                          : strcmp(options->raidlevel, plan->raidlevel) != 0)) {
+        ADD(plan->warnings, "the pool '%s' exists with another layout than %s, and keeps it",
+            options->storage, options->raidlevel);
+    }
+    if (facts->storage_is_defined
         && disk_layout_is_wasteful(facts->storage_blocksize, plan->blocksize)) {
         ADD(plan->warnings,
             "the blocks of storage '%s' are too small for this pool's %s, and waste space; run "
@@ -452,7 +464,8 @@ setup_plan_new(const SetupOptions *options, const SetupFacts *facts)
     plan_nic_names(plan, options, facts);
     /* A node that joins gets the users of the cluster. */
     if (facts->lacks_admin && (options->join == NULL || facts->cluster != NULL)) {
-        ADD(plan->warnings, "root has no password, so the console needs another administrator");
+        ADD(plan->warnings,
+            "root has no password that is valid, so the console needs another administrator");
     }
     return plan;
 }

@@ -66,6 +66,8 @@ typedef struct {
     bool rejects_dkms;           /* Secure Boot without an enrolled key */
     bool has_arc_limit, has_pool, storage_is_defined, storage_has_node;
     const char *storage_refusal, *storage_blocksize;
+    const char *pool_raidz; /* (nullable): the level of the existing pool, if that is raidzN */
+    guint pool_width;       /* the disks of one of its vdevs */
     uint64_t memory_bytes;
     SetupDisk disks[SETUP_DISKS_MAX];
     size_t disk_count;

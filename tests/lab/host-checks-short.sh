@@ -46,14 +46,16 @@ on_terminal() { lab exec node1 -- script -qefc "pvecm setup --bridge 0 $*" /dev/
 is "$(on node1 script -qc "pvecm doctor" /dev/null < /dev/null | tail -n 1)" "*/usr/share/doc/quorate/guide*" "on a terminal the doctor names the guide"
 is "$(on node1 pvecm doctor | tail -n 1)" "faults: *" "in a pipe it ends with the counts"
 
-on node1 sh -ec 'cp /etc/shadow /run/shadow; sed "s/^root:[^:]*:/root:!:/" /run/shadow > /etc/shadow'
+on node1 sh -ec 'cp /etc/shadow /run/shadow; sed "s/^\(root:[^:]*\):[^:]*:/\1:0:/" /run/shadow > /etc/shadow'
+is "$(on node1 pvecm setup --bridge 0 --dry-run 1 2>&1)" "*root has no password*" "a password that must be changed allows no login"
+on node1 sh -ec 'sed "s/^root:[^:]*:/root:!:/" /run/shadow > /etc/shadow'
 on_terminal --dry-run 1 < /dev/null
 is "$(< "$screen")" "*root has no password*dry run*" "a dry run reports that root is locked"
 isnt "$(< "$screen")" "*]: *" "and asks no questions"
 is "$(on node1 pvecm setup --bridge 0 --confine 0 --yes 1 2>&1)" "*was armed with 4 s and disarmed*passwd root*pveum user add*" \
     "a setup tries the watchdog, and prints how to get a login"
 : > "$screen"
-type_answers Disks none 'Create an admin' yes 'Name of' ada 'Password,' a-long-secret Retype a-long-secret | on_terminal
+type_answers Disks none 'Create an admin' yes 'Name of' ada@pam 'one word' ada 'Password,' a-long-secret Retype a-long-secret | on_terminal
 is "$(< "$screen")" "*:8006 (user ada, realm pve)*" "on a terminal it creates an administrator"
 lab exec node1 -- pveum ticket ada@pve <<< a-long-secret > /dev/null; ok "who can log in"
 on node1 sh -c 'cat /run/shadow > /etc/shadow'

@@ -33,6 +33,7 @@ is "$(setup "${create[@]}")" "*confirm with --yes 1*exit [!0]*" "a script has to
 is "$(setup node1 --create home --zfs "$disk1,/dev/null" --link1 10.77.1.9 --yes 1)" \
     "*nothing was changed*--link1*contains ext4*not a disk*exit [!0]*" "all blockers are listed"
 is "$(answer node1 "" "" none no)" "*cluster 'home' with link 0 on 10.77.0.1?"$'\n'"*cancelled*exit [!0]*" "a terminal offers defaults"
+is "$(answer node1 "my cluster" mine No no no)" "*at most 15*cluster 'mine' with link 0 on 10.77.0.1?"$'\n'"*cancelled*" "it repeats a question, and takes no for none"
 same "$(state node1) $(on node1 blkid -po value -s TYPE "$disk1")" "$before ext4" "nothing has changed"
 
 interrupt() { # SIGNAL NODE OPTION…: during the network change

@@ -6,14 +6,22 @@
 
 enum { TRIES = 3 };
 
-/* Debian's installer locks root if its password is left empty, and so do cloud images. */
+/* Debian's installer locks root if its password is left empty, and so do cloud images. Hosting
+ * providers set one that has expired, which the console refuses. */
 static bool
 lacks_host_password(const char *name)
 {
     const struct spwd *entry = getspnam(name);
 
     /* An account without an entry may come from a directory service. */
-    return entry != NULL && (*entry->sp_pwdp == '\0' || strchr("!*", *entry->sp_pwdp) != NULL);
+    if (entry == NULL) {
+        return false;
+    }
+    int64_t today = g_get_real_time() / G_TIME_SPAN_DAY;
+    bool has_expired =
+        entry->sp_lstchg == 0 || (entry->sp_expire > 0 && today >= entry->sp_expire)
+        || (entry->sp_lstchg > 0 && entry->sp_max >= 0 && today > entry->sp_lstchg + entry->sp_max);
+    return has_expired || *entry->sp_pwdp == '\0' || strchr("!*", *entry->sp_pwdp) != NULL;
 }
 
 static bool
@@ -56,14 +64,33 @@ setup_find_admin(Setup *setup)
     return NULL;
 }
 
+/* Returns: (transfer none) (nullable): a user of the realm pve; NULL if the input has ended */
+static const char *
+ask_user(Setup *setup, GError **error)
+{
+    const char *name;
+
+    while ((name = setup_ask(setup, "Name of the administrator", "admin", error)) != NULL) {
+        const char *user = g_str_has_suffix(name, "@pve")
+                               ? name
+                               : setup_keep(setup, g_strconcat(name, "@pve", NULL));
+
+        if (access_user_is_valid(user) && strchr(user, '@') == strrchr(user, '@')) {
+            return user;
+        }
+        printf("Answer with one word, without a realm.\n");
+    }
+    return NULL;
+}
+
 /* Returns: (transfer none) (nullable): the new user. @is_over: (out): the input has ended */
 static const char *
 create_user(Setup *setup, bool *is_over, GError **error)
 {
     const Ops *ops = setup->ops;
-    const char *name = setup_ask(setup, "Name of the administrator", "admin", error);
+    const char *user = ask_user(setup, error);
     g_autofree char *password =
-        name != NULL ? ops->host->ask_secret(ops->data, "Password, 8 to 64 characters", error)
+        user != NULL ? ops->host->ask_secret(ops->data, "Password, 8 to 64 characters", error)
                      : NULL;
     g_autofree char *repeated =
         password != NULL ? ops->host->ask_secret(ops->data, "Retype the password", error) : NULL;
@@ -76,8 +103,6 @@ create_user(Setup *setup, bool *is_over, GError **error)
         q_set_error(error, Q_ERROR_INVALID, "the passwords do not match");
         return NULL;
     }
-    const char *user =
-        g_str_has_suffix(name, "@pve") ? name : setup_keep(setup, g_strconcat(name, "@pve", NULL));
     return setup_request(setup, "POST", "/access/users",
                          SETUP_ARGV("userid", user, "password", password), error)
                ? user

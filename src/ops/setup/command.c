@@ -347,10 +347,12 @@ append_login(Setup *setup, GString *text)
                                realm + 1);
         return;
     }
-    g_string_append(text, "\nNo user can log in yet, because root has no password. Set one with "
-                          "'passwd root', or create an administrator:\n"
-                          "pveum user add admin@pve && pveum passwd admin@pve && "
-                          "pveum acl modify / --users admin@pve --roles Administrator\n");
+    g_string_append(
+        text,
+        "\nNo user can log in yet, because root has no password, or it has expired. Set one with "
+        "'passwd root', or create an administrator:\n"
+        "pveum user add admin@pve; pveum passwd admin@pve && "
+        "pveum acl modify / --users admin@pve --roles Administrator\n");
 }
 
 /* The doctor's response, with the closing lines as "text". Tokens are stored in the cluster, so a

@@ -9,6 +9,7 @@
 #include "ops/network/apply.h"
 #include "ops/network/tools.h"
 #include "ops/setup/setup_priv.h"
+#include "storage/core/disk_health.h"
 #include "sys/conf.h"
 #include "sys/process.h"
 #include "sys/service.h"
@@ -282,6 +283,29 @@ inspect_disk(Setup *setup, size_t index)
     return found;
 }
 
+static void
+gather_pool_layout(Setup *setup, const char *name)
+{
+    static const char *const levels[] = { "raidz", "raidz2", "raidz3" };
+    g_autofree char *text = setup_output(SETUP_ARGV("zpool", "status", name));
+    g_autoptr(JsonObject) status = disk_health_pool(text);
+    JsonArray *tops = q_json_array(status, "children");
+    JsonArray *vdevs = tops != NULL && json_array_get_length(tops) > 0
+                           ? q_json_array(json_array_get_object_element(tops, 0), "children")
+                           : NULL;
+
+    for (guint i = 0; vdevs != NULL && i < json_array_get_length(vdevs); i++) {
+        JsonObject *vdev = json_array_get_object_element(vdevs, i);
+        const char *label = q_json_string(vdev, "name", "");
+        JsonArray *disks = q_json_array(vdev, "children");
+
+        if (q_matches("raidz[123]-\\d+", label) && disks != NULL) {
+            setup->facts.pool_raidz = levels[label[strlen("raidz")] - '1'];
+            setup->facts.pool_width = json_array_get_length(disks);
+        }
+    }
+}
+
 static bool
 gather_storage(Setup *setup, GError **error)
 {
@@ -294,6 +318,9 @@ gather_storage(Setup *setup, GError **error)
     }
     facts->has_pool =
         facts->disk_count > 0 && facts->zfs == SETUP_ZFS_USABLE && pool.kind->exists(&pool);
+    if (facts->has_pool) {
+        gather_pool_layout(setup, pool.name);
+    }
     g_autoptr(StorageSet) set = facts->cluster == NULL && setup->options.join != NULL
                                     ? storage_set_parse(setup->storage_cfg, facts->node)
                                     : storage_set_read(ops_cfs(setup->ops, NULL), error);

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "cluster/corosync_conf.h"
 #include "ops/setup/setup_priv.h"
 
 enum { ANSWER_MAX_BYTES = 4096 };
@@ -34,6 +35,37 @@ setup_ask_yes(Setup *setup, const char *question, bool *yes, GError **error)
     return false;
 }
 
+static bool
+is_none(const char *answer)
+{
+    return q_matches("(?i)none|no|n", answer);
+}
+
+/* The token may come with the whole command that the first node has printed. */
+static bool
+ask_cluster(Setup *setup, GError **error)
+{
+    const char *question = "Name of a new cluster, or a token to join one";
+    char *answer;
+
+    while ((answer = setup_ask(setup, question, "home", error)) != NULL) {
+        g_auto(GStrv) words = g_strsplit_set(answer, " '", -1);
+
+        for (char **word = words; *word != NULL; word++) {
+            if (strchr(*word, '#') != NULL) {
+                setup->options.join = setup_keep(setup, g_strdup(*word));
+                return true;
+            }
+        }
+        if (corosync_cluster_name_ok(answer)) {
+            setup->options.create = answer;
+            return true;
+        }
+        printf("A name has at most 15 letters, digits and inner hyphens.\n");
+    }
+    return false;
+}
+
 static void
 list_unused_disks(Setup *setup)
 {
@@ -58,7 +90,7 @@ ask_disks(Setup *setup, GError **error)
     list_unused_disks(setup);
     const char *answer =
         setup_ask(setup, "Disks for a ZFS pool, separated by commas", "none", error);
-    if (answer != NULL && strcmp(answer, "none") != 0) {
+    if (answer != NULL && !is_none(answer)) {
         setup->options.zfs = setup->answered_disks = q_split_list(answer);
     }
     return answer != NULL;
@@ -69,14 +101,9 @@ setup_ask_options(Setup *setup, bool is_member, GError **error)
 {
     SetupOptions *options = &setup->options;
 
-    if (!is_member && options->create == NULL && options->join == NULL) {
-        char *answer =
-            setup_ask(setup, "Name of a new cluster, or a token to join one", "home", error);
-
-        if (answer == NULL) {
-            return false;
-        }
-        *(strchr(answer, '#') != NULL ? &options->join : &options->create) = answer;
+    if (!is_member && options->create == NULL && options->join == NULL
+        && !ask_cluster(setup, error)) {
+        return false;
     }
     if (options->zfs == NULL && !ask_disks(setup, error)) {
         return false;
@@ -101,5 +128,12 @@ setup_ask_link(Setup *setup, GError **error)
     options->link1 =
         setup_ask(setup, "Address for a second link, on a network that all nodes have, or none",
                   facts->link1.text, error);
-    return options->link1 != NULL && setup_gather(setup, error);
+    if (options->link1 == NULL) {
+        return false;
+    }
+    if (is_none(options->link1) || q_matches("(?i)yes|y", options->link1)) {
+        options->link1 =
+            setup_keep(setup, g_strdup(is_none(options->link1) ? "none" : facts->link1.text));
+    }
+    return setup_gather(setup, error);
 }

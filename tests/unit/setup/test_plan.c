@@ -156,6 +156,11 @@ test_host(void)
 #define RAIDZ o.raidlevel = (char *)"raidz", f.storage_is_defined = true
     CASE("*]*--blocksize 16k'", RAIDZ);
     CASE("*]", RAIDZ, f.storage_blocksize = "64k");
+#define POOL                                                                                       \
+    f.has_pool = f.storage_is_defined = true, f.pool_raidz = "raidz", f.pool_width = 4,            \
+    f.disks[0].has_pool_label = f.disks[1].has_pool_label = true
+    CASE("*]*--blocksize 64k'", POOL);
+    CASE("*]*another layout than raidz2*", POOL, o.raidlevel = (char *)"raidz2");
 }
 
 int
