@@ -129,3 +129,41 @@ backup_lack_text(CfsClient *cfs, uint32_t vmid)
         "damaged data. %s: vzdump %u",
         vmid, age->is_selected ? "Wait for its job, or run" : "Add it to a job, or run", vmid);
 }
+
+static int64_t
+newest_backup_s(StorageSet *set, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) ids = storage_config_ids(storage_set_config(set));
+    int64_t newest_s = 0;
+
+    for (guint i = 0; i < ids->len; i++) {
+        Storage *storage = storage_get(set, ids->pdata[i], NULL);
+        g_auto(GStrv) content =
+            storage != NULL ? storage_section_content(storage_set_section(set, ids->pdata[i], NULL))
+                            : NULL;
+        g_autoptr(GPtrArray) backups = content != NULL && storage_is_readable(storage)
+                                               && g_strv_contains((const char **)content, "backup")
+                                           ? storage_list(storage, "backup", vmid, NULL)
+                                           : NULL;
+
+        for (guint k = 0; backups != NULL && k < backups->len; k++) {
+            newest_s = MAX(newest_s, ((const StorageVolume *)backups->pdata[k])->ctime_s);
+        }
+    }
+    return newest_s;
+}
+
+bool
+backup_age_correct(CfsClient *cfs, StorageSet *set, const StorageVolume *deleted, GError **error)
+{
+    g_autofree char *text = cfs_read_or_empty(cfs, BACKUP_SUCCESS_FILE, NULL, error);
+    g_autoptr(JsonObject) successes = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    g_autofree char *id = g_strdup_printf("%u", deleted->vmid);
+    int64_t last_s = successes != NULL ? q_json_int(successes, id, 0) : 0;
+
+    if (last_s == 0 || deleted->ctime_s < last_s) {
+        return text != NULL;
+    }
+    int64_t newest_s = newest_backup_s(set, deleted->vmid);
+    return newest_s >= last_s || backup_record_success(cfs, deleted->vmid, newest_s, error);
+}

@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "storage/storage.h"
 
 /* The time of each VM's last successful backup, compared with the jobs that select the VM. */
 
@@ -18,3 +19,8 @@ const BackupAge *backup_ages_find(const GPtrArray *ages, uint32_t vmid); /* (nul
 /** backup_lack_text: (transfer full) (nullable): a sentence for the user if the VM has no backup,
  *  or an overdue one */
 char *backup_lack_text(CfsClient *cfs, uint32_t vmid);
+
+/** backup_age_correct: call it when @deleted is gone. If that was its VM's last backup, the newest
+ *  one that this node finds takes its place. */
+bool backup_age_correct(CfsClient *cfs, StorageSet *set, const StorageVolume *deleted,
+                        GError **error);

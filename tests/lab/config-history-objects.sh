@@ -74,6 +74,11 @@ n pvesh set /cluster/options --confine 1 && change=$(newest)
 is "$(as "$admin" /cluster/options -X PUT -d confine=0) $(as "$admin" /cluster/options -X PUT -d delete=confine) $(
     as "$admin" /cluster/revisions -d "revision=$change")" "*only root* 403 *only root* 403 *only root* 403" "only root turns confinement off"
 
+n pvesm add restic vault --repository /mnt/shared/vault --password a-secret &&
+    n pvesh create /cluster/backup --id config --schedule 2099-1-1 --config-storage vault && change=$(newest)
+is "$(as "$admin" /cluster/revisions -d "revision=$change" -d path=jobs.cfg)" "*only root* 403" "only root removes the job that saves the configuration"
+n pvesh delete /cluster/backup/config && n pvesm remove vault
+
 # --- the firewall
 n pvesh create /cluster/firewall/rules --type in --action DROP --dport 23 --proto tcp && change=$(newest)
 n pvesh set /cluster/firewall/options --policy_out DROP --revert-after 120

@@ -13,8 +13,12 @@ n pvesm add restic drill --repository /mnt/shared/drill --password "$password" &
 ok "a VM is backed up" || exit
 backup=$(newest node1 drill 100)
 
-is "$(run node1 qmrestore "$backup" 100 --rehearse 1 --rehearse-timeout 180)" "*temporary VM 101*agent responded*has passed*exit 0" "a rehearsal boots it under another ID"
-nothing_is_left && ! n qm config 101 2> /dev/null; ok "and leaves nothing"
+n sh -ec 'pveum user add drill@pve; pveum acl modify /vms --users drill@pve --roles PVEVMAdmin; pveum acl modify /vms/100 --users drill@pve --roles NoAccess'
+is "$(run node1 qmrestore "$backup" 100 --rehearse 1)" "*'drill@pve' could see more*exit [!0]*" "a rehearsal shows it to no user who may not see it"
+n pveum acl modify /vms/109 --users drill@pve --roles NoAccess
+is "$(run node1 qmrestore "$backup" 100 --rehearse 1 --rehearse-timeout 180)" "*temporary VM 109*agent responded*has passed*exit 0" "a rehearsal boots it under another ID"
+nothing_is_left && ! n qm config 109 2> /dev/null; ok "and leaves nothing"
+n pveum user delete drill@pve
 
 run node1 qmrestore "$backup" 101 --live-restore 1 --storage-map shared:local --bwlimit 16 --args '-boot reboot-timeout=-1' > "$out" &
 within 60 is_copying 101 && has_state 101 running; ok "a live restore runs the VM during the copy"

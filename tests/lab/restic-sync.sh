@@ -86,8 +86,24 @@ upid=$(as_ada /nodes/node1/storage/vault/sync -d target=copy | sed 's/ 200$//' |
 soon 120 '*"exitstatus":"OK"*' "a user syncs" n pvesh get "/nodes/node1/tasks/$upid/status" --output-format json
 is "$(run node1 pvecm fetch-backup copy /run/back.tar)" "*no archive*" "without the cluster's keys"
 n pvesm sync vault copy > /dev/null && n pvecm fetch-backup copy /run/back.tar > /dev/null; ok "which root's sync copies"
+n sh -c 'pveum pool add shop; pveum acl modify /pool/shop --users ada@pve --roles PVEVMAdmin
+    pveum acl modify /storage/local --users ada@pve --roles PVEDatastoreUser
+    qm create 150 --name earlier; vzdump 150 --storage local; qm destroy 150; sleep 1; qm create 150 --name later --pool shop; vzdump 150 --storage local' > /dev/null
+is "$(for backup in $(n pvesm list local --vmid 150 | grep -o '^local:[^ ]*'); do as_ada "/nodes/node1/vzdump/extractconfig?volume=$backup"; done)" \
+    "*earlier VM* 403*later* 200" "a pool's user reads no backup of an earlier VM with that ID"
+last_backup() { n pvesh get /cluster/backup-info/last-backups --output-format json | jq -c '.[] | select(.vmid == 150)'; }
+is "$(last_backup)" '*"age"*' "a VM counts as backed up"
+for backup in $(n pvesm list local --vmid 150 | grep -o '^local:[^ ]*'); do n pvesm free "$backup" > /dev/null; done
+isnt "$(last_backup)" '*"age"*' "until its backups are deleted"
+n sh -c 'qm destroy 150; pveum acl modify / --users ada@pve --roles PVEAuditor; pvesh set /cluster/options --http_proxy http://u:hush@127.0.0.1:9' > /dev/null
+is "$(as_ada /cluster/options)" '*"http://[*][*][*]@127.0.0.1:9"*' "an auditor does not see the password of the proxy"
+n pvesh set /cluster/options --delete http_proxy
 n pveum acl modify / --users ada@pve --roles Administrator
 is "$(as_ada /cluster/backup -d schedule=daily -d config-storage=vault)" "*only root* 403" "only root lets a job save them"
+as_ada /storage -d storage=adas -d type=restic -d repository=rest:https://127.0.0.1:8100/adas -d password=known -d username=ada -d server-secret=s3:c/ret > /dev/null
+is "$(run node1 pvesm sync vault adas) $(run node1 pvecm fetch-backup adas /run/back.tar)" "*not copied*has not approved*no archive*" \
+    "root's sync gives no keys to another user's storage"
+n pvesm remove adas
 
 # --- jobs -------------------------------------------------------------------------------------------
 is "$(run node1 pvesh create /cluster/backup --schedule daily --vmid 100 --storage local --verify 1)" "*not of the type restic*" \
@@ -95,6 +111,7 @@ is "$(run node1 pvesh create /cluster/backup --schedule daily --vmid 100 --stora
 n pvesh create /cluster/backup --id good --schedule 2099-1-1 --vmid 100 --storage vault --verify 1 --sync-to rest --config-storage vault &&
     run_shortly good
 soon 180 OK "a job verifies and syncs" job good
+is "$(as_ada /cluster/backup/good -X PUT -d delete=sync-to)" "*only root* 403" "only root ends the sync of the configuration"
 same "$(backups node1 rest | tail -n 1)" "$(backups node1 vault | tail -n 1)" "its backup is on the target"
 content vault | holds 'all(.verification.state == "ok")'; ok "and is verified"
 within 120 n pvecm fetch-backup rest /run/back.tar; ok "so is the configuration on the target"

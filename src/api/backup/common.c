@@ -1,7 +1,8 @@
 #include <string.h>
-#include "access/core/user_cfg.h"
+#include "access/users.h"
 #include "api/backup/backup_priv.h"
 #include "api/qemu/qemu_priv.h"
+#include "backup/identity.h"
 #include "backup/options.h"
 #include "cfs/client/queries.h"
 #include "storage/core/volume_id.h"
@@ -96,6 +97,49 @@ api_backup_check_options(ApiCall *call, GHashTable *given, GError **error)
     return fleecing == NULL || qemu_check_space(call, fleecing, error);
 }
 
+/* A pool's user can create a VM with any free ID, also with that of a destroyed VM. */
+static bool
+has_it_by_pool(ApiCall *call, uint32_t vmid)
+{
+    g_autoptr(UserCfg) users = users_read();
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+    GHashTableIter iter;
+    gpointer name, pool;
+
+    g_hash_table_iter_init(&iter, users->pools);
+    while (g_hash_table_iter_next(&iter, &name, &pool)) {
+        if (g_hash_table_contains(((AccessPool *)pool)->vms, id)) {
+            return api_require(call, "VM.Backup", NULL, "/pool/%s", (char *)name)
+                   && !api_may(call, "/vms", "VM.Backup");
+        }
+    }
+    return false;
+}
+
+static bool
+check_same_vm(ApiCall *call, const char *archive, uint32_t vmid, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *node = cfs != NULL ? guest_find_node(cfs, vmid, error) : NULL;
+    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, error) : NULL;
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(GError) unreadable = NULL;
+
+    if (set == NULL) {
+        return false;
+    }
+    g_autoptr(JsonObject) identity = backup_identity(guest_config_main(file->config));
+    if (!backup_may_be_of_other_vm(set, archive, identity, &unreadable)) {
+        return true;
+    }
+    return unreadable != NULL
+               ? q_propagate_error(error, &unreadable)
+               : q_set_error(error, Q_ERROR_DENIED,
+                             "the backup is of an earlier VM with the ID %u: reading it needs "
+                             "Datastore.Allocate on its storage, or VM.Backup on /vms",
+                             vmid);
+}
+
 bool
 api_backup_check_archive(ApiCall *call, const char *archive, GError **error)
 {
@@ -114,7 +158,8 @@ api_backup_check_archive(ApiCall *call, const char *archive, GError **error)
         return true;
     }
     return owner != 0 && qemu_check_space(call, storage, error)
-           && api_require(call, "VM.Backup", error, "/vms/%u", owner);
+           && api_require(call, "VM.Backup", error, "/vms/%u", owner)
+           && (!has_it_by_pool(call, owner) || check_same_vm(call, archive, owner, error));
 }
 
 bool

@@ -613,11 +613,13 @@ archive_policy(const QSection *job)
     for (guint i = 0; i < sorted->len; i++) {
         g_string_append_printf(text, ",%s", (char *)sorted->pdata[i]);
     }
-    g_string_append_printf(text, "\n%s\n%s\n%s\n%d%d%d", q_section_get(job, "maxfiles", ""),
-                           q_section_get(job, "schedule", ""), q_section_get(job, "node", ""),
-                           q_section_get_bool(job, "remove", true),
-                           q_section_get_bool(job, "enabled", true),
-                           q_section_get_bool(job, "repeat-missed", false));
+    g_string_append_printf(
+        text, "\n%s\n%s\n%s\n%s\n%d%d%d", q_section_get(job, "maxfiles", ""),
+        q_section_get(job, BACKUP_CONFIG_STORAGE, NULL) != NULL ? q_section_get(job, "sync-to", "")
+                                                                : "",
+        q_section_get(job, "schedule", ""), q_section_get(job, "node", ""),
+        q_section_get_bool(job, "remove", true), q_section_get_bool(job, "enabled", true),
+        q_section_get_bool(job, "repeat-missed", false));
     return g_string_free(text, FALSE);
 }
 
@@ -644,8 +646,8 @@ update_job(ApiCall *call, QSectionConfig *config, const void *data, GError **err
     }
     g_autofree char *after = archive_policy(job);
     return strcmp(before, after) == 0
-           || check_config_job(call, job, "change the schedule, node, state or retention of",
-                               error);
+           || check_config_job(call, job,
+                               "change the schedule, node, state, target or retention of", error);
 }
 
 static JsonNode *

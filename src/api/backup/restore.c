@@ -1,6 +1,7 @@
 #include "api/backup/restore.h"
 #include <string.h>
 #include "api/backup/backup_priv.h"
+#include "api/backup/temporary_id.h"
 #include "api/bandwidth.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
@@ -10,11 +11,10 @@
 #include "guest/power/restore_task.h"
 #include "ops/vm/create.h"
 #include "ops/vm/restore_live.h"
-#include "replication/state/files.h"
 #include "storage/core/volume_id.h"
 #include "storage/restic/store.h"
 
-enum { REHEARSAL_TRIES = 8, CANDIDATES_MAX = 1000, VMID_MAX = 999999999 };
+enum { REHEARSAL_TRIES = 8 };
 
 #define NO_LIVE_RESTORE "Live restore is not supported: use start to start the VM afterwards."
 
@@ -214,40 +214,6 @@ api_restore_check_none(ApiCall *call, const ApiRestore *restore, GError **error)
                             "applies only to a restore (option archive)"));
 }
 
-/* HA and replication would act on a VM whose ID they still have from an earlier one. */
-static bool
-suits_rehearsal(ApiCall *call, uint32_t vmid)
-{
-    CfsClient *cfs = api_cfs(call, NULL);
-    g_auto(GuestHa) ha = { 0 };
-
-    return vm_check_vacant(api_ops(call), vmid, NULL) && guest_ha_read(cfs, vmid, &ha, NULL)
-           && ha.state == NULL && !replication_has_jobs(cfs, vmid);
-}
-
-/* @vmid: (inout): stays if it is free */
-static bool
-choose_temporary_id(ApiCall *call, uint32_t *vmid, GError **error)
-{
-    if (suits_rehearsal(call, *vmid)) {
-        return true;
-    }
-    g_autoptr(JsonNode) next =
-        api_on_node(call, call->node, API_GET, "/cluster/nextid", NULL, error);
-    if (next == NULL) {
-        return false;
-    }
-    g_autofree char *text = q_json_text(next, Q_JSON_COMPACT);
-    uint32_t first = (uint32_t)g_ascii_strtoull(text + strspn(text, "\""), NULL, 10);
-    for (uint32_t id = first; id < MIN(first + CANDIDATES_MAX, VMID_MAX); id++) {
-        if (suits_rehearsal(call, id)) {
-            *vmid = id;
-            return true;
-        }
-    }
-    return q_set_error(error, Q_ERROR_FULL, "found no free ID for the temporary VM");
-}
-
 /* @restore: (inout): a rehearsal gets its ID. @present: (out) (transfer full) (nullable) */
 static bool
 check_request(ApiCall *call, ApiRestore *restore, GuestFile **present, GError **error)
@@ -257,7 +223,9 @@ check_request(ApiCall *call, ApiRestore *restore, GuestFile **present, GError **
     }
     return check_options(call, restore, error)
            && api_backup_check_archive(call, restore->vm.archive, error)
-           && (!restore->vm.rehearses || choose_temporary_id(call, &restore->vm.vmid, error))
+           && (!restore->vm.rehearses
+               || api_backup_choose_temporary_id(call, restore->vm.archive, &restore->vm.vmid,
+                                                 error))
            && qemu_check_storage(call, restore->vm.storage, error)
            && vm_restore_find_present(api_ops(call), &restore->vm, present, error)
            && check_vm_privileges(call, restore, *present, error);
@@ -314,7 +282,7 @@ rehearse(ApiCall *call, ApiRestore *restore, VmRestorePlan *plan, GError **error
     for (int tries = 1;; tries++) {
         g_autoptr(GError) cause = NULL;
 
-        if (!choose_temporary_id(call, &restore->vm.vmid, error)) {
+        if (!api_backup_choose_temporary_id(call, restore->vm.archive, &restore->vm.vmid, error)) {
             return false;
         }
         plan->args.vmid = restore->vm.vmid;

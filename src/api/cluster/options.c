@@ -68,6 +68,17 @@ warn_about_lines(ApiCall *call, CfsClient *cfs)
     }
 }
 
+static void
+mask_proxy(JsonObject *options)
+{
+    const char *host = strrchr(q_json_string(options, "http_proxy", ""), '@');
+    g_autofree char *masked = host != NULL ? g_strconcat("http://***", host, NULL) : NULL;
+
+    if (masked != NULL) {
+        json_object_set_string_member(options, "http_proxy", masked);
+    }
+}
+
 static JsonNode *
 get_run(ApiCall *call, const void *data, GError **error)
 {
@@ -76,6 +87,8 @@ get_run(ApiCall *call, const void *data, GError **error)
 
     if (answer != NULL && !api_may(call, "/", "Sys.Audit")) {
         api_cluster_options_hide(answer);
+    } else if (answer != NULL && !api_may(call, "/", "Sys.Modify")) {
+        mask_proxy(answer);
     } else if (answer != NULL && call->is_cli) {
         warn_about_lines(call, cfs);
     }

@@ -114,7 +114,8 @@ lines_matching(GBytes *content, const char *pattern)
     return g_string_free(found, FALSE);
 }
 
-/* The API reserves root's account, and backup jobs that run a script or name a host directory. */
+/* The API reserves root's account, and backup jobs that run a script, name a host directory or
+ * back up the configuration. */
 static bool
 is_reserved_to_root(const HistoryWrite *write)
 {
@@ -126,8 +127,8 @@ is_reserved_to_root(const HistoryWrite *write)
     if (!is_jobs && history_kind(write->key) != HISTORY_USERS) {
         return false;
     }
-    const char *pattern =
-        is_jobs ? "^\\W*(script|dumpdir|tmpdir|config.dir)" : "^\\W*(user|token)\\W+root@pam";
+    const char *pattern = is_jobs ? "^\\W*(script|dumpdir|tmpdir|config.(dir|storage))"
+                                  : "^\\W*(user|token)\\W+root@pam";
     g_autofree char *now = lines_matching(write->current, pattern);
     g_autofree char *then = lines_matching(write->result, pattern);
     return strcmp(now, then) != 0 || (is_jobs && *now != '\0');

@@ -2,6 +2,7 @@
 #include "api/nodes/disk_users.h"
 #include "api/preflight/preflight.h"
 #include "api/replication/removal.h"
+#include "api/storage/replicas.h"
 #include "api/storage/reserved.h"
 #include "api/storage/restic.h"
 #include "api/storage/storage_priv.h"
@@ -244,8 +245,9 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
         if (text == NULL || !api_storage_check_reserved(call, before, text, error)) {
             return false;
         }
+        ResticIdText key = { 0 };
         if (!api_storage_check_restic(call, storage_config_find(file.config, args->storage, NULL),
-                                      args->type != NULL, args->keys, args->delete, error)) {
+                                      args->type != NULL, args->keys, args->delete, &key, error)) {
             return false;
         }
         CfsTxn *txn = cfs_txn_new();
@@ -253,6 +255,10 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
         cfs_txn_write(txn, STORAGE_CFG, text);
         change->more(cfs, txn, file.config, args);
         if (cfs_txn_commit(cfs, txn, NULL, &failed)) {
+            if (key.text[0] != '\0'
+                && api_has_root_rights(call)) { /* or a sync asks for approval */
+                Q_BEST_EFFORT(restic_archives_record_added(cfs, args->storage, &key, NULL));
+            }
             if (loses_trust) {
                 api_warn(call,
                          "storage '%s' is now untrusted, because its files come from another "
@@ -472,9 +478,12 @@ update_run(ApiCall *call, const void *data, GError **error)
     const ConfigArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
     const char *nodes = g_hash_table_lookup(args->keys, "nodes");
+    const char *shared = g_hash_table_lookup(args->keys, "shared");
+    bool is_shared = false;
 
-    if (cfs == NULL
-        || (nodes != NULL && *nodes != '\0' && !check_copies(call, args, nodes, error))) {
+    if (cfs == NULL || (nodes != NULL && *nodes != '\0' && !check_copies(call, args, nodes, error))
+        || (shared != NULL && q_parse_bool(shared, &is_shared) && is_shared
+            && !api_storage_check_no_replicas(call, args->storage, error))) {
         return NULL;
     }
     return change_file(call, cfs, args, &to_set, error) ? change_answer(args, cfs, error) : NULL;

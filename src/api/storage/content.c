@@ -6,6 +6,7 @@
 #include "api/storage/restic.h"
 #include "api/storage/site.h"
 #include "api/storage/storage_priv.h"
+#include "backup/ages.h"
 #include "guest/effects.h"
 #include "guest/config/file.h"
 #include "guest/operation/stored.h"
@@ -717,11 +718,19 @@ free_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(Operation) lock = NULL;
 
     if (set == NULL || !lock_owner(call, set, volid, &lock, error)
-        || !check_unused(call, data, set, volid, error)
-        || !guest_free_volume(set, cfs, 0, volid, error)) {
+        || !check_unused(call, data, set, volid, error)) {
+        return NULL;
+    }
+    g_autoptr(StorageVolume) backup =
+        strstr(volid, ":backup/") != NULL ? storage_volume_stat(set, volid, NULL) : NULL;
+    g_autoptr(GError) stale = NULL;
+    if (!guest_free_volume(set, cfs, 0, volid, error)) {
         return NULL;
     }
     api_log(call, "Removed volume '%s'", volid);
+    if (backup != NULL && !backup_age_correct(cfs, set, backup, &stale)) {
+        api_warn(call, "VM %u may still count as backed up: %s", backup->vmid, stale->message);
+    }
     return q_json_node_null();
 }
 

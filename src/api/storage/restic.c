@@ -42,7 +42,7 @@ check_options(const QSection *section, bool is_new, GHashTable *keys, char **rem
 }
 
 static bool
-attach(ResticStore *store, GError **error)
+attach(ResticStore *store, ResticIdText *key_digest, GError **error)
 {
     g_autoptr(GError) cause = NULL;
 
@@ -58,6 +58,9 @@ attach(ResticStore *store, GError **error)
         }
     }
     g_autoptr(ResticCatalog) catalog = restic_catalog_open(store, error);
+    if (catalog != NULL) {
+        *key_digest = restic_archives_key_digest(catalog);
+    }
     return catalog != NULL;
 }
 
@@ -80,7 +83,7 @@ check_new_password(ResticStore *store, GError **error)
 
 bool
 api_storage_check_restic(ApiCall *call, const QSection *section, bool is_new, GHashTable *keys,
-                         char **removed, GError **error)
+                         char **removed, ResticIdText *key_digest, GError **error)
 {
     if (section == NULL || !restic_is_storage(section)) {
         return true;
@@ -99,7 +102,7 @@ api_storage_check_restic(ApiCall *call, const QSection *section, bool is_new, GH
     if (!is_new) {
         return store != NULL && check_new_password(store, error);
     }
-    return (store != NULL && attach(store, error))
+    return (store != NULL && attach(store, key_digest, error))
            || q_prefix_error(error, "create storage failed: ");
 }
 

@@ -10,6 +10,7 @@
 
 #define TAG_JOB "job"
 #define APPROVED "approved-key"
+#define ADDED "added-key"
 
 enum { STALL_MS = 120000 };
 
@@ -150,8 +151,8 @@ restic_archives_copy(const ResticCopy *options, const ResticCatalog *source,
     return ok;
 }
 
-static ResticIdText
-key_digest(const ResticCatalog *catalog)
+ResticIdText
+restic_archives_key_digest(const ResticCatalog *catalog)
 {
     ResticId digest = restic_id_of(&catalog->repository->key, sizeof catalog->repository->key);
 
@@ -162,7 +163,7 @@ bool
 restic_archives_approve(CfsClient *cfs, const ResticCatalog *catalog, GError **error)
 {
     return restic_state_store(cfs, catalog->repository->store->id, APPROVED,
-                              q_json_node_string(key_digest(catalog).text), error);
+                              q_json_node_string(restic_archives_key_digest(catalog).text), error);
 }
 
 bool
@@ -172,9 +173,28 @@ restic_archives_check_approved(const ResticCatalog *catalog, GError **error)
     g_autoptr(JsonObject) state = restic_state_read(storage, error);
 
     return state != NULL
-           && (strcmp(q_json_string(state, APPROVED, ""), key_digest(catalog).text) == 0
+           && (strcmp(q_json_string(state, APPROVED, ""), restic_archives_key_digest(catalog).text)
+                   == 0
                || q_set_error(error, Q_ERROR_DENIED,
                               "root has not approved this repository for the cluster's keys; if "
                               "you trust it, run once: pvecm backup --storage %s",
                               storage));
+}
+
+bool
+restic_archives_record_added(CfsClient *cfs, const char *storage, const ResticIdText *digest,
+                             GError **error)
+{
+    return restic_state_store(cfs, storage, ADDED, q_json_node_string(digest->text), error);
+}
+
+bool
+restic_archives_check_known(const ResticCatalog *catalog, GError **error)
+{
+    g_autoptr(JsonObject) state = restic_state_read(catalog->repository->store->id, NULL);
+
+    return (state != NULL
+            && strcmp(q_json_string(state, ADDED, ""), restic_archives_key_digest(catalog).text)
+                   == 0)
+           || restic_archives_check_approved(catalog, error);
 }

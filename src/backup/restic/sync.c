@@ -347,15 +347,29 @@ copy_destructions(const Run *run, GError **error)
     return true;
 }
 
+static bool
+copy_archives(Run *run, GError **error)
+{
+    g_autoptr(GError) refusal = NULL;
+
+    if (restic_archives_check_known(run->target, &refusal)) {
+        return restic_archives_copy(&run->options->copy, run->source, run->target, error);
+    }
+    g_autoptr(GPtrArray) archives = restic_archives_list(run->source, NULL, error);
+    if (archives != NULL && archives->len > 0) {
+        restic_task_log(&run->log, RESTIC_WARNING, "the cluster's configuration is not copied: %s",
+                        refusal->message);
+    }
+    return archives != NULL;
+}
+
 static void
 sync_catalog(Run *run)
 {
-    const ResticSync *sync = run->options;
     g_autoptr(GError) error = NULL;
 
     if (!copy_destructions(run, &error)
-        || (sync->with_config
-            && !restic_archives_copy(&sync->copy, run->source, run->target, &error))) {
+        || (run->options->with_config && !copy_archives(run, &error))) {
         q_prefix_error(&error, "repository '" RESTIC_CATALOG "': ");
         count_failure(run, error);
     }
