@@ -1,5 +1,5 @@
 #include "api/stream_network.h"
-#include "ops/stream_network.h"
+#include "sys/local_address.h"
 
 typedef struct {
     char *node;
@@ -17,7 +17,7 @@ static JsonNode *
 address_run(ApiCall *call, const void *data, GError **error)
 {
     const AddressArgs *args = data;
-    g_autofree char *address = stream_address_here(args->network, error);
+    g_autofree char *address = q_local_address(args->network, error);
 
     return address != NULL ? q_json_node_string(address) : NULL;
 }

@@ -4,6 +4,7 @@
 #include "guest/core/restore_lock.h"
 #include "needs/needs_priv.h"
 #include "guest/core/qemu_args.h"
+#include "guest/core/shell_split.h"
 #include "guest/core/volumes.h"
 
 /* From a configuration to its requirements. */
@@ -203,6 +204,43 @@ add_network(GPtrArray *all, const GuestSection *section, const char *key)
     }
 }
 
+/* Only files that QEMU cannot start without. A pre-start hook may write them. */
+static void
+add_files_of_args(GPtrArray *all, const GuestSection *section, const char *args)
+{
+    g_autoptr(GPtrArray) words =
+        guest_get(section, "hookscript") == NULL ? guest_shell_split(args, NULL) : NULL;
+
+    for (guint i = 1; words != NULL && i < words->len; i++) {
+        const char *option = words->pdata[i - 1], *word = words->pdata[i];
+        g_auto(GStrv) parts = g_strsplit(word, ",", -1);
+
+        if (q_is_word_of("-kernel -initrd -dtb -bios -cdrom", option)
+            && q_matches("/[^ ,]+", word)) {
+            add_need(all, NEED_HOST, "args", "file", word);
+        }
+        for (char **part = parts; *part != NULL && strstr(word, ",,") == NULL; part++) {
+            if (q_is_word_of("-fw_cfg -acpitable -smbios -drive -device", option)
+                && q_matches("(rom)?file=/[^:]+", *part)) {
+                add_need(all, NEED_HOST, "args", "file", strchr(*part, '=') + 1);
+            }
+        }
+    }
+}
+
+static void
+add_backing_files(GPtrArray *all)
+{
+    for (guint i = 0, count = all->len; i < count; i++) {
+        const Need *need = all->pdata[i];
+
+        if (need->kind == NEED_DISK && need->storage != NULL
+            && g_str_has_suffix(need->volume, ".qcow2")) {
+            add_need(all, NEED_HOST, need->key, "backing", need->volume);
+        }
+    }
+}
+
 static void
 add_host_of_key(GPtrArray *all, const GuestSection *section, const char *key)
 {
@@ -214,6 +252,8 @@ add_host_of_key(GPtrArray *all, const GuestSection *section, const char *key)
         add_network(all, section, key);
     } else if (strcmp(family, "hookscript") == 0) {
         add_volume(all, NEED_HOST, key, "hook", value);
+    } else if (strcmp(family, "args") == 0) {
+        add_files_of_args(all, section, value);
     } else if (strcmp(family, "hugepages") == 0) {
         add_need(all, NEED_HOST, key, "file",
                  strcmp(value, "1024") == 0 ? "/sys/kernel/mm/hugepages/hugepages-1048576kB"
@@ -336,6 +376,7 @@ hook_may_create(const Need *need)
     const char *resource = need->resource != NULL ? need->resource : "";
 
     return g_str_has_prefix(resource, "bridge ") || g_str_has_prefix(resource, "device ")
+           || g_str_has_prefix(resource, "backing ")
            || (need->kind != NEED_MEDIUM && g_str_has_prefix(resource, "file /dev/"))
            || (need->kind == NEED_DISK && need->storage == NULL && need->shared);
 }
@@ -354,6 +395,7 @@ list_new(const GuestSection *section, uint32_t vmid)
     }
     list->is_hibernated = g_strcmp0(guest_get(section, "lock"), "suspended") == 0;
     list->runs_from_backup = guest_has_restore_lock(section);
+    add_backing_files(list->all);
     add_cloudinit(list->all, section);
     add_machine(list, section);
     add_memory(list->all, section);

@@ -13,6 +13,7 @@
  *     bridge NAME [MTU]     device KEY VALUE      file PATH      program NAME      cpu MODEL
  *     cpu-features OPTION   memory MIB            firewall rules readonly-volume VOLUME
  *     hook VOLUME           snippet VOLUME        iso VOLUME     volume VOLUME
+ *     backing VOLUME
  *
  * A new kind of requirement is one entry in needs.c and one lookup in resources.c.
  */
@@ -107,6 +108,7 @@ typedef struct {
     bool running;              /* a live migration */
     bool forced;               /* a stopped VM moves in spite of local devices */
     bool ejects_media;         /* a stopped VM moves in spite of CD-ROM images */
+    bool has_default_network;  /* the migration network of datacenter.cfg, if there is one */
 } GuestMigrationOptions;
 
 /**

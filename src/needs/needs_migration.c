@@ -242,6 +242,10 @@ guest_needs_check_migration(const GuestNeeds *needs, const GuestNode *target,
         obstacles_add(check.obstacles, GUEST_OBSTACLE_OTHER, NULL, "node '%s' cannot write: %s",
                       target->name, disk->text);
     }
+    const char *no_address = guest_node_lacks(target, GUEST_MIGRATION_RESOURCE);
+    if (no_address != NULL && options->running && options->has_default_network) {
+        obstacles_add(check.obstacles, GUEST_OBSTACLE_OTHER, NULL, "%s", no_address);
+    }
     obstacles_check_restore(check.obstacles, needs);
     check_devices(&check);
     if (needs->current->invalid != NULL) {

@@ -98,9 +98,7 @@ obstacles_check_storage(GPtrArray *obstacles, const GuestNode *node, const char 
 static GuestObstacle *
 check_resource(GPtrArray *obstacles, const Need *need, const GuestNode *node)
 {
-    const char *why = need->resource != NULL && node->facts.missing != NULL
-                          ? g_hash_table_lookup(node->facts.missing, need->resource)
-                          : NULL;
+    const char *why = guest_node_lacks(node, need->resource);
 
     if (why == NULL) {
         return NULL;
@@ -125,7 +123,12 @@ static void
 check_machine(GPtrArray *obstacles, const NeedList *list, const GuestNode *node)
 {
     const GuestFacts *facts = &node->facts;
+    const char *no_qemu = guest_node_lacks(node, GUEST_QEMU_RESOURCE);
 
+    if (no_qemu != NULL) {
+        obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, NULL, "node '%s' cannot run VMs: %s",
+                      node->name, no_qemu);
+    }
     if (facts->cpus > 0 && list->cpus > facts->cpus) {
         obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, "cores",
                       "%" G_GINT64_FORMAT " CPUs are more than the %d of node '%s': lower sockets "
@@ -189,9 +192,7 @@ check_host(GPtrArray *obstacles, const NeedList *list, const GuestNode *node, bo
 static void
 check_firewall(GPtrArray *obstacles, const NeedList *list, const GuestNode *node)
 {
-    const char *why = node->facts.missing != NULL
-                          ? g_hash_table_lookup(node->facts.missing, GUEST_FIREWALL_RESOURCE)
-                          : NULL;
+    const char *why = guest_node_lacks(node, GUEST_FIREWALL_RESOURCE);
 
     for (guint i = 0; why != NULL && i < list->all->len; i++) {
         const Need *need = list->all->pdata[i];
@@ -316,6 +317,23 @@ check_replica(Check *check, const Need *need)
                          check->node->name, need->replicate ? "" : " (replicate=0)");
 }
 
+/* After an edit of storage.cfg, a replica would pass for the disk whose name it has. */
+static GuestObstacle *
+check_shared_disk(const Check *check, const Need *need)
+{
+    GuestReplica replica;
+
+    if (!check->is_home && guest_node_replica(check->node, check->needs->vmid, &replica)
+        && replica.tags != NULL && guest_replica_has(&replica, need->tag)) {
+        return obstacles_add(check->obstacles, GUEST_OBSTACLE_OTHER, need->key,
+                             "%s: storage '%s' is marked as shared, but node '%s' has only a "
+                             "replica of '%s': run 'pvesm set %s --shared 0'",
+                             need->key, need->storage, check->node->name, need->volume,
+                             need->storage);
+    }
+    return check_resource(check->obstacles, need, check->node);
+}
+
 static GuestObstacle *
 check_disk(Check *check, const Need *need)
 {
@@ -335,7 +353,7 @@ check_disk(Check *check, const Need *need)
         return obstacle;
     }
     if (storage->shared) {
-        return check_resource(check->obstacles, need, check->node);
+        return check_shared_disk(check, need);
     }
     return check->is_home ? NULL : check_replica(check, need);
 }
@@ -504,9 +522,7 @@ exists_elsewhere(const char *resource, const char *home, const GPtrArray *nodes)
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
         const GuestNode *node = nodes->pdata[i];
 
-        if (is_alternative(node, home)
-            && (node->facts.missing == NULL
-                || !g_hash_table_contains(node->facts.missing, resource))) {
+        if (is_alternative(node, home) && guest_node_lacks(node, resource) == NULL) {
             return true;
         }
     }

@@ -175,6 +175,14 @@ guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool f
     }
 }
 
+const char *
+guest_node_lacks(const GuestNode *node, const char *resource)
+{
+    return resource != NULL && node->facts.missing != NULL
+               ? g_hash_table_lookup(node->facts.missing, resource)
+               : NULL;
+}
+
 void
 guest_node_lose_resource(GuestNode *node, const char *resource, const char *why)
 {

@@ -12,7 +12,9 @@
 /* The status key of quorate-netd: "on" or "off", as the cluster's firewall is, and then a blank and
  * the reason if this node cannot filter. A node of an older version has no such key. */
 #define GUEST_FIREWALL_KEY "firewall-ability"
-#define GUEST_FIREWALL_RESOURCE "firewall rules" /* what a NIC with firewall=1 needs */
+#define GUEST_FIREWALL_RESOURCE "firewall rules"     /* what a NIC with firewall=1 needs */
+#define GUEST_QEMU_RESOURCE "qemu"                   /* every VM needs it */
+#define GUEST_MIGRATION_RESOURCE "migration-network" /* an address in that of datacenter.cfg */
 #define GUEST_CPU_RESOURCE                                                                         \
     "cpu-features" /* the kind of resource that a VM's `cpu` needs with KVM */
 
@@ -68,6 +70,8 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestNode, guest_node_free)
 void guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long,
                              bool is_readable);
 
+/** guest_node_lacks: (nullable): why @node lacks @resource; borrowed */
+const char *guest_node_lacks(const GuestNode *node, const char *resource);
 void guest_node_lose_resource(GuestNode *node, const char *resource, const char *why);
 
 /** guest_node_ignore_configured_cpu: for a VM that continues with the CPU that it had. */

@@ -7,11 +7,7 @@
  * likewise.
  */
 
-/** stream_address_here: (transfer full): this node's address in @network. Errors:
- *  Q_ERROR_INVALID "this node has no address in network …" */
-char *stream_address_here(const char *network, GError **error);
-
-/** stream_address_there: (transfer full): the same of @node, which is asked. */
+/** stream_address_there: (transfer full): q_local_address() of @node, which is asked. */
 char *stream_address_there(Ops *ops, const char *node, const char *network, GError **error);
 
 /** stream_open: a tunnel through @network (nullable): a ReplicationOpen with the Ops as data. */

@@ -241,6 +241,23 @@ predict_failed_returns(const Prediction *prediction, const char *node)
 }
 
 static void
+predict_disarmed_returns(const Prediction *prediction)
+{
+    for (guint i = 0; i < json_array_get_length(prediction->consequences); i++) {
+        JsonObject *stop = json_array_get_object_element(prediction->consequences, i);
+
+        if (strcmp(q_json_string(stop, "kind", ""), "vm-stops") == 0
+            && q_is_word_of("policy disarmed", q_json_string(stop, "cause", ""))) {
+            json_object_remove_member(stop, "node");
+            json_object_set_string_member(stop, "cause", "disarmed");
+            json_object_set_string_member(stop, "reason",
+                                          "HA is disarmed, and starts it only after: ha-manager "
+                                          "crm-command arm-ha");
+        }
+    }
+}
+
+static void
 predict_stops_without_quorum(const Prediction *prediction, const char *node)
 {
     g_autofree const HaConfig **configs = q_sorted_values(prediction->world->configs);
@@ -281,6 +298,8 @@ predict_node_down(const Prediction *prediction, const char *node, bool reboots)
     predict_failovers(prediction, after, failing_over, node);
     predict_partner_moves(prediction, before, after, node);
     predict_failed_returns(prediction, node);
+    if (world->status->disarm_mode != NULL)
+        predict_disarmed_returns(prediction);
     predict_rest(prediction, before, after, node, true);
 }
 

@@ -19,7 +19,7 @@ failures_new(const HaWorld *original, HaTrial *state)
                                              (GDestroyNotify)ha_trial_free) };
 }
 
-/* A job turns around when its VM moves to the target, and the former disks become the replica. */
+/* A trial does that for a migration, but not for a recovery. */
 static void
 reverse_replication(const HaWorld *original, HaWorld *world)
 {
@@ -27,15 +27,9 @@ reverse_replication(const HaWorld *original, HaWorld *world)
 
     for (guint i = 0; configs[i] != NULL; i++) {
         const HaConfig *old = ha_world_config(original, configs[i]->sid);
-        gpointer target, copy;
 
-        if (old == NULL || old->node == NULL || configs[i]->node == NULL
-            || configs[i]->copies == NULL || strcmp(old->node, configs[i]->node) == 0
-            || !g_hash_table_steal_extended(configs[i]->copies, configs[i]->node, &target, &copy))
-            continue;
-        ((HaCopy *)copy)->time_s = world->wall_s;
-        g_hash_table_insert(configs[i]->copies, g_strdup(old->node), copy);
-        g_free(target);
+        if (old != NULL)
+            ha_copies_reverse(configs[i]->copies, old->node, configs[i]->node, world->wall_s);
     }
 }
 
@@ -94,19 +88,6 @@ fatal_failure(Failures *failures, const char *sid, const char *home, bool with_d
     return service != NULL && !ha_outcome_is_down(trial, service) ? NULL : trial;
 }
 
-static bool
-has_online_replica(const HaWorld *world, const char *sid)
-{
-    GHashTable *copies = ha_world_config(world, sid)->copies;
-    g_autoptr(GPtrArray) nodes = copies != NULL ? q_sorted_keys(copies) : g_ptr_array_new();
-
-    for (guint i = 0; i < nodes->len; i++) {
-        if (ha_world_online(world, nodes->pdata[i]))
-            return true;
-    }
-    return false;
-}
-
 /* @domain: (nullable): what has failed in @trial, instead of only @home */
 static void
 add_unprotected(const Prediction *prediction, HaTrial *trial, const char *sid, const char *home,
@@ -130,10 +111,7 @@ add_unprotected(const Prediction *prediction, HaTrial *trial, const char *sid, c
     if (!prediction_has_online_node(world)) {
         cause = "no-node";
         reason = "no other node is left";
-    } else if (strcmp(cause, "no-replica-left") == 0 && has_online_replica(world, sid)) {
-        cause = "rules";
-        reason = "its rules leave no node with a replica";
-    } else if (on_absent != NULL && !has_online_replica(world, sid)) {
+    } else if (on_absent != NULL && !ha_outcome_has_online_replica(world, sid)) {
         reason = on_absent;
     }
     consequence_add(prediction->consequences, domain != NULL ? "vm-needs-domain" : "vm-unprotected",

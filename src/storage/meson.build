@@ -1,7 +1,7 @@
 libnfs_dep = dependency('libnfs')
 storage = static_library('storage',
   'partial.c',
-  'confined_images.c', 'handle.c', 'open.c', 'open_volume.c', 'outside_links.c',
+  'confined_images.c', 'handle.c', 'backing.c', 'open.c', 'open_volume.c', 'outside_links.c',
   'fork.c', 'raw_ranges.c', 'zfspool_fork.c',
   'btrfs_changes.c', 'changes.c', 'lvm_undo.c', 'zfspool_changes.c', 'zfspool_holes.c', 'stage.c', 'zfspool_first.c', 'zfspool_holds.c',
   'activation.c', 'disk.c', 'disk_pool.c', 'iscsi_device.c', 'iscsi_session.c', 'mount.c', 'move_note.c', 'group_snapshot.c', 'lvm_mapping.c', 'zvol.c', 'durability.c',

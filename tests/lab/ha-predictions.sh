@@ -45,6 +45,16 @@ add_feature() {
         step truncate -s 1M "/mnt/shared/$vm.raw"
         step qm set "$vm" --virtio2 "/mnt/shared/$vm.raw,replicate=0,shared=1"
         ;;
+    backing-local)
+        step qemu-img create -q -f raw "/var/lib/vz/base-$vm.raw" 1M
+        step mkdir -p "/mnt/shared/images/$vm"
+        step qemu-img create -q -f qcow2 -F raw -b "/var/lib/vz/base-$vm.raw" "/mnt/shared/images/$vm/vm-$vm-thin.qcow2"
+        step qm set "$vm" --virtio2 "shared:$vm/vm-$vm-thin.qcow2"; only 0
+        ;;
+    args-local)
+        step truncate -s 1K "/var/lib/vz/$vm.ign"
+        step qm set "$vm" --args "'-boot reboot-timeout=-1 -fw_cfg name=opt/ign,file=/var/lib/vz/$vm.ign'"; only 0
+        ;;
     hook-node2) step qm set "$vm" --hookscript local:snippets/hook; only 2 ;;
     hook-shared) step qm set "$vm" --hookscript shared:snippets/hook ;;
     bridge-node3) step qm set "$vm" --net1 virtio,bridge=vmbr1; only 3 ;;
@@ -60,7 +70,7 @@ add_feature() {
 # Two features of one group would set the same key.
 features=(
     'efi-local efi-shared' 'tpm-local' 'iso-node1 iso-everywhere iso-shared' 'foreign-local foreign-shared'
-    'path-local path-shared' 'hook-node2 hook-shared' 'bridge-node3' 'cloudinit-local cloudinit-snippet'
+    'path-local path-shared backing-local' 'hook-node2 hook-shared args-local' 'bridge-node3' 'cloudinit-local cloudinit-snippet'
     'storage-node3' 'storage-not-shared unreplicated' 'unused-local'
 )
 

@@ -19,6 +19,34 @@ for vmid in 100 101 102; do on node1 ha-manager add $vmid 2> /dev/null; done
 within 90 ha_has_started node1 100 101 102 && within 90 recovers 100 && within 90 recovers 101
 ok "three VMs are protected"
 
+is "$(on node1 pvesm set btrfs --shared 1 2>&1)" "*is not shared: node 'node2' has its own replica of VM 100*" "a storage with replicas is not marked as shared"
+
+on node2 mount --bind /bin/false /usr/bin/qemu-system-x86_64
+soon 30 "*vm:100 does not run*node 'node2' cannot run VMs*" "a node whose QEMU fails takes no VM" on node1 ha-manager what-if --fail node1
+on node2 umount /usr/bin/qemu-system-x86_64
+within 30 recovers 100; ok "until it is repaired"
+
+on node1 ip address add 10.88.0.1/24 dev eth1 && on node1 pvesh set /cluster/options --migration secure,network=10.88.0.0/24
+soon 30 "*vm:100 cannot leave node1*node 'node2' has no address in network*" "no VM migrates to a node outside the migration network" \
+    on node1 ha-manager what-if --maintenance node1
+on node1 pvesr run 100-0 > /dev/null 2>&1
+soon 30 "*VM 100 will be shut down until node1 is back*" "a VM whose job fails waits for its node" on node2 pvecm preflight shutdown node1
+on node1 pvesh set /cluster/options --delete migration && on node1 pvesr run 100-0 > /dev/null
+
+idle 110 --ivshmem size=1 --onboot 1 && on node1 qm start 110 && on node1 qm set 110 --hotplug memory > /dev/null 2>&1
+soon 30 "*VM 110 will not be able to start again*needs numa*" "the preflight names a VM that would not start after a reboot" on node2 pvecm preflight reboot node1
+is "$(on node2 pvecm rolling-update --nodes node1 --command true --allow-shutdown 1 --dry-run 1 2>&1)" "*VM 110 *would not start again*" \
+    "an update does not shut it down"
+on node1 sh -c 'qm stop 110 && qm destroy 110' > /dev/null
+
+on node1 sh -ec 'cd /mnt/shared; mkdir -p images/111 private; qemu-img create -q -f raw private/base.raw 1M; chmod 600 private/base.raw
+    qemu-img create -q -f qcow2 -F raw -b /mnt/shared/private/base.raw images/111/vm-111-disk-0.qcow2'
+idle 111 --virtio0 shared:111/vm-111-disk-0.qcow2 && on node1 ha-manager add 111 && within 90 ha_has_started node1 111 && on node1 qm set 111 --confine 1
+soon 90 "*vm:111 does not run*base.raw*--confine 0*" "a confined VM may not open every backing file" on node2 ha-manager what-if --fail node1
+on node1 qm set 111 --delete confine && on node1 mv /mnt/shared/private/base.raw /mnt/shared/private/gone.raw
+soon 90 "*vm:111 does not run*backing file*does not exist*" "and each VM needs it to exist" on node2 ha-manager what-if --fail node1
+on node1 sh -c 'ha-manager remove 111 && qm stop 111 && qm destroy 111; rm -r /mnt/shared/private' > /dev/null
+
 idle 109 --virtio0 local:0.001 && on node1 pvesr create-local-job 109-0 node2 --sync 1 > /dev/null && on node1 ha-manager add 109 2> /dev/null &&
     within 90 ha_has_started node1 109
 soon 90 "*that replica is in sync*" "a fourth has a synchronous job" on node2 ha-manager explain 109

@@ -2,13 +2,13 @@
 #include "api/qemu/qemu_priv.h"
 #include "cfs/client/queries.h"
 #include "guest/power/confine.h"
-#include "ops/stream_network.h"
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
 #include "cfs/client/cluster_version.h"
 #include "guest/config/host.h"
 #include "guest/migrate/channels.h"
 #include "guest/migrate/migrate.h"
+#include "sys/local_address.h"
 
 /* What the source of a live migration asks of its target: whether it can come, a task that waits
  * for it, and how that task is doing. For nodes among themselves. */
@@ -246,7 +246,7 @@ receive(ApiCall *call, const IncomingArgs *args, GuestIncoming *incoming, GError
     g_autofree char *dn = pem != NULL ? pki_distinguished_name(pem, error) : NULL;
     g_autofree char *address = dn == NULL ? NULL
                                : args->migration_network != NULL
-                                   ? stream_address_here(args->migration_network, error)
+                                   ? q_local_address(args->migration_network, error)
                                    : cluster_address(cfs, call->node, error);
 
     if (address == NULL) {

@@ -2,11 +2,13 @@
 #include <gio/gio.h>
 #include <string.h>
 #include "cfs/client/constants.h"
+#include "cfs/client/datacenter.h"
 #include "guest/config/host.h"
 #include "guest/core/cpu_features.h"
 #include "guest/device/cpu.h"
 #include "guest/device/resources.h"
 #include "sys/clock.h"
+#include "sys/local_address.h"
 #include "sys/log.h"
 
 /*
@@ -19,6 +21,7 @@ enum {
     DEBOUNCE_MS = 30,
     HARDWARE_MS = 60000,
     VOLUME_MS = 30000, /* a disk that was found is looked up this rarely: there are thousands */
+    BACKING_MS = 30,   /* for each resource: reading the headers of images costs more */
 };
 
 typedef struct {
@@ -56,7 +59,7 @@ typedef struct {
 
     /* Of the other worker. */
     GHashTable *found; /* resources of disks that exist */
-    int64_t found_until_ms;
+    int64_t found_until_ms, backing_until_ms;
 } Publisher;
 
 typedef struct {
@@ -106,6 +109,12 @@ job_free(gpointer data)
     g_free(job);
 }
 
+static void
+add_missing(Pass *pass, const char *resource, const GError *why)
+{
+    g_hash_table_replace(pass->missing, g_strdup(resource), g_utf8_make_valid(why->message, -1));
+}
+
 static bool
 look_up(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char *resource, Pass *pass)
 {
@@ -114,7 +123,7 @@ look_up(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char *resource, P
     if (guest_resource_check(cfs, set, sdn, resource, false, &error)) {
         return true;
     }
-    g_hash_table_replace(pass->missing, g_strdup(resource), g_utf8_make_valid(error->message, -1));
+    add_missing(pass, resource, error);
     return false;
 }
 
@@ -227,6 +236,23 @@ read_hardware(Publisher *publisher, CfsClient *cfs)
     publisher->hardware_due_ms = q_clock_mono_ms() + HARDWARE_MS;
 }
 
+/* The resources that no VM's configuration names. A slow QEMU is not a broken one. */
+static void
+look_up_common(CfsClient *cfs, Pass *pass)
+{
+    g_autofree char *network = datacenter_network(cfs, "migration");
+    g_autoptr(GError) no_address = NULL, no_qemu = NULL;
+    g_autofree char *address = network != NULL ? q_local_address(network, &no_address) : NULL;
+    int major, minor;
+
+    if (network != NULL && address == NULL) {
+        add_missing(pass, GUEST_MIGRATION_RESOURCE, no_address);
+    }
+    if (!guest_host_qemu_version(&major, &minor, &no_qemu) && no_qemu->code != Q_ERROR_TIMEOUT) {
+        add_missing(pass, GUEST_QEMU_RESOURCE, no_qemu);
+    }
+}
+
 static Pass *
 scan(Publisher *publisher, CfsClient *cfs, StorageSet *set)
 {
@@ -239,6 +265,7 @@ scan(Publisher *publisher, CfsClient *cfs, StorageSet *set)
     read_hardware(publisher, cfs);
     *pass = (Pass){ string_set_new(), publisher->seen, publisher->hardware, string_set_new() };
     pass->hardware.host_cpu_vms = guest_cpu_passthrough_vms();
+    look_up_common(cfs, pass);
     g_hash_table_iter_init(&iter, publisher->files);
     while (g_hash_table_iter_next(&iter, NULL, &file)) {
         for (char **resource = ((ConfigFile *)file)->resources; *resource != NULL; resource++) {
@@ -268,6 +295,12 @@ scan_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
 
 /* ------------------------------------------------------------------ paths */
 
+static gboolean
+has_prefix(gpointer resource, gpointer value, gpointer prefix)
+{
+    return g_str_has_prefix(resource, prefix);
+}
+
 static Pass *
 look_up_paths(const Job *job, CfsClient *cfs, StorageSet *set)
 {
@@ -279,13 +312,19 @@ look_up_paths(const Job *job, CfsClient *cfs, StorageSet *set)
 
     *pass = (Pass){ .missing = string_set_new(), .seen = job->seen };
     if (q_clock_mono_ms() >= publisher->found_until_ms) {
-        g_hash_table_remove_all(publisher->found);
+        g_hash_table_foreach_remove(publisher->found, has_prefix, (char *)"volume ");
         publisher->found_until_ms = q_clock_mono_ms() + VOLUME_MS;
+    }
+    if (q_clock_mono_ms() >= publisher->backing_until_ms) {
+        g_hash_table_foreach_remove(publisher->found, has_prefix, (char *)"backing ");
+        publisher->backing_until_ms =
+            q_clock_mono_ms() + MAX(VOLUME_MS, (int64_t)g_hash_table_size(job->names) * BACKING_MS);
     }
     g_hash_table_iter_init(&iter, job->names);
     while (g_hash_table_iter_next(&iter, &resource, NULL)) {
         if (!g_hash_table_contains(publisher->found, resource)
-            && look_up(cfs, set, sdn, resource, pass) && g_str_has_prefix(resource, "volume ")) {
+            && look_up(cfs, set, sdn, resource, pass)
+            && (g_str_has_prefix(resource, "volume ") || g_str_has_prefix(resource, "backing "))) {
             g_hash_table_insert(publisher->found, g_strdup(resource), NULL);
         }
     }

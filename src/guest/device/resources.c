@@ -14,6 +14,7 @@
 #include "guest/volume/disks.h"
 #include "netd/client.h"
 #include "netd/firewall_client.h"
+#include "storage/backing.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/reserve.h"
@@ -279,6 +280,19 @@ check_readonly_disk(const Lookup *lookup, const char *volume, GError **error)
     return !is_in_shared_directory(lookup, volume) || check_volume(lookup, volume, error);
 }
 
+/* A start leaves this to QEMU. */
+static bool
+check_backing(const Lookup *lookup, const char *volume, GError **error)
+{
+    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+    const QSection *section = storage_set_section(lookup->set, id, NULL);
+    g_autofree char *path = NULL;
+
+    return lookup->activate || section == NULL || !storage_section_is_shared(section)
+           || !find_volume(lookup, volume, &path, NULL) || path == NULL || path[0] != '/'
+           || storage_check_backing_files(section, path, error);
+}
+
 static bool
 check_hook(const Lookup *lookup, const char *volume, GError **error)
 {
@@ -307,6 +321,7 @@ guest_resource_check(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char
         { "volume ", check_disk },     { "readonly-volume ", check_readonly_disk },
         { "memory ", check_memory },   { GUEST_FIREWALL_RESOURCE, check_firewall },
         { "cpu ", check_cpu },         { GUEST_CPU_RESOURCE " ", check_cpu_features },
+        { "backing ", check_backing },
     };
     Lookup lookup = { cfs, set, sdn, activate };
 

@@ -167,7 +167,8 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
         .needs = needs,
         .nodes = nodes,
         .leaves_lost_storage = leaves_lost_storage,
-        .migration = { .running =
+        .migration = { .has_default_network = true,
+                       .running =
                            config->run != NULL && g_strcmp0(config->run->node, config->node) == 0,
                        .forced = true,
                        .ejects_media = true },

@@ -7,9 +7,9 @@
 #include "firewall/load_flows.h"
 #include "guest/qemu/process.h"
 #include "ops/network/probe.h"
-#include "ops/stream_network.h"
 #include "sdn/node.h"
 #include "sys/clock.h"
+#include "sys/local_address.h"
 #include "sys/wait.h"
 
 enum {
@@ -458,7 +458,7 @@ list_missing(const NetworkPeers *peers)
     }
     for (guint i = 0; i < peers->networks->len; i++) {
         const char *network = peers->networks->pdata[i];
-        g_autofree char *own = stream_address_here(network, NULL);
+        g_autofree char *own = q_local_address(network, NULL);
 
         if (own == NULL) {
             g_string_append_printf(names, "%sits address in %s", names->len > 0 ? ", " : "",

@@ -10,8 +10,10 @@
 #include "ops/preflight/files.h"
 #include "ops/update/control.h"
 #include "ops/update/plan.h"
+#include "ops/vm/obstacles.h"
 #include "preflight/node.h"
 #include "replication/core/job.h"
+#include "replication/jobs/schedule.h"
 #include "replication/state/files.h"
 
 /* ------------------------------------------------------------------ requests */
@@ -170,6 +172,26 @@ refine_stops(CfsClient *cfs, JsonArray *consequences)
     }
 }
 
+/* The CRM's snapshot has the obstacles of HA VMs only, and not their pending changes. */
+static void
+add_failed_starts(CfsClient *cfs, const char *node, JsonArray *consequences)
+{
+    for (guint i = 0, count = json_array_get_length(consequences); i < count; i++) {
+        JsonObject *one = json_array_get_object_element(consequences, i);
+        const char *kind = q_json_string(one, "kind", "");
+        uint32_t vmid = (uint32_t)q_json_int(one, "vmid", 0);
+        g_autofree char *why =
+            q_is_word_of("vm-stops vm-stays-off", kind) && json_object_has_member(one, "node")
+                ? vm_why_no_restart(cfs, node, vmid)
+                : NULL;
+
+        if (why != NULL && strcmp(kind, "vm-stops") == 0)
+            json_object_remove_member(one, "node");
+        if (why != NULL)
+            consequence_add(consequences, "vm-cannot-start", vmid, "reason", why, NULL);
+    }
+}
+
 /* Without the CRM, cfsd still knows the votes, and the VMs that are tied to a lease. */
 static void
 check_quorum_only(Ops *ops, const char *node, JsonArray *consequences)
@@ -208,7 +230,25 @@ predict_action(Ops *ops, const PreflightRequest *request, Prediction *prediction
     default:
         predict_node_down(prediction, request->node, request->action == PREFLIGHT_REBOOT);
         refine_stops(ops->cfs, prediction->consequences);
+        add_failed_starts(ops->cfs, request->node, prediction->consequences);
         return true;
+    }
+}
+
+/* The last run of such a job, after its VM has stopped, would fail too. */
+static void
+disable_failing_jobs(CfsClient *cfs, const char *node, GPtrArray *jobs)
+{
+    g_autofree char *text = cfs_status_get(cfs, node, REPLICATION_JOBS_KEY, NULL);
+    g_autoptr(JsonNode) list = text != NULL ? q_json_parse(text, -1, NULL) : NULL;
+    JsonArray *rows = q_json_rows(list);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        ReplicationJob *job = replication_jobs_find(jobs, q_json_string(row, "id", ""));
+
+        if (job != NULL && q_json_int(row, "fail_count", 0) > 0)
+            job->disabled = true;
     }
 }
 
@@ -219,9 +259,12 @@ run_on_nodes(Ops *ops, const PreflightRequest *request, JsonArray *consequences,
     HaTiming timing;
     g_autoptr(HaWorld) world = jobs != NULL ? crm_world_ask(&timing, error) : NULL;
     Prediction prediction = { world, &timing, jobs, consequences };
+    bool stops_node = request->action == PREFLIGHT_REBOOT || request->action == PREFLIGHT_SHUTDOWN;
 
+    if (world != NULL && stops_node)
+        disable_failing_jobs(ops->cfs, request->node, jobs);
     if (world == NULL) {
-        if (request->action == PREFLIGHT_REBOOT || request->action == PREFLIGHT_SHUTDOWN)
+        if (stops_node)
             check_quorum_only(ops, request->node, consequences);
         return false;
     }

@@ -6,6 +6,7 @@
 #include "ops/shutdown/plan.h"
 #include "ops/update/request.h"
 #include "ops/update/vms.h"
+#include "ops/vm/obstacles.h"
 
 typedef struct {
     Ops *ops;
@@ -183,6 +184,11 @@ place(const Planner *planner, JsonObject *vm, GError **error)
         lock = json_object_has_member(vm, "reason") ? update_vm_lock(planner->ops, vmid) : NULL;
     }
     if (lock == NULL) {
+        g_autofree char *why = json_object_has_member(vm, "reason")
+                                   ? vm_why_no_restart(planner->ops->cfs, planner->node, vmid)
+                                   : NULL;
+
+        q_json_set_optional(vm, "cannot-start", why);
         return true;
     }
     g_autofree char *stale =
@@ -335,6 +341,13 @@ evacuation_check_plan(JsonArray *plan, const char *node, bool allow_shutdown, GE
     for (guint i = 0; i < json_array_get_length(plan); i++) {
         JsonObject *vm = json_array_get_object_element(plan, i);
 
+        if (allow_shutdown && json_object_has_member(vm, "cannot-start")) {
+            return q_set_error(error, Q_ERROR_CONFLICT,
+                               "VM %u cannot leave %s, and would not start again after a shutdown: "
+                               "%s. Remove that cause, or shut the VM down yourself",
+                               (uint32_t)q_json_int(vm, "vmid", 0), node,
+                               q_json_string(vm, "cannot-start", ""));
+        }
         if (json_object_has_member(vm, "reason")
             && (!allow_shutdown || json_object_has_member(vm, "lock"))) {
             g_string_append_printf(text, "VM %u cannot leave %s (%s). ",

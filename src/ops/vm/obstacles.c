@@ -3,6 +3,7 @@
 #include "cfs/client/datacenter.h"
 #include "guest/device/cpu.h"
 #include "guest/device/hardware.h"
+#include "guest/device/resources.h"
 #include "guest/operation/addresses.h"
 #include "guest/migrate/migrate.h"
 #include "ops/ha/request.h"
@@ -189,4 +190,24 @@ qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const char
         }
     }
     return true;
+}
+
+char *
+vm_why_no_restart(CfsClient *cfs, const char *node, uint32_t vmid)
+{
+    g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
+
+    if (set == NULL) {
+        return NULL;
+    }
+    g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, vmid);
+    if (guest_needs_pending_error(needs) != NULL) {
+        return g_strconcat("its pending changes are invalid: ", guest_needs_pending_error(needs),
+                           NULL);
+    }
+    g_autoptr(GuestNode) home = guest_node_read(cfs, set, node, true);
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, home, true);
+    guest_obstacles_relax(obstacles, needs, node, NULL);
+    return guest_obstacles_text(obstacles, true);
 }

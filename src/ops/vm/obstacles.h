@@ -20,4 +20,8 @@ bool qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const
  * @target */
 bool vm_check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GError **error);
 
+/** vm_why_no_restart: (transfer full) (nullable): why the VM could not start again on its @node,
+ *  as far as that is known */
+char *vm_why_no_restart(CfsClient *cfs, const char *node, uint32_t vmid);
+
 bool vm_changes_storages(const char *pairs); /* @pairs (nullable): a value of `targetstorage` */

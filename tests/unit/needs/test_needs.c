@@ -21,7 +21,8 @@ static const char storage_cfg[] =
     "\"no ISO\",\"hook local:snippets/h\":\"no hook\",\"snippet local:snippets/u\":\"no "          \
     "snippet\",\"file /srv/a.raw\":\"no file\",\"file /dev/ttyS0\":\"no port\",\"device usb0 "     \
     "mapping=stick\":\"no stick\",\"volume near:100/gone.raw\":\"no image\",\"program swtpm\":"    \
-    "\"no swtpm\",\"program qemu-system-aarch64\":\"no arm\"}}"
+    "\"no swtpm\",\"backing far:100/thin.qcow2\":\"no base\","                                     \
+    "\"program qemu-system-aarch64\":\"no arm\"}}"
 
 #define DISK "tank:100/vm-100-disk-0.raw"
 #define DISK1 "tank:100/vm-100-disk-1.raw"
@@ -109,7 +110,12 @@ test_start(Fixture *fixture, gconstpointer data)
         { "lock: suspended\nvmstate: dead:100/vm-100-state.raw\n", NULL, "the start fails" },
         { "lock: suspended\nvmstate: far:100/vm-100-state.raw\n", NULL },
         { "lock: suspended\nvmstate: " DISK "\n", NULL },
+        { "scsi0: far:100/thin.qcow2\n", "scsi0: no base" },
+        { "args: -kernel /srv/a.raw\n", "args: no file" },
+        { "args: -fw_cfg name=opt/a,file=/srv/a.raw\n", "args: no file" },
         /* Not needed in order to run. */
+        { "args: -serial file:/srv/a.raw -append file=/srv/a.raw\n", NULL },
+        { HOOK "args: -kernel /srv/a.raw\n", NULL },
         { "unused0: " DISK1 "\nvmstate: mine:100/vm-100-state.raw\n[s]\nscsi0: " DISK1 "\n", NULL },
         { "cicustom: user=local:snippets/u\n", NULL },
         { "ide2: cdrom,media=cdrom\nide3: none,media=cdrom\nusb0: spice\nserial0: socket\n", NULL },
@@ -159,6 +165,17 @@ test_start(Fixture *fixture, gconstpointer data)
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         assert_start(fixture->target, cases[i].config, cases[i].blocker, cases[i].warning);
     }
+}
+
+static void
+test_replica_on_shared_storage(Fixture *fixture, gconstpointer data)
+{
+    g_autofree char *tag = guest_replica_tag("near:100/a.raw");
+    g_autofree char *replicas = g_strdup_printf("{\"100\":{\"time\":5,\"has\":\"%s\"}}", tag);
+    g_autoptr(GuestNode) node = guest_node_new("node3", fixture->storages, FACTS, replicas);
+
+    assert_start(node, "scsi0: near:100/a.raw\n", "has only a replica", NULL);
+    assert_start(node, "scsi0: near:100/b.raw\n", NULL, NULL);
 }
 
 static void
@@ -496,6 +513,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
 #define ADD(name, func) g_test_add("/needs/" name, Fixture, NULL, set_up, func, tear_down)
     ADD("start", test_start);
+    ADD("replica-on-shared-storage", test_replica_on_shared_storage);
     ADD("firmware", test_firmware);
     ADD("kvm", test_kvm);
     ADD("created-by-hook", test_created_by_hook);

@@ -134,6 +134,20 @@ test_policies(void)
 
 /* VM 100 is only allowed on node1 and node3, and VM 101 has to leave node3 for it. */
 static void
+test_disarmed(void)
+{
+    g_auto(Fixture) f = fixture_new(5, 1, NULL);
+
+    f.world->status->disarm_mode = g_strdup("freeze");
+    f.world->status->disarm_state = g_strdup("disarmed");
+    for (int reboots = 0; reboots < 2; reboots++) {
+        predict_node_down(&f.prediction, "node1", reboots);
+        check(&f, "VM 100 will be shut down: HA is disarmed, and starts it only after: ha-manager "
+                  "crm-command arm-ha\n");
+    }
+}
+
+static void
 test_partner_moves(void)
 {
     static const char *const policies[] = { "migrate", "failover" };
@@ -483,6 +497,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_assert_true(ha_timing("fast", &facts, &timing, NULL));
     g_test_add_func("/preflight/policies", test_policies);
+    g_test_add_func("/preflight/disarmed", test_disarmed);
     g_test_add_func("/preflight/partner-moves", test_partner_moves);
     g_test_add_func("/preflight/partner-follows", test_partner_follows);
     g_test_add_func("/preflight/quorum", test_quorum);

@@ -1,5 +1,6 @@
 #include <math.h>
 #include "ha/core/insight/explain_priv.h"
+#include "base/sorted.h"
 #include "ha/core/insight/outcome.h"
 #include "ha/core/insight/what_if.h"
 #include "ha/core/insight/world_view.h"
@@ -268,6 +269,22 @@ nodes_json(GPtrArray *verdicts, const char **next)
     return rows;
 }
 
+static JsonArray *
+unknown_nodes_json(const HaWorld *world)
+{
+    g_autoptr(GPtrArray) names = q_sorted_keys(world->nodes);
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; i < names->len; i++) {
+        JsonObject *row = q_json_with_string("node", names->pdata[i]);
+
+        json_object_set_string_member(row, "verdict", "unknown");
+        json_object_set_string_member(row, "text", "not known without quorum");
+        json_array_add_object_element(rows, row);
+    }
+    return rows;
+}
+
 /* It should run, and does not. */
 static bool
 is_down(const Explain *explain)
@@ -287,6 +304,11 @@ fill(Explain *explain, JsonObject *answer, const char *sid)
         if (explain->config->node != NULL)
             json_object_set_string_member(answer, "node", explain->config->node);
         explain_state(explain, NULL);
+    } else if (!explain->world->quorate) { /* all nodes count as offline then */
+        json_object_set_string_member(answer, "node", explain->service->node);
+        json_object_set_string_member(answer, "state", ha_state_name(explain->service->state));
+        explain_state(explain, NULL);
+        json_object_set_array_member(answer, "nodes", unknown_nodes_json(explain->world));
     } else {
         g_autoptr(GPtrArray) verdicts = ha_view_verdicts(explain->view, explain->service);
         json_object_set_string_member(answer, "node", explain->service->node);

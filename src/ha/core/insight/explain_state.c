@@ -583,6 +583,9 @@ explain_state(Explain *explain, GPtrArray *verdicts)
     wait_for_manager(explain);
     if (explain->service == NULL)
         explain_unmanaged(explain);
+    else if (!explain->world->quorate)
+        explain_say(explain, "this is the last known state: a node without quorum suspends or "
+                             "stops its HA VMs, and cannot see what the other nodes do");
     else if (!explain_unkillable(explain))
         explain_service(explain, verdicts);
 }

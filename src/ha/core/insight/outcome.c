@@ -120,6 +120,8 @@ summarize_verdicts(HaTrial *trial, HaView *view, const HaService *service, HaDow
         return g_strconcat("its disks are only on that node",
                            config->local_disks != NULL ? ": " : NULL, config->local_disks, NULL);
     }
+    if (ha_outcome_has_online_replica(world, service->sid))
+        return because(cause, HA_DOWN_RULES, "its rules leave no node with a replica");
     if (config->copies != NULL)
         return because(cause, HA_DOWN_NO_REPLICA_LEFT,
                        "no node with a replica of its disks is left");
@@ -353,4 +355,17 @@ ha_outcome_unknown(const HaWorld *world)
         json_array_add_string_element(texts, text);
     }
     return texts;
+}
+
+bool
+ha_outcome_has_online_replica(const HaWorld *world, const char *sid)
+{
+    GHashTable *copies = ha_world_config(world, sid)->copies;
+    g_autoptr(GPtrArray) nodes = copies != NULL ? q_sorted_keys(copies) : g_ptr_array_new();
+
+    for (guint i = 0; i < nodes->len; i++) {
+        if (ha_world_online(world, nodes->pdata[i]))
+            return true;
+    }
+    return false;
 }

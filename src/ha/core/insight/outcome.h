@@ -43,3 +43,5 @@ char *ha_outcome_overcommit_text(JsonObject *row); /* (transfer full): of one su
 
 /** ha_outcome_unknown: (transfer full): [text]: facts of online nodes that are missing or stale. */
 JsonArray *ha_outcome_unknown(const HaWorld *world);
+
+bool ha_outcome_has_online_replica(const HaWorld *world, const char *sid);

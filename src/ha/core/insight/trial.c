@@ -366,6 +366,7 @@ carry_out(HaTrial *trial)
         if (config != NULL)
             note_memory(trial, service, config);
         if (config != NULL && service->target != NULL) {
+            ha_copies_reverse(config->copies, config->node, service->target, trial->world->wall_s);
             replace(&config->node, service->target);
             g_clear_pointer(&config->run, ha_run_free); /* it named the old node */
             if (g_strcmp0(config->lock, "migrate") == 0)

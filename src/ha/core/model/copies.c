@@ -60,6 +60,19 @@ ha_copies_sync_version(GHashTable *copies, const char *node)
 }
 
 void
+ha_copies_reverse(GHashTable *copies, const char *from, const char *to, int64_t now_s)
+{
+    gpointer node, copy;
+
+    if (copies == NULL || from == NULL || to == NULL || g_hash_table_contains(copies, from)
+        || !g_hash_table_steal_extended(copies, to, &node, &copy))
+        return;
+    ((HaCopy *)copy)->time_s = now_s;
+    g_hash_table_insert(copies, g_strdup(from), copy);
+    g_free(node);
+}
+
+void
 ha_copies_place(GHashTable *copies, const char *node, DataPosition position)
 {
     HaCopy *copy = g_hash_table_lookup(copies, node);

@@ -37,6 +37,9 @@ void ha_copies_sync(GHashTable *copies, const char *node, uint64_t version,
                     const char *out_of_sync);
 /** ha_copies_sync_version: @copies (nullable). Returns: 0 unless the copy on @node is in sync */
 uint64_t ha_copies_sync_version(GHashTable *copies, const char *node);
+/** ha_copies_reverse: as a job does when its VM has moved from @from to @to. A copy on
+ *  @from, by which the VM was recovered, stays as it is. @copies (nullable) */
+void ha_copies_reverse(GHashTable *copies, const char *from, const char *to, int64_t now_s);
 void ha_copies_place(GHashTable *copies, const char *node, DataPosition position);
 bool ha_copies_lossless(GHashTable *copies, const char *node); /* it is in sync or current */
 GHashTable *ha_copies_copy(GHashTable *copies);                /* NULL for NULL */

@@ -173,6 +173,8 @@ test_every_state(void)
             g_assert_cmpuint(json_array_get_length(q_json_array(answer, "why")), >, 0);
             has(answer, "waits", bits & 2 ? "quorum" : "a master");
             g_assert_cmpuint(json_array_get_length(q_json_array(answer, "nodes")), ==, 3);
+            g_assert_cmpint(g_str_equal(verdict(answer, "node2", "verdict"), "unknown"), ==,
+                            !world->quorate);
         }
     }
 }
