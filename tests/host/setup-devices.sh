@@ -20,4 +20,11 @@ isnt "$(setup)" "*was armed*" "setup leaves a device alone that HA has armed"
 on node1 sh -ec 'ip link set eth1 down; ip link set eth1 name lan1; ip link set lan1 up'
 is "$(setup --pin-nics 1)" "*==> pin the names of *lan1*" "setup pins a name"
 reboot_node; on node1 test -e /sys/class/net/lan1; ok "which the NIC has after a reboot"
+
+on node1 sh -ec 'ha-manager remove vm:100; qm stop 100' > /dev/null && reboot_node && on node1 sh -ec 'rmmod i6300esb; modprobe i6300esb nowayout=1'
+is "$(setup --dry-run 1)" "*enable the software watchdog*cannot be disarmed*" "a dry run sees a device that cannot be disarmed"
+setup > /dev/null; on node1 sh -ec 'rmmod i6300esb; modprobe i6300esb'
+is "$(setup)" "*'i6300ESB timer' is better than the software watchdog*maintenance*" "after its repair, setup tells how to use it"
+on node1 ha-manager crm-command node-maintenance enable node1 > /dev/null
+soon 600 "*use the watchdog 'i6300ESB timer'*" "and does so in maintenance" setup
 same "$(events node1 watchdog)" 0 "no watchdog has fired"

@@ -442,6 +442,16 @@ cannot_be_stopped(const char *path)
     return nowayout != NULL && (*nowayout == '1' || *nowayout == 'Y');
 }
 
+bool
+watchdog_device_may_probe(const char *path, GError **error)
+{
+    return watchdog_device_check(path, true, error)
+           && (!cannot_be_stopped(path)
+               || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                              "watchdog '%s' cannot be disarmed: load its driver with nowayout=0",
+                              path));
+}
+
 static bool
 arm_and_disarm(const char *path, int *timeout_ms, GError **error)
 {
@@ -465,13 +475,8 @@ watchdog_device_probe(const char *path, int *timeout_ms, GError **error)
 {
     sigset_t all, before;
 
-    if (!watchdog_device_check(path, true, error)) {
+    if (!watchdog_device_may_probe(path, error)) {
         return false;
-    }
-    if (cannot_be_stopped(path)) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "watchdog '%s' cannot be disarmed: load its driver with nowayout=0",
-                           path);
     }
     /* Ctrl-C or Ctrl-Z in between would reset the host. */
     sigfillset(&all);

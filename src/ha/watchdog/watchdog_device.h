@@ -55,3 +55,6 @@ bool watchdog_device_reset_host(const char *path, GError **error);
 /** watchdog_device_runs: whether it runs though we have not opened it; false also if nobody can
  * tell. */
 bool watchdog_device_runs(const char *path);
+
+/** watchdog_device_may_probe: the part of watchdog_device_probe() that arms nothing */
+bool watchdog_device_may_probe(const char *path, GError **error);

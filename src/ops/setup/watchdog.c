@@ -2,6 +2,7 @@
 #include <unistd.h>
 #include "ha/core/fencing/watchdog_lateness.h"
 #include "ha/watchdog/watchdog_device.h"
+#include "ops/ha/files.h"
 #include "ops/ha/watchdog.h"
 #include "ops/setup/setup_priv.h"
 #include "sys/conf.h"
@@ -36,13 +37,17 @@ add_device(Setup *setup, const char *path, const char *current_driver)
     SetupWatchdog device = { .path = setup_keep(setup, g_strdup(path)),
                              .driver = setup_keep(setup, watchdog_device_find_driver(path)) };
     /* A lab host or container must not arm a device of the machine. */
-    bool arms = !setup->options.dry_run && !is_armed_for_ha()
-                && (!setup->facts.shares_system || strcmp(device.driver, WATCHDOG_LAB_DRIVER) == 0);
+    bool may_arm =
+        !is_armed_for_ha()
+        && (!setup->facts.shares_system || strcmp(device.driver, WATCHDOG_LAB_DRIVER) == 0);
     g_autoptr(GError) problem = NULL;
 
     device.is_current = current_driver == NULL || strcmp(device.driver, current_driver) == 0;
-    if (arms ? !watchdog_device_probe(path, &device.timeout_ms, &problem)
-             : !watchdog_device_check(path, true, &problem)) {
+    bool works = !may_arm ? watchdog_device_check(path, true, &problem)
+                 : setup->options.dry_run
+                     ? watchdog_device_may_probe(path, &problem)
+                     : watchdog_device_probe(path, &device.timeout_ms, &problem);
+    if (!works) {
         device.is_busy = problem->code == Q_ERROR_BUSY;
         device.problem = setup_keep(setup, g_strdup(problem->message));
     }
@@ -89,6 +94,17 @@ is_selected(const Setup *setup, const SetupWatchdog *best, const char *configure
            || *best->driver == '\0'; /* a rule could not name it */
 }
 
+/* HA starts no VM on a node in maintenance. */
+static bool
+may_be_armed(const Setup *setup)
+{
+    if (setup->facts.cluster == NULL) {
+        return false;
+    }
+    g_autoptr(HaStatus) status = ha_status_read(ops_cfs(setup->ops, NULL));
+    return is_armed_for_ha() || !g_hash_table_contains(status->requests, setup->facts.node);
+}
+
 void
 setup_gather_watchdog(Setup *setup)
 {
@@ -103,7 +119,14 @@ setup_gather_watchdog(Setup *setup)
     }
     const SetupWatchdog *devices = (SetupWatchdog *)setup->watchdogs->data;
     size_t count = setup->watchdogs->len;
-    const SetupWatchdog *best = setup_watchdog_choose(devices, count, facts->cluster != NULL);
+    const SetupWatchdog *best = setup_watchdog_choose(devices, count, may_be_armed(setup));
+    const SetupWatchdog *ideal = setup_watchdog_choose(devices, count, false);
+    if (best != ideal && strcmp(best->driver, SETUP_SOFTDOG) == 0) {
+        g_string_printf(problems,
+                        "'%s' is better than the software watchdog; to use it, run setup while "
+                        "this node is in maintenance",
+                        ideal->driver);
+    }
     for (size_t i = 0; i < count; i++) {
         is_any_busy |= devices[i].is_busy;
         if (devices[i].problem != NULL) {
