@@ -75,6 +75,9 @@ find_module(const char *root, const char *release)
         line--;
     }
     g_autofree char *text = g_strndup(line, strcspn(line, "\n"));
+    if (strstr(text, "/spl.ko") == NULL) { /* depmod could not read one of the two */
+        return NULL;
+    }
     g_auto(GStrv) names = g_strsplit_set(text, ": ", -1);
     for (char **name = names; *name != NULL; name++) {
         g_autofree char *path = g_strconcat(directory, *name, NULL);

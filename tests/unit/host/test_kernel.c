@@ -118,6 +118,7 @@ test_next_boot(void)
     check(root, "build $new", "linux-headers-" NEW " is not installed*");
     check(root, "put lib/modules/$new/build/Makefile", "");
     check(root, ": > lib/modules/$new/updates/spl.ko.xz", "*has no ZFS module");
+    check(root, "echo updates/zfs.ko.xz: > lib/modules/$new/modules.dep", "*has no ZFS module");
     g_assert_false(zfs_module_has_pools(root));
     change(root, "put proc/spl/kstat/zfs/arcstats; put proc/spl/kstat/zfs/tank/state");
     g_assert_true(zfs_module_has_pools(root));
