@@ -214,7 +214,8 @@ check_watchdog(Doctor *doctor, const char *node)
 
     if (refusal != NULL && refusal[0] != '\0') {
         set_node(finding_add(doctor, doctor->uses_ha ? FAULT : WARNING, "watchdog",
-                             "Give the node a working watchdog: see the fencing guide.",
+                             "Give the node a working watchdog: run 'pvecm setup' on it, which "
+                             "chooses one, or see the fencing guide.",
                              "Node '%s' takes no part in HA: %s", node, refusal),
                  node);
     } else if (report != NULL && q_json_object(report, "test") == NULL) {
