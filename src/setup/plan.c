@@ -221,7 +221,8 @@ plan_zfs_repair(SetupPlan *plan, const SetupFacts *facts)
 {
     bool blocks = facts->disk_count > 0 && facts->next_lacks_zfs;
 
-    if (facts->zfs_rejection != NULL && !facts->rejects_dkms) {
+    /* With disks, plan_zfs_module() reports a running kernel that rejects the module. */
+    if (facts->zfs_rejection != NULL && !(facts->rejects_dkms && facts->disk_count > 0)) {
         ADD(facts->disk_count > 0 ? plan->blockers : plan->warnings, "%s", facts->zfs_rejection);
     }
     if (facts->zfs_gap == NULL) {

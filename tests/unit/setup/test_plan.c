@@ -137,6 +137,8 @@ test_next_kernel(void)
     CASE("!*apt install zfs-dkms' yourself*", f.apt_problem = "removal", f.zfs_is_backport = true,
          f.zfs_packages = "zfs-dkms");
     CASE("!unsigned[*", f.zfs = SETUP_ZFS_USABLE, f.zfs_rejection = "unsigned");
+    CASE("*]not enrolled*", f.disk_count = 0, f.zfs = SETUP_ZFS_UNLOADED, f.rejects_dkms = true,
+         f.zfs_rejection = "not enrolled");
     CASE("!*supports kernel 6.12*backports*", f.unsupported_kernel = "6.12");
     CASE("!Secure Boot*apt install linux-headers-amd64 zfs-dkms', run 'mokutil*",
          f.rejects_dkms = true, f.zfs_packages = "linux-headers-amd64 zfs-dkms");
