@@ -11,7 +11,9 @@ disk=/srv/nfs4/images/130/vm-130-disk-0.raw
 new=$(on node2 uname -r)
 module=/lib/modules/$new/updates
 
-has_ended() { sleep 10; on node1 pvesh get /cluster/rolling-update --output-format json | holds '.state != "running"'; }
+# The hosts have no time service, and the firmware's boot puts node2's clock back. The update waits for that finding to end.
+set_clock() { on node2 date -s "@$(on node1 date +%s.%N)" > /dev/null 2>&1; }
+has_ended() { sleep 10; set_clock; on node1 pvesh get /cluster/rolling-update --output-format json | holds '.state != "running"'; }
 boot_id() { on node2 cat /proc/sys/kernel/random/boot_id; }
 boot_with() { lab secure-boot node2 "$1" && lab shutdown node2 && rejoin node2; } # KEYS
 
