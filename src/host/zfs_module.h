@@ -30,7 +30,7 @@ bool zfs_module_is_installed(const char *root, const char *running);
 bool zfs_module_has_pools(const char *root); /* that are imported */
 
 /** zfs_module_send_fault: (transfer full) (nullable): the version of the loaded module, if sending
- *  an encrypted dataset can damage its snapshots (OpenZFS issue 12014) */
+ *  an encrypted dataset can damage its snapshots */
 char *zfs_module_send_fault(const char *root);
 
 /** zfs_boot_read: runs dpkg, and modinfo if the kernel demands signatures. */

@@ -20,7 +20,7 @@ typedef struct {
 
 void guest_start_mark(uint32_t vmid);
 
-/** guest_start_unmark: before the VM's QEMU is told to quit. Its exit is no crash, even if the LRM
+/** guest_start_unmark: call it before stopping QEMU. That exit is not a crash, even if the LRM
  *  does not receive its events yet. */
 void guest_start_unmark(uint32_t vmid);
 
