@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include "backup/core/age.h"
 #include "backup/jobs.h"
+#include "backup/options.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
@@ -31,6 +32,18 @@ created_s(CfsClient *cfs, const BackupGuest *guest)
     return file != NULL ? guest_created_s(guest_config_main(file->config)) : 0;
 }
 
+static bool
+writes_to_shared(CfsClient *cfs, GHashTable *options)
+{
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    const char *id = backup_options_storage(options, defaults);
+    g_autofree char *text = cfs_read(cfs, "storage.cfg", NULL, NULL, NULL);
+    g_autoptr(StorageConfig) storages = storage_config_parse(text);
+    const QSection *section = id != NULL ? storage_config_find(storages, id, NULL) : NULL;
+
+    return section != NULL && storage_section_is_shared(section);
+}
+
 /* @ages: in the order of @guests */
 static bool
 mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *ages,
@@ -43,6 +56,7 @@ mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *
     BackupJobClock clock = { .next = next_time,
                              .data = (char *)schedule,
                              .now_s = q_clock_wall_s() };
+    bool is_shared = writes_to_shared(cfs, options);
 
     for (guint i = 0; state != NULL && i < guests->len; i++) {
         const BackupGuest *guest = guests->pdata[i];
@@ -53,6 +67,7 @@ mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *
             continue;
         }
         age->is_selected = true;
+        age->leaves_node = age->leaves_node || is_shared;
         if (age->overdue_job != NULL || !backup_is_overdue(&vm, state, &clock)) {
             continue;
         }

@@ -9,6 +9,7 @@ typedef struct {
     char *node;
     int64_t last_s;    /* 0: it has no backup */
     bool is_selected;  /* by an enabled job */
+    bool leaves_node;  /* such a job writes to a shared storage */
     char *overdue_job; /* (nullable): an enabled job that should have made a newer backup */
 } BackupAge;
 

@@ -226,7 +226,7 @@ backup_guests_select(GPtrArray *guests, GHashTable *options)
 /* ------------------------------------------------------------------ the last success of each VM */
 
 typedef struct {
-    uint32_t vmid;
+    const char *id;
     int64_t started_s; /* 0: remove the entry */
 } Success;
 
@@ -235,7 +235,7 @@ change_success(const char *text, gpointer data, GError **error)
 {
     const Success *success = data;
     g_autoptr(JsonObject) times = q_json_parse_object(text, -1, NULL);
-    g_autofree char *id = g_strdup_printf("%u", success->vmid);
+    const char *id = success->id;
 
     times = times != NULL ? times : json_object_new();
     if (success->started_s != 0) {
@@ -249,8 +249,25 @@ change_success(const char *text, gpointer data, GError **error)
 bool
 backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError **error)
 {
-    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success, &(Success){ vmid, started_s },
-                      error);
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+
+    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success, &(Success){ id, started_s }, error);
+}
+
+bool
+backup_record_config_success(CfsClient *cfs, int64_t started_s, GError **error)
+{
+    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success,
+                      &(Success){ BACKUP_SUCCESS_CONFIG, started_s }, error);
+}
+
+bool
+backup_has_config_success(CfsClient *cfs)
+{
+    g_autofree char *text = cfs_read_or_empty(cfs, BACKUP_SUCCESS_FILE, NULL, NULL);
+    g_autoptr(JsonObject) times = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+
+    return times != NULL && json_object_has_member(times, BACKUP_SUCCESS_CONFIG);
 }
 
 /* Returns: whether that has emptied the list */

@@ -45,6 +45,8 @@ GArray *backup_guests_select(GPtrArray *guests, GHashTable *options);
 
 /** backup_record_success: in BACKUP_SUCCESS_FILE. */
 bool backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError **error);
+bool backup_record_config_success(CfsClient *cfs, int64_t started_s, GError **error);
+bool backup_has_config_success(CfsClient *cfs);
 
 /** backup_forget_vm: for a VM that is destroyed. @purge: also removes it from the jobs, and the
  * jobs that were for this VM alone */

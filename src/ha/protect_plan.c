@@ -495,28 +495,6 @@ sync_target(const Planner *planner)
     return NULL;
 }
 
-/* Samples each hour of a week, because a schedule may leave out nights or weekends. */
-static int64_t
-longest_gap_s(const char *schedule, int64_t now_s)
-{
-    enum { HOUR_S = 3600, WEEK_S = 7 * 24 * HOUR_S };
-    g_autoptr(GTimeZone) utc = g_time_zone_new_utc();
-    g_autoptr(Calendar) calendar = calendar_parse(schedule, NULL);
-    int64_t gap_s = 0;
-
-    for (int64_t at_s = now_s; calendar != NULL && at_s < now_s + WEEK_S;) {
-        int64_t first_s = calendar_next(calendar, at_s, utc);
-        int64_t second_s = first_s > 0 ? calendar_next(calendar, first_s, utc) : 0;
-
-        if (second_s == 0) {
-            return G_MAXINT32;
-        }
-        gap_s = MAX(gap_s, MAX(first_s - at_s, second_s - first_s));
-        at_s = MAX(at_s + HOUR_S, first_s);
-    }
-    return gap_s;
-}
-
 /* A max-loss in seconds must hold at any time, not only just after a run. */
 static int64_t
 assumed_age_s(const Planner *planner, const Target *target)
@@ -526,7 +504,8 @@ assumed_age_s(const Planner *planner, const Target *target)
     const char *schedule = keeps_schedule ? target->job->schedule : query->schedule;
 
     if (schedule != NULL && planner->config->max_loss_s > 0) {
-        return MIN(longest_gap_s(schedule, query->world->wall_s), query->world->wall_s - 1);
+        return MIN(calendar_longest_gap_s(schedule, query->world->wall_s),
+                   query->world->wall_s - 1);
     }
     return keeps_schedule ? 0 : query->interval_s;
 }

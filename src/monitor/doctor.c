@@ -100,7 +100,7 @@ remedy_of(const char *check, const NotifyEvent *event)
         { "node-down",   "Check the node's power and network. Remove a node that is gone for good with: pvecm delnode NODE" },
         { "vm-paused",   "After an I/O error, free space on the VM's storage or repair it: the VM then resumes by itself. Otherwise reset the VM." },
         { "vm-unfinished", "The VM's node retries the cleanup. Remove the cause that the finding names, or power that node on." },
-        { "vm-locked",   "Check the VM's last task. Repeat an interrupted rollback; otherwise run: qm unlock VMID" },
+        { "vm-locked",   "Check the VM's last task. Repeat an interrupted rollback, and start a VM to continue its live restore; otherwise run: qm unlock VMID" },
         { "storage",     "Check the storage's server and the network to it: pvesm status" },
         { "replica-sync", "Run 'pvesr status' on the VM's node, and check the job's target." },
         { "replica-age", "Run 'pvesr status' on the VM's node, and fix the job or shorten its schedule." },

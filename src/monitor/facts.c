@@ -262,7 +262,10 @@ set_max_loss(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *co
             automatic_s = MAX(automatic_s, allowed_s);
         }
         for (guint i = first; i < end; i++) {
-            ((MonitorJob *)jobs->pdata[i])->max_loss_s = max_loss_of(resources, vmid, automatic_s);
+            MonitorJob *job = jobs->pdata[i];
+
+            job->max_loss_s = max_loss_of(resources, vmid, automatic_s);
+            job->has_own_max_loss = max_loss_of(resources, vmid, 0) > 0;
         }
     }
     return text != NULL;

@@ -56,15 +56,16 @@ typedef struct {
     char *source; /* NULL: no node reports the job; the next five are then unknown */
     int64_t last_sync_s, last_try_s, next_sync_s; /* 0: none */
     int64_t fail_count;
-    int64_t duration_ms; /* -1: unknown */
-    int64_t replica_s;   /* the time that the replica is of; 0: there is none */
-    int64_t max_loss_s;  /* of the VM; 0: unlimited or unknown */
-    int64_t late_s;      /* the age of the replica after three missed runs; 0: unknown */
-    bool sync, in_sync;  /* it is an enabled synchronous job; its replica is in sync */
-    char *sync_reason;   /* (nullable): why it is not */
-    char *problem;       /* (nullable): why HA would not use its replica */
-    char *damage;        /* (nullable): verification_remedy() */
-    char *not_durable;   /* (nullable): why its target may lose acknowledged writes */
+    int64_t duration_ms;   /* -1: unknown */
+    int64_t replica_s;     /* the time that the replica is of; 0: there is none */
+    int64_t max_loss_s;    /* of the VM; 0: unlimited or unknown */
+    int64_t late_s;        /* the age of the replica after three missed runs; 0: unknown */
+    bool sync, in_sync;    /* it is an enabled synchronous job; its replica is in sync */
+    char *sync_reason;     /* (nullable): why it is not */
+    char *problem;         /* (nullable): why HA would not use its replica */
+    char *damage;          /* (nullable): verification_remedy() */
+    char *not_durable;     /* (nullable): why its target may lose acknowledged writes */
+    bool has_own_max_loss; /* the VM has one in seconds, not `auto` */
     bool enabled;
     bool disabled; /* and not being removed */
 } MonitorJob;

@@ -147,6 +147,11 @@ config_backup_for_job(Ops *ops, const QSection *job, int64_t run_s, GError **err
         }
     }
     if (cause == NULL) {
+        g_autoptr(GError) unrecorded = NULL;
+
+        if (!backup_record_config_success(ops->cfs, run_s, &unrecorded)) {
+            ops_warn(ops, "cannot record the time of this backup: %s", unrecorded->message);
+        }
         return true;
     }
     config_job_report(ops->cfs, job, run_s, cause->message);

@@ -49,17 +49,24 @@ fi
 
 # --- each command ends its finding
 for node in $(lab_nodes); do on "$node" mount -t tmpfs backups /var/backups; done
-for kind in vm-stays-down no-backup-job no-backup no-config-backup watchdog-untested confinement; do
+for kind in vm-stays-down no-backup-job no-backup no-config-backup config-not-backed-up watchdog-untested confinement; do
     own='select((.node // "node1") == "node1")'
     soon 60 "?*" "$kind has a command" finding $kind "$own | .command // empty"
     on node2 sh -c "$lab_said" > /dev/null 2>&1; ok "it succeeds: $lab_said"
     within 120 node_has_booted node1
     soon 120 "" "and ends the finding" finding $kind "$own | .text"
-    if [ $kind = no-config-backup ]; then
-        job=$(on node2 pvesh get /cluster/backup --output-format json | jq -r '.[] | select(."config-dir").id')
-        on node2 pvesh create /nodes/node2/config-backup --id "$job" > /dev/null; ok "that job works"
-    fi
 done
+
+# --- backups that would not bring the data back
+on node1 sh -ec 'qm create 160 --memory 32 --virtio0 local:0.01; vzdump 160 --storage local
+    pvesh create /cluster/backup --id weak --vmid 160 --schedule yearly --storage local' > /dev/null 2>&1
+of_160='select(.vmid == 160) | .text'
+soon 60 "VM 160 is backed up only to the node that has its disks" "a backup beside its disk is a finding" finding backup-on-same-node "$of_160"
+on node1 pvesm add dir offsite --path /mnt/shared/offsite --shared 1 --content backup && on node1 pvesh set /cluster/backup/weak --storage offsite
+soon 60 "" "which a job to a shared storage ends" finding backup-on-same-node "$of_160"
+on node1 qm set 160 --virtio0 local:160/vm-160-disk-0.raw,backup=0 > /dev/null
+soon 60 "*contain no disk*" "so is a backup without disks" finding backup-without-disks "$of_160"
+on node1 qm destroy 160 --purge 1 > /dev/null && on node1 pvesm remove offsite
 within 120 accept_warnings; ok "the cluster is safe again"
 is "$(terminal ha-manager safety)" "The VMs under HA survive the loss of any one node." "safety is one sentence on a terminal"
 
@@ -83,6 +90,10 @@ on node1 pvesr disable 100-0 2> /dev/null
 soon 60 "VM 100 is not replicated to node?: job 100-0 is disabled, and the replica is * old" "a disabled job is a finding" finding replication-disabled
 on node1 sh -c "$(finding replication-disabled .command)"
 soon 60 "" "which its command ends" finding replication-disabled
+
+on node1 sh -ec 'pvesr update 100-0 --schedule hourly; ha-manager set vm:100 --max-loss 1800' > /dev/null 2>&1
+soon 60 "VM 100 would not always restart*" "a max-loss below the job's interval is a finding" finding max-loss-below-schedule
+on node1 ha-manager set vm:100 --max-loss auto
 
 # --- rights
 on node1 sh -ec 'pveum role add NodeAudit --privs Sys.Audit; pveum user add eve@pve; pveum acl modify / --users eve@pve --roles NodeAudit'

@@ -79,6 +79,7 @@ judge(Doctor *doctor, gpointer result)
     int failures = verdict_add_recovery(doctor, findings);
     bool has_unprotected = verdict_add_unprotected(doctor, findings);
     verdict_add_late_replicas(doctor, findings);
+    verdict_add_tight_max_loss(doctor, findings);
     verdict_add_backups(doctor, findings);
     verdict_add_delivery(doctor, findings);
     verdict_add_doctor_rows(doctor, WARNING, findings);

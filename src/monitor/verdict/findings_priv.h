@@ -1,6 +1,7 @@
 #pragma once
 #include "ha/core/insight/statement.h"
 #include "monitor/findings.h"
+#include "view/samples.h"
 
 /* Each of these appends its findings (monitor/core/verdict.h) to @findings. */
 
@@ -9,6 +10,7 @@ void verdict_add_reports(Doctor *doctor, JsonArray *findings);
 void verdict_add_backups(Doctor *doctor, JsonArray *findings);
 void verdict_add_delivery(Doctor *doctor, JsonArray *findings);
 void verdict_add_late_replicas(Doctor *doctor, JsonArray *findings);
+void verdict_add_tight_max_loss(Doctor *doctor, JsonArray *findings);
 void verdict_add_starting(Doctor *doctor, JsonArray *findings);
 
 /** verdict_add_unprotected: Returns: whether a VM runs that HA would not restart */
@@ -21,6 +23,9 @@ int verdict_add_recovery(Doctor *doctor, JsonArray *findings);
 /** verdict_bind_to_vms: adds the VMs of "vmid" and "vmids" to the facts of each finding, with their
  *  names, because another VM may get an ID. So an acceptance covers no later VM. */
 void verdict_bind_to_vms(const Doctor *doctor, JsonArray *findings);
+
+/** verdict_add_for_vm: @finding: (transfer full). Returns: @finding */
+JsonObject *verdict_add_for_vm(JsonArray *findings, const ViewSample *vm, JsonObject *finding);
 
 bool verdict_is_online(const MonitorCluster *cluster, const char *name);
 

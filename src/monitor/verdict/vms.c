@@ -1,8 +1,8 @@
 #include <string.h>
-#include "backup/ages.h"
 #include "monitor/core/verdict.h"
 #include "monitor/verdict/findings_priv.h"
-#include "storage/core/storage_cfg.h"
+#include "replication/core/calendar.h"
+#include "replication/state/files.h"
 #include "view/samples.h"
 
 static void
@@ -39,8 +39,8 @@ verdict_bind_to_vms(const Doctor *doctor, JsonArray *findings)
 }
 
 /* The VM's node is not among the facts, so a migration leaves an acceptance in force. */
-static JsonObject *
-add_for_vm(JsonArray *findings, const ViewSample *vm, JsonObject *finding)
+JsonObject *
+verdict_add_for_vm(JsonArray *findings, const ViewSample *vm, JsonObject *finding)
 {
     json_object_set_int_member(finding, "vmid", vm->vmid);
     json_object_set_string_member(finding, "facts", "");
@@ -83,7 +83,8 @@ verdict_add_unprotected(Doctor *doctor, JsonArray *findings)
         }
         JsonObject *finding = ha_statement_stays_down(
             vm->vmid, (const char *const[]){ vm->node, NULL }, HA_DOWN_NOT_HA, NULL);
-        json_object_set_string_member(add_for_vm(findings, vm, finding), "kind", "vm-unprotected");
+        json_object_set_string_member(verdict_add_for_vm(findings, vm, finding), "kind",
+                                      "vm-unprotected");
         if (is_ignored) {
             json_object_set_string_member(finding, "cause", "ignored");
             verdict_set(finding, "command", "ha-manager set vm:%u --state started", vm->vmid);
@@ -131,7 +132,7 @@ verdict_add_starting(Doctor *doctor, JsonArray *findings)
             JsonObject *finding = ha_statement_new("vm-not-running", "warning",
                                                    "VM %u should run, but does not", vm->vmid);
 
-            verdict_set(add_for_vm(findings, vm, finding), "remedy",
+            verdict_set(verdict_add_for_vm(findings, vm, finding), "remedy",
                         "To see what it waits for: ha-manager explain %u", vm->vmid);
         }
     }
@@ -161,6 +162,61 @@ disabled_job(const MonitorJob *job, int64_t age_s)
     return finding;
 }
 
+/* Returns: how old the VM's newest replica gets between runs, at the least; 0: unknown */
+static int64_t
+replica_age_max_s(const Doctor *doctor, const GPtrArray *configured, guint first)
+{
+    uint32_t vmid = ((const MonitorJob *)doctor->jobs->pdata[first])->vmid;
+    int64_t age_s = 0;
+
+    for (guint i = first; i < doctor->jobs->len; i++) {
+        const MonitorJob *job = doctor->jobs->pdata[i];
+
+        if (job->vmid != vmid) {
+            break;
+        }
+        const ReplicationJob *entry = replication_jobs_find((GPtrArray *)configured, job->id);
+        if (job->sync || entry == NULL) {
+            return 0;
+        }
+        int64_t gap_s = calendar_longest_gap_s(entry->schedule, doctor->cluster->now_s);
+        age_s = job->enabled && (age_s == 0 || gap_s < age_s) ? gap_s : age_s;
+    }
+    return age_s;
+}
+
+/* Just after a run the replica is young enough, so the recovery plan alone would miss this. */
+void
+verdict_add_tight_max_loss(Doctor *doctor, JsonArray *findings)
+{
+    g_autoptr(GPtrArray) configured = replication_read_jobs(doctor->cluster->cfs, NULL);
+    uint32_t last_vmid = 0;
+
+    for (guint i = 0; configured != NULL && doctor->jobs != NULL && i < doctor->jobs->len; i++) {
+        const MonitorJob *job = doctor->jobs->pdata[i];
+        bool is_first = job->vmid != last_vmid;
+
+        last_vmid = job->vmid;
+        if (!is_first || !job->has_own_max_loss) {
+            continue;
+        }
+        int64_t age_s = replica_age_max_s(doctor, configured, i);
+        if (age_s > job->max_loss_s) {
+            g_autofree char *age = verdict_age_text(age_s);
+            JsonObject *finding = ha_statement_new(
+                "max-loss-below-schedule", "warning",
+                "VM %u would not always restart: its replica gets %s old, and its max-loss is %d s",
+                job->vmid, age, (int)MIN(job->max_loss_s, G_MAXINT));
+
+            json_object_set_int_member(finding, "vmid", job->vmid);
+            verdict_set(finding, "remedy",
+                        "Replicate more often, or run: ha-manager set vm:%u --max-loss auto",
+                        job->vmid);
+            json_array_add_object_element(findings, finding);
+        }
+    }
+}
+
 /* The doctor reports a job that fails. It compares only a VM's newest replica, and with max-loss.
  */
 void
@@ -187,97 +243,5 @@ verdict_add_late_replicas(Doctor *doctor, JsonArray *findings)
         verdict_set(finding, "facts", "%s %s", job->id, job->target);
         verdict_set(finding, "remedy", "Check the job on the VM's node: pvesr status");
         json_array_add_object_element(findings, finding);
-    }
-}
-
-/* ------------------------------------------------------------------ backups */
-
-/* Returns: (nullable): a storage for the backups of @node. A shared one survives that node. */
-static const char *
-backup_storage(const StorageConfig *config, const char *node)
-{
-    g_autoptr(GPtrArray) ids = storage_config_ids(config);
-    const char *local = NULL;
-
-    for (guint i = 0; i < ids->len; i++) {
-        const QSection *section = storage_config_find(config, ids->pdata[i], NULL);
-        g_auto(GStrv) content = storage_section_content(section);
-
-        if (storage_section_is_disabled(section) || !storage_section_is_on(section, node)
-            || !g_strv_contains((const char *const *)content, "backup")) {
-            continue;
-        }
-        if (storage_section_is_shared(section)) {
-            return ids->pdata[i];
-        }
-        local = local != NULL ? local : ids->pdata[i];
-    }
-    return local;
-}
-
-/* Returns: (transfer full) (nullable) */
-static JsonObject *
-backup_finding(const BackupAge *backup, int64_t now_s)
-{
-    g_autofree char *age = verdict_age_text(now_s - backup->last_s);
-
-    if (!backup->is_selected) {
-        return ha_statement_new("no-backup-job", "warning",
-                                "VM %u is not backed up: no backup job selects it", backup->vmid);
-    }
-    if (backup->last_s == 0) {
-        return ha_statement_new("no-backup", "warning",
-                                "VM %u has no backup: its job has not succeeded yet", backup->vmid);
-    }
-    if (backup->overdue_job == NULL) {
-        return NULL;
-    }
-    JsonObject *finding =
-        ha_statement_new("backup-overdue", "warning",
-                         "VM %u has missed a backup: its last one is %s old", backup->vmid, age);
-    json_object_set_int_member(finding, "age", now_s - backup->last_s);
-    return finding;
-}
-
-static void
-set_backup_command(JsonObject *finding, const BackupAge *backup, const char *storage)
-{
-    if (storage == NULL) {
-        verdict_set(finding, "remedy", "Add a storage with the content type backup.");
-    } else if (backup->is_selected) {
-        verdict_set(finding, "command", "pvesh create /nodes/%s/vzdump --vmid %u --storage %s",
-                    backup->node, backup->vmid, storage);
-    } else {
-        verdict_set(finding, "command",
-                    "pvesh create /cluster/backup --vmid %u --schedule daily --storage %s "
-                    "--prune-backups keep-last=3",
-                    backup->vmid, storage);
-    }
-}
-
-void
-verdict_add_backups(Doctor *doctor, JsonArray *findings)
-{
-    g_autoptr(GError) error = NULL;
-    g_autoptr(GPtrArray) ages = backup_ages(doctor->cluster->cfs, &error);
-    g_autofree char *text = cfs_read(doctor->cluster->cfs, "storage.cfg", NULL, NULL, NULL);
-    g_autoptr(StorageConfig) storages = storage_config_parse(text);
-
-    if (ages == NULL) {
-        json_array_add_object_element(findings, ha_statement_new("backups-unknown", "unknown",
-                                                                 "The backups are unknown: %s",
-                                                                 error->message));
-        return;
-    }
-    for (guint i = 0; i < doctor->vms->len; i++) {
-        const ViewSample *vm = doctor->vms->pdata[i];
-        const BackupAge *backup = backup_ages_find(ages, vm->vmid);
-        JsonObject *finding =
-            backup != NULL ? backup_finding(backup, doctor->cluster->now_s) : NULL;
-
-        if (finding != NULL) {
-            set_backup_command(add_for_vm(findings, vm, finding), backup,
-                               backup_storage(storages, vm->node));
-        }
     }
 }

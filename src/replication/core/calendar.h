@@ -28,3 +28,7 @@ bool calendar_has_date(const Calendar *calendar);
  * Returns: the first instant after @after_s that matches; 0 if there is none before the year 2200
  */
 int64_t calendar_next(const Calendar *calendar, int64_t after_s, GTimeZone *zone);
+
+/** calendar_longest_gap_s: the longest time between two runs of @schedule in the week after @now_s;
+ *  G_MAXINT32 if it ends */
+int64_t calendar_longest_gap_s(const char *schedule, int64_t now_s);
