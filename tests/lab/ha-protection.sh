@@ -35,6 +35,12 @@ on node1 pvesh set /cluster/options --delete migration && on node1 pvesr run 100
 
 idle 110 --ivshmem size=1 --onboot 1 && on node1 qm start 110 && on node1 qm set 110 --hotplug memory > /dev/null 2>&1
 soon 30 "*VM 110 will not be able to start again*needs numa*" "the preflight names a VM that would not start after a reboot" on node2 pvecm preflight reboot node1
+is "$(on node2 pvecm shutdown --dry-run 1 2>&1)" "*VM 110 will not be able to start again*needs numa*" "so does the dry run of a cluster shutdown"
+guest_create_idle node1 119 --virtio0 local:0.004 --onboot 1 > /dev/null && on node1 qm start 119 > /dev/null && on node1 qm set 119 --lock clone > /dev/null
+soon 30 "*VM 119 will not be able to start again*locked (clone)*" "a stale lock keeps a VM down too" on node2 pvecm preflight reboot node1
+on node1 qm unlock 119 && on node1 mv /var/lib/vz/images/119/vm-119-disk-0.raw /var/lib/vz/moved.raw
+soon 30 "*VM 119 will not be able to start again*does not exist*" "and so does a deleted disk" on node1 pvecm preflight reboot node1
+on node1 mv /var/lib/vz/moved.raw /var/lib/vz/images/119/vm-119-disk-0.raw && on node1 qm stop 119 > /dev/null && on node1 qm destroy 119 > /dev/null
 is "$(on node2 pvecm rolling-update --nodes node1 --command true --allow-shutdown 1 --dry-run 1 2>&1)" "*VM 110 *would not start again*" \
     "an update does not shut it down"
 on node1 sh -c 'qm stop 110 && qm destroy 110' > /dev/null

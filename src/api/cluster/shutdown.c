@@ -3,6 +3,7 @@
 #include "ops/shutdown/control.h"
 #include "ops/shutdown/plan.h"
 #include "ops/shutdown/tasks.h"
+#include "ops/vm/obstacles.h"
 
 typedef struct {
     int64_t timeout, wait;
@@ -82,6 +83,25 @@ visible_vms(ApiCall *call, const GPtrArray *vms)
     return rows;
 }
 
+/* Only in a dry run: a real shutdown may be running on batteries. */
+static void
+add_failed_starts(ApiCall *call, CfsClient *cfs, const GPtrArray *vms, JsonArray *warnings)
+{
+    for (guint i = 0; i < vms->len; i++) {
+        const ShutdownVm *vm = vms->pdata[i];
+        g_autofree char *path = g_strdup_printf("/vms/%u", vm->vmid);
+        g_autofree char *why =
+            api_may(call, path, "VM.Audit") ? vm_why_no_restart(cfs, vm->node, vm->vmid) : NULL;
+
+        if (why != NULL) {
+            g_autofree char *text =
+                g_strdup_printf("VM %u will not be able to start again: %s", vm->vmid, why);
+
+            json_array_add_string_element(warnings, text);
+        }
+    }
+}
+
 static JsonNode *
 shutdown_run(ApiCall *call, const void *data, GError **error)
 {
@@ -98,7 +118,11 @@ shutdown_run(ApiCall *call, const void *data, GError **error)
     JsonObject *plan = q_json_with_int("started", !args->dry_run);
     json_object_set_array_member(plan, "nodes", q_json_strings(cluster->view->online));
     json_object_set_array_member(plan, "vms", visible_vms(call, vms));
-    json_object_set_array_member(plan, "warnings", shutdown_warnings(cluster, vms, args->timeout));
+    JsonArray *warnings = shutdown_warnings(cluster, vms, args->timeout);
+    if (args->dry_run) {
+        add_failed_starts(call, cluster->cfs, vms, warnings);
+    }
+    json_object_set_array_member(plan, "warnings", warnings);
     return q_json_node_object(plan);
 }
 

@@ -1,6 +1,8 @@
 #include "ops/vm/obstacles.h"
 #include <string.h>
 #include "cfs/client/datacenter.h"
+#include "guest/core/restore_lock.h"
+#include "guest/core/volumes.h"
 #include "guest/device/cpu.h"
 #include "guest/device/hardware.h"
 #include "guest/device/resources.h"
@@ -192,6 +194,63 @@ qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const char
     return true;
 }
 
+static bool
+has_running_task(CfsClient *cfs, const char *node, uint32_t vmid)
+{
+    g_autofree char *text = cfs_status_get(cfs, node, "tasklist", NULL);
+    g_autoptr(JsonNode) list = text != NULL ? q_json_parse(text, -1, NULL) : NULL;
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+    JsonArray *rows = q_json_rows(list);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *task = json_array_get_object_element(rows, i);
+
+        if (!json_object_has_member(task, "status")
+            && strcmp(q_json_string(task, "id", ""), id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A boot removes the lock of a backup, and that of a task which it has interrupted. */
+static char *
+lasting_lock(CfsClient *cfs, const char *node, const GuestFile *file)
+{
+    const char *lock = guest_get(guest_config_main(file->config), "lock");
+
+    if (lock == NULL || q_is_word_of("backup suspended " GUEST_LOCK_LIVE_RESTORE, lock)
+        || has_running_task(cfs, node, file->vmid)) {
+        return NULL;
+    }
+    return g_strdup_printf("it is locked (%s), and no task is working on it", lock);
+}
+
+/* A running QEMU keeps a deleted file open. Only the VM's own node can see that. */
+static char *
+deleted_disk(StorageSet *set, const GuestSection *section)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        g_autofree char *volume = guest_volume_of(section, key);
+        g_autofree char *id = volume != NULL ? g_strndup(volume, strcspn(volume, ":")) : NULL;
+        const QSection *storage = id != NULL ? storage_set_section(set, id, NULL) : NULL;
+        g_autoptr(GError) error = NULL;
+
+        if (storage == NULL || storage_section_is_shared(storage) || g_str_has_prefix(key, "unused")
+            || guest_volume_is_cloudinit(volume) || strstr(volume, ":iso/") != NULL) {
+            continue;
+        }
+        g_autoptr(StorageVolume) found = storage_volume_stat(set, volume, &error);
+        if (g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+            return g_strdup_printf("%s: %s", key, error->message);
+        }
+    }
+    return NULL;
+}
+
 char *
 vm_why_no_restart(CfsClient *cfs, const char *node, uint32_t vmid)
 {
@@ -200,6 +259,13 @@ vm_why_no_restart(CfsClient *cfs, const char *node, uint32_t vmid)
 
     if (set == NULL) {
         return NULL;
+    }
+    char *why = lasting_lock(cfs, node, file);
+    if (why == NULL && strcmp(node, cfs_client_node(cfs)) == 0) {
+        why = deleted_disk(set, guest_config_main(file->config));
+    }
+    if (why != NULL) {
+        return why;
     }
     g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, vmid);
     if (guest_needs_pending_error(needs) != NULL) {
