@@ -33,5 +33,13 @@ guest_create_idle node1 101 --virtio0 shared:0.01 --kvm 0 > /dev/null && on node
     on node1 qm migrate 101 node2 --online > /dev/null && on node2 qm suspend 101 --todisk 1 > /dev/null && on node2 qm resume 101 > /dev/null
 ok "an emulated VM migrates and hibernates"
 same "$(extra_bytes node2)" "$expected" "with a size of memory that this QEMU migrates correctly"
-on node2 qm stop 101 > /dev/null && on node2 qm destroy 101 > /dev/null
+on node2 qm stop 101 > /dev/null
+if [ "$expected" != 0 ]; then
+    on node2 qm set 101 --numa 1 > /dev/null && on node2 qm start 101 > /dev/null
+    is "$(on node2 qm migrate 101 node1 --online --max-downtime 1 2>&1)" "*must pause the VM*" "a NUMA VM lacks them, so it cannot meet a limit of downtime"
+    is "$(on node2 qm migrate 101 node1 --online 2>&1)" "*pausing the VM while its memory is sent*finished successfully*" "it is paused for its migration"
+    is "$(on node1 qm monitor 101 'info status')" "*running*" "and runs on the target"
+    on node1 qm stop 101 > /dev/null && on node1 qm migrate 101 node2 > /dev/null
+fi
+on node2 qm destroy 101 > /dev/null
 same "$(lab history --overlaps)" "" "it never ran twice"

@@ -87,7 +87,7 @@ say_figures(Source *source, int64_t paused_ms)
     migrate_stamp(&source->job->call,
                   "average migration speed: %.1f MiB/s - downtime %" G_GINT64_FORMAT " ms",
                   progress->transferred_bytes / 1048576.0 * 1000 / total_ms,
-                  progress->downtime_ms + MAX(paused_ms, 0));
+                  (source->must_pause ? total_ms : progress->downtime_ms) + MAX(paused_ms, 0));
     migrate_stamp(&source->job->call, "migration completed, transferred %s VM-state", sent);
     migrate_stamp(&source->job->call, "migration status: completed");
 }
@@ -197,7 +197,7 @@ has_run_on(const Source *source)
 {
     bool never_sent = migrate_interrupted() && source->view.qemu == MIGRATION_QEMU_NONE;
 
-    return source->was_running && !source->view.early
+    return source->was_running && !source->view.early && !source->must_pause
            && (never_sent
                || (source->view.cancelled && source->view.qemu == MIGRATION_QEMU_ACTIVE));
 }

@@ -56,12 +56,11 @@ migrate_look_here(Source *source, GError **error)
         || !look_at_state(source, error)) {
         return false;
     }
-    if (source->hardware.may_lose_writes && !source->paused) {
-        guest_say(&source->job->call,
-                  "caution: without KVM, this QEMU can lose writes to the VM's memory in a live "
-                  "migration: see 'VMs without KVM' in the reference on migration");
-    }
-    return true;
+    source->must_pause = source->hardware.may_lose_writes && source->was_running;
+    return !source->must_pause || !source->job->has_max_downtime
+           || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                          "without KVM, this QEMU must pause the VM while its memory is sent: "
+                          "migrate without --max-downtime");
 }
 
 /* ------------------------------------------------------------------ the target */

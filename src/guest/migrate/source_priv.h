@@ -29,6 +29,7 @@ typedef struct {
     int port;
     bool was_running;
     bool paused;     /* by its user */
+    bool must_pause; /* while its memory is sent: see GuestHardware.may_lose_writes */
     bool reserved;   /* that disks go there is on record */
     bool prepared;   /* that the guest does */
     GSocket *socket; /* (nullable): of the stream, which QEMU has too, or of its relay (atomic) */

@@ -104,6 +104,18 @@ choose_downtime(Source *source)
     source->convergence.cap_ms = MAX(limit_ms, (int64_t)(source->job->max_downtime_s * 1000));
 }
 
+/* The journal's entry for the stream lets the VM run again if this task is killed. */
+static bool
+pause_if_needed(Source *source, Qmp *qmp, GError **error)
+{
+    if (!source->must_pause) {
+        return true;
+    }
+    migrate_stamp(&source->job->call, "pausing the VM while its memory is sent: without KVM, this "
+                                      "QEMU could lose writes to it");
+    return qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error);
+}
+
 bool
 migrate_begin_stream(Source *source, GError **error)
 {
@@ -128,7 +140,7 @@ migrate_begin_stream(Source *source, GError **error)
     if (migrate_interrupted()) {
         return q_set_error(error, Q_ERROR_CONFLICT, "received interrupt");
     }
-    if (!migrate_send(source, qmp, error)) {
+    if (!pause_if_needed(source, qmp, error) || !migrate_send(source, qmp, error)) {
         return false;
     }
     source->view.qemu = MIGRATION_QEMU_ACTIVE;
