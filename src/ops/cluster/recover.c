@@ -4,6 +4,8 @@
 #include "ops/ha/fence.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/quorum_status.h"
+#include "guest/config/sync.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 
 /* Forced recovery (safety.md S5): a majority is gone for good, and an administrator says so. */
@@ -59,12 +61,57 @@ check_unpowered(CfsClient *cfs, const char *name, GError **error)
 
 /* ------------------------------------------------------------------ afterwards */
 
+/* Whether the lost nodes, with the witness, may have committed changes that no survivor has. */
+static bool
+had_majority(const CorosyncConf *conf, const GArray *nodes, char **lost)
+{
+    bool has_witness = corosync_conf_has_block(conf, "quorum.device");
+    uint64_t lost_votes = 0, other_votes = 0;
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
+        bool is_lost = g_strv_contains((const char *const *)lost, node->name);
+
+        *(is_lost ? &lost_votes : &other_votes) += node->votes;
+    }
+    return has_witness || lost_votes > other_votes;
+}
+
+/* Y1: such a majority may have let a VM go on without its replica. */
+static bool
+end_sync_records(CfsClient *cfs, CfsTxn *txn, char **lost, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(GPtrArray) entries = cfs_list(cfs, SYNC_RECORD_DIR, &cause);
+
+    if (entries == NULL)
+        return cause->code == Q_ERROR_NOT_FOUND || q_propagate_error(error, &cause);
+    for (guint i = 0; i < entries->len; i++) {
+        const CfsEntry *entry = entries->pdata[i];
+        uint32_t vmid = (uint32_t)g_ascii_strtoull(entry->name, NULL, 10);
+        g_autoptr(SyncRecord) record = guest_sync_read(cfs, vmid, NULL, error);
+
+        if (record == NULL)
+            return false;
+        if (!record->in_sync || record->source == NULL
+            || !g_strv_contains((const char *const *)lost, record->source))
+            continue;
+        sync_record_end(record, "the lost nodes may have continued without this replica",
+                        q_clock_wall_s());
+        g_autofree char *path = sync_record_path(vmid), *text = sync_record_text(record);
+        cfs_txn_write(txn, path, text);
+    }
+    return true;
+}
+
 static bool
 remove_lost(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GError **error)
 {
     char **lost = data;
     g_autoptr(GArray) before = corosync_conf_nodes(conf);
 
+    if (had_majority(conf, before, lost) && !end_sync_records(cfs, txn, lost, error))
+        return false;
     for (int i = 0; lost[i] != NULL; i++)
         corosync_conf_remove_node(conf, lost[i]);
     corosync_conf_fit_token(conf, before->len);
