@@ -47,6 +47,7 @@ typedef struct {
     bool fs_frozen;
     bool no_channel;     /* this QEMU was started without the option `agent` */
     bool port_is_serial; /* QEMU then cannot tell whether the guest has opened it */
+    bool has_client;     /* another program is connected to the agent's socket */
     bool has_responded;  /* to any check of this process */
     bool lacks_agent;    /* as it was last logged */
     /* Something on this node blocks the probe now, or did so at the previous check. */
@@ -211,6 +212,7 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
     read_disk_bytes(patient->vmid, &patient->now);
     if (patient->probe->type == HA_PROBE_AGENT) {
         patient->port_closed = !guest_agent_port_is_open(patient->vmid);
+        patient->has_client = !patient->port_closed && guest_agent_has_client(patient->vmid);
         patient->port_is_serial =
             !patient->has_responded && guest_agent_port_is_serial(patient->vmid);
     } else if (patient->probe->address != NULL) {
@@ -228,12 +230,15 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
 
 /* A4: a guest without an agent cannot respond, and a restart would not give it one. A guest that
  * has neither written nor sent anything has not booted, so its failed checks count.
- * Returns: (nullable): why the guest has no agent */
+ * Returns: (nullable): why no agent could have responded */
 static const char *
 why_no_agent(const Patient *patient)
 {
     bool has_booted = patient->now.written_bytes > 0 || patient->now.sent_bytes > CHATTER_BYTES;
 
+    if (patient->probe->type == HA_PROBE_AGENT && patient->has_client) {
+        return "another program is connected to the agent's socket";
+    }
     if (patient->probe->type != HA_PROBE_AGENT || patient->has_responded) {
         return NULL;
     }

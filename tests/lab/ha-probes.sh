@@ -18,6 +18,16 @@ on node1 qm set 100 --args "$(guest_boot 100 qga=1 | sed 's/initrd\.img/initrd-q
 on node1 ha-manager add 100 --probe agent,interval=1,timeout=10,grace=600
 within 180 is_ready 100; ok "agent: a guest whose agent answers is ready"
 within 60 guest_beats 100
+on node1 python3 -c '
+import socket, time
+client = socket.socket(socket.AF_UNIX)
+client.connect("/run/qemu-server/100.qga")
+time.sleep(40)' &
+client=$!
+on node1 ha-manager set 100 --probe agent,interval=1,timeout=2,failures=2,grace=0
+during 30 is_left_alone 100; ok "agent: it is left alone while another program has the agent's socket"
+is "$(lrmd_log)" "*VM 100: the health probe does not count*another program*" "and the log says why"
+on node1 ha-manager set 100 --probe agent,interval=1,timeout=10,grace=600; wait $client
 on node1 ha-manager set 100 --probe "tcp,address=$(guest_address 100),port=9,$keen,grace=0,quiet=1"
 during 10 is_left_alone 100; ok "quiet: one that does not answer, and writes to its disk, is left alone"
 leave 100

@@ -43,10 +43,9 @@ check_agent(CfsClient *cfs, uint32_t vmid, GError **error)
     return guest_check_recorded(cfs, vmid, error);
 }
 
-/* Whether a program in the guest has opened the agent's port. If none has, nobody has to wait for
- * an answer: clients give up sooner than that. What QEMU does not tell counts as open. */
-bool
-guest_agent_port_is_open(uint32_t vmid)
+/* Returns: (transfer full) (nullable): the agent's row of query-chardev */
+static JsonObject *
+query_channel(uint32_t vmid)
 {
     g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
     g_autoptr(JsonNode) answer = qmp_command(qmp, "query-chardev", NULL, QMP_COMMAND_MS, NULL);
@@ -55,10 +54,28 @@ guest_agent_port_is_open(uint32_t vmid)
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
         if (strcmp(q_json_string(row, "label", ""), "qga0") == 0) {
-            return q_json_bool(row, "frontend-open", true);
+            return json_object_ref(row);
         }
     }
-    return true;
+    return NULL;
+}
+
+/* Whether a program in the guest has opened the agent's port. If none has, nobody has to wait for
+ * an answer: clients give up sooner than that. What QEMU does not tell counts as open. */
+bool
+guest_agent_port_is_open(uint32_t vmid)
+{
+    g_autoptr(JsonObject) channel = query_channel(vmid);
+
+    return channel == NULL || q_json_bool(channel, "frontend-open", true);
+}
+
+bool
+guest_agent_has_client(uint32_t vmid)
+{
+    g_autoptr(JsonObject) channel = query_channel(vmid);
+
+    return channel != NULL && g_str_has_prefix(q_json_string(channel, "filename", ""), "unix:");
 }
 
 /* The controller of a virtio port is the device "qga0"; a serial port has no ID. */
