@@ -66,6 +66,17 @@ for gib in [*range(4, 128), *range(129, 255)]:
     on node2 qemu-io -r -f raw -c 'read -P 0 100G 1M' -c 'read -P 8 200G 4k' "$path" > /dev/null
 ok "a trim reaches the replica"
 is "$(on node1 pvesr log 117-0)" "* for 1.*GiB that had changed*" "but not for the holes that both nodes have"
+
+# More differences than the record has ranges for.
+on node2 python3 -c 'import os, sys
+before, file = os.stat(sys.argv[1]), os.open(sys.argv[1], os.O_WRONLY)
+for gib in range(20, 240):
+    os.pwrite(file, b"x" * 4096, (gib << 30) + (300 << 20))
+os.fsync(file); os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))' "$path"
+is "$(on node1 pvesr verify 117-0 2>&1)" "*differs from its source in 13.* MiB*" "220 scattered blocks of the replica are damaged"
+within 120 on node1 pvesr run 117-0
+is "$(on node1 pvesr verify 117-0 2>&1)" "*matches its source*" "a run repairs them"
+isnt "$(on node1 pvesr log 117-0)" "*GiB that had changed*" "without sending the blocks between them"
 on node1 qm stop 117
 
 guest_create_sparse node1 120 4096 raw ignore && on node1 qm start 120 &&

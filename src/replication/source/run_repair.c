@@ -1,3 +1,4 @@
+#include "base/ranges.h"
 #include "cfs/client/cluster_version.h"
 #include "replication/source/run_priv.h"
 #include "replication/state/report.h"
@@ -144,6 +145,22 @@ send_range(Run *run, guint n, ReplicationImage *image, ByteRange range, GError *
     return true;
 }
 
+/* Merged ranges can span terabytes of intact blocks. */
+static bool
+send_differences(Run *run, guint n, ReplicationImage *image, const GArray *ranges, GError **error)
+{
+    g_autoptr(GArray) only = q_ranges_new();
+
+    for (guint i = 0; i < ranges->len; i++) {
+        ByteRange range = g_array_index(ranges, ByteRange, i);
+
+        q_ranges_add(only, range.offset, range.offset + range.length);
+    }
+    q_ranges_coarsen(only, REPLICATION_BLOCK_BYTES, VERIFICATION_RANGES_MAX);
+    return replication_transfer(run->stream, n, image, REPLICATION_COMPARE, only, &run->figures,
+                                error);
+}
+
 bool
 run_repair_blocks(Run *run, ReplicationCapture *capture, guint n, ReplicationImage *image,
                   GError **error)
@@ -157,6 +174,11 @@ run_repair_blocks(Run *run, ReplicationCapture *capture, guint n, ReplicationIma
     }
     run_sayf(run, "repairing the replica of '%s'", damage->volid);
     image = image != NULL ? image : replication_capture_open(capture, n, false, &method, error);
+    /* A block that the replica cannot read has no hash, and is simply overwritten. */
+    if (image != NULL && damage->ranges->len >= VERIFICATION_RANGES_MAX
+        && !run->verification->replica_unreadable) {
+        return send_differences(run, n, image, damage->ranges, error);
+    }
     for (guint i = 0; image != NULL && i < damage->ranges->len; i++) {
         if (!send_range(run, n, image, g_array_index(damage->ranges, ByteRange, i), error)) {
             return false;

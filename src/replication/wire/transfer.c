@@ -336,8 +336,13 @@ compare_range(Window *window, const Range *range, GError **error)
     window->count = range->count;
     window->hashes = g_bytes_get_data(hashes, NULL);
     begin_read(window);
-    return replication_image_map(window->image, range->offset, range->count, window->flags, error)
-           && send_window(window, error);
+    if (!replication_image_map(window->image, range->offset, range->count, window->flags, error)) {
+        return false;
+    }
+    for (size_t i = 0; i < range->count; i++) {
+        window->flags[i] |= REPLICATION_CHANGED; /* whatever a dirty bitmap says */
+    }
+    return send_window(window, error);
 }
 
 /* The next hashes are asked for before these are compared, so that both nodes read at once. */
