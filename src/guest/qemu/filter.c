@@ -130,6 +130,16 @@ find_node(JsonArray *nodes, const char *name)
 static bool
 may_have_node(Qmp *qmp, const char *name)
 {
+    g_autofree char *absent = g_strdup_printf("Node '%s' not found", name);
+    g_autoptr(GError) refusal = NULL;
+
+    /* This always fails, and is cheap. The list has all nodes of all disks, and the VM may be
+     * paused. */
+    if (!command(qmp, "block-dirty-bitmap-enable", arguments("node", name, "name", "none", NULL),
+                 &refusal)
+        && strstr(q_error_quote(refusal), absent) != NULL) {
+        return false;
+    }
     g_autoptr(JsonNode) nodes = query_nodes(qmp, NULL);
 
     return nodes == NULL || !JSON_NODE_HOLDS_ARRAY(nodes)
