@@ -40,8 +40,11 @@ on_tick(const char *output, gpointer data)
 static GPtrArray *
 variables_of(const BackupHook *hook)
 {
+    /* An empty value would turn a script's "$DUMPDIR/" into the root directory. */
+    const char *directory =
+        hook->directory == NULL && hook->storage != NULL ? "/nonexistent" : hook->directory;
     const char *const pairs[][2] = {
-        { "STOREID", hook->storage },  { "DUMPDIR", hook->directory },
+        { "STOREID", hook->storage },  { "DUMPDIR", directory },
         { "HOSTNAME", hook->name },    { "TARGET", hook->archive },
         { "LOGFILE", hook->log_file }, { "VMTYPE", hook->vmid != 0 ? "qemu" : NULL },
     };

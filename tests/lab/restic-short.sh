@@ -21,6 +21,7 @@ is "$first" "vault:backup/vm/100/20??-??-??T??:??:??Z" "under Proxmox VE's volum
 monitor node1 100 'qemu-io -d virtio0/virtio-backend "write -q -P 8 512k 64k"' > /dev/null && n cp --sparse=always "$disk" /var/lib/vz/captured.raw
 lab exec node1 -- install /dev/stdin /var/lib/vz/overwrite << 'EOF'
 #!/bin/sh
+[ -n "$DUMPDIR" ] || exit
 [ "$1" != post-restart ] || pvesh create /nodes/node1/qemu/100/monitor --command 'qemu-io -d virtio0/virtio-backend "write -q -P 7 64k 4k"'
 EOF
 is "$(run node1 vzdump 100 --storage vault --script /var/lib/vz/overwrite)" "*virtio0: incremental*virtio0: read 1.0 MiB*exit 0" \
@@ -30,6 +31,11 @@ dumps "$repo" virtio0 /var/lib/vz/captured.raw raw; ok "as it was at the capture
 n qm stop 100 > /dev/null
 is "$(run node1 vzdump 100 --storage vault)" "*virtio0: incremental*virtio0: read 1.0 MiB*exit 0" "a stop keeps the dirty bitmap"
 first=$(newest node1 vault 100)
+
+stock "$repo" backup --quiet /etc/hosts
+same "$(newest node1 vault 100)" "$first" "a snapshot of 'restic backup' in the repository is no backup"
+foreign=$(stock "$repo" snapshots --json --path /etc/hosts | jq -r '.[0].id')
+stock "$repo" forget --quiet "$foreign"
 
 n qemu-io -f raw -c 'write -q -P 9 20M 4k' "$disk"
 is "$(run node1 vzdump 100 --storage vault --notes-template 'a,b {{vmid}}')" "*comparing with*removing backup '$first'*exit 0" \

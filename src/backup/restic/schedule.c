@@ -1,6 +1,7 @@
 #include "backup/restic/upkeep.h"
 #include "guest/config/import_hold.h"
 #include "storage/plugin.h"
+#include "storage/restic/shared_lock.h"
 #include "storage/restic/state.h"
 #include "storage/restic/store.h"
 #include "sys/clock.h"
@@ -62,7 +63,8 @@ run_schedule(gpointer program)
         g_usleep(TICK_US);
         g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
 
-        if (cfs != NULL && cfs_quorate(cfs, NULL) && guest_import_check(cfs, NULL)) {
+        if (cfs != NULL && cfs_quorate(cfs, NULL) && guest_import_check(cfs, NULL)
+            && restic_lock_check_clock(NULL)) {
             visit_storages(cfs);
         }
     }

@@ -6,6 +6,7 @@
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
+#include "storage/restic/backups.h"
 #include "storage/restic/core/lock.h"
 #include "sys/clock.h"
 
@@ -111,7 +112,7 @@ compare_uuid(const ResticCatalog *catalog, const ResticEntry *entry, const Guest
     g_autoptr(ResticRepository) repository =
         restic_repository_open(catalog->repository->store, entry->text, NULL);
     g_autoptr(GPtrArray) snapshots =
-        repository != NULL ? restic_repository_snapshots(repository, NULL) : NULL;
+        repository != NULL ? restic_backups_snapshots(repository, NULL) : NULL;
     g_autofree char *uuid =
         snapshots != NULL && snapshots->len > 0
             ? restic_snapshot_tag(snapshots->pdata[snapshots->len - 1], RESTIC_TAG_UUID)
@@ -249,7 +250,9 @@ restic_site_read_locks(const ResticCatalog *catalog, const ResticEntry *entry, G
             restic_repository_load(repository, "locks", &g_array_index(ids, ResticId, i), NULL);
         ResticLockInfo lock;
 
-        if (json != NULL && restic_lock_parse(json, &lock, NULL) && !lock.exclusive) {
+        /* A backup or sync holds a lock of ours. Stock restic's, as of a mount, prove nothing. */
+        if (json != NULL && restic_lock_parse(json, &lock, NULL) && !lock.exclusive
+            && lock.start_ticks != 0) {
             g_array_append_val(locks, lock.time_s);
         }
     }

@@ -261,7 +261,7 @@ find_last(const GPtrArray *snapshots)
 static bool
 choose_parent(const Step *step, GError **error)
 {
-    g_autoptr(GPtrArray) snapshots = restic_repository_snapshots(step->repository, error);
+    g_autoptr(GPtrArray) snapshots = restic_backups_snapshots(step->repository, error);
     const ResticSnapshot *last = find_last(snapshots);
     g_autoptr(ResticParent) parent = last != NULL ? load_parent(step, &last->tree) : NULL;
 

@@ -76,6 +76,9 @@ run_restic(Run *run, const ResticRepository *repository, const char *const *word
 {
     g_autoptr(GError) cause = NULL;
 
+    if (!run->store->read_only && !restic_lock_check_clock(error)) {
+        return false;
+    }
     q_stop_hold();
     bool succeeded = restic_command_run(run->store, repository->name, words, NULL, &cause);
     if (!succeeded && !run->store->read_only) {

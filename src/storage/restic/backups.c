@@ -49,11 +49,27 @@ backup_new(const ResticStore *store, const ResticEntry *entry, const ResticSnaps
     return backup;
 }
 
+/* Made by `restic backup`. The tag alone does not decide, because `restic tag` can remove it. */
+static bool
+is_foreign(const ResticSnapshot *snapshot)
+{
+    JsonArray *paths = q_json_array(snapshot->json, "paths");
+
+    return !restic_snapshot_has_tag(snapshot, RESTIC_TAG_SIZE) && paths != NULL
+           && (json_array_get_length(paths) != 1
+               || g_strcmp0(q_json_string_at(paths, 0), "/") != 0);
+}
+
 GPtrArray *
 restic_backups_snapshots(const ResticRepository *repository, GError **error)
 {
     GPtrArray *snapshots = restic_repository_snapshots(repository, error);
 
+    for (guint i = snapshots != NULL ? snapshots->len : 0; i > 0; i--) {
+        if (is_foreign(snapshots->pdata[i - 1])) {
+            g_ptr_array_remove_index(snapshots, i - 1);
+        }
+    }
     for (guint i = snapshots != NULL ? snapshots->len : 0; i > 1; i--) {
         ResticSnapshot *kept = snapshots->pdata[i - 2];
         const ResticSnapshot *twin = snapshots->pdata[i - 1];

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "storage/restic/core/lock.h"
 #include "sys/clock.h"
+#include "sys/cluster_time.h"
 #include "sys/process.h"
 
 enum { POLL_S = 10 };
@@ -93,6 +94,18 @@ check_others_settled(const ResticRepository *repository, bool any, GError **erro
             return q_propagate_error(error, &cause);
         }
     }
+}
+
+bool
+restic_lock_check_clock(GError **error)
+{
+    int64_t offset_s = q_clock_system_s() - q_clock_wall_s();
+
+    return ABS(offset_s) <= RESTIC_LOCK_RENEW_S
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "this node's clock is %" G_GINT64_FORMAT " s %s cluster time, so other "
+                          "nodes would misjudge restic's lock: set the clock, or use another node",
+                          ABS(offset_s), offset_s < 0 ? "behind" : "ahead of");
 }
 
 bool
