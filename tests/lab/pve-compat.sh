@@ -54,8 +54,11 @@ commands_replace() {
 
 level 1
 same "$(client_replaces)" "7 unlimited vm:101 null q35" "level 1 keeps for a client what it was released with"
-same "$(commands_replace)" "null null vm:101 /var/lib/vz/config $pinned" "commands keep only the machine's version"
+same "$(commands_replace)" "null null vm:101 /var/lib/vz/config q35" "commands keep nothing"
+on node1 qm set 100 --machine "$pinned" > /dev/null
 is "$(call PUT /nodes/node1/qemu/100/config -d machine=q35)" "*set machine to $pinned*HTTP 200" "a client that removes that version is warned"
+is "$(on node1 sh -c 'pvesh set /cluster/options --ha tolerance=21; pvesh set /cluster/options --ha shutdown_policy=migrate' 2>&1)" \
+    "*has reset*ha.tolerance*" "a command names the keys that it resets"
 level 2
 same "$(client_replaces)" "7 unlimited vm:100,vm:101 /var/lib/vz/config $pinned" "level 2 also keeps rules, config-dir and the machine"
 same "$(commands_replace)" "null null vm:101 /var/lib/vz/config $pinned" "commands keep only the machine's version"

@@ -164,15 +164,21 @@ report_kept(ApiCall *call, const OptionArgs *args, const char *before)
 {
     g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(g_free);
 
-    g_hash_table_unref(
-        datacenter_merge(before, args->options, args->delete, api_is_http(call), kept));
+    /* A command keeps nothing, which may surprise a script for an earlier release. */
+    if (!api_is_http(call) && args->delete != NULL) {
+        return;
+    }
+    g_hash_table_unref(datacenter_merge(before, args->options, args->delete, true, kept));
     if (kept->len > 0) {
         g_ptr_array_add(kept, NULL);
         g_autofree char *names = g_strjoinv(",", (char **)kept->pdata);
-        g_autofree char *text = g_strdup_printf(
-            "pve-compat has kept the keys that the request does not name; reset them with "
-            "--delete %s",
-            names);
+        g_autofree char *text =
+            api_is_http(call)
+                ? g_strdup_printf("pve-compat has kept the keys that the request does not name; "
+                                  "reset them with --delete %s",
+                                  names)
+                : g_strdup_printf("the command has reset the keys that it does not name: %s",
+                                  names);
         api_caution(call, text);
     }
 }

@@ -413,7 +413,7 @@ pin_machine(Setting *setting, GError **error)
     return true;
 }
 
-/* Without a version, a Windows VM can fall back to the hardware of QEMU 5.1. An HTTP client may
+/* Without a version, a Windows VM can fall back to the hardware of QEMU 5.1. A script may
  * compare what it reads with what it has set, so it gets the version only from pve-compat 2 on. */
 static void
 keep_machine_version(Setting *setting)
@@ -428,8 +428,7 @@ keep_machine_version(Setting *setting)
     if (kept == NULL || guest_windows_version(guest_get(section, "ostype")) == 0) {
         return;
     }
-    if (wanted != NULL && machine != NULL
-        && (!api_is_http(setting->call) || api_compat_level(setting->call) >= 2)) {
+    if (wanted != NULL && machine != NULL && api_compat_level(setting->call) >= 2) {
         guest_change_set(setting->file->config, "machine", kept, &setting->change);
         return;
     }
@@ -671,6 +670,29 @@ blame_pending(const GuestConfig *config, const GError *cause)
     return problems;
 }
 
+/* A change of `hotplug` also concerns the devices that have been waiting to be added. */
+static GStrv
+keys_to_plug(const Setting *setting)
+{
+    g_auto(GStrv) named = named_keys(setting->args);
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+    GuestConfig *config = setting->file->config;
+    g_autoptr(GPtrArray) pending = guest_section_keys(guest_config_pending(config));
+    bool names_hotplug = g_strv_contains((const char *const *)named, "hotplug");
+
+    g_strv_builder_addv(builder, (const char **)named);
+    for (guint i = 0; names_hotplug && i < pending->len; i++) {
+        const char *key = pending->pdata[i];
+
+        if (q_matches("(net|scsi|virtio|usb)[0-9]+", key)
+            && guest_get(guest_config_main(config), key) == NULL
+            && !g_strv_contains((const char *const *)named, key)) {
+            g_strv_builder_add(builder, key);
+        }
+    }
+    return g_strv_builder_end(builder);
+}
+
 /* What a running guest can take now, it gets now. */
 static bool
 plug_in(Setting *setting, GError **error)
@@ -679,7 +701,7 @@ plug_in(Setting *setting, GError **error)
     GError *problems = NULL;
 
     if (qemu_guest_call(setting->call, setting->args->vmid, &guest, &problems)) {
-        g_auto(GStrv) keys = named_keys(setting->args);
+        g_auto(GStrv) keys = keys_to_plug(setting);
 
         guest_plug(&guest, (const char *const *)keys, &problems);
     }

@@ -261,7 +261,7 @@ change_file(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, const Change 
             }
             if (loses_trust) {
                 api_warn(call,
-                         "storage '%s' is now untrusted, because its files come from another "
+                         "storage '%s' is now untrusted, because root has not chosen its "
                          "place: links that lead outside it and changed hook scripts are refused "
                          "until root runs 'pvesm set %s --trusted 1'",
                          args->storage, args->storage);
