@@ -282,7 +282,8 @@ pki_cert_new(const char *ca_pem, const char *ca_key_pem, const char *key_pem,
     int64_t ca_end_s = gnutls_x509_crt_get_expiration_time(ca.list[0]);
     if (ca_end_s < now_s + PKI_CA_LEFT_DAYS * PKI_DAY_S) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "the cluster's CA expires in less than %d days; renew it: pvecm updatecerts",
+                    "the cluster's CA expires in less than %d days; renew it: pvecm updatecerts "
+                    "--force",
                     PKI_CA_LEFT_DAYS);
         return NULL;
     }

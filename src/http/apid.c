@@ -421,8 +421,11 @@ keep_house(GTask *task, gpointer source, gpointer data, GCancellable *cancellabl
     apid->rejoin = (HttpRejoin){ 0 };
     if (!cluster_certs_ensure(cfs, apid->node, NULL, &error)) {
         q_warn("certificates: %s", error->message);
-        g_task_return_boolean(task, FALSE);
-        return;
+        if (error->code != Q_ERROR_INVALID) { /* that lasts, so an early retry would not help */
+            g_task_return_boolean(task, FALSE);
+            return;
+        }
+        g_clear_error(&error);
     }
     cluster_upkeep(apid->upkeep, cfs, apid->node);
     if (keys_rotate(cfs, &error)) {
