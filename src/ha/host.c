@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "cfs/client/conditions.h"
 #include "guest/config/cluster_shutdown.h"
+#include "guest/operation/operation.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/poweroff.h"
 #include "ha/host_priv.h"
@@ -15,6 +16,8 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 #include "sys/service.h"
+
+enum { COPY_LOG_MS = 10 * 60 * 1000 };
 
 enum { TERMINATE_WAIT_MS = 10000, LIVE_MS = 1000, UNSETTLED_MS = 20 };
 
@@ -250,13 +253,34 @@ env_now(HaEnv *env)
     return ha_now();
 }
 
+/* Such a task can take hours. A start would only fail, and use up the VM's attempts. */
+static bool
+waits_for_copy(HaHost *host, uint32_t vmid)
+{
+    static const OperationKind copies[] = { OPERATION_CLONE_STOPPED, OPERATION_DISK_IMPORT,
+                                            OPERATION_DISK_MOVE, OPERATION_RESTORE };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(copies); i++) {
+        if (operation_worker(vmid, copies[i]) == 0) {
+            continue;
+        }
+        if (q_clock_mono_ms() >= host->copy_log_due_ms) {
+            q_notice("VM %u: its start waits for %s", vmid, operation_row(copies[i])->description);
+            host->copy_log_due_ms = q_clock_mono_ms() + COPY_LOG_MS;
+        }
+        return true;
+    }
+    return false;
+}
+
 static HaOutcome
 env_submit(HaEnv *env, const HaJob *job, int *rc)
 {
     HaHost *host = (HaHost *)env;
 
     if (job->kind == HA_JOB_START
-        && guest_startup_is_held(ha_sid_vmid(job->sid), &host->startup_asked_ms)) {
+        && (guest_startup_is_held(ha_sid_vmid(job->sid), &host->startup_asked_ms)
+            || waits_for_copy(host, ha_sid_vmid(job->sid)))) {
         return HA_REFUSED;
     }
     return ha_jobs_submit(host->jobs, job, ha_world_config(host->world, job->sid), rc);

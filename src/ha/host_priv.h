@@ -95,6 +95,7 @@ struct HaHost {
     HaGeneration opened; /* whose gate is open */
 
     int64_t startup_asked_ms; /* for guest_startup_is_held() */
+    int64_t copy_log_due_ms;  /* when a start that waits for a copy of disks is logged again */
 };
 
 /* host_read.c */

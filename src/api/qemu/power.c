@@ -373,9 +373,10 @@ reboot_run(ApiCall *call, const void *data, GError **error)
     }
     guest.timeout_s = args->timeout;
     /* Two who start it would get in each other's way, and the manager count a failure. */
-    return result(guarded
-                      ? guest_shutdown(&guest, false, error) && wait_for_manager(args->vmid, error)
-                      : guest_reboot(&guest, error));
+    return result(guarded ? guest_check_can_reboot(args->vmid, error)
+                                && guest_shutdown(&guest, false, error)
+                                && wait_for_manager(args->vmid, error)
+                          : guest_reboot(&guest, error));
 }
 
 const ApiMethod api_qemu_reboot =

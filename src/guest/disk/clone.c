@@ -174,6 +174,11 @@ copy_image(Cloning *cloning, const GuestImage *image, GError **error)
     }
     guest_say(cloning->call, "create full clone of drive %s (%s)", image->key, image->volume);
     if (!copy.is_live) {
+        g_auto(GuestHa) ha = { 0 };
+
+        copy.ends_with_vm = clone->snapshot != NULL && guest_running(cloning->call->vmid)
+                            && guest_ha_read(cloning->call->cfs, cloning->call->vmid, &ha, NULL)
+                            && ha.managed;
         return guest_copy_stopped(&copy, image->volume, clone->snapshot, volume, error)
                    ? g_steal_pointer(&volume)
                    : NULL;
@@ -280,6 +285,23 @@ rename_cloudinit(const Cloning *cloning, GuestSection *to)
     }
 }
 
+/* Only a lock of this node keeps a stopped VM from starting, and HA can move it past that. */
+static bool
+check_source_stayed(const Cloning *cloning, GError **error)
+{
+    const GuestFile *file = cloning->file;
+
+    if (cloning->is_live || cloning->clone->snapshot != NULL
+        || guest_get_bool(source_section(cloning), "template", false)) {
+        return true;
+    }
+    g_autoptr(GuestFile) now = guest_file_read(cloning->call->cfs, NULL, file->vmid, NULL);
+    return (now != NULL && now->version == file->version)
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "VM %u was moved or changed meanwhile, so the copy may be inconsistent",
+                          file->vmid);
+}
+
 static bool
 fill(Cloning *cloning, GError **error)
 {
@@ -295,7 +317,8 @@ fill(Cloning *cloning, GError **error)
     guest_set(to, "confine", guest_get(guest_config_main(cloning->file->config), "confine"));
     guest_set_created(to, q_clock_wall_s());
     rename_cloudinit(cloning, to);
-    if (!clone_images(cloning, to, error) || !end_mirrors(cloning, error)) {
+    if (!clone_images(cloning, to, error) || !end_mirrors(cloning, error)
+        || !check_source_stayed(cloning, error)) {
         return false;
     }
     guest_set(to, "lock", NULL);

@@ -23,13 +23,25 @@ enum { BUFFER_MIB = 16, BUFFER_MAX_MIB = 256, SPARSE_FROM_GIB = 32 };
 
 /* ------------------------------------------------------------------ stopped */
 
+static bool
+log_while_running(uint64_t done, uint64_t all, gpointer data)
+{
+    const CopyLog *log = data;
+
+    return guest_running(log->call->vmid) && copy_log_progress(done, all, data);
+}
+
 bool
 guest_copy_stopped(const GuestCopy *copy, const char *from, const char *snapshot, const char *to,
                    GError **error)
 {
     CopyLog log = { copy->call, "copy", q_clock_mono_ms() };
 
-    return storage_copy(copy->set, from, snapshot, to, copy->kib_s, copy_log_progress, &log, error);
+    return storage_copy(copy->set, from, snapshot, to, copy->kib_s,
+                        copy->ends_with_vm ? log_while_running : copy_log_progress, &log, error)
+           || (copy->ends_with_vm && !guest_running(copy->call->vmid)
+               && q_prefix_error(error,
+                                 "VM %u has exited, and HA has to start it: ", copy->call->vmid));
 }
 
 /* ------------------------------------------------------------------ QEMU's images */

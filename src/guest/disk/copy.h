@@ -10,7 +10,8 @@ typedef struct {
     StorageSet *set;
     const GuestSection *section; /* as the guest runs, or would */
     int64_t kib_s;               /* 0: no limit */
-    bool is_live;                /* QEMU has the disk open */
+    bool ends_with_vm; /* guest_copy_stopped() fails when the VM exits, so that HA can start it */
+    bool is_live;      /* QEMU has the disk open */
 } GuestCopy;
 
 /** guest_copy_stopped: @snapshot (nullable): as the disk was then. Says how far it is. */

@@ -385,6 +385,22 @@ guest_shutdown(const GuestCall *call, bool force_stop, GError **error)
     return shut_down(call, force_stop, error);
 }
 
+/* These keep the configuration's lock when QEMU exits, so the VM could not start again. */
+bool
+guest_check_can_reboot(uint32_t vmid, GError **error)
+{
+    static const OperationKind copies[] = { OPERATION_CLONE_STOPPED, OPERATION_DISK_IMPORT };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(copies); i++) {
+        if (operation_worker(vmid, copies[i]) != 0) {
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "VM %u is busy with %s: try again when that has finished", vmid,
+                               operation_row(copies[i])->description);
+        }
+    }
+    return true;
+}
+
 bool
 guest_reboot(const GuestCall *call, GError **error)
 {
@@ -392,7 +408,7 @@ guest_reboot(const GuestCall *call, GError **error)
     g_autoptr(GuestFile) file = operation_begin_read(call, OPERATION_REBOOT, &operation, error);
     GuestCall start = *call;
 
-    if (file == NULL) {
+    if (file == NULL || !guest_check_can_reboot(call->vmid, error)) {
         return false;
     }
     Effect reboot = { EFFECT_REBOOT,
