@@ -395,6 +395,8 @@ list_new(const GuestSection *section, uint32_t vmid)
     }
     list->is_hibernated = g_strcmp0(guest_get(section, "lock"), "suspended") == 0;
     list->runs_from_backup = guest_has_restore_lock(section);
+    list->backup_storage =
+        list->runs_from_backup ? g_strdup(guest_get(section, GUEST_RESTORE_STORAGE)) : NULL;
     add_backing_files(list->all);
     add_cloudinit(list->all, section);
     add_machine(list, section);
@@ -412,6 +414,7 @@ list_free(NeedList *list)
 {
     g_ptr_array_unref(list->all);
     g_free(list->invalid);
+    g_free(list->backup_storage);
     g_strfreev(list->exclusive);
     g_free(list);
 }
@@ -578,6 +581,12 @@ guest_needs_storages(const GuestNeeds *needs, bool media)
         }
     }
     return ids;
+}
+
+const char *
+guest_needs_backup_storage(const GuestNeeds *needs)
+{
+    return needs->current->backup_storage;
 }
 
 GArray *

@@ -30,6 +30,7 @@ GPtrArray *guest_needs_resources(const GuestNeeds *needs);
 /** guest_needs_storages: (transfer container) (element-type utf8): IDs of the storages that the
  *  next start uses. @media: those of CD-ROM images instead of those that it cannot do without */
 GPtrArray *guest_needs_storages(const GuestNeeds *needs, bool media);
+const char *guest_needs_backup_storage(const GuestNeeds *needs); /* (nullable): of a live restore */
 
 /* A disk, EFI disk or TPM state of the next start. Strings are borrowed from the needs. */
 typedef struct {

@@ -37,6 +37,7 @@ typedef struct {
     bool wants_kvm;
     bool is_hibernated;
     bool runs_from_backup; /* a live restore or a rehearsal: its overlays are on its node */
+    char *backup_storage;  /* (nullable): which it then reads */
     char **exclusive;      /* guest_needs_exclusive(), but never NULL */
 } NeedList;
 

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/core/restore_lock.h"
 #include "needs/needs_priv.h"
 
 /* Whether a VM can start on a node. */
@@ -398,7 +399,12 @@ static void
 check_volumes(Check *check)
 {
     const GPtrArray *all = check->needs->next->all;
+    const char *backup_storage = guest_needs_backup_storage(check->needs);
 
+    if (backup_storage != NULL && check->is_home) {
+        obstacles_check_storage(check->obstacles, check->node, GUEST_RESTORE_STORAGE,
+                                backup_storage, false);
+    }
     for (guint i = 0; i < all->len; i++) {
         const Need *need = all->pdata[i];
 

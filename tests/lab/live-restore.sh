@@ -97,6 +97,12 @@ case_guards() {
 }
 
 case_giving_up() {
+    begin 109 --storage local && write 109 9 '20M 64k' && n qm stop 109 > /dev/null; wait "$task"
+    n cp /etc/pve/qemu-server/109.conf /tmp/109.conf && n rm /etc/pve/qemu-server/109.conf
+    during 40 n test -e /etc/pve/priv/live-restore/109.json; ok "deleting the VM's file does not give up"
+    n sh -c 'grep -v ^lock: /tmp/109.conf > /etc/pve/qemu-server/109.conf' && n qm start 109 > /dev/null && completes 109
+    ok "with the file back as its history has it, the restore completes with the guest's writes"
+    remove 109
     begin 103 --storage local && n qm stop 103 > /dev/null; wait "$task"
     is "$(cat "$out")" "*VM 103 has stopped*next start*exit 1" "a stop ends the task"
     n pvesr create-local-job 103-0 node2 --schedule 'sat 03:00' > /dev/null
@@ -126,6 +132,11 @@ case_firmware() {
 }
 
 case_faults() {
+    n sh -c 'mkdir -p /mnt/small && mount -t tmpfs -o size=16m tmpfs /mnt/small' && n pvesm add dir small --path /mnt/small --content images --nodes node1
+    is "$(run node1 qmrestore "$backup" 106 --live-restore 1 --storage small)" "*No space left*exit 1" "a disk that cannot fit is refused"
+    ! n qm config 106 2> /dev/null && nothing_is_left; ok "before the VM exists"
+    n pvesm remove small && n umount /mnt/small
+
     n sh -c 'mkdir -p /var/lib/quorate/live-restore && mount -t tmpfs -o size=16m tmpfs /var/lib/quorate/live-restore'
     begin 106 && write 106 7 '5M 4k' && n sh -c '! cat /dev/zero > /var/lib/quorate/live-restore/filler 2> /dev/null'
     within 30 grep -q 'paused until its overlay has space' "$out" && within 10 has_state 106 paused; ok "a full overlay disk pauses the VM"
@@ -161,12 +172,16 @@ case_rehearsals() {
         n sh -c 'mkdir -p /etc/pve/firewall && echo "[RULES]" > /etc/pve/firewall/108.fw'
     rehearse "$(newest node1 far 109)" --rehearse-timeout 8 && config=$(n qm config 108)
     [[ $config == *link_down=1* && $config != *bridge=* && $config != *virtio1:* && $config != *ttyS0* ]]; ok "a rehearsal's VM is isolated"
+    same "$(n sh -c 'cat "/proc/$(cat /run/qemu-server/108.pid)/oom_score_adj"')" 1000 "the kernel would kill it before a real VM"
     isnt "$(n pvesh get /cluster/backup-info/not-backed-up --output-format json)" '*"vmid":108*' "jobs ignore it"
     is "$(run node1 ha-manager add vm:108)" "*temporary VM of a rehearsal*" "and HA refuses it"
     wait "$task"
     is "$(cat "$out")" "*has failed*agent did not respond within 8 s*exit 1" "without an agent, it fails"
     is_removed 2> /dev/null; ok "and is removed"
     n rm /etc/pve/firewall/108.fw; ok "the firewall file of its ID stays"
+    n qm create 113 --memory 4000000 > /dev/null && n vzdump 113 --storage vault --quiet
+    is "$(run node1 qmrestore "$(newest node1 vault 113)" 108 --rehearse 1)" "*needs 4000000 MiB of memory*exit 1" "a rehearsal without enough memory is refused"
+    n qm destroy 113 > /dev/null
     is "$(run node1 qmrestore "$backup" 108 --rehearse 1 --rehearse-bridge vmbr0)" "*not isolated*" "the VM's own bridge is refused"
     rehearse "$backup" && n kill -KILL "$(restore_pid 108)"; wait "$task"
     within 60 is_removed; ok "a killed rehearsal is removed"

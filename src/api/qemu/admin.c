@@ -2,10 +2,13 @@
 #include "api/qemu/qemu_priv.h"
 #include "guest/config/record.h"
 #include "guest/core/monitor_command.h"
+#include "guest/core/restore_lock.h"
+#include "guest/core/round_trip.h"
 #include "guest/effects.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/write.h"
 #include "guest/qemu/qmp.h"
+#include "guest/volume/live_restore.h"
 #include "ops/vm/recover.h"
 
 #define MONITOR_MS 30000
@@ -18,6 +21,23 @@ typedef struct {
 } AdminArgs;
 
 static const ApiParam unlock_params[] = { QEMU_PARAM_VMID(AdminArgs), { 0 } };
+
+/* Without its record, only the administrator knows whether a live restore has finished.
+ * guest_file_write() would refuse this change. */
+static bool
+end_live_restore(CfsClient *cfs, const GuestFile *file, GError **error)
+{
+    guest_set(guest_config_main(file->config), GUEST_RESTORE_STORAGE, NULL);
+    g_autofree char *text = guest_config_checked_text(file->config, error);
+
+    if (text == NULL) {
+        return false;
+    }
+    CfsTxn *txn = cfs_txn_new();
+    cfs_txn_if_version(txn, file->path, file->version);
+    cfs_txn_write(txn, file->path, text);
+    return cfs_txn_commit(cfs, txn, NULL, error);
+}
 
 static JsonNode *
 unlock_run(ApiCall *call, const void *data, GError **error)
@@ -34,8 +54,14 @@ unlock_run(ApiCall *call, const void *data, GError **error)
     if (file == NULL) {
         return NULL;
     }
-    guest_set(guest_config_main(file->config), "lock", NULL);
-    return guest_file_write(cfs, file, error) ? q_json_node_null() : NULL;
+    GuestSection *section = guest_config_main(file->config);
+    bool is_orphaned =
+        guest_has_restore_lock(section) && live_restore_lacks_record(cfs, args->vmid);
+
+    guest_set(section, "lock", NULL);
+    return (is_orphaned ? end_live_restore(cfs, file, error) : guest_file_write(cfs, file, error))
+               ? q_json_node_null()
+               : NULL;
 }
 
 const ApiMethod api_qemu_unlock = {

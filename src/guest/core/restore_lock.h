@@ -5,6 +5,7 @@
 
 #define GUEST_LOCK_LIVE_RESTORE "live-restore"
 #define GUEST_LOCK_REHEARSAL "rehearsal"
+#define GUEST_RESTORE_STORAGE "restoring-from" /* an option: the storage of that backup */
 
 static inline bool
 guest_has_restore_lock(const GuestSection *section)

@@ -75,6 +75,7 @@ const GuestKey guest_keys[] = {
     { "parent",        0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Parent snapshot." },
     { "protection",    0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .standard = "0", .doc = "Neither the VM nor its disks can be removed." },
     { "reboot",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .standard = "1", .doc = "Allow reboots; with 0 the VM stops instead." },
+    { "restoring-from", 0, GUEST_STRING,    NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: the storage that a live restore reads." },
     { "rng",           1, GUEST_PROPERTIES, guest_rng_rows,      GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Random number generator." },
     { "running-nets-host-mtu", 0, GUEST_STRING, NULL,            GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },
     { "running-padded", 0, GUEST_BOOL,      NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },

@@ -1,6 +1,7 @@
 #include "guest/disk/restore_copy.h"
 #include <string.h>
 #include <unistd.h>
+#include "guest/core/restore_lock.h"
 #include "guest/core/round_trip.h"
 #include "guest/core/volumes.h"
 #include "guest/disk/copy.h"
@@ -241,11 +242,19 @@ check_job(Copy *copy, const char *volume, JsonObject *job, GError **error)
 }
 
 static bool
+check_space(Copy *copy, const char *key, GError **error)
+{
+    g_autofree char *volume = guest_volume_of(copy->section, key);
+    g_autofree char *path = storage_path(copy->set, volume, NULL, NULL, NULL, NULL);
+
+    return q_space_check(path, 1, 0, error) && guard_overlays(copy, error);
+}
+
+static bool
 wait_for_job(Copy *copy, const char *key, GError **error)
 {
     int64_t kib_s = copy->restore->kib_s, checked_ms = 0;
     g_autofree char *volume = guest_volume_of(copy->section, key);
-    g_autofree char *path = storage_path(copy->set, volume, NULL, NULL, NULL, NULL);
     g_autofree char *what = g_strconcat("drive-", key, NULL);
     CopyLog log = { copy->call, what, q_clock_mono_ms() };
     QProgress progress = q_progress_start(RESTORE_MOUNT_STALL_MS
@@ -279,7 +288,7 @@ wait_for_job(Copy *copy, const char *key, GError **error)
                                   "paused standby")) { /* a resume of the VM clears its error */
                 control_job(copy, "block-job-resume", key, NULL);
             }
-            if (!q_space_check(path, 1, 0, error) || !guard_overlays(copy, error)) {
+            if (!check_space(copy, key, error)) {
                 return false;
             }
         }
@@ -312,8 +321,9 @@ attempt(Copy *copy, const char *key, bool needs_mount, GError **error)
         return false;
     }
     resume_after_error(copy);
-    return start_job(copy, key, error) && wait_for_job(copy, key, error)
-           && switch_drive(copy, key, error);
+    /* A job writes a whole buffer before the first check of wait_for_job(). */
+    return check_space(copy, key, error) && start_job(copy, key, error)
+           && wait_for_job(copy, key, error) && switch_drive(copy, key, error);
 }
 
 static bool
@@ -378,6 +388,7 @@ unlock(const GuestCall *call, const LiveRestore *restore, GError **error)
         return q_set_error(error, Q_ERROR_CONFLICT, "VM %u was replaced or destroyed", call->vmid);
     }
     guest_set(section, "lock", NULL);
+    guest_set(section, GUEST_RESTORE_STORAGE, NULL);
     for (guint i = 0; i < restore->replaced->len; i++) {
         g_autofree char *use = guest_volume_use(file->config, restore->replaced->pdata[i]);
 

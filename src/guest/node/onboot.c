@@ -147,27 +147,35 @@ typedef struct {
 } Boot;
 
 static bool
+check_storage(const Boot *boot, const char *id, bool writes, int64_t limit_s, GError **error)
+{
+    if (id == NULL || storage_get(boot->set, id, NULL) == NULL) {
+        return true; /* disabled or of another node: waiting does not help */
+    }
+    if (boot->waited_s < limit_s
+        && !(writes ? storage_state_check : storage_state_check_readable)(
+            boot->states, cfs_client_node(boot->cfs), id, error)) {
+        return false;
+    }
+    return boot->waited_s >= MONITOR_WAIT_S
+           || (boot->states != NULL && json_object_has_member(boot->states, id))
+           || q_set_error(error, Q_ERROR_BUSY, "storage '%s' has not responded yet", id);
+}
+
+static bool
 check_storages(const Boot *boot, const GuestNeeds *needs, bool media, GError **error)
 {
     g_autoptr(GPtrArray) ids = guest_needs_storages(needs, media);
 
     for (guint i = 0; i < ids->len; i++) {
-        const char *id = ids->pdata[i];
-
-        if (storage_get(boot->set, id, NULL) == NULL) {
-            continue; /* disabled or of another node: waiting does not help */
-        }
-        if (boot->waited_s < (media ? MEDIUM_WAIT_S : LOST_STORAGE_WAIT_S)
-            && !(media ? storage_state_check_readable : storage_state_check)(
-                boot->states, cfs_client_node(boot->cfs), id, error)) {
+        if (!check_storage(boot, ids->pdata[i], !media, media ? MEDIUM_WAIT_S : LOST_STORAGE_WAIT_S,
+                           error)) {
             return false;
         }
-        if (boot->waited_s < MONITOR_WAIT_S
-            && (boot->states == NULL || !json_object_has_member(boot->states, id))) {
-            return q_set_error(error, Q_ERROR_BUSY, "storage '%s' has not responded yet", id);
-        }
     }
-    return true;
+    return media
+           || check_storage(boot, guest_needs_backup_storage(needs), false, LOST_STORAGE_WAIT_S,
+                            error);
 }
 
 /* The monitor takes an empty mount point for a working storage unless is_mountpoint is set. */

@@ -96,6 +96,7 @@ needs_task(CfsClient *cfs, uint32_t vmid)
 void
 restore_tasks_start(CfsClient *cfs)
 {
+    live_restore_reindex(cfs);
     g_autoptr(GArray) vmids = live_restore_vmids();
 
     for (guint i = 0; i < vmids->len; i++) {

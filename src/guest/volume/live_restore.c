@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "cfs/client/queries.h"
@@ -126,11 +127,18 @@ live_restore_find(CfsClient *cfs, const GuestFile *file, LiveRestore **restore, 
     if (!read_record(cfs, file->vmid, &found, NULL, error)) {
         return false;
     }
+    if (found == NULL && guest_has_restore_lock(section)) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "the disks of VM %u may be incomplete: the record of their live restore "
+                           "is missing, as after an import. If that restore had finished, run: qm "
+                           "unlock %u. Otherwise destroy the VM or restore it again with force",
+                           file->vmid, file->vmid);
+    }
     if (found == NULL || !applies(found, section)) {
         return !guest_has_restore_lock(section)
                || q_set_error(error, Q_ERROR_CONFLICT,
                               "the disks of VM %u are incomplete, and the record of their live "
-                              "restore is missing or names other volumes; " GIVE_UP,
+                              "restore names other volumes; " GIVE_UP,
                               file->vmid);
     }
     if (strcmp(found->node, cfs_client_node(cfs)) != 0) {
@@ -173,6 +181,14 @@ live_restore_commit_in(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const LiveRes
     cfs_try_mkdir(cfs, RESTIC_RESTORES_DIR);
     cfs_txn_write(txn, path, text);
     return true;
+}
+
+bool
+live_restore_lacks_record(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(LiveRestore) restore = NULL;
+
+    return read_record(cfs, vmid, &restore, NULL, NULL) && restore == NULL;
 }
 
 bool
@@ -308,7 +324,8 @@ live_restore_use_overlays(const LiveRestore *restore, GHashTable *volumes, GErro
 
 /* ------------------------------------------------------------------ leftovers */
 
-/* Only a certain result counts: the overlays may be the only copy of the guest's writes. */
+/* Only a certain result counts: the overlays may be the only copy of the guest's writes. A deleted
+ * configuration can be reverted; a destroy removes the record itself. */
 static bool
 is_stale(CfsClient *cfs, const LiveRestore *restore)
 {
@@ -318,7 +335,7 @@ is_stale(CfsClient *cfs, const LiveRestore *restore)
         node != NULL ? guest_file_read(cfs, node, restore->vmid, NULL) : NULL;
 
     if (file == NULL) {
-        return node == NULL && error == NULL;
+        return restore->is_rehearsal && node == NULL && error == NULL;
     }
     const GuestSection *section = guest_config_main(file->config);
     return !guest_has_restore_lock(section) && !applies(restore, section);
@@ -367,6 +384,27 @@ live_restore_tidy(CfsClient *cfs, uint32_t vmid)
         if (restore == NULL || !g_str_has_suffix(names->pdata[i], restore->id)) {
             remove_overlays(names->pdata[i]);
         }
+    }
+}
+
+void
+live_restore_reindex(CfsClient *cfs)
+{
+    g_autoptr(GPtrArray) entries = cfs_list(cfs, RESTIC_RESTORES_DIR, NULL);
+
+    for (guint i = 0; entries != NULL && i < entries->len; i++) {
+        uint32_t vmid = (uint32_t)g_ascii_strtoull(((CfsEntry *)entries->pdata[i])->name, NULL, 10);
+        g_autoptr(LiveRestore) restore = NULL;
+
+        if (!read_record(cfs, vmid, &restore, NULL, NULL) || restore == NULL
+            || strcmp(restore->node, cfs_client_node(cfs)) != 0
+            || !q_file_make_dir(INDEX_DIR, 0700, NULL)) {
+            continue;
+        }
+        g_autofree char *entry = g_strdup_printf(INDEX_DIR "/%u-%s", vmid, restore->id);
+        /* Either fails if the entry exists. */
+        Q_BEST_EFFORT(strcmp(entry, restore->directory) == 0 ? mkdir(entry, 0700)
+                                                             : symlink(restore->directory, entry));
     }
 }
 

@@ -38,6 +38,7 @@ bool live_restore_commit_in(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const Li
                             GError **error);
 
 /** live_restore_is_rehearsal: whether the VM with this ID, on any node, only tests a backup */
+bool live_restore_lacks_record(CfsClient *cfs, uint32_t vmid); /* for certain */
 bool live_restore_is_rehearsal(CfsClient *cfs, uint32_t vmid);
 
 /* ------------------------------------------------------------------ the overlays */
@@ -59,10 +60,13 @@ void live_restore_free_overlay(const LiveRestore *restore, const char *key); /* 
  *  copied yet */
 bool live_restore_use_overlays(const LiveRestore *restore, GHashTable *volumes, GError **error);
 
-/** live_restore_tidy: removes the overlays on this node that no VM needs, and a record whose VM is
- *  gone. Does nothing without quorum, or while another operation has the VM's configuration. */
+/** live_restore_tidy: removes the overlays on this node that no VM needs, and a record whose VM has
+ *  other disks. Does nothing without quorum, or while another operation has the VM's configuration.
+ */
 void live_restore_tidy(CfsClient *cfs, uint32_t vmid);
 
+/** live_restore_reindex: the list of this node's overlays is lost with its system disk. */
+void live_restore_reindex(CfsClient *cfs);
 GArray *live_restore_vmids(void); /* (transfer full) (element-type uint32_t): with overlays here */
 
 /* ------------------------------------------------------------------ files in /run */

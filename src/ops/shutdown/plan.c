@@ -1,5 +1,6 @@
 #include "ops/shutdown/plan.h"
 #include <string.h>
+#include "guest/core/restore_lock.h"
 #include "guest/node/onboot.h"
 #include "guest/operation/hold.h"
 #include "guest/operation/operation.h"
@@ -21,7 +22,9 @@ put_startup(ShutdownVm *vm, const GuestSection *section)
 
     vm->order = order >= 0 ? order : SHUTDOWN_UNSET;
     vm->up_s = MIN(up_s, DELAY_MAX_S);
-    vm->down_s = MIN(down_s, DELAY_MAX_S);
+    /* The temporary VM of a rehearsal has nothing to save. */
+    bool is_rehearsal = g_strcmp0(guest_get(section, "lock"), GUEST_LOCK_REHEARSAL) == 0;
+    vm->down_s = is_rehearsal ? 1 : MIN(down_s, DELAY_MAX_S);
 }
 
 static void

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "guest/config/file.h"
 #include "guest/config/record.h"
+#include "guest/core/restore_lock.h"
 #include "guest/device/resources.h"
 #include "needs/needs.h"
 #include "ops/ha/files.h"
@@ -21,6 +22,15 @@ start_hint(Ops *ops, CfsClient *cfs, uint32_t vmid)
                            node, vmid, vmid);
 }
 
+static bool
+restore_is_unfinished(CfsClient *cfs, uint32_t vmid)
+{
+    g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
+
+    return file != NULL && guest_has_restore_lock(guest_config_main(file->config));
+}
+
 /* Ends the wait of an HA VM for its node. Returns: (transfer full): what happens next */
 static char *
 hand_over(Ops *ops, CfsClient *cfs, uint32_t vmid)
@@ -31,6 +41,11 @@ hand_over(Ops *ops, CfsClient *cfs, uint32_t vmid)
     const HaService *service = ha_status_service(status, sid);
     g_autoptr(GError) error = NULL;
 
+    if (restore_is_unfinished(cfs, vmid)) {
+        return g_strdup_printf("only that node can finish its live restore; to begin again here: "
+                               "qmrestore BACKUP %u --force 1",
+                               vmid);
+    }
     if (service == NULL || requested == NULL || g_strcmp0(status->disarm_mode, "ignore") == 0) {
         return start_hint(ops, cfs, vmid);
     }

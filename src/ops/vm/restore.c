@@ -324,7 +324,10 @@ leave_volume(const Restore *restore, const char *volume)
     g_autoptr(StorageVolume) replica = storage_volume_stat(plan->set, volume, NULL);
 
     ops_log(restore->ops, "the old disk '%s' stays on node '%s'%s", volume, plan->present->node,
-            replica != NULL ? "; its copy on this node becomes an unused disk" : "");
+            replica != NULL ? "; its copy on this node becomes an unused disk. When that node "
+                              "returns, replication keeps the old disk only as diverged data: see "
+                              "'pvesr copies'"
+                            : "");
     if (replica != NULL) {
         guest_keep_volume(plan->contents->config, volume, plan->args.vmid);
     }

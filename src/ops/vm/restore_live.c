@@ -1,6 +1,7 @@
 #include "ops/vm/restore_live.h"
 #include <string.h>
 #include "backup/restic/reader.h"
+#include "guest/config/cluster_shutdown.h"
 #include "guest/disk/restore_copy.h"
 #include "guest/operation/operation.h"
 #include "guest/power/lifecycle.h"
@@ -11,6 +12,8 @@
 #include "ops/vm/destroy.h"
 #include "storage/restic/rehearsals.h"
 #include "sys/clock.h"
+#include "sys/file.h"
+#include "sys/memory.h"
 #include "sys/space.h"
 #include "sys/stop.h"
 #include "sys/wait.h"
@@ -224,6 +227,34 @@ wait_for_agent(const GuestCall *guest, int64_t timeout_s, GError **error)
                              timeout_s, complaint);
 }
 
+/* A rehearsal must not cost a real VM its memory. */
+static bool
+check_memory(const VmRestorePlan *plan, GError **error)
+{
+    int64_t needed_mib = guest_config_memory_mib(plan->section);
+    g_autofree char *meminfo = q_file_read_or_empty("/proc/meminfo");
+    int64_t free_mib = q_memory_available_bytes(meminfo) / (1 << 20);
+
+    return needed_mib <= free_mib
+           || q_set_error(error, Q_ERROR_FULL,
+                          "the rehearsal needs %" G_GINT64_FORMAT " MiB of memory, and this node "
+                          "has %" G_GINT64_FORMAT " MiB free: run it on another node",
+                          needed_mib, free_mib);
+}
+
+/* Other VMs may not have touched all of their memory yet. */
+static void
+prefer_for_oom_killer(uint32_t vmid)
+{
+    GuestProcess process;
+
+    if (guest_process(vmid, &process)) {
+        g_autofree char *path = g_strdup_printf("/proc/%d/oom_score_adj", (int)process.pid);
+
+        g_file_set_contents_full(path, "1000", -1, G_FILE_SET_CONTENTS_NONE, 0, NULL);
+    }
+}
+
 static bool
 boot(Ops *ops, const GuestCall *guest, int64_t timeout_s, GError **error)
 {
@@ -232,6 +263,7 @@ boot(Ops *ops, const GuestCall *guest, int64_t timeout_s, GError **error)
     if (!guest_start(guest, error)) {
         return false;
     }
+    prefer_for_oom_killer(guest->vmid);
     ops_log(ops, "the temporary VM %u is running: waiting for its guest agent", guest->vmid);
     if (!wait_for_agent(guest, timeout_s, error)) {
         return false;
@@ -248,7 +280,7 @@ vm_rehearse(Ops *ops, VmRestorePlan *plan, int64_t timeout_s, GError **error)
     g_autoptr(GError) failure = NULL, leftover = NULL;
     GuestCall guest;
 
-    if (!ops_guest_call(ops, vmid, &guest, error)) {
+    if (!ops_guest_call(ops, vmid, &guest, error) || !check_memory(plan, error)) {
         return false;
     }
     g_autoptr(QFileLock) worker = live_restore_lock(vmid, WORKER_WAIT_MS, &failure);
@@ -264,7 +296,8 @@ vm_rehearse(Ops *ops, VmRestorePlan *plan, int64_t timeout_s, GError **error)
         ops_warn(ops, "cannot remove the temporary VM %u, the node retries: %s", vmid,
                  leftover->message);
     }
-    if (exists) { /* the task's log has the result too */
+    /* The task's log has the result too. A cluster shutdown says nothing about the backup. */
+    if (exists && (has_passed || guest_check_no_cluster_shutdown("start", vmid, NULL))) {
         Q_BEST_EFFORT(restic_rehearsal_record(guest.cfs, plan->args.archive, has_passed,
                                               task_own_upid(), NULL));
     }

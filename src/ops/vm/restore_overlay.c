@@ -96,6 +96,25 @@ name_overlay(VmRestorePlan *plan, const char *key, const char *path, uint64_t si
     guest_set(plan->section, key, text);
 }
 
+/* The VM would run from its backup for ever. ZFS and btrfs may compress, so only the copy tells. */
+static bool
+check_fits(VmRestorePlan *plan, const RestoreDisk *disk, const ResticDisk *source,
+           const char *volume, GError **error)
+{
+    const QSection *section = storage_set_section(plan->set, disk->storage, NULL);
+    g_autofree char *path = storage_path(plan->set, volume, NULL, NULL, NULL, NULL);
+    uint64_t bytes = 0;
+
+    if (path == NULL || section == NULL || q_is_word_of("zfspool btrfs", q_section_type(section))) {
+        return true;
+    }
+    for (size_t i = 0; i < restic_disk_chunks(source); i++) {
+        bytes += restic_disk_has_data(source, i) ? source->chunk_bytes : 0;
+    }
+    return q_space_check(path, MIN(bytes, source->size_bytes), 0, error)
+           || q_prefix_error(error, "%s: ", disk->key);
+}
+
 bool
 restore_overlay_add(VmRestorePlan *plan, const RestoreDisk *disk, const char *volume,
                     GError **error)
@@ -106,7 +125,7 @@ restore_overlay_add(VmRestorePlan *plan, const RestoreDisk *disk, const char *vo
     g_autoptr(StorageVolume) stat =
         volume != NULL ? storage_volume_stat(plan->set, volume, error) : NULL;
 
-    if ((volume != NULL && stat == NULL)
+    if ((volume != NULL && (stat == NULL || !check_fits(plan, disk, source, volume, error)))
         || (live->directory == NULL && !make_directory(plan, disk->storage, error))) {
         return false;
     }
@@ -161,5 +180,7 @@ restore_overlay_lock(CfsClient *cfs, VmRestorePlan *plan, GPtrArray *obsolete, G
     }
     guest_set(plan->section, "lock",
               live->is_rehearsal ? GUEST_LOCK_REHEARSAL : GUEST_LOCK_LIVE_RESTORE);
+    g_autofree char *storage = g_strndup(live->backup, strcspn(live->backup, ":"));
+    guest_set(plan->section, GUEST_RESTORE_STORAGE, storage);
     return true;
 }

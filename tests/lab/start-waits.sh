@@ -1,0 +1,57 @@
+#!/bin/bash
+# A start waits for a clone of the VM, and for the backup storage of its live restore.
+# shellcheck disable=SC2016 # the host's shell expands these
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/lab/live-restore-lib.sh
+. "$(dirname "$0")/live-restore-lib.sh"
+lab_up 3
+out=$(mktemp)
+
+guest_create_idle node1 100 --virtio0 shared:0.02,format=raw > /dev/null &&
+    n dd if=/dev/urandom of="$(path_of node1 100 virtio0)" bs=1M seek=1 count=16 conv=notrunc status=none &&
+    n ha-manager add vm:100 --state stopped && within 60 ha_says node1 'vm:100.*stopped'
+ok "a stopped VM is under HA" || exit
+slow_clone() { run node1 qm clone 100 "$1" --full 1 --bwlimit "$2" > "$out" & task=$!; within 30 n qm config "$1" > /dev/null; }
+
+slow_clone 110 160 && n ha-manager set vm:100 --state started
+during 80 guest_is_nowhere 100; ok "HA does not start it while it is cloned"
+wait "$task"
+is "$(cat "$out")" "*exit 0" "the clone succeeds"
+within 60 guest_runs_on 100 node1; ok "then the VM starts on its node"
+n ha-manager crm-command stop vm:100 0 && within 60 ha_says node1 'vm:100.*stopped'
+
+slow_clone 111 400 && n ha-manager migrate vm:100 node2 && wait "$task"
+is "$(cat "$out")" "*was moved or changed meanwhile*exit [1-9]*" "a clone fails if HA moves its source"
+! n qm config 111 2> /dev/null; ok "and leaves no VM"
+
+guest_create_idle node1 101 --virtio0 shared:0.02,format=qcow2 > /dev/null &&
+    n qemu-io -c 'write -q -P 1 1M 16M' "$(path_of node1 101 virtio0)" && n qm snapshot 101 one > /dev/null &&
+    n ha-manager add vm:101 && within 60 ha_has_started node1 101 && pid=$(guest_pid 101)
+run node1 qm clone 101 112 --full 1 --snapname one --bwlimit 50 > "$out" &
+task=$!
+within 30 n qm config 112 > /dev/null && sleep 3
+is "$(run node1 qm reboot 101) $(guest_pid 101)" "*busy with a clone*exit [1-9]* $pid" "a reboot is refused in time while a snapshot is cloned"
+n sh -c 'kill -KILL "$(cat /run/qemu-server/101.pid)"' && wait "$task"
+is "$(cat "$out")" "*HA has to start it*exit [1-9]*" "that clone gives way when the VM crashes"
+within 60 guest_runs_on 101 node1; ok "and HA starts the VM"
+
+n pvesm add restic nas --repository /mnt/shared/nas/r --password "$password" && n vzdump 110 --storage nas --quiet
+backup=$(newest node1 nas 110)
+for vmid in 120 121; do
+    run node1 qmrestore "$backup" $vmid --live-restore 1 --bwlimit 16 > /dev/null &
+    within 90 is_copying $vmid
+done
+n sh -c 'echo "onboot: 1" >> /etc/pve/qemu-server/120.conf' && n ha-manager add vm:121 && within 60 ha_has_started node1 121
+ok "an onboot VM and an HA VM run from a backup" || exit
+lab power off node1; wait
+on node2 mv /mnt/shared/nas/r /mnt/shared/nas/away && lab power on node1 && within 120 node_has_booted node1
+during 90 guest_is_nowhere 121 && guest_is_nowhere 120; ok "their node returns without the backup storage"
+on node2 mv /mnt/shared/nas/away /mnt/shared/nas/r
+within 120 guest_runs_on 120 node1; ok "when that is back, the onboot VM starts"
+within 120 guest_runs_on 121 node1; ok "and so does the HA VM"
+
+n qm stop 120 > /dev/null && n rm /etc/pve/priv/live-restore/120.json
+is "$(run node1 qm start 120)" "*may be incomplete*qm unlock 120*" "without its record, as after an import, the start names the way out"
+n qm unlock 120 && n qm start 120 > /dev/null; ok "which works"
+rm -f "$out"
