@@ -178,6 +178,16 @@ q_json_string(JsonObject *object, const char *name, const char *fallback)
                : fallback;
 }
 
+int64_t
+q_json_int_at(JsonArray *array, guint index)
+{
+    JsonNode *node = array != NULL && index < json_array_get_length(array)
+                         ? json_array_get_element(array, index)
+                         : NULL;
+
+    return node != NULL && JSON_NODE_HOLDS_VALUE(node) ? json_node_get_int(node) : 0;
+}
+
 const char *
 q_json_string_at(JsonArray *array, guint index)
 {

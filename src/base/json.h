@@ -36,6 +36,7 @@ JsonArray *q_json_array(JsonObject *object, const char *name);         /* borrow
 
 /** q_json_string_at: borrowed; "" if the element is absent or no string. For data from outside. */
 const char *q_json_string_at(JsonArray *array, guint index);
+int64_t q_json_int_at(JsonArray *array, guint index); /* likewise; 0 if it is no number */
 
 /** q_json_node_object: (transfer full) a node that owns the reference given. */
 JsonNode *q_json_node_object(JsonObject *object);

@@ -172,8 +172,8 @@ take_times(MonitorJob *job, JsonNode *times)
                           : NULL;
 
     if (pair != NULL && json_array_get_length(pair) >= 2) {
-        job->duration_ms = job->last_try_s > 0 ? json_array_get_int_element(pair, 0) : -1;
-        job->next_sync_s = json_array_get_int_element(pair, 1);
+        job->duration_ms = job->last_try_s > 0 ? q_json_int_at(pair, 0) : -1;
+        job->next_sync_s = q_json_int_at(pair, 1);
     }
 }
 

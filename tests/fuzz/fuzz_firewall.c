@@ -1,5 +1,6 @@
 #include <string.h>
 #include "firewall/core/edit.h"
+#include "firewall/core/foreign.h"
 #include "firewall/core/verdict.h"
 #include "fuzz.h"
 
@@ -93,10 +94,43 @@ static const char *const file_seeds[] = {
     NULL,
 };
 
+/* The rules of other programs, as their tools list them. */
+static void
+run_foreign(const char *text, size_t length)
+{
+    for (FwForeignSyntax syntax = FW_FOREIGN_NFT; syntax <= FW_FOREIGN_IPTABLES; syntax++) {
+        g_autoptr(FwForeignTable) table = fw_foreign_parse(syntax, text);
+        const GPtrArray *forward = fw_foreign_forward_chains(table);
+        const GPtrArray *output = fw_foreign_output_chains(table);
+
+        for (guint i = 0; i < forward->len; i++) {
+            fw_foreign_judge(table, forward->pdata[i], &(FwForeignPath){ "vmbr0", "vmbr0" });
+        }
+        for (guint i = 0; i < output->len; i++) {
+            fw_foreign_judge(table, output->pdata[i], &(FwForeignPath){ "", "vmbr0", true });
+        }
+    }
+}
+
+static const char *const foreign_seeds[] = {
+    "table ip filter {\n\tchain FORWARD {\n\t\ttype filter hook forward priority filter; policy "
+    "drop;\n"
+    "\t\tcounter packets 0 bytes 0 jump USER\n\t\tiifname \"docker*\" oifname != { \"a\", \"b\" } "
+    "accept\n\t}\n"
+    "\tchain USER {\n\t\tct state established accept\n\t\tgoto FORWARD\n\t\treturn\n\t}\n"
+    "\tchain OUT {\n\t\ttype filter hook output priority 0; policy accept;\n\t\treject\n\t}\n}\n",
+    "*filter\n:FORWARD DROP [0:0]\n:OUTPUT ACCEPT [0:0]\n:USER - [0:0]\n-A FORWARD -j USER\n"
+    "-A FORWARD -i docker+ ! -o vmbr0 -j ACCEPT\n-A USER -m physdev --physdev-is-bridged -g USER\n"
+    "-A OUTPUT -m comment --comment \"a b\" -j REJECT\nCOMMIT\n",
+    NULL,
+};
+
 int
 main(int argc, char **argv)
 {
-    static const FuzzTarget targets[] = { { "firewall-file", run_files, file_seeds, NULL }, { 0 } };
+    static const FuzzTarget targets[] = { { "firewall-file", run_files, file_seeds, NULL },
+                                          { "foreign-rules", run_foreign, foreign_seeds, NULL },
+                                          { 0 } };
 
     return fuzz_main(argc, argv, targets);
 }

@@ -12,6 +12,8 @@ fuzz_deps = {
   'network': [sdn_core_dep, network_core_dep],
   'import': [import_dep, backup_dep, stats_dep],
   'records': [validate_dep, history_dep, operation_core_dep, replication_core_dep, setup_dep],
+  'restic': [restic_core_dep],
+  'state': [shutdown_core_dep, update_core_dep, rotation_core_dep, monitor_core_dep, replication_core_dep, ha_core_dep],
   'cfs': [cfs_dep, cfs_core_dep],
 }
 foreach name, deps : fuzz_deps

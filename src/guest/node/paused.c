@@ -47,7 +47,7 @@ mark_suspended(GPtrArray *pauses, JsonArray *vmids)
 {
     for (guint i = 0; vmids != NULL && i < json_array_get_length(vmids); i++) {
         GuestPause *pause =
-            (GuestPause *)guest_pauses_find(pauses, (uint32_t)json_array_get_int_element(vmids, i));
+            (GuestPause *)guest_pauses_find(pauses, (uint32_t)q_json_int_at(vmids, i));
 
         if (pause != NULL && g_str_equal(pause->state, "paused")) {
             g_free(pause->cause);

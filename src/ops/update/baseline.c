@@ -108,7 +108,7 @@ check_vms(Ops *ops, JsonArray *vms, GError **error)
     g_autoptr(GHashTable) obstacles = read_obstacles(ops, error);
 
     for (guint i = 0; obstacles != NULL && vms != NULL && i < json_array_get_length(vms); i++) {
-        guint vmid = (guint)json_array_get_int_element(vms, i);
+        guint vmid = (guint)q_json_int_at(vms, i);
         const char *why = g_hash_table_lookup(obstacles, GUINT_TO_POINTER(vmid));
 
         if (why != NULL) {

@@ -12,7 +12,7 @@ ha_free_memory_parse(JsonObject *object)
     }
     HaFreeMemory memory = { g_hash_table_new(NULL, NULL), (double)q_json_int(object, "bytes", 0) };
     for (guint i = 0; i < json_array_get_length(vms); i++) {
-        g_hash_table_add(memory.vmids, GUINT_TO_POINTER(json_array_get_int_element(vms, i)));
+        g_hash_table_add(memory.vmids, GUINT_TO_POINTER(q_json_int_at(vms, i)));
     }
     return memory;
 }

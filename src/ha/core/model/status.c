@@ -402,7 +402,7 @@ parse_flaps(HaStatus *status, JsonObject *object)
             continue;
         HaFlaps *flaps = g_new0(HaFlaps, 1);
         for (guint i = 0; i < HA_FLAPS; i++)
-            flaps->back_s[i] = json_array_get_int_element(times, i);
+            flaps->back_s[i] = q_json_int_at(times, i);
         g_hash_table_insert(status->flaps, g_strdup(item->data), flaps);
     }
 }
@@ -595,7 +595,7 @@ read_ends(HaLrmStatus *status, const char *uid, JsonArray *ends)
     HaResult *result = g_hash_table_lookup(status->results, uid);
 
     for (guint i = 0; ends != NULL && i < json_array_get_length(ends); i++)
-        ha_ends_note(result, json_array_get_int_element(ends, i));
+        ha_ends_note(result, q_json_int_at(ends, i));
 }
 
 void
