@@ -89,6 +89,8 @@ foreach name : more_lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
     depends: journal_fault, suite: 'lab-more', timeout: 900)
 endforeach
+test('forced-recovery-witness', find_program('forced-recovery-sync.sh'), args: [meson.project_build_root(), 'witness'],
+  suite: 'lab-more', timeout: 900)
 foreach name : ['restic-tracking', 'restic-seeded']
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 1800)
 endforeach

@@ -1,5 +1,6 @@
 #include "ops/cluster/membership.h"
 #include <gio/gio.h>
+#include "cfs/client/queries.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/fence.h"
 #include "cluster/cluster_paths.h"
@@ -7,6 +8,7 @@
 #include "guest/config/sync.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "witness/client.h"
 
 /* Forced recovery (safety.md S5): a majority is gone for good, and an administrator says so. */
 
@@ -63,9 +65,11 @@ check_unpowered(CfsClient *cfs, const char *name, GError **error)
 
 /* Whether the lost nodes, with the witness, may have committed changes that no survivor has. */
 static bool
-had_majority(const CorosyncConf *conf, const GArray *nodes, char **lost)
+had_majority(CfsClient *cfs, const CorosyncConf *conf, const GArray *nodes, char **lost)
 {
-    bool has_witness = corosync_conf_has_block(conf, "quorum.device");
+    g_autofree char *witness = cfs_read_or_empty(cfs, WITNESS_FILE, NULL, NULL);
+    bool has_witness =
+        g_strcmp0(witness, "") != 0 || corosync_conf_has_block(conf, "quorum.device");
     uint64_t lost_votes = 0, other_votes = 0;
 
     for (guint i = 0; i < nodes->len; i++) {
@@ -110,7 +114,7 @@ remove_lost(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
     char **lost = data;
     g_autoptr(GArray) before = corosync_conf_nodes(conf);
 
-    if (had_majority(conf, before, lost) && !end_sync_records(cfs, txn, lost, error))
+    if (had_majority(cfs, conf, before, lost) && !end_sync_records(cfs, txn, lost, error))
         return false;
     for (int i = 0; lost[i] != NULL; i++)
         corosync_conf_remove_node(conf, lost[i]);
