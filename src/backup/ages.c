@@ -3,6 +3,7 @@
 #include "backup/core/age.h"
 #include "backup/jobs.h"
 #include "backup/options.h"
+#include "backup/weakness.h"
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/config/history.h"
@@ -15,6 +16,7 @@ age_free(gpointer data)
 
     g_free(age->node);
     g_free(age->overdue_job);
+    g_free(age->weakness);
     g_free(age);
 }
 
@@ -39,9 +41,8 @@ writes_to_shared(CfsClient *cfs, GHashTable *options)
     const char *id = backup_options_storage(options, defaults);
     g_autofree char *text = cfs_read(cfs, "storage.cfg", NULL, NULL, NULL);
     g_autoptr(StorageConfig) storages = storage_config_parse(text);
-    const QSection *section = id != NULL ? storage_config_find(storages, id, NULL) : NULL;
 
-    return section != NULL && storage_section_is_shared(section);
+    return backup_storage_is_shared(storages, id);
 }
 
 /* @ages: in the order of @guests */
@@ -89,6 +90,7 @@ backup_ages(CfsClient *cfs, GError **error)
         return NULL;
     }
     g_autoptr(JsonObject) successes = q_json_parse_object(text, -1, NULL);
+    JsonObject *weak = successes != NULL ? q_json_object(successes, BACKUP_SUCCESS_WEAK) : NULL;
     g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
     g_autoptr(GPtrArray) ages = g_ptr_array_new_with_free_func(age_free);
     for (guint i = 0; i < guests->len; i++) {
@@ -97,6 +99,7 @@ backup_ages(CfsClient *cfs, GError **error)
         BackupAge age = { guest->vmid, g_strdup(guest->node),
                           successes != NULL ? q_json_int(successes, id, 0) : 0 };
 
+        age.weakness = weak != NULL ? g_strdup(q_json_string(weak, id, NULL)) : NULL;
         g_ptr_array_add(ages, g_memdup2(&age, sizeof age));
     }
     for (guint i = 0; i < jobs->len; i++) {

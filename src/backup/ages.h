@@ -11,6 +11,7 @@ typedef struct {
     bool is_selected;  /* by an enabled job */
     bool leaves_node;  /* such a job writes to a shared storage */
     char *overdue_job; /* (nullable): an enabled job that should have made a newer backup */
+    char *weakness;    /* (nullable): each of its backups has had one; that of the last */
 } BackupAge;
 
 /** backup_ages: (transfer full) (element-type BackupAge): of all VMs, by rising ID */

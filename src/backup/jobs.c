@@ -227,8 +227,28 @@ backup_guests_select(GPtrArray *guests, GHashTable *options)
 
 typedef struct {
     const char *id;
-    int64_t started_s; /* 0: remove the entry */
+    int64_t started_s;    /* 0: remove the entry */
+    bool is_new;          /* a backup has just been made */
+    const char *weakness; /* (nullable): of that */
 } Success;
+
+/* One good backup clears the mark. Later weak ones, as of a second job, do not set it again. */
+static void
+mark_weakness(JsonObject *times, const Success *success)
+{
+    JsonObject *weak = q_json_object(times, BACKUP_SUCCESS_WEAK);
+    bool is_marked = weak != NULL && json_object_has_member(weak, success->id);
+
+    if (success->weakness != NULL && (is_marked || !json_object_has_member(times, success->id))) {
+        if (weak == NULL) {
+            weak = json_object_new();
+            json_object_set_object_member(times, BACKUP_SUCCESS_WEAK, weak);
+        }
+        json_object_set_string_member(weak, success->id, success->weakness);
+    } else if (is_marked && (success->is_new || success->started_s == 0)) {
+        json_object_remove_member(weak, success->id);
+    }
+}
 
 static char *
 change_success(const char *text, gpointer data, GError **error)
@@ -238,6 +258,7 @@ change_success(const char *text, gpointer data, GError **error)
     const char *id = success->id;
 
     times = times != NULL ? times : json_object_new();
+    mark_weakness(times, success);
     if (success->started_s != 0) {
         json_object_set_int_member(times, id, success->started_s);
     } else if (json_object_has_member(times, id)) {
@@ -252,6 +273,16 @@ backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError *
     g_autofree char *id = g_strdup_printf("%u", vmid);
 
     return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success, &(Success){ id, started_s }, error);
+}
+
+bool
+backup_record_new(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *weakness,
+                  GError **error)
+{
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+
+    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success,
+                      &(Success){ id, started_s, true, weakness }, error);
 }
 
 bool

@@ -45,6 +45,10 @@ GArray *backup_guests_select(GPtrArray *guests, GHashTable *options);
 
 /** backup_record_success: in BACKUP_SUCCESS_FILE. */
 bool backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError **error);
+/** backup_record_new: the same for a backup that was just made. @weakness: of backup_weakness() */
+bool backup_record_new(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *weakness,
+                       GError **error);
+
 bool backup_record_config_success(CfsClient *cfs, int64_t started_s, GError **error);
 bool backup_has_config_success(CfsClient *cfs);
 

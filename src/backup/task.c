@@ -9,6 +9,7 @@
 #include "backup/report.h"
 #include "backup/restic/site.h"
 #include "backup/task_note.h"
+#include "backup/weakness.h"
 #include "guest/config/file.h"
 #include "storage/plugin.h"
 #include "sys/clock.h"
@@ -261,6 +262,18 @@ follow_up(Run *run, BackupResult *result)
     }
 }
 
+static bool
+record_success(const Run *run, const BackupResult *result, GError **error)
+{
+    g_autofree char *text = cfs_read(run->cfs, "storage.cfg", NULL, NULL, NULL);
+    g_autoptr(StorageConfig) storages = storage_config_parse(text);
+    bool is_shared = backup_storage_is_shared(storages, backup_option(run->options, "storage"));
+
+    return backup_record_new(run->cfs, result->vmid, result->started_s,
+                             backup_weakness(run->cfs, storages, NULL, result->vmid, is_shared),
+                             error);
+}
+
 static const BackupResult *
 back_up(Run *run, uint32_t vmid)
 {
@@ -268,7 +281,7 @@ back_up(Run *run, uint32_t vmid)
     g_autoptr(GError) error = NULL;
 
     g_ptr_array_add(run->results, result);
-    if (result->path != NULL && !backup_record_success(run->cfs, vmid, result->started_s, &error)) {
+    if (result->path != NULL && !record_success(run, result, &error)) {
         backup_warn(&run->log, "cannot record the time of this backup: %s", error->message);
     }
     if (result->failure == NULL) {

@@ -63,7 +63,9 @@ on node1 sh -ec 'qm create 160 --memory 32 --virtio0 local:0.01; vzdump 160 --st
 of_160='select(.vmid == 160) | .text'
 soon 60 "VM 160 is backed up only to the node that has its disks" "a backup beside its disk is a finding" finding backup-on-same-node "$of_160"
 on node1 pvesm add dir offsite --path /mnt/shared/offsite --shared 1 --content backup && on node1 pvesh set /cluster/backup/weak --storage offsite
-soon 60 "" "which a job to a shared storage ends" finding backup-on-same-node "$of_160"
+soon 60 "Run its backup job*" "a job to a shared storage does not end it" finding backup-on-same-node 'select(.vmid == 160) | .remedy'
+on node1 vzdump 160 --storage offsite --quiet
+soon 60 "" "a backup there does" finding backup-on-same-node "$of_160"
 on node1 qm set 160 --virtio0 local:160/vm-160-disk-0.raw,backup=0 > /dev/null
 soon 60 "*contain no disk*" "so is a backup without disks" finding backup-without-disks "$of_160"
 on node1 qm destroy 160 --purge 1 > /dev/null && on node1 pvesm remove offsite

@@ -13,6 +13,7 @@ bool backup_job_saves_config(const QSection *job);
 
 /* In the cluster filesystem: {"VMID": Unix time of the start of its last successful backup}. */
 #define BACKUP_SUCCESS_FILE "backup-success.json"
+#define BACKUP_SUCCESS_WEAK "weak"     /* {"VMID": word}: all its backups have had a weakness */
 #define BACKUP_SUCCESS_CONFIG "config" /* in place of a VMID: the cluster's configuration */
 
 typedef struct BackupSelection BackupSelection;

@@ -1,8 +1,7 @@
 #include <string.h>
 #include "backup/ages.h"
 #include "backup/jobs.h"
-#include "backup/vm_config.h"
-#include "guest/config/file.h"
+#include "backup/weakness.h"
 #include "monitor/core/verdict.h"
 #include "monitor/verdict/findings_priv.h"
 #include "storage/core/storage_cfg.h"
@@ -71,46 +70,28 @@ set_backup_command(JsonObject *finding, const BackupAge *backup, const char *sto
     }
 }
 
-static bool
-is_local(const StorageConfig *storages, const char *volume)
-{
-    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
-    const QSection *section = storage_config_find(storages, id, NULL);
-
-    return section == NULL || !storage_section_is_shared(section);
-}
-
-/* Returns: (transfer full) (nullable): for a VM whose backups would not bring its data back */
+/* Returns: (transfer full) (nullable): for the backups that the VM has, or that its jobs make */
 static JsonObject *
 weak_backup_finding(CfsClient *cfs, const StorageConfig *storages, const BackupAge *backup)
 {
-    g_autoptr(GuestFile) file = guest_file_read(cfs, backup->node, backup->vmid, NULL);
-    g_autoptr(GPtrArray) volumes =
-        file != NULL ? backup_volumes(guest_config_main(file->config)) : g_ptr_array_new();
-    bool has_disk = false, includes_disk = false, includes_local = false;
-    JsonObject *finding = NULL;
+    const char *next =
+        backup_weakness(cfs, storages, backup->node, backup->vmid, backup->leaves_node);
+    const char *kind = next != NULL ? next : backup->weakness;
 
-    for (guint i = 0; i < volumes->len; i++) {
-        const BackupVolume *volume = volumes->pdata[i];
-
-        if (!q_is_word_of("efidisk0 tpmstate0", volume->key)) {
-            has_disk = true;
-            includes_disk = includes_disk || volume->included;
-            includes_local =
-                includes_local || (volume->included && is_local(storages, volume->volume));
-        }
+    if (kind == NULL) {
+        return NULL;
     }
-    if (has_disk && !includes_disk) {
-        finding = ha_statement_new("backup-without-disks", "warning",
-                                   "The backups of VM %u contain no disk: each has backup=0",
-                                   backup->vmid);
-        verdict_set(finding, "remedy", "Remove backup=0 from a disk: qm config %u", backup->vmid);
-    } else if (includes_local && !backup->leaves_node) {
-        finding = ha_statement_new("backup-on-same-node", "warning",
-                                   "VM %u is backed up only to the node that has its disks",
-                                   backup->vmid);
-        verdict_set(finding, "remedy", "Give its backup job a shared storage, such as NFS.");
-    }
+    bool lacks_disks = strcmp(kind, BACKUP_WITHOUT_DISKS) == 0;
+    JsonObject *finding =
+        lacks_disks ? ha_statement_new(BACKUP_WITHOUT_DISKS, "warning",
+                                       "The backups of VM %u contain no disk", backup->vmid)
+                    : ha_statement_new(BACKUP_ON_SAME_NODE, "warning",
+                                       "VM %u is backed up only to the node that has its disks",
+                                       backup->vmid);
+    verdict_set(finding, "remedy", "%s",
+                next == NULL  ? "Run its backup job, or wait for it."
+                : lacks_disks ? "Remove backup=0 from a disk, and run its backup job."
+                              : "Give its backup job a shared storage, such as NFS, and run it.");
     return finding;
 }
 

@@ -1,0 +1,37 @@
+#include "backup/weakness.h"
+#include <string.h>
+#include "backup/vm_config.h"
+#include "guest/config/file.h"
+
+bool
+backup_storage_is_shared(const StorageConfig *storages, const char *id)
+{
+    const QSection *section = id != NULL ? storage_config_find(storages, id, NULL) : NULL;
+
+    return section != NULL && storage_section_is_shared(section);
+}
+
+const char *
+backup_weakness(CfsClient *cfs, const StorageConfig *storages, const char *node, uint32_t vmid,
+                bool is_shared)
+{
+    g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
+    g_autoptr(GPtrArray) volumes =
+        file != NULL ? backup_volumes(guest_config_main(file->config)) : g_ptr_array_new();
+    bool has_disk = false, includes_disk = false, includes_local = false;
+
+    for (guint i = 0; i < volumes->len; i++) {
+        const BackupVolume *volume = volumes->pdata[i];
+        g_autofree char *id = g_strndup(volume->volume, strcspn(volume->volume, ":"));
+
+        if (!q_is_word_of("efidisk0 tpmstate0", volume->key)) {
+            has_disk = true;
+            includes_disk = includes_disk || volume->included;
+            includes_local =
+                includes_local || (volume->included && !backup_storage_is_shared(storages, id));
+        }
+    }
+    return has_disk && !includes_disk     ? BACKUP_WITHOUT_DISKS
+           : includes_local && !is_shared ? BACKUP_ON_SAME_NODE
+                                          : NULL;
+}
