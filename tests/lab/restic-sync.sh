@@ -91,6 +91,9 @@ n sh -c 'pveum pool add shop; pveum acl modify /pool/shop --users ada@pve --role
     qm create 150 --name earlier; vzdump 150 --storage local; qm destroy 150; sleep 1; qm create 150 --name later --pool shop; vzdump 150 --storage local' > /dev/null
 is "$(for backup in $(n pvesm list local --vmid 150 | grep -o '^local:[^ ]*'); do as_ada "/nodes/node1/vzdump/extractconfig?volume=$backup"; done)" \
     "*earlier VM* 403*later* 200" "a pool's user reads no backup of an earlier VM with that ID"
+n sh -c 'pveum acl modify /vms/150 --users ada@pve --roles PVEVMAdmin; pveum pool modify shop --vms 150 --delete 1'
+is "$(for backup in $(n pvesm list local --vmid 150 | grep -o '^local:[^ ]*'); do as_ada "/nodes/node1/vzdump/extractconfig?volume=$backup"; done)" \
+    "*earlier VM* 403*later* 200" "nor with a role on the ID"
 last_backup() { n pvesh get /cluster/backup-info/last-backups --output-format json | jq -c '.[] | select(.vmid == 150)'; }
 is "$(last_backup)" '*"age"*' "a VM counts as backed up"
 for backup in $(n pvesm list local --vmid 150 | grep -o '^local:[^ ]*'); do n pvesm free "$backup" > /dev/null; done

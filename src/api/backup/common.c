@@ -97,34 +97,19 @@ api_backup_check_options(ApiCall *call, GHashTable *given, GError **error)
     return fleecing == NULL || qemu_check_space(call, fleecing, error);
 }
 
-/* A pool's user can create a VM with any free ID, also with that of a destroyed VM. */
-static bool
-has_it_by_pool(ApiCall *call, uint32_t vmid)
-{
-    g_autoptr(UserCfg) users = users_read();
-    g_autofree char *id = g_strdup_printf("%u", vmid);
-    GHashTableIter iter;
-    gpointer name, pool;
-
-    g_hash_table_iter_init(&iter, users->pools);
-    while (g_hash_table_iter_next(&iter, &name, &pool)) {
-        if (g_hash_table_contains(((AccessPool *)pool)->vms, id)) {
-            return api_require(call, "VM.Backup", NULL, "/pool/%s", (char *)name)
-                   && !api_may(call, "/vms", "VM.Backup");
-        }
-    }
-    return false;
-}
-
+/* A pool's user can create a VM with the ID of a destroyed one, and give themselves roles on it. */
 static bool
 check_same_vm(ApiCall *call, const char *archive, uint32_t vmid, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    g_autofree char *node = cfs != NULL ? guest_find_node(cfs, vmid, error) : NULL;
-    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, error) : NULL;
-    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
-    g_autoptr(GError) unreadable = NULL;
+    g_autoptr(GError) unknown = NULL, unreadable = NULL;
+    g_autofree char *node = cfs != NULL ? guest_find_node(cfs, vmid, &unknown) : NULL;
 
+    if (node == NULL) { /* a destroy removes the roles on the ID, so these are an administrator's */
+        return cfs != NULL && (unknown == NULL || q_propagate_error(error, &unknown));
+    }
+    g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, error);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
     if (set == NULL) {
         return false;
     }
@@ -159,7 +144,7 @@ api_backup_check_archive(ApiCall *call, const char *archive, GError **error)
     }
     return owner != 0 && qemu_check_space(call, storage, error)
            && api_require(call, "VM.Backup", error, "/vms/%u", owner)
-           && (!has_it_by_pool(call, owner) || check_same_vm(call, archive, owner, error));
+           && (api_may(call, "/vms", "VM.Backup") || check_same_vm(call, archive, owner, error));
 }
 
 bool

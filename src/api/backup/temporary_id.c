@@ -9,7 +9,10 @@
 enum { CANDIDATES_MAX = 1000, VMID_MAX = 999999999 };
 
 /* The privileges that show the data of a locked VM. */
-static const char *const revealing[] = { "VM.Audit",
+static const char *const revealing[] = { "Sys.Audit",
+                                         "Sys.Modify",
+                                         "VM.Audit",
+                                         "VM.GuestAgent.Audit",
                                          "VM.Console",
                                          "VM.GuestAgent.FileRead",
                                          "VM.GuestAgent.FileWrite",

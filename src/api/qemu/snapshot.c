@@ -244,10 +244,13 @@ qemu_check_snapshot_confinement(ApiCall *call, const GuestFile *file, const char
                                 GError **error)
 {
     const GuestSection *section = guest_config_snapshot(file->config, snapshot);
+    g_autoptr(GuestConfig) next = guest_config_effective(file->config);
+    bool by_default = guest_confine_by_default(api_cfs(call, NULL));
 
+    /* A rollback also drops a pending removal of `args`. */
     return api_is_root(call) || section == NULL
-           || !guest_confine_ends_with(guest_config_main(file->config), section,
-                                       guest_confine_by_default(api_cfs(call, NULL)))
+           || !(guest_confine_ends_with(guest_config_main(file->config), section, by_default)
+                || guest_confine_ends_with(guest_config_main(next), section, by_default))
            || q_set_error(error, Q_ERROR_DENIED,
                           "only root can reduce the confinement of a VM: snapshot '%s' has the "
                           "option args. To keep the VM confined, first run: qm set %u --confine 1",
