@@ -48,6 +48,7 @@ typedef struct {
     bool no_channel;     /* this QEMU was started without the option `agent` */
     bool port_is_serial; /* QEMU then cannot tell whether the guest has opened it */
     bool has_client;     /* another program is connected to the agent's socket */
+    bool is_trimming;    /* the agent may still be busy with that */
     bool has_responded;  /* to any check of this process */
     bool lacks_agent;    /* as it was last logged */
     /* Something on this node blocks the probe now, or did so at the previous check. */
@@ -213,6 +214,8 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
     if (patient->probe->type == HA_PROBE_AGENT) {
         patient->port_closed = !guest_agent_port_is_open(patient->vmid);
         patient->has_client = !patient->port_closed && guest_agent_has_client(patient->vmid);
+        patient->is_trimming = !patient->port_closed && patient->has_responded
+                               && qmp_agent_may_be_trimming(patient->vmid);
         patient->port_is_serial =
             !patient->has_responded && guest_agent_port_is_serial(patient->vmid);
     } else if (patient->probe->address != NULL) {
@@ -238,6 +241,9 @@ why_no_agent(const Patient *patient)
 
     if (patient->probe->type == HA_PROBE_AGENT && patient->has_client) {
         return "another program is connected to the agent's socket";
+    }
+    if (patient->probe->type == HA_PROBE_AGENT && patient->is_trimming) {
+        return "the agent is trimming the guest's file systems";
     }
     if (patient->probe->type != HA_PROBE_AGENT || patient->has_responded) {
         return NULL;

@@ -32,6 +32,15 @@ on node1 ha-manager set 100 --probe "tcp,address=$(guest_address 100),port=9,$ke
 during 10 is_left_alone 100; ok "quiet: one that does not answer, and writes to its disk, is left alone"
 leave 100
 
+guest_create node1 109 --agent 1 --virtio1 local:32,format=raw,discard=on,iops_rd=1 &&
+    on node1 qm set 109 --args "$(guest_boot 109 qga=1 | sed 's/initrd\.img/initrd-qga.img/')" > /dev/null &&
+    on node1 mkfs.ext4 -q -O ^metadata_csum,^uninit_bg,^flex_bg,^has_journal -N 4096 "$(on node1 pvesm path "$(on node1 qm config 109 | sed -n 's/^virtio1: \([^,]*\).*/\1/p')")" &&
+    on node1 ha-manager add 109 --probe agent,interval=1,timeout=10,grace=600 && within 180 is_ready 109 &&
+    on node1 qm guest exec 109 -- /bin/busybox mount -t ext4 /dev/vdb /mnt > /dev/null
+on node1 ha-manager set 109 --probe agent,interval=1,timeout=5,failures=2,grace=0 && sleep 5
+! on node1 qm guest cmd 109 fstrim 2> /dev/null && during 45 is_left_alone 109; ok "agent: a guest is left alone while a trim outlasts its caller"
+leave 109
+
 empty_guest 101
 on node1 ha-manager add 101 --probe "tcp,address=$(guest_address 101),port=9,$keen,grace=0,quiet=1"
 within 60 was_reset 101 'tcp probe'; ok "quiet: one that does nothing either is reset"

@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 #include "guest/confine/confinement.h"
@@ -11,6 +12,7 @@
 #include "guest/qemu/graph_permit.h"
 #include "guest/qemu/process.h"
 #include "sys/clock.h"
+#include "sys/cluster_time.h"
 #include "sys/paths.h"
 #include "sys/progress.h"
 
@@ -558,6 +560,13 @@ qmp_agent_is_silent(GError **error)
     return q_propagate_error(error, &silent);
 }
 
+/* The file exists from a request to trim until the agent's next response. */
+static char *
+trim_mark_path(uint32_t vmid)
+{
+    return g_strdup_printf(Q_RUN_DIR "/trimming-%u", vmid);
+}
+
 JsonNode *
 qmp_agent(uint32_t vmid, const char *command, JsonObject *arguments, bool answer, int timeout_ms,
           GError **error)
@@ -577,5 +586,20 @@ qmp_agent(uint32_t vmid, const char *command, JsonObject *arguments, bool answer
         return send_command(agent, command, g_steal_pointer(&owned), error) ? q_json_node_null()
                                                                             : NULL;
     }
+    g_autofree char *mark = trim_mark_path(vmid);
+    unlink(mark); /* the agent has responded to the sync */
+    if (strcmp(command, "guest-fstrim") == 0) {
+        g_file_set_contents_full(mark, "", 0, G_FILE_SET_CONTENTS_NONE, 0600, NULL);
+    }
     return qmp_command(agent, command, g_steal_pointer(&owned), timeout_ms, error);
+}
+
+bool
+qmp_agent_may_be_trimming(uint32_t vmid)
+{
+    enum { TRIM_MAX_S = 3600 };
+    g_autofree char *mark = trim_mark_path(vmid);
+    struct stat status;
+
+    return stat(mark, &status) == 0 && ABS(q_clock_system_s() - status.st_mtime) < TRIM_MAX_S;
 }

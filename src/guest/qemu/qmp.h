@@ -89,6 +89,10 @@ void qmp_wake_by_signals(Qmp *qmp);
 JsonNode *qmp_agent(uint32_t vmid, const char *command, JsonObject *arguments, bool answer,
                     int timeout_ms, GError **error);
 
+/** qmp_agent_may_be_trimming: the agent does one thing at a time, and a trim can outlast its
+ *  caller. True for an hour at most. */
+bool qmp_agent_may_be_trimming(uint32_t vmid);
+
 /** qmp_agent_is_silent: the error for that, in the words that clients know. Returns: false */
 bool qmp_agent_is_silent(GError **error);
 
