@@ -33,8 +33,27 @@ task=$!
 within 30 n qm config 112 > /dev/null && sleep 3
 is "$(run node1 qm reboot 101) $(guest_pid 101)" "*busy with a clone*exit [1-9]* $pid" "a reboot is refused in time while a snapshot is cloned"
 n sh -c 'kill -KILL "$(cat /run/qemu-server/101.pid)"' && wait "$task"
-is "$(cat "$out")" "*HA has to start it*exit [1-9]*" "that clone gives way when the VM crashes"
+is "$(cat "$out")" "*could not start during the copy*exit [1-9]*" "that clone gives way when the VM crashes"
 within 60 guest_runs_on 101 node1; ok "and HA starts the VM"
+n qm set 101 --virtio1 shared:0.02,format=raw > /dev/null && old=$(path_of node1 101 virtio1) && n qm stop 101 > /dev/null &&
+    n dd if=/dev/urandom of="$old" bs=1M count=16 conv=notrunc status=none && n qm set 101 --delete virtio1 > /dev/null && n qm start 101 > /dev/null
+run node1 qm disk move 101 unused0 local --bwlimit 50 > "$out" &
+task=$!
+within 60 grep -q moving "$out" && n sh -c 'kill -KILL "$(cat /run/qemu-server/101.pid)"' && wait "$task"
+is "$(cat "$out")" "*could not start during the copy*" "so does the move of an unused disk"
+within 60 guest_runs_on 101 node1 && n test -e "$old"; ok "which keeps that disk"
+
+n dd if=/dev/urandom of=/mnt/shared/import.raw bs=1M count=4 status=none && n mkdir -p /run/slow &&
+    lab exec node1 -- install /dev/stdin /run/slow/qemu-img << 'END'
+#!/bin/sh
+[ "$1" != convert ] || sleep 100
+exec /usr/bin/qemu-img "$@"
+END
+run node1 env PATH="/run/slow:$(n printenv PATH)" qm disk import 101 /mnt/shared/import.raw local > "$out" &
+task=$!
+within 60 grep -q importing "$out" && n sh -c 'kill -KILL "$(cat /run/qemu-server/101.pid)"' && wait "$task"
+is "$(cat "$out")" "*could not start during the copy*" "an import gives way too"
+within 60 guest_runs_on 101 node1; ok "and the VM runs again"
 
 n pvesm add restic nas --repository /mnt/shared/nas/r --password "$password" && n vzdump 110 --storage nas --quiet
 backup=$(newest node1 nas 110)

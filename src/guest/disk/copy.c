@@ -40,8 +40,8 @@ guest_copy_stopped(const GuestCopy *copy, const char *from, const char *snapshot
     return storage_copy(copy->set, from, snapshot, to, copy->kib_s,
                         copy->ends_with_vm ? log_while_running : copy_log_progress, &log, error)
            || (copy->ends_with_vm && !guest_running(copy->call->vmid)
-               && q_prefix_error(error,
-                                 "VM %u has exited, and HA has to start it: ", copy->call->vmid));
+               && q_prefix_error(error, "VM %u has exited, and could not start during the copy: ",
+                                 copy->call->vmid));
 }
 
 /* ------------------------------------------------------------------ QEMU's images */

@@ -10,7 +10,7 @@ typedef struct {
     StorageSet *set;
     const GuestSection *section; /* as the guest runs, or would */
     int64_t kib_s;               /* 0: no limit */
-    bool ends_with_vm; /* guest_copy_stopped() fails when the VM exits, so that HA can start it */
+    bool ends_with_vm; /* guest_copy_stopped() fails when the VM exits, so that it can start */
     bool is_live;      /* QEMU has the disk open */
 } GuestCopy;
 

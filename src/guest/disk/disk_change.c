@@ -420,6 +420,7 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
         return false;
     }
     guest_say(call, "moving '%s' to '%s'", disk.volume, volume);
+    copy.ends_with_vm = guest_running(call->vmid); /* as a mirror does */
     if (!(copy.is_live ? guest_mirror_begin(&copy, move->key, volume, error)
                        : guest_copy_stopped(&copy, disk.volume, NULL, volume, error))
         || !change_over(&disk, volume, error)) {

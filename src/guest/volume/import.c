@@ -85,6 +85,7 @@ typedef struct {
     const GuestCall *call;
     uint64_t size_bytes;
     int seconds;
+    bool ends_with_vm; /* HA could not start the VM again during the import */
 } Progress;
 
 static bool
@@ -97,14 +98,17 @@ on_tick(const char *out, gpointer data)
         guest_say(progress->call, "transferred %.2f%% of %.1f GiB", g_ascii_strtod(last + 1, NULL),
                   progress->size_bytes / 1073741824.0);
     }
-    return true;
+    return !progress->ends_with_vm || guest_running(progress->call->vmid);
 }
 
 static bool
 copy(const GuestCall *call, const Image *image, const char *to, const char *format, bool zeroed,
      GError **error)
 {
-    Progress progress = { call, image->is.size_bytes, 0 };
+    g_auto(GuestHa) ha = { 0 };
+    bool is_guarded =
+        guest_running(call->vmid) && guest_ha_read(call->cfs, call->vmid, &ha, NULL) && ha.managed;
+    Progress progress = { call, image->is.size_bytes, 0, is_guarded };
     StorageImageCopy options = { .source = image->path,
                                  .source_format = image->is.format,
                                  .target = to,
@@ -113,7 +117,10 @@ copy(const GuestCall *call, const Image *image, const char *to, const char *form
                                  .tick = on_tick,
                                  .data = &progress };
 
-    return storage_image_copy(&options, error);
+    return storage_image_copy(&options, error)
+           || (is_guarded && !guest_running(call->vmid)
+               && q_prefix_error(
+                   error, "VM %u has exited, and could not start during the copy: ", call->vmid));
 }
 
 char *

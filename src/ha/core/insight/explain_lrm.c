@@ -35,8 +35,10 @@ explain_attempts(Explain *explain)
                      config->left_to_hook);
     }
     if (ha_lrm_wait(explain->world, node, explain->sid, HA_LRM_WAIT_TURN) != NULL) {
-        explain_wait(explain, HA_WAIT_ORDER, NULL, -1,
-                     "its turn in the start order after the cluster's shutdown");
+        explain_wait(
+            explain, HA_WAIT_ORDER, NULL, -1,
+            "its turn in the start order after the cluster's shutdown, or a task that copies "
+            "its disks");
     } else if (ha_lrm_wait(explain->world, node, explain->sid, HA_LRM_WAIT_TASK) != NULL) {
         explain_wait(explain, HA_WAIT_START_TASK, node, -1,
                      "its start task on %s, which takes unusually long", node);
