@@ -1,5 +1,6 @@
 /* A VM's file also describes its disks, snapshots and running QEMU. So changes by commands are
  * undone option by option, as `qm set` would, and only edits by hand are undone in the text. */
+#include "guest/core/restore_lock.h"
 #include "history/revert_priv.h"
 #include <string.h>
 #include "guest/core/cloudinit.h"
@@ -288,10 +289,14 @@ undo_vm(const Undo *undo, GBytes **result, GError **error)
         }
         end = start;
     }
-    /* The lock of a hibernated VM is not recorded, but belongs to its saved memory. */
+    /* Locks are not recorded, but these belong to saved memory and to incomplete disks. */
     g_autoptr(GuestConfig) config = guest_config_parse(text);
-    if (undo->write->restores && guest_get(guest_config_main(config), "vmstate") != NULL) {
-        guest_set(guest_config_main(config), "lock", "suspended");
+    GuestSection *section = guest_config_main(config);
+    const char *lock = guest_get(section, "vmstate") != NULL               ? "suspended"
+                       : guest_get(section, GUEST_RESTORE_STORAGE) != NULL ? GUEST_LOCK_LIVE_RESTORE
+                                                                           : NULL;
+    if (undo->write->restores && lock != NULL) {
+        guest_set(section, "lock", lock);
         g_free(text);
         text = guest_config_text(config);
     }

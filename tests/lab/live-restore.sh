@@ -98,10 +98,17 @@ case_guards() {
 
 case_giving_up() {
     begin 109 --storage local && write 109 9 '20M 64k' && n qm stop 109 > /dev/null; wait "$task"
-    n cp /etc/pve/qemu-server/109.conf /tmp/109.conf && n rm /etc/pve/qemu-server/109.conf
+    n rm /etc/pve/qemu-server/109.conf
     during 40 n test -e /etc/pve/priv/live-restore/109.json; ok "deleting the VM's file does not give up"
-    n sh -c 'grep -v ^lock: /tmp/109.conf > /etc/pve/qemu-server/109.conf' && n qm start 109 > /dev/null && completes 109
-    ok "with the file back as its history has it, the restore completes with the guest's writes"
+    n pvecm revert "$(n pvesh get /cluster/revisions --output-format json | jq '[.[] | select(tostring | contains("109.conf")).revision] | max')" > /dev/null
+    is "$(n qm config 109)" "*lock: live-restore*" "a revert brings it back with its lock"
+    n qm start 109 > /dev/null && completes 109; ok "and the restore completes with the guest's writes"
+    remove 109
+    begin 109 --storage local && n qm stop 109 > /dev/null; wait "$task"
+    n rm /etc/pve/qemu-server/109.conf && n pvesm free local:109/vm-109-disk-0.raw > /dev/null &&
+        guest_create_idle node1 109 --virtio0 local:0.05,format=raw > /dev/null && n qm start 109 > /dev/null && within 120 nothing_is_left &&
+        n qemu-io -r -U -f raw -c 'read -q -P 0 0 8M' "$(path_of node1 109 virtio0)"
+    ok "a new VM with the ID of an abandoned restore keeps its own disk"
     remove 109
     begin 103 --storage local && n qm stop 103 > /dev/null; wait "$task"
     is "$(cat "$out")" "*VM 103 has stopped*next start*exit 1" "a stop ends the task"
@@ -132,8 +139,8 @@ case_firmware() {
 }
 
 case_faults() {
-    n sh -c 'mkdir -p /mnt/small && mount -t tmpfs -o size=16m tmpfs /mnt/small' && n pvesm add dir small --path /mnt/small --content images --nodes node1
-    is "$(run node1 qmrestore "$backup" 106 --live-restore 1 --storage small)" "*No space left*exit 1" "a disk that cannot fit is refused"
+    n sh -c 'mkdir -p /mnt/small && mount -t tmpfs -o size=64m tmpfs /mnt/small && fallocate -l 40M /mnt/small/filler' && n pvesm add dir small --path /mnt/small --content images --nodes node1
+    is "$(run node1 qmrestore "$backup" 106 --live-restore 1 --storage small)" "*[Nn]o space*exit 1" "a disk that cannot fit is refused"
     ! n qm config 106 2> /dev/null && nothing_is_left; ok "before the VM exists"
     n pvesm remove small && n umount /mnt/small
 

@@ -103,10 +103,13 @@ read_record(CfsClient *cfs, uint32_t vmid, LiveRestore **restore, uint64_t *vers
                || q_set_error(error, Q_ERROR_INVALID, Q_PVE_DIR "/%s is damaged; " GIVE_UP, path));
 }
 
-/* The volumes decide too, because an editor can remove the lock. */
+/* An editor can remove the lock, and a new VM with that ID gets volumes of the same names. */
 static bool
 applies(const LiveRestore *restore, const GuestSection *section)
 {
+    if (!guest_has_restore_lock(section) && guest_get(section, GUEST_RESTORE_STORAGE) == NULL) {
+        return false;
+    }
     for (guint i = 0; i < restore->drives->len; i++) {
         g_autofree char *volume = guest_volume_of(section, restore->drives->pdata[i]);
 

@@ -25,13 +25,14 @@ typedef struct {
     VmRestore args;
     StorageSet *set;
     BackupArchive *archive;
-    RestoreConfig *contents;  /* each disk has the storage and format of its new volume */
-    GuestSection *section;    /* of @contents, with the overrides. New volumes are named as for a
-                               * create: "STORAGE:1", "STORAGE:cloudinit" */
-    GPtrArray *storages;      /* char *: of the new volumes */
-    GuestFile *present;       /* (nullable): the VM that is replaced */
-    struct LiveRestore *live; /* (nullable): borrowed: the VM starts on overlays */
-    bool is_used;             /* a run has begun to change @section */
+    RestoreConfig *contents;   /* each disk has the storage and format of its new volume */
+    GuestSection *section;     /* of @contents, with the overrides. New volumes are named as for a
+                                * create: "STORAGE:1", "STORAGE:cloudinit" */
+    GPtrArray *storages;       /* char *: of the new volumes */
+    GuestFile *present;        /* (nullable): the VM that is replaced */
+    struct LiveRestore *live;  /* (nullable): borrowed: the VM starts on overlays */
+    bool is_used;              /* a run has begun to change @section */
+    JsonObject *pending_bytes; /* (nullable): storage -> what its live copy will write */
 } VmRestorePlan;
 
 /** vm_restore_find_present: @present: (out) (transfer full): NULL if the ID is free.

@@ -96,23 +96,35 @@ name_overlay(VmRestorePlan *plan, const char *key, const char *path, uint64_t si
     guest_set(plan->section, key, text);
 }
 
+/* Returns: the space that the copy of @source still needs in @volume */
+static uint64_t
+missing_bytes(const ResticDisk *source, const StorageVolume *volume)
+{
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < restic_disk_chunks(source); i++) {
+        bytes += restic_disk_has_data(source, i) ? restic_disk_chunk_length(source, i) : 0;
+    }
+    return bytes - MIN(bytes, volume->used_bytes);
+}
+
 /* The VM would run from its backup for ever. ZFS and btrfs may compress, so only the copy tells. */
 static bool
-check_fits(VmRestorePlan *plan, const RestoreDisk *disk, const ResticDisk *source,
-           const char *volume, GError **error)
+check_fits(VmRestorePlan *plan, const RestoreDisk *disk, uint64_t bytes, const char *volume,
+           GError **error)
 {
     const QSection *section = storage_set_section(plan->set, disk->storage, NULL);
     g_autofree char *path = storage_path(plan->set, volume, NULL, NULL, NULL, NULL);
-    uint64_t bytes = 0;
 
     if (path == NULL || section == NULL || q_is_word_of("zfspool btrfs", q_section_type(section))) {
         return true;
     }
-    for (size_t i = 0; i < restic_disk_chunks(source); i++) {
-        bytes += restic_disk_has_data(source, i) ? source->chunk_bytes : 0;
+    if (plan->pending_bytes == NULL) {
+        plan->pending_bytes = json_object_new();
     }
-    return q_space_check(path, MIN(bytes, source->size_bytes), 0, error)
-           || q_prefix_error(error, "%s: ", disk->key);
+    bytes += (uint64_t)q_json_int(plan->pending_bytes, disk->storage, 0);
+    json_object_set_int_member(plan->pending_bytes, disk->storage, (int64_t)bytes);
+    return q_space_check(path, bytes, 0, error) || q_prefix_error(error, "%s: ", disk->key);
 }
 
 bool
@@ -125,7 +137,8 @@ restore_overlay_add(VmRestorePlan *plan, const RestoreDisk *disk, const char *vo
     g_autoptr(StorageVolume) stat =
         volume != NULL ? storage_volume_stat(plan->set, volume, error) : NULL;
 
-    if ((volume != NULL && (stat == NULL || !check_fits(plan, disk, source, volume, error)))
+    if ((volume != NULL
+         && (stat == NULL || !check_fits(plan, disk, missing_bytes(source, stat), volume, error)))
         || (live->directory == NULL && !make_directory(plan, disk->storage, error))) {
         return false;
     }

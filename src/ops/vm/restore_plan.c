@@ -83,6 +83,7 @@ vm_restore_plan_free(VmRestorePlan *plan)
         backup_archive_close(plan->archive);
         storage_set_free(plan->set);
         g_ptr_array_unref(plan->storages);
+        g_clear_pointer(&plan->pending_bytes, json_object_unref);
         guest_file_free(plan->present);
         g_free(plan);
     }
