@@ -220,8 +220,9 @@ add_files_of_args(GPtrArray *all, const GuestSection *section, const char *args)
             add_need(all, NEED_HOST, "args", "file", word);
         }
         for (char **part = parts; *part != NULL && strstr(word, ",,") == NULL; part++) {
-            if (q_is_word_of("-fw_cfg -acpitable -smbios -drive -device", option)
-                && q_matches("(rom)?file=/[^:]+", *part)) {
+            if ((q_is_word_of("-fw_cfg -acpitable -smbios -drive -device", option)
+                 && q_matches("(rom)?file=/[^:]+", *part))
+                || (q_is_word_of("-virtfs -fsdev", option) && g_str_has_prefix(*part, "path=/"))) {
                 add_need(all, NEED_HOST, "args", "file", strchr(*part, '=') + 1);
             }
         }

@@ -41,12 +41,12 @@ within 20 offset_is node1 "$master" $((-2 * year))
 ok "a node with a wrong clock measures the others against cluster time"
 soon 20 "*node1: the clock is 7[12]??.? s behind cluster time*" "pvecm status names the clock" on node5 pvecm status
 
-on node5 sh -c 'pvesm add restic vault --repository /mnt/shared/vault --password secret-enough && qm create 190 && vzdump 190 --storage vault' > /dev/null 2>&1
-is "$(on node1 pvesm compact vault 2>&1)" "*clock is 7* s behind cluster time*" "a node with a wrong clock does not compact backups"
-on node5 pvesm compact vault > /dev/null; ok "another node does"
-on node5 qm destroy 190 > /dev/null && on node5 pvesm remove vault
 sender=node4 # with a right clock
 [ "$master" != node4 ] || sender=node5
+on "$sender" sh -c 'pvesm add restic vault --repository /mnt/shared/vault --password secret-enough && qm create 190 && vzdump 190 --storage vault' > /dev/null 2>&1
+is "$(on node1 pvesm compact vault 2>&1)" "*clock is 7* s behind cluster time*" "a node with a wrong clock does not compact backups"
+on "$sender" pvesm compact vault > /dev/null; ok "another node does"
+on "$sender" qm destroy 190 > /dev/null && on "$sender" pvesm remove vault
 same "$(for age in 0 100 -100; do ticket_status "$sender" node2 "$age"; echo; done | xargs)" "200 401 401" \
     "a ticket without a boot is accepted only at its time"
 [ "$(on "$master" pvesh get /nodes/node2/time --output-format json | jq .time)" -gt $((EPOCHSECONDS + 19 * year)) ]

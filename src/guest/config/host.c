@@ -180,6 +180,17 @@ guest_host_qemu_version(int *major, int *minor, GError **error)
     return true;
 }
 
+void
+guest_host_recheck_qemu(void)
+{
+    g_autoptr(GError) error = NULL;
+    int major, minor;
+
+    if (!ask_qemu_version(&major, &minor, &error) && error->code != Q_ERROR_TIMEOUT) {
+        unlink(QEMU_VERSION_FILE);
+    }
+}
+
 char *
 guest_host_cpu_models(GError **error)
 {

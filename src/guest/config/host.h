@@ -9,6 +9,9 @@ bool guest_host_look(const char *node, GuestHost *host, GError **error);
 
 bool guest_host_qemu_version(int *major, int *minor, GError **error);
 
+/** guest_host_recheck_qemu: forgets that version if QEMU cannot run, as without a library. */
+void guest_host_recheck_qemu(void);
+
 /** guest_host_cpu_offer: (transfer full): as guest/core/cpu_features.h defines it, with or without
  *  @kvm. QEMU is queried once for each installation of it and each load of the KVM module. */
 JsonObject *guest_host_cpu_offer(bool kvm, GError **error);

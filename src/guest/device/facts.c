@@ -20,6 +20,7 @@ enum {
     TICK_S = 2,
     DEBOUNCE_MS = 30,
     HARDWARE_MS = 60000,
+    QEMU_RECHECK_READS = 3,
     VOLUME_MS = 30000, /* a disk that was found is looked up this rarely: there are thousands */
     BACKING_MS = 30,   /* for each resource: reading the headers of images costs more */
 };
@@ -56,6 +57,7 @@ typedef struct {
     uint64_t seen;
     GuestFacts hardware;
     int64_t hardware_due_ms;
+    unsigned hardware_reads;
 
     /* Of the other worker. */
     GHashTable *found; /* resources of disks that exist */
@@ -218,6 +220,9 @@ read_hardware(Publisher *publisher, CfsClient *cfs)
 
     if (q_clock_mono_ms() < publisher->hardware_due_ms) {
         return;
+    }
+    if (++publisher->hardware_reads % QEMU_RECHECK_READS == 0) {
+        guest_host_recheck_qemu();
     }
     guest_host_look(cfs_client_node(cfs), &host, NULL); /* on error only the version is unknown */
     publisher->hardware = (GuestFacts){ .cpus = host.cpus,

@@ -60,7 +60,8 @@ migrate_look_here(Source *source, GError **error)
     return !source->must_pause || !source->job->has_max_downtime
            || q_set_error(error, Q_ERROR_UNSUPPORTED,
                           "without KVM, this QEMU must pause the VM while its memory is sent: "
-                          "migrate without --max-downtime");
+                          "migrate offline, or without --max-downtime and the cluster's option "
+                          "migration_max_downtime");
 }
 
 /* ------------------------------------------------------------------ the target */

@@ -13,6 +13,7 @@
 #include "ops/vm/migrate.h"
 #include "replication/state/files.h"
 #include "replication/migrate/move.h"
+#include "storage/backing.h"
 
 /* Who has a copy on one node and names another has mostly made a slip, which costs a full copy. */
 bool
@@ -244,7 +245,11 @@ deleted_disk(StorageSet *set, const GuestSection *section)
             continue;
         }
         g_autoptr(StorageVolume) found = storage_volume_stat(set, volume, &error);
-        if (g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        g_autofree char *path = found != NULL && g_strcmp0(found->format, "qcow2") == 0
+                                    ? storage_path(set, volume, NULL, NULL, NULL, NULL)
+                                    : NULL;
+        if (g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)
+            || (path != NULL && !storage_check_backing_files(storage, path, &error))) {
             return g_strdup_printf("%s: %s", key, error->message);
         }
     }

@@ -114,6 +114,7 @@ test_start(Fixture *fixture, gconstpointer data)
         { "args: -kernel /srv/a.raw\n", "args: no file" },
         { "args: -fw_cfg name=opt/a,file=/srv/a.raw\n", "args: no file" },
         /* Not needed in order to run. */
+        { "args: -virtfs local,path=/srv/a.raw,mount_tag=a\n", "args: no file" },
         { "args: -serial file:/srv/a.raw -append file=/srv/a.raw\n", NULL },
         { HOOK "args: -kernel /srv/a.raw\n", NULL },
         { "unused0: " DISK1 "\nvmstate: mine:100/vm-100-state.raw\n[s]\nscsi0: " DISK1 "\n", NULL },
