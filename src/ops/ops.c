@@ -3,6 +3,8 @@
 #include "sys/wait.h"
 #include "task/task.h"
 
+enum { FORMING_MAX_MS = 15000, FORMING_POLL_MS = 20 };
+
 CfsClient *
 ops_cfs(Ops *ops, GError **error)
 {
@@ -20,12 +22,23 @@ ops_check_quorum(Ops *ops, GError **error)
     if (cfs == NULL) {
         return false;
     }
-    g_autofree char *why = NULL;
-    if (!cfs_quorate(cfs, &why)) {
-        return q_set_error(error, Q_ERROR_NO_QUORUM, "cluster not ready - no quorum?%s%s%s",
-                           why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
+    /* Each node that joins interrupts the quorum briefly, as it does after a blackout while VMs
+     * start. An update waits for that too. */
+    for (QWait wait = q_wait_begin(FORMING_MAX_MS, FORMING_POLL_MS);;) {
+        g_autoptr(GError) cause = NULL;
+        g_autoptr(JsonObject) quorum = cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, &cause);
+
+        if (quorum != NULL && q_json_bool(quorum, "quorate", false)) {
+            return true;
+        }
+        if (quorum == NULL || !q_json_bool(quorum, "forming", false)
+            || !q_wait_pause(&wait, NULL)) {
+            const char *why = quorum != NULL ? q_json_string(quorum, "why", "") : cause->message;
+
+            return q_set_error(error, Q_ERROR_NO_QUORUM, "cluster not ready - no quorum?%s%s%s",
+                               why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
+        }
     }
-    return true;
 }
 
 /* Returns: (transfer full): the task's exit status */
