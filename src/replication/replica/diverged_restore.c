@@ -556,7 +556,8 @@ log_result(const Restore *restore)
         }
     }
     points_warn_missing(restore->set, restore->file->config,
-                        &(Replica){ .vmid = restore->call.vmid, .now.volumes = restore->volids },
+                        &(Replica){ .vmid = restore->call.vmid,
+                                    .now = { .volumes = restore->volids, .time_s = G_MAXINT64 } },
                         restore->call.say, restore->call.data);
     log_line(restore, "VM %u is on node '%s' with the data of %s", restore->call.vmid,
              restore->file->node, restore->options->name);

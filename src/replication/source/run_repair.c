@@ -174,9 +174,10 @@ run_repair_blocks(Run *run, ReplicationCapture *capture, guint n, ReplicationIma
     }
     run_sayf(run, "repairing the replica of '%s'", damage->volid);
     image = image != NULL ? image : replication_capture_open(capture, n, false, &method, error);
-    /* A block that the replica cannot read has no hash, and is simply overwritten. */
+    /* A target of release 0.4.0 fails a comparison at a block that it cannot read. */
     if (image != NULL && damage->ranges->len >= VERIFICATION_RANGES_MAX
-        && !run->verification->replica_unreadable) {
+        && (!run->verification->replica_unreadable
+            || cluster_version_at_least(run->run->cfs, KEEP_VERSION))) {
         return send_differences(run, n, image, damage->ranges, error);
     }
     for (guint i = 0; image != NULL && i < damage->ranges->len; i++) {

@@ -382,6 +382,22 @@ handle_request(Receiver *receiver, bool *continues, GError **error)
     g_assert_not_reached();
 }
 
+/* A block that cannot be read gets a hash that matches nothing, so the source overwrites it. */
+static void
+hash_blocks(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *hashes)
+{
+    if (replication_hash_blocks(image, offset, count, hashes, NULL)) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        uint8_t *hash = hashes + i * REPLICATION_HASH_BYTES;
+
+        if (!replication_hash_blocks(image, offset + i * REPLICATION_BLOCK_BYTES, 1, hash, NULL)) {
+            memset(hash, 0xff, REPLICATION_HASH_BYTES);
+        }
+    }
+}
+
 static bool
 answer_hashes(Receiver *receiver, Volume *volume, const ReplicationMessage *message, GError **error)
 {
@@ -395,7 +411,10 @@ answer_hashes(Receiver *receiver, Volume *volume, const ReplicationMessage *mess
     if (image != NULL && count == 0) {
         return holes_respond(receiver->stream, image, message, error);
     }
-    return image != NULL && replication_hash_blocks(image, message->offset, count, hashes, error)
+    if (image != NULL) {
+        hash_blocks(image, message->offset, count, hashes);
+    }
+    return image != NULL
            && replication_send(receiver->stream, REPLICATION_HASHES, message->volume,
                                message->offset, count * REPLICATION_HASH_BYTES, hashes, error);
 }
