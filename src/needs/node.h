@@ -12,9 +12,10 @@
 /* The status key of quorate-netd: "on" or "off", as the cluster's firewall is, and then a blank and
  * the reason if this node cannot filter. A node of an older version has no such key. */
 #define GUEST_FIREWALL_KEY "firewall-ability"
-#define GUEST_FIREWALL_RESOURCE "firewall rules"     /* what a NIC with firewall=1 needs */
-#define GUEST_QEMU_RESOURCE "qemu"                   /* every VM needs it */
-#define GUEST_MIGRATION_RESOURCE "migration-network" /* an address in that of datacenter.cfg */
+#define GUEST_FIREWALL_RESOURCE "firewall rules"         /* what a NIC with firewall=1 needs */
+#define GUEST_QEMU_RESOURCE "qemu"                       /* every VM needs it */
+#define GUEST_MIGRATION_RESOURCE "migration-network"     /* an address in that of datacenter.cfg */
+#define GUEST_REPLICATION_RESOURCE "replication-network" /* likewise */
 #define GUEST_CPU_RESOURCE                                                                         \
     "cpu-features" /* the kind of resource that a VM's `cpu` needs with KVM */
 

@@ -32,6 +32,11 @@ soon 30 "*vm:100 cannot leave node1*node 'node2' has no address in network*" "no
 on node1 pvesr run 100-0 > /dev/null 2>&1
 soon 30 "*VM 100 will be shut down until node1 is back*" "a VM whose job fails waits for its node" on node2 pvecm preflight shutdown node1
 on node1 pvesh set /cluster/options --delete migration && on node1 pvesr run 100-0 > /dev/null
+on node1 pvesh set /cluster/options --replication secure,network=10.88.0.0/24
+soon 30 "!(*VM 100 will be shut down, and will start on another node*)" "no restart is promised from a replica outside the replication network" \
+    on node2 pvecm preflight shutdown node1
+on node1 pvesh set /cluster/options --delete replication
+soon 30 "*VM 100 will be shut down, and will start on another node*" "but otherwise" on node2 pvecm preflight shutdown node1
 
 idle 110 --ivshmem size=1 --onboot 1 && on node1 qm start 110 && on node1 qm set 110 --hotplug memory > /dev/null 2>&1
 soon 30 "*VM 110 will not be able to start again*needs numa*" "the preflight names a VM that would not start after a reboot" on node2 pvecm preflight reboot node1

@@ -241,18 +241,27 @@ read_hardware(Publisher *publisher, CfsClient *cfs)
     publisher->hardware_due_ms = q_clock_mono_ms() + HARDWARE_MS;
 }
 
+static void
+look_up_network(CfsClient *cfs, Pass *pass, const char *option, const char *resource)
+{
+    g_autofree char *network = datacenter_network(cfs, option);
+    g_autoptr(GError) error = NULL;
+    g_autofree char *address = network != NULL ? q_local_address(network, &error) : NULL;
+
+    if (network != NULL && address == NULL) {
+        add_missing(pass, resource, error);
+    }
+}
+
 /* The resources that no VM's configuration names. A slow QEMU is not a broken one. */
 static void
 look_up_common(CfsClient *cfs, Pass *pass)
 {
-    g_autofree char *network = datacenter_network(cfs, "migration");
-    g_autoptr(GError) no_address = NULL, no_qemu = NULL;
-    g_autofree char *address = network != NULL ? q_local_address(network, &no_address) : NULL;
+    g_autoptr(GError) no_qemu = NULL;
     int major, minor;
 
-    if (network != NULL && address == NULL) {
-        add_missing(pass, GUEST_MIGRATION_RESOURCE, no_address);
-    }
+    look_up_network(cfs, pass, "migration", GUEST_MIGRATION_RESOURCE);
+    look_up_network(cfs, pass, "replication", GUEST_REPLICATION_RESOURCE);
     if (!guest_host_qemu_version(&major, &minor, &no_qemu) && no_qemu->code != Q_ERROR_TIMEOUT) {
         add_missing(pass, GUEST_QEMU_RESOURCE, no_qemu);
     }

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "backup/core/selection.h"
 #include "guest/config/file.h"
+#include "guest/device/resources.h"
 #include "ha/crm_socket.h"
 #include "ha/outage_risks.h"
 #include "ops/cluster/tree.h"
@@ -252,6 +253,25 @@ disable_failing_jobs(CfsClient *cfs, const char *node, GPtrArray *jobs)
     }
 }
 
+/* The next run of a job to such a node fails, even if the last one has succeeded. */
+static void
+disable_unreachable_jobs(CfsClient *cfs, GPtrArray *jobs)
+{
+    g_autoptr(StorageSet) set = jobs->len > 0 ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(GHashTable) targets =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)guest_node_free);
+
+    for (guint i = 0; set != NULL && i < jobs->len; i++) {
+        ReplicationJob *job = jobs->pdata[i];
+
+        if (!g_hash_table_contains(targets, job->target))
+            g_hash_table_insert(targets, job->target, guest_node_read(cfs, set, job->target, true));
+        if (guest_node_lacks(g_hash_table_lookup(targets, job->target), GUEST_REPLICATION_RESOURCE)
+            != NULL)
+            job->disabled = true;
+    }
+}
+
 static bool
 run_on_nodes(Ops *ops, const PreflightRequest *request, JsonArray *consequences, GError **error)
 {
@@ -261,8 +281,10 @@ run_on_nodes(Ops *ops, const PreflightRequest *request, JsonArray *consequences,
     Prediction prediction = { world, &timing, jobs, consequences };
     bool stops_node = request->action == PREFLIGHT_REBOOT || request->action == PREFLIGHT_SHUTDOWN;
 
-    if (world != NULL && stops_node)
+    if (world != NULL && stops_node) {
         disable_failing_jobs(ops->cfs, request->node, jobs);
+        disable_unreachable_jobs(ops->cfs, jobs);
+    }
     if (world == NULL) {
         if (stops_node)
             check_quorum_only(ops, request->node, consequences);
