@@ -513,11 +513,13 @@ admit(HaHealth *health, const HaConfig *config)
     if (!guest_process(vmid, &process)) {
         return NULL;
     }
-    if (patient != NULL && patient->process.start_ticks == process.start_ticks
-        && same_probe(patient->probe, config->probe)) {
+    bool is_known = patient != NULL && patient->process.start_ticks == process.start_ticks;
+    if (is_known && same_probe(patient->probe, config->probe)) {
         return patient;
     }
+    bool has_agent = is_known && patient->has_responded && patient->probe->type == HA_PROBE_AGENT;
     patient = g_new0(Patient, 1);
+    patient->has_responded = has_agent && config->probe->type == HA_PROBE_AGENT;
     patient->references = 1;
     patient->health = health;
     patient->sid = g_strdup(config->sid);

@@ -43,15 +43,11 @@ within 60 grep -q moving "$out" && n sh -c 'kill -KILL "$(cat /run/qemu-server/1
 is "$(cat "$out")" "*could not start during the copy*" "so does the move of an unused disk"
 within 60 guest_runs_on 101 node1 && n test -e "$old"; ok "which keeps that disk"
 
-n dd if=/dev/urandom of=/mnt/shared/import.raw bs=1M count=4 status=none && n mkdir -p /run/slow &&
-    lab exec node1 -- install /dev/stdin /run/slow/qemu-img << 'END'
-#!/bin/sh
-[ "$1" != convert ] || sleep 100
-exec /usr/bin/qemu-img "$@"
-END
-run node1 env PATH="/run/slow:$(n printenv PATH)" qm disk import 101 /mnt/shared/import.raw local > "$out" &
+n sh -c 'yes | head -c 300M > /mnt/shared/import.raw'
+run node1 qm disk import 101 /mnt/shared/import.raw local > "$out" &
 task=$!
-within 60 grep -q importing "$out" && n sh -c 'kill -KILL "$(cat /run/qemu-server/101.pid)"' && wait "$task"
+n timeout 60 sh -c 'until pkill -STOP -f "^qemu-img conver[t]"; do :; done; kill -KILL "$(cat /run/qemu-server/101.pid)"' && wait "$task"
+n rm /mnt/shared/import.raw
 is "$(cat "$out")" "*could not start during the copy*" "an import gives way too"
 within 60 guest_runs_on 101 node1; ok "and the VM runs again"
 
