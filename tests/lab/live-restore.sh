@@ -172,6 +172,9 @@ is_removed() { ! n qm config 108 && nothing_is_left; }
 listing() { n find $vault -printf '%p %T@\n' | sort; }
 
 case_rehearsals() {
+    n qm create 113 --memory 4000000 > /dev/null && n vzdump 113 --storage vault --quiet
+    is "$(run node1 qmrestore "$(newest node1 vault 113)" 108 --rehearse 1)" "*needs 4000000 MiB of memory*exit 1" "a rehearsal without enough memory is refused"
+    n qm destroy 113 > /dev/null
     n pvesm add restic far --repository $vault --password "$password" --read-only 1
     guest_create_idle node1 109 --virtio0 shared:0.01 --virtio1 shared:0.01,backup=0 --protection 1 --serial1 /dev/ttyS0 > /dev/null &&
         n vzdump 109 --storage vault --quiet
@@ -186,9 +189,6 @@ case_rehearsals() {
     is "$(cat "$out")" "*has failed*agent did not respond within 8 s*exit 1" "without an agent, it fails"
     is_removed 2> /dev/null; ok "and is removed"
     n rm /etc/pve/firewall/108.fw; ok "the firewall file of its ID stays"
-    n qm create 113 --memory 4000000 > /dev/null && n vzdump 113 --storage vault --quiet
-    is "$(run node1 qmrestore "$(newest node1 vault 113)" 108 --rehearse 1)" "*needs 4000000 MiB of memory*exit 1" "a rehearsal without enough memory is refused"
-    n qm destroy 113 > /dev/null
     is "$(run node1 qmrestore "$backup" 108 --rehearse 1 --rehearse-bridge vmbr0)" "*not isolated*" "the VM's own bridge is refused"
     rehearse "$backup" && n kill -KILL "$(restore_pid 108)"; wait "$task"
     within 60 is_removed; ok "a killed rehearsal is removed"

@@ -76,7 +76,7 @@ run_restic(Run *run, const ResticRepository *repository, const char *const *word
 {
     g_autoptr(GError) cause = NULL;
 
-    if (!run->store->read_only && !restic_lock_check_clock(error)) {
+    if (strcmp(words[0], "prune") == 0 && !restic_lock_check_clock(error)) {
         return false;
     }
     q_stop_hold();

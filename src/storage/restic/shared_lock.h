@@ -30,6 +30,6 @@ void restic_lock_remove_own(const ResticRepository *repository, pid_t holder);
 /** restic_lock_check_none: removes stale locks. Errors: Q_ERROR_BUSY if another one exists */
 bool restic_lock_check_none(const ResticRepository *repository, GError **error);
 
-/** restic_lock_check_clock: call it before stock restic takes a lock. That has the time of the
+/** restic_lock_check_clock: call it before a prune. Its lock has the time of the
  *  system clock, and a backup would remove one that looks stale. */
 bool restic_lock_check_clock(GError **error);
