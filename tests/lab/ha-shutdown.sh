@@ -3,8 +3,8 @@
 # whatever is odd about one of them does not end the others.
 . "$(dirname "$0")/lib.sh"
 
-# How long the last process of a guest lived after AT, in ms of the lab's clock.
-lived() { lab history --json "$1" | jq --argjson at "$2" '.[-1].end_ms - $at'; } # VMID AT
+# How long a guest lived after AT, in ms of the lab's clock. Its last process may be that of an aborted migration.
+lived() { lab history --json "$1" | jq --argjson at "$2" '(map(.end_ms) | max) - $at'; } # VMID AT
 lab_ms() { awk '{ printf "%d\n", $1 * 1000 }' /proc/uptime; }
 all_down() { local node; for node in node1 node2 node3; do lab shutdown $node > /dev/null & done; wait; }
 # Until a local manager has said otherwise, its node counts as going down.
