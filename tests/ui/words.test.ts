@@ -72,7 +72,7 @@ test('every state that the API gives a service has a shape and a word', () => {
 
 test('what is retold of the manager is what its source says', () => {
     const files = ['insight/event_sentence', 'insight/explain', 'insight/explain_state', 'insight/explain_lrm', 'placement/planned_move', 'insight/waits', 'insight/what_if', 'placement/view', 'insight/admission', 'insight/admission_statements', 'insight/statement', 'insight/outcome', 'insight/failover_time', 'model/disks', 'model/ends', 'placement/group_plan'].map((name) => `ha/core/${name}.c`);
-    const findings = ['checks', 'checks_node', 'doctor', 'doctor_confinement', 'doctor_files', 'doctor_waits', 'host_conditions', 'planned_work', ...['advice', 'check', 'delivery', 'reports', 'vms'].map((name) => `verdict/${name}`)].map((name) => `monitor/${name}.c`);
+    const findings = ['checks', 'checks_node', 'doctor', 'doctor_confinement', 'doctor_files', 'doctor_waits', 'host_conditions', 'planned_work', ...['advice', 'backups', 'check', 'delivery', 'reports', 'vms'].map((name) => `verdict/${name}`)].map((name) => `monitor/${name}.c`);
     const code = [...files, ...findings, 'ha/core/model/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c', 'cfs/host/vitals.c', 'preflight/node.c', 'preflight/protection.c', 'api/preflight/preflight.c', 'ha/protect_plan.c', 'ops/ha/protect.c']
         .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
         .join()

@@ -107,6 +107,15 @@ export const deStatements: Sayings = Object.fromEntries([
         'VM %s is not backed up: no backup job selects it',
         'VM %1 wird nicht gesichert: Kein Sicherungsauftrag erfasst sie',
     ],
+    ['The backups of VM %s contain no disk', 'Die Sicherungen der VM %1 enthalten keine Festplatte'],
+    [
+        'VM %s is backed up only to the node that has its disks',
+        'VM %1 wird nur auf den Knoten gesichert, auf dem ihre Festplatten liegen',
+    ],
+    [
+        "The cluster's configuration has no backup: its job has not succeeded yet",
+        'Die Konfiguration des Clusters hat keine Sicherung: Ihr Auftrag war noch nicht erfolgreich',
+    ],
     [
         'VM %s has no backup: its job has not succeeded yet',
         'VM %1 hat keine Sicherung: Ihr Auftrag war noch nicht erfolgreich',
