@@ -104,6 +104,12 @@ case_giving_up() {
     is "$(n qm config 109)" "*lock: live-restore*" "a revert brings it back with its lock"
     n qm start 109 > /dev/null && completes 109; ok "and the restore completes with the guest's writes"
     remove 109
+    begin 109 --storage local && write 109 9 '20M 64k' && n qm stop 109 > /dev/null; wait "$task"
+    n rm -r /etc/pve/qemu-server/109.conf /etc/pve/priv/live-restore
+    during 40 n sh -c 'ls /var/lib/quorate/live-restore/109-*/virtio0.qcow2'; ok "nor does deleting the record too"
+    n pvecm revert "$(n pvesh get /cluster/revisions --output-format json | jq '[.[] | select(tostring | contains("109.conf")).revision] | max')" > /dev/null
+    n qm start 109 > /dev/null && completes 109; ok "after a revert, that restore completes with the guest's writes too"
+    remove 109
     begin 109 --storage local && n qm stop 109 > /dev/null; wait "$task"
     n rm /etc/pve/qemu-server/109.conf && n pvesm free local:109/vm-109-disk-0.raw > /dev/null &&
         guest_create_idle node1 109 --virtio0 local:0.05,format=raw > /dev/null && n qm start 109 > /dev/null && within 120 nothing_is_left &&

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "cfs/client/queries.h"
@@ -17,6 +18,11 @@
 #define INDEX_DIR Q_STATE_DIR "/live-restore" /* VMID-ID: a directory, or a link to it */
 #define RUN_DIR Q_RUN_DIR "/live-restore"
 #define GIVE_UP "to give up, destroy the VM or restore it again with force"
+
+enum {
+    RECORD_MAX_BYTES = 1 << 20,
+    ORPHAN_KEPT_S = 30 * 24 * 3600, /* overlays whose VM and record are both deleted */
+};
 
 LiveRestore *
 live_restore_new(uint32_t vmid, const char *node)
@@ -56,6 +62,21 @@ record_path(uint32_t vmid)
     return g_strdup_printf(RESTIC_RESTORES_DIR "/%u.json", vmid);
 }
 
+/* The node keeps a copy of the record, because /etc/pve may be deleted and restored without it. */
+static char *
+local_record_path(uint32_t vmid)
+{
+    return g_strdup_printf(INDEX_DIR "/%u.json", vmid);
+}
+
+static void
+remove_local_record(uint32_t vmid)
+{
+    g_autofree char *path = local_record_path(vmid);
+
+    unlink(path);
+}
+
 static void
 read_strings(JsonObject *record, const char *name, GPtrArray *strings)
 {
@@ -90,7 +111,25 @@ parse_record(uint32_t vmid, const char *text)
                : NULL;
 }
 
-/* @restore: (out): NULL if there is no record. @version: (out) (optional) */
+static char *
+format_record(const LiveRestore *restore)
+{
+    g_autoptr(JsonObject) record = q_json_with_string("id", restore->id);
+
+    json_object_set_string_member(record, "node", restore->node);
+    json_object_set_string_member(record, "backup", restore->backup);
+    json_object_set_string_member(record, "repository", restore->repository);
+    json_object_set_string_member(record, "directory", restore->directory);
+    json_object_set_int_member(record, "bwlimit", restore->kib_s);
+    json_object_set_boolean_member(record, "rehearsal", restore->is_rehearsal);
+    json_object_set_array_member(record, "drives", q_json_strings(restore->drives));
+    json_object_set_array_member(record, "volumes", q_json_strings(restore->volumes));
+    json_object_set_array_member(record, "replaced", q_json_strings(restore->replaced));
+    return q_json_object_text(record, Q_JSON_COMPACT);
+}
+
+/* @restore: (out): NULL if there is no record.
+ * @version: (out) (optional): CFS_ABSENT also if only the local copy exists */
 static bool
 read_record(CfsClient *cfs, uint32_t vmid, LiveRestore **restore, uint64_t *version, GError **error)
 {
@@ -98,6 +137,12 @@ read_record(CfsClient *cfs, uint32_t vmid, LiveRestore **restore, uint64_t *vers
     g_autofree char *text = cfs_read_or_empty(cfs, path, version, error);
 
     *restore = text != NULL && *text != '\0' ? parse_record(vmid, text) : NULL;
+    if (text != NULL && *text == '\0') {
+        g_autofree char *local_path = local_record_path(vmid);
+        g_autofree char *local = q_file_read(local_path, RECORD_MAX_BYTES, NULL, NULL);
+
+        *restore = local != NULL ? parse_record(vmid, local) : NULL;
+    }
     return text != NULL
            && (*text == '\0' || *restore != NULL
                || q_set_error(error, Q_ERROR_INVALID, Q_PVE_DIR "/%s is damaged; " GIVE_UP, path));
@@ -155,6 +200,16 @@ live_restore_find(CfsClient *cfs, const GuestFile *file, LiveRestore **restore, 
     return true;
 }
 
+static void
+write_record(CfsClient *cfs, CfsTxn *txn, const LiveRestore *restore)
+{
+    g_autofree char *path = record_path(restore->vmid), *text = format_record(restore);
+
+    cfs_try_mkdir(cfs, "priv");
+    cfs_try_mkdir(cfs, RESTIC_RESTORES_DIR);
+    cfs_txn_write(txn, path, text);
+}
+
 bool
 live_restore_commit_in(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const LiveRestore *restore,
                        GError **error)
@@ -163,26 +218,14 @@ live_restore_commit_in(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const LiveRes
     uint64_t version = CFS_ABSENT;
     g_autofree char *present = cfs_read_or_empty(cfs, path, &version, error);
 
+    remove_local_record(vmid); /* live_restore_reindex() writes the one that is committed */
     if (present == NULL || restore == NULL) {
         if (present != NULL && version != CFS_ABSENT) {
             cfs_txn_remove(txn, path);
         }
         return present != NULL;
     }
-    g_autoptr(JsonObject) record = q_json_with_string("id", restore->id);
-    json_object_set_string_member(record, "node", restore->node);
-    json_object_set_string_member(record, "backup", restore->backup);
-    json_object_set_string_member(record, "repository", restore->repository);
-    json_object_set_string_member(record, "directory", restore->directory);
-    json_object_set_int_member(record, "bwlimit", restore->kib_s);
-    json_object_set_boolean_member(record, "rehearsal", restore->is_rehearsal);
-    json_object_set_array_member(record, "drives", q_json_strings(restore->drives));
-    json_object_set_array_member(record, "volumes", q_json_strings(restore->volumes));
-    json_object_set_array_member(record, "replaced", q_json_strings(restore->replaced));
-    g_autofree char *text = q_json_object_text(record, Q_JSON_COMPACT);
-    cfs_try_mkdir(cfs, "priv");
-    cfs_try_mkdir(cfs, RESTIC_RESTORES_DIR);
-    cfs_txn_write(txn, path, text);
+    write_record(cfs, txn, restore);
     return true;
 }
 
@@ -327,6 +370,15 @@ live_restore_use_overlays(const LiveRestore *restore, GHashTable *volumes, GErro
 
 /* ------------------------------------------------------------------ leftovers */
 
+static bool
+is_local_record_old(uint32_t vmid)
+{
+    g_autofree char *path = local_record_path(vmid);
+    struct stat status;
+
+    return stat(path, &status) == 0 && time(NULL) - status.st_mtime > ORPHAN_KEPT_S;
+}
+
 /* Only a certain result counts: the overlays may be the only copy of the guest's writes. A deleted
  * configuration can be reverted; a destroy removes the record itself. */
 static bool
@@ -338,10 +390,38 @@ is_stale(CfsClient *cfs, const LiveRestore *restore)
         node != NULL ? guest_file_read(cfs, node, restore->vmid, NULL) : NULL;
 
     if (file == NULL) {
-        return restore->is_rehearsal && node == NULL && error == NULL;
+        return node == NULL && error == NULL
+               && (restore->is_rehearsal || is_local_record_old(restore->vmid));
     }
     const GuestSection *section = guest_config_main(file->config);
     return !guest_has_restore_lock(section) && !applies(restore, section);
+}
+
+static bool
+remove_record(CfsClient *cfs, uint32_t vmid, uint64_t version)
+{
+    g_autofree char *path = record_path(vmid);
+    CfsTxn *txn = cfs_txn_new();
+
+    cfs_txn_if_version(txn, path, version);
+    cfs_txn_remove(txn, path);
+    return cfs_txn_commit(cfs, txn, NULL, NULL);
+}
+
+/* Other nodes need the record too: it keeps the backup from being pruned. */
+static void
+publish_local_record(CfsClient *cfs, const LiveRestore *restore)
+{
+    g_autofree char *node = guest_find_node(cfs, restore->vmid, NULL);
+    g_autofree char *path = record_path(restore->vmid);
+
+    if (g_strcmp0(node, restore->node) == 0) {
+        CfsTxn *txn = cfs_txn_new();
+
+        cfs_txn_if_version(txn, path, CFS_ABSENT);
+        write_record(cfs, txn, restore);
+        Q_BEST_EFFORT(cfs_txn_commit(cfs, txn, NULL, NULL));
+    }
 }
 
 /* The link stays while its storage is not mounted. */
@@ -364,7 +444,7 @@ remove_overlays(const char *name)
 void
 live_restore_tidy(CfsClient *cfs, uint32_t vmid)
 {
-    g_autofree char *pattern = g_strdup_printf("%u-*", vmid), *path = record_path(vmid);
+    g_autofree char *pattern = g_strdup_printf("%u-*", vmid);
     g_autoptr(GPtrArray) names = q_dir_names(INDEX_DIR, pattern);
     g_autoptr(Operation) idle = names->len > 0 ? operation_try(vmid) : NULL;
     g_autoptr(LiveRestore) restore = NULL;
@@ -375,19 +455,32 @@ live_restore_tidy(CfsClient *cfs, uint32_t vmid)
         return;
     }
     if (restore != NULL && is_stale(cfs, restore)) {
-        CfsTxn *txn = cfs_txn_new();
-
-        cfs_txn_if_version(txn, path, version);
-        cfs_txn_remove(txn, path);
-        if (cfs_txn_commit(cfs, txn, NULL, NULL)) {
+        if (version == CFS_ABSENT || remove_record(cfs, vmid, version)) {
             g_clear_pointer(&restore, live_restore_free);
         }
+    } else if (restore != NULL && version == CFS_ABSENT) {
+        publish_local_record(cfs, restore);
+    }
+    if (restore == NULL || strcmp(restore->node, cfs_client_node(cfs)) != 0) {
+        remove_local_record(vmid);
     }
     for (guint i = 0; i < names->len; i++) {
         if (restore == NULL || !g_str_has_suffix(names->pdata[i], restore->id)) {
             remove_overlays(names->pdata[i]);
         }
     }
+}
+
+/* The file's time is when the record was last seen in /etc/pve. */
+static void
+save_local_record(const LiveRestore *restore)
+{
+    g_autofree char *path = local_record_path(restore->vmid), *text = format_record(restore);
+    g_autofree char *saved = q_file_read(path, RECORD_MAX_BYTES, NULL, NULL);
+
+    Q_BEST_EFFORT(g_strcmp0(saved, text) == 0
+                      ? utimensat(AT_FDCWD, path, NULL, 0) == 0
+                      : q_file_write_atomic(path, text, strlen(text), 0600, NULL));
 }
 
 void
@@ -405,6 +498,7 @@ live_restore_reindex(CfsClient *cfs)
             continue;
         }
         g_autofree char *entry = g_strdup_printf(INDEX_DIR "/%u-%s", vmid, restore->id);
+        save_local_record(restore);
         /* Either fails if the entry exists. */
         Q_BEST_EFFORT(strcmp(entry, restore->directory) == 0 ? mkdir(entry, 0700)
                                                              : symlink(restore->directory, entry));

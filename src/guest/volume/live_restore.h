@@ -37,8 +37,9 @@ bool live_restore_find(CfsClient *cfs, const GuestFile *file, LiveRestore **rest
 bool live_restore_commit_in(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const LiveRestore *restore,
                             GError **error);
 
-/** live_restore_is_rehearsal: whether the VM with this ID, on any node, only tests a backup */
 bool live_restore_lacks_record(CfsClient *cfs, uint32_t vmid); /* for certain */
+
+/** live_restore_is_rehearsal: whether the VM with this ID, on any node, only tests a backup */
 bool live_restore_is_rehearsal(CfsClient *cfs, uint32_t vmid);
 
 /* ------------------------------------------------------------------ the overlays */
@@ -65,7 +66,8 @@ bool live_restore_use_overlays(const LiveRestore *restore, GHashTable *volumes, 
  */
 void live_restore_tidy(CfsClient *cfs, uint32_t vmid);
 
-/** live_restore_reindex: the list of this node's overlays is lost with its system disk. */
+/** live_restore_reindex: copies this node's records to its disk. Also restores the list of its
+ *  overlays, which is lost with that disk. */
 void live_restore_reindex(CfsClient *cfs);
 GArray *live_restore_vmids(void); /* (transfer full) (element-type uint32_t): with overlays here */
 

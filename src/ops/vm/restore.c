@@ -263,6 +263,9 @@ commit(const Restore *restore, const char *path, uint64_t version, GError **erro
         || !cfs_txn_commit(restore->guest.cfs, g_steal_pointer(&txn), NULL, error)) {
         return false;
     }
+    if (restore->plan->live != NULL) {
+        live_restore_reindex(restore->guest.cfs);
+    }
     guest_addresses_prepare(&restore->guest); /* a lack of addresses must not fail a restore */
     return true;
 }
