@@ -16,7 +16,8 @@ enum {
     SMALL_FILE_BYTES = 65536,
     MONITOR_MS = 3000,
     CARDS_MAX = 32,
-    CHATTER_BYTES = 4096, /* what a guest's kernel sends between two looks in answer to them */
+    CLIENT_IDLE_MS = 120000, /* then a client of an inactive guest's agent is disconnected */
+    CHATTER_BYTES = 4096,    /* what a guest's kernel sends between two looks in answer to them */
 };
 
 /* What a guest has done since it was started. */
@@ -45,12 +46,13 @@ typedef struct {
     bool no_route;   /* this host could not send the request */
     bool http_error; /* the service has responded, with an error */
     bool fs_frozen;
-    bool no_channel;     /* this QEMU was started without the option `agent` */
-    bool port_is_serial; /* QEMU then cannot tell whether the guest has opened it */
-    bool has_client;     /* another program is connected to the agent's socket */
-    bool is_trimming;    /* the agent may still be busy with that */
-    bool has_responded;  /* to any check of this process */
-    bool lacks_agent;    /* as it was last logged */
+    bool no_channel;              /* this QEMU was started without the option `agent` */
+    bool port_is_serial;          /* QEMU then cannot tell whether the guest has opened it */
+    bool has_client;              /* another program is connected to the agent's socket */
+    int64_t client_idle_since_ms; /* it has been, and the guest has done nothing; 0: neither */
+    bool is_trimming;             /* the agent may still be busy with that */
+    bool has_responded;           /* to any check of this process */
+    bool lacks_agent;             /* as it was last logged */
     /* Something on this node blocks the probe now, or did so at the previous check. */
     bool is_blocked, was_blocked;
     GInetAddress *source; /* (nullable): this node's address in the last connection */
@@ -209,7 +211,9 @@ read_activity(GTask *task, gpointer source, gpointer data, GCancellable *cancell
 
     patient->fs_frozen = operation_has_effect(patient->vmid, EFFECT_FROZEN);
     patient->now.sent_bytes =
-        patient->probe->quiet || !patient->has_responded ? sent_bytes(patient->vmid) : 0;
+        patient->probe->quiet || patient->probe->type == HA_PROBE_AGENT || !patient->has_responded
+            ? sent_bytes(patient->vmid)
+            : 0;
     read_disk_bytes(patient->vmid, &patient->now);
     if (patient->probe->type == HA_PROBE_AGENT) {
         patient->port_closed = !guest_agent_port_is_open(patient->vmid);
@@ -267,18 +271,33 @@ log_missing_agent(Patient *patient)
     }
 }
 
+static bool
+is_active(const Patient *patient)
+{
+    return patient->now.disk_bytes != patient->before.disk_bytes
+           || patient->now.sent_bytes > patient->before.sent_bytes + CHATTER_BYTES;
+}
+
+static void
+track_client(Patient *patient)
+{
+    if (!patient->has_client || patient->fs_frozen || patient->is_trimming || is_active(patient)) {
+        patient->client_idle_since_ms = 0;
+    } else if (patient->client_idle_since_ms == 0) {
+        patient->client_idle_since_ms = q_clock_boot_ms();
+    }
+}
+
 static HaCheckResult
 classify_failure(const Patient *patient)
 {
     const Activity *before = &patient->before, *now = &patient->now;
-    bool moves = now->disk_bytes != before->disk_bytes
-                 || now->sent_bytes > before->sent_bytes + CHATTER_BYTES;
     /* Activity is read only after a failure, so the first of a series has nothing to compare. */
     bool writes = patient->failed_before && now->written_bytes != before->written_bytes;
 
     /* A rule that was removed a moment ago may still have blocked this check. */
     if (patient->fs_frozen || patient->no_route || patient->is_blocked || patient->was_blocked
-        || (patient->probe->quiet && moves) || why_no_agent(patient) != NULL) {
+        || (patient->probe->quiet && is_active(patient)) || why_no_agent(patient) != NULL) {
         return HA_CHECK_IGNORED;
     }
     return !patient->http_error && (patient->port_closed || writes) ? HA_CHECK_SERVICE_DOWN
@@ -292,6 +311,7 @@ on_activity(GObject *source, GAsyncResult *result, gpointer data)
 
     looked(patient, classify_failure(patient), g_steal_pointer(&patient->failed));
     log_missing_agent(patient);
+    track_client(patient);
     patient->before = patient->now;
     patient->failed_before = true;
     patient_unref(patient);
@@ -304,6 +324,7 @@ look_is_over(Patient *patient, char *why)
     if (why == NULL) {
         patient->failed_before = patient->is_blocked = false;
         patient->has_responded = true;
+        patient->client_idle_since_ms = 0;
         patient->unneeded_nics = patient->down_nics & patient->down_nics_at_begin;
         looked(patient, HA_CHECK_PASSED, NULL);
         patient_unref(patient);
@@ -324,6 +345,15 @@ ask_agent(GTask *task, gpointer source, gpointer data, GCancellable *cancellable
 {
     const Patient *patient = data;
     GError *error = NULL;
+
+    /* A client that waits for a hung guest would block the probe for ever. */
+    if (patient->client_idle_since_ms != 0
+        && q_clock_boot_ms() - patient->client_idle_since_ms >= CLIENT_IDLE_MS) {
+        q_warn(
+            "VM %u: disconnecting a program from the agent's socket, to probe the inactive guest",
+            patient->vmid);
+        guest_agent_disconnect_client(patient->vmid);
+    }
     g_autoptr(JsonNode) answer = qmp_agent(patient->vmid, "guest-ping", NULL, true,
                                            patient->probe->timeout_s * 1000, &error);
 

@@ -41,6 +41,19 @@ on node1 ha-manager set 109 --probe agent,interval=1,timeout=5,failures=2,grace=
 ! on node1 qm guest cmd 109 fstrim 2> /dev/null && during 45 is_left_alone 109; ok "agent: a guest is left alone while a trim outlasts its caller"
 leave 109
 
+guest_create node1 110 --agent 1 && on node1 qm set 110 --args "$(guest_boot 110 qga=1 | sed 's/initrd\.img/initrd-qga.img/')" > /dev/null &&
+    on node1 ha-manager add 110 --probe agent,interval=1,timeout=10,grace=600 && within 180 is_ready 110 &&
+    on node1 qm guest exec 110 --synchronous 0 -- /bin/busybox sh -c '/bin/busybox sleep 15; /bin/busybox halt -f' > /dev/null
+on node1 python3 -c '
+import socket
+client = socket.socket(socket.AF_UNIX)
+client.connect("/run/qemu-server/110.qga")
+while client.recv(4096): pass' &
+client=$!
+on node1 ha-manager set 110 --probe agent,interval=1,timeout=2,failures=2,grace=0
+within 240 was_reset 110 agent && wait $client; ok "agent: a hung guest is reset although a program waits on its agent's socket"
+leave 110
+
 empty_guest 101
 on node1 ha-manager add 101 --probe "tcp,address=$(guest_address 101),port=9,$keen,grace=0,quiet=1"
 within 60 was_reset 101 'tcp probe'; ok "quiet: one that does nothing either is reset"

@@ -78,6 +78,16 @@ guest_agent_has_client(uint32_t vmid)
     return channel != NULL && g_str_has_prefix(q_json_string(channel, "filename", ""), "unix:");
 }
 
+void
+guest_agent_disconnect_client(uint32_t vmid)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
+    JsonObject *arguments =
+        q_json_parse_object("{\"instances\":[{\"type\":\"chardev\",\"id\":\"qga0\"}]}", -1, NULL);
+
+    qmp_do(qmp, "yank", arguments, QMP_COMMAND_MS, NULL);
+}
+
 /* The controller of a virtio port is the device "qga0"; a serial port has no ID. */
 bool
 guest_agent_port_is_serial(uint32_t vmid)
