@@ -26,6 +26,9 @@ struct ResticBackend {
     GPtrArray *(*list)(ResticBackend *backend, ResticFile type, GError **error);
     bool (*remove)(ResticBackend *backend, ResticFile file, GError **error); /* fine if missing */
 
+    /** clock_s: the time on the server, which dates the locks of a restic there; 0 if unknown */
+    int64_t (*clock_s)(ResticBackend *backend, const char *repository);
+
     /** sweep: (nullable): deletes the temporary files of writers that were killed */
     void (*sweep)(ResticBackend *backend, const char *repository);
     void (*free)(ResticBackend *backend);

@@ -29,6 +29,7 @@ typedef struct Call {
     char *repository, *path;
     GBytes *content;
     GPtrArray *names;
+    int64_t time_s;
     GError *error;
 } Call;
 
@@ -243,6 +244,30 @@ dir_sweep(ResticBackend *backend, const char *repository)
     perform(backend, &call, NULL);
 }
 
+/* A file server dates new files by its own clock. */
+static bool
+run_clock(Call *call)
+{
+    g_autofree char *path = g_build_filename(call->path, "clock.0.XXXXXX", NULL);
+    int fd = make_directory(call->path, &call->error) ? mkostemp(path, O_CLOEXEC) : -1;
+    struct stat info;
+
+    if (fd >= 0) {
+        call->time_s = fstat(fd, &info) == 0 ? info.st_mtime : 0;
+        close(fd);
+        unlink(path);
+    }
+    return fd >= 0;
+}
+
+static int64_t
+dir_clock_s(ResticBackend *backend, const char *repository)
+{
+    g_autoptr(Call) call = call_new(backend, (ResticFile){ repository, "tmp" }, run_clock);
+
+    return perform(backend, &call, NULL) ? call->time_s : 0;
+}
+
 /* ------------------------------------------------------------------ reading */
 
 static bool
@@ -305,6 +330,7 @@ restic_backend_dir(const char *path)
                                           .load = dir_load,
                                           .list = dir_list,
                                           .remove = dir_remove,
+                                          .clock_s = dir_clock_s,
                                           .sweep = dir_sweep,
                                           .free = dir_free };
     directory->path = g_strdup(path);

@@ -21,15 +21,19 @@ is_of_this_host(const ResticLockInfo *lock)
     return strcmp(lock->host, g_get_host_name()) == 0 && lock->pid > 0 && lock->pid <= INT32_MAX;
 }
 
+/* A prune on a server whose clock is behind has a lock that looks old. */
 static bool
-is_stale(const ResticLockInfo *lock)
+is_stale(const ResticRepository *repository, const ResticLockInfo *lock)
 {
+    ResticBackend *backend = repository->store->backend;
     pid_t pid = (pid_t)lock->pid;
     bool is_dead = is_of_this_host(lock)
                    && !q_process_alive(pid, lock->start_ticks != 0 ? lock->start_ticks
                                                                    : q_process_start_ticks(pid));
 
-    return restic_lock_is_stale(lock, q_clock_wall_s(), is_dead);
+    return restic_lock_is_stale(lock, q_clock_wall_s(), is_dead)
+           && (is_dead || !lock->exclusive
+               || !restic_lock_is_recent_on(lock, backend->clock_s(backend, repository->name)));
 }
 
 static bool
@@ -65,7 +69,7 @@ check_others(const ResticRepository *repository, bool any, GError **error)
             if (cause->code != Q_ERROR_INVALID) {
                 return q_propagate_error(error, &cause);
             }
-        } else if (is_stale(&lock)) {
+        } else if (is_stale(repository, &lock)) {
             if (!restic_repository_remove(repository, "locks", id, error)) {
                 return false;
             }
