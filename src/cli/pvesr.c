@@ -349,9 +349,6 @@ find_diverged(JsonObject *raw, GError **error)
         }
         node = copy->node;
     }
-    /* A set is listed here a moment before its node reports it. */
-    g_autoptr(JsonObject) own = node == NULL ? diverged_read(name, NULL) : NULL;
-    node = own != NULL ? cfs_client_node(cfs) : node;
     q_json_set_optional(raw, "node", node);
     return node != NULL
            || q_set_error(error, Q_ERROR_NOT_FOUND, "no node reports diverged data '%s'", name);

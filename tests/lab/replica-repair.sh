@@ -166,6 +166,15 @@ case_own_disk() {
     within 90 guest_runs_on "$vmid" node2 && is_intact node2; ok "HA starts the intact replica instead of the VM's damaged disk"
 }
 
+case_sync_scattered() {
+    guest_create_idle node1 "$vmid" --virtio0 local:0.5,format=raw > /dev/null && disk=$(on node1 pvesm path "local:$vmid/vm-$vmid-disk-0.raw") &&
+        on node1 qm start "$vmid" && on node1 pvesr create-local-job "$job" node2 --sync 1 && within 120 job_copied_since node1 "$job" 0 &&
+        on node2 sh -ec 'touch -r "$0" /run/mtime; for mib in $(seq 0 2 498); do printf x | dd "of=$0" bs=1M seek=$mib conv=notrunc status=none; done
+            sync "$0"; touch -r /run/mtime "$0"' "$disk" || return
+    is "$(run node1 timeout 120 pvesr verify "$job")" "*differs from its source*exit !(124)" "the verification of a synchronous replica with scattered damage ends"
+    within 90 state_is node1 repaired && reads node2 '0 0 500M'; ok "and the replica is repaired"
+}
+
 case_failover() {
     start_vm local && on node1 pvesr create-local-job "$vmid-1" node3 --schedule yearly && within 120 job_copied_since node1 "$vmid-1" 0 &&
         on node1 ha-manager add "vm:$vmid" --max-loss 3600 --failback 0 && within 60 ha_has_started node1 "$vmid" &&
@@ -180,7 +189,7 @@ for node in node1 node2; do on $node sh -c 'mkdir "$0" && mount -t tmpfs -o size
 on node1 pvesm add dir small --path $small --content images --nodes node1,node2
 vmid=100 cases=${*:2}
 for name in ${cases:-kept kept_sync kept_btrfs kept_zfs consent space removed disk_moved disk_moved_waits moved_on \
-    early_consent export_linked btrfs_snapshot replica_checksum source_checksum own_disk failover}; do
+    early_consent export_linked btrfs_snapshot replica_checksum source_checksum own_disk sync_scattered failover}; do
     job=$((++vmid))-0
     "case_$name" || { lab_result 1 "the case '$name'"; on node1 pvesr log "$job" | sed 's/^/# /'; }
 done

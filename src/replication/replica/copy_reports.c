@@ -86,13 +86,27 @@ copy_reports_is_online(const CopyReports *reports, const char *node)
     return q_json_bool(member_or_empty(reports, reports->members, node), "online", false);
 }
 
+/* Diverged data must be protected from the moment that it exists, before this node reports it. */
+static char *
+read_text(const CopyReports *reports, const char *node, const char *key)
+{
+    g_autoptr(JsonArray) own =
+        strcmp(key, DIVERGED_STATUS_KEY) == 0 && strcmp(node, cfs_client_node(reports->cfs)) == 0
+            ? diverged_list()
+            : NULL;
+
+    return own != NULL && json_array_get_length(own) > 0
+               ? diverged_status_text(own)
+               : cfs_status_get(reports->cfs, node, key, NULL);
+}
+
 static JsonObject *
 read_published(CopyReports *reports, const char *node, const char *key)
 {
     g_autofree char *name = g_strconcat(node, "/", key, NULL);
 
     if (!json_object_has_member(reports->published, name)) {
-        g_autofree char *text = cfs_status_get(reports->cfs, node, key, NULL);
+        g_autofree char *text = read_text(reports, node, key);
 
         json_object_set_object_member(reports->published, name,
                                       text != NULL ? q_json_parse_object(text, -1, NULL) : NULL);
