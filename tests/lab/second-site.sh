@@ -50,6 +50,11 @@ b pvesm add restic site-a "${server[@]}" --read-only 1; ok "site B adds the stor
 same "$(backups node2 site-a)" "$(backups node1 offsite)" "and lists the same backups"
 is "$(run node2 pvesm recover site-a --dry-run 1)" "*no active storage 'tank'*nothing was changed*exit 1" "a missing storage is found"
 is "$(run node2 pvesm recover site-a --dry-run 1 --vmid 101 --target-storage local)" "*no bridge 'vmbr7'*exit 1" "so is a missing bridge"
+b sh -ec 'pveum user add ada@pve; pveum acl modify /vms --users ada@pve --roles PVEVMAdmin; pveum acl modify /storage --users ada@pve --roles PVEDatastoreAdmin'
+token=$(b pveum user token add ada@pve ci --privsep 0 --output-format json | jq -r .value)
+said=$(b curl -sk -H "Authorization: PVEAPIToken=ada@pve!ci=$token" https://127.0.0.1:8006/api2/json/nodes/node2/storage/site-a/recover \
+    -d dry-run=1 -d vmid=101 -d target-storage=local -d target-bridge=vmbr7:vmbr0)
+soon 60 "*vmbr0, SDN.Use*" "and a missing permission for it" b pvenode task log "$(jq -r .data <<< "$said")"
 before=$(at_a) boot=$(guest_boot_id 100) && b touch /run/mark
 is "$(recover --rehearse 1 --vmid 100)" "*the rehearsal passed for 1 VM of cluster 'site-a'*exit 0" "a rehearsal passes"
 is "$(recover --rehearse 1 --vmid 101 --rehearse-timeout 5)" "*the rehearsal failed for VM 101*exit 1" "but not without an agent"

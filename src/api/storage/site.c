@@ -5,6 +5,7 @@
 #include "api/call.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
+#include "api/sdn/methods.h"
 #include "backup/core/selection.h"
 #include "backup/restic/sync.h"
 #include "ops/site/recover.h"
@@ -194,6 +195,11 @@ permit(gpointer call, const RecoveryVm *vm, GError **error)
 {
     for (guint i = 0; i < vm->disks->len; i++) {
         if (!qemu_check_space(call, g_array_index(vm->disks, RecoveryDisk, i).storage, error)) {
+            return false;
+        }
+    }
+    for (guint i = 0; i < vm->nics->len; i++) {
+        if (!api_sdn_check_nic(call, vm->nics->pdata[i], error)) {
             return false;
         }
     }

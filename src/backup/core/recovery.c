@@ -1,5 +1,6 @@
 #include "backup/core/recovery.h"
 #include "backup/core/progress.h"
+#include "base/property_string.h"
 
 G_GNUC_PRINTF(2, 3)
 static void
@@ -28,6 +29,7 @@ vm_free(gpointer data)
 
     g_array_unref(vm->disks);
     g_ptr_array_unref(vm->bridges);
+    g_ptr_array_unref(vm->nics);
     g_free(vm);
 }
 
@@ -101,7 +103,9 @@ choose_backup(RecoveryPlan *plan, const GArray *backups, uint32_t vmid)
                       .backup = backup,
                       .order = -1,
                       .disks = g_array_new(FALSE, FALSE, sizeof(RecoveryDisk)),
-                      .bridges = g_ptr_array_new_with_free_func(g_free) };
+                      .bridges = g_ptr_array_new_with_free_func(g_free),
+                      .nics =
+                          g_ptr_array_new_with_free_func((GDestroyNotify)q_property_string_free) };
     g_ptr_array_add(plan->vms, g_memdup2(&vm, sizeof vm));
 }
 

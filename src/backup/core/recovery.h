@@ -27,6 +27,7 @@ typedef struct {
     int64_t memory_bytes; /* that it needs to run */
     GArray *disks;        /* RecoveryDisk */
     GPtrArray *bridges;   /* char *: of this site */
+    GPtrArray *nics;      /* QPropertyString: with those bridges */
 
     const char *node; /* (nullable): borrowed from its RecoveryNode */
 } RecoveryVm;

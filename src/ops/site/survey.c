@@ -330,7 +330,13 @@ add_needs_of_key(const SiteSurvey *survey, RecoveryVm *vm, const GuestSection *s
         add_disk(survey, vm, volume_id_storage(id), NULL, 0);
     }
     if (bridge != NULL) {
-        g_ptr_array_add(vm->bridges, guest_storage_there(survey->options->bridge_map, bridge));
+        char *mapped = guest_storage_there(survey->options->bridge_map, bridge);
+
+        g_ptr_array_add(vm->bridges, mapped);
+        if (!survey->options->rehearses) {
+            q_property_set(nic, "bridge", mapped);
+            g_ptr_array_add(vm->nics, g_steal_pointer(&nic));
+        }
     }
 }
 
