@@ -17,6 +17,8 @@ age_free(gpointer data)
     g_free(age->node);
     g_free(age->overdue_job);
     g_free(age->weakness);
+    g_free(age->storage);
+    g_free(age->writer);
     g_free(age);
 }
 
@@ -78,6 +80,19 @@ mark_overdue(CfsClient *cfs, const QSection *job, GPtrArray *guests, GPtrArray *
     return state != NULL;
 }
 
+static void
+read_place(JsonObject *places, const char *id, BackupAge *age)
+{
+    JsonObject *place = places != NULL ? q_json_object(places, id) : NULL;
+
+    age->made_s = age->last_s;
+    if (place != NULL) {
+        age->storage = g_strdup(q_json_string(place, "storage", NULL));
+        age->writer = g_strdup(q_json_string(place, "node", NULL));
+        age->last_s = q_json_int(place, "found", age->made_s);
+    }
+}
+
 GPtrArray *
 backup_ages(CfsClient *cfs, GError **error)
 {
@@ -91,6 +106,7 @@ backup_ages(CfsClient *cfs, GError **error)
     }
     g_autoptr(JsonObject) successes = q_json_parse_object(text, -1, NULL);
     JsonObject *weak = successes != NULL ? q_json_object(successes, BACKUP_SUCCESS_WEAK) : NULL;
+    JsonObject *places = successes != NULL ? q_json_object(successes, BACKUP_SUCCESS_PLACES) : NULL;
     g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
     g_autoptr(GPtrArray) ages = g_ptr_array_new_with_free_func(age_free);
     for (guint i = 0; i < guests->len; i++) {
@@ -100,6 +116,7 @@ backup_ages(CfsClient *cfs, GError **error)
                           successes != NULL ? q_json_int(successes, id, 0) : 0 };
 
         age.weakness = weak != NULL ? g_strdup(q_json_string(weak, id, NULL)) : NULL;
+        read_place(places, id, &age);
         g_ptr_array_add(ages, g_memdup2(&age, sizeof age));
     }
     for (guint i = 0; i < jobs->len; i++) {

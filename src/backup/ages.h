@@ -7,11 +7,13 @@
 typedef struct {
     uint32_t vmid;
     char *node;
-    int64_t last_s;    /* 0: it has no backup */
-    bool is_selected;  /* by an enabled job */
-    bool leaves_node;  /* such a job writes to a shared storage */
-    char *overdue_job; /* (nullable): an enabled job that should have made a newer backup */
-    char *weakness;    /* (nullable): each of its backups has had one; that of the last */
+    int64_t last_s;         /* 0: it has no backup */
+    bool is_selected;       /* by an enabled job */
+    bool leaves_node;       /* such a job writes to a shared storage */
+    char *overdue_job;      /* (nullable): an enabled job that should have made a newer backup */
+    char *weakness;         /* (nullable): each of its backups has had one; that of the last */
+    int64_t made_s;         /* of the last success; later than @last_s if that backup is missing */
+    char *storage, *writer; /* (nullable): where that was written, and by which node */
 } BackupAge;
 
 /** backup_ages: (transfer full) (element-type BackupAge): of all VMs, by rising ID */

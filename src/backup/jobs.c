@@ -227,9 +227,10 @@ backup_guests_select(GPtrArray *guests, GHashTable *options)
 
 typedef struct {
     const char *id;
-    int64_t started_s;    /* 0: remove the entry */
-    bool is_new;          /* a backup has just been made */
-    const char *weakness; /* (nullable): of that */
+    int64_t started_s;          /* 0: remove the entry */
+    bool is_new;                /* a backup has just been made */
+    const char *weakness;       /* (nullable): of that */
+    const char *storage, *node; /* (nullable): where it was written */
 } Success;
 
 /* One good backup clears the mark. Later weak ones, as of a second job, do not set it again. */
@@ -250,6 +251,25 @@ mark_weakness(JsonObject *times, const Success *success)
     }
 }
 
+static void
+set_place(JsonObject *times, const Success *success)
+{
+    JsonObject *places = q_json_object(times, BACKUP_SUCCESS_PLACES);
+
+    if (success->storage != NULL) {
+        JsonObject *place = q_json_with_string("storage", success->storage);
+
+        if (places == NULL) {
+            places = json_object_new();
+            json_object_set_object_member(times, BACKUP_SUCCESS_PLACES, places);
+        }
+        json_object_set_string_member(place, "node", success->node);
+        json_object_set_object_member(places, success->id, place);
+    } else if (places != NULL && json_object_has_member(places, success->id)) {
+        json_object_remove_member(places, success->id);
+    }
+}
+
 static char *
 change_success(const char *text, gpointer data, GError **error)
 {
@@ -259,6 +279,7 @@ change_success(const char *text, gpointer data, GError **error)
 
     times = times != NULL ? times : json_object_new();
     mark_weakness(times, success);
+    set_place(times, success);
     if (success->started_s != 0) {
         json_object_set_int_member(times, id, success->started_s);
     } else if (json_object_has_member(times, id)) {
@@ -277,12 +298,42 @@ backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError *
 
 bool
 backup_record_new(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *weakness,
-                  GError **error)
+                  const char *storage, GError **error)
 {
     g_autofree char *id = g_strdup_printf("%u", vmid);
 
     return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success,
-                      &(Success){ id, started_s, true, weakness }, error);
+                      &(Success){ id, started_s, true, weakness, storage, cfs_client_node(cfs) },
+                      error);
+}
+
+typedef struct {
+    const char *id;
+    int64_t made_s, found_s;
+} Found;
+
+static char *
+change_found(const char *text, gpointer data, GError **error)
+{
+    const Found *found = data;
+    g_autoptr(JsonObject) times = q_json_parse_object(text, -1, NULL);
+    JsonObject *places = times != NULL ? q_json_object(times, BACKUP_SUCCESS_PLACES) : NULL;
+    JsonObject *place = places != NULL ? q_json_object(places, found->id) : NULL;
+
+    if (place == NULL || q_json_int(times, found->id, 0) != found->made_s) {
+        return g_strdup(text);
+    }
+    json_object_set_int_member(place, "found", found->found_s);
+    return q_json_object_text(times, Q_JSON_COMPACT);
+}
+
+bool
+backup_record_found(CfsClient *cfs, uint32_t vmid, int64_t made_s, int64_t found_s, GError **error)
+{
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+
+    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_found, &(Found){ id, made_s, found_s },
+                      error);
 }
 
 bool

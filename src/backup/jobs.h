@@ -45,9 +45,17 @@ GArray *backup_guests_select(GPtrArray *guests, GHashTable *options);
 
 /** backup_record_success: in BACKUP_SUCCESS_FILE. */
 bool backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError **error);
-/** backup_record_new: the same for a backup that was just made. @weakness: of backup_weakness() */
+/* {"VMID": {"storage", "node", "found"}} in that file: where the last backup was written. While it
+ * is missing there, "found" is the time of the newest one that exists, or 0. */
+#define BACKUP_SUCCESS_PLACES "places"
+
+/** backup_record_new: the same for a backup that was just made. @weakness: of backup_weakness()
+ *  @storage: (nullable) */
 bool backup_record_new(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *weakness,
-                       GError **error);
+                       const char *storage, GError **error);
+/** backup_record_found: does nothing unless the last backup is still the one of @made_s */
+bool backup_record_found(CfsClient *cfs, uint32_t vmid, int64_t made_s, int64_t found_s,
+                         GError **error);
 
 bool backup_record_config_success(CfsClient *cfs, int64_t started_s, GError **error);
 bool backup_has_config_success(CfsClient *cfs);

@@ -3,6 +3,7 @@
 #include <syslog.h>
 #include "access/core/user_cfg.h"
 #include "backup/ages.h"
+#include "backup/audit.h"
 #include "backup/cancel.h"
 #include "backup/config_job.h"
 #include "backup/jobs.h"
@@ -488,4 +489,5 @@ backup_schedule_start(const char *program)
     g_thread_unref(g_thread_new("backup-jobs", run_jobs, (char *)program));
     g_thread_unref(g_thread_new("backup-cleanup", run_cleanup, (char *)program));
     backup_tracking_sweep_start(program);
+    backup_audit_start(program);
 }

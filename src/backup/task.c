@@ -267,11 +267,12 @@ record_success(const Run *run, const BackupResult *result, GError **error)
 {
     g_autofree char *text = cfs_read(run->cfs, "storage.cfg", NULL, NULL, NULL);
     g_autoptr(StorageConfig) storages = storage_config_parse(text);
-    bool is_shared = backup_storage_is_shared(storages, backup_option(run->options, "storage"));
+    const char *storage = backup_option(run->options, "storage");
+    bool is_shared = backup_storage_is_shared(storages, storage);
 
     return backup_record_new(run->cfs, result->vmid, result->started_s,
                              backup_weakness(run->cfs, storages, NULL, result->vmid, is_shared),
-                             error);
+                             storage, error);
 }
 
 static const BackupResult *

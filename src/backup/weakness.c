@@ -1,14 +1,41 @@
 #include "backup/weakness.h"
 #include <string.h>
 #include "backup/vm_config.h"
+#include "base/network_fs.h"
 #include "guest/config/file.h"
+#include "storage/folder.h"
+#include "storage/restic/store.h"
+
+/* Reads only the list of mounts, because a dead server would block anything else. */
+static bool
+is_on_system_disk(const char *path)
+{
+    g_autofree char *directory = g_canonicalize_filename(path, "/");
+
+    while (!q_is_word_of("/ /var /var/lib /var/lib/vz /home /srv", directory)) {
+        g_auto(GStrv) mount = storage_folder_mount(directory);
+        g_autofree char *child = directory;
+
+        directory = g_path_get_dirname(child);
+        if (mount != NULL) {
+            return false;
+        }
+    }
+    g_auto(GStrv) mount = storage_folder_mount(directory);
+    return mount == NULL || q_network_fs_of(mount[1]) == Q_NETWORK_FS_NONE;
+}
 
 bool
 backup_storage_is_shared(const StorageConfig *storages, const char *id)
 {
     const QSection *section = id != NULL ? storage_config_find(storages, id, NULL) : NULL;
 
-    return section != NULL && storage_section_is_shared(section);
+    if (section == NULL || !storage_section_is_shared(section)) {
+        return false;
+    }
+    const char *repository =
+        restic_is_storage(section) ? q_section_get(section, "repository", "") : "";
+    return repository[0] != '/' || !is_on_system_disk(repository);
 }
 
 const char *

@@ -451,8 +451,6 @@ check_vms(Doctor *doctor)
 {
     CfsClient *cfs = doctor->cluster->cfs;
     g_autofree char *jobs = notify_store_read(cfs, BACKUP_JOBS_FILE, NULL, NULL);
-    g_autofree char *text = notify_store_read(cfs, BACKUP_SUCCESS_FILE, NULL, NULL);
-    g_autoptr(JsonObject) successes = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
     g_autoptr(BackupCoverage) coverage = backup_coverage_new(jobs);
     VmList unprotected = { 0 }, uncovered = { 0 }, unsaved = { 0 }, overdue = { 0 };
     g_autoptr(GPtrArray) ages = backup_ages(cfs, NULL);
@@ -466,7 +464,7 @@ check_vms(Doctor *doctor)
     }
     for (guint i = 0; i < doctor->vms->len; i++) {
         const ViewSample *vm = doctor->vms->pdata[i];
-        g_autofree char *id = g_strdup_printf("%u", vm->vmid);
+        const BackupAge *age = ages != NULL ? backup_ages_find(ages, vm->vmid) : NULL;
 
         if (doctor->cluster->nodes->len > 1 && vm->ha_state == NULL
             && strcmp(vm->status, "running") == 0) {
@@ -474,7 +472,7 @@ check_vms(Doctor *doctor)
         }
         if (!backup_coverage_has(coverage, vm->vmid, vm->node, vm->pool)) {
             list_add(&uncovered, vm->vmid);
-        } else if (successes == NULL || !json_object_has_member(successes, id)) {
+        } else if (age == NULL || age->last_s == 0) {
             list_add(&unsaved, vm->vmid);
         }
     }

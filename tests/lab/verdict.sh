@@ -66,6 +66,13 @@ on node1 pvesm add dir offsite --path /mnt/shared/offsite --shared 1 --content b
 soon 60 "Run its backup job*" "a job to a shared storage does not end it" finding backup-on-same-node 'select(.vmid == 160) | .remedy'
 on node1 vzdump 160 --storage offsite --quiet
 soon 60 "" "a backup there does" finding backup-on-same-node "$of_160"
+on node1 sh -ec 'rm /var/lib/vz/dump/vzdump-qemu-160-*; mv /mnt/shared/offsite/dump /mnt/shared/offsite/away; pvesm set offsite --prune-backups keep-last=9'
+soon 60 "VM 160 has no backup: its last one is missing from storage offsite" "an erased storage is noticed" finding no-backup "$of_160"
+on node1 sh -ec 'rm -rf /mnt/shared/offsite/dump; mv /mnt/shared/offsite/away /mnt/shared/offsite/dump; pvesm set offsite --prune-backups keep-last=8'
+soon 60 "" "and so is the return of its backups" finding no-backup "$of_160"
+on node1 sh -ec 'pvesm add restic own --repository /var/lib/vz/own --password secret-enough; pvesh set /cluster/backup/weak --storage own' > /dev/null 2>&1
+soon 60 "VM 160 is backed up only to*" "a restic directory on the system disk does not count as shared" finding backup-on-same-node "$of_160"
+on node1 sh -ec 'pvesh set /cluster/backup/weak --storage offsite; pvesm remove own' > /dev/null 2>&1
 on node1 qm set 160 --virtio0 local:160/vm-160-disk-0.raw,backup=0 > /dev/null
 soon 60 "*contain no disk*" "so is a backup without disks" finding backup-without-disks "$of_160"
 on node1 qm destroy 160 --purge 1 > /dev/null && on node1 pvesm remove offsite

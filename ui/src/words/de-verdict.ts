@@ -120,6 +120,10 @@ export const deStatements: Sayings = Object.fromEntries([
         'VM %s has no backup: its job has not succeeded yet',
         'VM %1 hat keine Sicherung: Ihr Auftrag war noch nicht erfolgreich',
     ],
+    [
+        'VM %s has no backup: its last one is missing from storage %s',
+        'VM %1 hat keine Sicherung: Ihre letzte fehlt auf dem Speicher %2',
+    ],
     ['VM %s has missed a backup: its last one is %t old', 'VM %1 hat eine Sicherung verpasst: Ihre letzte ist %2 alt'],
     [
         "No backup job includes the cluster's configuration",

@@ -1,0 +1,152 @@
+#include "backup/audit.h"
+#include "backup/ages.h"
+#include "backup/jobs.h"
+#include "backup/weakness.h"
+#include "cfs/client/queries.h"
+#include "sys/clock.h"
+#include "sys/log.h"
+
+enum { TICK_US = 10 * G_USEC_PER_SEC, INTERVAL_MS = 6 * 3600 * 1000 };
+
+typedef struct {
+    CfsClient *cfs;
+    StorageSet *set;
+    GHashTable *listings; /* storage ID -> its backups, or NULL if it cannot be read */
+} Audit;
+
+static void
+listing_free(gpointer listing)
+{
+    if (listing != NULL) {
+        g_ptr_array_unref(listing);
+    }
+}
+
+/* Returns: (nullable) (element-type StorageVolume): NULL if they are unknown */
+static const GPtrArray *
+backups_on(const Audit *audit, const char *id)
+{
+    gpointer listing = NULL;
+
+    if (!g_hash_table_lookup_extended(audit->listings, id, NULL, &listing)) {
+        Storage *storage = storage_get(audit->set, id, NULL);
+
+        listing = storage_set_section(audit->set, id, NULL) == NULL ? g_ptr_array_new()
+                  : storage != NULL && storage_is_readable(storage)
+                      ? storage_list(storage, "backup", 0, NULL)
+                      : NULL;
+        g_hash_table_insert(audit->listings, g_strdup(id), listing);
+    }
+    return listing;
+}
+
+static int64_t
+newest_s(const GPtrArray *backups, uint32_t vmid)
+{
+    int64_t time_s = 0;
+
+    for (guint i = 0; backups != NULL && i < backups->len; i++) {
+        const StorageVolume *backup = backups->pdata[i];
+
+        time_s = backup->vmid == vmid ? MAX(time_s, backup->ctime_s) : time_s;
+    }
+    return time_s;
+}
+
+static int64_t
+newest_anywhere_s(const Audit *audit, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) ids = storage_set_ids(audit->set);
+    int64_t time_s = 0;
+
+    for (guint i = 0; i < ids->len; i++) {
+        g_auto(GStrv) content =
+            storage_section_content(storage_set_section(audit->set, ids->pdata[i], NULL));
+
+        if (g_strv_contains((const char *const *)content, "backup")) {
+            time_s = MAX(time_s, newest_s(backups_on(audit, ids->pdata[i]), vmid));
+        }
+    }
+    return time_s;
+}
+
+/* A shared storage is checked by the VM's node, and a local one by the node that wrote to it. */
+static bool
+is_checked_here(const Audit *audit, const BackupAge *age)
+{
+    const StorageConfig *config = storage_set_config(audit->set);
+    bool is_local = storage_config_find(config, age->storage, NULL) != NULL
+                    && !backup_storage_is_shared(config, age->storage);
+
+    return g_strcmp0(is_local ? age->writer : age->node, cfs_client_node(audit->cfs)) == 0;
+}
+
+static void
+check_vm(const Audit *audit, const BackupAge *age)
+{
+    const GPtrArray *backups = backups_on(audit, age->storage);
+    g_autoptr(GError) error = NULL;
+
+    if (backups == NULL) {
+        return;
+    }
+    int64_t found_s = newest_s(backups, age->vmid);
+    if (found_s < age->made_s) {
+        found_s = newest_anywhere_s(audit, age->vmid);
+    }
+    found_s = MIN(found_s, age->made_s);
+    if (found_s != age->last_s
+        && !backup_record_found(audit->cfs, age->vmid, age->made_s, found_s, &error)) {
+        q_warn("VM %u: cannot record the time of its newest backup: %s", age->vmid, error->message);
+    }
+}
+
+static bool
+check_all(CfsClient *cfs)
+{
+    g_autoptr(GPtrArray) ages = backup_ages(cfs, NULL);
+    g_autoptr(StorageSet) set = ages != NULL ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(GHashTable) listings =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, listing_free);
+    Audit audit = { cfs, set, listings };
+
+    for (guint i = 0; set != NULL && i < ages->len; i++) {
+        const BackupAge *age = ages->pdata[i];
+
+        if (age->storage != NULL && is_checked_here(&audit, age)) {
+            check_vm(&audit, age);
+        }
+    }
+    return set != NULL;
+}
+
+static gpointer
+run_audit(gpointer program)
+{
+    g_autoptr(CfsClient) cfs = NULL;
+    uint64_t checked_version = 0;
+    int64_t due_ms = 0;
+
+    for (;;) {
+        uint64_t version = 0;
+
+        g_usleep(TICK_US);
+        cfs = cfs != NULL ? cfs : cfs_client_connect(program, NULL);
+        g_autofree char *text = cfs != NULL && cfs_quorate(cfs, NULL)
+                                    ? cfs_read_or_empty(cfs, "storage.cfg", &version, NULL)
+                                    : NULL;
+        if (text == NULL) {
+            g_clear_pointer(&cfs, cfs_client_free);
+        } else if ((version != checked_version || q_clock_mono_ms() >= due_ms) && check_all(cfs)) {
+            checked_version = version;
+            due_ms = q_clock_mono_ms() + INTERVAL_MS;
+        }
+    }
+    return NULL;
+}
+
+void
+backup_audit_start(const char *program)
+{
+    g_thread_unref(g_thread_new("backup-audit", run_audit, (char *)program));
+}
