@@ -135,6 +135,7 @@ on node1 rm /etc/pve/priv/authkey.key
 daemons kill apid node1
 within 90 on node1 test -e /etc/pve/priv/authkey.key
 is "$(revert --since "$since")" "*skipped priv/authkey.key*nothing to revert" "a key that was deleted to replace it stays replaced"
+on node1 qm create 119 --virtio0 local:0.004 > /dev/null && on node1 rm /var/lib/vz/images/119/vm-119-disk-0.raw
 caught_up node3
 before=$(files) processes=$(lab history) since=$(mark)
 on node3 sh -c 'rm -rf /etc/pve/*' 2> /dev/null
@@ -143,7 +144,7 @@ within 90 on node1 test -e /etc/pve/nodes/node1/pve-ssl.pem
 ok "a node has generated new keys"
 sleep 10
 same "$(revisions node1 --since "$since" | jq -r '.[] | select(.command == "rm") | .node')" node3 "rm -rf is one revision"
-revert --since "$since" | grep -v '^reverted' | sed 's/^/# /'
+is "$(revert --since "$since")" "*VM 119 is restored, but its volume*is gone*" "a missing volume is reported"
 same "$(files)" "$before" "one revert restores every file"
 soon 30 '*"ticket"*' "a user logs in" api /access/ticket -d username=ada@pve -d password=second-secret
 soon 30 '*"running"*' "a token works, and nodes forward calls" api /nodes/node2/qemu/111/status/current -H "$ada"

@@ -118,6 +118,20 @@ find_volume(const Check *check, const char *storage, const char *volume, GError 
                                        check->node);
 }
 
+/* As after `rm -r`: one VM must not keep all others deleted. */
+static bool
+restores_several_vms(const Revert *revert)
+{
+    int count = 0;
+
+    for (guint i = 0; i < revert->plan->writes->len; i++) {
+        const HistoryWrite *write = revert->plan->writes->pdata[i];
+
+        count += write->restores && history_kind(write->key) == HISTORY_VM;
+    }
+    return count > 1;
+}
+
 static bool
 check_volume(const Check *check, const char *volume, GError **error)
 {
@@ -130,6 +144,12 @@ check_volume(const Check *check, const char *volume, GError **error)
         return true;
     }
     bool is_gone = g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND);
+    if (is_gone && check->write->restores && restores_several_vms(check->revert)) {
+        g_ptr_array_add(
+            check->revert->warnings,
+            g_strdup_printf("VM %u is restored, but its volume '%s' is gone", check->vmid, volume));
+        return true;
+    }
     if (is_gone || !check->write->restores) {
         return q_wrap_error(error, cause, Q_ERROR_INVALID, "volume '%s' %s: %s", volume,
                             is_gone ? "is gone" : "cannot be checked", cause->message);
