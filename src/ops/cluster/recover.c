@@ -1,5 +1,6 @@
 #include "ops/cluster/membership.h"
 #include <gio/gio.h>
+#include <signal.h>
 #include "cfs/client/queries.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/fence.h"
@@ -147,6 +148,16 @@ begin_lineage(CfsClient *cfs, char **lost, GError **error)
     return ok != NULL;
 }
 
+/* With quorum, HA must not find the sync records that remove_lost() ends. */
+static void
+ignore_interruptions(void)
+{
+    static const int numbers[] = { SIGHUP, SIGINT, SIGPIPE, SIGTERM };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(numbers); i++)
+        signal(numbers[i], SIG_IGN);
+}
+
 bool
 cluster_recover(Ops *ops, char **lost, GError **error)
 {
@@ -161,6 +172,7 @@ cluster_recover(Ops *ops, char **lost, GError **error)
     for (int i = 0; lost[i] != NULL; i++)
         if (!check_silent(conf, status, lost[i], error) || !check_unpowered(cfs, lost[i], error))
             return false;
+    ignore_interruptions();
     if (!begin_lineage(cfs, lost, error))
         return false;
     ops_log(ops, "a new lineage begins on this node");
