@@ -30,6 +30,7 @@ test_findings(void)
         { "[" ROW("storage", "'nas1' is offline", "") "]", "[" ROW("storage", "'nas2' is offline", "") "]", false, true },
         { "[" ROW("root-space", "'n1': 86 %", "") "]",     "[" ROW("root-space", "'n1': 87 %", "") "]",     false, false },
         { "[" ROW("watchdog", "Not tested", "") "]",       "[" ROW("watchdog", "No part in HA", "") "]",    false, true },
+        { "[]", "[" ROW("recovery", "VM 100 cannot be recovered: its live restore is not complete", "") "]", false, false },
     };
     /* clang-format on */
 

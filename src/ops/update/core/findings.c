@@ -5,7 +5,7 @@
 
 enum { NAMED_MAX = 3 };
 
-/* What every update causes, and advice on VMs that users create and start meanwhile. */
+/* What every update causes, and advice on VMs that users create, restore and start meanwhile. */
 static bool
 is_expected(JsonObject *finding)
 {
@@ -15,7 +15,9 @@ is_expected(JsonObject *finding)
                         "zfs-encrypted-send",
                         check)
            || g_str_has_prefix(check, "upgrade-")
-           || g_str_has_prefix(q_json_string(finding, "text", ""), "Running VMs that HA does not");
+           || g_str_has_prefix(q_json_string(finding, "text", ""), "Running VMs that HA does not")
+           || strstr(q_json_string(finding, "text", ""), "its live restore is not complete")
+                  != NULL;
 }
 
 static bool
