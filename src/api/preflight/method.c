@@ -180,6 +180,26 @@ static const ApiColumn preflight_columns[] = {
     { 0 },
 };
 
+/* Only the node itself sees whether its running VMs still have their disks.
+ * Returns: (transfer full) (nullable): NULL if this node has to predict it */
+static JsonNode *
+ask_node(ApiCall *call, const Action *action, const char *node)
+{
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autoptr(GHashTable) online = NULL;
+
+    if ((action->action != PREFLIGHT_REBOOT && action->action != PREFLIGHT_SHUTDOWN) || cfs == NULL
+        || strcmp(node, call->node) == 0) {
+        return NULL;
+    }
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, &online, NULL);
+    g_autoptr(JsonObject) parameters = q_json_with_string("action", action->name);
+    json_object_set_string_member(parameters, "id", node);
+    return nodes != NULL && g_hash_table_contains(online, node)
+               ? api_on_node(call, node, API_GET, "/cluster/preflight", parameters, NULL)
+               : NULL;
+}
+
 static JsonNode *
 preflight_method_run(ApiCall *call, const void *data, GError **error)
 {
@@ -190,6 +210,10 @@ preflight_method_run(ApiCall *call, const void *data, GError **error)
     if (!check_rights(call, action, id, error) || !check_arguments(call, action, args, error)
         || (id != NULL && action->check != NULL && !action->check(call, id, error))) {
         return NULL;
+    }
+    JsonNode *remote = ask_node(call, action, id);
+    if (remote != NULL) {
+        return remote;
     }
     g_autofree char *rules = action->action == PREFLIGHT_CHANGE ? ha_rules_with(id, error) : NULL;
     if (action->action == PREFLIGHT_CHANGE && rules == NULL) {

@@ -25,6 +25,7 @@
 #include "guest/disk/pending_check.h"
 #include "guest/disk/plug.h"
 #include "netd/firewall_client.h"
+#include "ops/vm/obstacles.h"
 #include "replication/state/files.h"
 #include "replication/state/volumes.h"
 
@@ -760,6 +761,21 @@ note_new_filters(const Setting *setting, const GuestSection *after)
     }
 }
 
+/* A version that is too new for this node is valid for others. */
+static void
+note_unusable_machine(const Setting *setting)
+{
+    uint32_t vmid = setting->args->vmid;
+    g_autofree char *why = g_hash_table_contains(setting->args->keys, "machine")
+                               ? vm_why_no_restart(setting->cfs, setting->call->node, vmid)
+                               : NULL;
+
+    if (why != NULL && strstr(why, "machine version") != NULL) {
+        g_ptr_array_add(setting->cautions,
+                        g_strdup_printf("VM %u will not be able to start again: %s", vmid, why));
+    }
+}
+
 /* Terraform and Cluster API take a task that ends with WARNINGS for a failure. */
 static void
 report_cautions(const Setting *setting)
@@ -820,6 +836,7 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     g_autoptr(GuestConfig) after = guest_config_effective(file->config);
     qemu_report_no_effect(call, without_effect, guest_config_main(after), args->keys);
     note_new_filters(&setting, guest_config_main(after));
+    note_unusable_machine(&setting);
     report_cautions(&setting);
     api_sync_caution_disks(call, args->vmid, after, args->keys);
     return !setting.change.running || plug_in(&setting, error);

@@ -367,11 +367,12 @@ range_end(const char *range)
     return g_ascii_strtoull(dash != NULL ? dash + 1 : range, NULL, 10);
 }
 
-/* After a failover to a smaller node, a slower VM is better than none. */
+/* After a failover or a boot with fewer CPUs, a slower VM is better than none. */
 bool
 qemu_keeps_pinning(QemuBuild *build, const char *key, const char *wanted, const char *present)
 {
-    if (!build->host->guarded || present == NULL) {
+    if (!(build->host->guarded || guest_get_bool(build->section, "onboot", false))
+        || present == NULL) {
         return true;
     }
     g_auto(GStrv) ours = g_strsplit_set(wanted, ",;", -1);

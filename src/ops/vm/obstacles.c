@@ -196,7 +196,7 @@ qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const char
 }
 
 static bool
-has_running_task(CfsClient *cfs, const char *node, uint32_t vmid)
+has_running_task(CfsClient *cfs, const char *node, uint32_t vmid, const char *lock)
 {
     g_autofree char *text = cfs_status_get(cfs, node, "tasklist", NULL);
     g_autoptr(JsonNode) list = text != NULL ? q_json_parse(text, -1, NULL) : NULL;
@@ -207,21 +207,23 @@ has_running_task(CfsClient *cfs, const char *node, uint32_t vmid)
         JsonObject *task = json_array_get_object_element(rows, i);
 
         if (!json_object_has_member(task, "status")
-            && strcmp(q_json_string(task, "id", ""), id) == 0) {
+            && (strcmp(q_json_string(task, "id", ""), id) == 0
+                || (strcmp(lock, "backup") == 0
+                    && strcmp(q_json_string(task, "type", ""), "vzdump") == 0))) {
             return true;
         }
     }
     return false;
 }
 
-/* A boot removes the lock of a backup, and that of a task which it has interrupted. */
+/* A boot removes the lock of a task that it has interrupted. */
 static char *
 lasting_lock(CfsClient *cfs, const char *node, const GuestFile *file)
 {
     const char *lock = guest_get(guest_config_main(file->config), "lock");
 
-    if (lock == NULL || q_is_word_of("backup suspended " GUEST_LOCK_LIVE_RESTORE, lock)
-        || has_running_task(cfs, node, file->vmid)) {
+    if (lock == NULL || q_is_word_of("suspended " GUEST_LOCK_LIVE_RESTORE, lock)
+        || has_running_task(cfs, node, file->vmid, lock)) {
         return NULL;
     }
     return g_strdup_printf("it is locked (%s), and no task is working on it", lock);
