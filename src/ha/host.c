@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "cfs/client/conditions.h"
 #include "guest/config/cluster_shutdown.h"
+#include "guest/operation/copies.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/poweroff.h"
@@ -257,20 +258,13 @@ env_now(HaEnv *env)
 static bool
 waits_for_copy(HaHost *host, uint32_t vmid)
 {
-    static const OperationKind copies[] = { OPERATION_CLONE_STOPPED, OPERATION_DISK_IMPORT,
-                                            OPERATION_DISK_MOVE, OPERATION_RESTORE };
+    const char *copy = copies_find(vmid, COPY_BLOCKS_START);
 
-    for (size_t i = 0; i < G_N_ELEMENTS(copies); i++) {
-        if (operation_worker(vmid, copies[i]) == 0) {
-            continue;
-        }
-        if (q_clock_mono_ms() >= host->copy_log_due_ms) {
-            q_notice("VM %u: its start waits for %s", vmid, operation_row(copies[i])->description);
-            host->copy_log_due_ms = q_clock_mono_ms() + COPY_LOG_MS;
-        }
-        return true;
+    if (copy != NULL && q_clock_mono_ms() >= host->copy_log_due_ms) {
+        q_notice("VM %u: its start waits for %s", vmid, copy);
+        host->copy_log_due_ms = q_clock_mono_ms() + COPY_LOG_MS;
     }
-    return false;
+    return copy != NULL;
 }
 
 static HaOutcome

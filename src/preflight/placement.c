@@ -1,5 +1,6 @@
 #include "preflight/placement.h"
 #include <string.h>
+#include "base/hold_id.h"
 #include "base/sorted.h"
 #include "ha/core/insight/admission.h"
 #include "preflight/protection.h"
@@ -10,7 +11,8 @@ prediction_runs_on(const Prediction *prediction, const char *sid)
     const HaConfig *config = ha_world_config(prediction->world, sid);
     const HaRun *run = config != NULL ? config->run : NULL;
 
-    return run != NULL && !run->stated_dead && ha_world_online(prediction->world, run->node)
+    return run != NULL && !run->stated_dead && !q_is_hold_id(run->start_id)
+                   && ha_world_online(prediction->world, run->node)
                ? run->node
                : NULL;
 }

@@ -1,3 +1,4 @@
+#include "base/hold_id.h"
 #include "view/view_priv.h"
 #include <string.h>
 #include "base/sorted.h"
@@ -102,7 +103,8 @@ running_guests(const ClusterView *view)
 
     for (guint i = 0; records != NULL && i < json_array_get_length(records); i++) {
         JsonObject *record = json_array_get_object_element(records, i);
-        if (!q_json_bool(record, "dead", false)) {
+        if (!q_json_bool(record, "dead", false)
+            && !q_is_hold_id(q_json_string(record, "start", NULL))) {
             g_hash_table_insert(running, GUINT_TO_POINTER(q_json_int(record, "vmid", 0)),
                                 (gpointer)g_intern_string(q_json_string(record, "node", "")));
         }

@@ -43,6 +43,16 @@ within 60 grep -q moving "$out" && n sh -c 'kill -KILL "$(cat /run/qemu-server/1
 is "$(cat "$out")" "*could not start during the copy*" "so does the move of an unused disk"
 within 60 guest_runs_on 101 node1 && n test -e "$old"; ok "which keeps that disk"
 
+n qm stop 101 > /dev/null && within 60 ha_says node1 'vm:101.*stopped'
+run node1 qm disk move 101 unused0 local --bwlimit 50 > "$out" &
+task=$!
+within 60 grep -q moving "$out" && n ha-manager set 101 --state started
+soon 30 "*start of VM 101 waits for a task on its disks*" "the status says why a start waits" n ha-manager status
+is "$(n ha-manager explain 101)" "*a task on node1 that works on its disks*" "and so does explain"
+same "$(n pvesh get /cluster/resources --type vm --output-format json | jq -r '.[] | select(.vmid == 101).status')" stopped "the VM is listed as stopped"
+n pkill -f '[t]ask run UPID:.*:qmmove:101:'; wait "$task"
+within 60 guest_runs_on 101 node1; ok "it starts when that task has ended"
+
 n sh -c 'yes | head -c 300M > /mnt/shared/import.raw'
 run node1 qm disk import 101 /mnt/shared/import.raw local > "$out" &
 task=$!
@@ -66,7 +76,16 @@ on node2 mv /mnt/shared/nas/away /mnt/shared/nas/r
 within 120 guest_runs_on 120 node1; ok "when that is back, the onboot VM starts"
 within 120 guest_runs_on 121 node1; ok "and so does the HA VM"
 
-n qm stop 120 > /dev/null && n rm /etc/pve/priv/live-restore/120.json
+n qm stop 120 > /dev/null && n rm /etc/pve/priv/live-restore/120.json /var/lib/quorate/live-restore/120.json
 is "$(run node1 qm start 120)" "*may be incomplete*qm unlock 120*" "without its record, as after an import, the start names the way out"
 n qm unlock 120 && n qm start 120 > /dev/null; ok "which works"
+
+n pvesh set /cluster/options --ha shutdown_policy=migrate && guest_create_idle node3 130 --virtio0 shared:0.02,format=raw > /dev/null &&
+    n dd if=/dev/urandom of="$(path_of node3 130 virtio0)" bs=1M seek=1 count=16 conv=notrunc status=none &&
+    n ha-manager add vm:130 && within 60 ha_has_started node3 130
+run node3 qm disk move 130 virtio0 local --bwlimit 16 > "$out" &
+within 60 grep -q moving "$out"
+lab shutdown node3 > /dev/null &
+within 90 guest_runs_on 130 node1 node2; ok "a disk move does not keep a VM on a node that shuts down"
+wait
 rm -f "$out"

@@ -4,6 +4,7 @@
 #include "api/ha/insight.h"
 #include "api/ha/faults.h"
 #include "api/ha/ha_priv.h"
+#include "base/hold_id.h"
 #include "base/sorted.h"
 #include "cfs/client/datacenter.h"
 #include "guest/config/file.h"
@@ -15,7 +16,7 @@
 #include "sys/clock.h"
 
 /* What is on record of a guest. One that no lease guards is not recovered when its node is lost. */
-typedef enum { START_NONE, START_UNGUARDED, START_GUARDED } Start;
+typedef enum { START_NONE, START_HELD, START_UNGUARDED, START_GUARDED } Start;
 
 /* Everything that the status rows are made of, read once. */
 typedef struct {
@@ -60,7 +61,9 @@ read_alive(CfsClient *cfs)
         JsonObject *row = json_array_get_object_element(rows, i);
         if (!q_json_bool(row, "dead", false)) {
             bool guarded = !ha_generation_none(ha_generation_from_json(row, "guard"));
-            Start start = guarded ? START_GUARDED : START_UNGUARDED;
+            Start start = q_is_hold_id(q_json_string(row, "start", NULL)) ? START_HELD
+                          : guarded                                       ? START_GUARDED
+                                                                          : START_UNGUARDED;
             g_hash_table_insert(alive, GUINT_TO_POINTER((guint)q_json_int(row, "vmid", 0)),
                                 GINT_TO_POINTER(start));
         }
@@ -387,6 +390,16 @@ shown_state(const View *view, const HaService *service, const char *place, bool 
 }
 
 static void
+add_held(JsonArray *rows, const char *sid)
+{
+    g_autofree char *id = g_strdup_printf("held:%s", sid);
+    g_autofree char *text =
+        g_strdup_printf("The start of VM %u waits for a task on its disks", ha_sid_vmid(sid));
+
+    json_object_set_string_member(new_row(rows, id, "note", ""), "status", text);
+}
+
+static void
 add_unguarded(JsonArray *rows, const char *sid)
 {
     g_autofree char *id = g_strdup_printf("unguarded:%s", sid);
@@ -440,8 +453,13 @@ add_service(View *view, JsonArray *rows, const char *sid)
         g_autofree char *note_id = g_strdup_printf("paused:%s", sid);
         json_object_set_string_member(new_row(rows, note_id, "note", ""), "status", paused);
     }
-    if (view->ended != NULL && strcmp(shown, "starting") == 0
-        && start_of(view, sid) == START_UNGUARDED) {
+    if (view->ended == NULL || strcmp(shown, "starting") != 0) {
+        return;
+    }
+    if (start_of(view, sid) == START_HELD) {
+        add_held(rows, sid);
+    } else if (start_of(view, sid) == START_UNGUARDED && service != NULL
+               && g_hash_table_contains(view->online, service->node)) {
         add_unguarded(rows, sid);
     }
 }

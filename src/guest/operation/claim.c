@@ -1,6 +1,7 @@
 #include "guest/operation/claim.h"
 #include <string.h>
 #include <unistd.h>
+#include "base/hold_id.h"
 #include "guest/config/sync.h"
 #include "guest/core/drive.h"
 #include "guest/operation/hold.h"
@@ -243,7 +244,7 @@ guest_hold_take(const GuestCall *call, GError **error)
     g_autoptr(GuestHold) hold = g_new0(GuestHold, 1);
     g_autofree char *uuid = g_uuid_string_random();
     g_autofree char *start_id =
-        g_strconcat(GUEST_HOLD_PREFIX, uuid + strlen(GUEST_HOLD_PREFIX), NULL);
+        g_strconcat(Q_HOLD_ID_PREFIX, uuid + strlen(Q_HOLD_ID_PREFIX), NULL);
 
     hold->call = *call;
     /* Not a start: no lease stands for it, so recovery waits until this node is known to be dead.

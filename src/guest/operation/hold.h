@@ -8,8 +8,6 @@
  */
 typedef struct GuestHold GuestHold;
 
-#define GUEST_HOLD_PREFIX "hold-" /* of the start ID: other nodes can tell that no VM runs */
-
 /** guest_hold_take: Errors: Q_ERROR_BUSY "VM N is running", Q_ERROR_CONFLICT: it may run elsewhere
  */
 GuestHold *guest_hold_take(const GuestCall *call, GError **error);

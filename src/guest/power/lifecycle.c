@@ -7,6 +7,7 @@
 #include "guest/device/hook.h"
 #include "guest/device/pci.h"
 #include "guest/device/ports.h"
+#include "guest/operation/copies.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/operation/stored.h"
 #include "guest/power/lifecycle_priv.h"
@@ -385,20 +386,14 @@ guest_shutdown(const GuestCall *call, bool force_stop, GError **error)
     return shut_down(call, force_stop, error);
 }
 
-/* These keep the configuration's lock when QEMU exits, so the VM could not start again. */
 bool
 guest_check_can_reboot(uint32_t vmid, GError **error)
 {
-    static const OperationKind copies[] = { OPERATION_CLONE_STOPPED, OPERATION_DISK_IMPORT };
+    const char *copy = copies_find(vmid, COPY_BLOCKS_REBOOT);
 
-    for (size_t i = 0; i < G_N_ELEMENTS(copies); i++) {
-        if (operation_worker(vmid, copies[i]) != 0) {
-            return q_set_error(error, Q_ERROR_BUSY,
-                               "VM %u is busy with %s: try again when that has finished", vmid,
-                               operation_row(copies[i])->description);
-        }
-    }
-    return true;
+    return copy == NULL
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "VM %u is busy with %s: try again when that has finished", vmid, copy);
 }
 
 bool

@@ -26,6 +26,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/gate_notes.h"
+#include "guest/qemu/image_readers.h"
 #include "guest/qemu/kill_mark.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/qmp.h"
@@ -642,6 +643,29 @@ mount_backup(const Start *start, GError **error)
                && restore_mount_confirm(start->call->vmid, error));
 }
 
+/* A replica looks like the disk of a stopped VM, so it may be open for a copy or a check. */
+static void
+end_replica_readers(const Start *start)
+{
+    g_autoptr(GPtrArray) paths = g_ptr_array_new();
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, start->build.volumes);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const GuestVolume *volume = value;
+
+        if (volume->path != NULL && !volume->shared) {
+            g_ptr_array_add(paths, volume->path);
+        }
+    }
+    g_autoptr(GPtrArray) freed = image_readers_end(paths);
+    for (guint i = 0; i < freed->len; i++) {
+        guest_say(start->call, "WARN: killed a qemu-img that was reading '%s'",
+                  (const char *)freed->pdata[i]);
+    }
+}
+
 static bool
 is_protected(const Start *start)
 {
@@ -768,6 +792,10 @@ start_inside(Start *start, GError **error)
         || !commit_record(start, &record, error)) {
         guest_pci_release("", call->vmid, NULL); /* nothing is bound yet */
         return false;
+    }
+    if (guest_is_guarded(call) && record.node != NULL
+        && strcmp(record.node, cfs_client_node(call->cfs)) != 0) {
+        end_replica_readers(start);
     }
     if (!run(start, error)) {
         return false;

@@ -4,6 +4,7 @@
 #include "cfs/client/conditions.h"
 #include "guest/device/resources.h"
 #include "guest/migrate/migrate.h"
+#include "guest/operation/copies.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/qemu/frozen.h"
@@ -164,6 +165,22 @@ cancel_backup(Ops *ops, const GuestCall *guest)
     }
 }
 
+/* The copy would not survive the node's shutdown, and would only delay it. */
+static void
+cancel_copy_for_shutdown(Ops *ops, const GuestCall *guest)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s/lrm_status", ops->node);
+    g_autofree char *text = cfs_read(guest->cfs, path, NULL, NULL, NULL);
+    g_autoptr(HaLrmStatus) status = text != NULL ? ha_lrm_status_parse(text, NULL) : NULL;
+    const char *copy = status != NULL && status->host_goes_down
+                           ? copies_cancel(guest->vmid, COPY_BLOCKS_MIGRATION)
+                           : NULL;
+
+    if (copy != NULL) {
+        ops_warn(ops, "cancelling %s: the node is shutting down", copy);
+    }
+}
+
 bool
 ha_task_run(Ops *ops, const TaskWork *work, GError **error)
 {
@@ -187,6 +204,9 @@ ha_task_run(Ops *ops, const TaskWork *work, GError **error)
     cfs_client_set_relay(guest.cfs, kind != HA_JOB_START);
     if (g_strcmp0(q_json_string(arguments, "options", NULL), HA_MOVE_OPTIONAL) != 0) {
         cancel_backup(ops, &guest);
+    }
+    if (kind != HA_JOB_START) {
+        cancel_copy_for_shutdown(ops, &guest);
     }
     if (kind == HA_JOB_STOP) {
         guest.skiplock = q_json_bool(arguments, "skiplock", false);

@@ -1,8 +1,8 @@
 #include "ops/shutdown/plan.h"
 #include <string.h>
+#include "base/hold_id.h"
 #include "guest/core/restore_lock.h"
 #include "guest/node/onboot.h"
-#include "guest/operation/hold.h"
 #include "guest/operation/operation.h"
 #include "guest/qemu/process.h"
 #include "ha/core/model/shutdown_mode.h"
@@ -67,7 +67,7 @@ is_running(const ShutdownCluster *cluster, const CfsRun *run)
         return guest_running(run->vmid);
     }
     return shutdown_is_online(cluster->view, run->node) && !run->dead
-           && !g_str_has_prefix(run->start_id, GUEST_HOLD_PREFIX);
+           && !q_is_hold_id(run->start_id);
 }
 
 static gint

@@ -55,6 +55,7 @@ export const deManager: Sayings = {
         'den Start von %1, der vorher an der Reihe ist, höchstens %2 s',
     'it was assigned to %s to be started': 'er wurde %1 zum Starten übergeben',
     '%s to take part in HA again: %t': 'die Rückkehr von %1 in die HA: %2',
+    'a task on %s that works on its disks': 'eine Aufgabe auf %1, die an ihren Datenträgern arbeitet',
     'the LRM of %s to report whether it runs': 'den LRM von %1: ob er läuft',
     "the VM's lock '%s': it is not started while that is set":
         "die Sperre '%1' der VM: Solange sie besteht, wird er nicht gestartet",

@@ -1,3 +1,4 @@
+#include "base/hold_id.h"
 #include "base/plural.h"
 #include "ha/core/crm/frozen.h"
 #include "ha/core/fencing/fence.h"
@@ -226,6 +227,7 @@ explain_is_running(const Explain *explain)
     const HaNode *node = run != NULL ? ha_world_node(explain->world, run->node) : NULL;
 
     return node != NULL && node->online && g_strcmp0(node->boot, run->boot) == 0
+           && !q_is_hold_id(run->start_id)
            && ha_unkillable(explain->world, explain->config) == NULL;
 }
 
@@ -247,6 +249,8 @@ explain_not_running(Explain *explain)
     if (refusal != NULL)
         explain_wait(explain, HA_WAIT_OUT_OF_HA, node, -1, "%s to take part in HA again: %s", node,
                      refusal);
+    else if (explain->config->run != NULL && q_is_hold_id(explain->config->run->start_id))
+        explain_wait(explain, HA_WAIT_LRM, NULL, -1, "a task on %s that works on its disks", node);
     else
         explain_wait(explain, HA_WAIT_LRM, NULL, -1, "the LRM of %s to report whether it runs",
                      node);
