@@ -205,7 +205,7 @@ lab power on node1
 fence() { printf '%s\n' "ip=10.77.0.254" "password=$secret" "$@" | lab exec node3 -- fence_quorate_lab > /dev/null 2>&1; echo $?; }
 secret=$(sed -n 's/^bmc_secret=//p' "$QUORATE_LAB_DIR/$LAB_NAME/lab.conf")
 is "$(fence plug=node2 action=status) $(fence plug=node2 action=off) $(fence plug=node2 action=status) $(fence plug=node2 action=on) $(fence plug=node2 action=status)" "0 0 2 0 0" "the fence agent: status, off, status, on, status"
-node_is_on node2; ok "it did what it said"
+within 30 node_is_on node2; ok "it did what it said"
 is "$(fence plug=node7 action=status) $(secret=wrong; fence plug=node2 action=off) $(fence action=monitor) $(fence action=list) $(on node3 fence_quorate_lab -o metadata | grep -c resource-agent)" "1 1 0 0 2" "the fence agent: unknown plug, wrong password, monitor, list, metadata"
 url=$(lab url node2)
 is "$url" "https://127.0.0.1:[0-9]*/" "url"

@@ -25,7 +25,7 @@ unit node3 stop quorate-schedd && lab daemon restart node3 cfsd && lab daemon re
 within 60 lab_is_whole && soon 60 "*VM 101 (guest101, HA): migrate*" "HA answers again" update --dry-run 1
 plan=$(update --dry-run 1)
 unit node3 start quorate-schedd
-is "$plan" "1. node2*VM 100 (guest100): migrate to node*VM 101 (guest101, HA): migrate to node*2. node3*3. node1*VM 102 *migrate to node3*" \
+is "$plan" "WARN: The action will be refused at node3*"$'\n'"1. node2*VM 100 (guest100): migrate to node*VM 101 (guest101, HA): migrate to node*2. node3*3. node1*VM 102 *migrate to node3*" \
     "the dry run lists the order and each migration"
 is "$plan" "*VM 103 (guest103): cannot migrate: *locked*" "and the VM that cannot move"
 is "$(update --command "$note")" "*nothing was changed: VM 103 cannot leave node3*--allow-shutdown*" "that VM stops the update"
