@@ -25,6 +25,12 @@ fill() {
         -c 'write -q -P 51 5M 2M' "$2"
 }
 
+# add_large_storage: the storage "large" of node1 takes thin disks of 64 GiB, which the lab's own disks may not
+add_large_storage() {
+    on node1 sh -c 'mkdir /var/lib/vz/large && mount -t tmpfs -o size=100g large /var/lib/vz/large &&
+        pvesm add dir large --path /var/lib/vz/large --content images --nodes node1'
+}
+
 # same_image NODE PATH FORMAT PATH FORMAT
 same_image() { on "$1" qemu-img compare -q -U -f "$3" -F "$5" "$2" "$4"; }
 

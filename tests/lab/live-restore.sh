@@ -132,7 +132,7 @@ case_giving_up() {
 }
 
 case_firmware() {
-    guest_create_idle node1 104 --virtio0 local:64,format=qcow2 --virtio1 local:0.01,format=raw --bios ovmf --memory 128 --freeze 1 \
+    add_large_storage && guest_create_idle node1 104 --virtio0 large:64,format=qcow2 --virtio1 local:0.01,format=raw --bios ovmf --memory 128 --freeze 1 \
         --efidisk0 local:1,efitype=4m --tpmstate0 local:1 > /dev/null && n qm start 104 > /dev/null && n qm stop 104 > /dev/null &&
         fill node1 "$(path_of node1 104 virtio0)" qcow2 && fill node1 "$(path_of node1 104 virtio1)" raw && n vzdump 104 --storage vault --quiet
     is "$(run node1 qmrestore "$(newest node1 vault 104)" 105 --live-restore 1)" "*restored VM 105*exit 0" "a VM with two disks, UEFI and a TPM is restored"

@@ -24,7 +24,7 @@ is "$(run node1 pvesm add restic other --repository $vault --password other)" "*
 is "$(run node1 pvesm set vault --password other)" "*wrong password*" "and does not replace the right one"
 
 # --- backups ----------------------------------------------------------------------------------------
-guest_create_idle node1 100 --virtio0 shared:0.1,format=raw --virtio1 shared:64,format=qcow2 > /dev/null &&
+add_large_storage && guest_create_idle node1 100 --virtio0 shared:0.1,format=raw --virtio1 large:64,format=qcow2 > /dev/null &&
     disk=$(path_of node1 100 virtio0) && thin=$(path_of node1 100 virtio1) && scramble "$disk" 0 8 && fill node1 "$thin" qcow2 &&
     n sh -c 'mkdir -p /etc/pve/firewall; printf "[OPTIONS]\nenable: 0\n" > /etc/pve/firewall/100.fw' && n vzdump 100 --storage vault --quiet
 ok "a VM with two disks is backed up" || exit
