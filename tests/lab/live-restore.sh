@@ -41,6 +41,8 @@ case_kills() {
     write 101 4 '40M 8k' && within 60 has_worker 101; ok "the node replaces a killed task"
     same "$(guest_pid 101)" "$qemu" "the VM has kept running"
 
+    # The firmware must not find its boot sector in the page cache.
+    within 60 is_copying 101 && within 60 n dd if=/run/quorate/live-restore/101.backup/virtio0/disk.raw iflag=nocache count=0 status=none
     pid=$(restic_pid 101)
     n sh -c 'echo wrong > /etc/pve/priv/storage/vault.pw' && n kill -KILL "$pid" && n qm reset 101 > /dev/null
     within 60 has_state 101 io-error; ok "a VM that cannot read its backup pauses"
