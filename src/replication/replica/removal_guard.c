@@ -26,6 +26,11 @@ has_data_of(const DataHistory *history, const Copy *keeper, const Copy *copy)
     if (copy->kind == COPY_OWN && copy->problem == NULL) {
         return false;
     }
+    /* That replica is being set aside, so this may be the same data under its new name. */
+    if (copy->kind == COPY_DIVERGED && keeper->kind == COPY_REPLICA
+        && keeper->relation == DATA_DIVERGED) {
+        return false;
+    }
     if (lacks_position) {
         return copy->kind != COPY_DIVERGED
                && (keeper->kind == COPY_OWN || (!copy->in_sync && keeper->time_s >= copy->time_s));

@@ -22,6 +22,7 @@ static const struct {
     { { "o 20.3.2.w", "s 20.3.1.m", "x 20.3.2.p" }, false, false },
     { { " 20.3.0.w", "xo 10.5.0.w" }, true, true },
     { { " 20.3.0.w", "xd 10.5.0.w" }, true, false },
+    { { " 20.3.0.w", "xd 10.5.0.w", " 10.5.0.w" }, true, false }, /* the replica's report is late */
     { { " 20.3.0.w", "xd " }, true, false },
     { { " ", "x " }, false, true },
     { { "o ", "x " }, true, true },
