@@ -435,6 +435,10 @@ visit_jobs(Schedule *schedule)
     g_autoptr(GPtrArray) jobs = config != NULL ? backup_jobs_list(config) : NULL;
     bool sweeps = q_clock_mono_ms() - schedule->swept_ms >= SWEEP_MS;
 
+    if ((sweeps || (jobs != NULL && jobs->len > 0)) && !guest_import_check(schedule->cfs, NULL)) {
+        schedule->quorate_since_s = 0;
+        return;
+    }
     for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
         visit_job(schedule, jobs->pdata[i], sweeps);
     }
@@ -458,10 +462,6 @@ run_jobs(gpointer program)
         }
         if (schedule.cfs == NULL || !cfs_quorate(schedule.cfs, NULL)) {
             g_clear_pointer(&schedule.cfs, cfs_client_free);
-            schedule.quorate_since_s = 0;
-            continue;
-        }
-        if (!guest_import_check(schedule.cfs, NULL)) {
             schedule.quorate_since_s = 0;
             continue;
         }
