@@ -13,6 +13,7 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 #include "sys/service.h"
+#include "sys/wait.h"
 
 #define ZFS_KSTAT_DIR "/proc/spl/kstat/zfs"
 
@@ -22,6 +23,8 @@ enum {
     CLEAR_PERCENT = NODE_SPACE_WARN_PERCENT - 2, /* so that it does not flap around the limit */
     STEP_PERCENT = 5,
     ZPOOL_MS = 5000,
+    FACTS_WAIT_MS = 5000,
+    FACTS_POLL_MS = 250,
 };
 
 typedef struct {
@@ -191,6 +194,18 @@ publish_presence(Host *host)
     return ok != NULL;
 }
 
+/* Another daemon publishes the facts, a moment after a boot or a restart of quorate-cfsd. */
+static void
+wait_for_facts(CfsClient *cfs)
+{
+    QWait wait = q_wait_begin(FACTS_WAIT_MS, FACTS_POLL_MS);
+    g_autofree char *text = NULL;
+
+    while ((text = cfs_status_get(cfs, NULL, GUEST_FACTS_KEY, NULL)) == NULL
+           && q_wait_pause(&wait, NULL)) {
+    }
+}
+
 static gpointer
 run(gpointer data)
 {
@@ -198,8 +213,11 @@ run(gpointer data)
 
     for (;;) {
         g_usleep((gulong)(host->cfs != NULL ? ROUND_S : RETRY_S) * G_USEC_PER_SEC);
-        if (host->cfs == NULL && (host->cfs = cfs_client_connect(host->program, NULL)) == NULL) {
-            continue;
+        if (host->cfs == NULL) {
+            if ((host->cfs = cfs_client_connect(host->program, NULL)) == NULL) {
+                continue;
+            }
+            wait_for_facts(host->cfs);
         }
         host->now = node_conditions_new();
         check_root(host);

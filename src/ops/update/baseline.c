@@ -1,14 +1,50 @@
 #include "ops/update/baseline.h"
 #include <string.h>
+#include "cfs/client/cluster_version.h"
 #include "guest/config/file.h"
 #include "guest/device/resources.h"
+#include "monitor/host_conditions.h"
+#include "ops/ha/files.h"
 #include "ops/update/core/findings.h"
 #include "ops/update/request.h"
 #include "storage/state.h"
+#include "sys/wait.h"
+
+enum { HOST_CHECKS_VERSION = 5, HOST_CHECKS_WAIT_MS = 25000, POLL_MS = 500 };
+
+static bool
+has_all_host_checks(CfsClient *cfs)
+{
+    g_autoptr(GHashTable) online = NULL;
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, &online, NULL);
+
+    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+        g_autofree char *state =
+            cfs_status_get(cfs, nodes->pdata[i], MONITOR_HOST_CHECKS_KEY, NULL);
+
+        if (state == NULL && g_hash_table_contains(online, nodes->pdata[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* After a restart, a node reports its old findings a few seconds late. They would count as new. */
+static void
+wait_for_host_checks(Ops *ops)
+{
+    CfsClient *cfs = ops_cfs(ops, NULL);
+    QWait wait = q_wait_begin(HOST_CHECKS_WAIT_MS, POLL_MS);
+
+    while (cfs != NULL && cluster_version_at_least(cfs, HOST_CHECKS_VERSION)
+           && !has_all_host_checks(cfs) && q_wait_pause(&wait, NULL)) {
+    }
+}
 
 static JsonArray *
 read_findings(Ops *ops, GError **error)
 {
+    wait_for_host_checks(ops);
     g_autoptr(JsonNode) result = ops_check_quorum(ops, error)
                                      ? update_get(ops, ops->node, NULL, error, "/cluster/doctor")
                                      : NULL;
