@@ -793,8 +793,7 @@ start_inside(Start *start, GError **error)
         guest_pci_release("", call->vmid, NULL); /* nothing is bound yet */
         return false;
     }
-    if (guest_is_guarded(call) && record.node != NULL
-        && strcmp(record.node, cfs_client_node(call->cfs)) != 0) {
+    if (guest_is_guarded(call)) {
         end_replica_readers(start);
     }
     if (!run(start, error)) {
