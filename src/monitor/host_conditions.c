@@ -199,10 +199,11 @@ static void
 wait_for_facts(CfsClient *cfs)
 {
     QWait wait = q_wait_begin(FACTS_WAIT_MS, FACTS_POLL_MS);
-    g_autofree char *text = NULL;
 
-    while ((text = cfs_status_get(cfs, NULL, GUEST_FACTS_KEY, NULL)) == NULL
-           && q_wait_pause(&wait, NULL)) {
+    for (bool waits = true; waits;) {
+        g_autofree char *text = cfs_status_get(cfs, NULL, GUEST_FACTS_KEY, NULL);
+
+        waits = text == NULL && q_wait_pause(&wait, NULL);
     }
 }
 
