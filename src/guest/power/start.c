@@ -26,7 +26,7 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/gate_notes.h"
-#include "guest/qemu/image_readers.h"
+#include "guest/power/image_readers.h"
 #include "guest/qemu/kill_mark.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/qmp.h"

@@ -1,4 +1,4 @@
-#include "guest/qemu/image_readers.h"
+#include "guest/power/image_readers.h"
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
