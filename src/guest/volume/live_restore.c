@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "cfs/client/queries.h"
@@ -19,10 +18,7 @@
 #define RUN_DIR Q_RUN_DIR "/live-restore"
 #define GIVE_UP "to give up, destroy the VM or restore it again with force"
 
-enum {
-    RECORD_MAX_BYTES = 1 << 20,
-    ORPHAN_KEPT_S = 30 * 24 * 3600, /* overlays whose VM and record are both deleted */
-};
+enum { RECORD_MAX_BYTES = 1 << 20 };
 
 LiveRestore *
 live_restore_new(uint32_t vmid, const char *node)
@@ -370,15 +366,6 @@ live_restore_use_overlays(const LiveRestore *restore, GHashTable *volumes, GErro
 
 /* ------------------------------------------------------------------ leftovers */
 
-static bool
-is_local_record_old(uint32_t vmid)
-{
-    g_autofree char *path = local_record_path(vmid);
-    struct stat status;
-
-    return stat(path, &status) == 0 && time(NULL) - status.st_mtime > ORPHAN_KEPT_S;
-}
-
 /* Only a certain result counts: the overlays may be the only copy of the guest's writes. A deleted
  * configuration can be reverted; a destroy removes the record itself. */
 static bool
@@ -390,8 +377,7 @@ is_stale(CfsClient *cfs, const LiveRestore *restore)
         node != NULL ? guest_file_read(cfs, node, restore->vmid, NULL) : NULL;
 
     if (file == NULL) {
-        return node == NULL && error == NULL
-               && (restore->is_rehearsal || is_local_record_old(restore->vmid));
+        return restore->is_rehearsal && node == NULL && error == NULL;
     }
     const GuestSection *section = guest_config_main(file->config);
     return !guest_has_restore_lock(section) && !applies(restore, section);
@@ -471,16 +457,15 @@ live_restore_tidy(CfsClient *cfs, uint32_t vmid)
     }
 }
 
-/* The file's time is when the record was last seen in /etc/pve. */
 static void
 save_local_record(const LiveRestore *restore)
 {
     g_autofree char *path = local_record_path(restore->vmid), *text = format_record(restore);
     g_autofree char *saved = q_file_read(path, RECORD_MAX_BYTES, NULL, NULL);
 
-    Q_BEST_EFFORT(g_strcmp0(saved, text) == 0
-                      ? utimensat(AT_FDCWD, path, NULL, 0) == 0
-                      : q_file_write_atomic(path, text, strlen(text), 0600, NULL));
+    if (g_strcmp0(saved, text) != 0) {
+        Q_BEST_EFFORT(q_file_write_atomic(path, text, strlen(text), 0600, NULL));
+    }
 }
 
 void
