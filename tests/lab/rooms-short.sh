@@ -21,6 +21,7 @@ ok "two HA VMs run in room-a, one with a replica in that room" || exit
 soon 60 "*'room-a' fails: it holds 2 of 3 votes*VM 140 *no replica outside*storage 'shared'*unknown where*" \
     "the doctor names the votes, the VM and the shared storage" findings
 open_kinds() { on node3 pvecm verdict --output-format json | jq -r '[.findings[] | select(.accepted | not).kind | select(test("^domain-(no|st)"))] | join(" ")'; }
+soon 60 "domain-no-replica domain-storage-unknown" "the verdict has both findings once the replica is complete" open_kinds
 on node3 pvecm accept-finding domain-no-replica,domain-storage-unknown --reason lab && on node1 qm set 140 --name another > /dev/null
 soon 60 domain-no-replica "an accepted finding opens again for another VM with that ID" open_kinds
 guest_create_idle node1 142 --virtio0 shared:0.001 > /dev/null && on node1 ha-manager add vm:142 --state stopped
