@@ -26,8 +26,8 @@ struct ResticBackend {
     GPtrArray *(*list)(ResticBackend *backend, ResticFile type, GError **error);
     bool (*remove)(ResticBackend *backend, ResticFile file, GError **error); /* fine if missing */
 
-    /** clock_s: the time on the server, which dates the locks of a restic there; 0 if unknown */
-    int64_t (*clock_s)(ResticBackend *backend, const char *repository);
+    /** age_s: (nullable): since the file was written, by the storage's own clock; -1 if unknown */
+    int64_t (*age_s)(ResticBackend *backend, ResticFile file);
 
     /** sweep: (nullable): deletes the temporary files of writers that were killed */
     void (*sweep)(ResticBackend *backend, const char *repository);

@@ -29,7 +29,7 @@ typedef struct Call {
     char *repository, *path;
     GBytes *content;
     GPtrArray *names;
-    int64_t time_s;
+    int64_t age_s;
     GError *error;
 } Call;
 
@@ -244,16 +244,19 @@ dir_sweep(ResticBackend *backend, const char *repository)
     perform(backend, &call, NULL);
 }
 
-/* A file server dates new files by its own clock. */
+/* A file server dates files by its own clock, so a new file tells the time there. */
 static bool
-run_clock(Call *call)
+run_age(Call *call)
 {
-    g_autofree char *path = g_build_filename(call->path, "clock.0.XXXXXX", NULL);
-    int fd = make_directory(call->path, &call->error) ? mkostemp(path, O_CLOEXEC) : -1;
-    struct stat info;
+    g_autofree char *directory = g_build_filename(call->repository, "tmp", NULL);
+    g_autofree char *path = g_build_filename(directory, "clock.0.XXXXXX", NULL);
+    int fd = make_directory(directory, &call->error) ? mkostemp(path, O_CLOEXEC) : -1;
+    struct stat now, file;
 
     if (fd >= 0) {
-        call->time_s = fstat(fd, &info) == 0 ? info.st_mtime : 0;
+        bool is_known = fstat(fd, &now) == 0 && stat(call->path, &file) == 0;
+
+        call->age_s = is_known ? now.st_mtime - file.st_mtime : -1;
         close(fd);
         unlink(path);
     }
@@ -261,11 +264,11 @@ run_clock(Call *call)
 }
 
 static int64_t
-dir_clock_s(ResticBackend *backend, const char *repository)
+dir_age_s(ResticBackend *backend, ResticFile file)
 {
-    g_autoptr(Call) call = call_new(backend, (ResticFile){ repository, "tmp" }, run_clock);
+    g_autoptr(Call) call = call_new(backend, file, run_age);
 
-    return perform(backend, &call, NULL) ? call->time_s : 0;
+    return perform(backend, &call, NULL) ? call->age_s : -1;
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -330,7 +333,7 @@ restic_backend_dir(const char *path)
                                           .load = dir_load,
                                           .list = dir_list,
                                           .remove = dir_remove,
-                                          .clock_s = dir_clock_s,
+                                          .age_s = dir_age_s,
                                           .sweep = dir_sweep,
                                           .free = dir_free };
     directory->path = g_strdup(path);

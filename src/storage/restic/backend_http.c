@@ -22,8 +22,7 @@ typedef struct {
 
 typedef struct {
     const char *method, *path, *query;
-    GBytes *body;    /* (nullable) */
-    int64_t *date_s; /* as in ResticHttpRequest */
+    GBytes *body; /* (nullable) */
 } Request;
 
 static char **
@@ -97,8 +96,7 @@ send_once(Server *server, const Request *request, GError **error)
                                .user = server->is_s3 ? NULL : server->user,
                                .password = server->secret,
                                .body = request->body,
-                               .watcher = &server->backend,
-                               .date_s = request->date_s };
+                               .watcher = &server->backend };
     long status = 0;
     g_autoptr(GBytes) response = restic_http_send(server->http, &http, &status, error);
 
@@ -128,17 +126,6 @@ http_load(ResticBackend *backend, ResticFile file, GError **error)
     g_autofree char *path = path_of((Server *)backend, file);
 
     return send_once((Server *)backend, &(Request){ "GET", path, "" }, error);
-}
-
-static int64_t
-http_clock_s(ResticBackend *backend, const char *repository)
-{
-    g_autofree char *path = path_of((Server *)backend, (ResticFile){ repository });
-    int64_t date_s = 0;
-
-    g_bytes_unref(
-        send_once((Server *)backend, &(Request){ "GET", path, "", .date_s = &date_s }, NULL));
-    return date_s;
 }
 
 /* A long backup survives a restart of the server. An append-only server refuses a second upload, so
@@ -303,7 +290,6 @@ restic_backend_http(const char *url, const char *user, const char *secret, const
                                        .load = http_load,
                                        .list = http_list,
                                        .remove = http_remove,
-                                       .clock_s = http_clock_s,
                                        .free = http_free };
     read_address(server, url);
     server->user = g_strdup(user);

@@ -20,7 +20,6 @@ static struct {
     CURLcode (*get)(CURL *handle, CURLINFO info, ...);
     CURLcode (*perform)(CURL *handle);
     const char *(*strerror)(CURLcode code);
-    time_t (*parse_date)(const char *text, const time_t *unused);
     struct curl_slist *(*append)(struct curl_slist *list, const char *line);
     void (*free_list)(struct curl_slist *list);
 } curl;
@@ -49,7 +48,6 @@ load_library(gpointer unused)
         { "curl_easy_getinfo", (void **)&curl.get },
         { "curl_easy_perform", (void **)&curl.perform },
         { "curl_easy_strerror", (void **)&curl.strerror },
-        { "curl_getdate", (void **)&curl.parse_date },
         { "curl_slist_append", (void **)&curl.append },
         { "curl_slist_free_all", (void **)&curl.free_list },
     };
@@ -95,19 +93,6 @@ receive(char *bytes, size_t size, size_t count, void *data)
     return size * count;
 }
 
-static size_t
-receive_date(char *bytes, size_t size, size_t count, void *date_s)
-{
-    g_autofree char *line = g_strndup(bytes, size * count);
-
-    if (g_ascii_strncasecmp(line, "Date:", strlen("Date:")) == 0) {
-        time_t time_s = curl.parse_date(line + strlen("Date:"), NULL);
-
-        *(int64_t *)date_s = MAX(time_s, 0);
-    }
-    return size * count;
-}
-
 static int
 watch(void *data, curl_off_t to_receive, curl_off_t received, curl_off_t to_send, curl_off_t sent)
 {
@@ -133,10 +118,6 @@ configure(CURL *handle, const ResticHttpRequest *request, Transfer *transfer)
     curl.set(handle, CURLOPT_NOPROGRESS, 0L);
     curl.set(handle, CURLOPT_XFERINFOFUNCTION, watch);
     curl.set(handle, CURLOPT_XFERINFODATA, transfer);
-    if (request->date_s != NULL) {
-        curl.set(handle, CURLOPT_HEADERFUNCTION, receive_date);
-        curl.set(handle, CURLOPT_HEADERDATA, request->date_s);
-    }
     if (request->user != NULL) {
         curl.set(handle, CURLOPT_USERNAME, request->user);
         curl.set(handle, CURLOPT_PASSWORD, request->password != NULL ? request->password : "");

@@ -10,7 +10,6 @@ typedef struct {
     const char *user, *password; /* (nullable): for basic authentication */
     GBytes *body;                /* (nullable) */
     ResticBackend *watcher;      /* gets the ticks */
-    int64_t *date_s;             /* (out) (optional): of the response; unchanged if it has none */
 } ResticHttpRequest;
 
 ResticHttp *restic_http_new(GError **error);

@@ -3,9 +3,10 @@
 #include "storage/restic/core/lock.h"
 #include "sys/clock.h"
 #include "sys/cluster_time.h"
+#include "sys/file.h"
 #include "sys/process.h"
 
-enum { POLL_S = 10 };
+enum { POLL_S = 10, NUMBER_MAX_BYTES = 32 };
 
 struct ResticLock {
     const ResticRepository *repository;
@@ -21,19 +22,47 @@ is_of_this_host(const ResticLockInfo *lock)
     return strcmp(lock->host, g_get_host_name()) == 0 && lock->pid > 0 && lock->pid <= INT32_MAX;
 }
 
-/* A prune on a server whose clock is behind has a lock that looks old. */
-static bool
-is_stale(const ResticRepository *repository, const ResticLockInfo *lock)
+/* Returns: how long ago this node first saw the lock with this @name */
+static int64_t
+watched_s(const ResticStore *store, const char *name)
+{
+    g_autofree char *path = g_build_filename(store->watched_locks, name, NULL);
+    g_autofree char *first = q_file_read(path, NUMBER_MAX_BYTES, NULL, NULL);
+    int64_t now_s = q_clock_boot_ms() / 1000;
+
+    if (first != NULL) {
+        return now_s - g_ascii_strtoll(first, NULL, 10);
+    }
+    g_autofree char *text = g_strdup_printf("%" G_GINT64_FORMAT, now_s);
+    Q_BEST_EFFORT(q_file_make_dir(store->watched_locks, 0700, NULL)
+                  && q_file_write_atomic(path, text, strlen(text), 0600, NULL));
+    return 0;
+}
+
+/* Each renewal of a lock is a new file. */
+static int64_t
+unrenewed_s(const ResticRepository *repository, const ResticId *id)
 {
     ResticBackend *backend = repository->store->backend;
+    ResticIdText name = restic_id_text(id);
+    ResticFile file = { repository->name, "locks", name.text };
+    int64_t age_s = backend->age_s != NULL ? backend->age_s(backend, file) : -1;
+
+    return age_s >= 0 ? age_s : watched_s(repository->store, name.text);
+}
+
+/* A prune on a machine whose clock is behind has a lock that looks old, and would damage a backup.
+ */
+static bool
+is_stale(const ResticRepository *repository, const ResticId *id, const ResticLockInfo *lock)
+{
     pid_t pid = (pid_t)lock->pid;
     bool is_dead = is_of_this_host(lock)
                    && !q_process_alive(pid, lock->start_ticks != 0 ? lock->start_ticks
                                                                    : q_process_start_ticks(pid));
 
     return restic_lock_is_stale(lock, q_clock_wall_s(), is_dead)
-           && (is_dead || !lock->exclusive
-               || !restic_lock_is_recent_on(lock, backend->clock_s(backend, repository->name)));
+           && (is_dead || !lock->exclusive || unrenewed_s(repository, id) > RESTIC_LOCK_TRUSTED_S);
 }
 
 static bool
@@ -69,7 +98,7 @@ check_others(const ResticRepository *repository, bool any, GError **error)
             if (cause->code != Q_ERROR_INVALID) {
                 return q_propagate_error(error, &cause);
             }
-        } else if (is_stale(repository, &lock)) {
+        } else if (is_stale(repository, id, &lock)) {
             if (!restic_repository_remove(repository, "locks", id, error)) {
                 return false;
             }

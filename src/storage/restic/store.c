@@ -45,6 +45,7 @@ restic_store_open(const QSection *section, GHashTable *secrets, GError **error)
     store->append_only = q_section_get_bool(section, "append-only", false);
     store->read_only = q_section_get_bool(section, "read-only", false);
     store->key_cache = g_strdup(Q_RUN_DIR "/restic-keys");
+    store->watched_locks = g_strdup(Q_RUN_DIR "/restic-locks");
     if (!read_secret(section, secrets, "password", &store->password, error)
         || (store->user != NULL
             && !read_secret(section, secrets, "server-secret", &store->secret, error))) {
@@ -73,6 +74,7 @@ restic_store_free(ResticStore *store)
     g_free(store->secret);
     g_free(store->region);
     g_free(store->key_cache);
+    g_free(store->watched_locks);
     g_free(store);
 }
 

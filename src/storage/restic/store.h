@@ -13,7 +13,8 @@ typedef struct {
     bool append_only, read_only;
     ResticBackend *backend;
 
-    char *key_cache; /* (nullable): a directory for derived keys, which only root can read */
+    char *key_cache;     /* (nullable): a directory for derived keys, which only root can read */
+    char *watched_locks; /* a directory that tells when this node first saw an old lock */
     bool has_user_key;
     ResticId user_key_name;
     ResticKey user_key;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include <utime.h>
 #include "backup/restic/writer.h"
 #include "storage/restic/command.h"
 #include "storage/restic/core/lock.h"
@@ -224,6 +225,16 @@ test_interrupted_creation(Fixture *fixture, gconstpointer data)
     g_assert_true(restic(fixture, "check --no-lock"));
 }
 
+static void
+set_file_age(const Fixture *fixture, const ResticId *id, int age_min)
+{
+    g_autofree char *path =
+        g_build_filename(fixture->directory, "vm", "locks", restic_id_text(id).text, NULL);
+    time_t written_s = time(NULL) - (time_t)age_min * 60;
+
+    g_assert_cmpint(utime(path, &(struct utimbuf){ written_s, written_s }), ==, 0);
+}
+
 static ResticId
 plant_lock(const Fixture *fixture, int age_min, bool exclusive)
 {
@@ -232,7 +243,36 @@ plant_lock(const Fixture *fixture, int age_min, bool exclusive)
     ResticId id;
 
     g_assert_true(restic_repository_save(fixture->repository, "locks", text, &id, NULL));
+    set_file_age(fixture, &id, age_min);
     return id;
+}
+
+/* A prune on a machine whose clock is a day behind has just renewed its lock. */
+static void
+test_lock_of_slow_clock(Fixture *fixture, gconstpointer data)
+{
+    const ResticRepository *repository = fixture->repository;
+    ResticId id = plant_lock(fixture, 24 * 60, true);
+
+    set_file_age(fixture, &id, 14);
+    g_assert_false(restic_lock_check_none(repository, NULL));
+    set_file_age(fixture, &id, 16);
+    g_assert_true(restic_lock_check_none(repository, NULL));
+
+    /* A server does not tell the age of a file. */
+    fixture->store->backend->age_s = NULL;
+    g_free(fixture->store->watched_locks);
+    fixture->store->watched_locks = g_build_filename(fixture->directory, "watched", NULL);
+    id = plant_lock(fixture, 24 * 60, true);
+    g_assert_false(restic_lock_check_none(repository, NULL));
+    g_assert_false(restic_lock_check_none(repository, NULL));
+    g_autofree char *path =
+        g_build_filename(fixture->store->watched_locks, restic_id_text(&id).text, NULL);
+    g_autofree char *earlier =
+        g_strdup_printf("%" G_GINT64_FORMAT, q_clock_boot_ms() / 1000 - (int64_t)16 * 60);
+    g_assert_true(g_file_test(path, G_FILE_TEST_EXISTS));
+    g_assert_true(g_file_set_contents(path, earlier, -1, NULL));
+    g_assert_true(restic_lock_check_none(repository, NULL));
 }
 
 static void
@@ -273,5 +313,7 @@ main(int argc, char **argv)
     g_test_add("/restic/interrupted-creation", Fixture, NULL, set_up, test_interrupted_creation,
                tear_down);
     g_test_add("/restic/locks", Fixture, NULL, set_up, test_locks, tear_down);
+    g_test_add("/restic/lock-of-slow-clock", Fixture, NULL, set_up, test_lock_of_slow_clock,
+               tear_down);
     return g_test_run();
 }

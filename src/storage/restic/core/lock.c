@@ -45,13 +45,6 @@ restic_lock_is_stale(const ResticLockInfo *lock, int64_t now_s, bool holder_is_d
 }
 
 bool
-restic_lock_is_recent_on(const ResticLockInfo *lock, int64_t server_now_s)
-{
-    return lock->time_s - server_now_s <= RESTIC_LOCK_RENEW_S
-           && !restic_lock_is_stale(lock, server_now_s, false);
-}
-
-bool
 restic_lock_is_trusted(const ResticLockInfo *lock, int64_t now_s)
 {
     return now_s - lock->time_s < RESTIC_LOCK_TRUSTED_S;

@@ -25,9 +25,5 @@ bool restic_lock_parse(JsonObject *json, ResticLockInfo *lock, GError **error);
 /** restic_lock_is_stale: @holder_is_dead: the lock is of this host, and its process has exited */
 bool restic_lock_is_stale(const ResticLockInfo *lock, int64_t now_s, bool holder_is_dead);
 
-/** restic_lock_is_recent_on: whether a restic on a server with this time may have just written it
- */
-bool restic_lock_is_recent_on(const ResticLockInfo *lock, int64_t server_now_s);
-
 /** restic_lock_is_trusted: whether its holder may rely on the lock, so that no prune has run. */
 bool restic_lock_is_trusted(const ResticLockInfo *lock, int64_t now_s);
