@@ -47,6 +47,7 @@ on node1 qm unlock 119 && on node1 qm set 119 --lock backup > /dev/null
 soon 30 "*VM 119 will not be able to start again*locked (backup)*" "also that of a backup" on node2 pvecm preflight reboot node1
 on node1 qm unlock 119 && on node1 mv /var/lib/vz/images/119/vm-119-disk-0.raw /var/lib/vz/moved.raw
 soon 30 "*VM 119 will not be able to start again*does not exist*" "and so does a deleted disk" on node2 pvecm preflight reboot node1
+is "$(on node2 pvecm shutdown --dry-run 1 2>&1)" "*VM 119 will not be able to start again*does not exist*" "also in the dry run of a cluster shutdown"
 on node1 mv /var/lib/vz/moved.raw /var/lib/vz/images/119/vm-119-disk-0.raw && on node1 qm stop 119 > /dev/null
 is "$(on node1 sh -c 'qm set 119 --affinity 4000-4003 && qm start 119 && qm status 119' 2>&1)" "*not pinned*running*" "an onboot VM starts without CPUs that its node lacks"
 is "$(on node1 qm set 119 --machine pc-q35-99.0 2>&1)" "*will not be able to start again*newer than QEMU*" "a machine version that is too new is warned of"

@@ -4,6 +4,7 @@
 #include "ops/shutdown/plan.h"
 #include "ops/shutdown/tasks.h"
 #include "ops/vm/obstacles.h"
+#include "preflight/consequence.h"
 
 typedef struct {
     int64_t timeout, wait;
@@ -83,15 +84,48 @@ visible_vms(ApiCall *call, const GPtrArray *vms)
     return rows;
 }
 
+/* Returns: (transfer full): empty if the node does not respond */
+static JsonObject *
+ask_preflight(ApiCall *call, const char *node)
+{
+    g_autoptr(JsonObject) parameters = q_json_with_string("action", "reboot");
+
+    json_object_set_string_member(parameters, "id", node);
+    g_autoptr(JsonNode) report =
+        api_on_node(call, node, API_GET, "/cluster/preflight", parameters, NULL);
+    return report != NULL && JSON_NODE_HOLDS_OBJECT(report) ? json_node_dup_object(report)
+                                                            : json_object_new();
+}
+
+/* Only the VM's own node sees a deleted disk. @reports: those that the nodes have sent so far */
+static char *
+why_no_restart(ApiCall *call, CfsClient *cfs, const ShutdownVm *vm, JsonObject *reports)
+{
+    char *why = vm_why_no_restart(cfs, vm->node, vm->vmid);
+
+    if (why != NULL || g_str_equal(vm->node, call->node)) {
+        return why;
+    }
+    if (!json_object_has_member(reports, vm->node)) {
+        json_object_set_object_member(reports, vm->node, ask_preflight(call, vm->node));
+    }
+    JsonArray *consequences = q_json_array(q_json_object(reports, vm->node), "consequences");
+    JsonObject *found =
+        consequences != NULL ? consequence_find(consequences, "vm-cannot-start", vm->vmid) : NULL;
+    return found != NULL ? g_strdup(q_json_string(found, "reason", NULL)) : NULL;
+}
+
 /* Only in a dry run: a real shutdown may be running on batteries. */
 static void
 add_failed_starts(ApiCall *call, CfsClient *cfs, const GPtrArray *vms, JsonArray *warnings)
 {
+    g_autoptr(JsonObject) reports = json_object_new();
+
     for (guint i = 0; i < vms->len; i++) {
         const ShutdownVm *vm = vms->pdata[i];
         g_autofree char *path = g_strdup_printf("/vms/%u", vm->vmid);
         g_autofree char *why =
-            api_may(call, path, "VM.Audit") ? vm_why_no_restart(cfs, vm->node, vm->vmid) : NULL;
+            api_may(call, path, "VM.Audit") ? why_no_restart(call, cfs, vm, reports) : NULL;
 
         if (why != NULL) {
             g_autofree char *text =
