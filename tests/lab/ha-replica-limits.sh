@@ -56,13 +56,17 @@ on node2 fallocate -l 192M /var/lib/vz/small/other
 soon 60 "*storage 'small' is 95 % full*" "the target's storage is nearly full" on node3 ha-manager status
 on node2 timeout 300 qemu-img convert -r 1k -S 0 -f raw /var/lib/vz/small/images/101/vm-101-disk-0.raw /var/lib/vz/copy.raw &
 reader=$!
+on node3 timeout 300 qemu-nbd -f raw -k /run/replica.nbd /var/lib/vz/images/104/vm-104-disk-0.raw &
+exporter=$!
+within 30 on node3 test -S /run/replica.nbd
 lab power off node1 > /dev/null
 reassigned='{"effect":"volume-reassigned","id":"1","owner":"1","operation":"disk-reassign","node":"node1","number":106,'
 reassigned+='"volume":"shared:105/vm-105-disk-0.raw","target":"shared:vm-106-disk-0.raw"}'
 within 30 on node2 sh -c "echo '$reassigned' > /etc/pve/priv/operations/105"
 within 90 guest_runs_on 101 node2; ok "the VM gets its cloud-init drive there, and starts"
-wait $reader; same $? 137 "a qemu-img that was reading its replica has been killed"
+wait $reader; same $? 143 "a qemu-img that was reading its replica has been terminated"
 within 90 guest_runs_on 104 node3; ok "HA starts the intact one of two equal replicas"
+wait $exporter; ok "a qemu-nbd that had it open for writing has exited in order"
 on node2 mv /mnt/shared/base /mnt/shared/images/900
 within 90 guest_runs_on 103 node2 node3; ok "the linked clone is recovered when its base image is back"
 on node2 test -e /etc/pve/nodes/node1/qemu-server/105.conf; ok "a VM waits while its reassigned disk exists under neither name"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A start waits for a clone of the VM, and for the backup storage of its live restore.
+# A start waits for a clone of the VM, for a lock on its disk, and for the backup storage of its live restore.
 # shellcheck disable=SC2016 # the host's shell expands these
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -52,6 +52,15 @@ is "$(n ha-manager explain 101)" "*a task on node1 that works on its disks*" "an
 same "$(n pvesh get /cluster/resources --type vm --output-format json | jq -r '.[] | select(.vmid == 101).status')" stopped "the VM is listed as stopped"
 n pkill -f '[t]ask run UPID:.*:qmmove:101:'; wait "$task"
 within 60 guest_runs_on 101 node1; ok "it starts when that task has ended"
+
+guest_create_idle node1 102 --virtio0 local:0.004 > /dev/null && n ha-manager add vm:102 --state stopped --max_restart 0
+export_disk() { n qemu-nbd --fork --pid-file /run/nbd.pid -f raw -k /run/102.nbd "$(path_of node1 102 virtio0)" > /dev/null 2>&1; }
+within 60 ha_says node1 'vm:102.*stopped' && export_disk && n ha-manager set 102 --state started
+soon 60 "*start task*" "a start waits while qemu-nbd has the VM's own disk" n ha-manager explain 102
+is "$(n sh -c 'cat /var/log/pve/tasks/*/UPID:*start:102:*')" "*waiting for qemu-nbd (process *), which has locked*" "its log names the program"
+n ha-manager set 102 --state stopped && within 60 ha_says node1 'vm:102.*stopped'; ok "a stop ends that wait"
+n ha-manager set 102 --state started && during 70 guest_is_nowhere 102 && n sh -c 'kill "$(cat /run/nbd.pid)"'; ok "qemu-nbd is left alone"
+within 60 guest_runs_on 102 node1; ok "the VM starts when it has exited"
 
 n sh -c 'yes | head -c 300M > /mnt/shared/import.raw'
 run node1 qm disk import 101 /mnt/shared/import.raw local > "$out" &

@@ -26,11 +26,11 @@
 #include "guest/qemu/frozen.h"
 #include "guest/qemu/gate.h"
 #include "guest/qemu/gate_notes.h"
-#include "guest/power/image_readers.h"
 #include "guest/qemu/kill_mark.h"
 #include "guest/qemu/nfs_writes.h"
 #include "guest/qemu/qmp.h"
 #include "guest/volume/disks.h"
+#include "guest/volume/image_locks.h"
 #include "guest/volume/restore_mount.h"
 #include "storage/activation.h"
 #include "storage/state.h"
@@ -643,27 +643,45 @@ mount_backup(const Start *start, GError **error)
                && restore_mount_confirm(start->call->vmid, error));
 }
 
-/* A replica looks like the disk of a stopped VM, so it may be open for a copy or a check. */
-static void
-end_replica_readers(const Start *start)
+/* Returns: (nullable): the path of a local disk on which QEMU cannot start */
+static const char *
+find_locked_image(const Start *start)
 {
-    g_autoptr(GPtrArray) paths = g_ptr_array_new();
     GHashTableIter iter;
-    gpointer value;
+    gpointer key, value;
 
     g_hash_table_iter_init(&iter, start->build.volumes);
-    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+    while (g_hash_table_iter_next(&iter, &key, &value)) {
         const GuestVolume *volume = value;
 
-        if (volume->path != NULL && !volume->shared) {
-            g_ptr_array_add(paths, volume->path);
+        if (volume->path != NULL && !volume->shared
+            && guest_volume_is_exclusive(guest_config_main(start->config), key, start->call->vmid)
+            && image_is_locked(volume->path)) {
+            return volume->path;
         }
     }
-    g_autoptr(GPtrArray) freed = image_readers_end(paths);
-    for (guint i = 0; i < freed->len; i++) {
-        guest_say(start->call, "WARN: killed a qemu-img that was reading '%s'",
-                  (const char *)freed->pdata[i]);
+    return NULL;
+}
+
+/* An administrator may work on a disk for hours, and failed starts would leave an HA VM in the
+ * state error. The LRM aborts this wait when the VM is to stop. */
+static bool
+wait_for_image_locks(const Start *start, GError **error)
+{
+    const GuestCall *call = start->call;
+    const char *announced = NULL, *path = NULL;
+
+    while (guest_is_guarded(call) && (path = find_locked_image(start)) != NULL) {
+        if (path != announced) {
+            g_autofree char *holder = image_lock_holder(path);
+
+            guest_say(call, "WARN: waiting for %s, which has locked '%s'", holder, path);
+            announced = path;
+        }
+        g_usleep((gulong)STORAGE_POLL_MS * 1000);
     }
+    /* The holder may have changed the image. */
+    return announced == NULL || call->check_disks == NULL || call->check_disks(call, error);
 }
 
 static bool
@@ -789,12 +807,9 @@ start_inside(Start *start, GError **error)
     if (!(start->state != NULL
               ? build_for_state(start, error)
               : guest_build(call, guest_config_main(start->config), &start->build, error))
-        || !commit_record(start, &record, error)) {
+        || !wait_for_image_locks(start, error) || !commit_record(start, &record, error)) {
         guest_pci_release("", call->vmid, NULL); /* nothing is bound yet */
         return false;
-    }
-    if (guest_is_guarded(call)) {
-        end_replica_readers(start);
     }
     if (!run(start, error)) {
         return false;

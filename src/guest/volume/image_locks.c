@@ -1,64 +1,70 @@
-#include "guest/power/image_readers.h"
+#include "guest/volume/image_locks.h"
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+#include "base/property_string.h"
 #include "sys/file.h"
 #include "sys/process.h"
 #include "sys/wait.h"
 
 enum {
-    NO_WRITERS_BYTE = 201, /* QEMU locks this byte of an image to exclude writers */
+    WRITER_BYTE = 101,     /* QEMU locks this byte of an image while it may write, */
+    NO_WRITERS_BYTE = 201, /* and this one to exclude other writers */
     INFO_MAX_BYTES = 65536,
-    EXIT_WAIT_MS = 2000,
+    EXIT_WAIT_MS = 1000,
     POLL_MS = 20,
 };
+
+/* As in /proc/PID/comm, which has 15 characters. */
+#define TOOLS "qemu-img qemu-io qemu-nbd qemu-storage-da"
+
+static bool
+is_byte_locked(int fd, off_t byte)
+{
+    struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = byte, .l_len = 1 };
+
+    return fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+bool
+image_is_locked(const char *path)
+{
+    int fd = path[0] == '/' ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+
+    if (fd < 0) {
+        return false;
+    }
+    bool is_locked = is_byte_locked(fd, WRITER_BYTE) || is_byte_locked(fd, NO_WRITERS_BYTE);
+    close(fd);
+    return is_locked;
+}
+
+/* ------------------------------------------------------------------ the holders */
 
 /* A line of fdinfo ends with the locked range: "lock: 1: OFDLCK ADVISORY READ -1 fd:00:7 201 201"
  */
 static bool
-excludes_writers(const char *line)
+covers(const char *line, uint64_t byte)
 {
     g_auto(GStrv) words = g_strsplit(line, " ", -1);
     guint count = g_strv_length(words);
 
     return g_str_has_prefix(line, "lock:") && count > 2
-           && g_ascii_strtoull(words[count - 2], NULL, 10) <= NO_WRITERS_BYTE
-           && g_ascii_strtoull(words[count - 1], NULL, 10) >= NO_WRITERS_BYTE;
+           && g_ascii_strtoull(words[count - 2], NULL, 10) <= byte
+           && g_ascii_strtoull(words[count - 1], NULL, 10) >= byte;
 }
 
 static bool
-is_exclusive_reader(uint32_t pid, uint32_t fd)
+has_lock(uint32_t pid, uint32_t fd)
 {
     g_autofree char *path = g_strdup_printf("/proc/%u/fdinfo/%u", pid, fd);
     g_autofree char *text = q_file_read(path, INFO_MAX_BYTES, NULL, NULL);
     g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
-    bool only_reads = false, locks = false;
 
     for (char **line = lines; *line != NULL; line++) {
-        if (g_str_has_prefix(*line, "flags:")) {
-            uint64_t flags = g_ascii_strtoull(*line + strlen("flags:"), NULL, 8);
-
-            only_reads = (flags & O_ACCMODE) == O_RDONLY;
-        }
-        locks = locks || excludes_writers(*line);
-    }
-    return only_reads && locks;
-}
-
-static bool
-reads_image(uint32_t pid, const char *path)
-{
-    g_autofree char *real = realpath(path, NULL);
-    g_autofree char *directory = g_strdup_printf("/proc/%u/fd", pid);
-    g_autoptr(GArray) fds = q_dir_numbers(directory, "");
-
-    for (guint i = 0; real != NULL && i < fds->len; i++) {
-        uint32_t fd = g_array_index(fds, uint32_t, i);
-        g_autofree char *link = g_strdup_printf("%s/%u", directory, fd);
-        g_autofree char *target = g_file_read_link(link, NULL);
-
-        if (g_strcmp0(target, real) == 0 && is_exclusive_reader(pid, fd)) {
+        if (covers(*line, WRITER_BYTE) || covers(*line, NO_WRITERS_BYTE)) {
             return true;
         }
     }
@@ -66,40 +72,96 @@ reads_image(uint32_t pid, const char *path)
 }
 
 static bool
-is_qemu_img(uint32_t pid)
+is_holder(uint32_t pid, const char *real_path)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%u/comm", pid);
-    g_autofree char *name = q_file_read(path, INFO_MAX_BYTES, NULL, NULL);
+    g_autofree char *directory = g_strdup_printf("/proc/%u/fd", pid);
+    g_autoptr(GArray) fds = q_dir_numbers(directory, "");
 
-    return g_strcmp0(name, "qemu-img\n") == 0;
+    for (guint i = 0; i < fds->len; i++) {
+        uint32_t fd = g_array_index(fds, uint32_t, i);
+        g_autofree char *link = g_strdup_printf("%s/%u", directory, fd);
+        g_autofree char *target = g_file_read_link(link, NULL);
+
+        if (g_strcmp0(target, real_path) == 0 && has_lock(pid, fd)) {
+            return true;
+        }
+    }
+    return false;
 }
 
+/* Returns: (transfer full) (element-type uint32_t) */
+static GArray *
+find_holders(const char *path)
+{
+    g_autofree char *real_path = realpath(path, NULL);
+    g_autoptr(GArray) pids = real_path != NULL ? q_dir_numbers("/proc", "") : NULL;
+    GArray *holders = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+
+    for (guint i = 0; pids != NULL && i < pids->len; i++) {
+        if (is_holder(g_array_index(pids, uint32_t, i), real_path)) {
+            g_array_append_vals(holders, &g_array_index(pids, uint32_t, i), 1);
+        }
+    }
+    return holders;
+}
+
+static char *
+program_of(uint32_t pid)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%u/comm", pid);
+    char *name = q_file_read(path, INFO_MAX_BYTES, NULL, NULL);
+
+    return name != NULL ? g_strchomp(name) : g_strdup("a program");
+}
+
+static char *
+describe(uint32_t pid)
+{
+    g_autofree char *program = program_of(pid);
+    g_autofree char *printable = g_strescape(program, NULL);
+
+    return g_strdup_printf("%s (process %u)", printable, pid);
+}
+
+char *
+image_lock_holder(const char *path)
+{
+    g_autoptr(GArray) holders = find_holders(path);
+
+    return holders->len > 0 ? describe(g_array_index(holders, uint32_t, 0))
+                            : g_strdup("another process");
+}
+
+/* SIGTERM lets qemu-nbd flush what its client has written. */
 static void
 terminate(pid_t pid)
 {
+    static const int signals[] = { SIGTERM, SIGKILL };
     uint64_t start_ticks = q_process_start_ticks(pid);
-    QWait wait = q_wait_begin(EXIT_WAIT_MS, POLL_MS);
 
-    kill(pid, SIGKILL); /* it may be stopped, and has nothing to save */
-    while (q_process_alive(pid, start_ticks) && q_wait_pause(&wait, NULL)) {
+    for (size_t i = 0; i < G_N_ELEMENTS(signals) && q_process_alive(pid, start_ticks); i++) {
+        QWait wait = q_wait_begin(EXIT_WAIT_MS, POLL_MS);
+
+        kill(pid, signals[i]);
+        while (q_process_alive(pid, start_ticks) && q_wait_pause(&wait, NULL)) {
+        }
     }
 }
 
 GPtrArray *
-image_readers_end(const GPtrArray *paths)
+image_lock_end_tools(const char *path)
 {
-    g_autoptr(GArray) pids = paths->len > 0 ? q_dir_numbers("/proc", "") : NULL;
-    GPtrArray *freed = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GArray) holders = image_is_locked(path) ? find_holders(path) : NULL;
+    GPtrArray *ended = g_ptr_array_new_with_free_func(g_free);
 
-    for (guint i = 0; pids != NULL && i < pids->len; i++) {
-        uint32_t pid = g_array_index(pids, uint32_t, i);
+    for (guint i = 0; holders != NULL && i < holders->len; i++) {
+        uint32_t pid = g_array_index(holders, uint32_t, i);
+        g_autofree char *program = program_of(pid);
 
-        for (guint k = 0; k < paths->len && is_qemu_img(pid); k++) {
-            if (reads_image(pid, paths->pdata[k])) {
-                terminate((pid_t)pid);
-                g_ptr_array_add(freed, g_strdup(paths->pdata[k]));
-            }
+        if (q_is_word_of(TOOLS, program)) {
+            g_ptr_array_add(ended, describe(pid));
+            terminate((pid_t)pid);
         }
     }
-    return freed;
+    return ended;
 }

@@ -1,13 +1,19 @@
 #pragma once
+#include <stdbool.h>
 #include <glib.h>
 
+/* QEMU and its tools lock an image on local storage. No VM can start on it meanwhile. */
+
+/** image_is_locked: whether a process writes to the image at @path, or excludes writers */
+bool image_is_locked(const char *path);
+
+/** image_lock_holder: (transfer full): "qemu-nbd (process 12)"; "another process" if unknown */
+char *image_lock_holder(const char *path);
+
 /**
- * image_readers_end:
- * @paths: (element-type utf8): images on this node
+ * image_lock_end_tools: terminates each tool of QEMU that has locked the image, and waits briefly
+ * for its exit. A VM that has the image is left alone.
  *
- * A qemu-img that reads an image locks it against writers, so no QEMU can start on it. Terminates
- * each such process, and waits briefly for its exit. One that writes is left alone.
- *
- * Returns: (transfer full) (element-type utf8): the images that were being read
+ * Returns: (transfer full) (element-type utf8): the tools, as image_lock_holder() names them
  */
-GPtrArray *image_readers_end(const GPtrArray *paths);
+GPtrArray *image_lock_end_tools(const char *path);

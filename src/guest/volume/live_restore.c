@@ -1,20 +1,13 @@
 #include "guest/volume/live_restore.h"
-#include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "cfs/client/queries.h"
-#include "guest/core/qemu_args.h"
 #include "guest/core/volumes.h"
-#include "guest/operation/operation.h"
+#include "guest/volume/live_restore_priv.h"
 #include "storage/restic/core/manifest.h"
 #include "storage/restic/in_use.h"
-#include "sys/paths.h"
 
-#define INDEX_DIR Q_STATE_DIR "/live-restore" /* VMID-ID: a directory, or a link to it */
 #define RUN_DIR Q_RUN_DIR "/live-restore"
 #define GIVE_UP "to give up, destroy the VM or restore it again with force"
 
@@ -62,11 +55,11 @@ record_path(uint32_t vmid)
 static char *
 local_record_path(uint32_t vmid)
 {
-    return g_strdup_printf(INDEX_DIR "/%u.json", vmid);
+    return g_strdup_printf(LIVE_RESTORE_INDEX_DIR "/%u.json", vmid);
 }
 
-static void
-remove_local_record(uint32_t vmid)
+void
+live_restore_remove_local(uint32_t vmid)
 {
     g_autofree char *path = local_record_path(vmid);
 
@@ -124,10 +117,9 @@ format_record(const LiveRestore *restore)
     return q_json_object_text(record, Q_JSON_COMPACT);
 }
 
-/* @restore: (out): NULL if there is no record.
- * @version: (out) (optional): CFS_ABSENT also if only the local copy exists */
-static bool
-read_record(CfsClient *cfs, uint32_t vmid, LiveRestore **restore, uint64_t *version, GError **error)
+bool
+live_restore_read(CfsClient *cfs, uint32_t vmid, LiveRestore **restore, uint64_t *version,
+                  GError **error)
 {
     g_autofree char *path = record_path(vmid);
     g_autofree char *text = cfs_read_or_empty(cfs, path, version, error);
@@ -145,8 +137,8 @@ read_record(CfsClient *cfs, uint32_t vmid, LiveRestore **restore, uint64_t *vers
 }
 
 /* An editor can remove the lock, and a new VM with that ID gets volumes of the same names. */
-static bool
-applies(const LiveRestore *restore, const GuestSection *section)
+bool
+live_restore_applies(const LiveRestore *restore, const GuestSection *section)
 {
     if (!guest_has_restore_lock(section) && guest_get(section, GUEST_RESTORE_STORAGE) == NULL) {
         return false;
@@ -168,7 +160,7 @@ live_restore_find(CfsClient *cfs, const GuestFile *file, LiveRestore **restore, 
     g_autoptr(LiveRestore) found = NULL;
 
     *restore = NULL;
-    if (!read_record(cfs, file->vmid, &found, NULL, error)) {
+    if (!live_restore_read(cfs, file->vmid, &found, NULL, error)) {
         return false;
     }
     if (found == NULL && guest_has_restore_lock(section)) {
@@ -178,7 +170,7 @@ live_restore_find(CfsClient *cfs, const GuestFile *file, LiveRestore **restore, 
                            "unlock %u. Otherwise destroy the VM or restore it again with force",
                            file->vmid, file->vmid);
     }
-    if (found == NULL || !applies(found, section)) {
+    if (found == NULL || !live_restore_applies(found, section)) {
         return !guest_has_restore_lock(section)
                || q_set_error(error, Q_ERROR_CONFLICT,
                               "the disks of VM %u are incomplete, and the record of their live "
@@ -214,7 +206,7 @@ live_restore_commit_in(CfsClient *cfs, CfsTxn *txn, uint32_t vmid, const LiveRes
     uint64_t version = CFS_ABSENT;
     g_autofree char *present = cfs_read_or_empty(cfs, path, &version, error);
 
-    remove_local_record(vmid); /* live_restore_reindex() writes the one that is committed */
+    live_restore_remove_local(vmid); /* live_restore_reindex() writes the one that is committed */
     if (present == NULL || restore == NULL) {
         if (present != NULL && version != CFS_ABSENT) {
             cfs_txn_remove(txn, path);
@@ -230,7 +222,7 @@ live_restore_lacks_record(CfsClient *cfs, uint32_t vmid)
 {
     g_autoptr(LiveRestore) restore = NULL;
 
-    return read_record(cfs, vmid, &restore, NULL, NULL) && restore == NULL;
+    return live_restore_read(cfs, vmid, &restore, NULL, NULL) && restore == NULL;
 }
 
 bool
@@ -238,153 +230,12 @@ live_restore_is_rehearsal(CfsClient *cfs, uint32_t vmid)
 {
     g_autoptr(LiveRestore) restore = NULL;
 
-    return read_record(cfs, vmid, &restore, NULL, NULL) && restore != NULL && restore->is_rehearsal;
-}
-
-/* ------------------------------------------------------------------ the overlays */
-
-static bool
-sync_directory(const char *path, GError **error)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool done =
-        (fd >= 0 && fsync(fd) == 0) || q_set_error_errno(error, errno, "cannot write '%s'", path);
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return done;
+    return live_restore_read(cfs, vmid, &restore, NULL, NULL) && restore != NULL
+           && restore->is_rehearsal;
 }
 
 bool
-live_restore_make_directory(LiveRestore *restore, const char *parent, GError **error)
-{
-    g_autofree char *entry = g_strdup_printf(INDEX_DIR "/%u-%s", restore->vmid, restore->id);
-
-    restore->directory = parent != NULL ? g_strdup_printf("%s/.live-restore-%u-%s", parent,
-                                                          restore->vmid, restore->id)
-                                        : g_strdup(entry);
-    return q_file_make_dir(INDEX_DIR, 0700, error)
-           && (parent == NULL
-               || (q_file_make_dir(parent, 0755, error)
-                   && (symlink(restore->directory, entry) == 0
-                       || q_set_error_errno(error, errno, "cannot create '%s'", entry))))
-           && q_file_make_dir(restore->directory, 0700, error) && sync_directory(Q_STATE_DIR, error)
-           && sync_directory(INDEX_DIR, error) && (parent == NULL || sync_directory(parent, error));
-}
-
-char *
-live_restore_overlay(const LiveRestore *restore, const char *key)
-{
-    return g_strdup_printf("%s/%s.qcow2", restore->directory, key);
-}
-
-static char *
-copied_path(const LiveRestore *restore, const char *key)
-{
-    return g_strdup_printf("%s/%s.copied", restore->directory, key);
-}
-
-bool
-live_restore_is_copied(const LiveRestore *restore, const char *key)
-{
-    g_autofree char *path = copied_path(restore, key);
-
-    return access(path, F_OK) == 0;
-}
-
-bool
-live_restore_is_complete(const LiveRestore *restore)
-{
-    for (guint i = 0; i < restore->drives->len; i++) {
-        if (!live_restore_is_copied(restore, restore->drives->pdata[i])) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* A rename needs no space. */
-bool
-live_restore_mark_copied(const LiveRestore *restore, const char *key, GError **error)
-{
-    g_autofree char *overlay = live_restore_overlay(restore, key);
-    g_autofree char *copied = copied_path(restore, key);
-
-    return (access(copied, F_OK) == 0 || rename(overlay, copied) == 0
-            || q_set_error_errno(error, errno, "cannot rename '%s'", overlay))
-           && sync_directory(restore->directory, error);
-}
-
-void
-live_restore_free_overlay(const LiveRestore *restore, const char *key)
-{
-    g_autofree char *copied = copied_path(restore, key);
-
-    Q_BEST_EFFORT(truncate(copied, 0));
-}
-
-static bool
-use_overlay(const LiveRestore *restore, const char *key, GuestVolume *volume, GError **error)
-{
-    g_autofree char *path = live_restore_overlay(restore, key);
-    int fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
-    bool cached = fd < 0 && errno == EINVAL;
-
-    if (fd >= 0) {
-        close(fd);
-    } else if (!cached) {
-        return q_set_error_errno(error, errno,
-                                 "%s: cannot open '%s', which has the writes since the live "
-                                 "restore began",
-                                 key, path);
-    }
-    g_free(volume->path);
-    g_free(volume->format);
-    *volume = (GuestVolume){ .path = g_steal_pointer(&path),
-                             .format = g_strdup("qcow2"),
-                             .cached = cached,
-                             .deferred = volume->deferred,
-                             .backing = live_restore_backing(restore->vmid, key) };
-    return true;
-}
-
-bool
-live_restore_use_overlays(const LiveRestore *restore, GHashTable *volumes, GError **error)
-{
-    for (guint i = 0; i < restore->drives->len; i++) {
-        const char *key = restore->drives->pdata[i];
-        GuestVolume *volume = g_hash_table_lookup(volumes, key);
-
-        if (volume != NULL && !live_restore_is_copied(restore, key)
-            && !use_overlay(restore, key, volume, error)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* ------------------------------------------------------------------ leftovers */
-
-/* Only a certain result counts: the overlays may be the only copy of the guest's writes. A deleted
- * configuration can be reverted; a destroy removes the record itself. */
-static bool
-is_stale(CfsClient *cfs, const LiveRestore *restore)
-{
-    g_autoptr(GError) error = NULL;
-    g_autofree char *node = guest_find_node(cfs, restore->vmid, &error);
-    g_autoptr(GuestFile) file =
-        node != NULL ? guest_file_read(cfs, node, restore->vmid, NULL) : NULL;
-
-    if (file == NULL) {
-        return restore->is_rehearsal && node == NULL && error == NULL;
-    }
-    const GuestSection *section = guest_config_main(file->config);
-    return !guest_has_restore_lock(section) && !applies(restore, section);
-}
-
-static bool
-remove_record(CfsClient *cfs, uint32_t vmid, uint64_t version)
+live_restore_remove_record(CfsClient *cfs, uint32_t vmid, uint64_t version)
 {
     g_autofree char *path = record_path(vmid);
     CfsTxn *txn = cfs_txn_new();
@@ -395,8 +246,8 @@ remove_record(CfsClient *cfs, uint32_t vmid, uint64_t version)
 }
 
 /* Other nodes need the record too: it keeps the backup from being pruned. */
-static void
-publish_local_record(CfsClient *cfs, const LiveRestore *restore)
+void
+live_restore_publish_local(CfsClient *cfs, const LiveRestore *restore)
 {
     g_autofree char *node = guest_find_node(cfs, restore->vmid, NULL);
     g_autofree char *path = record_path(restore->vmid);
@@ -410,55 +261,8 @@ publish_local_record(CfsClient *cfs, const LiveRestore *restore)
     }
 }
 
-/* The link stays while its storage is not mounted. */
-static void
-remove_overlays(const char *name)
-{
-    g_autofree char *entry = g_build_filename(INDEX_DIR, name, NULL);
-    g_autofree char *target = g_file_read_link(entry, NULL);
-
-    if (target == NULL) {
-        q_dir_remove(entry);
-        return;
-    }
-    g_autofree char *parent = g_path_get_dirname(target);
-    if (q_dir_remove(target) || (access(target, F_OK) != 0 && access(parent, F_OK) == 0)) {
-        unlink(entry);
-    }
-}
-
 void
-live_restore_tidy(CfsClient *cfs, uint32_t vmid)
-{
-    g_autofree char *pattern = g_strdup_printf("%u-*", vmid);
-    g_autoptr(GPtrArray) names = q_dir_names(INDEX_DIR, pattern);
-    g_autoptr(Operation) idle = names->len > 0 ? operation_try(vmid) : NULL;
-    g_autoptr(LiveRestore) restore = NULL;
-    uint64_t version = CFS_ABSENT;
-
-    if (idle == NULL || !cfs_quorate(cfs, NULL)
-        || !read_record(cfs, vmid, &restore, &version, NULL)) {
-        return;
-    }
-    if (restore != NULL && is_stale(cfs, restore)) {
-        if (version == CFS_ABSENT || remove_record(cfs, vmid, version)) {
-            g_clear_pointer(&restore, live_restore_free);
-        }
-    } else if (restore != NULL && version == CFS_ABSENT) {
-        publish_local_record(cfs, restore);
-    }
-    if (restore == NULL || strcmp(restore->node, cfs_client_node(cfs)) != 0) {
-        remove_local_record(vmid);
-    }
-    for (guint i = 0; i < names->len; i++) {
-        if (restore == NULL || !g_str_has_suffix(names->pdata[i], restore->id)) {
-            remove_overlays(names->pdata[i]);
-        }
-    }
-}
-
-static void
-save_local_record(const LiveRestore *restore)
+live_restore_save_local(const LiveRestore *restore)
 {
     g_autofree char *path = local_record_path(restore->vmid), *text = format_record(restore);
     g_autofree char *saved = q_file_read(path, RECORD_MAX_BYTES, NULL, NULL);
@@ -466,46 +270,6 @@ save_local_record(const LiveRestore *restore)
     if (g_strcmp0(saved, text) != 0) {
         Q_BEST_EFFORT(q_file_write_atomic(path, text, strlen(text), 0600, NULL));
     }
-}
-
-void
-live_restore_reindex(CfsClient *cfs)
-{
-    g_autoptr(GPtrArray) entries = cfs_list(cfs, RESTIC_RESTORES_DIR, NULL);
-
-    for (guint i = 0; entries != NULL && i < entries->len; i++) {
-        uint32_t vmid = (uint32_t)g_ascii_strtoull(((CfsEntry *)entries->pdata[i])->name, NULL, 10);
-        g_autoptr(LiveRestore) restore = NULL;
-
-        if (!read_record(cfs, vmid, &restore, NULL, NULL) || restore == NULL
-            || strcmp(restore->node, cfs_client_node(cfs)) != 0
-            || !q_file_make_dir(INDEX_DIR, 0700, NULL)) {
-            continue;
-        }
-        g_autofree char *entry = g_strdup_printf(INDEX_DIR "/%u-%s", vmid, restore->id);
-        save_local_record(restore);
-        /* Either fails if the entry exists. */
-        Q_BEST_EFFORT(strcmp(entry, restore->directory) == 0 ? mkdir(entry, 0700)
-                                                             : symlink(restore->directory, entry));
-    }
-}
-
-GArray *
-live_restore_vmids(void)
-{
-    g_autoptr(GPtrArray) names = q_dir_names(INDEX_DIR, "*-*");
-    GArray *vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
-    uint32_t last = 0;
-
-    for (guint i = 0; i < names->len; i++) {
-        uint32_t vmid = (uint32_t)g_ascii_strtoull(names->pdata[i], NULL, 10);
-
-        if (vmid != 0 && vmid != last) {
-            g_array_append_val(vmids, vmid);
-            last = vmid;
-        }
-    }
-    return vmids;
 }
 
 /* ------------------------------------------------------------------ files in /run */

@@ -3,6 +3,7 @@
 #include "guest/config/branches.h"
 #include "guest/config/record.h"
 #include "guest/config/sync.h"
+#include "guest/volume/image_locks.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/inspect.h"
 #include "replication/replica/own_check.h"
@@ -156,6 +157,41 @@ find_damage(const GuestCall *call, const OwnCopy *own, const PublishedCopies *pu
     return damage;
 }
 
+static void
+end_tools_on(const GuestCall *call, const char *path)
+{
+    g_autoptr(GPtrArray) tools = image_lock_end_tools(path);
+
+    for (guint i = 0; i < tools->len; i++) {
+        g_autofree char *line = g_strdup_printf("WARN: ended %s, which had locked the replica '%s'",
+                                                (const char *)tools->pdata[i], path);
+
+        call->say(line, call->data);
+    }
+}
+
+/* A replica looks like the disk of a stopped VM, so it may be open for a copy or a check. That must
+ * not hold up a failover. The caller has the replica lock, so these tools are not ours. */
+static void
+end_tools_on_replicas(const GuestCall *call)
+{
+    g_autoptr(GPtrArray) replicas = replica_list(call->vmid);
+    g_autoptr(StorageSet) set = replicas->len > 0 ? storage_set_read(call->cfs, NULL) : NULL;
+
+    for (guint i = 0; set != NULL && i < replicas->len; i++) {
+        const Replica *replica = replicas->pdata[i];
+        const GPtrArray *volumes = replica->state != REPLICA_PROMOTED ? replica->now.volumes : NULL;
+
+        for (guint k = 0; volumes != NULL && k < volumes->len; k++) {
+            g_autofree char *path = replica_image(set, volumes->pdata[k], NULL, NULL, NULL);
+
+            if (path != NULL) {
+                end_tools_on(call, path);
+            }
+        }
+    }
+}
+
 static bool
 check_start(const GuestCall *call, OwnUse use, GError **error)
 {
@@ -163,6 +199,9 @@ check_start(const GuestCall *call, OwnUse use, GError **error)
 
     replica_end_receiver(call->vmid);
     g_autoptr(QFileLock) lock = replica_lock(call->vmid, REPLICA_WAIT_MS, error);
+    if (lock != NULL && is_by_ha(call)) {
+        end_tools_on_replicas(call);
+    }
     g_autoptr(OwnCopy) own =
         lock != NULL ? own_copy_read(call->cfs, NULL, call->vmid, error) : NULL;
     g_autofree char *warning =

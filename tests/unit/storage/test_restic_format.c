@@ -273,10 +273,6 @@ test_lock_ages(void)
     g_assert_false(restic_lock_is_stale(&parsed, 1000 + 30 * 60, false));
     g_assert_true(restic_lock_is_stale(&parsed, 1000 + 30 * 60 + 1, false));
     g_assert_true(restic_lock_is_stale(&parsed, 1000, true));
-    g_assert_true(restic_lock_is_recent_on(&parsed, 1000 + 30 * 60));
-    g_assert_false(restic_lock_is_recent_on(&parsed, 1000 + 30 * 60 + 1));
-    g_assert_false(restic_lock_is_recent_on(&parsed, 1000 - 6 * 60));
-    g_assert_false(restic_lock_is_recent_on(&parsed, 0));
 }
 
 static void
