@@ -51,8 +51,7 @@ unrenewed_s(const ResticRepository *repository, const ResticId *id)
     return age_s >= 0 ? age_s : watched_s(repository->store, name.text);
 }
 
-/* A prune on a machine whose clock is behind has a lock that looks old, and would damage a backup.
- */
+/* The holder's clock may be wrong. A prune whose lock only looks old would damage a backup. */
 static bool
 is_stale(const ResticRepository *repository, const ResticId *id, const ResticLockInfo *lock)
 {
@@ -61,6 +60,9 @@ is_stale(const ResticRepository *repository, const ResticId *id, const ResticLoc
                    && !q_process_alive(pid, lock->start_ticks != 0 ? lock->start_ticks
                                                                    : q_process_start_ticks(pid));
 
+    if (!is_dead && lock->time_s - q_clock_wall_s() > RESTIC_LOCK_RENEW_S) {
+        return unrenewed_s(repository, id) > RESTIC_LOCK_STALE_S;
+    }
     return restic_lock_is_stale(lock, q_clock_wall_s(), is_dead)
            && (is_dead || !lock->exclusive || unrenewed_s(repository, id) > RESTIC_LOCK_TRUSTED_S);
 }

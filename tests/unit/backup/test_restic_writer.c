@@ -259,6 +259,13 @@ test_lock_of_slow_clock(Fixture *fixture, gconstpointer data)
     set_file_age(fixture, &id, 16);
     g_assert_true(restic_lock_check_none(repository, NULL));
 
+    /* That of a clock which is ahead never looks old. */
+    id = plant_lock(fixture, -24 * 60, true);
+    set_file_age(fixture, &id, 29);
+    g_assert_false(restic_lock_check_none(repository, NULL));
+    set_file_age(fixture, &id, 31);
+    g_assert_true(restic_lock_check_none(repository, NULL));
+
     /* A server does not tell the age of a file. */
     fixture->store->backend->age_s = NULL;
     g_free(fixture->store->watched_locks);
