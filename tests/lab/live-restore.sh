@@ -106,7 +106,9 @@ case_giving_up() {
     is "$(n qm config 109)" "*lock: live-restore*" "a revert brings it back with its lock"
     n qm start 109 > /dev/null && completes 109; ok "and the restore completes with the guest's writes"
     remove 109
-    begin 109 --storage local && write 109 9 '20M 64k' && n qm stop 109 > /dev/null; wait "$task"
+    begin 109 --storage local && write 109 9 '20M 64k' && n rm /etc/pve/priv/live-restore/109.json
+    within 90 n test -e /etc/pve/priv/live-restore/109.json && is_copying 109; ok "a deleted record returns during the copy, and protects the backup"
+    n qm stop 109 > /dev/null; wait "$task"
     n rm -r /etc/pve/qemu-server/109.conf /etc/pve/priv/live-restore
     during 40 n sh -c 'ls /var/lib/quorate/live-restore/109-*/virtio0.qcow2'; ok "nor does deleting the record too"
     n pvecm revert "$(n pvesh get /cluster/revisions --output-format json | jq '[.[] | select(tostring | contains("109.conf")).revision] | max')" > /dev/null

@@ -104,6 +104,7 @@ restore_tasks_start(CfsClient *cfs)
         g_autoptr(GError) error = NULL;
         int64_t wait_ms;
 
+        live_restore_republish(cfs, vmid);
         if (!is_due(vmid, &wait_ms)) {
             continue;
         }

@@ -66,6 +66,9 @@ bool live_restore_use_overlays(const LiveRestore *restore, GHashTable *volumes, 
  */
 void live_restore_tidy(CfsClient *cfs, uint32_t vmid);
 
+/** live_restore_republish: writes the node's copy of a record back if that has been deleted. */
+void live_restore_republish(CfsClient *cfs, uint32_t vmid);
+
 /** live_restore_reindex: copies this node's records to its disk. Also restores the list of its
  *  overlays, which is lost with that disk. */
 void live_restore_reindex(CfsClient *cfs);

@@ -59,8 +59,6 @@ live_restore_tidy(CfsClient *cfs, uint32_t vmid)
         if (version == CFS_ABSENT || live_restore_remove_record(cfs, vmid, version)) {
             g_clear_pointer(&restore, live_restore_free);
         }
-    } else if (restore != NULL && version == CFS_ABSENT) {
-        live_restore_publish_local(cfs, restore);
     }
     if (restore == NULL || strcmp(restore->node, cfs_client_node(cfs)) != 0) {
         live_restore_remove_local(vmid);
@@ -69,6 +67,18 @@ live_restore_tidy(CfsClient *cfs, uint32_t vmid)
         if (restore == NULL || !g_str_has_suffix(names->pdata[i], restore->id)) {
             remove_overlays(names->pdata[i]);
         }
+    }
+}
+
+void
+live_restore_republish(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(LiveRestore) restore = NULL;
+    uint64_t version = CFS_ABSENT;
+
+    if (live_restore_read(cfs, vmid, &restore, &version, NULL) && restore != NULL
+        && version == CFS_ABSENT && !is_stale(cfs, restore)) {
+        live_restore_publish_local(cfs, restore);
     }
 }
 
