@@ -656,7 +656,7 @@ find_locked_image(const Start *start)
 
         if (volume->path != NULL && !volume->shared
             && guest_volume_is_exclusive(guest_config_main(start->config), key, start->call->vmid)
-            && image_is_locked(volume->path)) {
+            && image_is_locked(volume->path, IMAGE_ANY_LOCKER)) {
             return volume->path;
         }
     }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include "base/property_string.h"
+#include "guest/qemu/process.h"
 #include "sys/file.h"
 #include "sys/process.h"
 #include "sys/wait.h"
@@ -17,9 +17,6 @@ enum {
     POLL_MS = 20,
 };
 
-/* As in /proc/PID/comm, which has 15 characters. */
-#define TOOLS "qemu-img qemu-io qemu-nbd qemu-storage-da"
-
 static bool
 is_byte_locked(int fd, off_t byte)
 {
@@ -28,17 +25,39 @@ is_byte_locked(int fd, off_t byte)
     return fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
-bool
-image_is_locked(const char *path)
+static int
+open_image(const char *path)
 {
-    int fd = path[0] == '/' ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    return path[0] == '/' ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+}
+
+bool
+image_is_locked(const char *path, ImageLockers lockers)
+{
+    int fd = open_image(path);
 
     if (fd < 0) {
         return false;
     }
-    bool is_locked = is_byte_locked(fd, WRITER_BYTE) || is_byte_locked(fd, NO_WRITERS_BYTE);
+    bool is_locked = is_byte_locked(fd, WRITER_BYTE)
+                     || (lockers == IMAGE_ANY_LOCKER && is_byte_locked(fd, NO_WRITERS_BYTE));
     close(fd);
     return is_locked;
+}
+
+int
+image_exclude_writers(const char *path)
+{
+    struct flock lock = {
+        .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = NO_WRITERS_BYTE, .l_len = 1
+    };
+    int fd = open_image(path);
+
+    if (fd >= 0 && fcntl(fd, F_OFD_SETLK, &lock) != 0) {
+        close(fd);
+        return -1;
+    }
+    return fd;
 }
 
 /* ------------------------------------------------------------------ the holders */
@@ -132,6 +151,37 @@ image_lock_holder(const char *path)
                             : g_strdup("another process");
 }
 
+static bool
+belongs_to_vm(uint32_t pid)
+{
+    g_autofree char *start_id = guest_process_start_id((pid_t)pid);
+
+    return start_id != NULL;
+}
+
+/* Returns: (transfer full) (element-type uint32_t) */
+static GArray *
+find_tools(const char *path, ImageLockers lockers)
+{
+    GArray *tools = image_is_locked(path, lockers) ? find_holders(path)
+                                                   : g_array_new(FALSE, FALSE, sizeof(uint32_t));
+
+    for (guint i = tools->len; i > 0; i--) {
+        if (belongs_to_vm(g_array_index(tools, uint32_t, i - 1))) {
+            g_array_remove_index(tools, i - 1);
+        }
+    }
+    return tools;
+}
+
+char *
+image_lock_tool(const char *path, ImageLockers lockers)
+{
+    g_autoptr(GArray) tools = find_tools(path, lockers);
+
+    return tools->len > 0 ? describe(g_array_index(tools, uint32_t, 0)) : NULL;
+}
+
 /* SIGTERM lets qemu-nbd flush what its client has written. */
 static void
 terminate(pid_t pid)
@@ -151,17 +201,14 @@ terminate(pid_t pid)
 GPtrArray *
 image_lock_end_tools(const char *path)
 {
-    g_autoptr(GArray) holders = image_is_locked(path) ? find_holders(path) : NULL;
+    g_autoptr(GArray) tools = find_tools(path, IMAGE_ANY_LOCKER);
     GPtrArray *ended = g_ptr_array_new_with_free_func(g_free);
 
-    for (guint i = 0; holders != NULL && i < holders->len; i++) {
-        uint32_t pid = g_array_index(holders, uint32_t, i);
-        g_autofree char *program = program_of(pid);
+    for (guint i = 0; i < tools->len; i++) {
+        uint32_t pid = g_array_index(tools, uint32_t, i);
 
-        if (q_is_word_of(TOOLS, program)) {
-            g_ptr_array_add(ended, describe(pid));
-            terminate((pid_t)pid);
-        }
+        g_ptr_array_add(ended, describe(pid));
+        terminate((pid_t)pid);
     }
     return ended;
 }

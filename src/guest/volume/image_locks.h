@@ -2,18 +2,27 @@
 #include <stdbool.h>
 #include <glib.h>
 
-/* QEMU and its tools lock an image on local storage. No VM can start on it meanwhile. */
+/*
+ * QEMU and the programs that are built on it lock an image on local storage. No VM can start on it
+ * meanwhile. A "tool" is any such process that does not belong to one of our VMs.
+ */
 
-/** image_is_locked: whether a process writes to the image at @path, or excludes writers */
-bool image_is_locked(const char *path);
+typedef enum {
+    IMAGE_WRITER,
+    IMAGE_ANY_LOCKER, /* also a reader that excludes writers */
+} ImageLockers;
+
+bool image_is_locked(const char *path, ImageLockers lockers);
+
+/** image_exclude_writers: Returns: a descriptor that holds the lock; -1 if there can be none */
+int image_exclude_writers(const char *path);
 
 /** image_lock_holder: (transfer full): "qemu-nbd (process 12)"; "another process" if unknown */
 char *image_lock_holder(const char *path);
 
-/**
- * image_lock_end_tools: terminates each tool of QEMU that has locked the image, and waits briefly
- * for its exit. A VM that has the image is left alone.
- *
- * Returns: (transfer full) (element-type utf8): the tools, as image_lock_holder() names them
- */
+/** image_lock_tool: (transfer full) (nullable): the same, if a tool has locked the image */
+char *image_lock_tool(const char *path, ImageLockers lockers);
+
+/** image_lock_end_tools: terminates those that have locked the image, and waits briefly for them.
+ *  Returns: (transfer full) (element-type utf8): the tools, as image_lock_holder() names them */
 GPtrArray *image_lock_end_tools(const char *path);

@@ -518,6 +518,10 @@ sync_relay_ask(SyncRelay *relay, ReplicationKind kind, JsonObject *request, GErr
     while (relay->unanswered > 0 && !relay->released && q_clock_mono_ms() < end_ms) {
         relay_wait_for_change(relay, RELAY_TICK_MS);
     }
+    if (relay->unanswered > 0 && relay->reason != NULL) {
+        q_set_error(error, Q_ERROR_IO, "%s", relay->reason);
+        return NULL;
+    }
     const char *failure =
         relay->unanswered > 0 ? "it does not respond" : q_json_string(relay->answer, "error", NULL);
     if (failure != NULL) {

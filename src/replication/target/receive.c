@@ -274,7 +274,8 @@ begin(Receiver *receiver, bool *continues, GError **error)
     }
     replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
     receiver->mode = begin_receive_mode(&receiver->begin, receiver->is_migration);
-    if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, error)) {
+    if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, error)
+        || !receive_check_unlocked(receiver, receive_is_expected(receiver), error)) {
         return false;
     }
     if (receiver->begin.may_need_run && receive_needs_run(receiver)) {

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "block/image_seal.h"
+#include "guest/volume/image_locks.h"
 #include "guest/volume/release.h"
 #include "replication/target/receive_priv.h"
 #include "replication/target/repair_backup.h"
@@ -162,6 +163,31 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
            && receive_make_image(receiver, volume, error);
 }
 
+static bool
+check_unlocked(const Receiver *receiver, const Volume *volume, ImageLockers lockers, GError **error)
+{
+    g_autofree char *tool = image_lock_tool(volume->path, lockers);
+
+    return tool == NULL
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "%s on node '%s' has locked the replica '%s'; end that program", tool,
+                          cfs_client_node(receiver->cfs), volume->path);
+}
+
+bool
+receive_check_unlocked(const Receiver *receiver, bool vm_follows, GError **error)
+{
+    bool is_sync = receiver->mode == RECEIVE_SESSION || receiver->mode == RECEIVE_RESYNC;
+
+    for (guint i = 0; (vm_follows || is_sync) && i < receiver->volumes->len; i++) {
+        if (!check_unlocked(receiver, receiver->volumes->pdata[i],
+                            vm_follows ? IMAGE_ANY_LOCKER : IMAGE_WRITER, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 bool
 receive_prepare_images(Receiver *receiver, GError **error)
 {
@@ -211,13 +237,17 @@ ReplicationImage *
 receive_open_image(const Receiver *receiver, Volume *volume, GError **error)
 {
     bool beside = receive_is_staged(receiver, volume);
+    g_autoptr(GError) cause = NULL;
 
     if (volume->image == NULL && beside && !make_overlay(volume, volume->changes, error)) {
         return NULL;
     }
     if (volume->image == NULL) {
         volume->image = replication_image_open(beside ? volume->changes : volume->path,
-                                               beside ? "qcow2" : volume->format, true, error);
+                                               beside ? "qcow2" : volume->format, true, &cause);
+    }
+    if (volume->image == NULL && check_unlocked(receiver, volume, IMAGE_ANY_LOCKER, error)) {
+        q_propagate_error(error, &cause);
     }
     return volume->image;
 }

@@ -91,6 +91,10 @@ bool receive_work_long(Receiver *receiver, ReceiveWork work, GError **error);
  *  over. */
 bool receive_set_aside(Receiver *receiver, GError **error);
 
+/** receive_check_unlocked: no other program writes to a synchronous replica.
+ *  @vm_follows: it migrates here, so no lock may keep its QEMU from writing */
+bool receive_check_unlocked(const Receiver *receiver, bool vm_follows, GError **error);
+
 /** receive_prepare_images: for each volume an image of its size and form; a complete copy stays as
  *  it is. */
 bool receive_prepare_images(Receiver *receiver, GError **error);

@@ -330,6 +330,7 @@ receive_sync_serve(Receiver *receiver, GError **error)
     g_autoptr(GError) cause = NULL;
 
     zfs_cache_enable(false);
+    replica_writer_lock(target.writer);
     add_task(&target, true, NULL);
     target.worker = g_thread_new("slow work", work, &target);
     while (target.handover == NULL && take_batch(&target, &cause)) {
@@ -347,7 +348,7 @@ receive_sync_serve(Receiver *receiver, GError **error)
         return (cause->code == Q_ERROR_UNREACHABLE && !receive_mirrors_move(receiver))
                || q_propagate_error(error, &cause);
     }
-    if (!end_session(receiver, handover, error)) {
+    if (!end_session(receiver, handover, error) || !receive_check_unlocked(receiver, true, error)) {
         return false;
     }
     if (!receive_mirrors_move(receiver)) {

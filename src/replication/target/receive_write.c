@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/volume/image_locks.h"
 #include "replication/target/receive_priv.h"
 #include "storage/open_volume.h"
 #include "sys/space.h"
@@ -33,6 +34,7 @@ typedef struct {
 
 typedef struct {
     int fd, direct_fd; /* of a raw image; -1: not open */
+    int lock_fd;       /* excludes other writers; -1: not locked */
     bool dirty;
     uint64_t cached_bytes;
     SpaceMonitor *space; /* (nullable) */
@@ -246,6 +248,7 @@ target_of(const Volume *volume)
     return (Target){
         .fd = -1,
         .direct_fd = -1,
+        .lock_fd = -1,
         .space = q_space_check_is_slow(volume->path) ? space_monitor_new(volume->path) : NULL,
     };
 }
@@ -272,6 +275,25 @@ replica_writer_new(GPtrArray *volumes)
 }
 
 void
+replica_writer_lock(ReplicaWriter *writer)
+{
+    for (guint i = 0; i < writer->volumes->len; i++) {
+        const Volume *volume = writer->volumes->pdata[i];
+
+        writer->targets[i].lock_fd = image_exclude_writers(volume->path);
+    }
+}
+
+static void
+unlock(Target *target)
+{
+    if (target->lock_fd >= 0) {
+        close(target->lock_fd);
+        target->lock_fd = -1;
+    }
+}
+
+void
 replica_writer_free(ReplicaWriter *writer)
 {
     if (writer == NULL) {
@@ -286,6 +308,7 @@ replica_writer_free(ReplicaWriter *writer)
         if (target->direct_fd >= 0) {
             close(target->direct_fd);
         }
+        unlock(target);
         g_clear_pointer(&target->space, space_monitor_free);
     }
     g_aligned_free(writer->aligned);
@@ -294,9 +317,11 @@ replica_writer_free(ReplicaWriter *writer)
 }
 
 static bool
-write_through_qemu(Volume *volume, const ReplicationMessage *message, GError **error)
+write_through_qemu(Volume *volume, Target *target, const ReplicationMessage *message,
+                   GError **error)
 {
     if (volume->image == NULL) {
+        unlock(target); /* qemu-nbd takes its own lock on such a format */
         volume->image = replication_image_open(volume->path, volume->format, true, error);
     }
     if (volume->image == NULL) {
@@ -328,7 +353,7 @@ replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message, G
         || (is_raw && !open_raw(volume, target, error))) {
         return false;
     }
-    bool written = !is_raw    ? write_through_qemu(volume, message, error)
+    bool written = !is_raw    ? write_through_qemu(volume, target, message, error)
                    : has_data ? write_raw(writer, volume, target, message, error)
                               : zero_raw(volume, target, message->offset,
                                          message->offset + message->length, error);

@@ -10,6 +10,10 @@ ReplicaWriter *replica_writer_new(GPtrArray *volumes);
 void replica_writer_extend(ReplicaWriter *writer); /* a volume was appended to its list */
 void replica_writer_free(ReplicaWriter *writer);   /* NULL is fine */
 
+/** replica_writer_lock: keeps QEMU's tools from writing to the images until the writer is freed.
+ *  The caller must not open them any more. */
+void replica_writer_lock(ReplicaWriter *writer);
+
 bool replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message,
                           GError **error) Q_MUST_CHECK;
 
