@@ -150,7 +150,8 @@ if [ "$kind" = local ]; then
     guest_create_idle node1 102 --virtio0 local:0.015625 > /dev/null
     on node1 sh -c 'qm start 102 && pvesr create-local-job 102-0 node2 --schedule yearly' > /dev/null 2>&1
     within 60 job_copied_since node1 102-0 0
-    hold() { on "$1" qemu-nbd --fork --persistent --pid-file /run/holder.pid -k /run/holder -f raw /var/lib/vz/images/102/vm-102-disk-0.raw; }
+    # It passes for a process of a VM, so the migration's check misses it like a lock that comes just afterwards.
+    hold() { on "$1" env QUORATE_START=other qemu-nbd --fork --persistent --pid-file /run/holder.pid -k /run/holder -f raw /var/lib/vz/images/102/vm-102-disk-0.raw; }
     release() { on "$1" sh -c 'kill "$(cat /run/holder.pid)"'; }
     hold node2
     { within 60 on node2 test -e /etc/pve/nodes/node2/qemu-server/102.conf; sleep 2; release node2; } &
