@@ -230,11 +230,13 @@ take_placed(Casualty *casualty, const Event *event)
         json_array_add_object_element(incident->services, json_object_ref(casualty->row));
 }
 
-/* The manager counts until it decides; but a node that is fenced writes nothing any more. */
+/* The manager counts until it decides, except while it waits for a newer copy. A node that is
+ * fenced writes nothing any more. */
 static void
 take_copy(Casualty *casualty, const Event *event)
 {
-    int64_t copy_s = event->at_s - q_json_int(event->fields, "seconds", 0);
+    int64_t copy_s = event->at_s - q_json_int(event->fields, "seconds", 0)
+                     - q_json_int(event->fields, "waited", 0);
     int64_t dead_s = q_json_int(casualty->incident->row, "fenced_s", event->at_s);
 
     json_object_set_int_member(casualty->row, "copy_s", copy_s);

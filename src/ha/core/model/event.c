@@ -29,6 +29,7 @@ static const struct { const char *name; ValueType type; } fields[HA_FIELDS] = {
     [HA_F_RC] = { "rc", VALUE_INT },              [HA_F_TIMEOUT] = { "timeout", VALUE_INT },
     [HA_F_TRIES] = { "tries", VALUE_INT },        [HA_F_ROUNDS] = { "rounds", VALUE_INT },
     [HA_F_SERVICES] = { "services", VALUE_INT },  [HA_F_SECONDS] = { "seconds", VALUE_INT },
+    [HA_F_WAITED] = { "waited", VALUE_INT },
     [HA_F_BEFORE] = { "before", VALUE_DOUBLE },   [HA_F_AFTER] = { "after", VALUE_DOUBLE },
     [HA_F_MOVED] = { "moved", VALUE_BOOL },       [HA_F_MAINTENANCE] = { "maintenance", VALUE_BOOL },
 };

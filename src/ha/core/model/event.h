@@ -167,6 +167,7 @@ typedef enum {
     HA_F_ROUNDS,
     HA_F_SERVICES,
     HA_F_SECONDS,
+    HA_F_WAITED,
     /* double */
     HA_F_BEFORE,
     HA_F_AFTER,

@@ -160,6 +160,12 @@ round_awaited_copy(HaRound *round, const HaService *service, const char *node)
     return ha_disks_awaited(&choice.query, node);
 }
 
+int
+round_copy_waited_s(const HaRound *round, const HaService *service)
+{
+    return (int)waited_s(round, service);
+}
+
 void
 round_end_copy_wait(HaRound *round, const HaService *service)
 {

@@ -148,6 +148,19 @@ test_late(void)
     g_assert_cmpint(q_json_int(service, "lost_s", 0), ==, 60);
 }
 
+/* The event's loss leaves out the wait for a node with a newer copy. */
+static void
+test_loss_after_wait(void)
+{
+    g_autoptr(JsonObject) failover =
+        failover_of(FENCED "48 replica-used sid=vm:2 node=n1 seconds=13 waited=30\n"
+                           "48 service-recovered sid=vm:2 from=n3 to=n1\n",
+                    0);
+    JsonObject *service = json_array_get_object_element(q_json_array(failover, "services"), 1);
+
+    g_assert_cmpint(q_json_int(service, "lost_s", 0), ==, 13);
+}
+
 static void
 test_services(void)
 {
@@ -224,6 +237,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/timeline/node", test_node);
     g_test_add_func("/ha/timeline/master-switched-off", test_master_switched_off);
     g_test_add_func("/ha/timeline/late", test_late);
+    g_test_add_func("/ha/timeline/loss-after-wait", test_loss_after_wait);
     g_test_add_func("/ha/timeline/services", test_services);
     g_test_add_func("/ha/timeline/lost-bytes", test_lost_bytes);
     g_test_add_func("/ha/timeline/uncommitted-fence", test_uncommitted_fence);
