@@ -1,4 +1,5 @@
 """Check 13: each end and each suspension of a QEMU that has run its guest needs a cause in the test's own record."""
+import math
 import time
 
 from setup import until_done
@@ -22,8 +23,13 @@ def lease_faults(events, node, when, size):
 
 
 def has_handed_over(process, processes):
+    def has_taken_over(target):
+        """The vCPUs of a VM that was paused before its migration do not run on the target."""
+        was_paused = (process["ran_ms"] or 0) < target["start_ms"]
+        return target["cont_ms"] or (was_paused and (target["end_ms"] or math.inf) > process["end_ms"])
+
     return any(other["vmid"] == process["vmid"] and other["how"] == "incoming" and other is not process
-               and process["start_ms"] < other["start_ms"] <= process["end_ms"] and other["cont_ms"] for other in processes)
+               and process["start_ms"] < other["start_ms"] <= process["end_ms"] and has_taken_over(other) for other in processes)
 
 
 def may_end(process, processes, events, relocates):
