@@ -276,6 +276,8 @@ export const deManager: Sayings = {
     'until the remaining nodes have quorum again': 'bis die übrigen Knoten wieder ein Quorum haben',
     '%s writes to the disk of %s, %s ms each': 'Schreibvorgänge auf %2: %1, jeder %3 ms',
     'the wait for daemons that do not respond': 'das Warten auf Dienste, die nicht antworten',
+    'the wait for %s, which has newer disks but cannot run HA VMs':
+        'das Warten auf %1, der neuere Disks hat, aber keine HA-VMs ausführen kann',
     'the wait for %s, which is to start first': 'das Warten auf %1, die zuerst starten soll',
     'the start order and its delays': 'die Startreihenfolge und ihre Verzögerungen',
     'if %s fails, it restarts on %s': 'wenn %1 ausfällt, startet er auf %2 neu',

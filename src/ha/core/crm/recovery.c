@@ -148,6 +148,7 @@ may_use_copy(HaRound *round, HaService *service, const HaConfig *config, const c
     round_emit(round,
                ha_event_new(used, HA_F_SID, service->sid, HA_F_NODE, node, HA_F_SECONDS, seconds,
                             HA_F_WAITED, round_copy_waited_s(round, service), HA_F_END));
+    round_predict_copy_wait(round, service, node);
     round->approvals++;
     return true;
 }

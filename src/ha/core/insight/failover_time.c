@@ -357,6 +357,10 @@ ha_failover_time(const HaWorld *world, const HaTiming *timing, HaTrial *trial, G
         if (ha_trial_waited_ms(trial) > 0)
             add_part(&estimate, ha_trial_waited_ms(trial) / 1000.0,
                      "the wait for daemons that do not respond");
+        if (ha_trial_awaited_node(trial) != NULL)
+            add_part(&estimate, HA_COPY_WAIT_S,
+                     "the wait for %s, which has newer disks but cannot run HA VMs",
+                     ha_trial_awaited_node(trial));
         add_futile_wait(&estimate, recovered);
         add_order(&estimate, recovered);
         add_part(&estimate, ceil((double)starts / workers) * START_S,

@@ -582,6 +582,12 @@ ha_trial_waited_ms(const HaTrial *trial)
     return trial->waited_ms;
 }
 
+const char *
+ha_trial_awaited_node(const HaTrial *trial)
+{
+    return trial->crm != NULL ? trial->crm->futile_wait : NULL;
+}
+
 int
 ha_trial_migrations(const HaTrial *trial)
 {
@@ -648,6 +654,8 @@ ha_trial_run(HaTrial *trial)
 {
     g_hash_table_remove_all(trial->moves);
     trial->waited_ms = trial->migrations = 0;
+    if (trial->crm != NULL)
+        g_clear_pointer(&trial->crm->futile_wait, g_free);
     return ha_trial_continue(trial);
 }
 

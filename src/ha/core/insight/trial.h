@@ -56,6 +56,8 @@ char *ha_trial_quorum_fault(const HaTrial *trial); /* (transfer full) (nullable)
 bool ha_trial_has_failed(const HaTrial *trial, const char *node); /* by ha_trial_fail() */
 bool ha_trial_has_master(const HaTrial *trial);
 bool ha_trial_needs_power_off(const HaTrial *trial); /* `fencing: hardware` */
+/** ha_trial_awaited_node: (nullable): the last run has waited in vain for the newer disks on it */
+const char *ha_trial_awaited_node(const HaTrial *trial);
 int ha_trial_waited_ms(const HaTrial *trial); /* for daemons that do not act, in the last run */
 HaView *ha_trial_view(const HaTrial *trial);  /* (transfer full): valid until the next run */
 

@@ -199,6 +199,18 @@ round_waits_for_copy(HaRound *round, const HaService *service, const char *node)
     return waited_s(round, service) < HA_COPY_WAIT_S;
 }
 
+void
+round_predict_copy_wait(HaRound *round, const HaService *service, const char *node)
+{
+    Crm *crm = round->crm;
+    const char *awaited = crm->predicts ? round_awaited_copy(round, service, node) : NULL;
+
+    if (awaited != NULL && round_refusal(round, awaited) != NULL && crm->futile_wait == NULL
+        && round_request(round, service->sid) == HA_REQUEST_STARTED) {
+        crm->futile_wait = g_strdup(awaited);
+    }
+}
+
 /* ------------------------------------------------------------------ before a reset (A6) */
 
 static HaAccess

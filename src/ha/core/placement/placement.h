@@ -79,6 +79,8 @@ const char *round_best_copy(HaRound *round, const HaService *service);
 const char *round_untried_copy(HaRound *round, const HaService *service);
 const char *round_awaited_copy(HaRound *round, const HaService *service, const char *node);
 bool round_waits_for_copy(HaRound *round, const HaService *service, const char *node);
+/** round_predict_copy_wait: a trial skips the wait, and notes it if it would run to its end */
+void round_predict_copy_wait(HaRound *round, const HaService *service, const char *node);
 int round_copy_waited_s(const HaRound *round, const HaService *service); /* -1: not at all */
 void round_end_copy_wait(HaRound *round, const HaService *service);
 /** round_can_recover: another node would start @service without consent if its own were fenced */

@@ -389,6 +389,34 @@ test_old_replica(void)
     expect_down(world, "older than max-loss allows");
 }
 
+static double
+failover_seconds(const HaWorld *world)
+{
+    g_autoptr(JsonObject) plan = lose_node1(world);
+
+    g_assert_cmpstr(q_json_string(find_move(plan, "vm:100"), "to", ""), ==, "node3");
+    return json_object_get_double_member(q_json_object(plan, "time"), "seconds");
+}
+
+static void
+test_wait_for_newer_replica(void)
+{
+    g_autoptr(HaWorld) world = one_vm(3);
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    world->wall_s = 1000;
+    config->copies = ha_copies_new();
+    config->max_loss_s = 600;
+    cluster_node(world, "node2")->refusal = g_strdup("no watchdog device");
+    ha_copies_add(config->copies, "node3", 900, 600);
+    double usual_s = failover_seconds(world);
+
+    ha_copies_add(config->copies, "node2", 800, 600);
+    g_assert_cmpfloat_with_epsilon(failover_seconds(world), usual_s, 0.01);
+    ha_copies_add(config->copies, "node2", 990, 600);
+    g_assert_cmpfloat_with_epsilon(failover_seconds(world), usual_s + 30, 0.01);
+}
+
 static void
 test_deleted_replica(void)
 {
@@ -678,6 +706,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/readiness/invalid-pending-change", test_invalid_pending_change);
     g_test_add_func("/ha/core/readiness/contention", test_contention);
     g_test_add_func("/ha/core/readiness/old-replica", test_old_replica);
+    g_test_add_func("/ha/core/readiness/wait-for-newer-replica", test_wait_for_newer_replica);
     g_test_add_func("/ha/core/readiness/deleted-replica", test_deleted_replica);
     g_test_add_func("/ha/core/readiness/unknown", test_unknown);
     g_test_add_func("/ha/core/readiness/lease-in-force", test_lease_in_force);
