@@ -29,6 +29,9 @@ done
 end_export 100 && on node1 qm migrate 100 node2 --online 1 > /dev/null 2>&1 && guest_runs_on 100 node2
 ok "it migrates when the program has exited"
 end_export 101
+guest_create_idle node2 110 --args "-drive file=$(image 101),format=qcow2,if=virtio,readonly=on" --start 1 > /dev/null; pid=$(guest_pid 101)
+is "$(on node1 qm migrate 101 node2 --online 1 2>&1) $(guest_pid 101)" "*VM 110 on node 'node2' has locked the replica* $pid" "another VM's lock prevents a migration too"
+on node2 qm stop 110 > /dev/null
 
 ! export_replica 102 raw "" && ! export_replica 103 qcow2 ""; ok "a synchronous replica cannot be opened for writing"
 # The lock of a qemu-img convert, which can get it only before the session has opened the image through QEMU.

@@ -182,8 +182,26 @@ image_lock_tool(const char *path, ImageLockers lockers)
     return tools->len > 0 ? describe(g_array_index(tools, uint32_t, 0)) : NULL;
 }
 
-/* SIGTERM lets qemu-nbd flush what its client has written. */
-static void
+char *
+image_lock_other_vm(const char *path, ImageLockers lockers, uint32_t vmid)
+{
+    g_autoptr(GArray) running = image_is_locked(path, lockers) ? guest_list_running() : NULL;
+    g_autofree char *real_path = running != NULL ? realpath(path, NULL) : NULL;
+
+    for (guint i = 0; real_path != NULL && i < running->len; i++) {
+        uint32_t other = g_array_index(running, uint32_t, i);
+        GuestProcess process;
+
+        if (other != vmid && guest_process(other, &process)
+            && is_holder((uint32_t)process.pid, real_path)) {
+            return g_strdup_printf("VM %u", other);
+        }
+    }
+    return NULL;
+}
+
+/* SIGTERM lets qemu-nbd flush what its client has written. Returns: whether it has exited */
+static bool
 terminate(pid_t pid)
 {
     static const int signals[] = { SIGTERM, SIGKILL };
@@ -196,6 +214,7 @@ terminate(pid_t pid)
         while (q_process_alive(pid, start_ticks) && q_wait_pause(&wait, NULL)) {
         }
     }
+    return !q_process_alive(pid, start_ticks);
 }
 
 GPtrArray *
@@ -206,9 +225,11 @@ image_lock_end_tools(const char *path)
 
     for (guint i = 0; i < tools->len; i++) {
         uint32_t pid = g_array_index(tools, uint32_t, i);
+        g_autofree char *tool = describe(pid);
 
-        g_ptr_array_add(ended, describe(pid));
-        terminate((pid_t)pid);
+        if (terminate((pid_t)pid)) {
+            g_ptr_array_add(ended, g_steal_pointer(&tool));
+        }
     }
     return ended;
 }

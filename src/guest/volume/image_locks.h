@@ -1,5 +1,6 @@
 #pragma once
 #include <stdbool.h>
+#include <stdint.h>
 #include <glib.h>
 
 /*
@@ -23,6 +24,11 @@ char *image_lock_holder(const char *path);
 /** image_lock_tool: (transfer full) (nullable): the same, if a tool has locked the image */
 char *image_lock_tool(const char *path, ImageLockers lockers);
 
+/** image_lock_other_vm: (transfer full) (nullable): "VM 101", if a VM other than @vmid has locked
+ * it */
+char *image_lock_other_vm(const char *path, ImageLockers lockers, uint32_t vmid);
+
 /** image_lock_end_tools: terminates those that have locked the image, and waits briefly for them.
- *  Returns: (transfer full) (element-type utf8): the tools, as image_lock_holder() names them */
+ *  Returns: (transfer full) (element-type utf8): those that have exited, as image_lock_holder()
+ * names them */
 GPtrArray *image_lock_end_tools(const char *path);

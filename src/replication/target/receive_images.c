@@ -167,11 +167,12 @@ static bool
 check_unlocked(const Receiver *receiver, const Volume *volume, ImageLockers lockers, GError **error)
 {
     g_autofree char *tool = image_lock_tool(volume->path, lockers);
+    g_autofree char *vm = image_lock_other_vm(volume->path, lockers, receiver->vmid);
 
-    return tool == NULL
-           || q_set_error(error, Q_ERROR_BUSY,
-                          "%s on node '%s' has locked the replica '%s'; end that program", tool,
-                          cfs_client_node(receiver->cfs), volume->path);
+    return (tool == NULL && vm == NULL)
+           || q_set_error(error, Q_ERROR_BUSY, "%s on node '%s' has locked the replica '%s'; %s",
+                          tool != NULL ? tool : vm, cfs_client_node(receiver->cfs), volume->path,
+                          tool != NULL ? "end that program" : "detach the disk from that VM");
 }
 
 bool
