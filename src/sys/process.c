@@ -225,6 +225,11 @@ q_run(const char *const *argv, const QRunOptions *options, char **out, char **er
     if (!spawn(argv, options, out != NULL, err != NULL, &pid, fds, error)) {
         return -1;
     }
+    if (options != NULL && options->pid_file != NULL) {
+        g_autofree char *text = g_strdup_printf("%d", pid);
+
+        Q_BEST_EFFORT(q_file_write_atomic(options->pid_file, text, strlen(text), 0600, NULL));
+    }
     if (fds[0] >= 0) {
         fcntl(fds[0], F_SETFL, O_NONBLOCK); /* a child that does not read must not stop us */
     }

@@ -10,6 +10,7 @@ typedef struct {
     int input_fd;           /* instead of @input; borrowed; 0: none */
     int output_fd;          /* standard output goes there, not to @out; borrowed; 0: none */
     bool outlives;          /* ends its work though we die: half of it were worse than all */
+    const char *pid_file;   /* gets the child's PID, if it can be written; NULL: none */
     /* Called again and again with what @out has so far; false ends the child: Q_ERROR_BUSY
      * "cancelled". */
     bool (*tick)(const char *out, gpointer data);

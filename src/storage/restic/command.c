@@ -1,7 +1,11 @@
 #include "storage/restic/command.h"
 #include <string.h>
+#include <unistd.h>
+#include "sys/file.h"
 
-enum { REASON_LINES = 3, REASON_LINE_BYTES = 300 };
+enum { REASON_LINES = 3, REASON_LINE_BYTES = 300, PID_MAX_BYTES = 32 };
+
+static const char *const exclusive_commands[] = { "prune", "check", NULL };
 
 bool
 restic_command_check_installed(GError **error)
@@ -151,6 +155,30 @@ restic_command_reason(const char *output)
     return g_string_free(reason, FALSE);
 }
 
+/* The file of a command that has failed stays until that command runs again. */
+static char *
+pid_file_of(const ResticStore *store, const char *repository, const char *command)
+{
+    g_autofree char *key = g_strjoin("\n", store->location, repository, command, NULL);
+    g_autofree char *name = g_compute_checksum_for_string(G_CHECKSUM_SHA256, key, -1);
+
+    return g_build_filename(store->started_pids, name, NULL);
+}
+
+bool
+restic_command_was_started(const ResticStore *store, const char *repository, pid_t pid)
+{
+    for (const char *const *command = exclusive_commands; *command != NULL; command++) {
+        g_autofree char *path = pid_file_of(store, repository, *command);
+        g_autofree char *text = q_file_read(path, PID_MAX_BYTES, NULL, NULL);
+
+        if (text != NULL && g_ascii_strtoll(text, NULL, 10) == pid) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool
 restic_command_run(const ResticStore *store, const char *repository, const char *const *words,
                    const QRunOptions *options, GError **error)
@@ -158,6 +186,7 @@ restic_command_run(const ResticStore *store, const char *repository, const char 
     g_auto(GStrv) argv = restic_command_argv(store, words);
     g_auto(GStrv) env = restic_command_env(store, repository);
     QRunOptions run = options != NULL ? *options : (QRunOptions){ 0 };
+    g_autofree char *pid_file = pid_file_of(store, repository, words[0]);
     g_autofree char *out = NULL, *err = NULL;
 
     for (const char *const *added = run.env; added != NULL && *added != NULL; added++) {
@@ -167,9 +196,16 @@ restic_command_run(const ResticStore *store, const char *repository, const char 
     }
     run.env = (const char *const *)env;
     run.stall_ms = run.stall_ms != 0 ? run.stall_ms : RESTIC_STALL_MS;
+    if (g_strv_contains(exclusive_commands, words[0])
+        && q_file_make_dir(store->started_pids, 0700, NULL)) {
+        run.pid_file = pid_file;
+    }
     int status = restic_command_check_installed(error)
                      ? q_run((const char *const *)argv, &run, &out, &err, error)
                      : -1;
+    if (status == 0 && run.pid_file != NULL) {
+        unlink(pid_file);
+    }
     if (status <= 0) {
         return status == 0;
     }

@@ -28,3 +28,7 @@ char *restic_command_reason(const char *output);
  */
 bool restic_command_run(const ResticStore *store, const char *repository, const char *const *words,
                         const QRunOptions *options, GError **error);
+
+/** restic_command_was_started: whether @pid is that of the last prune or check that this node has
+ *  run in @repository, unless that has succeeded */
+bool restic_command_was_started(const ResticStore *store, const char *repository, pid_t pid);

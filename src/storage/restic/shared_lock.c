@@ -1,5 +1,6 @@
 #include "storage/restic/shared_lock.h"
 #include <string.h>
+#include "storage/restic/command.h"
 #include "storage/restic/core/lock.h"
 #include "sys/clock.h"
 #include "sys/cluster_time.h"
@@ -51,7 +52,8 @@ unrenewed_s(const ResticRepository *repository, const ResticId *id)
     return age_s >= 0 ? age_s : watched_s(repository->store, name.text);
 }
 
-/* The holder's clock may be wrong. A prune whose lock only looks old would damage a backup. */
+/* A prune whose lock only looks stale would damage a backup. The holder's clock may be wrong, and
+ * another machine may have this node's name. */
 static bool
 is_stale(const ResticRepository *repository, const ResticId *id, const ResticLockInfo *lock)
 {
@@ -64,7 +66,9 @@ is_stale(const ResticRepository *repository, const ResticId *id, const ResticLoc
         return unrenewed_s(repository, id) > RESTIC_LOCK_STALE_S;
     }
     return restic_lock_is_stale(lock, q_clock_wall_s(), is_dead)
-           && (is_dead || !lock->exclusive || unrenewed_s(repository, id) > RESTIC_LOCK_TRUSTED_S);
+           && (!lock->exclusive
+               || (is_dead && restic_command_was_started(repository->store, repository->name, pid))
+               || unrenewed_s(repository, id) > RESTIC_LOCK_TRUSTED_S);
 }
 
 static bool

@@ -46,6 +46,7 @@ restic_store_open(const QSection *section, GHashTable *secrets, GError **error)
     store->read_only = q_section_get_bool(section, "read-only", false);
     store->key_cache = g_strdup(Q_RUN_DIR "/restic-keys");
     store->watched_locks = g_strdup(Q_RUN_DIR "/restic-locks");
+    store->started_pids = g_strdup(Q_STATE_DIR "/restic-pids");
     if (!read_secret(section, secrets, "password", &store->password, error)
         || (store->user != NULL
             && !read_secret(section, secrets, "server-secret", &store->secret, error))) {
@@ -75,6 +76,7 @@ restic_store_free(ResticStore *store)
     g_free(store->region);
     g_free(store->key_cache);
     g_free(store->watched_locks);
+    g_free(store->started_pids);
     g_free(store);
 }
 

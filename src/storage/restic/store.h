@@ -15,6 +15,7 @@ typedef struct {
 
     char *key_cache;     /* (nullable): a directory for derived keys, which only root can read */
     char *watched_locks; /* a directory that tells when this node first saw an old lock */
+    char *started_pids;  /* a directory with the PIDs of its unfinished prunes and checks */
     bool has_user_key;
     ResticId user_key_name;
     ResticKey user_key;

@@ -6,6 +6,7 @@
 #include "backup/restic/writer.h"
 #include "storage/restic/command.h"
 #include "storage/restic/core/lock.h"
+#include "storage/restic/core/name.h"
 #include "storage/restic/shared_lock.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -48,6 +49,8 @@ set_up(Fixture *fixture, gconstpointer data)
     fixture->store = restic_store_open(q_section_config_find(config, "vault"), secrets, &error);
     g_assert_no_error(error);
     g_clear_pointer(&fixture->store->key_cache, g_free);
+    g_free(fixture->store->started_pids);
+    fixture->store->started_pids = g_build_filename(fixture->directory, "pids", NULL);
     fixture->catalog = (ResticRepository){ .store = fixture->store,
                                            .kdf = { { 128, 1, 1 }, { 1 }, 64 },
                                            .config.polynomial = "25b468838dcb75" };
@@ -282,6 +285,43 @@ test_lock_of_slow_clock(Fixture *fixture, gconstpointer data)
     g_assert_true(restic_lock_check_none(repository, NULL));
 }
 
+static ResticId
+plant_prune_lock(const Fixture *fixture, int64_t pid)
+{
+    g_autofree char *time = restic_time_text(q_clock_wall_s());
+    g_autofree char *text = g_strdup_printf(
+        "{\"time\":\"%s\",\"exclusive\":true,\"hostname\":\"%s\",\"pid\":%" G_GINT64_FORMAT "}",
+        time, g_get_host_name(), pid);
+    ResticId id;
+
+    g_assert_true(restic_repository_save(fixture->repository, "locks", text, &id, NULL));
+    return id;
+}
+
+/* Another machine has this node's name, so the PID of its prune does not exist here. */
+static void
+test_lock_of_same_name(Fixture *fixture, gconstpointer data)
+{
+    static const char *const failing[] = { "prune", "--no-such-option", NULL };
+    const ResticRepository *repository = fixture->repository;
+
+    g_assert_false(restic_command_run(fixture->store, "vm", failing, NULL, NULL));
+    ResticId id = plant_prune_lock(fixture, INT32_MAX);
+    set_file_age(fixture, &id, 14);
+    g_assert_false(restic_lock_check_none(repository, NULL));
+    set_file_age(fixture, &id, 16);
+    g_assert_true(restic_lock_check_none(repository, NULL));
+
+    /* The lock of this node's own prune is removed at once. */
+    g_autoptr(GDir) pids = g_dir_open(fixture->store->started_pids, 0, NULL);
+    g_autofree char *path =
+        g_build_filename(fixture->store->started_pids, g_dir_read_name(pids), NULL);
+    g_autofree char *pid = NULL;
+    g_assert_true(g_file_get_contents(path, &pid, NULL, NULL));
+    plant_prune_lock(fixture, g_ascii_strtoll(pid, NULL, 10));
+    g_assert_true(restic_lock_check_none(repository, NULL));
+}
+
 static void
 test_locks(Fixture *fixture, gconstpointer data)
 {
@@ -321,6 +361,8 @@ main(int argc, char **argv)
                tear_down);
     g_test_add("/restic/locks", Fixture, NULL, set_up, test_locks, tear_down);
     g_test_add("/restic/lock-of-slow-clock", Fixture, NULL, set_up, test_lock_of_slow_clock,
+               tear_down);
+    g_test_add("/restic/lock-of-same-name", Fixture, NULL, set_up, test_lock_of_same_name,
                tear_down);
     return g_test_run();
 }
