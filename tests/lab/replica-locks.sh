@@ -32,6 +32,7 @@ end_export 101
 guest_create_idle node2 110 --args "-drive file=$(image 101),format=qcow2,if=virtio,readonly=on" --start 1 > /dev/null; pid=$(guest_pid 101)
 is "$(on node1 qm migrate 101 node2 --online 1 2>&1) $(guest_pid 101)" "*VM 110 on node 'node2' has locked the replica* $pid" "another VM's lock prevents a migration too"
 on node2 qm stop 110 > /dev/null
+is "$(on node2 qm set 110 --virtio1 local:101/vm-101-disk-0.qcow2,ro=1 2>&1)" "*is the replica of a disk of VM 101*prevent a failover*" "no VM can attach a replica"
 
 ! export_replica 102 raw "" && ! export_replica 103 qcow2 ""; ok "a synchronous replica cannot be opened for writing"
 # The lock of a qemu-img convert, which can get it only before the session has opened the image through QEMU.

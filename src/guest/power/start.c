@@ -673,7 +673,8 @@ wait_for_image_locks(const Start *start, GError **error)
 
     while (guest_is_guarded(call) && (path = find_locked_image(start)) != NULL) {
         if (path != announced) {
-            g_autofree char *holder = image_lock_holder(path);
+            g_autofree char *vm = image_lock_other_vm(path, IMAGE_ANY_LOCKER, call->vmid);
+            g_autofree char *holder = vm != NULL ? g_strdup(vm) : image_lock_holder(path);
 
             guest_say(call, "WARN: waiting for %s, which has locked '%s'", holder, path);
             announced = path;

@@ -13,6 +13,7 @@
 #include "guest/device/hook_script.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/own_start.h"
+#include "replication/replica/removal_guard.h"
 #include "replication/sync/sync_start.h"
 #include "replication/replica/store.h"
 
@@ -65,6 +66,19 @@ prepare_net(Ops *ops, const char *value, GError **error)
     return q_property_string_text(net);
 }
 
+static char *
+prepare_disk(StorageSet *set, const GuestCall *guest, const char *key, const char *value,
+             GPtrArray *made, GError **error)
+{
+    g_autoptr(GuestDrive) drive = guest_drive_parse(key, value, error);
+
+    return drive != NULL
+                   && replica_check_attachable(guest->cfs, set, guest->vmid,
+                                               guest_drive_file(drive), error)
+               ? guest_disk_prepare(set, guest, key, value, made, error)
+               : NULL;
+}
+
 char *
 qemu_trim_value(const GuestKey *key, const char *value)
 {
@@ -85,7 +99,7 @@ qemu_prepare_value(Ops *ops, StorageSet *set, uint32_t vmid, const char *arch, c
     if (guest_key_is_disk(row)) {
         GuestCall guest;
         prepared = ops_guest_call(ops, vmid, &guest, error)
-                       ? guest_disk_prepare(set, &guest, key, value, made, &cause)
+                       ? prepare_disk(set, &guest, key, value, made, &cause)
                        : NULL;
         /* What the storage refuses is no mistake in the parameter's form; what is not there is one,
          * and no 404, which would say that the guest is gone. */

@@ -303,9 +303,10 @@ removal_check(CfsClient *cfs, const Removal *removal, char **warning, GError **e
 
 /* ------------------------------------------------------------------ one volume */
 
+/* @advice: for the replica of a job */
 static bool
 check_not_updated(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volid, bool force,
-                  GError **error)
+                  const char *advice, GError **error)
 {
     g_autoptr(GPtrArray) replicas = replica_list(vmid);
     g_autofree char *node = replicas->len > 0 ? guest_find_node(cfs, vmid, NULL) : NULL;
@@ -329,11 +330,10 @@ check_not_updated(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *vo
         if (is_active && replica->state != REPLICA_PROMOTED
             && (replica_has(replica, named) || replica_is_partial(replica, named))
             && !replica_is_stale(replica, &context, named)) {
-            return q_set_error(error, Q_ERROR_BUSY,
-                               "'%s' is the replica of a disk of VM %u on node '%s': %s", volid,
-                               vmid, node,
-                               replica_is_of_move(replica) ? "wait until its migration has ended"
-                                                           : "delete the replication job instead");
+            return q_set_error(
+                error, Q_ERROR_BUSY, "'%s' is the replica of a disk of VM %u on node '%s': %s",
+                volid, vmid, node,
+                replica_is_of_move(replica) ? "wait until its migration has ended" : advice);
         }
     }
     return jobs != NULL;
@@ -370,5 +370,20 @@ removal_check_volume(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char 
                         .spares_own = true };
 
     return path != NULL && removal_check(cfs, &removal, warning, error)
-           && check_not_updated(cfs, set, vmid, volid, idle != NULL, error);
+           && check_not_updated(cfs, set, vmid, volid, idle != NULL,
+                                "delete the replication job instead", error);
+}
+
+bool
+replica_check_attachable(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volid,
+                         GError **error)
+{
+    uint32_t owner = 0;
+    g_autofree char *path = storage_path(set, volid, NULL, &owner, NULL, NULL);
+
+    return path == NULL || owner == 0 || owner == vmid
+           || check_not_updated(cfs, set, owner, volid, false,
+                                "another VM's use of it would prevent a failover; attach the disk "
+                                "of a clone instead",
+                                error);
 }

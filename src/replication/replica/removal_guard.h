@@ -29,6 +29,11 @@ bool removal_check(CfsClient *cfs, const Removal *removal, char **warning, GErro
 bool removal_check_volume(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volid,
                           bool force, char **warning, GError **error);
 
+/** replica_check_attachable: Errors: Q_ERROR_BUSY: @volid is a replica that a job updates, of
+ *  another VM than @vmid */
+bool replica_check_attachable(CfsClient *cfs, StorageSet *set, uint32_t vmid, const char *volid,
+                              GError **error);
+
 /* The decisions. @removed and @kept (element-type Copy) divide the result of copy_list_read(). */
 
 /** removal_find_newest: (nullable): a removed copy whose data no usable one of @kept has */
