@@ -1,6 +1,8 @@
 #include "backup/ages.h"
 #include <stdlib.h>
+#include <string.h>
 #include "backup/core/age.h"
+#include "backup/identity.h"
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/weakness.h"
@@ -165,11 +167,12 @@ backup_lack_text(CfsClient *cfs, uint32_t vmid)
         vmid, age->is_selected ? "Wait for its job, or run" : "Add it to a job, or run", vmid);
 }
 
-static int64_t
-newest_backup_s(StorageSet *set, uint32_t vmid)
+/* Returns: (transfer full) (element-type StorageVolume) */
+static GPtrArray *
+list_backups(StorageSet *set, uint32_t vmid)
 {
     g_autoptr(GPtrArray) ids = storage_config_ids(storage_set_config(set));
-    int64_t newest_s = 0;
+    GPtrArray *all = g_ptr_array_new_with_free_func((GDestroyNotify)storage_volume_free);
 
     for (guint i = 0; i < ids->len; i++) {
         Storage *storage = storage_get(set, ids->pdata[i], NULL);
@@ -181,11 +184,11 @@ newest_backup_s(StorageSet *set, uint32_t vmid)
                                            ? storage_list(storage, "backup", vmid, NULL)
                                            : NULL;
 
-        for (guint k = 0; backups != NULL && k < backups->len; k++) {
-            newest_s = MAX(newest_s, ((const StorageVolume *)backups->pdata[k])->ctime_s);
+        if (backups != NULL) {
+            g_ptr_array_extend_and_steal(all, g_steal_pointer(&backups));
         }
     }
-    return newest_s;
+    return all;
 }
 
 bool
@@ -199,6 +202,12 @@ backup_age_correct(CfsClient *cfs, StorageSet *set, const StorageVolume *deleted
     if (last_s == 0 || deleted->ctime_s < last_s) {
         return text != NULL;
     }
-    int64_t newest_s = newest_backup_s(set, deleted->vmid);
-    return newest_s >= last_s || backup_record_success(cfs, deleted->vmid, newest_s, error);
+    g_autoptr(GPtrArray) backups = list_backups(set, deleted->vmid);
+    const StorageVolume *newest = backup_newest_own(cfs, set, deleted->vmid, backups);
+    if (newest == NULL) {
+        return backup_record_success(cfs, deleted->vmid, 0, NULL, error);
+    }
+    g_autofree char *storage = g_strndup(newest->volid, strcspn(newest->volid, ":"));
+    return newest->ctime_s >= last_s
+           || backup_record_success(cfs, deleted->vmid, newest->ctime_s, storage, error);
 }

@@ -1,5 +1,6 @@
 #include "backup/audit.h"
 #include "backup/ages.h"
+#include "backup/identity.h"
 #include "backup/jobs.h"
 #include "backup/weakness.h"
 #include "cfs/client/queries.h"
@@ -57,17 +58,23 @@ static int64_t
 newest_anywhere_s(const Audit *audit, uint32_t vmid)
 {
     g_autoptr(GPtrArray) ids = storage_set_ids(audit->set);
-    int64_t time_s = 0;
+    g_autoptr(GPtrArray) candidates = g_ptr_array_new();
 
     for (guint i = 0; i < ids->len; i++) {
         g_auto(GStrv) content =
             storage_section_content(storage_set_section(audit->set, ids->pdata[i], NULL));
+        const GPtrArray *backups = g_strv_contains((const char *const *)content, "backup")
+                                       ? backups_on(audit, ids->pdata[i])
+                                       : NULL;
 
-        if (g_strv_contains((const char *const *)content, "backup")) {
-            time_s = MAX(time_s, newest_s(backups_on(audit, ids->pdata[i]), vmid));
+        for (guint k = 0; backups != NULL && k < backups->len; k++) {
+            if (((const StorageVolume *)backups->pdata[k])->vmid == vmid) {
+                g_ptr_array_add(candidates, backups->pdata[k]);
+            }
         }
     }
-    return time_s;
+    const StorageVolume *newest = backup_newest_own(audit->cfs, audit->set, vmid, candidates);
+    return newest != NULL ? newest->ctime_s : 0;
 }
 
 /* A shared storage is checked by the VM's node, and a local one by the node that wrote to it. */

@@ -1,6 +1,7 @@
 #include "backup/identity.h"
 #include <string.h>
 #include "backup/archive.h"
+#include "guest/config/file.h"
 #include "guest/config/history.h"
 
 JsonObject *
@@ -63,4 +64,32 @@ backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identit
         }
     }
     return differs;
+}
+
+static gint
+compare_newest_first(gconstpointer a, gconstpointer b)
+{
+    int64_t a_s = (*(StorageVolume *const *)a)->ctime_s,
+            b_s = (*(StorageVolume *const *)b)->ctime_s;
+
+    return (a_s < b_s) - (a_s > b_s);
+}
+
+const StorageVolume *
+backup_newest_own(CfsClient *cfs, StorageSet *set, uint32_t vmid, GPtrArray *backups)
+{
+    g_autofree char *node = backups->len > 0 ? guest_find_node(cfs, vmid, NULL) : NULL;
+    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
+    g_autoptr(JsonObject) identity =
+        file != NULL ? backup_identity(guest_config_main(file->config)) : NULL;
+
+    g_ptr_array_sort(backups, compare_newest_first);
+    for (guint i = 0; i < backups->len; i++) {
+        const StorageVolume *backup = backups->pdata[i];
+
+        if (!backup_may_be_of_other_vm(set, backup->volid, identity, NULL)) {
+            return backup;
+        }
+    }
+    return NULL;
 }

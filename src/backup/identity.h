@@ -1,4 +1,5 @@
 #pragma once
+#include "cfs/client/client.h"
 #include "guest/core/config.h"
 #include "storage/storage.h"
 
@@ -21,3 +22,8 @@ JsonObject *backup_identity(const GuestSection *section);
  */
 bool backup_may_be_of_other_vm(StorageSet *set, const char *name, JsonObject *identity,
                                GError **unreadable);
+
+/** backup_newest_own: (nullable): the newest of @backups that is of the present VM @vmid
+ *  @backups: (element-type StorageVolume): with that ID; it is sorted here */
+const StorageVolume *backup_newest_own(CfsClient *cfs, StorageSet *set, uint32_t vmid,
+                                       GPtrArray *backups);

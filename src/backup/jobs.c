@@ -289,11 +289,14 @@ change_success(const char *text, gpointer data, GError **error)
 }
 
 bool
-backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError **error)
+backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *storage,
+                      GError **error)
 {
     g_autofree char *id = g_strdup_printf("%u", vmid);
 
-    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success, &(Success){ id, started_s }, error);
+    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success,
+                      &(Success){ id, started_s, .storage = storage, .node = cfs_client_node(cfs) },
+                      error);
 }
 
 bool
@@ -404,7 +407,8 @@ backup_forget_vm(CfsClient *cfs, uint32_t vmid, bool purge, GError **error)
 {
     g_autofree char *id = g_strdup_printf("%u", vmid);
 
-    return (!mentions(cfs, BACKUP_SUCCESS_FILE, id) || backup_record_success(cfs, vmid, 0, error))
+    return (!mentions(cfs, BACKUP_SUCCESS_FILE, id)
+            || backup_record_success(cfs, vmid, 0, NULL, error))
            && (!purge || !mentions(cfs, BACKUP_JOBS_FILE, id)
                || cfs_modify(cfs, BACKUP_JOBS_FILE, remove_from_jobs, id, error));
 }

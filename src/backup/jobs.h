@@ -43,8 +43,9 @@ const BackupGuest *backup_guests_find(GPtrArray *guests, uint32_t vmid); /* or N
 /** backup_guests_select: (transfer full) (element-type uint32_t): those that @options select */
 GArray *backup_guests_select(GPtrArray *guests, GHashTable *options);
 
-/** backup_record_success: in BACKUP_SUCCESS_FILE. */
-bool backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError **error);
+/** backup_record_success: in BACKUP_SUCCESS_FILE. @storage: (nullable) */
+bool backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *storage,
+                           GError **error);
 /* {"VMID": {"storage", "node", "found"}} in that file: where the last backup was written. While it
  * is missing there, "found" is the time of the newest one that exists, or 0. */
 #define BACKUP_SUCCESS_PLACES "places"

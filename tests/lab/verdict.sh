@@ -70,6 +70,15 @@ on node1 sh -ec 'rm /var/lib/vz/dump/vzdump-qemu-160-*; mv /mnt/shared/offsite/d
 soon 60 "VM 160 has no backup: its last one is missing from storage offsite" "an erased storage is noticed" finding no-backup "$of_160"
 on node1 sh -ec 'rm -rf /mnt/shared/offsite/dump; mv /mnt/shared/offsite/away /mnt/shared/offsite/dump; pvesm set offsite --prune-backups keep-last=8'
 soon 60 "" "and so is the return of its backups" finding no-backup "$of_160"
+on node1 sh -ec 'for vmid in 161 162; do
+        qm create $vmid --memory 32 --virtio0 local:0.01; vzdump $vmid --storage offsite; qm destroy $vmid; sleep 1
+        qm create $vmid --memory 32 --virtio0 local:0.01; vzdump $vmid --storage offsite
+    done
+    pvesh create /cluster/backup --id reused --vmid 161,162 --schedule yearly --storage offsite
+    newest() { pvesm list offsite --vmid "$1" | cut -d " " -f 1 | grep : | sort | tail -n 1; }
+    pvesm free "$(newest 161)"; rm "$(pvesm path "$(newest 162)")"; pvesm set offsite --prune-backups keep-last=7' > /dev/null 2>&1
+soon 60 "VM 161 has no backup*VM 162 has no backup*" "the backup of an earlier VM with the same ID does not count" finding no-backup 'select(.vmid > 160) | .text'
+on node1 sh -ec 'qm destroy 161 --purge 1; qm destroy 162 --purge 1' > /dev/null
 on node1 sh -ec 'pvesm add restic own --repository /var/lib/vz/own --password secret-enough; pvesh set /cluster/backup/weak --storage own' > /dev/null 2>&1
 soon 60 "VM 160 is backed up only to*" "a restic directory on the system disk does not count as shared" finding backup-on-same-node "$of_160"
 on node1 sh -ec 'pvesh set /cluster/backup/weak --storage offsite; pvesm remove own' > /dev/null 2>&1
