@@ -141,11 +141,11 @@ render_access(GString *out, int index, const Item *item, bool is_odd)
         return;
     }
     static const char *const privileges[] = { "VM.Audit", "VM.Backup", "VM.Clone" };
+    static const char *const members[] = { "100", "101", "102" };
     g_string_append(out, index == 1 ? "pool:p::" : "role:r:");
     for (int i = 0; i < OPTIONS; i++) {
         if (values[i] != 0) {
-            g_string_append(out, index == 1 ? (const char *[]){ "100", "101", "102" }[i]
-                                            : privileges[i]);
+            g_string_append(out, index == 1 ? members[i] : privileges[i]);
             g_string_append_c(out, is_odd ? ';' : ',');
         }
     }
@@ -165,8 +165,9 @@ access_meaning(const char *text)
 static void
 render_vm(GString *out, int index, const Item *item, bool is_odd)
 {
-    g_string_append(
-        out, (const char *[]){ "acpi: 1\n", "\n[PENDING]\n", "\n[s]\nsnaptime: 1\n" }[index]);
+    static const char *const heads[] = { "acpi: 1\n", "\n[PENDING]\n", "\n[s]\nsnaptime: 1\n" };
+
+    g_string_append(out, heads[index]);
     render_options(out, item, is_odd ? "  %s = %d\r\n" : "%s: %d\n",
                    (const char *[]){ "cores", "shares", "sockets" });
 }
