@@ -20,7 +20,10 @@ replicated 100 raw --schedule 2100-01-01 && replicated 101 qcow2 --schedule 2100
     within 60 is_in_sync 102 && within 60 is_in_sync 103
 ok "four VMs have replicas" || exit
 
-export_replica 100 raw "" && export_replica 101 qcow2 -r
+# One of them has another path, as in a container.
+on node2 sh -c "mkdir /run/images && mount --bind /var/lib/vz/images /run/images &&
+    qemu-nbd --fork -t --pid-file /run/nbd-100.pid -f raw -k /run/100.nbd /run/images/100/vm-100-disk-0.raw > /run/nbd.out 2>&1" &&
+    export_replica 101 qcow2 -r
 for vmid in 100 101; do
     pid=$(guest_pid $vmid)
     is "$(on node1 qm migrate $vmid node2 --online 1 2>&1)" "*qemu-nbd (process *) on node 'node2' has locked the replica*" "VM $vmid does not migrate to a locked replica"

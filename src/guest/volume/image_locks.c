@@ -1,8 +1,8 @@
 #include "guest/volume/image_locks.h"
 #include <fcntl.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "guest/qemu/process.h"
 #include "sys/file.h"
@@ -62,36 +62,40 @@ image_exclude_writers(const char *path)
 
 /* ------------------------------------------------------------------ the holders */
 
-/* A line of fdinfo ends with the locked range: "lock: 1: OFDLCK ADVISORY READ -1 fd:00:7 201 201"
- */
+/* A line of fdinfo ends with the inode and the locked range:
+ * "lock: 1: OFDLCK ADVISORY READ -1 fd:00:7 201 201" */
 static bool
-covers(const char *line, uint64_t byte)
+covers(const char *line, const char *inode_suffix, uint64_t byte)
 {
     g_auto(GStrv) words = g_strsplit(line, " ", -1);
     guint count = g_strv_length(words);
 
-    return g_str_has_prefix(line, "lock:") && count > 2
+    return g_str_has_prefix(line, "lock:") && count > 3
+           && g_str_has_suffix(words[count - 3], inode_suffix)
            && g_ascii_strtoull(words[count - 2], NULL, 10) <= byte
            && g_ascii_strtoull(words[count - 1], NULL, 10) >= byte;
 }
 
 static bool
-has_lock(uint32_t pid, uint32_t fd)
+has_lock(uint32_t pid, uint32_t fd, const struct stat *image)
 {
     g_autofree char *path = g_strdup_printf("/proc/%u/fdinfo/%u", pid, fd);
     g_autofree char *text = q_file_read(path, INFO_MAX_BYTES, NULL, NULL);
     g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    g_autofree char *suffix = g_strdup_printf(":%" G_GUINT64_FORMAT, (guint64)image->st_ino);
 
     for (char **line = lines; *line != NULL; line++) {
-        if (covers(*line, WRITER_BYTE) || covers(*line, NO_WRITERS_BYTE)) {
+        if (covers(*line, suffix, WRITER_BYTE) || covers(*line, suffix, NO_WRITERS_BYTE)) {
             return true;
         }
     }
     return false;
 }
 
+/* The holder may know the image by another path, as in a container. The lock is checked first,
+ * because stat() on an unrelated file could wait for a dead server. */
 static bool
-is_holder(uint32_t pid, const char *real_path)
+is_holder(uint32_t pid, const struct stat *image)
 {
     g_autofree char *directory = g_strdup_printf("/proc/%u/fd", pid);
     g_autoptr(GArray) fds = q_dir_numbers(directory, "");
@@ -99,9 +103,10 @@ is_holder(uint32_t pid, const char *real_path)
     for (guint i = 0; i < fds->len; i++) {
         uint32_t fd = g_array_index(fds, uint32_t, i);
         g_autofree char *link = g_strdup_printf("%s/%u", directory, fd);
-        g_autofree char *target = g_file_read_link(link, NULL);
+        struct stat file;
 
-        if (g_strcmp0(target, real_path) == 0 && has_lock(pid, fd)) {
+        if (has_lock(pid, fd, image) && stat(link, &file) == 0 && file.st_dev == image->st_dev
+            && file.st_ino == image->st_ino) {
             return true;
         }
     }
@@ -112,12 +117,12 @@ is_holder(uint32_t pid, const char *real_path)
 static GArray *
 find_holders(const char *path)
 {
-    g_autofree char *real_path = realpath(path, NULL);
-    g_autoptr(GArray) pids = real_path != NULL ? q_dir_numbers("/proc", "") : NULL;
+    struct stat image;
+    g_autoptr(GArray) pids = stat(path, &image) == 0 ? q_dir_numbers("/proc", "") : NULL;
     GArray *holders = g_array_new(FALSE, FALSE, sizeof(uint32_t));
 
     for (guint i = 0; pids != NULL && i < pids->len; i++) {
-        if (is_holder(g_array_index(pids, uint32_t, i), real_path)) {
+        if (is_holder(g_array_index(pids, uint32_t, i), &image)) {
             g_array_append_vals(holders, &g_array_index(pids, uint32_t, i), 1);
         }
     }
@@ -179,21 +184,29 @@ image_lock_tool(const char *path, ImageLockers lockers)
 {
     g_autoptr(GArray) tools = find_tools(path, lockers);
 
-    return tools->len > 0 ? describe(g_array_index(tools, uint32_t, 0)) : NULL;
+    if (tools->len > 0) {
+        return describe(g_array_index(tools, uint32_t, 0));
+    }
+    /* A holder in another PID namespace may be invisible. */
+    g_autoptr(GArray) holders = image_is_locked(path, lockers) ? find_holders(path) : NULL;
+    return holders != NULL && holders->len == 0 && image_is_locked(path, lockers)
+               ? g_strdup("another process")
+               : NULL;
 }
 
 char *
 image_lock_other_vm(const char *path, ImageLockers lockers, uint32_t vmid)
 {
-    g_autoptr(GArray) running = image_is_locked(path, lockers) ? guest_list_running() : NULL;
-    g_autofree char *real_path = running != NULL ? realpath(path, NULL) : NULL;
+    struct stat image;
+    g_autoptr(GArray) running =
+        image_is_locked(path, lockers) && stat(path, &image) == 0 ? guest_list_running() : NULL;
 
-    for (guint i = 0; real_path != NULL && i < running->len; i++) {
+    for (guint i = 0; running != NULL && i < running->len; i++) {
         uint32_t other = g_array_index(running, uint32_t, i);
         GuestProcess process;
 
         if (other != vmid && guest_process(other, &process)
-            && is_holder((uint32_t)process.pid, real_path)) {
+            && is_holder((uint32_t)process.pid, &image)) {
             return g_strdup_printf("VM %u", other);
         }
     }
