@@ -108,6 +108,9 @@ case_giving_up() {
     remove 109
     begin 109 --storage local && write 109 9 '20M 64k' && n rm /etc/pve/priv/live-restore/109.json
     within 90 n test -e /etc/pve/priv/live-restore/109.json && is_copying 109; ok "a deleted record returns during the copy, and protects the backup"
+    n sh -c 'cat /etc/pve/qemu-server/109.conf > /run/109.conf; rm /etc/pve/qemu-server/109.conf /etc/pve/priv/live-restore/109.json'
+    within 90 n test -e /etc/pve/priv/live-restore/109.json; ok "also if the running VM's configuration is deleted"
+    n cp /run/109.conf /etc/pve/qemu-server/109.conf
     n qm stop 109 > /dev/null; wait "$task"
     n rm -r /etc/pve/qemu-server/109.conf /etc/pve/priv/live-restore
     during 40 n sh -c 'ls /var/lib/quorate/live-restore/109-*/virtio0.qcow2'; ok "nor does deleting the record too"

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "cfs/client/queries.h"
 #include "guest/core/volumes.h"
+#include "guest/qemu/process.h"
 #include "guest/volume/live_restore_priv.h"
 #include "storage/restic/core/manifest.h"
 #include "storage/restic/in_use.h"
@@ -245,14 +246,15 @@ live_restore_remove_record(CfsClient *cfs, uint32_t vmid, uint64_t version)
     return cfs_txn_commit(cfs, txn, NULL, NULL);
 }
 
-/* Other nodes need the record too: it keeps the backup from being pruned. */
+/* Other nodes need the record too: it keeps the backup from being pruned, also while the VM runs
+ * without its configuration. */
 void
 live_restore_publish_local(CfsClient *cfs, const LiveRestore *restore)
 {
     g_autofree char *node = guest_find_node(cfs, restore->vmid, NULL);
     g_autofree char *path = record_path(restore->vmid);
 
-    if (g_strcmp0(node, restore->node) == 0) {
+    if (node != NULL ? strcmp(node, restore->node) == 0 : guest_running(restore->vmid)) {
         CfsTxn *txn = cfs_txn_new();
 
         cfs_txn_if_version(txn, path, CFS_ABSENT);
