@@ -48,7 +48,7 @@ ok "the job has reversed"
 write_byte node2 100 22
 for node in node1 node3 node2; do shut_down $node; done
 lab power on node1; lab power on node3
-within 180 ha_says node1 'vm:100.*recovery-held' && explains node1 '*stopped for a shutdown*'
+within 180 ha_says node1 'vm:100.*recovery-held' && explains node1 '*its node has begun to shut down*'
 ok "the VM of the last node, which had no quorum, is held whatever max-loss allows"
 lab power on node2
 runs_on node2

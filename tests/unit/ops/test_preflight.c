@@ -274,8 +274,8 @@ test_replica(void)
 
     ((ReplicationJob *)f.jobs->pdata[0])->disabled = true;
     predict_node_down(&f.prediction, "node1", false);
-    check(&f, "VM 100 will be shut down until node1 is back: the VM was stopped for a shutdown, "
-              "and the replica lacks its last writes\n");
+    check(&f, "VM 100 will be shut down until node1 is back: its node has begun to shut down, "
+              "and the replica lacks the last writes\n");
 }
 
 /* ------------------------------------------------------------------ other actions */

@@ -104,8 +104,8 @@ export const deManager: Sayings = {
     "the VM's own disks were replaced by hand, and may be newer":
         'die Platten der VM wurden von Hand ersetzt und sind möglicherweise neuer',
     'the replica may be inconsistent': 'das Replikat ist möglicherweise inkonsistent',
-    'the VM was stopped for a shutdown, and the replica lacks its last writes':
-        'die VM wurde mit ihrem Knoten heruntergefahren, und dem Replikat fehlen ihre letzten Schreibvorgänge',
+    'its node has begun to shut down, and the replica lacks the last writes':
+        'ihr Knoten hat mit dem Herunterfahren begonnen, und dem Replikat fehlen die letzten Schreibvorgänge',
     'a replica is in sync on an online node that cannot start the VM':
         'ein synchrones Replikat liegt auf einem erreichbaren Knoten, der die VM nicht starten kann',
     'the replica has diverged from the disks that the VM used last':

@@ -303,7 +303,7 @@ ha_hold_text(HaHold hold)
         [HA_HOLD_DOUBT] = "the replica may be inconsistent",
         [HA_HOLD_REPLACED] = "the VM's own disks were replaced by hand, and may be newer",
         [HA_HOLD_SHUTDOWN] =
-            "the VM was stopped for a shutdown, and the replica lacks its last writes",
+            "its node has begun to shut down, and the replica lacks the last writes",
         [HA_HOLD_IN_SYNC] = "a replica is in sync on an online node that cannot start the VM",
         [HA_HOLD_ABANDONED] = "the replica has diverged from the disks that the VM used last",
         [HA_HOLD_MAX_LOSS] = "the replica is older than max-loss allows",
