@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include "base/format_version.h"
 #include "sys/file.h"
+#include "sys/process.h"
 #include "sys/record.h"
 
 typedef struct {
@@ -30,10 +31,16 @@ static const Case cases[] = {
 /* clang-format on */
 G_STATIC_ASSERT(G_N_ELEMENTS(cases) == Q_RECORD_KINDS);
 
+static char *root;
+
+/* Each test has its own. */
 static const char *
 top(void)
 {
-    return g_get_user_data_dir(); /* each test has its own */
+    g_autofree char *path = g_build_filename(root, g_test_get_path(), NULL);
+
+    g_assert_true(q_file_make_dir(path, 0700, NULL));
+    return g_intern_string(path);
 }
 
 static char *
@@ -190,7 +197,8 @@ main(int argc, char **argv)
                   { "newer", test_newer },
                   { "later-cluster", test_later_cluster } };
 
-    g_test_init(&argc, &argv, G_TEST_OPTION_ISOLATE_DIRS, NULL);
+    g_test_init(&argc, &argv, NULL);
+    root = g_dir_make_tmp("record-XXXXXX", NULL);
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         for (size_t k = 0; k < G_N_ELEMENTS(tests); k++) {
             g_autofree char *name =
@@ -200,5 +208,9 @@ main(int argc, char **argv)
         }
     }
     g_test_add_func("/sys/record/incomplete-join", test_incomplete_join);
-    return g_test_run();
+    int status = g_test_run();
+    g_assert_cmpint(q_run((const char *const[]){ "rm", "-r", root, NULL }, NULL, NULL, NULL, NULL),
+                    ==, 0);
+    g_free(root);
+    return status;
 }
