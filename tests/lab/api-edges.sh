@@ -96,6 +96,7 @@ handshake() { on node1 sh -c "echo | timeout 30 gnutls-cli --insecure --priority
 is "$(handshake TLS1.2)" "*TLS1.2-X.509*AES-256-GCM*" "TLS as it is set"
 isnt "$(handshake TLS1.3)" "*TLS1.3-X.509*" "and no other"
 isnt "$(on node1 curl -ks -i --compressed https://127.0.0.1:8006/ | tr -d '\0')" "*Content-Encoding*" "nothing is compressed"
+on node1 umount /etc/default && lab daemon restart node1 proxyd && within 60 api_is_back # for the next test in this lab
 
 lab power off node2
 soon 60 "HTTP/1.1 595 *node 'node2' is offline since ??:??:??" "a node that is away is named, and since when" head_of $url/json/nodes/node2/time "${me[@]}"
