@@ -70,6 +70,10 @@ on node1 sh -ec 'rm /var/lib/vz/dump/vzdump-qemu-160-*; mv /mnt/shared/offsite/d
 soon 60 "VM 160 has no backup: its last one is missing from storage offsite" "an erased storage is noticed" finding no-backup "$of_160"
 on node1 sh -ec 'rm -rf /mnt/shared/offsite/dump; mv /mnt/shared/offsite/away /mnt/shared/offsite/dump; pvesm set offsite --prune-backups keep-last=8'
 soon 60 "" "and so is the return of its backups" finding no-backup "$of_160"
+on node1 pvesm set offsite --disable 1 2> /dev/null
+soon 60 "pvesm set offsite --disable 0" "a backup on a disabled storage is a finding" finding backup-storage-disabled 'select(.vmid == 160) | .command'
+on node1 pvesm set offsite --disable 0
+soon 60 "" "until the storage is enabled" finding backup-storage-disabled "$of_160"
 on node1 sh -ec 'for vmid in 161 162; do
         qm create $vmid --memory 32 --virtio0 local:0.01; vzdump $vmid --storage offsite; qm destroy $vmid; sleep 1
         qm create $vmid --memory 32 --virtio0 local:0.01; vzdump $vmid --storage offsite

@@ -47,7 +47,7 @@ backup_finding(const BackupAge *backup, int64_t now_s)
     }
     if (backup->last_s == 0) {
         return ha_statement_new("no-backup", "warning",
-                                "VM %u has no backup: its job has not succeeded yet", backup->vmid);
+                                "VM %u has no backup, although a job selects it", backup->vmid);
     }
     if (backup->overdue_job == NULL) {
         return NULL;
@@ -100,6 +100,25 @@ weak_backup_finding(CfsClient *cfs, const StorageConfig *storages, const BackupA
     return finding;
 }
 
+/* Nothing can be restored from a disabled storage, and the audit cannot read it.
+ * Returns: (transfer full) (nullable) */
+static JsonObject *
+disabled_storage_finding(const StorageConfig *storages, const BackupAge *backup)
+{
+    const QSection *storage =
+        backup->storage != NULL ? storage_config_find(storages, backup->storage, NULL) : NULL;
+
+    if (storage == NULL || !storage_section_is_disabled(storage)) {
+        return NULL;
+    }
+    JsonObject *finding =
+        ha_statement_new("backup-storage-disabled", "warning",
+                         "The last backup of VM %u cannot be checked: storage %s is disabled",
+                         backup->vmid, backup->storage);
+    verdict_set(finding, "command", "pvesm set %s --disable 0", backup->storage);
+    return finding;
+}
+
 /* The doctor reports that there is no such job, or that one has failed. */
 static void
 add_config_backup(CfsClient *cfs, JsonArray *findings)
@@ -149,7 +168,10 @@ verdict_add_backups(Doctor *doctor, JsonArray *findings)
             set_backup_command(verdict_add_for_vm(findings, vm, finding), backup,
                                backup_storage(storages, vm->node));
         } else if (backup != NULL) {
-            finding = weak_backup_finding(doctor->cluster->cfs, storages, backup);
+            finding = disabled_storage_finding(storages, backup);
+            if (finding == NULL) {
+                finding = weak_backup_finding(doctor->cluster->cfs, storages, backup);
+            }
             if (finding != NULL) {
                 verdict_add_for_vm(findings, vm, finding);
             }

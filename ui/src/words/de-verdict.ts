@@ -117,8 +117,12 @@ export const deStatements: Sayings = Object.fromEntries([
         'Die Konfiguration des Clusters hat keine Sicherung: Ihr Auftrag war noch nicht erfolgreich',
     ],
     [
-        'VM %s has no backup: its job has not succeeded yet',
-        'VM %1 hat keine Sicherung: Ihr Auftrag war noch nicht erfolgreich',
+        'VM %s has no backup, although a job selects it',
+        'VM %1 hat keine Sicherung, obwohl ein Auftrag sie auswählt',
+    ],
+    [
+        'The last backup of VM %s cannot be checked: storage %s is disabled',
+        'Die letzte Sicherung von VM %1 lässt sich nicht prüfen: Der Speicher %2 ist deaktiviert',
     ],
     [
         'VM %s has no backup: its last one is missing from storage %s',
