@@ -20,6 +20,7 @@ static const Kind kinds[] = {
     { "vm-removed",         "fault",   "VM {vmid} will lose its configuration" },
     { "vm-orphaned",        "fault",   "VM {vmid} will be left on {node}, outside the cluster" },
     { "vm-cannot-start",    "fault",   "VM {vmid} will not be able to start again" },
+    { "vm-cannot-migrate",  "fault",   "VM {vmid} will not be able to migrate from {node}" },
     { "unknown",            "warning", "The consequences of this action are not fully known", true },
     { "rule-ignored",       "warning", "HA will ignore the rule '{rule}'" },
     { "vm-stays-off",       "warning", "VM {vmid} will be shut down, and will not start with {node}: it has neither HA nor 'onboot'" },

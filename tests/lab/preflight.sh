@@ -27,6 +27,10 @@ is "$(preflight reboot)" "*VM 101 will be shut down, and will not start with nod
     "a reboot stops the node's VMs"
 is "$(preflight shutdown node1)" "*VM 100 will be shut down, and will start on another node, node2*" "a shutdown restarts the HA VM"
 is "$(preflight maintenance node1)" "*VM 101 will stay on node1*VM 100 will migrate from node1 to node2*" "maintenance moves only the HA VM"
+disk=/var/lib/vz/tank/images/100/vm-100-disk-0.raw
+on node1 mv "$disk" "$disk.away"
+is "$(on node2 pvecm preflight maintenance node1 2>&1)" "*VM 100 will not be able to migrate from node1*does not exist*" "but not one whose disk was deleted"
+on node1 mv "$disk.away" "$disk"
 is "$(preflight remove-storage tank)" "*VM 100 will not be able to start again*VM 101 will not be backed up*job 'daily' will fail*" \
     "a storage is needed by a VM and a backup job"
 is "$(preflight leave node2)" "*VM 100 would not restart*lose quorum if node1 or node3 fails*not be replicated to node2*" \

@@ -183,18 +183,24 @@ static const ApiColumn preflight_columns[] = {
 /* Only the node itself sees whether its running VMs still have their disks.
  * Returns: (transfer full) (nullable): NULL if this node has to predict it */
 static JsonNode *
-ask_node(ApiCall *call, const Action *action, const char *node)
+ask_node(ApiCall *call, const Action *action, const PreflightArgs *args, const char *node)
 {
     CfsClient *cfs = api_cfs(call, NULL);
     g_autoptr(GHashTable) online = NULL;
 
-    if ((action->action != PREFLIGHT_REBOOT && action->action != PREFLIGHT_SHUTDOWN) || cfs == NULL
+    if (!q_is_word_of("reboot shutdown maintenance", action->name) || cfs == NULL
         || strcmp(node, call->node) == 0) {
         return NULL;
     }
     g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, &online, NULL);
     g_autoptr(JsonObject) parameters = q_json_with_string("action", action->name);
     json_object_set_string_member(parameters, "id", node);
+    if (args->all_vms) {
+        json_object_set_boolean_member(parameters, "all-vms", true);
+    }
+    if (args->allow_shutdown) {
+        json_object_set_boolean_member(parameters, "allow-shutdown", true);
+    }
     return nodes != NULL && g_hash_table_contains(online, node)
                ? api_on_node(call, node, API_GET, "/cluster/preflight", parameters, NULL)
                : NULL;
@@ -211,7 +217,7 @@ preflight_method_run(ApiCall *call, const void *data, GError **error)
         || (id != NULL && action->check != NULL && !action->check(call, id, error))) {
         return NULL;
     }
-    JsonNode *remote = ask_node(call, action, id);
+    JsonNode *remote = ask_node(call, action, args, id);
     if (remote != NULL) {
         return remote;
     }

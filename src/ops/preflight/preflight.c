@@ -193,6 +193,28 @@ add_failed_starts(CfsClient *cfs, const char *node, JsonArray *consequences)
     }
 }
 
+/* A VM cannot migrate without its disks, and they are lost when it stops. */
+static void
+refine_migrations(CfsClient *cfs, JsonArray *consequences)
+{
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+
+    for (guint i = 0; set != NULL && i < json_array_get_length(consequences); i++) {
+        JsonObject *one = json_array_get_object_element(consequences, i);
+        g_autofree char *why =
+            strcmp(q_json_string(one, "kind", ""), "vm-migrates") == 0
+                    && strcmp(q_json_string(one, "node", ""), cfs_client_node(cfs)) == 0
+                ? vm_deleted_disk(cfs, set, (uint32_t)q_json_int(one, "vmid", 0))
+                : NULL;
+
+        if (why != NULL) {
+            json_object_set_string_member(one, "kind", "vm-cannot-migrate");
+            json_object_set_string_member(one, "reason", why);
+            json_object_remove_member(one, "target");
+        }
+    }
+}
+
 /* Without the CRM, cfsd still knows the votes, and the VMs that are tied to a lease. */
 static void
 check_quorum_only(Ops *ops, const char *node, JsonArray *consequences)
@@ -293,6 +315,7 @@ run_on_nodes(Ops *ops, const PreflightRequest *request, JsonArray *consequences,
     predict_stale_facts(&prediction);
     bool is_known = predict_action(ops, request, &prediction, error);
     predict_unready_targets(&prediction);
+    refine_migrations(ops->cfs, consequences);
     return is_known;
 }
 

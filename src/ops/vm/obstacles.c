@@ -259,6 +259,14 @@ deleted_disk(StorageSet *set, const GuestSection *section)
 }
 
 char *
+vm_deleted_disk(CfsClient *cfs, StorageSet *set, uint32_t vmid)
+{
+    g_autoptr(GuestFile) file = guest_file_read(cfs, cfs_client_node(cfs), vmid, NULL);
+
+    return file != NULL ? deleted_disk(set, guest_config_main(file->config)) : NULL;
+}
+
+char *
 vm_why_no_restart(CfsClient *cfs, const char *node, uint32_t vmid)
 {
     g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);

@@ -1,6 +1,7 @@
 #pragma once
 #include "guest/config/file.h"
 #include "ops/ops.h"
+#include "storage/storage.h"
 
 /* Why a VM cannot migrate to a node: for the dry run, the precondition check and placement. */
 
@@ -23,5 +24,8 @@ bool vm_check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GErr
 /** vm_why_no_restart: (transfer full) (nullable): why the VM could not start again on its @node,
  *  as far as that is known */
 char *vm_why_no_restart(CfsClient *cfs, const char *node, uint32_t vmid);
+
+/** vm_deleted_disk: (transfer full) (nullable): which local disk a VM of this node has lost */
+char *vm_deleted_disk(CfsClient *cfs, StorageSet *set, uint32_t vmid);
 
 bool vm_changes_storages(const char *pairs); /* @pairs (nullable): a value of `targetstorage` */

@@ -50,6 +50,7 @@ const SENTENCES: Record<string, string> = {
     'vm-removed': later('{guest} will lose its configuration.'),
     'vm-orphaned': later('{guest} will be left on {node}, outside the cluster.'),
     'vm-cannot-start': later('{guest} will not be able to start again.'),
+    'vm-cannot-migrate': later('{guest} will not be able to migrate from {node}.'),
     unknown: later('The consequences of this action are not fully known.'),
     'rule-ignored': later('Contradiction: {rule}: {reason}'),
     'vm-stays-off': later('{guest} will be shut down, and will not start with {node}: it has neither HA nor Start at boot.'),

@@ -9,6 +9,7 @@ export const dePreflight: Record<string, string> = {
     '{guest} will lose its configuration.': '{guest} verliert ihre Konfiguration.',
     '{guest} will be left on {node}, outside the cluster.': '{guest} bleibt auf {node} zurück, außerhalb des Clusters.',
     '{guest} will not be able to start again.': '{guest} kann danach nicht mehr starten.',
+    '{guest} will not be able to migrate from {node}.': '{guest} kann nicht von {node} migrieren.',
     'The consequences of this action are not fully known.': 'Die Folgen dieser Aktion sind nicht vollständig bekannt.',
     'Contradiction: {rule}: {reason}': 'Widerspruch: {rule}: {reason}',
     '{guest} will be shut down, and will not start with {node}: it has neither HA nor Start at boot.':
