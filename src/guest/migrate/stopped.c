@@ -1,4 +1,7 @@
 #include "guest/migrate/source_priv.h"
+#include <string.h>
+#include "guest/core/volumes.h"
+#include "guest/volume/image_locks.h"
 #include "sys/clock.h"
 
 /*
@@ -27,6 +30,32 @@ rename_only(Source *source, GError **error)
     migrate_bitmaps_send(source, false);
     migrate_say_duration(source, true);
     return true;
+}
+
+/* The copy would be inconsistent, and the program's later writes would go to a deleted disk. */
+static bool
+check_no_writers(const Source *source, GError **error)
+{
+    const GuestCall *call = &source->job->call;
+    g_autoptr(StorageSet) set = storage_set_read(call->cfs, error);
+    g_autoptr(GPtrArray) volumes = guest_disks_owned(source->file->config, call->vmid);
+
+    for (guint i = 0; set != NULL && i < volumes->len; i++) {
+        const char *volume = volumes->pdata[i];
+        g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+        const QSection *storage = storage_set_section(set, id, NULL);
+        g_autofree char *path = storage != NULL && !storage_section_is_shared(storage)
+                                    ? storage_path(set, volume, NULL, NULL, NULL, NULL)
+                                    : NULL;
+        g_autofree char *tool = path != NULL ? image_lock_tool(path, IMAGE_WRITER) : NULL;
+
+        if (tool != NULL) {
+            return q_set_error(error, Q_ERROR_CONFLICT,
+                               "%s has opened '%s' for writing: end that program first", tool,
+                               volume);
+        }
+    }
+    return set != NULL;
 }
 
 /* COMMIT or ABORT, until the records say which. */
@@ -82,11 +111,11 @@ migrate_stopped(Source *source, GError **error)
         migrate_bitmaps_read_saved(source);
         return rename_only(source, error);
     }
-    if (!migrate_reserve(source, error)) {
+    if (!check_no_writers(source, error) || !migrate_reserve(source, error)) {
         return false;
     }
     g_atomic_int_set(&source->ahead, 1);
-    bool copied = migrate_copy_all(source, &failed);
+    bool copied = migrate_copy_all(source, &failed) && check_no_writers(source, &failed);
     if (copied) {
         migrate_bitmaps_read_saved(source);
     }
