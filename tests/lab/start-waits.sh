@@ -59,6 +59,13 @@ within 60 ha_says node1 'vm:102.*stopped' && export_disk && n ha-manager set 102
 soon 60 "*start task*" "a start waits while qemu-nbd has the VM's own disk" n ha-manager explain 102
 is "$(n sh -c 'cat /var/log/pve/tasks/*/UPID:*start:102:*')" "*waiting for qemu-nbd (process *), which has locked*" "its log names the program"
 n ha-manager set 102 --state stopped && within 60 ha_says node1 'vm:102.*stopped'; ok "a stop ends that wait"
+start_task_runs() { n pgrep -f '[t]ask run UPID:.*start:102:' > /dev/null; }
+start_task_has_ended() { ! start_task_runs; }
+n ha-manager set 102 --state started && within 60 start_task_runs && n ha-manager remove 102 && within 60 start_task_has_ended
+ok "so does the VM's removal from HA"
+n ha-manager add vm:102 --max_restart 0 && within 60 start_task_runs && n ha-manager relocate 102 node2 > /dev/null 2>&1
+soon 60 "*aborting its start: it is to relocate*" "and a relocation" n cat /var/log/quorate/quorate-lrmd.log
+soon 60 "*qemu-nbd (process *) has opened*for writing*" "which does not copy the open disk" n cat /var/log/quorate/quorate-lrmd.log
 n ha-manager set 102 --state started && during 70 guest_is_nowhere 102 && n sh -c 'kill "$(cat /run/nbd.pid)"'; ok "qemu-nbd is left alone"
 within 60 guest_runs_on 102 node1; ok "the VM starts when it has exited"
 

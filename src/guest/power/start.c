@@ -664,7 +664,7 @@ find_locked_image(const Start *start)
 }
 
 /* An administrator may work on a disk for hours, and failed starts would leave an HA VM in the
- * state error. The LRM aborts this wait when the VM is to stop. */
+ * state error. The LRM aborts this wait when the start is not wanted any more. */
 static bool
 wait_for_image_locks(const Start *start, GError **error)
 {

@@ -13,22 +13,29 @@ is_slow_start(HaEnv *env, const HaWorld *world, const Worker *worker)
            && !g_hash_table_contains(world->local->running, worker->sid);
 }
 
-/* A6: it must not hold up the stop of its VM, or the shutdown of the host. */
+/* Returns: (nullable) */
+static const char *
+why_abort(const Lrm *lrm, const HaService *service)
+{
+    return service == NULL                           ? "aborting its start: HA does not manage it"
+           : service->state == HA_STATE_REQUEST_STOP ? "aborting its start: it is to stop"
+           : service->state == HA_STATE_RELOCATE     ? "aborting its start: it is to relocate"
+           : lrm_host_goes_down(lrm) ? "aborting its start: this node is shutting down"
+                                     : NULL;
+}
+
+/* A6: it must not hold up a later request for its VM, or the shutdown of the host. */
 void
 lrm_abort_unwanted_start(const Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
 {
     if (worker->aborted || !is_slow_start(env, world, worker)) {
         return;
     }
-    const HaService *service = ha_status_service(lrm->view, worker->sid);
-    bool is_to_stop = service != NULL && service->state == HA_STATE_REQUEST_STOP;
-    if (!is_to_stop && !lrm_host_goes_down(lrm)) {
+    const char *why = why_abort(lrm, ha_status_service(lrm->view, worker->sid));
+    if (why == NULL) {
         return;
     }
-    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT,
-                              is_to_stop ? "aborting its start: it is to stop"
-                                         : "aborting its start: this node is shutting down",
-                              HA_F_END));
+    ha_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_SID, worker->sid, HA_F_TEXT, why, HA_F_END));
     worker->aborted = true;
     env->abort_job(env, worker->job_id);
 }
