@@ -4,6 +4,7 @@
 #include "cli/commands.h"
 #include "cli/help.h"
 #include "cli/man_text.h"
+#include "sys/clock.h"
 #include "sys/version.h"
 
 /* Pages for man(1), from the same tables as the commands themselves. */
@@ -28,7 +29,7 @@ put_text(GString *out, const char *text)
 {
     for (const char *p = text; *p != '\0'; p++) {
         bool begins = out->len == 0 || out->str[out->len - 1] == '\n';
-        if (begins && (*p == '.' || *p == '\'')) {
+        if (begins && (*p == '.' || *p == '\'' || *p == '\n')) {
             g_string_append(out, "\\&");
         }
         if (*p == '\\') {
@@ -111,6 +112,17 @@ put_see_also(GString *out, const CliProgram *program)
     g_string_append_c(out, '\n');
 }
 
+/* A package's build sets SOURCE_DATE_EPOCH, so that it is reproducible. */
+static char *
+page_date(void)
+{
+    const char *epoch = g_getenv("SOURCE_DATE_EPOCH");
+    g_autoptr(GDateTime) time = g_date_time_new_from_unix_utc(
+        epoch != NULL ? g_ascii_strtoll(epoch, NULL, 10) : q_clock_wall_s());
+
+    return time != NULL ? g_date_time_format(time, "%F") : g_strdup("");
+}
+
 static char *
 man_page(const CliProgram *program)
 {
@@ -118,7 +130,9 @@ man_page(const CliProgram *program)
     const CliManText *text = cli_man_text(program->name);
     g_autofree char *title = g_ascii_strup(program->name, -1);
 
-    g_autofree char *footer = g_strdup_printf(" 1 \"\" \"Quorate %s\" \"Quorate\"", q_version());
+    g_autofree char *date = page_date();
+    g_autofree char *footer =
+        g_strdup_printf(" 1 %s \"Quorate %s\" \"Quorate\"", date, q_version());
     put_line(out, ".TH ", title, footer);
     put_line(out, ".SH NAME\n", program->name, " \\-");
     g_string_truncate(out, out->len - 1);
