@@ -52,6 +52,9 @@ static const LabStorage storages[] = {
         "mkdir -p export /run/rpcbind /run/ganesha; rpcbind -w -h $IP\n"
         /* Without this option, Ganesha 6 needs CAP_SYS_RESOURCE. Ganesha 4 does not know it. */
         "flusher=; ! grep -qi allow_set_io_flusher_fail $(command -v ganesha.nfsd) || flusher='Allow_Set_Io_Flusher_Fail = true;'\n"
+        /* Ganesha 6 exports nothing that /etc/mtab lists as tmpfs, where the tests keep their labs. */
+        "if [ -n \"$flusher\" ] && [ $(stat -f -c %T .) = tmpfs ]; then cp -a /etc /run/etc; rm -f /run/etc/mtab\n"
+        "  sed 's/ tmpfs / memory /' /proc/mounts > /run/etc/mtab; mount --bind /run/etc /etc; fi\n"
         "cat > ganesha.conf <<END\n"
         "NFS_CORE_PARAM { Protocols = 3,4; Bind_addr = $IP; NFS_Port = 2049; MNT_Port = 20048;\n"
         "  Enable_NLM = false; Enable_RQUOTA = false; $flusher }\n"
