@@ -11,7 +11,10 @@ lab_up 3
 on node1 pvesh set /cluster/options --max_workers 1 --bwlimit migration=2
 guest_create_idle node1 100 --virtio0 shared:0.01 --net0 virtio,bridge=vmbr7
 guest_create_idle node1 101 --virtio0 shared:0.01 --net0 virtio,bridge=vmbr8
-guest_create_idle node2 102 --virtio0 shared:0.01
+# Memory that is not zero: QEMU 10 sends about 1 MiB/s however low the limit is.
+on node2 sh -c 'yes | head -c 80M > /mnt/shared/fill'
+guest_idle[1]+=' -device loader,file=/mnt/shared/fill,addr=0x800000,force-raw=on'
+guest_create_idle node2 102 --virtio0 shared:0.01 --memory 96
 caught_up node2
 soon 60 "*vmbr8*" "the nodes publish that the bridges are missing" on node2 pvesh get /nodes/node1/qemu/101/protect --output-format json
 for vmid in 100 101 102; do
