@@ -94,8 +94,6 @@ def platform_options(bed: Bed, host: str) -> list[str]:
     """The CPUs, the chipset and the watchdog devices."""
     config = bed.config
     accel, cpu = ("tcg", EMULATED_CPU) if is_emulated(bed) else ("kvm,kernel-irqchip=split", "host")
-    if is_emulated(bed) and config["cpus"] > 1:
-        accel += ",thread=single"  # with a thread for each CPU, QEMU 7.2 can crash a kernel that patches its own code
     argv = ["-accel", accel, "-cpu", ",".join([cpu, *config["cpu_flags"].get(host, [])])]
     if host == SERVER:
         return [*argv, "-m", str(max(768, config["memory"] // 2))]
