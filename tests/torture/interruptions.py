@@ -29,7 +29,8 @@ def has_handed_over(process, processes):
         return target["cont_ms"] or (was_paused and (target["end_ms"] or math.inf) > process["end_ms"])
 
     return any(other["vmid"] == process["vmid"] and other["how"] == "incoming" and other is not process
-               and process["start_ms"] < other["start_ms"] <= process["end_ms"] and has_taken_over(other) for other in processes)
+               and process["start_ms"] < other["start_ms"] <= process["end_ms"] and has_taken_over(other)
+               for other in processes)
 
 
 def may_end(process, processes, events, relocates):
