@@ -311,7 +311,11 @@ check_replica(Check *check, const Need *need)
     if (guest_node_replica(check->node, check->needs->vmid, &replica)
         && guest_replica_has(&replica, need->tag)) {
         check->uses_replica = true;
-        return NULL;
+        return replica.is_locked_by_vm
+                   ? obstacles_add(check->obstacles, GUEST_OBSTACLE_OTHER, need->key,
+                                   "%s: %s has locked the replica on node '%s'", need->key,
+                                   replica.locked_by, check->node->name)
+                   : NULL;
     }
     return obstacles_add(check->obstacles, GUEST_OBSTACLE_REPLICA, need->key,
                          "%s: '%s' has no replica on node '%s'%s", need->key, need->volume,

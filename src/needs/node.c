@@ -316,6 +316,8 @@ guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica)
         .doubt = q_json_string(row, "doubt", NULL),
         .session = q_json_string(row, "session", NULL),
         .position = data_position_parse(q_json_string(row, "position", NULL)),
+        .locked_by = q_json_string(row, "locked_by_vm", q_json_string(row, "locked_by", NULL)),
+        .is_locked_by_vm = json_object_has_member(row, "locked_by_vm"),
         .damaged = q_json_bool(row, "differs", false),
         .outdated = q_json_string(row, "outdated", NULL),
         .tags = q_json_string(row, "has", json_object_has_member(row, "time") ? NULL : ""),

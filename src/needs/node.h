@@ -96,6 +96,8 @@ typedef struct {
     const char *tags;      /* (nullable): guest_replica_tag() of each volume; NULL: it has all */
     const char *session;   /* (nullable): of a synchronous job */
     DataPosition position; /* unknown if an older release has written it */
+    const char *locked_by; /* (nullable): another VM or program that prevents a migration */
+    bool is_locked_by_vm;  /* that prevents a failover too */
     bool damaged;          /* it has failed its verification, and awaits its repair */
 } GuestReplica;
 

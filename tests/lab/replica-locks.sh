@@ -9,6 +9,7 @@ export_replica() { # VMID FORMAT [OPTION]
     on node2 sh -c "qemu-nbd --fork -t --pid-file /run/nbd-$1.pid $3 -f $2 -k /run/$1.nbd $(image "$1") > /run/nbd.out 2>&1"
 }
 end_export() { on node2 pkill -F "/run/nbd-$1.pid"; }
+is_unmanaged() { ! on node1 ha-manager status | grep "vm:$1"; }
 is_in_sync() { job_has node1 "$1-0" '."in-sync" == 1'; }
 replicated() { # VMID FORMAT JOB-OPTION…
     guest_create_idle node1 "$1" --virtio0 "local:0.004,format=$2" --start 1 > /dev/null &&
@@ -31,9 +32,16 @@ for vmid in 100 101; do
 done
 end_export 100 && on node1 qm migrate 100 node2 --online 1 > /dev/null 2>&1 && guest_runs_on 100 node2
 ok "it migrates when the program has exited"
+on node1 ha-manager add 101 2> /dev/null && within 60 ha_has_started node1 101
+soon 60 "*VM 101 will not be able to migrate*another program has locked the replica on node 'node2'*" "the preflight predicts that" \
+    on node1 pvecm preflight maintenance node1
 end_export 101
+soon 60 "*VM 101 will migrate*" "until the program has exited" on node1 pvecm preflight maintenance node1
+on node1 ha-manager remove 101 && within 60 is_unmanaged 101
 guest_create_idle node2 110 --args "-drive file=$(image 101),format=qcow2,if=virtio,readonly=on" --start 1 > /dev/null; pid=$(guest_pid 101)
 is "$(on node1 qm migrate 101 node2 --online 1 2>&1) $(guest_pid 101)" "*VM 110 on node 'node2' has locked the replica* $pid" "another VM's lock prevents a migration too"
+on node1 ha-manager add 101 2> /dev/null
+soon 60 "*VM 110 has locked the replica on node 'node2'*" "and HA does not count on that replica" on node1 ha-manager what-if --fail node1
 on node2 qm stop 110 > /dev/null
 is "$(on node2 qm set 110 --virtio1 local:101/vm-101-disk-0.qcow2,ro=1 2>&1)" "*is the replica of a disk of VM 101*prevent a failover*" "no VM can attach a replica"
 
@@ -52,9 +60,14 @@ within 90 is_in_sync 102; ok "and is in sync when the reader has exited"
 on node1 qm migrate 103 node2 --online 1 > /dev/null 2>&1 && guest_runs_on 103 node2; ok "the session's own lock prevents no migration"
 
 # As virt-cat reads a disk.
-on node1 ha-manager add 101 2> /dev/null && on node1 ha-manager add 102 2> /dev/null && within 60 ha_has_started node1 101 102 &&
+on node1 ha-manager add 102 2> /dev/null && within 60 ha_has_started node1 101 102 &&
     on node2 sh -c "qemu-img create -q -f qcow2 -F qcow2 -b $(image 101) /run/overlay.qcow2 &&
         qemu-system-x86_64 -S -m 16 -display none -nodefaults -daemonize -drive file=/run/overlay.qcow2,if=virtio > /dev/null 2>&1"
 ok "a QEMU that is no VM of the cluster reads a replica"
+replicated 104 qcow2 --schedule 2100-01-01 && on node1 ha-manager add 104 2> /dev/null && within 60 ha_has_started node1 104
+# As systemd restarts a service.
+on node2 sh -c "for start in 1 2 3 4 5; do qemu-nbd -r -t -f qcow2 -k /run/104.nbd $(image 104); sleep 0.1; done > /dev/null 2>&1" &
+within 30 on node2 test -S /run/104.nbd; ok "a service reads another replica"
 lab power off node1 > /dev/null
 within 90 guest_runs_on 101 node2 && within 90 guest_runs_on 102 node2; ok "the VMs fail over"
+within 90 guest_runs_on 104 node2; ok "also the one whose reader is restarted"

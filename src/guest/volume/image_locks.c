@@ -15,6 +15,9 @@ enum {
     INFO_MAX_BYTES = 65536,
     EXIT_WAIT_MS = 1000,
     POLL_MS = 20,
+    ALL_LOCKS_MAX_BYTES = 16 << 20,
+    RESTART_WAIT_MS = 400, /* by default, systemd restarts a service after 100 ms, */
+    RESTARTS_MAX = 8,      /* and gives up after five starts */
 };
 
 static bool
@@ -43,6 +46,26 @@ image_is_locked(const char *path, ImageLockers lockers)
                      || (lockers == IMAGE_ANY_LOCKER && is_byte_locked(fd, NO_WRITERS_BYTE));
     close(fd);
     return is_locked;
+}
+
+char *
+image_locks_read_all(void)
+{
+    char *text = q_file_read("/proc/locks", ALL_LOCKS_MAX_BYTES, NULL, NULL);
+
+    return text != NULL ? text : g_strdup("");
+}
+
+/* Only the inode is compared, because btrfs reports another device here than in stat(). */
+bool
+image_locks_may_include(const char *all_locks, const char *path)
+{
+    struct stat image;
+    g_autofree char *inode = path[0] == '/' && stat(path, &image) == 0
+                                 ? g_strdup_printf(":%" G_GUINT64_FORMAT " ", (guint64)image.st_ino)
+                                 : NULL;
+
+    return inode != NULL && strstr(all_locks, inode) != NULL;
 }
 
 int
@@ -230,11 +253,12 @@ terminate(pid_t pid)
     return !q_process_alive(pid, start_ticks);
 }
 
-GPtrArray *
-image_lock_end_tools(const char *path)
+/* Returns: whether any has exited */
+static bool
+end_tools(const char *path, GPtrArray *ended)
 {
     g_autoptr(GArray) tools = find_tools(path, IMAGE_ANY_LOCKER);
-    GPtrArray *ended = g_ptr_array_new_with_free_func(g_free);
+    guint before = ended->len;
 
     for (guint i = 0; i < tools->len; i++) {
         uint32_t pid = g_array_index(tools, uint32_t, i);
@@ -242,6 +266,20 @@ image_lock_end_tools(const char *path)
 
         if (terminate((pid_t)pid)) {
             g_ptr_array_add(ended, g_steal_pointer(&tool));
+        }
+    }
+    return ended->len > before;
+}
+
+GPtrArray *
+image_lock_end_tools(const char *path)
+{
+    GPtrArray *ended = g_ptr_array_new_with_free_func(g_free);
+
+    for (int restarts = 0; end_tools(path, ended) && restarts < RESTARTS_MAX; restarts++) {
+        QWait wait = q_wait_begin(RESTART_WAIT_MS, POLL_MS);
+
+        while (!image_is_locked(path, IMAGE_ANY_LOCKER) && q_wait_pause(&wait, NULL)) {
         }
     }
     return ended;

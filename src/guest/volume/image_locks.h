@@ -15,6 +15,10 @@ typedef enum {
 
 bool image_is_locked(const char *path, ImageLockers lockers);
 
+/* A quick test of many images that opens none of them. An open zvol could not be replaced. */
+char *image_locks_read_all(void); /* (transfer full) */
+bool image_locks_may_include(const char *all_locks, const char *path);
+
 /** image_exclude_writers: Returns: a descriptor that holds the lock; -1 if there can be none */
 int image_exclude_writers(const char *path);
 
@@ -28,7 +32,7 @@ char *image_lock_tool(const char *path, ImageLockers lockers);
  * it */
 char *image_lock_other_vm(const char *path, ImageLockers lockers, uint32_t vmid);
 
-/** image_lock_end_tools: terminates those that have locked the image, and waits briefly for them.
+/** image_lock_end_tools: terminates those that have locked the image, also after a few restarts.
  *  Returns: (transfer full) (element-type utf8): those that have exited, as image_lock_holder()
  * names them */
 GPtrArray *image_lock_end_tools(const char *path);

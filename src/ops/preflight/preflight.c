@@ -193,19 +193,38 @@ add_failed_starts(CfsClient *cfs, const char *node, JsonArray *consequences)
     }
 }
 
-/* A VM cannot migrate without its disks, and they are lost when it stops. */
+/* @targets: name -> GuestNode, as far as they have been read. Returns: (transfer full) (nullable)
+ */
+static char *
+why_no_migration(CfsClient *cfs, StorageSet *set, GHashTable *targets, JsonObject *migration)
+{
+    uint32_t vmid = (uint32_t)q_json_int(migration, "vmid", 0);
+    const char *target = q_json_string(migration, "target", NULL);
+    GuestReplica replica;
+
+    if (target != NULL && !g_hash_table_contains(targets, target))
+        g_hash_table_insert(targets, g_strdup(target), guest_node_read(cfs, set, target, true));
+    if (target != NULL && guest_node_replica(g_hash_table_lookup(targets, target), vmid, &replica)
+        && replica.locked_by != NULL)
+        return g_strdup_printf("%s has locked the replica on node '%s'", replica.locked_by, target);
+    return strcmp(q_json_string(migration, "node", ""), cfs_client_node(cfs)) == 0
+               ? vm_deleted_disk(cfs, set, vmid)
+               : NULL;
+}
+
+/* Adds what HA finds only when it tries. */
 static void
 refine_migrations(CfsClient *cfs, JsonArray *consequences)
 {
     g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(GHashTable) targets =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_node_free);
 
     for (guint i = 0; set != NULL && i < json_array_get_length(consequences); i++) {
         JsonObject *one = json_array_get_object_element(consequences, i);
-        g_autofree char *why =
-            strcmp(q_json_string(one, "kind", ""), "vm-migrates") == 0
-                    && strcmp(q_json_string(one, "node", ""), cfs_client_node(cfs)) == 0
-                ? vm_deleted_disk(cfs, set, (uint32_t)q_json_int(one, "vmid", 0))
-                : NULL;
+        g_autofree char *why = strcmp(q_json_string(one, "kind", ""), "vm-migrates") == 0
+                                   ? why_no_migration(cfs, set, targets, one)
+                                   : NULL;
 
         if (why != NULL) {
             json_object_set_string_member(one, "kind", "vm-cannot-migrate");

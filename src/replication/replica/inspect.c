@@ -31,6 +31,7 @@ enum {
 struct Inspection {
     GHashTable *turns;  /* VMID -> Turn */
     GHashTable *faults; /* VMID -> OwnFault */
+    ForeignLocks *locks;
     int64_t durability_due_ms;
 };
 
@@ -63,6 +64,7 @@ inspection_new(void)
 
     inspection->turns = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     inspection->faults = g_hash_table_new_full(NULL, NULL, NULL, fault_free);
+    inspection->locks = foreign_locks_new();
     return inspection;
 }
 
@@ -71,6 +73,12 @@ inspection_watch_durability(Inspection *inspection, StorageSet *set, GPtrArray *
                             GPtrArray *jobs)
 {
     durability_watch(set, replicas, jobs, &inspection->durability_due_ms);
+}
+
+ForeignLocks *
+inspection_foreign_locks(const Inspection *inspection)
+{
+    return inspection->locks;
 }
 
 GHashTable *

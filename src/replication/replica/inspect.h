@@ -1,6 +1,7 @@
 #pragma once
 #include "cfs/client/client.h"
 #include "replication/core/replica.h"
+#include "replication/replica/foreign_locks.h"
 #include "storage/storage.h"
 
 /*
@@ -25,6 +26,8 @@ void inspection_step(Inspection *inspection, CfsClient *cfs, GPtrArray *jobs);
 /** inspection_watch_durability: each second: see durability_watch(). */
 void inspection_watch_durability(Inspection *inspection, StorageSet *set, GPtrArray *replicas,
                                  GPtrArray *jobs);
+
+ForeignLocks *inspection_foreign_locks(const Inspection *inspection); /* borrowed */
 
 GHashTable *inspection_faults(const Inspection *inspection); /* borrowed: VMID -> OwnFault */
 

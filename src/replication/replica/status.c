@@ -194,6 +194,15 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
     return row;
 }
 
+/* @lock: (nullable) */
+static void
+put_lock(JsonObject *row, const ForeignLock *lock)
+{
+    if (lock != NULL) {
+        put_string(row, lock->is_vm ? "locked_by_vm" : "locked_by", lock->holder);
+    }
+}
+
 /* A complete replica is usable without these. */
 static void
 shorten(JsonObject *status, const char *name, JsonNode *node, gpointer data)
@@ -250,6 +259,7 @@ replicas_text(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection)
 
     if (set != NULL) {
         inspection_watch_durability(inspection, set, replicas, jobs);
+        foreign_locks_update(inspection_foreign_locks(inspection), set, replicas);
     }
     for (guint i = 0; set != NULL && i < replicas->len; i++) {
         Replica *replica = replicas->pdata[i];
@@ -262,6 +272,7 @@ replicas_text(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection)
         JsonObject *row =
             replica_is_of_move(replica) ? NULL : row_of(cfs, set, jobs, replica, false);
         if (row != NULL) {
+            put_lock(row, foreign_locks_find(inspection_foreign_locks(inspection), replica->vmid));
             json_object_set_object_member(status, name, row);
         }
     }

@@ -238,6 +238,7 @@ export const deManager: Sayings = {
         'sein neuestes Replikat ist älter, als max-loss erlaubt, oder möglicherweise inkonsistent',
     'in a recovery on %s: %t': 'bei einem Neustart auf %1: %2',
     'its storage on %s': 'seinen Speicher auf %1',
+    "%s: VM %s has locked the replica on node '%s'": "%1: VM %2 hat das Replikat auf Knoten '%3' gesperrt",
     "%s: '%s' has no replica on node '%s'": "%1: '%2' hat kein Replikat auf Knoten '%3'",
     "%t; the CD-ROM image '%s' is ejected": "%1; das CD-ROM-Abbild '%2' wird ausgeworfen",
     '%t, so the start fails unless the pre-start hook creates it':
