@@ -552,7 +552,7 @@ static bool
 drop_run(Receiver *receiver, GError **error)
 {
     for (guint i = 0; i < receiver->volumes->len; i++) {
-        g_clear_pointer(&((Volume *)receiver->volumes->pdata[i])->image, replication_image_close);
+        receive_volume_close(receiver->volumes->pdata[i]);
     }
     return replica_settle(receiver->replica, receiver->set, error);
 }

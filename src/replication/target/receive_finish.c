@@ -26,7 +26,7 @@ close_images(Receiver *receiver, GError **error)
     }
     /* The guest's writes wait until a session has its images. */
     for (guint i = 0; receiver->mode != RECEIVE_SESSION && i < receiver->volumes->len; i++) {
-        g_clear_pointer(&((Volume *)receiver->volumes->pdata[i])->image, replication_image_close);
+        receive_volume_close(receiver->volumes->pdata[i]);
     }
     return true;
 }

@@ -250,5 +250,11 @@ receive_open_image(const Receiver *receiver, Volume *volume, GError **error)
     if (volume->image == NULL && check_unlocked(receiver, volume, IMAGE_ANY_LOCKER, error)) {
         q_propagate_error(error, &cause);
     }
+    /* qemu-nbd shares a raw image with other writers. */
+    if (volume->image != NULL && receive_mode_has_undo(receiver->mode) && !beside
+        && !volume->has_lock) {
+        volume->lock_fd = image_exclude_writers(volume->path);
+        volume->has_lock = volume->lock_fd >= 0;
+    }
     return volume->image;
 }

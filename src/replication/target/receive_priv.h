@@ -45,7 +45,10 @@ typedef struct {
     bool has_snapshots; /* all of the VM's */
     struct stat noted;  /* its file before it was written; else all zero */
     UndoFile *undo;     /* (nullable) */
+    bool has_lock;      /* @lock_fd excludes other writers while @image is open */
+    int lock_fd;
 } Volume;
+void receive_volume_close(Volume *volume); /* its image */
 void receive_volume_free(Volume *volume);
 
 typedef struct {

@@ -303,7 +303,7 @@ end_session(Receiver *receiver, JsonObject *handover, GError **error)
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 
-        g_clear_pointer(&volume->image, replication_image_close);
+        receive_volume_close(volume);
         synced = replication_image_seal(volume->path, synced ? error : NULL) && synced;
     }
     if (!synced) {

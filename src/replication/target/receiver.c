@@ -1,4 +1,5 @@
 #include <string.h>
+#include <unistd.h>
 #include "cfs/client/queries.h"
 #include "guest/config/file.h"
 #include "guest/power/lifecycle.h"
@@ -7,9 +8,19 @@
 /* The helpers that all steps of the target use. */
 
 void
+receive_volume_close(Volume *volume)
+{
+    g_clear_pointer(&volume->image, replication_image_close);
+    if (volume->has_lock) {
+        close(volume->lock_fd);
+        volume->has_lock = false;
+    }
+}
+
+void
 receive_volume_free(Volume *volume)
 {
-    replication_image_close(volume->image);
+    receive_volume_close(volume);
     undo_file_close(volume->undo);
     g_clear_pointer(&volume->twins, g_ptr_array_unref);
     g_free(volume->volid);
