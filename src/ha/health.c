@@ -50,6 +50,7 @@ typedef struct {
     bool port_is_serial;          /* QEMU then cannot tell whether the guest has opened it */
     bool has_client;              /* another program is connected to the agent's socket */
     int64_t client_idle_since_ms; /* it has been, and the guest has done nothing; 0: neither */
+    bool was_served;              /* the current check has taken the socket from it */
     bool is_trimming;             /* the agent may still be busy with that */
     bool has_responded;           /* to any check of this process */
     bool lacks_agent;             /* as it was last logged */
@@ -243,7 +244,7 @@ why_no_agent(const Patient *patient)
 {
     bool has_booted = patient->now.written_bytes > 0 || patient->now.sent_bytes > CHATTER_BYTES;
 
-    if (patient->probe->type == HA_PROBE_AGENT && patient->has_client) {
+    if (patient->probe->type == HA_PROBE_AGENT && patient->has_client && !patient->was_served) {
         return "another program is connected to the agent's socket";
     }
     if (patient->probe->type == HA_PROBE_AGENT && patient->is_trimming) {
@@ -340,24 +341,31 @@ look_is_over(Patient *patient, char *why)
 
 /* ------------------------------------------------------------------ the looks */
 
-static void
-ask_agent(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
+static bool
+ping_agent(Patient *patient, GError **error)
 {
-    const Patient *patient = data;
-    GError *error = NULL;
+    int timeout_ms = patient->probe->timeout_s * 1000;
 
+    patient->was_served = false;
     /* A client that waits for a hung guest would block the probe for ever. */
     if (patient->client_idle_since_ms != 0
         && q_clock_boot_ms() - patient->client_idle_since_ms >= CLIENT_IDLE_MS) {
         q_warn(
             "VM %u: disconnecting a program from the agent's socket, to probe the inactive guest",
             patient->vmid);
-        guest_agent_disconnect_client(patient->vmid);
+        return guest_agent_ping_exclusively(patient->vmid, timeout_ms, &patient->was_served, error);
     }
-    g_autoptr(JsonNode) answer = qmp_agent(patient->vmid, "guest-ping", NULL, true,
-                                           patient->probe->timeout_s * 1000, &error);
+    g_autoptr(JsonNode) answer =
+        qmp_agent(patient->vmid, "guest-ping", NULL, true, timeout_ms, error);
+    return answer != NULL;
+}
 
-    if (answer != NULL) {
+static void
+ask_agent(GTask *task, gpointer source, gpointer patient, GCancellable *cancellable)
+{
+    GError *error = NULL;
+
+    if (ping_agent(patient, &error)) {
         g_task_return_boolean(task, true);
     } else {
         g_task_return_error(task, error);

@@ -45,16 +45,17 @@ guest_create node1 110 --agent 1 && on node1 qm set 110 --args "$(guest_boot 110
     on node1 ha-manager add 110 --probe agent,interval=1,timeout=10,grace=600 && within 180 is_ready 110 &&
     on node1 qm guest exec 110 --synchronous 0 -- /bin/busybox sh -c '/bin/busybox sleep 15; echo c > /proc/sysrq-trigger' > /dev/null
 on node1 python3 -c '
-import socket
-client = socket.socket(socket.AF_UNIX)
-client.connect("/run/qemu-server/110.qga")
-open("/run/connected", "w")
-while client.recv(4096): pass' &
+import os, socket
+while not os.path.exists("/run/enough"):
+    with socket.socket(socket.AF_UNIX) as client:
+        client.connect("/run/qemu-server/110.qga")
+        open("/run/connected", "w")
+        while client.recv(4096): pass' 2> /dev/null &
 client=$!
 within 30 on node1 test -e /run/connected && on node1 ha-manager set 110 --probe agent,interval=1,timeout=5,failures=2,grace=0
 soon 240 "*VM 110: disconnecting a program*" "agent: a program that waits for a hung guest is disconnected" lrmd_log
-within 60 was_reset 110 && wait $client; ok "and the guest is reset"
-leave 110
+within 90 was_reset 110 && kill -0 $client; ok "and the guest is reset, although the program reconnects"
+on node1 touch /run/enough; leave 110; wait $client
 
 empty_guest 101
 on node1 ha-manager add 101 --probe "tcp,address=$(guest_address 101),port=9,$keen,grace=0,quiet=1"

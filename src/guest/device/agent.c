@@ -78,14 +78,39 @@ guest_agent_has_client(uint32_t vmid)
     return channel != NULL && g_str_has_prefix(q_json_string(channel, "filename", ""), "unix:");
 }
 
-void
-guest_agent_disconnect_client(uint32_t vmid)
+static void
+disconnect_client(uint32_t vmid)
 {
     g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
     JsonObject *arguments =
         q_json_parse_object("{\"instances\":[{\"type\":\"chardev\",\"id\":\"qga0\"}]}", -1, NULL);
 
     qmp_do(qmp, "yank", arguments, QMP_COMMAND_MS, NULL);
+}
+
+/* A client may reconnect at once, so this one joins the queue, and disconnects those before it.
+ * QEMU does not say whom it serves: that shows when a disconnection hits this client. */
+bool
+guest_agent_ping_exclusively(uint32_t vmid, int timeout_ms, bool *was_served, GError **error)
+{
+    enum { ATTEMPTS = 4 }; /* QEMU serves one connection, and lets two wait */
+
+    *was_served = false;
+    disconnect_client(vmid);
+    g_autoptr(Qmp) agent = qmp_agent_connect(vmid, timeout_ms, error);
+    for (int attempt = 0; agent != NULL && attempt < ATTEMPTS; attempt++) {
+        g_autoptr(GError) cause = NULL;
+
+        if (qmp_agent_sync(agent, timeout_ms, &cause)) {
+            return true;
+        }
+        if (!g_error_matches(cause, Q_ERROR, Q_ERROR_TIMEOUT)) {
+            *was_served = attempt > 0;
+            break;
+        }
+        disconnect_client(vmid);
+    }
+    return agent != NULL && qmp_agent_is_silent(error);
 }
 
 /* The controller of a virtio port is the device "qga0"; a serial port has no ID. */

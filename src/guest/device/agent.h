@@ -14,7 +14,10 @@ bool guest_agent_may_freeze(const GuestSection *section); /* it is, and `freeze-
 bool guest_agent_port_is_open(uint32_t vmid);   /* by the guest; true if QEMU does not respond */
 bool guest_agent_port_is_serial(uint32_t vmid); /* type=isa, which always counts as open */
 bool guest_agent_has_client(uint32_t vmid);     /* on the host's socket, which serves only one */
-void guest_agent_disconnect_client(uint32_t vmid);
+
+/** guest_agent_ping_exclusively: disconnects other clients. It can take four times @timeout_ms.
+ *  @was_served: (out): after a failure, whether the request has reached the guest */
+bool guest_agent_ping_exclusively(uint32_t vmid, int timeout_ms, bool *was_served, GError **error);
 
 /**
  * guest_agent:

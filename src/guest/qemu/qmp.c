@@ -550,6 +550,18 @@ agent_sync(Qmp *agent, int64_t deadline_ms, GError **error)
     }
 }
 
+Qmp *
+qmp_agent_connect(uint32_t vmid, int timeout_ms, GError **error)
+{
+    return open_socket(vmid, "qga", timeout_ms, error);
+}
+
+bool
+qmp_agent_sync(Qmp *agent, int timeout_ms, GError **error)
+{
+    return agent_sync(agent, q_clock_mono_ms() + timeout_ms, error);
+}
+
 bool
 qmp_agent_is_silent(GError **error)
 {
@@ -573,7 +585,7 @@ qmp_agent(uint32_t vmid, const char *command, JsonObject *arguments, bool answer
 {
     g_autoptr(JsonObject) owned = arguments;
     int64_t deadline_ms = q_clock_mono_ms() + timeout_ms;
-    g_autoptr(Qmp) agent = open_socket(vmid, "qga", timeout_ms, error);
+    g_autoptr(Qmp) agent = qmp_agent_connect(vmid, timeout_ms, error);
 
     if (agent == NULL) {
         return NULL;

@@ -89,6 +89,12 @@ void qmp_wake_by_signals(Qmp *qmp);
 JsonNode *qmp_agent(uint32_t vmid, const char *command, JsonObject *arguments, bool answer,
                     int timeout_ms, GError **error);
 
+/** qmp_agent_connect: QEMU serves one connection at a time, in the order of their arrival. */
+Qmp *qmp_agent_connect(uint32_t vmid, int timeout_ms, GError **error);
+
+/** qmp_agent_sync: Errors: Q_ERROR_TIMEOUT: there is no response, and the connection is open */
+bool qmp_agent_sync(Qmp *agent, int timeout_ms, GError **error);
+
 /** qmp_agent_may_be_trimming: the agent does one thing at a time, and a trim can outlast its
  *  caller. True for an hour at most. */
 bool qmp_agent_may_be_trimming(uint32_t vmid);
