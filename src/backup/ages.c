@@ -91,6 +91,7 @@ read_place(JsonObject *places, const char *id, BackupAge *age)
     if (place != NULL) {
         age->storage = g_strdup(q_json_string(place, "storage", NULL));
         age->writer = g_strdup(q_json_string(place, "node", NULL));
+        age->size_bytes = (uint64_t)q_json_int(place, "size", 0);
         age->last_s = q_json_int(place, "found", age->made_s);
     }
 }

@@ -14,6 +14,7 @@ typedef struct {
     char *weakness;         /* (nullable): each of its backups has had one; that of the last */
     int64_t made_s;         /* of the last success; later than @last_s if that backup is missing */
     char *storage, *writer; /* (nullable): where that was written, and by which node */
+    uint64_t size_bytes;    /* of its archive; 0: unknown */
 } BackupAge;
 
 /** backup_ages: (transfer full) (element-type BackupAge): of all VMs, by rising ID */

@@ -41,21 +41,31 @@ backups_on(const Audit *audit, const char *id)
     return listing;
 }
 
+static bool
+is_usable(const StorageVolume *backup, const BackupAge *age)
+{
+    g_autofree char *prefix = g_strconcat(age->storage, ":", NULL);
+    bool is_truncated = backup->ctime_s == age->made_s && g_str_has_prefix(backup->volid, prefix)
+                        && backup->size_bytes < age->size_bytes;
+
+    return backup->vmid == age->vmid && !is_truncated;
+}
+
 static int64_t
-newest_s(const GPtrArray *backups, uint32_t vmid)
+newest_s(const GPtrArray *backups, const BackupAge *age)
 {
     int64_t time_s = 0;
 
     for (guint i = 0; backups != NULL && i < backups->len; i++) {
         const StorageVolume *backup = backups->pdata[i];
 
-        time_s = backup->vmid == vmid ? MAX(time_s, backup->ctime_s) : time_s;
+        time_s = is_usable(backup, age) ? MAX(time_s, backup->ctime_s) : time_s;
     }
     return time_s;
 }
 
 static int64_t
-newest_anywhere_s(const Audit *audit, uint32_t vmid)
+newest_anywhere_s(const Audit *audit, const BackupAge *age)
 {
     g_autoptr(GPtrArray) ids = storage_set_ids(audit->set);
     g_autoptr(GPtrArray) candidates = g_ptr_array_new();
@@ -68,12 +78,12 @@ newest_anywhere_s(const Audit *audit, uint32_t vmid)
                                        : NULL;
 
         for (guint k = 0; backups != NULL && k < backups->len; k++) {
-            if (((const StorageVolume *)backups->pdata[k])->vmid == vmid) {
+            if (is_usable(backups->pdata[k], age)) {
                 g_ptr_array_add(candidates, backups->pdata[k]);
             }
         }
     }
-    const StorageVolume *newest = backup_newest_own(audit->cfs, audit->set, vmid, candidates);
+    const StorageVolume *newest = backup_newest_own(audit->cfs, audit->set, age->vmid, candidates);
     return newest != NULL ? newest->ctime_s : 0;
 }
 
@@ -97,9 +107,9 @@ check_vm(const Audit *audit, const BackupAge *age)
     if (backups == NULL) {
         return;
     }
-    int64_t found_s = newest_s(backups, age->vmid);
+    int64_t found_s = newest_s(backups, age);
     if (found_s < age->made_s) {
-        found_s = newest_anywhere_s(audit, age->vmid);
+        found_s = newest_anywhere_s(audit, age);
     }
     found_s = MIN(found_s, age->made_s);
     if (found_s != age->last_s

@@ -231,6 +231,7 @@ typedef struct {
     bool is_new;                /* a backup has just been made */
     const char *weakness;       /* (nullable): of that */
     const char *storage, *node; /* (nullable): where it was written */
+    uint64_t size_bytes;        /* 0: unknown */
 } Success;
 
 /* One good backup clears the mark. Later weak ones, as of a second job, do not set it again. */
@@ -264,6 +265,9 @@ set_place(JsonObject *times, const Success *success)
             json_object_set_object_member(times, BACKUP_SUCCESS_PLACES, places);
         }
         json_object_set_string_member(place, "node", success->node);
+        if (success->size_bytes != 0) {
+            json_object_set_int_member(place, "size", (int64_t)success->size_bytes);
+        }
         json_object_set_object_member(places, success->id, place);
     } else if (places != NULL && json_object_has_member(places, success->id)) {
         json_object_remove_member(places, success->id);
@@ -301,13 +305,12 @@ backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, const ch
 
 bool
 backup_record_new(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *weakness,
-                  const char *storage, GError **error)
+                  const char *storage, uint64_t size_bytes, GError **error)
 {
     g_autofree char *id = g_strdup_printf("%u", vmid);
+    Success success = { id, started_s, true, weakness, storage, cfs_client_node(cfs), size_bytes };
 
-    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success,
-                      &(Success){ id, started_s, true, weakness, storage, cfs_client_node(cfs) },
-                      error);
+    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success, &success, error);
 }
 
 typedef struct {

@@ -41,9 +41,10 @@ backup_finding(const BackupAge *backup, int64_t now_s)
                                 "VM %u is not backed up: no backup job selects it", backup->vmid);
     }
     if (backup->last_s == 0 && backup->made_s != 0 && backup->storage != NULL) {
-        return ha_statement_new("no-backup", "warning",
-                                "VM %u has no backup: its last one is missing from storage %s",
-                                backup->vmid, backup->storage);
+        return ha_statement_new(
+            "no-backup", "warning",
+            "VM %u has no backup: its last one on storage %s is missing or truncated", backup->vmid,
+            backup->storage);
     }
     if (backup->last_s == 0) {
         return ha_statement_new("no-backup", "warning",
