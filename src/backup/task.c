@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 #include "backup/cancel.h"
 #include "backup/jobs.h"
@@ -263,17 +262,6 @@ follow_up(Run *run, BackupResult *result)
     }
 }
 
-/* A hook script may have changed the archive. Returns: 0 if it is not a file of this node */
-static uint64_t
-archive_size(const BackupResult *result)
-{
-    struct stat archive;
-
-    return result->path[0] == '/' && stat(result->path, &archive) == 0 && S_ISREG(archive.st_mode)
-               ? (uint64_t)archive.st_size
-               : 0;
-}
-
 static bool
 record_success(const Run *run, const BackupResult *result, GError **error)
 {
@@ -284,7 +272,7 @@ record_success(const Run *run, const BackupResult *result, GError **error)
 
     return backup_record_new(run->cfs, result->vmid, result->started_s,
                              backup_weakness(run->cfs, storages, NULL, result->vmid, is_shared),
-                             storage, archive_size(result), error);
+                             storage, error);
 }
 
 static const BackupResult *

@@ -69,6 +69,14 @@ soon 60 "*qemu-nbd (process *) has opened*for writing*" "which does not copy the
 n ha-manager set 102 --state started && during 70 guest_is_nowhere 102 && n sh -c 'kill "$(cat /run/nbd.pid)"'; ok "qemu-nbd is left alone"
 within 60 guest_runs_on 102 node1; ok "the VM starts when it has exited"
 
+guest_create_idle node1 103 --virtio0 local:0.004,format=raw > /dev/null && disk=$(path_of node1 103 virtio0)
+is "$(n sh -c "exec 7<> $disk; qm migrate 103 node2 7>&- 2>&1")" "*another program * has opened*for writing*" \
+    "a stopped VM does not migrate while a program without QEMU's lock writes its disk"
+guest_create_idle node1 104 --virtio1 local:103/vm-103-disk-0.raw > /dev/null
+is "$(n qm migrate 103 node2 2>&1)" "*is virtio1 of VM 104: remove it there first*" "nor while its disk is attached to another VM"
+n qm set 104 --delete virtio1 > /dev/null && n sh -c "exec 7< $disk; qm migrate 103 node2 7>&-" > /dev/null && on node2 qm config 103 > /dev/null
+ok "it migrates when the disk is detached, and only read"
+
 n sh -c 'yes | head -c 300M > /mnt/shared/import.raw'
 run node1 qm disk import 101 /mnt/shared/import.raw local > "$out" &
 task=$!

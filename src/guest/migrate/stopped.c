@@ -1,7 +1,7 @@
 #include "guest/migrate/source_priv.h"
 #include <string.h>
 #include "guest/core/volumes.h"
-#include "guest/volume/image_locks.h"
+#include "guest/volume/image_writers.h"
 #include "sys/clock.h"
 
 /*
@@ -47,12 +47,13 @@ check_no_writers(const Source *source, GError **error)
         g_autofree char *path = storage != NULL && !storage_section_is_shared(storage)
                                     ? storage_path(set, volume, NULL, NULL, NULL, NULL)
                                     : NULL;
-        g_autofree char *tool = path != NULL ? image_lock_tool(path, IMAGE_WRITER) : NULL;
+        g_autofree char *writer = path != NULL ? image_find_writer(path, call->vmid) : NULL;
 
-        if (tool != NULL) {
-            return q_set_error(error, Q_ERROR_CONFLICT,
-                               "%s has opened '%s' for writing: end that program first", tool,
-                               volume);
+        if (writer != NULL) {
+            return q_set_error(
+                error, Q_ERROR_CONFLICT,
+                "%s has opened '%s' for writing: migrate when it has closed the disk", writer,
+                volume);
         }
     }
     return set != NULL;
