@@ -21,6 +21,7 @@ age_free(gpointer data)
     g_free(age->weakness);
     g_free(age->storage);
     g_free(age->writer);
+    g_clear_pointer(&age->place, json_object_unref);
     g_free(age);
 }
 
@@ -91,7 +92,7 @@ read_place(JsonObject *places, const char *id, BackupAge *age)
     if (place != NULL) {
         age->storage = g_strdup(q_json_string(place, "storage", NULL));
         age->writer = g_strdup(q_json_string(place, "node", NULL));
-        age->size_bytes = (uint64_t)q_json_int(place, "size", 0);
+        age->place = json_object_ref(place);
         age->last_s = q_json_int(place, "found", age->made_s);
     }
 }
@@ -149,6 +150,17 @@ backup_ages_find(const GPtrArray *ages, uint32_t vmid)
     return found != NULL ? *found : NULL;
 }
 
+bool
+backup_is_truncated(const StorageVolume *backup, const BackupAge *age)
+{
+    g_autofree char *storage = g_strndup(backup->volid, strcspn(backup->volid, ":"));
+    bool is_last =
+        age != NULL && backup->ctime_s == age->made_s && g_strcmp0(storage, age->storage) == 0;
+    int64_t least_bytes = is_last ? q_json_int(age->place, backup->format, 1) : 1;
+
+    return g_str_has_prefix(backup->format, "vma") && (int64_t)backup->size_bytes < least_bytes;
+}
+
 char *
 backup_lack_text(CfsClient *cfs, uint32_t vmid)
 {
@@ -185,8 +197,10 @@ list_backups(StorageSet *set, uint32_t vmid)
                                            ? storage_list(storage, "backup", vmid, NULL)
                                            : NULL;
 
-        if (backups != NULL) {
-            g_ptr_array_extend_and_steal(all, g_steal_pointer(&backups));
+        for (guint k = backups != NULL ? backups->len : 0; k > 0; k--) {
+            if (!backup_is_truncated(backups->pdata[k - 1], NULL)) {
+                g_ptr_array_add(all, g_ptr_array_steal_index(backups, k - 1));
+            }
         }
     }
     return all;

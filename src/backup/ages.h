@@ -14,12 +14,15 @@ typedef struct {
     char *weakness;         /* (nullable): each of its backups has had one; that of the last */
     int64_t made_s;         /* of the last success; later than @last_s if that backup is missing */
     char *storage, *writer; /* (nullable): where that was written, and by which node */
-    uint64_t size_bytes;    /* of its archive; 0: unknown */
+    JsonObject *place;      /* (nullable): its entry in BACKUP_SUCCESS_PLACES */
 } BackupAge;
 
 /** backup_ages: (transfer full) (element-type BackupAge): of all VMs, by rising ID */
 GPtrArray *backup_ages(CfsClient *cfs, GError **error);
 const BackupAge *backup_ages_find(const GPtrArray *ages, uint32_t vmid); /* (nullable) */
+
+/** backup_is_truncated: an empty archive, or the last one of @age (nullable) if it has shrunk */
+bool backup_is_truncated(const StorageVolume *backup, const BackupAge *age);
 
 /** backup_lack_text: (transfer full) (nullable): a sentence for the user if the VM has no backup,
  *  or an overdue one */

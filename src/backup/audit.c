@@ -44,11 +44,7 @@ backups_on(const Audit *audit, const char *id)
 static bool
 is_usable(const StorageVolume *backup, const BackupAge *age)
 {
-    g_autofree char *prefix = g_strconcat(age->storage, ":", NULL);
-    bool is_truncated = backup->ctime_s == age->made_s && g_str_has_prefix(backup->volid, prefix)
-                        && backup->size_bytes < age->size_bytes;
-
-    return backup->vmid == age->vmid && !is_truncated;
+    return backup->vmid == age->vmid && !backup_is_truncated(backup, age);
 }
 
 static int64_t

@@ -1,6 +1,7 @@
 #include "backup/jobs.h"
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include "access/core/user_cfg.h"
 #include "base/round_trip.h"
 #include "cfs/client/queries.h"
@@ -231,7 +232,8 @@ typedef struct {
     bool is_new;                /* a backup has just been made */
     const char *weakness;       /* (nullable): of that */
     const char *storage, *node; /* (nullable): where it was written */
-    uint64_t size_bytes;        /* 0: unknown */
+    const char *format;         /* (nullable): of its archive, if the size is known */
+    int64_t size_bytes;
 } Success;
 
 /* One good backup clears the mark. Later weak ones, as of a second job, do not set it again. */
@@ -265,8 +267,8 @@ set_place(JsonObject *times, const Success *success)
             json_object_set_object_member(times, BACKUP_SUCCESS_PLACES, places);
         }
         json_object_set_string_member(place, "node", success->node);
-        if (success->size_bytes != 0) {
-            json_object_set_int_member(place, "size", (int64_t)success->size_bytes);
+        if (success->format != NULL) {
+            json_object_set_int_member(place, success->format, success->size_bytes);
         }
         json_object_set_object_member(places, success->id, place);
     } else if (places != NULL && json_object_has_member(places, success->id)) {
@@ -305,11 +307,17 @@ backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, const ch
 
 bool
 backup_record_new(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *weakness,
-                  const char *storage, uint64_t size_bytes, GError **error)
+                  const char *storage, const char *path, GError **error)
 {
     g_autofree char *id = g_strdup_printf("%u", vmid);
-    Success success = { id, started_s, true, weakness, storage, cfs_client_node(cfs), size_bytes };
+    Success success = { id, started_s, true, weakness, storage, cfs_client_node(cfs) };
+    const char *extension = g_strrstr(path, ".vma");
+    struct stat archive;
 
+    if (extension != NULL && stat(path, &archive) == 0 && S_ISREG(archive.st_mode)) {
+        success.format = extension + 1;
+        success.size_bytes = archive.st_size;
+    }
     return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success, &success, error);
 }
 

@@ -46,15 +46,15 @@ GArray *backup_guests_select(GPtrArray *guests, GHashTable *options);
 /** backup_record_success: in BACKUP_SUCCESS_FILE. @storage: (nullable) */
 bool backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *storage,
                            GError **error);
-/* {"VMID": {"storage", "node", "size", "found"}} in that file: where the last backup was written,
- * and the size of its archive. While it is missing there or truncated, "found" is the time of the
- * newest one that exists, or 0. */
+/* {"VMID": {"storage", "node", "found", FORMAT}} in that file: where the last backup was written.
+ * While it is missing there or truncated, "found" is the time of the newest one that exists, or 0.
+ * FORMAT, such as "vma.zst", has the archive's size: another program may compress it later. */
 #define BACKUP_SUCCESS_PLACES "places"
 
 /** backup_record_new: the same for a backup that was just made. @weakness: of backup_weakness()
- *  @storage: (nullable) @size_bytes: of its archive; 0: unknown */
+ *  @storage: (nullable) @path: of its archive */
 bool backup_record_new(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *weakness,
-                       const char *storage, uint64_t size_bytes, GError **error);
+                       const char *storage, const char *path, GError **error);
 /** backup_record_found: does nothing unless the last backup is still the one of @made_s */
 bool backup_record_found(CfsClient *cfs, uint32_t vmid, int64_t made_s, int64_t found_s,
                          GError **error);

@@ -272,7 +272,7 @@ record_success(const Run *run, const BackupResult *result, GError **error)
 
     return backup_record_new(run->cfs, result->vmid, result->started_s,
                              backup_weakness(run->cfs, storages, NULL, result->vmid, is_shared),
-                             storage, error);
+                             storage, result->path, error);
 }
 
 static const BackupResult *

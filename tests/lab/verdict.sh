@@ -72,8 +72,13 @@ on node1 sh -ec 'rm -rf /mnt/shared/offsite/dump; mv /mnt/shared/offsite/away /m
 soon 60 "" "and so is the return of its backups" finding no-backup "$of_160"
 on node1 sh -ec 'truncate -s -1 /mnt/shared/offsite/dump/vzdump-qemu-160-*.vma; pvesm set offsite --prune-backups keep-last=6'
 soon 60 "VM 160 has no backup*truncated" "a truncated archive does not count" finding no-backup "$of_160"
+on node1 sh -ec 'cd /mnt/shared/offsite/dump; truncate -s 0 vzdump-qemu-160-*.vma; vzdump 160 --storage offsite --quiet
+    zstd -q --rm "$(ls vzdump-qemu-160-*.vma | tail -n 1)"; pvesm set offsite --prune-backups keep-last=5'
+has_backup() { [ -z "$(finding no-backup "$of_160")" ]; }
+within 60 has_backup && during 25 has_backup; ok "one that another program has compressed does"
+on node1 sh -ec 'pvesm free "$(pvesm list offsite --vmid 160 | grep -o "^offsite:[^ ]*zst")"' > /dev/null
+soon 60 "VM 160 has no backup*" "an older, empty one does not" finding no-backup "$of_160"
 on node1 vzdump 160 --storage offsite --quiet
-soon 60 "" "the next one does" finding no-backup "$of_160"
 on node1 pvesm set offsite --disable 1 2> /dev/null
 soon 60 "pvesm set offsite --disable 0" "a backup on a disabled storage is a finding" finding backup-storage-disabled 'select(.vmid == 160) | .command'
 on node1 pvesm set offsite --disable 0
