@@ -10,6 +10,7 @@ export_replica() { # VMID FORMAT [OPTION]
 }
 end_export() { on node2 pkill -F "/run/nbd-$1.pid"; }
 is_unmanaged() { ! on node1 ha-manager status | grep "vm:$1"; }
+cannot_migrate() { [[ $(on node1 pvecm preflight maintenance node1) == *"VM $1 will not be able to migrate"* ]]; }
 is_in_sync() { job_has node1 "$1-0" '."in-sync" == 1'; }
 replicated() { # VMID FORMAT JOB-OPTION…
     guest_create_idle node1 "$1" --virtio0 "local:0.004,format=$2" --start 1 > /dev/null &&
@@ -35,9 +36,12 @@ ok "it migrates when the program has exited"
 on node1 ha-manager add 101 2> /dev/null && within 60 ha_has_started node1 101
 soon 60 "*VM 101 will not be able to migrate*another program has locked the replica on node 'node2'*" "the preflight predicts that" \
     on node1 pvecm preflight maintenance node1
+on node1 qm monitor 101 'qemu-io -d virtio0/virtio-backend "write -q -f -P 2 1M 64k"' > /dev/null
+is "$(on node1 pvesr run 101-0 2>&1)" "*applying the new replica*" "a run cannot apply its changes"
+within 30 cannot_migrate 101 && during 15 cannot_migrate 101; ok "the prediction stands"
 end_export 101
 soon 60 "*VM 101 will migrate*" "until the program has exited" on node1 pvecm preflight maintenance node1
-on node1 ha-manager remove 101 && within 60 is_unmanaged 101
+on node1 pvesr run 101-0 > /dev/null && on node1 ha-manager remove 101 && within 60 is_unmanaged 101
 guest_create_idle node2 110 --args "-drive file=$(image 101),format=qcow2,if=virtio,readonly=on" --start 1 > /dev/null; pid=$(guest_pid 101)
 is "$(on node1 qm migrate 101 node2 --online 1 2>&1) $(guest_pid 101)" "*VM 110 on node 'node2' has locked the replica* $pid" "another VM's lock prevents a migration too"
 on node1 ha-manager add 101 2> /dev/null
@@ -65,8 +69,8 @@ on node1 ha-manager add 102 2> /dev/null && within 60 ha_has_started node1 101 1
         qemu-system-x86_64 -S -m 16 -display none -nodefaults -daemonize -drive file=/run/overlay.qcow2,if=virtio > /dev/null 2>&1"
 ok "a QEMU that is no VM of the cluster reads a replica"
 replicated 104 qcow2 --schedule 2100-01-01 && on node1 ha-manager add 104 2> /dev/null && within 60 ha_has_started node1 104
-# As systemd restarts a service.
-on node2 sh -c "for start in 1 2 3 4 5; do qemu-nbd -r -t -f qcow2 -k /run/104.nbd $(image 104); sleep 0.1; done > /dev/null 2>&1" &
+# A service is restarted: at once, and then just before or while QEMU starts.
+on node2 sh -c "for pause in 0.1 0.1 0.45 0.5 0.6 0.8 0; do qemu-nbd -r -t -f qcow2 -k /run/104.nbd $(image 104); sleep \$pause; done > /dev/null 2>&1" &
 within 30 on node2 test -S /run/104.nbd; ok "a service reads another replica"
 lab power off node1 > /dev/null
 within 90 guest_runs_on 101 node2 && within 90 guest_runs_on 102 node2; ok "the VMs fail over"

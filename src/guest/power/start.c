@@ -670,19 +670,25 @@ wait_for_image_locks(const Start *start, GError **error)
 {
     const GuestCall *call = start->call;
     const char *announced = NULL, *path = NULL;
+    bool was_locked = false;
 
     while (guest_is_guarded(call) && (path = find_locked_image(start)) != NULL) {
+        if (image_lock_is_contested(call->vmid) && image_lock_end_tools(call, path)) {
+            was_locked = true;
+            continue;
+        }
         if (path != announced) {
             g_autofree char *vm = image_lock_other_vm(path, IMAGE_ANY_LOCKER, call->vmid);
             g_autofree char *holder = vm != NULL ? g_strdup(vm) : image_lock_holder(path);
 
             guest_say(call, "WARN: waiting for %s, which has locked '%s'", holder, path);
             announced = path;
+            was_locked = true;
         }
         g_usleep((gulong)STORAGE_POLL_MS * 1000);
     }
     /* The holder may have changed the image. */
-    return announced == NULL || call->check_disks == NULL || call->check_disks(call, error);
+    return !was_locked || call->check_disks == NULL || call->check_disks(call, error);
 }
 
 static bool
@@ -714,6 +720,7 @@ run(Start *start, GError **error)
     done = done && let_run(start, error);
     if (done) {
         guest_pci_confirm("", start->call->vmid);
+        image_lock_end_contest(start->call->vmid);
     } else {
         guest_undo_start(start->call, start->outside);
     }

@@ -5,7 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "guest/qemu/process.h"
+#include "sys/cluster_time.h"
 #include "sys/file.h"
+#include "sys/paths.h"
 #include "sys/process.h"
 #include "sys/wait.h"
 
@@ -15,6 +17,7 @@ enum {
     INFO_MAX_BYTES = 65536,
     EXIT_WAIT_MS = 1000,
     POLL_MS = 20,
+    CONTEST_S = 300,
     ALL_LOCKS_MAX_BYTES = 16 << 20,
     RESTART_WAIT_MS = 400, /* by default, systemd restarts a service after 100 ms, */
     RESTARTS_MAX = 8,      /* and gives up after five starts */
@@ -255,32 +258,60 @@ terminate(pid_t pid)
 
 /* Returns: whether any has exited */
 static bool
-end_tools(const char *path, GPtrArray *ended)
+end_tools(const GuestCall *call, const char *path)
 {
     g_autoptr(GArray) tools = find_tools(path, IMAGE_ANY_LOCKER);
-    guint before = ended->len;
+    bool has_ended = false;
 
     for (guint i = 0; i < tools->len; i++) {
         uint32_t pid = g_array_index(tools, uint32_t, i);
         g_autofree char *tool = describe(pid);
 
         if (terminate((pid_t)pid)) {
-            g_ptr_array_add(ended, g_steal_pointer(&tool));
+            guest_say(call, "WARN: ended %s, which had locked the replica '%s'", tool, path);
+            has_ended = true;
         }
     }
-    return ended->len > before;
+    return has_ended;
 }
 
-GPtrArray *
-image_lock_end_tools(const char *path)
+static char *
+contest_path(uint32_t vmid)
 {
-    GPtrArray *ended = g_ptr_array_new_with_free_func(g_free);
+    return g_strdup_printf(Q_RUN_DIR "/contested-disks-%u", vmid);
+}
 
-    for (int restarts = 0; end_tools(path, ended) && restarts < RESTARTS_MAX; restarts++) {
+bool
+image_lock_is_contested(uint32_t vmid)
+{
+    g_autofree char *mark = contest_path(vmid);
+    struct stat status;
+
+    return stat(mark, &status) == 0 && ABS(q_clock_system_s() - status.st_mtime) < CONTEST_S;
+}
+
+void
+image_lock_end_contest(uint32_t vmid)
+{
+    g_autofree char *mark = contest_path(vmid);
+
+    unlink(mark);
+}
+
+bool
+image_lock_end_tools(const GuestCall *call, const char *path)
+{
+    g_autofree char *mark = contest_path(call->vmid);
+    int rounds = 0;
+
+    for (; rounds <= RESTARTS_MAX && end_tools(call, path); rounds++) {
         QWait wait = q_wait_begin(RESTART_WAIT_MS, POLL_MS);
 
         while (!image_is_locked(path, IMAGE_ANY_LOCKER) && q_wait_pause(&wait, NULL)) {
         }
     }
-    return ended;
+    if (rounds > 0 && !image_lock_is_contested(call->vmid)) {
+        g_file_set_contents_full(mark, "", 0, G_FILE_SET_CONTENTS_CONSISTENT, 0600, NULL);
+    }
+    return rounds > 0;
 }

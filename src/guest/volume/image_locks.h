@@ -1,7 +1,5 @@
 #pragma once
-#include <stdbool.h>
-#include <stdint.h>
-#include <glib.h>
+#include "guest/config/call.h"
 
 /*
  * QEMU and the programs that are built on it lock an image on local storage. No VM can start on it
@@ -32,7 +30,11 @@ char *image_lock_tool(const char *path, ImageLockers lockers);
  * it */
 char *image_lock_other_vm(const char *path, ImageLockers lockers, uint32_t vmid);
 
-/** image_lock_end_tools: terminates those that have locked the image, also after a few restarts.
- *  Returns: (transfer full) (element-type utf8): those that have exited, as image_lock_holder()
- * names them */
-GPtrArray *image_lock_end_tools(const char *path);
+/** image_lock_end_tools: for a failover, terminates those that have locked a disk of the VM, also
+ *  after a few restarts. Logs each one. Returns: whether any has exited */
+bool image_lock_end_tools(const GuestCall *call, const char *path);
+
+/** image_lock_is_contested: that has ended a tool in the last minutes, and the VM has not started
+ *  since. A new lock is then probably that tool's, after its restart. */
+bool image_lock_is_contested(uint32_t vmid);
+void image_lock_end_contest(uint32_t vmid);

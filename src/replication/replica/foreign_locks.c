@@ -5,11 +5,14 @@
 #include "replication/state/volumes.h"
 #include "sys/clock.h"
 
-enum { INTERVAL_MS = 10000 };
+enum {
+    INTERVAL_MS = 10000,
+    WATCH_MS = 60000, /* after a lock was seen: a run hides it while it has the replica lock */
+};
 
 struct ForeignLocks {
     GHashTable *by_vmid; /* VMID -> ForeignLock */
-    int64_t due_ms;
+    int64_t due_ms, watch_until_ms;
 };
 
 static void
@@ -47,7 +50,7 @@ find_on_image(uint32_t vmid, const char *path)
 static ForeignLock *
 find_on_replica(const Replica *replica, StorageSet *set, const char *all_locks)
 {
-    GPtrArray *volumes = replica->state == REPLICA_IDLE ? replica->now.volumes : NULL;
+    GPtrArray *volumes = replica->state != REPLICA_PROMOTED ? replica->now.volumes : NULL;
     ForeignLock *lock = NULL;
 
     if (volumes == NULL || replication_storage_is_lost(set, volumes)) {
@@ -66,12 +69,14 @@ find_on_replica(const Replica *replica, StorageSet *set, const char *all_locks)
 void
 foreign_locks_update(ForeignLocks *locks, StorageSet *set, const GPtrArray *replicas)
 {
-    if (g_hash_table_size(locks->by_vmid) == 0 && q_clock_mono_ms() < locks->due_ms) {
+    int64_t now_ms = q_clock_mono_ms();
+
+    if (now_ms >= locks->watch_until_ms && now_ms < locks->due_ms) {
         return;
     }
     g_autofree char *all_locks = image_locks_read_all();
 
-    locks->due_ms = q_clock_mono_ms() + INTERVAL_MS;
+    locks->due_ms = now_ms + INTERVAL_MS;
     g_hash_table_remove_all(locks->by_vmid);
     for (guint i = 0; i < replicas->len; i++) {
         const Replica *replica = replicas->pdata[i];
@@ -79,6 +84,7 @@ foreign_locks_update(ForeignLocks *locks, StorageSet *set, const GPtrArray *repl
 
         if (lock != NULL) {
             g_hash_table_insert(locks->by_vmid, GUINT_TO_POINTER(replica->vmid), lock);
+            locks->watch_until_ms = now_ms + WATCH_MS;
         }
     }
 }

@@ -157,19 +157,6 @@ find_damage(const GuestCall *call, const OwnCopy *own, const PublishedCopies *pu
     return damage;
 }
 
-static void
-end_tools_on(const GuestCall *call, const char *path)
-{
-    g_autoptr(GPtrArray) tools = image_lock_end_tools(path);
-
-    for (guint i = 0; i < tools->len; i++) {
-        g_autofree char *line = g_strdup_printf("WARN: ended %s, which had locked the replica '%s'",
-                                                (const char *)tools->pdata[i], path);
-
-        call->say(line, call->data);
-    }
-}
-
 /* A replica looks like the disk of a stopped VM, so it may be open for a copy or a check. That must
  * not hold up a failover. The caller has the replica lock, so these tools are not ours. */
 static void
@@ -186,7 +173,7 @@ end_tools_on_replicas(const GuestCall *call)
             g_autofree char *path = replica_image(set, volumes->pdata[k], NULL, NULL, NULL);
 
             if (path != NULL) {
-                end_tools_on(call, path);
+                image_lock_end_tools(call, path);
             }
         }
     }
