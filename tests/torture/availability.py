@@ -51,6 +51,8 @@ def goes_down(world, node, request, seconds=GOES_DOWN_S):
 
 
 def responses(world, vmids):
+    if len(world.online()) == 1:  # only another node can observe the response of records.s
+        vmids = [vmid for vmid in vmids if world.vms[vmid].setup.get("agent")]
     since = time.monotonic() - 2
     holds_within(RESPONDS_S, lambda: all(world.observers.responds(vmid, since) for vmid in vmids))
     for vmid in vmids:
