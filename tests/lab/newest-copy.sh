@@ -46,6 +46,7 @@ is "$(on node1 qm start 100 2>&1)" "*node 'node2' has a newer copy*" "a VM that 
 vm_move 100 node1 node2 && on node2 qm start 100 > /dev/null && run_job node2 100-0
 same "$(content_of node1 100 disk)" 33 "and continues when it is moved back"
 
+within 60 jobs_rest node2 # the VM's return has requested a run too
 edit node1 100 44 && run_job node2 100-0
 same "$(content_of node1 100 disk)/$(content_of node1 100 diverged)" 33/44 "a replica that a tool has edited is set aside"
 
@@ -77,6 +78,11 @@ if [ "$storage" = local ]; then
     ok "a deleted replica starts a run, which is then killed"
     on node1 pvesr update 101-0 --delete rate && run_job node1 101-0
     same "$(on node2 cksum "$path")" "$(on node1 cksum "$path")" "the next run sends all that is missing, not only the dirty blocks"
+    on node1 pvesr update 101-0 --rate 1 && on node1 qm monitor 101 'qemu-io -d virtio0/virtio-backend "write -q -f -P 6 2M 6M"' > /dev/null
+    run_job node1 101-0 > /dev/null &
+    within 60 on node2 test -e "${path%/*}/.${path##*/}.in" && on node2 sh -c "printf B | dd of=$path bs=1M seek=1 conv=notrunc status=none"
+    on node1 pvesr update 101-0 --delete rate && wait $! && run_job node1 101-0
+    is "$(content_of node2 101 disk)/$(content_of node2 101 diverged)" "11/*66*" "an edit of the replica during a run is set aside too"
     on node3 rm "$(paths_of node3 100 disk)"
     soon 60 88 "a session notices a deleted replica" content_of node3 100 disk
     on node1 qm stop 101 > /dev/null

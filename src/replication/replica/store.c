@@ -412,6 +412,20 @@ replica_is_as_left(const Replica *replica, const char *volid, const char *path)
 }
 
 bool
+replica_matches_mark(const Replica *replica, const char *volid, const char *path)
+{
+    return !replica->in_session && replica->marks != NULL
+           && json_object_has_member(replica->marks, volid)
+           && replica_is_as_left(replica, volid, path);
+}
+
+bool
+replica_is_edited(const Replica *replica, const char *volid, const char *path)
+{
+    return replica_image_now(replica, volid, path) == REPLICA_IMAGE_CHANGED;
+}
+
+bool
 replica_look_again(Replica *replica, StorageSet *set)
 {
     bool found = false;
@@ -456,8 +470,22 @@ end_undo(Replica *replica, StorageSet *set, GError **error)
     return true;
 }
 
+/* A new mark would hide what another program has written, or is about to write. */
 static bool
-settle(Replica *replica, StorageSet *set, bool labels, GError **error)
+must_keep_mark(const Replica *replica, StorageSet *set, const char *volid, GPtrArray *untouched)
+{
+    if (untouched == NULL
+        || !g_ptr_array_find_with_equal_func(untouched, volid, g_str_equal, NULL)) {
+        return false;
+    }
+    g_autofree char *changes = NULL;
+    g_autofree char *path = replica_image(set, volid, &changes, NULL, NULL);
+    return path != NULL && (access(changes, F_OK) != 0 || replica_is_edited(replica, volid, path));
+}
+
+bool
+replica_settle_run(Replica *replica, StorageSet *set, GPtrArray *untouched, bool labels,
+                   GError **error)
 {
     ReplicaDuty duty = replica_duty(replica);
     g_autoptr(JsonObject) old_marks = json_object_new();
@@ -467,11 +495,11 @@ settle(Replica *replica, StorageSet *set, bool labels, GError **error)
     }
     for (guint i = replica->next.volumes->len; i-- > 0;) {
         const char *volid = replica->next.volumes->pdata[i];
-        bool there = true, old = false;
+        bool there = true, old = false, keeps_mark = must_keep_mark(replica, set, volid, untouched);
         if (!settle_volume(replica, set, volid, &there, &old, error)) {
             return false;
         }
-        if (old) {
+        if (old || (there && keeps_mark)) {
             json_object_set_string_member(old_marks, volid,
                                           q_json_string(replica->marks, volid, ""));
         }
@@ -502,13 +530,7 @@ settle(Replica *replica, StorageSet *set, bool labels, GError **error)
 bool
 replica_settle(Replica *replica, StorageSet *set, GError **error)
 {
-    return settle(replica, set, true, error);
-}
-
-bool
-replica_settle_unlabelled(Replica *replica, StorageSet *set, GError **error)
-{
-    return settle(replica, set, false, error);
+    return replica_settle_run(replica, set, NULL, true, error);
 }
 
 /* What has become shared since is the guest's own disk, and no copy of it. */

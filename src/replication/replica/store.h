@@ -43,6 +43,9 @@ void replica_mark(Replica *replica, StorageSet *set);
 void replica_mark_image(Replica *replica, const char *volid, const char *path); /* one of them */
 ReplicaImage replica_image_now(const Replica *replica, const char *volid, const char *path);
 bool replica_is_as_left(const Replica *replica, const char *volid, const char *path);
+/** replica_matches_mark: it is as it was left, and has a mark that would show an edit. */
+bool replica_matches_mark(const Replica *replica, const char *volid, const char *path);
+bool replica_is_edited(const Replica *replica, const char *volid, const char *path);
 
 /** replica_look_again: images that were gone and are back as they were left belong to the complete
  * generation again. The caller has the lock. Returns: there were some */
@@ -54,8 +57,12 @@ bool replica_check_room(const Replica *replica, StorageSet *set, GError **error)
 
 /** replica_settle: does what its state leaves to be done after an interruption. */
 bool replica_settle(Replica *replica, StorageSet *set, GError **error);
-/** replica_settle_unlabelled: while a paused VM waits for it: only the record gets the position. */
-bool replica_settle_unlabelled(Replica *replica, StorageSet *set, GError **error);
+/** replica_settle_run: the same for the receiver of a run.
+ *  @untouched: (nullable) (element-type utf8): the volumes that it has not written in place. If
+ *  another program has edited one, its mark keeps showing that.
+ *  @labels: false while a paused VM waits for it: only the record gets the position */
+bool replica_settle_run(Replica *replica, StorageSet *set, GPtrArray *untouched, bool labels,
+                        GError **error);
 
 /** replica_succeed: images are named after the guest, not after a job: before @heir gets a copy,
  * what other jobs have left of the guest here becomes a part of it. The caller has the lock. */

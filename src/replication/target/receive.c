@@ -278,6 +278,7 @@ begin(Receiver *receiver, bool *continues, GError **error)
         || !receive_check_unlocked(receiver, receive_is_expected(receiver), error)) {
         return false;
     }
+    receive_note_marks(receiver);
     if (receiver->begin.may_need_run && receive_needs_run(receiver)) {
         g_autoptr(JsonObject) answer = q_json_with_int("needs-run", 1);
 

@@ -13,9 +13,9 @@ receive_settle(Receiver *receiver, GError **error)
 {
     bool vm_waits = receiver->mode == RECEIVE_SESSION
                     || (receiver->history != NULL && guest_running(receiver->vmid));
+    g_autoptr(GPtrArray) untouched = receive_untouched(receiver);
 
-    return (vm_waits ? replica_settle_unlabelled : replica_settle)(receiver->replica, receiver->set,
-                                                                   error);
+    return replica_settle_run(receiver->replica, receiver->set, untouched, !vm_waits, error);
 }
 
 static bool
@@ -113,6 +113,7 @@ receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **e
     if (request == NULL || !receive_work_long(receiver, close_images, error)
         || !receive_check_source(receiver, false, error)
         || !receive_check_point(receiver, q_json_string(request, "point", ""), error)
+        || !receive_check_unedited(receiver, error)
         || (!is_mirrored && !replica_check_room(receiver->replica, receiver->set, error))
         || (is_mirrored && !receive_sync_check_images(receiver, error))) {
         return false;

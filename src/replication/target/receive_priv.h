@@ -26,6 +26,7 @@ typedef struct {
     const char *declined;     /* why it comes as blocks though snapshots were offered */
     uint64_t unchecked_bytes; /* see q_space_is_due() */
     bool is_written;          /* in this run, and in place: there was no complete replica */
+    bool matched_mark;        /* when the run began */
     /* Of a volume that this run has set aside. */
     char *aside_base;      /* (nullable): the newest snapshot that it shares with the source */
     GArray *aside_changes; /* (nullable): where it differs from that snapshot (base/ranges.h) */
@@ -102,6 +103,11 @@ bool receive_check_unlocked(const Receiver *receiver, bool vm_follows, GError **
  *  it is. */
 bool receive_prepare_images(Receiver *receiver, GError **error);
 bool receive_make_image(Receiver *receiver, Volume *volume, GError **error);
+
+/* G2: a tool may edit an image while a run collects its changes beside it. */
+void receive_note_marks(Receiver *receiver);
+GPtrArray *receive_untouched(const Receiver *receiver); /* (transfer container): volume IDs */
+bool receive_check_unedited(Receiver *receiver, GError **error);
 
 /** receive_is_staged: whether its blocks are written beside the complete copy. */
 bool receive_is_staged(const Receiver *receiver, const Volume *volume);
