@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/section_config.h"
+#include "cfs/client/changes.h"
 
 #define HA_RESOURCES "ha/resources.cfg"
 
@@ -126,6 +127,28 @@ guest_list(CfsClient *cfs, const char *node, GError **error)
         }
     }
     g_array_sort(list, compare_ids);
+    return list;
+}
+
+GArray *
+guest_list_polled(CfsClient *cfs)
+{
+    static GMutex mutex;
+    static GArray *last;
+    static uint64_t last_stamp;
+    uint64_t stamp = cfs_client_stamp(cfs, CFS_COUNTER_TREE);
+
+    g_mutex_lock(&mutex);
+    GArray *list = stamp != 0 && stamp == last_stamp ? g_array_copy(last) : NULL;
+    g_mutex_unlock(&mutex);
+
+    if (list == NULL && (list = guest_list(cfs, cfs_client_node(cfs), NULL)) != NULL) {
+        g_mutex_lock(&mutex);
+        g_clear_pointer(&last, g_array_unref);
+        last = g_array_copy(list);
+        last_stamp = stamp;
+        g_mutex_unlock(&mutex);
+    }
     return list;
 }
 

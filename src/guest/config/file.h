@@ -46,6 +46,9 @@ char *guest_find_node(CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** guest_list: (transfer full): vmids on @node, sorted (element-type uint32_t) */
 GArray *guest_list(CfsClient *cfs, const char *node, GError **error);
+/** guest_list_polled: (transfer full) (nullable): the same of this node, for a daemon that polls.
+ *  The directory is read again only after a change in /etc/pve. */
+GArray *guest_list_polled(CfsClient *cfs);
 
 /* What high availability asks of a guest. */
 typedef struct {

@@ -415,7 +415,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-schedd", NULL);
     g_autoptr(GPtrArray) jobs =
         cfs != NULL && cfs_quorate(cfs, NULL) ? read_jobs(look->schedule, cfs) : NULL;
-    g_autoptr(GArray) here = jobs != NULL ? guest_list(cfs, cfs_client_node(cfs), NULL) : NULL;
+    g_autoptr(GArray) here = jobs != NULL ? guest_list_polled(cfs) : NULL;
 
     /* An import writes its hold before the jobs, so the hold is read after them. */
     if (here != NULL && guest_import_check(cfs, NULL)) {

@@ -433,9 +433,8 @@ inspection_step(Inspection *inspection, CfsClient *cfs, GPtrArray *jobs)
 {
     g_autoptr(GHashTable) vmids = set_of(own_record_list());
     g_autoptr(GHashTable) requests = set_of(q_dir_numbers(REQUEST_DIR, REQUEST_SUFFIX));
-    g_autoptr(GHashTable) here = set_of(jobs->len > 0 || g_hash_table_size(vmids) > 0
-                                            ? guest_list(cfs, cfs_client_node(cfs), NULL)
-                                            : NULL);
+    g_autoptr(GHashTable) here =
+        set_of(jobs->len > 0 || g_hash_table_size(vmids) > 0 ? guest_list_polled(cfs) : NULL);
     Step step = { inspection, cfs, jobs };
     int64_t end_ms = q_clock_mono_ms() + BUDGET_MS;
 
