@@ -115,6 +115,15 @@ storage_set_section(StorageSet *set, const char *id, GError **error)
     return storage_config_find(set->config, id, error);
 }
 
+bool
+storage_volume_is_local(StorageSet *set, const char *volid)
+{
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const QSection *section = storage_set_section(set, id, NULL);
+
+    return section != NULL && !storage_section_is_shared(section);
+}
+
 const StoragePlugin *
 storage_plugin_find(const char *type)
 {

@@ -21,6 +21,8 @@ const StorageConfig *storage_set_config(const StorageSet *set); /* borrowed */
 GPtrArray *storage_set_ids(StorageSet *set); /* const char *, sorted; container to free */
 const QSection *storage_set_section(StorageSet *set, const char *id,
                                     GError **error); /* also of disabled ones */
+bool storage_volume_is_local(StorageSet *set,
+                             const char *volid); /* false: or its storage is unknown */
 
 /** storage_get: Errors: "storage 'X' does not exist", "storage 'X' is disabled",
  *  "storage 'X' is not available on node 'N'", unsupported type. */

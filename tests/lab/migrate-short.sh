@@ -23,7 +23,10 @@ is_intact node3
 soon 60 "" "the source keeps no disk" on node2 find /var/lib/vz/images -name 'vm-100-*'
 
 checksum() { on "$1" sh -c 'cat /var/lib/vz/images/100/vm-100-disk-* | cksum'; }
-on node3 qm stop 100 && before=$(checksum node3) && on node3 qm migrate 100 node1 > /dev/null; ok "the stopped VM migrates"
+on node3 qm stop 100 && before=$(checksum node3)
+is "$(on node3 sh -c 'exec 7<> "$(echo /var/lib/vz/images/100/vm-100-disk-*)"; qm migrate 100 node1 7>&- 2>&1')" \
+    "*sh (process *) has opened*for writing*" "the stopped VM does not migrate while a program writes to its disk"
+on node3 qm migrate 100 node1 > /dev/null; ok "it migrates afterwards"
 same "$(checksum node1)" "$before" "with the content of its disk"
 
 # Without KVM, QEMU before 9.0 needs 8 KiB more memory to migrate it correctly. The guest above has them from its args.

@@ -70,7 +70,7 @@ n ha-manager set 102 --state started && during 70 guest_is_nowhere 102 && n sh -
 within 60 guest_runs_on 102 node1; ok "the VM starts when it has exited"
 
 guest_create_idle node1 103 --virtio0 local:0.004,format=raw > /dev/null && disk=$(path_of node1 103 virtio0)
-is "$(n sh -c "exec 7<> $disk; qm migrate 103 node2 7>&- 2>&1")" "*another program * has opened*for writing*" \
+is "$(n sh -c "exec 7<> $disk; qm migrate 103 node2 7>&- 2>&1")" "*sh (process *) has opened*for writing*" \
     "a stopped VM does not migrate while a program without QEMU's lock writes its disk"
 guest_create_idle node1 104 --virtio1 local:103/vm-103-disk-0.raw > /dev/null
 is "$(n qm migrate 103 node2 2>&1)" "*is virtio1 of VM 104: remove it there first*" "nor while its disk is attached to another VM"

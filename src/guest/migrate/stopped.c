@@ -1,5 +1,4 @@
 #include "guest/migrate/source_priv.h"
-#include <string.h>
 #include "guest/core/volumes.h"
 #include "guest/volume/image_writers.h"
 #include "sys/clock.h"
@@ -42,18 +41,12 @@ check_no_writers(const Source *source, GError **error)
 
     for (guint i = 0; set != NULL && i < volumes->len; i++) {
         const char *volume = volumes->pdata[i];
-        g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
-        const QSection *storage = storage_set_section(set, id, NULL);
-        g_autofree char *path = storage != NULL && !storage_section_is_shared(storage)
+        g_autofree char *path = storage_volume_is_local(set, volume)
                                     ? storage_path(set, volume, NULL, NULL, NULL, NULL)
                                     : NULL;
-        g_autofree char *writer = path != NULL ? image_find_writer(path, call->vmid) : NULL;
 
-        if (writer != NULL) {
-            return q_set_error(
-                error, Q_ERROR_CONFLICT,
-                "%s has opened '%s' for writing: migrate when it has closed the disk", writer,
-                volume);
+        if (path != NULL && !image_check_no_writer(path, volume, call->vmid, error)) {
+            return false;
         }
     }
     return set != NULL;

@@ -102,12 +102,13 @@ covers(const char *line, const char *inode_suffix, uint64_t byte)
            && g_ascii_strtoull(words[count - 1], NULL, 10) >= byte;
 }
 
+/* Whether a descriptor with this fdinfo may hold @image. */
+typedef bool (*HolderTest)(const char *info, const struct stat *image);
+
 static bool
-has_lock(uint32_t pid, uint32_t fd, const struct stat *image)
+has_lock(const char *info, const struct stat *image)
 {
-    g_autofree char *path = g_strdup_printf("/proc/%u/fdinfo/%u", pid, fd);
-    g_autofree char *text = q_file_read(path, INFO_MAX_BYTES, NULL, NULL);
-    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    g_auto(GStrv) lines = g_strsplit(info, "\n", -1);
     g_autofree char *suffix = g_strdup_printf(":%" G_GUINT64_FORMAT, (guint64)image->st_ino);
 
     for (char **line = lines; *line != NULL; line++) {
@@ -118,10 +119,22 @@ has_lock(uint32_t pid, uint32_t fd, const struct stat *image)
     return false;
 }
 
-/* The holder may know the image by another path, as in a container. The lock is checked first,
- * because stat() on an unrelated file could wait for a dead server. */
 static bool
-is_holder(uint32_t pid, const struct stat *image)
+can_write(const char *info, const struct stat *image)
+{
+    static const char label[] = "\nflags:\t";
+    g_autofree char *inode =
+        g_strdup_printf("\nino:\t%" G_GUINT64_FORMAT "\n", (guint64)image->st_ino);
+    const char *flags = strstr(info, label);
+
+    return flags != NULL && strstr(info, inode) != NULL
+           && (g_ascii_strtoull(flags + strlen(label), NULL, 8) & O_ACCMODE) != O_RDONLY;
+}
+
+/* The holder may know the image by another path, as in a container. @test comes first, because
+ * stat() on an unrelated file could wait for a dead server. */
+static bool
+is_holder(uint32_t pid, const struct stat *image, HolderTest test)
 {
     g_autofree char *directory = g_strdup_printf("/proc/%u/fd", pid);
     g_autoptr(GArray) fds = q_dir_numbers(directory, "");
@@ -129,10 +142,12 @@ is_holder(uint32_t pid, const struct stat *image)
     for (guint i = 0; i < fds->len; i++) {
         uint32_t fd = g_array_index(fds, uint32_t, i);
         g_autofree char *link = g_strdup_printf("%s/%u", directory, fd);
+        g_autofree char *path = g_strdup_printf("/proc/%u/fdinfo/%u", pid, fd);
+        g_autofree char *info = q_file_read(path, INFO_MAX_BYTES, NULL, NULL);
         struct stat file;
 
-        if (has_lock(pid, fd, image) && stat(link, &file) == 0 && file.st_dev == image->st_dev
-            && file.st_ino == image->st_ino) {
+        if (info != NULL && test(info, image) && stat(link, &file) == 0
+            && file.st_dev == image->st_dev && file.st_ino == image->st_ino) {
             return true;
         }
     }
@@ -141,14 +156,14 @@ is_holder(uint32_t pid, const struct stat *image)
 
 /* Returns: (transfer full) (element-type uint32_t) */
 static GArray *
-find_holders(const char *path)
+find_holders(const char *path, HolderTest test)
 {
     struct stat image;
     g_autoptr(GArray) pids = stat(path, &image) == 0 ? q_dir_numbers("/proc", "") : NULL;
     GArray *holders = g_array_new(FALSE, FALSE, sizeof(uint32_t));
 
     for (guint i = 0; pids != NULL && i < pids->len; i++) {
-        if (is_holder(g_array_index(pids, uint32_t, i), &image)) {
+        if (is_holder(g_array_index(pids, uint32_t, i), &image, test)) {
             g_array_append_vals(holders, &g_array_index(pids, uint32_t, i), 1);
         }
     }
@@ -176,10 +191,18 @@ describe(uint32_t pid)
 char *
 image_lock_holder(const char *path)
 {
-    g_autoptr(GArray) holders = find_holders(path);
+    g_autoptr(GArray) holders = find_holders(path, has_lock);
 
     return holders->len > 0 ? describe(g_array_index(holders, uint32_t, 0))
                             : g_strdup("another process");
+}
+
+char *
+image_writing_process(const char *path)
+{
+    g_autoptr(GArray) writers = find_holders(path, can_write);
+
+    return writers->len > 0 ? describe(g_array_index(writers, uint32_t, 0)) : NULL;
 }
 
 static bool
@@ -194,7 +217,7 @@ belongs_to_vm(uint32_t pid)
 static GArray *
 find_tools(const char *path, ImageLockers lockers)
 {
-    GArray *tools = image_is_locked(path, lockers) ? find_holders(path)
+    GArray *tools = image_is_locked(path, lockers) ? find_holders(path, has_lock)
                                                    : g_array_new(FALSE, FALSE, sizeof(uint32_t));
 
     for (guint i = tools->len; i > 0; i--) {
@@ -214,7 +237,8 @@ image_lock_tool(const char *path, ImageLockers lockers)
         return describe(g_array_index(tools, uint32_t, 0));
     }
     /* A holder in another PID namespace may be invisible. */
-    g_autoptr(GArray) holders = image_is_locked(path, lockers) ? find_holders(path) : NULL;
+    g_autoptr(GArray) holders =
+        image_is_locked(path, lockers) ? find_holders(path, has_lock) : NULL;
     return holders != NULL && holders->len == 0 && image_is_locked(path, lockers)
                ? g_strdup("another process")
                : NULL;
@@ -232,7 +256,7 @@ image_lock_other_vm(const char *path, ImageLockers lockers, uint32_t vmid)
         GuestProcess process;
 
         if (other != vmid && guest_process(other, &process)
-            && is_holder((uint32_t)process.pid, &image)) {
+            && is_holder((uint32_t)process.pid, &image, has_lock)) {
             return g_strdup_printf("VM %u", other);
         }
     }

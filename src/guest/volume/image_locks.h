@@ -23,6 +23,10 @@ int image_exclude_writers(const char *path);
 /** image_lock_holder: (transfer full): "qemu-nbd (process 12)"; "another process" if unknown */
 char *image_lock_holder(const char *path);
 
+/** image_writing_process: (transfer full) (nullable): the same, if a process has the image open for
+ *  writing, with or without a lock */
+char *image_writing_process(const char *path);
+
 /** image_lock_tool: (transfer full) (nullable): the same, if a tool has locked the image */
 char *image_lock_tool(const char *path, ImageLockers lockers);
 

@@ -49,20 +49,34 @@ is_mounted(const char *device)
            && *g_strstrip(mounts) != '\0';
 }
 
-char *
-image_find_writer(const char *path, uint32_t vmid)
+/* Returns: (transfer full) (nullable) */
+static char *
+find_writer(const char *path, const struct stat *image, uint32_t vmid)
 {
     char *writer = image_lock_other_vm(path, IMAGE_WRITER, vmid);
-    struct stat image;
 
     writer = writer != NULL ? writer : image_lock_tool(path, IMAGE_WRITER);
-    if (writer != NULL || stat(path, &image) != 0) {
-        return writer;
-    }
-    if (S_ISBLK(image.st_mode)) {
-        return is_mounted(path) ? g_strdup("a mounted file system") : NULL;
-    }
-    return S_ISREG(image.st_mode) && is_open_for_writing(path)
+    writer = writer != NULL ? writer : image_writing_process(path);
+    return writer == NULL && S_ISREG(image->st_mode) && is_open_for_writing(path)
                ? g_strdup("another program or a loop device")
-               : NULL;
+               : writer;
+}
+
+bool
+image_check_no_writer(const char *path, const char *volid, uint32_t vmid, GError **error)
+{
+    struct stat image;
+
+    if (stat(path, &image) != 0) {
+        return true;
+    }
+    if (S_ISBLK(image.st_mode) && is_mounted(path)) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "a file system on '%s' is mounted: unmount it first", volid);
+    }
+    g_autofree char *writer = find_writer(path, &image, vmid);
+    return writer == NULL
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "%s has opened '%s' for writing: migrate when it has closed the disk",
+                          writer, volid);
 }

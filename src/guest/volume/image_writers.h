@@ -1,6 +1,7 @@
 #pragma once
 #include <stdint.h>
+#include "base/error.h"
 
-/** image_find_writer: (transfer full) (nullable): who can write to the local image @path at this
- *  moment, for a message: "VM 101", "qemu-nbd (process 12)". VM @vmid must not be running. */
-char *image_find_writer(const char *path, uint32_t vmid);
+/** image_check_no_writer: nothing can write to the local volume @volid at @path at this moment.
+ *  VM @vmid must not be running. Errors: Q_ERROR_CONFLICT names the writer */
+bool image_check_no_writer(const char *path, const char *volid, uint32_t vmid, GError **error);
