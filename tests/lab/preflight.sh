@@ -31,6 +31,9 @@ disk=/var/lib/vz/tank/images/100/vm-100-disk-0.raw
 on node1 mv "$disk" "$disk.away"
 is "$(on node2 pvecm preflight maintenance node1 2>&1)" "*VM 100 will not be able to migrate from node1*does not exist*" "but not one whose disk was deleted"
 on node1 mv "$disk.away" "$disk"
+guest_create_idle node1 102 --virtio1 tank:100/vm-100-disk-0.raw > /dev/null
+is "$(preflight maintenance node1)" "*VM 100 will not be able to migrate from node1*is virtio1 of VM 102*" "nor one whose disk another VM has attached"
+on node1 qm destroy 102 > /dev/null
 is "$(preflight remove-storage tank)" "*VM 100 will not be able to start again*VM 101 will not be backed up*job 'daily' will fail*" \
     "a storage is needed by a VM and a backup job"
 is "$(preflight leave node2)" "*VM 100 would not restart*lose quorum if node1 or node3 fails*not be replicated to node2*" \

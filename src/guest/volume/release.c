@@ -7,6 +7,7 @@
 #include "guest/operation/core/effect.h"
 #include "guest/qemu/frozen.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/core/volume_id.h"
 #include "storage/identity.h"
 #include "storage/lock.h"
 #include "storage/reserve.h"
@@ -309,6 +310,23 @@ volume_release_check_one(const VolumeRelease *release, const char *volid, GError
 
     g_ptr_array_add(volumes, (gpointer)volid);
     return volume_release_check(release, volumes, error);
+}
+
+bool
+volume_release_check_migration(StorageSet *set, CfsClient *cfs, const GPtrArray *volumes,
+                               GError **error)
+{
+    VolumeRelease release = { .set = set, .cfs = cfs, .others_only = true };
+    g_autoptr(GPtrArray) left = g_ptr_array_new();
+
+    for (guint i = 0; i < volumes->len; i++) {
+        /* Base images never change. */
+        if (storage_volume_is_local(set, volumes->pdata[i])
+            && !g_str_has_prefix(volume_own_name(volumes->pdata[i]), "base-")) {
+            g_ptr_array_add(left, volumes->pdata[i]);
+        }
+    }
+    return volume_release_check(&release, left, error);
 }
 
 /* ------------------------------------------------------------------ freeing and renaming */

@@ -193,10 +193,40 @@ add_failed_starts(CfsClient *cfs, const char *node, JsonArray *consequences)
     }
 }
 
+static bool
+is_migration(JsonObject *consequence)
+{
+    return strcmp(q_json_string(consequence, "kind", ""), "vm-migrates") == 0;
+}
+
+static bool
+is_of_this_node(CfsClient *cfs, JsonObject *consequence)
+{
+    return strcmp(q_json_string(consequence, "node", ""), cfs_client_node(cfs)) == 0;
+}
+
+/* One search for all VMs spares one for each. */
+static bool
+any_disk_has_other_user(CfsClient *cfs, StorageSet *set, JsonArray *consequences)
+{
+    g_autoptr(GArray) vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+
+    for (guint i = 0; i < json_array_get_length(consequences); i++) {
+        JsonObject *one = json_array_get_object_element(consequences, i);
+        uint32_t vmid = (uint32_t)q_json_int(one, "vmid", 0);
+
+        if (is_migration(one) && is_of_this_node(cfs, one))
+            g_array_append_val(vmids, vmid);
+    }
+    g_autofree char *why = vm_disk_of_other_user(cfs, set, (uint32_t *)vmids->data, vmids->len);
+    return why != NULL;
+}
+
 /* @targets: name -> GuestNode, as far as they have been read. Returns: (transfer full) (nullable)
  */
 static char *
-why_no_migration(CfsClient *cfs, StorageSet *set, GHashTable *targets, JsonObject *migration)
+why_no_migration(CfsClient *cfs, StorageSet *set, GHashTable *targets, JsonObject *migration,
+                 bool checks_users)
 {
     uint32_t vmid = (uint32_t)q_json_int(migration, "vmid", 0);
     const char *target = q_json_string(migration, "target", NULL);
@@ -207,9 +237,10 @@ why_no_migration(CfsClient *cfs, StorageSet *set, GHashTable *targets, JsonObjec
     if (target != NULL && guest_node_replica(g_hash_table_lookup(targets, target), vmid, &replica)
         && replica.locked_by != NULL)
         return g_strdup_printf("%s has locked the replica on node '%s'", replica.locked_by, target);
-    return strcmp(q_json_string(migration, "node", ""), cfs_client_node(cfs)) == 0
-               ? vm_deleted_disk(cfs, set, vmid)
-               : NULL;
+    if (!is_of_this_node(cfs, migration))
+        return NULL;
+    char *why = vm_deleted_disk(cfs, set, vmid);
+    return why == NULL && checks_users ? vm_disk_of_other_user(cfs, set, &vmid, 1) : why;
 }
 
 /* Adds what HA finds only when it tries. */
@@ -219,12 +250,12 @@ refine_migrations(CfsClient *cfs, JsonArray *consequences)
     g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
     g_autoptr(GHashTable) targets =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_node_free);
+    bool checks_users = set != NULL && any_disk_has_other_user(cfs, set, consequences);
 
     for (guint i = 0; set != NULL && i < json_array_get_length(consequences); i++) {
         JsonObject *one = json_array_get_object_element(consequences, i);
-        g_autofree char *why = strcmp(q_json_string(one, "kind", ""), "vm-migrates") == 0
-                                   ? why_no_migration(cfs, set, targets, one)
-                                   : NULL;
+        g_autofree char *why =
+            is_migration(one) ? why_no_migration(cfs, set, targets, one, checks_users) : NULL;
 
         if (why != NULL) {
             json_object_set_string_member(one, "kind", "vm-cannot-migrate");

@@ -8,6 +8,7 @@
 #include "guest/device/resources.h"
 #include "guest/operation/addresses.h"
 #include "guest/migrate/migrate.h"
+#include "guest/volume/release.h"
 #include "ops/ha/request.h"
 #include "ops/stream_network.h"
 #include "ops/vm/migrate.h"
@@ -264,6 +265,24 @@ vm_deleted_disk(CfsClient *cfs, StorageSet *set, uint32_t vmid)
     g_autoptr(GuestFile) file = guest_file_read(cfs, cfs_client_node(cfs), vmid, NULL);
 
     return file != NULL ? deleted_disk(set, guest_config_main(file->config)) : NULL;
+}
+
+char *
+vm_disk_of_other_user(CfsClient *cfs, StorageSet *set, const uint32_t *vmids, size_t count)
+{
+    g_autoptr(GPtrArray) volumes = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GError) error = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        g_autoptr(GuestFile) file = guest_file_read(cfs, cfs_client_node(cfs), vmids[i], NULL);
+
+        if (file != NULL) {
+            g_ptr_array_extend_and_steal(volumes, guest_disks_owned(file->config, vmids[i]));
+        }
+    }
+    return volume_release_check_migration(set, cfs, volumes, &error) || error->code != Q_ERROR_BUSY
+               ? NULL
+               : g_strdup(error->message);
 }
 
 char *

@@ -28,4 +28,8 @@ char *vm_why_no_restart(CfsClient *cfs, const char *node, uint32_t vmid);
 /** vm_deleted_disk: (transfer full) (nullable): which local disk a VM of this node has lost */
 char *vm_deleted_disk(CfsClient *cfs, StorageSet *set, uint32_t vmid);
 
+/** vm_disk_of_other_user: (transfer full) (nullable): a local disk of one of these VMs of this
+ *  node that another VM has attached. Each call reads all configurations. */
+char *vm_disk_of_other_user(CfsClient *cfs, StorageSet *set, const uint32_t *vmids, size_t count);
+
 bool vm_changes_storages(const char *pairs); /* @pairs (nullable): a value of `targetstorage` */

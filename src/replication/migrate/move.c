@@ -141,20 +141,10 @@ check_snapshots(ReplicationMove *move, const GuestConfig *config, uint32_t vmid,
     return true;
 }
 
-/* The disks that stay here are deleted, or become a replica that later runs overwrite. Base images
- * never change. */
 static bool
 check_no_other_user(const ReplicationMove *move, CfsClient *cfs, uint32_t vmid, GError **error)
 {
-    VolumeRelease release = { .set = move->set, .cfs = cfs, .vmid = vmid, .others_only = true };
-    g_autoptr(GPtrArray) volumes = g_ptr_array_new();
-
-    for (guint i = 0; i < move->volumes->len; i++) {
-        if (!g_str_has_prefix(volume_own_name(move->volumes->pdata[i]), "base-")) {
-            g_ptr_array_add(volumes, move->volumes->pdata[i]);
-        }
-    }
-    return volume_release_check(&release, volumes, error)
+    return volume_release_check_migration(move->set, cfs, move->volumes, error)
            || q_prefix_error(error, "cannot migrate VM %u%s: ", vmid,
                              move->own ? "" : " to its replica");
 }
