@@ -67,6 +67,8 @@ row_ha-costs() {
     [ "$ms" -lt 1000 ]; ok "ha-manager status takes $ms ms of CPU with 10,000 HA resources (limit 1000)"
     lrm_share "writes of a VM's configuration" /etc/pve/nodes/node1/qemu-server/10002.conf "memory: 32" "memory: 1{}"
     lrm_share "changes of a resource" /etc/pve/ha/resources.cfg "customer 15002" "customer {}"
+    must on node1 ha-manager set vm:999 --max_restart 2 # rewrites the whole file, which was edited by hand
+    sleep 5
     before=$(node_sent node1 bytes)
     must on node3 qm stop 999
     must within 60 resources_are_stopped 10000 node1 node2 node3

@@ -134,10 +134,13 @@ row_ha-idle() {
 
 cfsd_written() { on node2 sh -c 'awk "/^write_bytes/ { print \$2 }" "/proc/$(pgrep -o -x quorate-cfsd)/io"'; }
 
+# The first command rewrites the whole file, because it was edited by hand.
 row_ha-change() {
     ha_cluster
     add_ha_resources 1001 3999
     local before kb
+    must on node1 ha-manager set vm:100 --max_restart 2
+    sleep 5
     before=$(cfsd_written)
     must on node1 ha-manager set vm:100 --state stopped
     must within 120 ha_says node1 'vm:100 .*stopped'
