@@ -308,7 +308,7 @@ begin(Receiver *receiver, bool *continues, GError **error)
         || !receive_work_long(receiver, receive_keep_previous, error)) {
         return false;
     }
-    receive_sync_note_images(receiver);
+    receive_watch_images(receiver);
     receiver->writer =
         receiver->mode == RECEIVE_SESSION ? replica_writer_new(receiver->volumes) : NULL;
     g_autoptr(JsonObject) answer =
@@ -678,6 +678,7 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
         remove_unfinished(&receiver, written);
     }
     q_file_unlock(receiver.lock);
+    foreign_writes_free(receiver.foreign_writes);
     if (!done) {
         replication_drain(receiver.stream);
     }

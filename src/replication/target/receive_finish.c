@@ -24,6 +24,7 @@ close_images(Receiver *receiver, GError **error)
     if (!receive_flush_images(receiver, error)) {
         return false;
     }
+    foreign_writes_collect(receiver->foreign_writes);
     /* The guest's writes wait until a session has its images. */
     for (guint i = 0; receiver->mode != RECEIVE_SESSION && i < receiver->volumes->len; i++) {
         receive_volume_close(receiver->volumes->pdata[i]);
@@ -113,9 +114,8 @@ receive_finish(Receiver *receiver, const ReplicationMessage *message, GError **e
     if (request == NULL || !receive_work_long(receiver, close_images, error)
         || !receive_check_source(receiver, false, error)
         || !receive_check_point(receiver, q_json_string(request, "point", ""), error)
-        || !receive_check_unedited(receiver, error)
-        || (!is_mirrored && !replica_check_room(receiver->replica, receiver->set, error))
-        || (is_mirrored && !receive_sync_check_images(receiver, error))) {
+        || !receive_check_images(receiver, error)
+        || (!is_mirrored && !replica_check_room(receiver->replica, receiver->set, error))) {
         return false;
     }
     receive_stage_point(receiver, q_json_string(request, "point", ""));

@@ -234,55 +234,6 @@ receive_is_staged(const Receiver *receiver, const Volume *volume)
                || (receiver->mode == RECEIVE_RESYNC && volume->has_shrunk));
 }
 
-void
-receive_note_marks(Receiver *receiver)
-{
-    for (guint i = 0; receiver->mode == RECEIVE_STAGED && i < receiver->volumes->len; i++) {
-        Volume *volume = receiver->volumes->pdata[i];
-
-        volume->matched_mark = replica_matches_mark(receiver->replica, volume->volid, volume->path);
-    }
-}
-
-static bool
-is_untouched(const Receiver *receiver, const Volume *volume)
-{
-    return volume->matched_mark && receive_is_staged(receiver, volume) && volume->offered == NULL
-           && volume->base == NULL;
-}
-
-GPtrArray *
-receive_untouched(const Receiver *receiver)
-{
-    GPtrArray *volids = g_ptr_array_new();
-
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        const Volume *volume = receiver->volumes->pdata[i];
-
-        if (is_untouched(receiver, volume)) {
-            g_ptr_array_add(volids, volume->volid);
-        }
-    }
-    return volids;
-}
-
-bool
-receive_check_unedited(Receiver *receiver, GError **error)
-{
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        const Volume *volume = receiver->volumes->pdata[i];
-
-        if (is_untouched(receiver, volume)
-            && replica_is_edited(receiver->replica, volume->volid, volume->path)) {
-            receiver->asks_repeat = true; /* which sets it aside */
-            return q_set_error(error, Q_ERROR_BUSY,
-                               "another program has modified the replica of '%s' during the run",
-                               volume->volid);
-        }
-    }
-    return true;
-}
-
 ReplicationImage *
 receive_open_image(const Receiver *receiver, Volume *volume, GError **error)
 {

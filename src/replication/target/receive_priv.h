@@ -3,6 +3,7 @@
 #include "base/data_history.h"
 #include "replication/core/begin.h"
 #include "replication/core/validity.h"
+#include "block/foreign_writes.h"
 #include "block/image.h"
 #include "replication/target/receive_first.h"
 #include "replication/target/receive_write.h"
@@ -70,8 +71,9 @@ typedef struct {
     struct Scan *scan;   /* (nullable): for the changes that a TWIN has asked for */
     GQueue batch;        /* ReplicationMessage: read ahead */
 
-    ReplicaWriter *writer; /* (nullable): of a session */
-    Volume *added;         /* (nullable): see receive_memory.c */
+    ReplicaWriter *writer;         /* (nullable): of a session */
+    Volume *added;                 /* (nullable): see receive_memory.c */
+    ForeignWrites *foreign_writes; /* (nullable): to the images that are written in place */
     DataHistory *history;
     DataPosition aside_position;
     int64_t aside_time_s;
@@ -104,11 +106,6 @@ bool receive_check_unlocked(const Receiver *receiver, bool vm_follows, GError **
 bool receive_prepare_images(Receiver *receiver, GError **error);
 bool receive_make_image(Receiver *receiver, Volume *volume, GError **error);
 
-/* G2: a tool may edit an image while a run collects its changes beside it. */
-void receive_note_marks(Receiver *receiver);
-GPtrArray *receive_untouched(const Receiver *receiver); /* (transfer container): volume IDs */
-bool receive_check_unedited(Receiver *receiver, GError **error);
-
 /** receive_is_staged: whether its blocks are written beside the complete copy. */
 bool receive_is_staged(const Receiver *receiver, const Volume *volume);
 
@@ -121,6 +118,14 @@ ReplicationImage *receive_open_image(const Receiver *receiver, Volume *volume, G
 bool receive_mirrors_move(const Receiver *receiver);
 bool receive_is_expected(const Receiver *receiver); /* a migration to this node is recorded */
 bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
+
+/* receive_edits.c */
+void receive_note_marks(Receiver *receiver);   /* before the copy that is there is judged */
+void receive_watch_images(Receiver *receiver); /* when they are ready to be written */
+/** receive_untouched: (transfer container): IDs of the volumes whose marks would show an edit */
+GPtrArray *receive_untouched(const Receiver *receiver);
+/** receive_check_images: G2, G9: no other program has edited or replaced them. */
+bool receive_check_images(Receiver *receiver, GError **error);
 
 /* receive_finish.c */
 bool receive_settle(Receiver *receiver, GError **error);
@@ -212,7 +217,4 @@ bool receive_memory_end_step(Receiver *receiver, Replica *record, JsonObject *re
                              JsonObject *answer, GError **error);
 
 /* receive_sync.c */
-void receive_sync_note_images(Receiver *receiver);
-/** receive_sync_check_images: G9: they are still the files that were noted. */
-bool receive_sync_check_images(Receiver *receiver, GError **error);
 bool receive_sync_serve(Receiver *receiver, GError **error); /* until the session ends */

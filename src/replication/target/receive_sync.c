@@ -44,44 +44,6 @@ typedef struct {
     JsonObject *request; /* (nullable): a TWIN. With neither, the worker ends */
 } Task;
 
-void
-receive_sync_note_images(Receiver *receiver)
-{
-    for (guint i = 0; receiver->mode == RECEIVE_SESSION && i < receiver->volumes->len; i++) {
-        Volume *volume = receiver->volumes->pdata[i];
-
-        stat(volume->path, &volume->noted);
-    }
-}
-
-/* Writes to a deleted image still succeed. */
-static bool
-is_replaced(const Volume *volume)
-{
-    struct stat now;
-
-    return S_ISREG(volume->noted.st_mode)
-           && (stat(volume->path, &now) != 0 || now.st_ino != volume->noted.st_ino
-               || now.st_dev != volume->noted.st_dev
-               || (strcmp(volume->format, "raw") == 0 && now.st_size < volume->noted.st_size));
-}
-
-bool
-receive_sync_check_images(Receiver *receiver, GError **error)
-{
-    for (guint i = 0; i < receiver->volumes->len; i++) {
-        const Volume *volume = receiver->volumes->pdata[i];
-
-        if (is_replaced(volume)) {
-            replica_lose(receiver->replica, volume->volid);
-            replica_set_mark(receiver->replica, volume->volid, NULL);
-            return q_set_error(error, Q_ERROR_IO, "the replica of '%s' was deleted or replaced",
-                               volume->volid);
-        }
-    }
-    return true;
-}
-
 /* ------------------------------------------------------------------ the second thread */
 
 static bool
@@ -185,7 +147,7 @@ take_mark(Target *target, const ReplicationMessage *message, GError **error)
     Receiver *receiver = target->receiver;
     const char *generation = message->length > 0 ? g_bytes_get_data(message->payload, NULL) : NULL;
 
-    if (!receive_sync_check_images(receiver, error)
+    if (!receive_check_images(receiver, error)
         || (generation != NULL && !replica_writer_flush(target->writer, error))) {
         return false;
     }
@@ -292,7 +254,7 @@ end_session(Receiver *receiver, JsonObject *handover, GError **error)
     Replica *replica = receiver->replica;
     bool synced = true;
 
-    if (!receive_sync_check_images(receiver, error)) {
+    if (!receive_check_images(receiver, error)) {
         g_autoptr(GError) cause = NULL;
 
         if (!replica_write(replica, &cause)) {

@@ -1,0 +1,109 @@
+#include <string.h>
+#include "replication/target/receive_priv.h"
+
+/*
+ * G2: another program may edit a replica during a run or a session. While the changes are collected
+ * beside an image, its mark shows that. An image that is written in place is watched instead.
+ */
+
+/* The start of an arriving VM writes its TPM state and its cloud-init drive, which are no larger.
+ */
+enum { FIRMWARE_MAX_BYTES = 4 << 20 };
+
+void
+receive_note_marks(Receiver *receiver)
+{
+    for (guint i = 0; receiver->mode == RECEIVE_STAGED && i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        volume->matched_mark = replica_matches_mark(receiver->replica, volume->volid, volume->path);
+    }
+}
+
+static bool
+is_untouched(const Receiver *receiver, const Volume *volume)
+{
+    return volume->matched_mark && receive_is_staged(receiver, volume) && volume->offered == NULL
+           && volume->base == NULL;
+}
+
+GPtrArray *
+receive_untouched(const Receiver *receiver)
+{
+    GPtrArray *volids = g_ptr_array_new();
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (is_untouched(receiver, volume)) {
+            g_ptr_array_add(volids, volume->volid);
+        }
+    }
+    return volids;
+}
+
+/* Only raw files are watched: QEMU's tools, which we run too, take the snapshots of the others. */
+void
+receive_watch_images(Receiver *receiver)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+        struct stat file;
+
+        if (receive_is_staged(receiver, volume) || stat(volume->path, &file) != 0) {
+            continue;
+        }
+        if (receiver->mode == RECEIVE_SESSION) {
+            volume->noted = file;
+        }
+        if (S_ISREG(file.st_mode) && strcmp(volume->format, "raw") == 0 && volume->offered == NULL
+            && volume->size > FIRMWARE_MAX_BYTES) {
+            if (receiver->foreign_writes == NULL) {
+                receiver->foreign_writes = foreign_writes_new();
+            }
+            foreign_writes_watch(receiver->foreign_writes, volume->path);
+        }
+    }
+}
+
+/* Writes to a deleted image still succeed. */
+static bool
+is_replaced(const Volume *volume)
+{
+    struct stat now;
+
+    return S_ISREG(volume->noted.st_mode)
+           && (stat(volume->path, &now) != 0 || now.st_ino != volume->noted.st_ino
+               || now.st_dev != volume->noted.st_dev
+               || (strcmp(volume->format, "raw") == 0 && now.st_size < volume->noted.st_size));
+}
+
+/* The next run compares the image in full, or sets it aside if its mark shows the edit. */
+static bool
+check_image(Receiver *receiver, const Volume *volume, GError **error)
+{
+    bool was_replaced = is_replaced(volume);
+
+    if (was_replaced || foreign_writes_seen(receiver->foreign_writes, volume->path)) {
+        replica_lose(receiver->replica, volume->volid);
+        replica_set_mark(receiver->replica, volume->volid, NULL);
+    } else if (!is_untouched(receiver, volume)
+               || !replica_is_edited(receiver->replica, volume->volid, volume->path)) {
+        return true;
+    }
+    receiver->asks_repeat = receiver->mode == RECEIVE_STAGED;
+    return q_set_error(error, Q_ERROR_IO, "the replica of '%s' was %s", volume->volid,
+                       was_replaced ? "deleted or replaced" : "modified by another program");
+}
+
+bool
+receive_check_images(Receiver *receiver, GError **error)
+{
+    bool are_intact = true;
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        are_intact = check_image(receiver, receiver->volumes->pdata[i], are_intact ? error : NULL)
+                     && are_intact;
+    }
+    return are_intact;
+}

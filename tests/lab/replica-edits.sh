@@ -1,0 +1,35 @@
+#!/bin/bash
+# A program that ignores QEMU's locks writes to a replica while replication writes to it too. No VM may run from that data.
+# shellcheck source=tests/lab/newest-copy-lib.sh
+. "$(dirname "$0")/newest-copy-lib.sh"
+python3 -c 'import ctypes, sys; sys.exit(ctypes.CDLL(None).fanotify_init(0, 0) < 0)' || lab_skip "fanotify is not available"
+copies_lab_up 3
+
+image() { echo "/var/lib/vz/images/$1/vm-$1-disk-0.raw"; }
+edit() { on node2 sh -c "printf B | dd of=$(image "$1") bs=1M seek=1 conv=notrunc status=none"; }
+has_byte() { [ "$(on "$1" od -An -tu1 -j 1048576 -N 1 "$(image "$2")" 2> /dev/null | xargs)" = "$3" ]; } # NODE VMID NUMBER
+started() { vm_create node1 "$1" --start 1 && vm_write node1 "$1" 11; }
+
+started 100 && on node1 qm disk resize 100 virtio0 24M > /dev/null &&
+    on node1 qm monitor 100 'qemu-io -d virtio0/virtio-backend "write -q -f -P 5 2M 20M"' > /dev/null &&
+    on node1 pvesr create-local-job 100-0 node2 --schedule 2100-01-01 --rate 1 && within 60 has_byte node2 100 11 && edit 100
+ok "a replica is edited during its first run"
+within 120 job_copied_since node1 100-0 0
+same "$(on node2 cksum "$(image 100)")" "$(on node1 cksum "$(image 100)")" "it equals its source when the job reports success"
+
+started 101 && on node1 pvesr create-local-job 101-0 node2 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 101-0 && edit 101
+ok "a synchronous replica is edited"
+within 60 has_byte node2 101 11 && within 60 job_in_sync node1 101-0; ok "it is repaired, and in sync again"
+vm_write node1 101 22 && during 3 job_in_sync node1 101-0 && has_byte node2 101 22; ok "the session's own writes do not end it"
+
+started 102 && pid=$(guest_pid 102)
+on node1 sh -c 'qm migrate 102 node2 --online 1 --with-local-disks 1 --bwlimit 100 > /run/migrate.log 2>&1' &
+within 120 on node1 grep -q "starting online" /run/migrate.log && edit 102; wait $!
+is "$(on node1 cat /run/migrate.log)" "*modified by another program*" "an edit of the target's disk fails a live migration"
+same "$(guest_node 102) $(guest_pid 102) $(content_of node1 102 disk)" "node1 $pid 11" "the VM keeps running from its own disk"
+
+on node1 ha-manager add 100 2> /dev/null && within 60 ha_has_started node1 100 && pid=$(guest_pid 100) &&
+    vm_create node1 103 --virtio1 local:100/vm-100-disk-0.raw
+on node1 ha-manager relocate 100 node2 > /dev/null 2>&1
+soon 60 "*is virtio1 of VM 103*" "a relocation is refused while another VM has the disk" on node1 cat /var/log/quorate/quorate-lrmd.log
+same "$(guest_pid 100)" "$pid" "before the VM is stopped"
