@@ -2,12 +2,14 @@
 #include <unistd.h>
 #include "backup/cancel.h"
 #include "cfs/client/conditions.h"
+#include "guest/core/volumes.h"
 #include "guest/device/resources.h"
 #include "guest/migrate/migrate.h"
 #include "guest/operation/copies.h"
 #include "guest/operation/operation.h"
 #include "guest/operation/restore_guard.h"
 #include "guest/qemu/frozen.h"
+#include "guest/volume/release.h"
 #include "ha/core/placement/planned_move.h"
 #include "ha/world/commit.h"
 #include "ops/ha/files.h"
@@ -61,6 +63,10 @@ check_target(CfsClient *cfs, uint32_t vmid, const char *target, GError **error)
     g_autoptr(GPtrArray) reasons = guest_migrate_obstacles(cfs, set, file, target, options);
     if (reasons->len > 0) {
         return q_set_error(error, Q_ERROR_CONFLICT, "%s", (const char *)reasons->pdata[0]);
+    }
+    g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, vmid);
+    if (!volume_release_check_migration(set, cfs, volumes, error)) {
+        return false;
     }
     if (!ha.managed || !g_str_equal(ha.state, "started")) {
         return true;
