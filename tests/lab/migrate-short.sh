@@ -26,6 +26,8 @@ checksum() { on "$1" sh -c 'cat /var/lib/vz/images/100/vm-100-disk-* | cksum'; }
 on node3 qm stop 100 && before=$(checksum node3)
 is "$(on node3 sh -c 'exec 7<> "$(echo /var/lib/vz/images/100/vm-100-disk-*)"; qm migrate 100 node1 7>&- 2>&1')" \
     "*sh (process *) has opened*for writing*" "the stopped VM does not migrate while a program writes to its disk"
+is "$(on node3 sh -c 'exec 7<> "$(echo /var/lib/vz/images/100/vm-100-disk-*)"; qm migrate 100 node1 --dry-run 1 7>&- 2>&1')" \
+    "*has opened*for writing*" "its dry run says so"
 on node3 qm migrate 100 node1 > /dev/null; ok "it migrates afterwards"
 same "$(checksum node1)" "$before" "with the content of its disk"
 

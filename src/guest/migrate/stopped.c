@@ -32,12 +32,11 @@ rename_only(Source *source, GError **error)
 }
 
 /* The copy would be inconsistent, and the program's later writes would go to a deleted disk. */
-static bool
-check_no_writers(const Source *source, GError **error)
+bool
+guest_migrate_check_no_writers(CfsClient *cfs, const GuestFile *file, GError **error)
 {
-    const GuestCall *call = &source->job->call;
-    g_autoptr(StorageSet) set = storage_set_read(call->cfs, error);
-    g_autoptr(GPtrArray) volumes = guest_disks_owned(source->file->config, call->vmid);
+    g_autoptr(StorageSet) set = storage_set_read(cfs, error);
+    g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, file->vmid);
 
     for (guint i = 0; set != NULL && i < volumes->len; i++) {
         const char *volume = volumes->pdata[i];
@@ -45,7 +44,7 @@ check_no_writers(const Source *source, GError **error)
                                     ? storage_path(set, volume, NULL, NULL, NULL, NULL)
                                     : NULL;
 
-        if (path != NULL && !image_check_no_writer(path, volume, call->vmid, error)) {
+        if (path != NULL && !image_check_no_writer(path, volume, file->vmid, error)) {
             return false;
         }
     }
@@ -105,11 +104,13 @@ migrate_stopped(Source *source, GError **error)
         migrate_bitmaps_read_saved(source);
         return rename_only(source, error);
     }
-    if (!check_no_writers(source, error) || !migrate_reserve(source, error)) {
+    if (!guest_migrate_check_no_writers(job->call.cfs, source->file, error)
+        || !migrate_reserve(source, error)) {
         return false;
     }
     g_atomic_int_set(&source->ahead, 1);
-    bool copied = migrate_copy_all(source, &failed) && check_no_writers(source, &failed);
+    bool copied = migrate_copy_all(source, &failed)
+                  && guest_migrate_check_no_writers(job->call.cfs, source->file, &failed);
     if (copied) {
         migrate_bitmaps_read_saved(source);
     }

@@ -64,7 +64,7 @@ reasons_here(const Look *look, const char *target)
                                       .running = guest_running(file->vmid),
                                       .forced = look->force || look->managed,
                                       .ejects_media = look->managed };
-    g_autoptr(GError) locked = NULL, replicated = NULL;
+    g_autoptr(GError) locked = NULL, replicated = NULL, written = NULL;
     GPtrArray *reasons = guest_migrate_obstacles(look->cfs, look->set, file, target, options);
 
     /* That opens the images, and would say again much of what has been said. */
@@ -73,6 +73,10 @@ reasons_here(const Look *look, const char *target)
                         : NULL;
     if (copying != NULL) {
         g_ptr_array_add(reasons, copying);
+    }
+    if (reasons->len == 0 && !options.running
+        && !guest_migrate_check_no_writers(look->cfs, file, &written)) {
+        g_ptr_array_add(reasons, g_strdup(written->message));
     }
     if (!guest_file_check_lock(file, false, &locked)) {
         g_ptr_array_add(reasons, g_strdup(locked->message));
