@@ -317,6 +317,18 @@ job_copied_since() { job_has "$1" "$2" ".last_sync > $3"; }
 # jobs_rest NODE: no run is under way, and none comes of a look that the scheduler has had before
 jobs_rest() { during 2 on "$1" sh -c '! pgrep -f "[p]vesr run"'; }
 
+# image_decays NODE PATH BYTES STEP: as a failing device, changes every STEP-th of the first BYTES without a write() or a new mtime
+image_decays() {
+    on "$1" python3 -c 'import mmap, os, sys
+path, end, step = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+before = os.stat(path)
+with open(path, "r+b") as file, mmap.mmap(file.fileno(), end) as data:
+    for at in range(0, end, step):
+        data[at] ^= 0xff
+    data.flush()
+os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))' "${@:2}"
+}
+
 # --- guests -------------------------------------------------------------------------------------
 
 guest_address() { echo "10.77.0.$((100 + $1))"; } # guests 100 to 153: .200 to .253

@@ -169,8 +169,7 @@ case_own_disk() {
 case_sync_scattered() {
     guest_create_idle node1 "$vmid" --virtio0 local:0.5,format=raw > /dev/null && disk=$(on node1 pvesm path "local:$vmid/vm-$vmid-disk-0.raw") &&
         on node1 qm start "$vmid" && on node1 pvesr create-local-job "$job" node2 --sync 1 && within 120 job_copied_since node1 "$job" 0 &&
-        on node2 sh -ec 'touch -r "$0" /run/mtime; for mib in $(seq 0 2 498); do printf x | dd "of=$0" bs=1M seek=$mib conv=notrunc status=none; done
-            sync "$0"; touch -r /run/mtime "$0"' "$disk" || return
+        image_decays node2 "$disk" $((500 << 20)) $((2 << 20)) || return
     is "$(run node1 timeout 120 pvesr verify "$job")" "*differs from its source*exit !(124)" "the verification of a synchronous replica with scattered damage ends"
     within 90 state_is node1 repaired && reads node2 '0 0 500M'; ok "and the replica is repaired"
 }

@@ -28,7 +28,7 @@ fails_repair() { on node2 pkill -f "stream /replication/$job"; job_has node1 "$j
 case_repair() {
     start_vm local || return
     good=$(disk_sum node1)
-    on node2 dd if=/dev/urandom "of=$disk" bs=1M count=12 conv=notrunc,fsync status=none
+    image_decays node2 "$disk" $((12 << 20)) 4096
     on node1 pvesr update "$job" --rate 2
     on node1 pvesr verify "$job" > /dev/null 2>&1 &
     within 90 is_behind node1 && within 90 fails_repair && on node1 sh -c "qm stop $vmid && qm start $vmid" > /dev/null 2>&1
@@ -96,7 +96,7 @@ case_tpm_memory() {
 }
 
 damage_replica() {
-    on node2 sh -c 'touch -r "$0" /run/stamp && echo bad | dd "of=$0" conv=notrunc,fsync status=none && touch -r /run/stamp "$0"' "$disk"
+    image_decays node2 "$disk" 4 1
     lab_says '*differs from its source*' on node1 pvesr verify "$job"
 }
 

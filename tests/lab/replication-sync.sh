@@ -32,7 +32,7 @@ resyncs node1 "the receiver is killed" signal_receiver node2 KILL
 resyncs node1 "the session on the source is killed" on node1 pkill -KILL -f 'pvesr run 100-0'
 session=$(sync_session node1)
 lab daemon restart node1 schedd; lab daemon restart node2 apid; lab daemon restart node2 proxyd; lab daemon restart node1 cfsd
-on node1 vzdump 100 --storage local --mode snapshot > /dev/null 2>&1
+within 30 node_is_quorate node1 && on node1 vzdump 100 --storage local --mode snapshot > /dev/null 2>&1
 ok "a backup"
 on node1 pvesr create-local-job 100-1 node3 > /dev/null 2>&1 && within 60 job_copied_since node1 100-1 0
 ok "a scheduled job to another node"
