@@ -3,7 +3,9 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "access/core/user_cfg.h"
+#include "backup/core/age.h"
 #include "base/round_trip.h"
+#include "cfs/client/constants.h"
 #include "cfs/client/queries.h"
 #include "guest/volume/live_restore.h"
 #include "replication/core/calendar.h"
@@ -291,7 +293,7 @@ change_success(const char *text, gpointer data, GError **error)
     } else if (json_object_has_member(times, id)) {
         json_object_remove_member(times, id);
     }
-    return q_json_object_text(times, Q_JSON_COMPACT);
+    return backup_success_text(times, TREE_FILE_MAX);
 }
 
 bool
@@ -338,7 +340,7 @@ change_found(const char *text, gpointer data, GError **error)
         return g_strdup(text);
     }
     json_object_set_int_member(place, "found", found->found_s);
-    return q_json_object_text(times, Q_JSON_COMPACT);
+    return backup_success_text(times, TREE_FILE_MAX);
 }
 
 bool

@@ -46,10 +46,6 @@ GArray *backup_guests_select(GPtrArray *guests, GHashTable *options);
 /** backup_record_success: in BACKUP_SUCCESS_FILE. @storage: (nullable) */
 bool backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, const char *storage,
                            GError **error);
-/* {"VMID": {"storage", "node", "found", FORMAT}} in that file: where the last backup was written.
- * While it is missing there or truncated, "found" is the time of the newest one that exists, or 0.
- * FORMAT, such as "vma.zst", has the archive's size: another program may compress it later. */
-#define BACKUP_SUCCESS_PLACES "places"
 
 /** backup_record_new: the same for a backup that was just made. @weakness: of backup_weakness()
  *  @storage: (nullable) @path: of its archive */

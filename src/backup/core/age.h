@@ -1,5 +1,6 @@
 #pragma once
 #include "backup/core/job_state.h"
+#include "base/json.h"
 
 typedef struct {
     uint32_t vmid;
@@ -16,3 +17,11 @@ typedef struct {
  */
 bool backup_is_overdue(const BackupVmTimes *vm, const BackupJobState *state,
                        const BackupJobClock *clock);
+
+/**
+ * backup_success_text: (transfer full): the text of BACKUP_SUCCESS_FILE.
+ *
+ * The times matter most. If the text exceeds @max_bytes, the places of backups that are not known
+ * to be missing are removed from @times until it fits.
+ */
+char *backup_success_text(JsonObject *times, size_t max_bytes);

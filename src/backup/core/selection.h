@@ -15,6 +15,10 @@ bool backup_job_saves_config(const QSection *job);
 #define BACKUP_SUCCESS_FILE "backup-success.json"
 #define BACKUP_SUCCESS_WEAK "weak"     /* {"VMID": word}: all its backups have had a weakness */
 #define BACKUP_SUCCESS_CONFIG "config" /* in place of a VMID: the cluster's configuration */
+/* {"VMID": {"storage", "node", "found", FORMAT}} in that file: where the last backup was written.
+ * While it is missing there or truncated, "found" is the time of the newest one that exists, or 0.
+ * FORMAT, such as "vma.zst", has the archive's size: another program may compress it later. */
+#define BACKUP_SUCCESS_PLACES "places"
 
 typedef struct BackupSelection BackupSelection;
 

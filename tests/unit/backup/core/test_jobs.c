@@ -257,6 +257,22 @@ test_age(void)
     }
 }
 
+static void
+test_success_at_size_limit(void)
+{
+    static const char whole[] = "{\"100\":5,\"101\":6,\"102\":7,\"places\":{"
+                                "\"100\":{\"found\":0,\"storage\":\"nas\"},"
+                                "\"101\":{\"storage\":\"nas\"},\"102\":{\"storage\":\"nas\"}}}";
+    g_autoptr(JsonObject) times = q_json_parse_object(whole, -1, NULL);
+    g_autofree char *fitting = backup_success_text(times, strlen(whole));
+    g_autofree char *shortened = backup_success_text(times, strlen(whole) - 1);
+
+    g_assert_cmpstr(fitting, ==, whole);
+    g_assert_cmpstr(shortened, ==,
+                    "{\"100\":5,\"101\":6,\"102\":7,\"places\":{"
+                    "\"100\":{\"found\":0,\"storage\":\"nas\"},\"102\":{\"storage\":\"nas\"}}}");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -270,5 +286,6 @@ main(int argc, char **argv)
     g_test_add_func("/backup/missed-vms", test_missed_vms);
     g_test_add_func("/backup/failed-run", test_failed_run);
     g_test_add_func("/backup/age", test_age);
+    g_test_add_func("/backup/success-at-size-limit", test_success_at_size_limit);
     return g_test_run();
 }
