@@ -1,6 +1,6 @@
 #include "block/foreign_writes.h"
+#include <errno.h>
 #include <fcntl.h>
-#include <glib.h>
 #include <string.h>
 #include <sys/fanotify.h>
 #include <sys/stat.h>
@@ -16,7 +16,7 @@ typedef struct {
 
 /* The kernel merges the events of one process and file, so the queue stays short. */
 struct ForeignWrites {
-    int fd;          /* -1: fanotify is not available */
+    int fd;          /* -1: nothing is watched */
     GArray *written; /* FileId */
 };
 
@@ -25,7 +25,7 @@ foreign_writes_new(void)
 {
     ForeignWrites *watch = g_new(ForeignWrites, 1);
 
-    watch->fd = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY | O_CLOEXEC);
+    watch->fd = -1;
     watch->written = g_array_new(FALSE, FALSE, sizeof(FileId));
     return watch;
 }
@@ -43,12 +43,20 @@ foreign_writes_free(ForeignWrites *watch)
     g_free(watch);
 }
 
-void
-foreign_writes_watch(ForeignWrites *watch, const char *path)
+bool
+foreign_writes_watch(ForeignWrites *watch, const char *path, GError **error)
 {
-    if (watch->fd >= 0) {
-        fanotify_mark(watch->fd, FAN_MARK_ADD, FAN_MODIFY, AT_FDCWD, path);
+    if (watch->fd < 0) {
+        watch->fd =
+            fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY | O_CLOEXEC);
     }
+    if (watch->fd < 0 && errno == EMFILE) {
+        return q_set_error(error, Q_ERROR_IO,
+                           "too many files are watched: raise fs.fanotify.max_user_groups");
+    }
+    return (watch->fd >= 0
+            && fanotify_mark(watch->fd, FAN_MARK_ADD, FAN_MODIFY, AT_FDCWD, path) == 0)
+           || q_set_error_errno(error, errno, "fanotify failed");
 }
 
 /* Returns: 0 if it has exited, or is in another PID namespace */

@@ -1,17 +1,17 @@
 #pragma once
-#include <stdbool.h>
+#include "base/error.h"
 
 /*
  * Notices when another program writes to image files that this process writes too, so that their
  * modification time shows nothing. The writes of this process's children count as its own.
- * It needs fanotify and CAP_SYS_ADMIN; without them, nothing is noticed.
+ * It needs fanotify and CAP_SYS_ADMIN.
  */
 typedef struct ForeignWrites ForeignWrites;
 
 ForeignWrites *foreign_writes_new(void);
 void foreign_writes_free(ForeignWrites *watch); /* NULL is fine. May take 20 ms */
 
-void foreign_writes_watch(ForeignWrites *watch, const char *path);
+bool foreign_writes_watch(ForeignWrites *watch, const char *path, GError **error);
 
 /** foreign_writes_collect: call it before a child that has written exits. @watch: (nullable) */
 void foreign_writes_collect(ForeignWrites *watch);

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "replication/target/receive_priv.h"
+#include "sys/log.h"
 
 /*
  * G2: another program may edit a replica during a run or a session. While the changes are collected
@@ -42,6 +43,20 @@ receive_untouched(const Receiver *receiver)
     return volids;
 }
 
+static void
+watch_image(Receiver *receiver, const Volume *volume)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (receiver->foreign_writes == NULL) {
+        receiver->foreign_writes = foreign_writes_new();
+    }
+    if (!foreign_writes_watch(receiver->foreign_writes, volume->path, &error)) {
+        q_warn("VM %u: another program's writes to '%s' would not be noticed: %s", receiver->vmid,
+               volume->volid, error->message);
+    }
+}
+
 /* Only raw files are watched: QEMU's tools, which we run too, take the snapshots of the others. */
 void
 receive_watch_images(Receiver *receiver)
@@ -58,10 +73,7 @@ receive_watch_images(Receiver *receiver)
         }
         if (S_ISREG(file.st_mode) && strcmp(volume->format, "raw") == 0 && volume->offered == NULL
             && volume->size > FIRMWARE_MAX_BYTES) {
-            if (receiver->foreign_writes == NULL) {
-                receiver->foreign_writes = foreign_writes_new();
-            }
-            foreign_writes_watch(receiver->foreign_writes, volume->path);
+            watch_image(receiver, volume);
         }
     }
 }
