@@ -43,6 +43,7 @@ ok "site A has VMs" || exit
 n pvesh create /cluster/backup --id offsite --schedule 2099-1-1 --all 1 --storage offsite --config-storage offsite &&
     n sh -c 'pvesh set /cluster/backup/offsite --schedule "$(date -d "+10 seconds" "+%F %T")"'
 soon 300 '*"last-result":"OK"*' "its job backs them up" n pvesh get /cluster/backup/offsite --output-format json
+soon 300 '*"config":*' "and the configuration, in a task of its own" n cat /etc/pve/backup-success.json
 is "$(run node1 vzdump 100 --storage offsite --rehearse 1)" "*starting the rehearsal*exit 0" "a backup can rehearse itself"
 
 # --- a rehearsal at site B --------------------------------------------------------------------------
