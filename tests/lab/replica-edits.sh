@@ -21,6 +21,20 @@ started 101 && on node1 pvesr create-local-job 101-0 node2 --sync 1 --sync-timeo
 ok "a synchronous replica is edited"
 within 60 has_byte node2 101 11 && within 60 job_in_sync node1 101-0; ok "it is repaired, and in sync again"
 vm_write node1 101 22 && during 3 job_in_sync node1 101-0 && has_byte node2 101 22; ok "the session's own writes do not end it"
+same "$(content_of node2 101 diverged)" 66 "the edit was set aside"
+
+has_open_session() { on node2 cat "/var/lib/quorate/replica/$1/$1-0.json" | holds '."in-session"'; }
+session_is_closed() { ! has_open_session "$1"; }
+crash_target() { # VMID: its job stays off afterwards
+    within 60 job_in_sync node1 "$1-0" && has_open_session "$1" && lab power off node2 && on node1 pvesr disable "$1-0" &&
+        lab power on node2 && within 90 node_has_booted node2 && within 60 lab_is_whole && within 30 session_is_closed "$1"
+}
+started 104 && on node1 pvesr create-local-job 104-0 node2 --sync 1 --sync-timeout 3 && crash_target 104 && edit 104 &&
+    on node1 pvesr enable 104-0 && within 90 job_in_sync node1 104-0
+ok "a synchronous replica is edited after a power cut of its node, before the job continues"
+same "$(content_of node2 104 disk) $(content_of node2 104 diverged)" "11 66" "the edit is set aside"
+within 90 job_in_sync node1 101-0
+same "$(content_of node2 101 disk) $(content_of node2 101 diverged)" "22 66" "the power cut alone sets nothing aside"
 
 started 102 && pid=$(guest_pid 102)
 on node1 sh -c 'qm migrate 102 node2 --online 1 --with-local-disks 1 --bwlimit 100 > /run/migrate.log 2>&1' &
@@ -33,3 +47,9 @@ on node1 ha-manager add 100 2> /dev/null && within 60 ha_has_started node1 100 &
 on node1 ha-manager relocate 100 node2 > /dev/null 2>&1
 soon 60 "*is virtio1 of VM 103*" "a relocation is refused while another VM has the disk" on node1 cat /var/log/quorate/quorate-lrmd.log
 same "$(guest_pid 100)" "$pid" "before the VM is stopped"
+
+lab power off node1 && edit 104 && within 60 on node2 qm recover 104 --node-is-off node1 > /dev/null 2>&1 &&
+    on node2 mv /etc/pve/nodes/node1/qemu-server/104.conf /etc/pve/nodes/node2/qemu-server/
+ok "a synchronous replica is edited just after its source has failed"
+is "$(on node2 qm start 104 2>&1; echo "exit $?")" "*pvesr accept-copy 104*exit [!0]*" "the VM does not start from it"
+on node2 pvesr accept-copy 104 > /dev/null && on node2 qm start 104 > /dev/null; ok "until the administrator accepts it"

@@ -298,6 +298,30 @@ is_older(const char *mark, const char *found)
                : strcmp(strchrnul(mark_time(found), '.'), strchrnul(mark_time(mark), '.')) < 0;
 }
 
+#define EDITED_PREFIX "!"
+
+bool
+replica_mark_shows_edit(const char *mark)
+{
+    return mark != NULL && g_str_has_prefix(mark, EDITED_PREFIX);
+}
+
+bool
+replica_note_edit(Replica *replica, const char *volid)
+{
+    const char *mark = replica->marks != NULL ? q_json_string(replica->marks, volid, NULL) : NULL;
+
+    if (replica->state != REPLICA_IDLE || mark == NULL) {
+        return false;
+    }
+    if (!replica_mark_shows_edit(mark)) {
+        g_autofree char *edited = g_strconcat(EDITED_PREFIX, mark, NULL);
+
+        replica_set_mark(replica, volid, edited);
+    }
+    return true;
+}
+
 ReplicaImage
 replica_image_since(const char *mark, const char *found)
 {
@@ -306,6 +330,9 @@ replica_image_since(const char *mark, const char *found)
     }
     if (found == NULL) {
         return REPLICA_IMAGE_GONE;
+    }
+    if (replica_mark_shows_edit(mark)) {
+        return REPLICA_IMAGE_CHANGED;
     }
     size_t inode = strcspn(mark, ":"), other = strcspn(found, ":");
     if (mark[inode] == ':' && strcmp(mark + inode, found + other) == 0) {

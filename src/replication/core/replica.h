@@ -83,6 +83,11 @@ typedef enum {
 ReplicaImage replica_image_since(const char *mark, const char *found);
 int64_t replica_mark_s(const char *mark); /* when it was last written, by this node's clock */
 
+/** replica_note_edit: another program has written to the image of @volid during a session. It
+ *  counts as changed until it is marked again. Returns: false if there is no mark to show that */
+bool replica_note_edit(Replica *replica, const char *volid);
+bool replica_mark_shows_edit(const char *mark); /* @mark: (nullable) */
+
 /* What has to be done before anything else, because somebody was interrupted. */
 typedef enum {
     REPLICA_NOTHING_TO_DO,

@@ -14,6 +14,7 @@
 #include "guest/config/sync.h"
 #include "replication/state/call.h"
 #include "block/image.h"
+#include "block/image_seal.h"
 #include "replication/replica/labels.h"
 #include "replication/replica/points.h"
 #include "replication/replica/stale.h"
@@ -44,15 +45,23 @@ replica_receiver(uint32_t vmid, GError **error)
     return q_file_write_atomic(path, text, strlen(text), 0600, error);
 }
 
+static bool
+read_receiver(uint32_t vmid, int *pid, guint64 *ticks)
+{
+    g_autofree char *path = receiver_path(vmid);
+    g_autofree char *text = q_file_read(path, 100, NULL, NULL);
+
+    return text != NULL && sscanf(text, "%d %" G_GUINT64_FORMAT, pid, ticks) == 2;
+}
+
 void
 replica_end_receiver(uint32_t vmid)
 {
     g_autofree char *path = receiver_path(vmid);
-    g_autofree char *text = q_file_read(path, 100, NULL, NULL);
     int pid = 0;
     guint64 ticks = 0;
 
-    if (text == NULL || sscanf(text, "%d %" G_GUINT64_FORMAT, &pid, &ticks) != 2) {
+    if (!read_receiver(vmid, &pid, &ticks)) {
         return;
     }
     int64_t end_ms = q_clock_mono_ms() + RECEIVER_END_MS;
@@ -78,6 +87,53 @@ replica_end_session_receiver(uint32_t vmid)
             replica_end_receiver(vmid);
         }
     }
+}
+
+/* A qemu-nbd of its group can outlive it. Another process gets its PID only when none is left. */
+static bool
+has_receiver_processes(uint32_t vmid)
+{
+    int pid = 0;
+    guint64 ticks = 0;
+
+    if (!read_receiver(vmid, &pid, &ticks)) {
+        return false;
+    }
+    uint64_t present_ticks = q_process_start_ticks(pid);
+    return (present_ticks == 0 || present_ticks == ticks) && kill(-pid, 0) == 0;
+}
+
+bool
+replica_close_dead_session(Replica *replica, StorageSet *set)
+{
+    if (!replica->in_session || replica->state != REPLICA_IDLE || replica->marks == NULL
+        || json_object_get_size(replica->marks) == 0) {
+        return true;
+    }
+    if (has_receiver_processes(replica->vmid)) {
+        return false;
+    }
+    for (guint i = 0; i < replica->now.volumes->len; i++) {
+        const char *volid = replica->now.volumes->pdata[i];
+        const char *mark = q_json_string(replica->marks, volid, NULL);
+        g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, NULL);
+
+        if (mark == NULL || replica_mark_shows_edit(mark)) {
+            continue;
+        }
+        /* The file system of an image that is missing or older may not be mounted yet. */
+        if (path == NULL || replica_image_now(replica, volid, path) != REPLICA_IMAGE_AS_LEFT
+            || !replication_image_seal(path, NULL)) {
+            return false;
+        }
+        g_autofree char *present = replication_image_mark(path);
+        if (present == NULL) {
+            return false;
+        }
+        replica_set_mark(replica, volid, present);
+    }
+    replica_end_session(replica);
+    return true;
 }
 
 /* ------------------------------------------------------------------ disks of two instants */

@@ -55,3 +55,8 @@ void replica_end_receiver(uint32_t vmid); /* kills it, and waits */
 /** replica_end_session_receiver: kills the receiver of a synchronous session, which may wait for a
  *  source that has given up on it. */
 void replica_end_session_receiver(uint32_t vmid);
+
+/** replica_close_dead_session: G2: marks the images of a session whose receiver or node has died,
+ *  so that later edits show. The caller has the lock, and writes the record.
+ *  Returns: false: try again soon */
+bool replica_close_dead_session(Replica *replica, StorageSet *set);

@@ -6,6 +6,7 @@
 #include "guest/operation/operation.h"
 #include "guest/config/sync.h"
 #include "replication/state/call.h"
+#include "replication/replica/claim.h"
 #include "replication/replica/diverged_restore.h"
 #include "replication/replica/durability.h"
 #include "replication/state/files.h"
@@ -239,7 +240,8 @@ inspect_replicas(Step *step, StorageSet *set, const char *owner, const GuestFile
         Replica *replica = replicas->pdata[i];
         g_autofree char *before = replica_text(replica);
 
-        done = copy_labels_check(replica, set, needed, NULL) && done;
+        done = copy_labels_check(replica, set, needed, NULL)
+               && replica_close_dead_session(replica, set) && done;
         g_autofree char *after = replica_text(replica);
         bool is_stored = strcmp(before, after) == 0
                          && durability_of(vmid, replica->job, NULL) != DURABILITY_VOID;

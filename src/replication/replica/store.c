@@ -211,8 +211,9 @@ replica_image_now(const Replica *replica, const char *volid, const char *path)
     const char *mark = replica->marks != NULL ? q_json_string(replica->marks, volid, NULL) : NULL;
     g_autofree char *found = mark != NULL ? replication_image_mark(path) : NULL;
     ReplicaImage image = replica_image_since(mark, found);
+    bool is_own_change = replica->in_session && !replica_mark_shows_edit(mark);
 
-    return replica->in_session && image == REPLICA_IMAGE_CHANGED ? REPLICA_IMAGE_AS_LEFT : image;
+    return is_own_change && image == REPLICA_IMAGE_CHANGED ? REPLICA_IMAGE_AS_LEFT : image;
 }
 
 /* What @changes hold may all have to go where the image has none yet. */

@@ -90,15 +90,24 @@ is_replaced(const Volume *volume)
                || (strcmp(volume->format, "raw") == 0 && now.st_size < volume->noted.st_size));
 }
 
-/* The next run compares the image in full, or sets it aside if its mark shows the edit. */
+/* A job's complete replica stays, so that an administrator can still choose to start from it. */
+static void
+record_damage(Replica *replica, const char *volid, bool was_replaced)
+{
+    if (was_replaced || replica_is_of_move(replica) || !replica_note_edit(replica, volid)) {
+        replica_lose(replica, volid);
+        replica_set_mark(replica, volid, NULL);
+    }
+}
+
+/* The next run sets the image aside if its mark shows the edit, or else compares it in full. */
 static bool
 check_image(Receiver *receiver, const Volume *volume, GError **error)
 {
     bool was_replaced = is_replaced(volume);
 
     if (was_replaced || foreign_writes_seen(receiver->foreign_writes, volume->path)) {
-        replica_lose(receiver->replica, volume->volid);
-        replica_set_mark(receiver->replica, volume->volid, NULL);
+        record_damage(receiver->replica, volume->volid, was_replaced);
     } else if (!is_untouched(receiver, volume)
                || !replica_is_edited(receiver->replica, volume->volid, volume->path)) {
         return true;

@@ -217,6 +217,10 @@ wait_for_message(Target *target, GError **error)
         if (replication_stream_wait(stream, target->unanswered > 0 ? BUSY_POLL_MS : 1000)) {
             return true;
         }
+        /* If the source has failed, a failover kills this process without a last check. */
+        if (target->unanswered == 0 && !receive_check_images(target->receiver, error)) {
+            return false;
+        }
     } while (q_clock_mono_ms() < end_ms);
     return q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
 }

@@ -285,6 +285,8 @@ test_marks(void)
         { "7:100:50.000000002", "8:100:51.000000001", REPLICA_IMAGE_CHANGED },
         { "7:100:50.000000002", "8:200:50.000000002", REPLICA_IMAGE_CHANGED },
         { "", "x", REPLICA_IMAGE_CHANGED },
+        { "!7:100:50.000000002", "7:100:50.000000002",
+          REPLICA_IMAGE_CHANGED }, /* seen to be edited */
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
