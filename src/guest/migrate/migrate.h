@@ -149,8 +149,10 @@ bool guest_snapshots_go(StorageSet *set, const char *volume, const char *targets
 GPtrArray *guest_migrate_obstacles(CfsClient *cfs, StorageSet *set, const GuestFile *file,
                                    const char *target, GuestMigrationOptions options);
 
-/** guest_migrate_check_no_writers: no program writes to a local disk of this stopped VM. */
-bool guest_migrate_check_no_writers(CfsClient *cfs, const GuestFile *file, GError **error);
+/** guest_migrate_check_no_writers: no program writes to a local disk of this VM, which
+ *  will migrate offline. @is_running: it has yet to be stopped for that */
+bool guest_migrate_check_no_writers(CfsClient *cfs, const GuestFile *file, bool is_running,
+                                    GError **error);
 
 /** guest_migrate_obstacles_here: (transfer full) (element-type utf8): on the target: why the VM
  *  could not run here. @machine, @nets_mtu: as in GuestHardware; NULL for a stopped VM */

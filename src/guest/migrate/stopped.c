@@ -33,18 +33,23 @@ rename_only(Source *source, GError **error)
 
 /* The copy would be inconsistent, and the program's later writes would go to a deleted disk. */
 bool
-guest_migrate_check_no_writers(CfsClient *cfs, const GuestFile *file, GError **error)
+guest_migrate_check_no_writers(CfsClient *cfs, const GuestFile *file, bool is_running,
+                               GError **error)
 {
+    /* A running VM's swtpm cannot be told from another program. */
+    g_autofree char *tpm_state =
+        is_running ? guest_volume_of(guest_config_main(file->config), "tpmstate0") : NULL;
     g_autoptr(StorageSet) set = storage_set_read(cfs, error);
     g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, file->vmid);
 
     for (guint i = 0; set != NULL && i < volumes->len; i++) {
         const char *volume = volumes->pdata[i];
-        g_autofree char *path = storage_volume_is_local(set, volume)
-                                    ? storage_path(set, volume, NULL, NULL, NULL, NULL)
-                                    : NULL;
+        g_autofree char *path =
+            storage_volume_is_local(set, volume) && g_strcmp0(volume, tpm_state) != 0
+                ? storage_path(set, volume, NULL, NULL, NULL, NULL)
+                : NULL;
 
-        if (path != NULL && !image_check_no_writer(path, volume, file->vmid, error)) {
+        if (path != NULL && !image_check_no_writer(path, volume, file->vmid, is_running, error)) {
             return false;
         }
     }
@@ -104,13 +109,13 @@ migrate_stopped(Source *source, GError **error)
         migrate_bitmaps_read_saved(source);
         return rename_only(source, error);
     }
-    if (!guest_migrate_check_no_writers(job->call.cfs, source->file, error)
+    if (!guest_migrate_check_no_writers(job->call.cfs, source->file, false, error)
         || !migrate_reserve(source, error)) {
         return false;
     }
     g_atomic_int_set(&source->ahead, 1);
     bool copied = migrate_copy_all(source, &failed)
-                  && guest_migrate_check_no_writers(job->call.cfs, source->file, &failed);
+                  && guest_migrate_check_no_writers(job->call.cfs, source->file, false, &failed);
     if (copied) {
         migrate_bitmaps_read_saved(source);
     }

@@ -197,20 +197,27 @@ image_lock_holder(const char *path)
                             : g_strdup("another process");
 }
 
-char *
-image_writing_process(const char *path)
-{
-    g_autoptr(GArray) writers = find_holders(path, can_write);
-
-    return writers->len > 0 ? describe(g_array_index(writers, uint32_t, 0)) : NULL;
-}
-
 static bool
 belongs_to_vm(uint32_t pid)
 {
     g_autofree char *start_id = guest_process_start_id((pid_t)pid);
 
     return start_id != NULL;
+}
+
+char *
+image_writing_process(const char *path, bool includes_vms)
+{
+    g_autoptr(GArray) writers = find_holders(path, can_write);
+
+    for (guint i = 0; i < writers->len; i++) {
+        uint32_t pid = g_array_index(writers, uint32_t, i);
+
+        if (includes_vms || !belongs_to_vm(pid)) {
+            return describe(pid);
+        }
+    }
+    return NULL;
 }
 
 /* Returns: (transfer full) (element-type uint32_t) */

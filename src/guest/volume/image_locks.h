@@ -25,7 +25,7 @@ char *image_lock_holder(const char *path);
 
 /** image_writing_process: (transfer full) (nullable): the same, if a process has the image open for
  *  writing, with or without a lock */
-char *image_writing_process(const char *path);
+char *image_writing_process(const char *path, bool includes_vms);
 
 /** image_lock_tool: (transfer full) (nullable): the same, if a tool has locked the image */
 char *image_lock_tool(const char *path, ImageLockers lockers);

@@ -56,14 +56,15 @@ find_writer(const char *path, const struct stat *image, uint32_t vmid)
     char *writer = image_lock_other_vm(path, IMAGE_WRITER, vmid);
 
     writer = writer != NULL ? writer : image_lock_tool(path, IMAGE_WRITER);
-    writer = writer != NULL ? writer : image_writing_process(path);
+    writer = writer != NULL ? writer : image_writing_process(path, true);
     return writer == NULL && S_ISREG(image->st_mode) && is_open_for_writing(path)
                ? g_strdup("another program or a loop device")
                : writer;
 }
 
 bool
-image_check_no_writer(const char *path, const char *volid, uint32_t vmid, GError **error)
+image_check_no_writer(const char *path, const char *volid, uint32_t vmid, bool is_running,
+                      GError **error)
 {
     struct stat image;
 
@@ -74,7 +75,8 @@ image_check_no_writer(const char *path, const char *volid, uint32_t vmid, GError
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "a file system on '%s' is mounted: unmount it first", volid);
     }
-    g_autofree char *writer = find_writer(path, &image, vmid);
+    g_autofree char *writer =
+        is_running ? image_writing_process(path, false) : find_writer(path, &image, vmid);
     return writer == NULL
            || q_set_error(error, Q_ERROR_CONFLICT,
                           "%s has opened '%s' for writing: migrate when it has closed the disk",

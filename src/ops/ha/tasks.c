@@ -65,7 +65,8 @@ check_target(CfsClient *cfs, uint32_t vmid, const char *target, GError **error)
         return q_set_error(error, Q_ERROR_CONFLICT, "%s", (const char *)reasons->pdata[0]);
     }
     g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, vmid);
-    if (!volume_release_check_migration(set, cfs, volumes, error)) {
+    if (!volume_release_check_migration(set, cfs, volumes, error)
+        || (guest_running(vmid) && !guest_migrate_check_no_writers(cfs, file, true, error))) {
         return false;
     }
     if (!ha.managed || !g_str_equal(ha.state, "started")) {

@@ -75,7 +75,7 @@ reasons_here(const Look *look, const char *target)
         g_ptr_array_add(reasons, copying);
     }
     if (reasons->len == 0 && !options.running
-        && !guest_migrate_check_no_writers(look->cfs, file, &written)) {
+        && !guest_migrate_check_no_writers(look->cfs, file, false, &written)) {
         g_ptr_array_add(reasons, g_strdup(written->message));
     }
     if (!guest_file_check_lock(file, false, &locked)) {
