@@ -47,6 +47,16 @@ on node1 ha-manager add 100 2> /dev/null && within 60 ha_has_started node1 100 &
 on node1 ha-manager relocate 100 node2 > /dev/null 2>&1
 soon 60 "*is virtio1 of VM 103*" "a relocation is refused while another VM has the disk" on node1 cat /var/log/quorate/quorate-lrmd.log
 same "$(guest_pid 100)" "$pid" "before the VM is stopped"
+on node1 sh -c "qm set 103 --delete virtio1; setsid sleep 100 3<> $(image 100) < /dev/null > /dev/null 2>&1 &" > /dev/null
+within 30 ha_has_started node1 100 && on node1 ha-manager relocate 100 node2 > /dev/null 2>&1
+soon 60 "*sleep (process*has opened*" "and while a program has opened it for writing" on node1 cat /var/log/quorate/quorate-lrmd.log
+same "$(guest_pid 100)" "$pid" "also before the VM is stopped"
+
+edit 100
+soon 60 "*run on node 'node1': pvesr run 100-0*" "the status advises a run for an edited replica" on node1 pvesr status
+on node1 qm stop 101 && within 30 session_is_closed 101 && within 60 during 5 job_in_sync node1 101-0 && edit 101 &&
+    within 90 has_byte node2 101 22 && within 60 job_in_sync node1 101-0
+ok "the synchronous job of a stopped VM repairs it by itself"
 
 lab power off node1 && edit 104 && within 60 on node2 qm recover 104 --node-is-off node1 > /dev/null 2>&1 &&
     on node2 mv /etc/pve/nodes/node1/qemu-server/104.conf /etc/pve/nodes/node2/qemu-server/

@@ -138,6 +138,8 @@ replica_close_dead_session(Replica *replica, StorageSet *set)
 
 /* ------------------------------------------------------------------ disks of two instants */
 
+#define ACCEPT_ADVICE "; to use the disks as they are: "
+
 static char *
 time_text(int64_t at_s)
 {
@@ -159,7 +161,7 @@ doubt_text(const Replica *replica, const char *volid, const char *path, ReplicaI
     g_autofree char *written = time_text(replica_mark_s(found));
     return g_strdup_printf(
         "disk '%s' differs from that of %s, and was last written %s%s: it may not match the "
-        "others; to use the disks as they are: pvesr accept-copy %u",
+        "others" ACCEPT_ADVICE "pvesr accept-copy %u",
         volid, left, written,
         image == REPLICA_IMAGE_OLDER ? " (a file system that was mounted late?)" : "",
         replica->vmid);
@@ -191,8 +193,18 @@ replica_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes)
     return strcmp(verdict.fault, REPLICA_FAULT_MISSING) == 0
                ? g_strdup_printf("disk '%s' is missing", verdict.faulty)
                : g_strdup_printf("disk '%s' was replaced or modified after its last "
-                                 "replication; to use the disks as they are: pvesr accept-copy %u",
+                                 "replication" ACCEPT_ADVICE "pvesr accept-copy %u",
                                  verdict.faulty, replica->vmid);
+}
+
+char *
+replica_doubt_with_source(const char *doubt, const char *job, const char *source)
+{
+    const char *advice = strstr(doubt, ACCEPT_ADVICE);
+
+    return advice == NULL ? g_strdup(doubt)
+                          : g_strdup_printf("%.*s; to repair it, run on node '%s': pvesr run %s",
+                                            (int)(advice - doubt), doubt, source, job);
 }
 
 ReplicaAssessment

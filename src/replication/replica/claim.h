@@ -11,6 +11,9 @@
  */
 char *replica_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes);
 
+/** replica_doubt_with_source: (transfer full): @doubt with the advice for an online @source. */
+char *replica_doubt_with_source(const char *doubt, const char *job, const char *source);
+
 /* Whether a VM can start from a replica. HA's prediction and the start both use this. */
 typedef struct {
     GPtrArray *needed; /* the IDs of the volumes that count */

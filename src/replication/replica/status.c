@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cfs/client/constants.h"
+#include "cfs/client/queries.h"
 #include "guest/power/lifecycle.h"
 #include "needs/needs.h"
 #include "guest/config/file.h"
@@ -156,6 +157,26 @@ put_session(JsonObject *row, const Replica *replica)
     put_string(row, "wants_run", is_void ? "void" : NULL); /* a stopped VM has no other trigger */
 }
 
+/* While the source is online, a run is the remedy for a doubtful replica. A synchronous job of a
+ * stopped VM has no schedule that would start one. */
+static void
+advise_run(JsonObject *row, CfsClient *cfs, const ReplicationJob *job, const char *source)
+{
+    const char *doubt = q_json_string(row, "doubt", NULL);
+    g_autoptr(GHashTable) online = doubt != NULL ? cfs_online_nodes(cfs) : NULL;
+
+    if (online == NULL || !g_hash_table_contains(online, source)) {
+        return;
+    }
+    g_autofree char *text = replica_doubt_with_source(doubt, job->id, source);
+    bool is_modified = strcmp(text, doubt) != 0;
+
+    put_string(row, "doubt", text);
+    if (job->sync && is_modified && !json_object_has_member(row, "wants_run")) {
+        put_string(row, "wants_run", "modified");
+    }
+}
+
 /* Returns: NULL if the VM is on no node, or unless @own on this one. */
 static JsonObject *
 row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool own)
@@ -186,6 +207,9 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
         const ReplicationJob *job = replication_jobs_find(jobs, replica->job);
         if (job != NULL && job->sync) {
             put_session(row, replica);
+        }
+        if (job != NULL && !own) {
+            advise_run(row, cfs, job, node);
         }
         if (verify_record_suspects(cfs, jobs, replica->vmid, cfs_client_node(cfs))) {
             json_object_set_int_member(row, "differs", 1);
