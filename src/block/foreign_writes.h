@@ -13,7 +13,8 @@ void foreign_writes_free(ForeignWrites *watch); /* NULL is fine. May take 20 ms 
 
 bool foreign_writes_watch(ForeignWrites *watch, const char *path, GError **error);
 
-/** foreign_writes_collect: call it before a child that has written exits. @watch: (nullable) */
+/** foreign_writes_collect: call it before a child that has written exits, and before an unmount:
+ *  a queued event keeps its file system busy. @watch: (nullable) */
 void foreign_writes_collect(ForeignWrites *watch);
 
 /** foreign_writes_seen: whether another program has written to @path. @watch: (nullable) */

@@ -549,12 +549,20 @@ open_store(Receiver *receiver, GError **error)
     return receive_check_source(receiver, true, error);
 }
 
-static bool
-drop_run(Receiver *receiver, GError **error)
+/* Undoing a run may unmount the file system of an image. */
+static void
+release_images(Receiver *receiver)
 {
     for (guint i = 0; i < receiver->volumes->len; i++) {
         receive_volume_close(receiver->volumes->pdata[i]);
     }
+    foreign_writes_collect(receiver->foreign_writes);
+}
+
+static bool
+drop_run(Receiver *receiver, GError **error)
+{
+    release_images(receiver);
     return replica_settle(receiver->replica, receiver->set, error);
 }
 
@@ -672,7 +680,8 @@ replication_receive_main(const char *job, const char *source, GIOStream *connect
     g_autoptr(GPtrArray) written = written_volumes(&receiver);
     g_queue_clear_full(&receiver.batch, message_free);
     replica_writer_free(receiver.writer);
-    g_ptr_array_unref(receiver.volumes); /* images are closed before their parts are dropped */
+    release_images(&receiver);
+    g_ptr_array_unref(receiver.volumes);
     if (!done && receiver.replica != NULL && replica_settle(receiver.replica, receiver.set, NULL)
         && g_error_matches(error, Q_ERROR, Q_ERROR_FULL) && !receiver.is_migration) {
         remove_unfinished(&receiver, written);
