@@ -3,11 +3,16 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <signal.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 #include "guest/volume/image_locks.h"
+#include "sys/file.h"
 #include "sys/process.h"
+
+#define BLOCK_DEVICES_DIR "/sys/block"
 
 enum { LSBLK_MS = 10000 };
 
@@ -49,6 +54,33 @@ is_mounted(const char *device)
            && *g_strstrip(mounts) != '\0';
 }
 
+static bool
+has_attribute(const char *device, const char *name, const char *value)
+{
+    g_autofree char *path = g_build_filename(BLOCK_DEVICES_DIR, device, name, NULL);
+    g_autofree char *text = q_file_read_or_empty(path);
+
+    return strcmp(g_strchomp(text), value) == 0;
+}
+
+/* A loop device has no process. Names are compared, because a stat() of another file could hang.
+ * Returns: (transfer full) (nullable) */
+static char *
+find_loop_device(const char *path)
+{
+    g_autofree char *image = realpath(path, NULL);
+    g_autoptr(GPtrArray) loops = q_dir_names(BLOCK_DEVICES_DIR, "loop*");
+
+    for (guint i = 0; image != NULL && i < loops->len; i++) {
+        const char *name = loops->pdata[i];
+
+        if (has_attribute(name, "loop/backing_file", image) && has_attribute(name, "ro", "0")) {
+            return g_strdup_printf("the loop device /dev/%s", name);
+        }
+    }
+    return NULL;
+}
+
 /* Returns: (transfer full) (nullable) */
 static char *
 find_writer(const char *path, const struct stat *image, uint32_t vmid)
@@ -75,8 +107,10 @@ image_check_no_writer(const char *path, const char *volid, uint32_t vmid, bool i
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "a file system on '%s' is mounted: unmount it first", volid);
     }
-    g_autofree char *writer =
-        is_running ? image_writing_process(path, false) : find_writer(path, &image, vmid);
+    g_autofree char *writer = find_loop_device(path);
+    if (writer == NULL) {
+        writer = is_running ? image_writing_process(path, false) : find_writer(path, &image, vmid);
+    }
     return writer == NULL
            || q_set_error(error, Q_ERROR_CONFLICT,
                           "%s has opened '%s' for writing: migrate when it has closed the disk",
