@@ -36,6 +36,14 @@ same "$(content_of node2 104 disk) $(content_of node2 104 diverged)" "11 66" "th
 within 90 job_in_sync node1 101-0
 same "$(content_of node2 101 disk) $(content_of node2 101 diverged)" "22 66" "the power cut alone sets nothing aside"
 
+started 177 && on node1 pvesr create-local-job 177-0 node2 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 177-0 &&
+    on node1 pkill -STOP -f 'pvesr run 177-0' && on node2 pkill -KILL -f 'stream /replication/177-0' && within 15 session_is_closed 177 &&
+    edit 177
+ok "a synchronous replica is edited after its receiver was killed"
+on node1 pkill -CONT -f 'pvesr run 177-0'
+within 90 has_byte node2 177 11 && within 60 job_in_sync node1 177-0
+same "$(content_of node2 177 diverged)" 66 "that edit is set aside too"
+
 started 102 && pid=$(guest_pid 102)
 on node1 sh -c 'qm migrate 102 node2 --online 1 --with-local-disks 1 --bwlimit 100 > /run/migrate.log 2>&1' &
 within 120 on node1 grep -q "starting online" /run/migrate.log && edit 102; wait $!
@@ -51,6 +59,13 @@ on node1 sh -c "qm set 103 --delete virtio1; setsid sleep 100 3<> $(image 100) <
 within 30 ha_has_started node1 100 && on node1 ha-manager relocate 100 node2 > /dev/null 2>&1
 soon 60 "*sleep (process*has opened*" "and while a program has opened it for writing" on node1 cat /var/log/quorate/quorate-lrmd.log
 same "$(guest_pid 100)" "$pid" "also before the VM is stopped"
+
+# All labs see this loop device, so no other test may use the VM's ID.
+on node1 ha-manager add 177 2> /dev/null && within 60 ha_has_started node1 177 && pid=$(guest_pid 177) &&
+    loop=$(on node1 losetup --find --show "$(image 177)") && on node1 ha-manager relocate 177 node2 > /dev/null 2>&1
+soon 60 "*loop device $loop has opened*" "and while a loop device is attached to it" on node1 cat /var/log/quorate/quorate-lrmd.log
+same "$(guest_pid 177)" "$pid" "the VM keeps running"
+on node1 sh -c "losetup -d $loop; ha-manager remove 177" > /dev/null
 
 edit 100
 soon 60 "*run on node 'node1': pvesr run 100-0*" "the status advises a run for an edited replica" on node1 pvesr status

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "block/image_seal.h"
+#include "replication/replica/inspect.h"
 #include "replication/replica/labels.h"
 #include "replication/replica/points.h"
 #include "replication/target/receive_priv.h"
@@ -296,6 +297,8 @@ receive_sync_serve(Receiver *receiver, GError **error)
     g_autoptr(GError) cause = NULL;
 
     zfs_cache_enable(false);
+    /* It retries while we have the lock, and so marks the images soon if this process is killed. */
+    inspection_request(receiver->vmid, false);
     replica_writer_lock(target.writer);
     add_task(&target, true, NULL);
     target.worker = g_thread_new("slow work", work, &target);
