@@ -32,14 +32,15 @@ create() {
         on node1 pvesr create-local-job "$1-0" node2 --schedule yearly "${@:3}" && within 120 job_copied_since node1 "$1-0" 0
 }
 
-# VMID PATH BYTES: changes a byte in the first BYTES that create() has marked, and keeps the file's mtime
-flip='import os, sys
+# VMID PATH BYTES: changes a byte in the first BYTES that create() has marked, and keeps the file's mtime.
+# It writes through a mapping, which a synchronous session does not notice, just as it cannot notice a failing device.
+flip='import mmap, os, sys
 path, mark = sys.argv[2], bytes([int(sys.argv[1])]) * int(sys.argv[3])
 before = os.stat(path)
-with open(path, "r+b", 0) as file:
+with open(path, "r+b", 0) as file, mmap.mmap(file.fileno(), 0) as image:
     chunk = next(chunk for chunk in iter(lambda: file.read(1 << 20), b"") if mark in chunk)
-    file.seek(chunk.index(mark) - len(chunk) + 100, 1)
-    file.write(b"!")
+    image[file.tell() + chunk.index(mark) - len(chunk) + 100] = ord("!")
+    image.flush()
     os.fsync(file.fileno())
 os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))'
 damage() { on node2 python3 -c "$flip" "$1" "$(image "$1")" 4096; }
