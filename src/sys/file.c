@@ -43,6 +43,15 @@ is_in_memory(int fd)
     return fstatfs(fd, &info) == 0 && info.f_type == TMPFS_MAGIC;
 }
 
+bool
+q_path_is_on_network(const char *path)
+{
+    struct statfs info;
+
+    return statfs(path, &info) != 0 || info.f_type == NFS_SUPER_MAGIC
+           || info.f_type == CIFS_SUPER_MAGIC || info.f_type == SMB2_SUPER_MAGIC;
+}
+
 static bool
 write_atomic(const char *path, const void *data, size_t length, mode_t mode, GError **error)
 {

@@ -22,6 +22,8 @@ char *q_file_read(const char *path, size_t max_bytes, size_t *length, GError **e
 /** q_file_read_or_empty: (transfer full): a text file of /proc or /sys; "" if it cannot be read */
 char *q_file_read_or_empty(const char *path);
 
+bool q_path_is_on_network(const char *path); /* NFS or CIFS; also true if that is unknown */
+
 /* These treat a directory that cannot be read as empty. */
 
 /** q_dir_names: (transfer full): the names in @path that match the glob @pattern, sorted */

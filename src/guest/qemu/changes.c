@@ -10,7 +10,6 @@
 #include "guest/qemu/tracking_name.h"
 #include "guest/qemu/zvol_mark.h"
 #include "storage/deadline.h"
-#include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -23,6 +22,7 @@
 #define NODE "kept-changes" /* such a file, while QEMU has it open */
 
 enum { LOOK_MS = 2000, WRITE_OUT_MS = 10000, CREATE_MS = 10000, COARSE_TIME_S = 2 };
+enum { CLOCK_TICK_MS = 20 }; /* file systems read a clock that lags by up to one tick */
 
 /* ------------------------------------------------------------------ marks */
 
@@ -42,14 +42,20 @@ look_free(gpointer data)
     g_free(look);
 }
 
-/* On a file system that stores whole seconds, a write in the same second would keep the mark. */
+/* On a file system that stores whole seconds, a write in the same second would keep the mark. A
+ * migrating VM is paused meanwhile, so the disks of a local one share one wait for the next second.
+ * A server's clock may differ from ours. */
 static void
-outlast_coarse_time(const struct statx *file)
+outlast_coarse_time(const char *path, const struct statx *file)
 {
-    if (file->stx_ctime.tv_nsec == 0
-        && ABS(q_clock_wall_s() - file->stx_ctime.tv_sec) <= COARSE_TIME_S) {
-        g_usleep((gulong)COARSE_TIME_S * G_USEC_PER_SEC);
+    int64_t age_ms = g_get_real_time() / 1000 - file->stx_ctime.tv_sec * 1000;
+
+    if (file->stx_ctime.tv_nsec != 0 || ABS(age_ms / 1000) > COARSE_TIME_S) {
+        return;
     }
+    int64_t wait_ms =
+        q_path_is_on_network(path) ? COARSE_TIME_S * (int64_t)1000 : 1000 + CLOCK_TICK_MS - age_ms;
+    g_usleep((gulong)MAX(wait_ms, 0) * 1000);
 }
 
 /* With the time of the inode, which no tool can set back. Another node may have written the file,
@@ -65,7 +71,7 @@ take_mark(gpointer data)
         return;
     }
     if (look->durable) {
-        outlast_coarse_time(&file);
+        outlast_coarse_time(look->through, &file);
     }
     g_autofree char *text = g_strdup_printf(
         "%ju %jd %jd.%u %jd.%u %s", (uintmax_t)file.stx_ino, (intmax_t)file.stx_size,

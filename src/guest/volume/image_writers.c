@@ -1,12 +1,10 @@
 #include "guest/volume/image_writers.h"
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 #include "guest/volume/image_locks.h"
 #include "sys/file.h"
@@ -15,16 +13,6 @@
 #define BLOCK_DEVICES_DIR "/sys/block"
 
 enum { LSBLK_MS = 10000 };
-
-/* These grant a lease only with the server's consent. */
-static bool
-is_on_network(int fd)
-{
-    struct statfs filesystem;
-
-    return fstatfs(fd, &filesystem) != 0 || filesystem.f_type == NFS_SUPER_MAGIC
-           || filesystem.f_type == CIFS_SUPER_MAGIC || filesystem.f_type == SMB2_SUPER_MAGIC;
-}
 
 /* Linux refuses a read lease on a file that is open for writing, also by a loop device. */
 static bool
@@ -35,8 +23,9 @@ is_open_for_writing(const char *path)
     if (fd < 0) {
         return false;
     }
-    /* An open() by another process signals the lease's holder. SIGURG is ignored. */
-    bool is_open = !is_on_network(fd) && fcntl(fd, F_SETSIG, SIGURG) == 0
+    /* An open() by another process signals the lease's holder. SIGURG is ignored. A network file
+     * system grants a lease only with the server's consent. */
+    bool is_open = !q_path_is_on_network(path) && fcntl(fd, F_SETSIG, SIGURG) == 0
                    && fcntl(fd, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
     fcntl(fd, F_SETLEASE, F_UNLCK);
     close(fd);
