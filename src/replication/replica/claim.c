@@ -198,13 +198,15 @@ replica_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes)
 }
 
 char *
-replica_doubt_with_source(const char *doubt, const char *job, const char *source)
+replica_doubt_with_source(const char *doubt, const char *job, const char *source, const char *node)
 {
     const char *advice = strstr(doubt, ACCEPT_ADVICE);
 
     return advice == NULL ? g_strdup(doubt)
-                          : g_strdup_printf("%.*s; to repair it, run on node '%s': pvesr run %s",
-                                            (int)(advice - doubt), doubt, source, job);
+                          : g_strdup_printf("%.*s; to repair it, run on node '%s': pvesr run %s; "
+                                            "if the disks there are lost, run on node '%s': %s",
+                                            (int)(advice - doubt), doubt, source, job, node,
+                                            advice + strlen(ACCEPT_ADVICE));
 }
 
 ReplicaAssessment

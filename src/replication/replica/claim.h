@@ -11,8 +11,10 @@
  */
 char *replica_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes);
 
-/** replica_doubt_with_source: (transfer full): @doubt with the advice for an online @source. */
-char *replica_doubt_with_source(const char *doubt, const char *job, const char *source);
+/** replica_doubt_with_source: (transfer full): @doubt with the advice for an online @source.
+ *  @node: has the replica */
+char *replica_doubt_with_source(const char *doubt, const char *job, const char *source,
+                                const char *node);
 
 /* Whether a VM can start from a replica. HA's prediction and the start both use this. */
 typedef struct {

@@ -168,7 +168,7 @@ advise_run(JsonObject *row, CfsClient *cfs, const ReplicationJob *job, const cha
     if (online == NULL || !g_hash_table_contains(online, source)) {
         return;
     }
-    g_autofree char *text = replica_doubt_with_source(doubt, job->id, source);
+    g_autofree char *text = replica_doubt_with_source(doubt, job->id, source, cfs_client_node(cfs));
     bool is_modified = strcmp(text, doubt) != 0;
 
     put_string(row, "doubt", text);
