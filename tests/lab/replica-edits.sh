@@ -68,10 +68,17 @@ same "$(guest_pid 177)" "$pid" "the VM keeps running"
 on node1 sh -c "losetup -d $loop; ha-manager remove 177" > /dev/null
 
 edit 100
-soon 60 "*run on node 'node1': pvesr run 100-0*" "the status advises a run for an edited replica" on node1 pvesr status
+soon 60 "*run on node 'node1': pvesr run 100-0*'node2': pvesr accept-copy 100*" "the status advises a run for an edited replica" on node1 pvesr status
 on node1 qm stop 101 && within 30 session_is_closed 101 && within 60 during 5 job_in_sync node1 101-0 && edit 101 &&
     within 90 has_byte node2 101 22 && within 60 job_in_sync node1 101-0
 ok "the synchronous job of a stopped VM repairs it by itself"
+
+within 60 job_in_sync node1 177-0 && has_open_session 177 && lab power off node2 && lab power off node1 && lab power off node3 &&
+    lab power on node2 && within 90 node_has_booted node2 && within 30 session_is_closed 177
+ok "after a blackout, the target marks its replica before it has quorum"
+lab power on node1 && lab power on node3 && within 90 lab_is_whole && within 60 node_has_booted node1 && on node1 qm start 104 &&
+    within 90 job_in_sync node1 104-0 && within 30 has_open_session 104
+ok "a job returns to sync afterwards"
 
 lab power off node1 && edit 104 && within 60 on node2 qm recover 104 --node-is-off node1 > /dev/null 2>&1 &&
     on node2 mv /etc/pve/nodes/node1/qemu-server/104.conf /etc/pve/nodes/node2/qemu-server/

@@ -456,6 +456,8 @@ watch_in_thread(GTask *task, gpointer source, gpointer schedule, GCancellable *c
         keep_house(schedule, cfs, jobs);
         diverged_watch_report(cfs);
         sweep_stages(schedule, cfs);
+    } else if (cfs != NULL) {
+        inspection_step_without_quorum(cfs);
     }
     if (cfs != NULL) {
         save_reports(schedule, cfs);

@@ -458,3 +458,35 @@ inspection_step(Inspection *inspection, CfsClient *cfs, GPtrArray *jobs)
     }
     published_copies_free(step.published);
 }
+
+static void
+close_dead_session(CfsClient *cfs, uint32_t vmid, const char *job)
+{
+    g_autoptr(QFileLock) lock = replica_lock(vmid, 0, NULL);
+    g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(Replica) replica = set != NULL ? replica_read(vmid, job) : NULL;
+    g_autoptr(GError) error = NULL;
+
+    if (replica == NULL || !replica->in_session || guest_running(vmid)
+        || replication_storage_is_lost(set, replica->now.volumes)) {
+        return;
+    }
+    if (replica_close_dead_session(replica, set) && !replica->in_session
+        && !replica_write(replica, &error)) {
+        q_warn("VM %u: cannot record the replica's state: %s", vmid, error->message);
+    }
+}
+
+void
+inspection_step_without_quorum(CfsClient *cfs)
+{
+    g_autoptr(GPtrArray) replicas = replica_list(0);
+
+    for (guint i = 0; i < replicas->len; i++) {
+        const Replica *replica = replicas->pdata[i];
+
+        if (replica->in_session && !replica_is_of_move(replica)) {
+            close_dead_session(cfs, replica->vmid, replica->job);
+        }
+    }
+}

@@ -23,6 +23,9 @@ Inspection *inspection_new(void);
 /** inspection_step: each second. @jobs: (element-type ReplicationJob): all of the cluster */
 void inspection_step(Inspection *inspection, CfsClient *cfs, GPtrArray *jobs);
 
+/** inspection_step_without_quorum: only marks the images of dead sessions, as after a blackout. */
+void inspection_step_without_quorum(CfsClient *cfs);
+
 /** inspection_watch_durability: each second: see durability_watch(). */
 void inspection_watch_durability(Inspection *inspection, StorageSet *set, GPtrArray *replicas,
                                  GPtrArray *jobs);
