@@ -399,7 +399,7 @@ run_round(Start *start)
     ShutdownStartAction action;
     Round round;
 
-    if (!cluster->view->quorate || shutdown_in_progress(cluster->view) != NULL) {
+    if (!shutdown_allows_startup(cluster->view)) {
         if (start->has_hold) {
             guest_startup_hold(start->core.held, NULL);
         }

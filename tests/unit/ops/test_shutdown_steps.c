@@ -512,7 +512,7 @@ run_node(World *world, Node *node)
     bool is_due =
         node->task == START_TASK || shutdown_record_is_open(view->record)
         || (!shutdown_phase_is(own, SHUTDOWN_DONE) && (own != NULL || node->list != NULL));
-    if (is_due && view->quorate) {
+    if (is_due && shutdown_allows_startup(view)) {
         run_start(world, node, view);
     }
     return is_due;

@@ -92,11 +92,19 @@ earlier(const ShutdownView *view, ShutdownRequest *request, ShutdownRequest *oth
                : request;
 }
 
+static ShutdownRequest *
+recorded_request(const ShutdownView *view)
+{
+    return record_is_current(view) ? earlier(view, NULL, view->record->request) : NULL;
+}
+
+/* Just after the power-on, the known boots of the other nodes are still the recorded ones. Only its
+ * own boot tells a node then that the shutdown is over, so an unrecorded node needs a report. */
 ShutdownRequest *
 shutdown_in_progress(const ShutdownView *view)
 {
     ShutdownRequest *request =
-        record_is_current(view) ? earlier(view, NULL, view->record->request) : NULL;
+        shutdown_record_node(view->record, view->node) != NULL ? recorded_request(view) : NULL;
 
     for (guint i = 0; i < view->online->len; i++) {
         const ShutdownReport *report = shutdown_report_of(view, view->online->pdata[i]);
@@ -106,6 +114,12 @@ shutdown_in_progress(const ShutdownView *view)
         }
     }
     return request;
+}
+
+bool
+shutdown_allows_startup(const ShutdownView *view)
+{
+    return view->quorate && shutdown_in_progress(view) == NULL && recorded_request(view) == NULL;
 }
 
 /* ------------------------------------------------------------------ the record of a shutdown */

@@ -30,6 +30,9 @@ bool shutdown_has_rebooted(const ShutdownView *view, const char *node); /* since
  *  online nodes are carrying out; borrowed */
 ShutdownRequest *shutdown_in_progress(const ShutdownView *view);
 
+/** shutdown_allows_startup: there is quorum, and no node may still be going down. */
+bool shutdown_allows_startup(const ShutdownView *view);
+
 /* ------------------------------------------------------------------ the record of a shutdown */
 
 /** shutdown_is_recorded: a node has committed the record of @request, or of one that it joins. */

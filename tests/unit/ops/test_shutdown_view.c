@@ -1,0 +1,53 @@
+#include "ops/shutdown/core/view.h"
+
+/* Node a has shut down alone, in its boot "old". Node b was off. */
+static ShutdownView *
+view_of(const char *node, const char *boot_of_a)
+{
+    ShutdownView *view = shutdown_view_new(shutdown_record_parse(NULL));
+
+    view->record->state = SHUTDOWN_RECORD_STOPPING;
+    view->record->request = shutdown_request_new("id", "root@pam", 0, 900, 0);
+    shutdown_record_add_node(view->record, "a", "old", false);
+    view->node = node;
+    view->quorate = true;
+    view->now_s = 60;
+    g_hash_table_insert(view->boots, g_strdup("a"), g_strdup(boot_of_a));
+    g_hash_table_insert(view->boots, g_strdup("b"), g_strdup("new"));
+    shutdown_view_add_online(view, "a", NULL);
+    shutdown_view_add_online(view, "b", NULL);
+    return view;
+}
+
+static void
+test_recorded_node(void)
+{
+    g_autoptr(ShutdownView) before = view_of("a", "old"), after = view_of("a", "new");
+
+    g_assert_nonnull(shutdown_in_progress(before));
+    g_assert_false(shutdown_allows_startup(before));
+    g_assert_null(shutdown_in_progress(after));
+    g_assert_true(shutdown_allows_startup(after));
+}
+
+/* Both are powered on before the deadline, and b has quorum before a has published its boot. */
+static void
+test_unrecorded_node(void)
+{
+    g_autoptr(ShutdownView) before = view_of("b", "old"), after = view_of("b", "new");
+
+    g_assert_null(shutdown_in_progress(before));
+    g_assert_false(shutdown_allows_startup(before));
+    g_assert_true(shutdown_allows_startup(after));
+    before->now_s = 900;
+    g_assert_true(shutdown_allows_startup(before));
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_test_add_func("/shutdown-view/recorded-node", test_recorded_node);
+    g_test_add_func("/shutdown-view/unrecorded-node", test_unrecorded_node);
+    return g_test_run();
+}
