@@ -213,7 +213,7 @@ record(gpointer data)
         g_autoptr(GError) error = NULL;
 
         recorded_s = recorded_s <= now_s ? recorded_s : 0; /* the clock was set back */
-        if (now_s - recorded_s < STATS_SAMPLE_S || !view_is_ready(recorder->view)
+        if (now_s - recorded_s < STATS_SAMPLE_S + SETTLE_S || !view_is_ready(recorder->view)
             || (cfs = cfs_client_connect(recorder->program, NULL)) == NULL) {
             continue;
         }

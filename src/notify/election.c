@@ -79,6 +79,18 @@ is_fresh(gpointer node, gpointer peer, gpointer unused)
     return ((const Peer *)peer)->age_ticks < STALE_TICKS;
 }
 
+static gboolean
+has_just_beaten(gpointer node, gpointer peer, gpointer unused)
+{
+    return ((const Peer *)peer)->age_ticks < LISTEN_TICKS;
+}
+
+bool
+notify_election_hears_sender(const NotifyElection *election)
+{
+    return g_hash_table_find(election->peers, has_just_beaten, NULL) != NULL;
+}
+
 /* An idle cluster reads one heartbeat, whatever its size. All are read while there is no sender. */
 static bool
 is_to_read(const NotifyElection *election, const Peer *peer, bool lower)

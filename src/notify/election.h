@@ -31,3 +31,6 @@ void notify_election_pause(NotifyElection *election);
 
 /** notify_member_rank: how many online members have a lower ID than this node */
 int notify_member_rank(JsonObject *members);
+
+/** notify_election_hears_sender: the last read of another node's heartbeat has found a new one. */
+bool notify_election_hears_sender(const NotifyElection *election);

@@ -90,7 +90,8 @@ read_cluster(NotifyService *service)
         || !q_json_bool(service->quorum, "quorate", false)) {
         forget_cluster(service);
         service->quorum = cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL);
-    } else if (!service->was_sender && service->ticks % STANDBY_TICKS == 0) {
+    } else if (!service->was_sender && service->ticks % STANDBY_TICKS == 0
+               && !notify_election_hears_sender(service->election)) {
         g_clear_pointer(&service->members, json_object_unref);
     }
     if (service->quorum != NULL && service->members == NULL) {
