@@ -214,12 +214,12 @@ record(gpointer data)
 
         recorded_s = recorded_s <= now_s ? recorded_s : 0; /* the clock was set back */
         if (now_s - recorded_s < STATS_SAMPLE_S + SETTLE_S || !view_is_ready(recorder->view)
-            || (cfs = cfs_client_connect(recorder->program, NULL)) == NULL) {
+            || (cfs == NULL && (cfs = cfs_client_connect(recorder->program, NULL)) == NULL)) {
             continue;
         }
         g_autofree char *sample = take_sample(cfs, recorder->view, recorded_s, now_s - SETTLE_S);
-        cfs_client_free(cfs);
         if (sample == NULL) {
+            g_clear_pointer(&cfs, cfs_client_free); /* the connection may be lost */
             continue;
         }
         g_autofree char *path = slot_path(slot++);
