@@ -49,9 +49,10 @@ counter_of(const CfsClient *client, const char *op, JsonObject *arguments)
 CfsCacheQuery
 cfs_cache_query(const CfsClient *client, const char *op, JsonObject *arguments)
 {
-    /* A client with watches relies on the order of responses and notifications. */
+    /* A client with watches relies on the order of responses and notifications. One that relays
+     * sees another state of quorum, but the same status keys. */
     if (g_strcmp0(client->path, cache.socket_path) != 0 || client->async || client->watches->len > 0
-        || client->relay) {
+        || (client->relay && strcmp(op, "status.get") != 0)) {
         return (CfsCacheQuery){ 0 };
     }
     g_mutex_lock(&cache.mutex);
