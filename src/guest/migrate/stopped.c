@@ -36,18 +36,14 @@ bool
 guest_migrate_check_no_writers(CfsClient *cfs, const GuestFile *file, bool is_running,
                                GError **error)
 {
-    /* A running VM's swtpm cannot be told from another program. */
-    g_autofree char *tpm_state =
-        is_running ? guest_volume_of(guest_config_main(file->config), "tpmstate0") : NULL;
     g_autoptr(StorageSet) set = storage_set_read(cfs, error);
     g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, file->vmid);
 
     for (guint i = 0; set != NULL && i < volumes->len; i++) {
         const char *volume = volumes->pdata[i];
-        g_autofree char *path =
-            storage_volume_is_local(set, volume) && g_strcmp0(volume, tpm_state) != 0
-                ? storage_path(set, volume, NULL, NULL, NULL, NULL)
-                : NULL;
+        g_autofree char *path = storage_volume_is_local(set, volume)
+                                    ? storage_path(set, volume, NULL, NULL, NULL, NULL)
+                                    : NULL;
 
         if (path != NULL && !image_check_no_writer(path, volume, file->vmid, is_running, error)) {
             return false;

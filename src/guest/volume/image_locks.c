@@ -205,6 +205,24 @@ belongs_to_vm(uint32_t pid)
     return start_id != NULL;
 }
 
+/* swtpm and the daemon that exports its state are started with one of these run files. */
+static bool
+serves_tpm(uint32_t pid)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%u/cmdline", pid);
+    gsize length = 0;
+    g_autofree char *words = q_file_read(path, INFO_MAX_BYTES, &length, NULL);
+
+    for (const char *word = words; word != NULL && word < words + length;
+         word += strlen(word) + 1) {
+        if (g_pattern_match_simple("file=" Q_GUEST_RUN_DIR "/*.swtpm.pid", word)
+            || g_pattern_match_simple("socket,*path=" Q_GUEST_RUN_DIR "/*.qmp-tpm,*", word)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 char *
 image_writing_process(const char *path, bool includes_vms)
 {
@@ -213,7 +231,7 @@ image_writing_process(const char *path, bool includes_vms)
     for (guint i = 0; i < writers->len; i++) {
         uint32_t pid = g_array_index(writers, uint32_t, i);
 
-        if (includes_vms || !belongs_to_vm(pid)) {
+        if (includes_vms || !(belongs_to_vm(pid) || serves_tpm(pid))) {
             return describe(pid);
         }
     }

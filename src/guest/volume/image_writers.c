@@ -64,7 +64,7 @@ find_loop_device(const char *path)
         const char *name = loops->pdata[i];
 
         if (has_attribute(name, "loop/backing_file", image) && has_attribute(name, "ro", "0")) {
-            return g_strdup_printf("the loop device /dev/%s", name);
+            return g_strdup_printf("/dev/%s", name);
         }
     }
     return NULL;
@@ -96,10 +96,15 @@ image_check_no_writer(const char *path, const char *volid, uint32_t vmid, bool i
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "a file system on '%s' is mounted: unmount it first", volid);
     }
-    g_autofree char *writer = find_loop_device(path);
-    if (writer == NULL) {
-        writer = is_running ? image_writing_process(path, false) : find_writer(path, &image, vmid);
+    g_autofree char *loop = find_loop_device(path);
+    if (loop != NULL) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "the loop device %s has opened '%s' for writing: unmount it, and "
+                           "detach it with 'losetup -d %s'",
+                           loop, volid, loop);
     }
+    g_autofree char *writer =
+        is_running ? image_writing_process(path, false) : find_writer(path, &image, vmid);
     return writer == NULL
            || q_set_error(error, Q_ERROR_CONFLICT,
                           "%s has opened '%s' for writing: migrate when it has closed the disk",
