@@ -8,8 +8,6 @@
 #include "block/image.h"
 #include "storage/open_volume.h"
 
-enum { ZFS_MAGIC = 0x2fc12fc1 };
-
 /* zfs-fuse cannot be told from other file systems of FUSE. */
 static bool
 may_be_on_zfs(int fd)

@@ -1,6 +1,8 @@
 #pragma once
 #include "base/error.h"
 
+enum { ZFS_MAGIC = 0x2fc12fc1 }; /* statfs(2) */
+
 /**
  * replication_image_seal:
  * @path: an image that nothing writes to any more

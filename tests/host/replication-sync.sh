@@ -34,6 +34,7 @@ part_zvol() {
     guest_create_idle node1 101 --virtio0 zfs:4096,cache=unsafe > /dev/null && on node1 qm start 101
     on node1 pvesr create-local-job 101-0 node2 --sync 1 --sync-timeout 60 > /dev/null 2>&1 && within 900 in_sync node1 101
     ok "a running VM with a zvol of 4 TiB gets in sync" || { job_log node1 | sed 's/^/# /'; exit; }
+    is "$(on node2 mount /dev/zvol/tank/vm-101-disk-0 -t ext4 /mnt 2>&1)" "*busy*" "its replica cannot be mounted"
     io node1 'write -q -P 1 1M 12M' && io node1 'write -q -P 2 3T 12M'
 }
 

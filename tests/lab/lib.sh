@@ -317,9 +317,15 @@ job_copied_since() { job_has "$1" "$2" ".last_sync > $3"; }
 # jobs_rest NODE: no run is under way, and none comes of a look that the scheduler has had before
 jobs_rest() { during 2 on "$1" sh -c '! pgrep -f "[p]vesr run"'; }
 
+# while_receiver_stands NODE PATH COMMAND…: runs it on NODE. A synchronous session would notice the mtime of PATH before it is restored.
+while_receiver_stands() {
+    local vmid=${2##*/vm-}
+    on "$1" sh -c 'pkill -STOP -f "$0"; "$@"; status=$?; pkill -CONT -f "$0"; exit $status' "strea[m] /replication/${vmid%%-*}-" "${@:3}"
+}
+
 # image_decays NODE PATH BYTES STEP: as a failing device, changes every STEP-th of the first BYTES without a write() or a new mtime
 image_decays() {
-    on "$1" python3 -c 'import mmap, os, sys
+    while_receiver_stands "$1" "$2" python3 -c 'import mmap, os, sys
 path, end, step = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 before = os.stat(path)
 with open(path, "r+b") as file, mmap.mmap(file.fileno(), end) as data:

@@ -44,6 +44,20 @@ on node1 pkill -CONT -f 'pvesr run 177-0'
 within 90 has_byte node2 177 11 && within 60 job_in_sync node1 177-0
 same "$(content_of node2 177 diverged)" 66 "that edit is set aside too"
 
+is_repaired() { within 90 has_byte node2 "$1" 11 && within 60 job_in_sync node1 "$1-0"; }
+started 105 && on node1 pvesr create-local-job 105-0 node2 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 105-0 &&
+    on node2 pkill -KILL -f 'stream /replication/105-0' && within 60 during 3 job_in_sync node1 105-0
+same "$? $(content_of node2 105 diverged)" "0 " "a killed receiver alone sets nothing aside"
+on node2 sh -c "pkill -KILL -f 'strea[m] /replication/105-0'; printf B | dd of=$(image 105) bs=1M seek=1 conv=notrunc status=none" &&
+    is_repaired 105
+same "$(content_of node2 105 diverged)" 66 "an edit in the instant after the kill is set aside"
+
+started 178 && on node1 pvesr create-local-job 178-0 node2 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 178-0 &&
+    on node2 sh -c 'loop=$(losetup --find --show "$0") && printf B | dd of="$loop" bs=1M seek=1 conv=fsync status=none; losetup -d "$loop"' \
+        "$(image 178)" && is_repaired 178
+same "$(content_of node2 178 diverged)" 66 "so is an edit through a loop device"
+on node1 sh -c 'qm stop 105; qm stop 178' > /dev/null
+
 started 102 && pid=$(guest_pid 102)
 on node1 sh -c 'qm migrate 102 node2 --online 1 --with-local-disks 1 --bwlimit 100 > /run/migrate.log 2>&1' &
 within 120 on node1 grep -q "starting online" /run/migrate.log && edit 102; wait $!
@@ -66,6 +80,18 @@ on node1 ha-manager add 177 2> /dev/null && within 60 ha_has_started node1 177 &
 soon 60 "*loop device $loop has opened*" "and while a loop device is attached to it" on node1 cat /var/log/quorate/quorate-lrmd.log
 same "$(guest_pid 177)" "$pid" "the VM keeps running"
 on node1 sh -c "losetup -d $loop; ha-manager remove 177" > /dev/null
+
+tpm=/var/lib/vz/images/106/vm-106-disk-0.raw
+guest_create_idle node1 106 --tpmstate0 local:1,version=v2.0,format=raw > /dev/null && on node1 ha-manager add 106 2> /dev/null &&
+    within 60 ha_has_started node1 106 && pid=$(guest_pid 106) &&
+    holder=$(on node1 sh -c "setsid sleep 100 3<> $tpm < /dev/null > /dev/null 2>&1 & echo \$!") &&
+    on node1 ha-manager relocate 106 node2 > /dev/null 2>&1
+soon 60 "*sleep (process*has opened*vm-106*" "and while a program has opened its TPM state" on node1 cat /var/log/quorate/quorate-lrmd.log
+same "$(guest_pid 106)" "$pid" "the VM is not restarted"
+on node1 kill "$holder" && within 30 ha_has_started node1 106 && on node1 ha-manager relocate 106 node2 > /dev/null 2>&1 &&
+    within 90 guest_runs_on 106 node2
+ok "its own swtpm does not prevent a relocation"
+on node1 sh -c 'ha-manager remove 106' && on node2 qm stop 106
 
 edit 100
 soon 60 "*run on node 'node1': pvesr run 100-0*'node2': pvesr accept-copy 100*" "the status advises a run for an edited replica" on node1 pvesr status

@@ -33,7 +33,7 @@ create() {
 }
 
 # VMID PATH BYTES: changes a byte in the first BYTES that create() has marked, and keeps the file's mtime.
-# It writes through a mapping, which a synchronous session does not notice, just as it cannot notice a failing device.
+# It writes through a mapping, which raises no fanotify event, just like a failing device.
 flip='import mmap, os, sys
 path, mark = sys.argv[2], bytes([int(sys.argv[1])]) * int(sys.argv[3])
 before = os.stat(path)
@@ -43,7 +43,7 @@ with open(path, "r+b", 0) as file, mmap.mmap(file.fileno(), 0) as image:
     image.flush()
     os.fsync(file.fileno())
 os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))'
-damage() { on node2 python3 -c "$flip" "$1" "$(image "$1")" 4096; }
+damage() { while_receiver_stands node2 "$(image "$1")" python3 -c "$flip" "$1" "$(image "$1")" 4096; }
 
 finds_and_repairs() { # VMID NAME
     is "$(verify "$1")" "*differs from its source*exit [!0]*" "$2 is found"

@@ -72,6 +72,9 @@ replica_end_receiver(uint32_t vmid)
         kill(-pid, SIGKILL);
         g_usleep(10 * 1000);
     }
+    if (was_alive) {
+        replica_forget_stamps(vmid); /* a write that was slow must not count as an edit */
+    }
     unlink(path);
 }
 
@@ -103,6 +106,27 @@ has_receiver_processes(uint32_t vmid)
     return (present_ticks == 0 || present_ticks == ticks) && kill(-pid, 0) == 0;
 }
 
+static bool
+mark_after_session(Replica *replica, const char *volid, const char *path)
+{
+    ReplicaImage image = replica_image_now(replica, volid, path);
+
+    /* The file system of an image that is missing or older may not be mounted yet. */
+    if (image == REPLICA_IMAGE_GONE || image == REPLICA_IMAGE_OLDER
+        || !replication_image_seal(path, NULL)) {
+        return false;
+    }
+    /* In this order, the new mark cannot hide an edit. */
+    g_autofree char *present = replication_image_mark(path);
+    if (replica_is_edited(replica, volid, path)) {
+        return replica_note_edit(replica, volid);
+    }
+    if (present != NULL) {
+        replica_set_mark(replica, volid, present);
+    }
+    return present != NULL;
+}
+
 bool
 replica_close_dead_session(Replica *replica, StorageSet *set)
 {
@@ -121,16 +145,9 @@ replica_close_dead_session(Replica *replica, StorageSet *set)
         if (mark == NULL || replica_mark_shows_edit(mark)) {
             continue;
         }
-        /* The file system of an image that is missing or older may not be mounted yet. */
-        if (path == NULL || replica_image_now(replica, volid, path) != REPLICA_IMAGE_AS_LEFT
-            || !replication_image_seal(path, NULL)) {
+        if (path == NULL || !mark_after_session(replica, volid, path)) {
             return false;
         }
-        g_autofree char *present = replication_image_mark(path);
-        if (present == NULL) {
-            return false;
-        }
-        replica_set_mark(replica, volid, present);
     }
     replica_end_session(replica);
     return true;

@@ -15,6 +15,7 @@
 #include "replication/replica/durability.h"
 #include "block/image.h"
 #include "block/image_seal.h"
+#include "block/write_stamp.h"
 #include "replication/replica/labels.h"
 #include "replication/replica/own_disks.h"
 #include "replication/replica/points.h"
@@ -64,6 +65,30 @@ replica_lock(uint32_t vmid, int wait_ms, GError **error)
 }
 
 static char *
+stamp_directory(uint32_t vmid)
+{
+    return g_strdup_printf(Q_RUN_DIR "/replication/replica-%u.stamps", vmid);
+}
+
+char *
+replica_stamp_path(const Replica *replica, const char *volid)
+{
+    g_autofree char *directory = stamp_directory(replica->vmid);
+    g_autofree char *key = g_strconcat(volid, " ", replica->session, NULL);
+    g_autofree char *name = g_compute_checksum_for_string(G_CHECKSUM_SHA256, key, -1);
+
+    return g_build_filename(directory, name, NULL);
+}
+
+void
+replica_forget_stamps(uint32_t vmid)
+{
+    g_autofree char *directory = stamp_directory(vmid);
+
+    q_dir_remove(directory);
+}
+
+static char *
 record_path(uint32_t vmid, const char *job)
 {
     return g_strdup_printf(REPLICA_DIR "/%u/%s.json", vmid, job);
@@ -93,9 +118,14 @@ replica_write(Replica *replica, GError **error)
     g_autofree char *folder = g_path_get_dirname(path);
     g_autofree char *text = replica_text(replica);
 
-    return q_file_make_dir(folder, 0700, error)
-           && q_record_write_text(Q_RECORD_REPLICA, path, text, error)
-           && durability_note_written(replica->vmid, replica->job, error);
+    if (!q_file_make_dir(folder, 0700, error)
+        || !q_record_write_text(Q_RECORD_REPLICA, path, text, error)) {
+        return false;
+    }
+    if (!replica->in_session || replica->state != REPLICA_IDLE) {
+        replica_forget_stamps(replica->vmid); /* a run or the VM may write now */
+    }
+    return durability_note_written(replica->vmid, replica->job, error);
 }
 
 void
@@ -205,15 +235,30 @@ replica_find(StorageSet *set, const char *volid, bool *there, GError **error)
     return false;
 }
 
+/* A session's images are newer than their marks. Its receiver notices edits as long as it lives. */
+static bool
+is_changed_by_session(const Replica *replica, const char *volid, const char *found)
+{
+    g_autofree char *stamp = replica_stamp_path(replica, volid);
+    const char *time = strrchr(found, ':');
+    char *point = NULL;
+    int64_t seconds = g_ascii_strtoll(time + 1, &point, 10);
+
+    return !write_stamp_left_shows_edit(
+        stamp, &(struct timespec){ seconds, (long)g_ascii_strtoll(point + 1, NULL, 10) });
+}
+
 ReplicaImage
 replica_image_now(const Replica *replica, const char *volid, const char *path)
 {
     const char *mark = replica->marks != NULL ? q_json_string(replica->marks, volid, NULL) : NULL;
     g_autofree char *found = mark != NULL ? replication_image_mark(path) : NULL;
     ReplicaImage image = replica_image_since(mark, found);
-    bool is_own_change = replica->in_session && !replica_mark_shows_edit(mark);
+    bool is_own_change = image == REPLICA_IMAGE_CHANGED && replica->in_session
+                         && !replica_mark_shows_edit(mark)
+                         && is_changed_by_session(replica, volid, found);
 
-    return is_own_change && image == REPLICA_IMAGE_CHANGED ? REPLICA_IMAGE_AS_LEFT : image;
+    return is_own_change ? REPLICA_IMAGE_AS_LEFT : image;
 }
 
 /* What @changes hold may all have to go where the image has none yet. */

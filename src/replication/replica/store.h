@@ -23,6 +23,11 @@ Replica *replica_read(uint32_t vmid, const char *job); /* new if there is none *
 bool replica_write(Replica *replica, GError **error) Q_MUST_CHECK;
 void replica_forget(uint32_t vmid, const char *job);
 
+/** replica_stamp_path: (transfer full): of a session's write stamp (block/write_stamp.h). The
+ * stamps are removed when a record without an open session is written. */
+char *replica_stamp_path(const Replica *replica, const char *volid);
+void replica_forget_stamps(uint32_t vmid);
+
 /** replica_list: (element-type Replica): @vmid 0: all that this node keeps. */
 GPtrArray *replica_list(uint32_t vmid);
 bool replica_is_unclaimed(uint32_t vmid); /* this node has a replica that is not promoted */

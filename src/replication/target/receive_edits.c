@@ -43,6 +43,14 @@ receive_untouched(const Receiver *receiver)
     return volids;
 }
 
+/* Only raw files are watched: QEMU's tools, which we run too, take the snapshots of the others. */
+static bool
+is_watchable(const Volume *volume, const struct stat *file)
+{
+    return S_ISREG(file->st_mode) && strcmp(volume->format, "raw") == 0 && volume->offered == NULL
+           && volume->size > FIRMWARE_MAX_BYTES;
+}
+
 static void
 watch_image(Receiver *receiver, const Volume *volume)
 {
@@ -57,7 +65,6 @@ watch_image(Receiver *receiver, const Volume *volume)
     }
 }
 
-/* Only raw files are watched: QEMU's tools, which we run too, take the snapshots of the others. */
 void
 receive_watch_images(Receiver *receiver)
 {
@@ -71,9 +78,26 @@ receive_watch_images(Receiver *receiver)
         if (receiver->mode == RECEIVE_SESSION) {
             volume->noted = file;
         }
-        if (S_ISREG(file.st_mode) && strcmp(volume->format, "raw") == 0 && volume->offered == NULL
-            && volume->size > FIRMWARE_MAX_BYTES) {
+        if (is_watchable(volume, &file)) {
             watch_image(receiver, volume);
+        }
+    }
+}
+
+void
+receive_stamp_images(Receiver *receiver)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+        g_autofree char *path = replica_stamp_path(receiver->replica, volume->volid);
+        g_autoptr(GError) error = NULL;
+
+        if (is_watchable(volume, &volume->noted) && write_stamp_is_possible(volume->path)) {
+            volume->stamp = write_stamp_new(path, volume->path, &error);
+        }
+        if (error != NULL) {
+            q_warn("VM %u: some edits of '%s' would not be noticed: %s", receiver->vmid,
+                   volume->volid, error->message);
         }
     }
 }
@@ -106,7 +130,8 @@ check_image(Receiver *receiver, const Volume *volume, GError **error)
 {
     bool was_replaced = is_replaced(volume);
 
-    if (was_replaced || foreign_writes_seen(receiver->foreign_writes, volume->path)) {
+    if (was_replaced || write_stamp_shows_edit(volume->stamp)
+        || foreign_writes_seen(receiver->foreign_writes, volume->path)) {
         record_damage(receiver->replica, volume->volid, was_replaced);
     } else if (!is_untouched(receiver, volume)
                || !replica_is_edited(receiver->replica, volume->volid, volume->path)) {

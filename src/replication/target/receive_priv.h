@@ -5,6 +5,7 @@
 #include "replication/core/validity.h"
 #include "block/foreign_writes.h"
 #include "block/image.h"
+#include "block/write_stamp.h"
 #include "replication/target/receive_first.h"
 #include "replication/target/receive_write.h"
 #include "replication/replica/store.h"
@@ -46,6 +47,7 @@ typedef struct {
     bool has_shrunk;    /* on the source, which cannot be done in place */
     bool has_snapshots; /* all of the VM's */
     struct stat noted;  /* its file before it was written; else all zero */
+    WriteStamp *stamp;  /* (nullable) */
     UndoFile *undo;     /* (nullable) */
     bool has_lock;      /* @lock_fd excludes other writers while @image is open */
     int lock_fd;
@@ -122,6 +124,7 @@ bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
 /* receive_edits.c */
 void receive_note_marks(Receiver *receiver);   /* before the copy that is there is judged */
 void receive_watch_images(Receiver *receiver); /* when they are ready to be written */
+void receive_stamp_images(Receiver *receiver); /* when only a session's writer has them */
 /** receive_untouched: (transfer container): IDs of the volumes whose marks would show an edit */
 GPtrArray *receive_untouched(const Receiver *receiver);
 /** receive_check_images: G2, G9: no other program has edited or replaced them. */

@@ -297,6 +297,7 @@ receive_sync_serve(Receiver *receiver, GError **error)
     g_autoptr(GError) cause = NULL;
 
     zfs_cache_enable(false);
+    receive_stamp_images(receiver);
     /* It retries while we have the lock, and so marks the images soon if this process is killed. */
     inspection_request(receiver->vmid, false);
     replica_writer_lock(target.writer);

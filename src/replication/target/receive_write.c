@@ -274,6 +274,23 @@ replica_writer_new(GPtrArray *volumes)
     return writer;
 }
 
+/* While a device is open with O_EXCL, neither it nor its partitions can be mounted. Only that
+ * descriptor can always punch a hole, so it is the one that writes. The host may have claimed the
+ * device without using it, as when it has activated the guest's own LVM. */
+static void
+claim_device(const Volume *volume, Target *target)
+{
+    bool is_raw_device = S_ISBLK(volume->noted.st_mode) && strcmp(volume->format, "raw") == 0;
+    int fd = is_raw_device && open_raw(volume, target, NULL)
+                 ? open(volume->path, O_RDWR | O_EXCL | O_CLOEXEC)
+                 : -1;
+
+    if (fd >= 0) {
+        close(target->fd);
+        target->fd = fd;
+    }
+}
+
 void
 replica_writer_lock(ReplicaWriter *writer)
 {
@@ -281,6 +298,7 @@ replica_writer_lock(ReplicaWriter *writer)
         const Volume *volume = writer->volumes->pdata[i];
 
         writer->targets[i].lock_fd = image_exclude_writers(volume->path);
+        claim_device(volume, &writer->targets[i]);
     }
 }
 
@@ -353,10 +371,12 @@ replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message, G
         || (is_raw && !open_raw(volume, target, error))) {
         return false;
     }
+    write_stamp_begin(volume->stamp);
     bool written = !is_raw    ? write_through_qemu(volume, target, message, error)
                    : has_data ? write_raw(writer, volume, target, message, error)
                               : zero_raw(volume, target, message->offset,
                                          message->offset + message->length, error);
+    write_stamp_end(volume->stamp);
     target->dirty = is_raw || volume->image != NULL;
     return written;
 }

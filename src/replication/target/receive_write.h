@@ -11,7 +11,8 @@ void replica_writer_extend(ReplicaWriter *writer); /* a volume was appended to i
 void replica_writer_free(ReplicaWriter *writer);   /* NULL is fine */
 
 /** replica_writer_lock: keeps QEMU's tools from writing to the images until the writer is freed.
- *  The caller must not open them any more. */
+ *  Devices cannot be mounted either. The caller must have flushed the images, and must not open
+ *  them any more. */
 void replica_writer_lock(ReplicaWriter *writer);
 
 bool replica_writer_write(ReplicaWriter *writer, const ReplicationMessage *message,

@@ -11,6 +11,7 @@ void
 receive_volume_close(Volume *volume)
 {
     g_clear_pointer(&volume->image, replication_image_close);
+    g_clear_pointer(&volume->stamp, write_stamp_free);
     if (volume->has_lock) {
         close(volume->lock_fd);
         volume->has_lock = false;

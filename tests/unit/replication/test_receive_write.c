@@ -124,6 +124,34 @@ mount_ext4(void)
            == 0;
 }
 
+/* The descriptor keeps the loop device attached after the unmount. */
+static void
+test_device_is_claimed(void)
+{
+    g_autofree char *data = g_strnfill(MIB, 'x');
+    const char *mount = "mount -o ro /run/device /run/replica";
+    Disk disk;
+
+    g_assert_cmpint(place_sh("mkdir /run/replica && truncate -s 16M /run/replica.img && "
+                             "mkfs.ext4 -q /run/replica.img 8M && "
+                             "mount -o loop /run/replica.img /run/replica && "
+                             "ln -s $(findmnt -no SOURCE /run/replica) /run/device"),
+                    ==, 0);
+    int fd = open("/run/device", O_RDONLY | O_CLOEXEC);
+    g_assert_cmpint(place_sh("umount /run/replica"), ==, 0);
+    disk_open(&disk, "/run/device", "raw", 16 * MIB);
+    g_assert_cmpint(fstat(fd, &disk.volume.noted), ==, 0);
+    replica_writer_lock(disk.writer);
+    g_assert_cmpint(place_sh(mount), !=, 0);
+    g_assert_true(disk_write(&disk, data, 12 * MIB + 1, MIB, NULL)
+                  && disk_write(&disk, NULL, 12 * MIB, 2 * MIB, NULL)
+                  && replica_writer_flush(disk.writer, NULL));
+    g_assert_cmpint(place_sh("cmp -n 2M -i 12M:0 /run/device /dev/zero"), ==, 0);
+    disk_close(&disk);
+    g_assert_cmpint(place_sh(mount), ==, 0);
+    close(fd);
+}
+
 /* ramfs has neither O_DIRECT nor a way to make holes. */
 static void
 test_thin(gconstpointer directory)
@@ -236,6 +264,7 @@ main(int argc, char **argv)
         g_test_add_data_func("/receive-write/ext4", "/run/ext4", test_file);
         g_test_add_data_func("/receive-write/thin/ext4", "/run/ext4", test_thin);
         g_test_add_func("/receive-write/page-cache", test_page_cache);
+        g_test_add_func("/receive-write/device", test_device_is_claimed);
     }
     g_test_add_func("/receive-write/qcow2", test_qcow2);
     g_test_add_func("/receive-write/full-file-system", test_full_file_system);

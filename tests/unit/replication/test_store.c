@@ -1,3 +1,6 @@
+#include <signal.h>
+#include <sys/wait.h>
+#include "block/write_stamp.h"
 #include "replication/replica/claim.h"
 #include "replication/replica/store.h"
 #include "place.h"
@@ -240,6 +243,61 @@ test_touched(void)
     g_assert_true(replica_remove(replica, set, NULL, NULL));
 }
 
+typedef struct {
+    bool dies_in_write, is_edited_before, is_edited_after;
+} Death;
+
+static void
+write_and_die(const Replica *replica, StorageSet *set, const char *disk, const Death *death)
+{
+    g_autofree char *image = storage_path(set, disk, NULL, NULL, NULL, NULL);
+    g_autofree char *path = replica_stamp_path(replica, disk);
+    WriteStamp *stamp = write_stamp_new(path, image, NULL);
+
+    g_usleep(20 * 1000);
+    if (death->is_edited_before) {
+        place_put(set, disk, "edit");
+    }
+    write_stamp_begin(stamp);
+    int fd = open(image, O_WRONLY);
+    g_assert_cmpint(write(fd, "own", 3), ==, 3);
+    if (!death->dies_in_write) {
+        write_stamp_end(stamp);
+    }
+    raise(SIGKILL);
+}
+
+/* The receiver of a session is killed. Only another program's write counts as an edit. */
+static void
+test_killed_session(gconstpointer data)
+{
+    const Death *death = data;
+    g_autoptr(StorageSet) set = place_storages();
+    g_autofree char *disk = place_disk(set, "files", "a");
+    g_autofree char *path = storage_path(set, disk, NULL, NULL, NULL, NULL);
+    g_autoptr(Replica) replica = copy_of(set, disk, NULL);
+    bool is_edited = death->is_edited_before || death->is_edited_after;
+    int status = 0;
+
+    replica_begin_session(replica, "session");
+    g_assert_true(replica_write(replica, NULL));
+    if (fork() == 0) {
+        write_and_die(replica, set, disk, death);
+    }
+    wait(&status);
+    g_assert_cmpint(WTERMSIG(status), ==, SIGKILL);
+    g_usleep((death->dies_in_write ? 150 : 20) * 1000);
+    if (death->is_edited_after) {
+        place_put(set, disk, "edit");
+    }
+    g_assert_cmpint(replica_is_edited(replica, disk, path), ==, is_edited);
+    g_assert_true(replica_close_dead_session(replica, set) && replica_write(replica, NULL));
+    g_autoptr(Replica) read = replica_read(100, "100-0");
+    g_assert_false(read->in_session);
+    g_assert_cmpint(replica_is_edited(read, disk, path), ==, is_edited);
+    g_assert_true(replica_remove(replica, set, NULL, NULL));
+}
+
 /* A smaller disk has the name of one that was deleted: its copy has its size. */
 static void
 test_smaller(void)
@@ -322,6 +380,16 @@ main(int argc, char **argv)
     g_test_add_func("/store/doubt", test_doubt);
     g_test_add_func("/store/apply-to-older", test_apply_to_older);
     g_test_add_func("/store/touched", test_touched);
+    g_test_add_data_func("/store/killed/idle", &(Death){ 0 }, test_killed_session);
+    g_test_add_data_func("/store/killed/writing", &(Death){ .dies_in_write = true },
+                         test_killed_session);
+    g_test_add_data_func("/store/killed/edit-before", &(Death){ .is_edited_before = true },
+                         test_killed_session);
+    g_test_add_data_func("/store/killed/edit-after", &(Death){ .is_edited_after = true },
+                         test_killed_session);
+    g_test_add_data_func("/store/killed/writing-then-edit",
+                         &(Death){ .dies_in_write = true, .is_edited_after = true },
+                         test_killed_session);
     g_test_add_func("/store/smaller", test_smaller);
     g_test_add_func("/store/changes-apart", test_changes_apart);
     g_test_add_func("/store/unusable-record", test_unusable_record);
