@@ -9,7 +9,7 @@ n() { on node1 "$@" 2>&1; }
 quietly() { local said; said=$("$@" 2>&1) || { echo "# ${said//$'\n'/$'\n# '}"; return 1; }; }
 guide() { # TEXT: the guide's first command that contains it
     local line
-    line=$(sed -n 's/^ *node1# //p' "$page" | grep -m1 -F -e "$1") && quietly n sh -c "${line//\/srv/\/mnt\/shared}"
+    line=$(sed -n 's/ *# on node1$//p' "$page" | grep -m1 -F -e "$1") && quietly n sh -c "${line//\/srv/\/mnt\/shared}"
 }
 as_ada() { n curl -sk -H "Authorization: PVEAPIToken=ada@pve!ci=$token" -w ' %{http_code}' "https://127.0.0.1:8006/api2/json$1" "${@:2}"; }
 archives() { n find $dir -name 'pvecm-backup-*.tar' -printf '%f\n'; }

@@ -9,7 +9,7 @@ old=/mnt/shared/old
 # guide TEXT: runs the guide's first command that contains TEXT on node1, with /srv in the lab's shared directory.
 guide() {
     local line
-    line=$(sed -n 's/^ *\(node1\|old\)# //p' "$source/docs/guide/import.md" | grep -m1 -F -e "$1") || { echo "not in the guide: $1"; return 1; }
+    line=$(sed -n 's/ *# on \(node1\|the old node\)$//p' "$source/docs/guide/import.md" | grep -m1 -F -e "$1") || { echo "not in the guide: $1"; return 1; }
     line=${line//\/var\/lib\/pve-cluster/$old}
     on node1 sh -c "${line//\/srv/\/mnt\/shared}" 2>&1
 }

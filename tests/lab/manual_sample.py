@@ -2,7 +2,7 @@
 """manual_sample.py PAGE MARK [VARIABLE | --exact]: compares standard input with sample output in the guide.
 
 The sample is the block ```text of docs/guide/PAGE that contains MARK. Each of its lines must be in the input, in the same
-order; the input may have more lines, and a prefix such as a log's timestamp. Lines with a prompt are skipped.
+order; the input may have more lines, and a prefix such as a log's timestamp.
 Numbers, dates and units of size may differ unless --exact is given. So may what the regular expression VARIABLE matches.
 """
 import pathlib
@@ -28,7 +28,7 @@ def main(page, mark, variable="…"):
     output = sys.stdin.read().splitlines()
     rest = iter(output)
     for line in sample.splitlines():
-        if not re.match(r"\w*# |…$", line) and not any(re.search(pattern_of(line, variable) + r"\s*$", got) for got in rest):
+        if line != "…" and not any(re.search(pattern_of(line, variable) + r"\s*$", got) for got in rest):
             print(f"# {page} shows: {line}", *(f"#   {got}" for got in output), sep="\n")
             return 1
     return 0

@@ -11,11 +11,11 @@ step() { # HEADING NUMBER: the commands of that step
     local node command output
     while read -r node command; do
         ran=$((ran + 1))
-        output=$(printf 'yes\n%s\n' "$(lab password)" | lab exec "${node%#}" -- sh -c "$command" 2>&1)
+        output=$(printf 'yes\n%s\n' "$(lab password)" | lab exec "$node" -- sh -c "$command" 2>&1)
         ok "$node $command" || { echo "# ${output//$'\n'/$'\n# '}"; exit 1; }
     done < <(awk -v heading="## $1" -v number="$2." '/^## / { section = $0 } /^[0-9]\. / { step = $1 }
-                 section == heading && step == number && /^ *node[0-9]# /' "$guide" |
-             sed "s/192\.0\.2\./10.77.0./g; s/198\.51\.100\./10.77.1./g; s,/dev/sdb,$disk,")
+                 section == heading && step == number && /# on node[0-9]$/ { print $NF, $0 }' "$guide" |
+             sed "s/ *# on node.$//; s/192\.0\.2\./10.77.0./g; s/198\.51\.100\./10.77.1./g; s,/dev/sdb,$disk,")
 }
 reinstall() { lab reinstall node3 && lab power on node3 && within 120 on node3 test -e /etc/pve/nodes/node3/pve-ssl.pem; }
 own_mounts() { # NODE
