@@ -4,6 +4,7 @@
 #include "ops/stream_network.h"
 #include "replication/state/files.h"
 #include "replication/migrate/left.h"
+#include "replication/replica/own_check.h"
 #include "replication/state/report.h"
 #include "replication/source/run.h"
 #include "replication/jobs/schedule.h"
@@ -82,6 +83,20 @@ tidy_up(ApiCall *call, CfsClient *cfs, uint32_t vmid, GError **error)
     return lock != NULL && left_settle(&run, vmid, error);
 }
 
+/* G8: the replica stays in sync if a stopped VM's own disks are lost, but that is no success. Other
+ * errors of the check are those of a VM that is starting. */
+static bool
+wait_for_sync(CfsClient *cfs, const ReplicationJob *job, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (!sync_job_wait(cfs, job, error)) {
+        return false;
+    }
+    return guest_running(job->vmid) || own_disks_check_source(cfs, job->vmid, &cause)
+           || cause->code != Q_ERROR_CONFLICT || q_propagate_error(error, &cause);
+}
+
 static bool
 run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
 {
@@ -113,7 +128,7 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
         return q_set_error(error, Q_ERROR_CONFLICT, "job '%s' is disabled", job->id);
     }
     return replication_check_here(cfs, job, error)
-           && (sync_job_is_active(job) ? sync_job_wait(cfs, job, error)
+           && (sync_job_is_active(job) ? wait_for_sync(cfs, job, error)
                                        : run_job(call, cfs, job, args, error));
 }
 
