@@ -85,5 +85,5 @@ step "A replaced node" 3
 runs_on 101 node3 && within 120 on node1 pvesr run 100-0; ok "the rule and the jobs go on"
 same "$(guest_boot_id 100) $(guest_boot_id 101)" "$boot $second_boot" "no VM was restarted for it"
 same "$(lab history --overlaps)" "" "no VM ran twice"
-same "$ran" "$(grep -c '^ *node[0-9]# ' "$guide")" "every command of the page has run"
+same "$ran" "$(grep -c '# on node[0-9]$' "$guide")" "every command of the page has run"
 on node1 losetup -d "${disks[@]}"
