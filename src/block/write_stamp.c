@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <signal.h>
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -12,12 +13,13 @@
 
 #define NS_PER_S G_GINT64_CONSTANT(1000000000)
 
-/* A write sets the time when it begins. If the process dies in one, that time is not known. */
+/* A write sets the time when it begins. After SIGKILL in a write, that time is not known, and a
+ * write that was delayed for longer counts as an edit. */
 #define WRITE_DELAY_NS (NS_PER_S / 10)
 
 typedef struct {
     int64_t until_ns; /* none of our writes has a later time; 0: not known yet */
-    int64_t is_edited;
+    int32_t is_writing, is_edited;
 } Shared;
 
 struct WriteStamp {
@@ -25,6 +27,8 @@ struct WriteStamp {
     int image_fd;
     volatile Shared *shared;
 };
+
+static volatile Shared *volatile writing; /* (nullable) */
 
 bool
 write_stamp_is_possible(const char *image)
@@ -56,6 +60,26 @@ modified_ns_of(const WriteStamp *stamp)
     struct stat file;
 
     return fstat(stamp->image_fd, &file) == 0 ? ns_of(&file.st_mtim) : 0;
+}
+
+static void
+allow_write_until_now(volatile Shared *shared)
+{
+    struct timespec now;
+    int64_t until_ns = shared->until_ns; /* later if the clock was set back */
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    shared->until_ns = MAX(until_ns, ns_of(&now) + WRITE_DELAY_NS);
+}
+
+/* A handler runs only after the write has returned, however slow the disk is. */
+static void
+on_terminate(int number)
+{
+    if (writing != NULL) {
+        allow_write_until_now(writing);
+    }
+    raise(number);
 }
 
 static bool
@@ -91,6 +115,8 @@ write_stamp_new(const char *path, const char *image, GError **error)
         return NULL;
     }
     write_stamp_end(stamp);
+    sigaction(SIGTERM, &(struct sigaction){ .sa_handler = on_terminate, .sa_flags = SA_RESETHAND },
+              NULL);
     return stamp;
 }
 
@@ -132,9 +158,9 @@ void
 write_stamp_begin(WriteStamp *stamp)
 {
     if (stamp != NULL && !write_stamp_shows_edit(stamp)) {
-        int64_t until_ns = stamp->shared->until_ns; /* later if the clock was set back */
-
-        stamp->shared->until_ns = MAX(until_ns, (g_get_real_time() * 1000) + WRITE_DELAY_NS);
+        writing = stamp->shared;
+        stamp->shared->is_writing = true;
+        allow_write_until_now(stamp->shared);
     }
 }
 
@@ -143,6 +169,8 @@ write_stamp_end(WriteStamp *stamp)
 {
     if (stamp != NULL) {
         stamp->shared->until_ns = modified_ns_of(stamp);
+        stamp->shared->is_writing = false;
+        writing = NULL;
     }
 }
 
@@ -159,4 +187,19 @@ write_stamp_left_shows_edit(const char *path, const struct timespec *modified)
         flock(fd, LOCK_SH | LOCK_NB) == 0 && read(fd, &shared, sizeof shared) == sizeof shared;
     close(fd);
     return is_left && shows_edit(shared, ns_of(modified));
+}
+
+void
+write_stamp_excuse_write(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    Shared shared;
+
+    if (fd < 0) {
+        return;
+    }
+    if (read(fd, &shared, sizeof shared) == sizeof shared && shared.is_writing) {
+        unlink(path);
+    }
+    close(fd);
 }

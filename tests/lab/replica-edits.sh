@@ -56,7 +56,8 @@ started 178 && on node1 pvesr create-local-job 178-0 node2 --sync 1 --sync-timeo
     on node2 sh -c 'loop=$(losetup --find --show "$0") && printf B | dd of="$loop" bs=1M seek=1 conv=fsync status=none; losetup -d "$loop"' \
         "$(image 178)" && is_repaired 178
 same "$(content_of node2 178 diverged)" 66 "so is an edit through a loop device"
-on node1 sh -c 'qm stop 105; qm stop 178' > /dev/null
+on node1 sh -c 'qm stop 105; qm stop 178' > /dev/null && run_job node1 105-0 && on node1 rm "$(image 105)"
+is "$(on node1 pvesr run 105-0 2>&1; echo "exit $?")" "*cannot use the disks of VM 105*exit [!0]*" "a run fails if the stopped VM's disk is lost"
 
 started 102 && pid=$(guest_pid 102)
 on node1 sh -c 'qm migrate 102 node2 --online 1 --with-local-disks 1 --bwlimit 100 > /run/migrate.log 2>&1' &
@@ -106,7 +107,8 @@ lab power on node1 && lab power on node3 && within 90 lab_is_whole && within 60 
     within 90 job_in_sync node1 104-0 && within 30 has_open_session 104
 ok "a job returns to sync afterwards"
 
-lab power off node1 && edit 104 && within 60 on node2 qm recover 104 --node-is-off node1 > /dev/null 2>&1 &&
+# The receiver cannot check the image, as when it waits for the rest of a message.
+lab power off node1 && on node2 pkill -STOP -f 'stream /replication/104-0' && edit 104 && within 60 on node2 qm recover 104 --node-is-off node1 > /dev/null 2>&1 &&
     on node2 mv /etc/pve/nodes/node1/qemu-server/104.conf /etc/pve/nodes/node2/qemu-server/
 ok "a synchronous replica is edited just after its source has failed"
 is "$(on node2 qm start 104 2>&1; echo "exit $?")" "*pvesr accept-copy 104*exit [!0]*" "the VM does not start from it"

@@ -73,7 +73,7 @@ replica_end_receiver(uint32_t vmid)
         g_usleep(10 * 1000);
     }
     if (was_alive) {
-        replica_forget_stamps(vmid); /* a write that was slow must not count as an edit */
+        replica_excuse_last_write(vmid);
     }
     unlink(path);
 }

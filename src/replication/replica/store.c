@@ -81,11 +81,16 @@ replica_stamp_path(const Replica *replica, const char *volid)
 }
 
 void
-replica_forget_stamps(uint32_t vmid)
+replica_excuse_last_write(uint32_t vmid)
 {
     g_autofree char *directory = stamp_directory(vmid);
+    g_autoptr(GPtrArray) names = q_dir_names(directory, "[!.]*");
 
-    q_dir_remove(directory);
+    for (guint i = 0; i < names->len; i++) {
+        g_autofree char *path = g_build_filename(directory, names->pdata[i], NULL);
+
+        write_stamp_excuse_write(path);
+    }
 }
 
 static char *
@@ -123,7 +128,9 @@ replica_write(Replica *replica, GError **error)
         return false;
     }
     if (!replica->in_session || replica->state != REPLICA_IDLE) {
-        replica_forget_stamps(replica->vmid); /* a run or the VM may write now */
+        g_autofree char *stamps = stamp_directory(replica->vmid);
+
+        q_dir_remove(stamps); /* a run or the VM may write now */
     }
     return durability_note_written(replica->vmid, replica->job, error);
 }

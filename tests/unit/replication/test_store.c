@@ -244,6 +244,7 @@ test_touched(void)
 }
 
 typedef struct {
+    bool is_terminated; /* after a slow write; else it is killed */
     bool dies_in_write, is_edited_before, is_edited_after;
 } Death;
 
@@ -259,12 +260,13 @@ write_and_die(const Replica *replica, StorageSet *set, const char *disk, const D
         place_put(set, disk, "edit");
     }
     write_stamp_begin(stamp);
+    g_usleep(death->is_terminated ? 200 * 1000 : 0);
     int fd = open(image, O_WRONLY);
     g_assert_cmpint(write(fd, "own", 3), ==, 3);
     if (!death->dies_in_write) {
         write_stamp_end(stamp);
     }
-    raise(SIGKILL);
+    raise(death->is_terminated ? SIGTERM : SIGKILL);
 }
 
 /* The receiver of a session is killed. Only another program's write counts as an edit. */
@@ -285,7 +287,7 @@ test_killed_session(gconstpointer data)
         write_and_die(replica, set, disk, death);
     }
     wait(&status);
-    g_assert_cmpint(WTERMSIG(status), ==, SIGKILL);
+    g_assert_cmpint(WTERMSIG(status), ==, death->is_terminated ? SIGTERM : SIGKILL);
     g_usleep((death->dies_in_write ? 150 : 20) * 1000);
     if (death->is_edited_after) {
         place_put(set, disk, "edit");
@@ -389,6 +391,9 @@ main(int argc, char **argv)
                          test_killed_session);
     g_test_add_data_func("/store/killed/writing-then-edit",
                          &(Death){ .dies_in_write = true, .is_edited_after = true },
+                         test_killed_session);
+    g_test_add_data_func("/store/killed/slow-write",
+                         &(Death){ .is_terminated = true, .dies_in_write = true },
                          test_killed_session);
     g_test_add_func("/store/smaller", test_smaller);
     g_test_add_func("/store/changes-apart", test_changes_apart);
