@@ -236,6 +236,9 @@ read_unclaimed(OwnCopy *own, GError **error)
 
         if (changed != NULL) {
             note_replaced(own, changed, "replaced or modified after the recovery");
+            if (replica->in_session) {
+                replica_note_edit(replica, changed); /* a reboot removes the write stamp */
+            }
         } else {
             own_copy_lose(own, "%s", assessment.doubt);
         }
