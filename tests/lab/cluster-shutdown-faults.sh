@@ -31,6 +31,17 @@ lab daemon start node2 cfsd
 within $((deadline - SECONDS)) all_off node1 node3; ok "nodes that lose quorum are off within the 60 s"
 within 60 all_off node2 && lab heal && comes_up node1 node2 node3; ok "and the cluster comes back" || exit
 
+on node1 qm set 100 --startup order=1,down=1 > /dev/null && on node2 qm set 101 --startup order=2,down=1 > /dev/null &&
+    guest_create_idle node3 103 --startup order=4,down=60 > /dev/null && on node3 qm set 102 --startup order=3,down=1 > /dev/null &&
+    on node3 ha-manager remove vm:102 && on node3 qm start 103 && within 60 ha_has_started node1 100 &&
+    begin_shutdown node1 --wait 0 && within 30 shutdown_has node1 'all(.nodes[]; .phase == "stopping")' &&
+    lab partition node1,node2 node3 && within 60 all_off node1 node2 && power_on node1 node2 &&
+    within 60 guest_runs_on 101 node2 && pid=$(guest_pid 101) && guest_runs_on 103 node3 && lab heal
+ok "two nodes are up again while a node that was cut off still stops its VM" || exit
+within 180 lab_says "node3 node3" nodes_of 103 && within 90 all_run; ok "that node reboots, and starts its VMs"
+same "$(guest_pid 101)" "$pid" "the others do not shut down again"
+on node3 sh -c 'qm stop 103; ha-manager add vm:102' && within 60 is_up node1 && within 60 ha_has_started node3 102
+
 lab partition node2 node1,node3 && within 60 lab_says "*there is no quorum*node1 is offline*" on node2 pvecm shutdown --dry-run 1
 ok "without quorum, a dry run warns"
 begin_shutdown node2 --timeout 30 && within 60 all_off node2 && node_is_on node1 && is_armed node1

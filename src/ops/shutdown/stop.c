@@ -36,6 +36,7 @@ typedef struct {
     int64_t began_ms, scanned_ms;
     int threads; /* atomic: those of run_beside() */
     int ended;   /* atomic */
+    int reboots; /* atomic */
 } Stop;
 
 static bool
@@ -318,6 +319,7 @@ tick(Stop *stop)
     report->request = shutdown_request_ref(stop->request);
     list_vms(stop, cluster);
     g_autoptr(GArray) actions = decide(stop, cluster);
+    g_atomic_int_set(&stop->reboots, stop->core.is_late);
     for (guint i = 0; i < actions->len; i++) {
         carry_out(stop, cluster, &g_array_index(actions, ShutdownStopAction, i));
     }
@@ -369,7 +371,7 @@ force_power_off_at(Ops *ops, int64_t deadline_ms)
 }
 
 static bool
-power_off(Ops *ops, const ShutdownRequest *request, GError **error)
+power_off(Ops *ops, const ShutdownRequest *request, bool reboots, GError **error)
 {
     g_autoptr(GArray) vmids = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
 
@@ -386,7 +388,7 @@ power_off(Ops *ops, const ShutdownRequest *request, GError **error)
     }
     Q_BEST_EFFORT(q_file_write_atomic(SHUTDOWN_OFF_FILE, "", 0, 0600,
                                       NULL)); /* else some steps are repeated */
-    if (!q_machine_end(false, error)) {
+    if (!q_machine_end(reboots, error)) {
         unlink(SHUTDOWN_OFF_FILE); /* quorate-schedd retries */
         return false;
     }
@@ -417,5 +419,5 @@ shutdown_stop_run(Ops *ops, GError **error)
         reload_request(&request);
     }
     g_usleep(LAST_REPORT_MS * G_TIME_SPAN_MILLISECOND);
-    return power_off(ops, request, error);
+    return power_off(ops, request, g_atomic_int_get(&stop.reboots), error);
 }

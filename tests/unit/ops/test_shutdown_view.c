@@ -43,11 +43,32 @@ test_unrecorded_node(void)
     g_assert_true(shutdown_allows_startup(before));
 }
 
+/* Node b was cut off, and still stops its VMs when a has been powered on again. */
+static void
+test_late_node(void)
+{
+    g_autoptr(ShutdownView) view = view_of("a", "new");
+    ShutdownReport *report = shutdown_report_from_list(NULL);
+
+    report->phase = SHUTDOWN_STOPPING;
+    report->request = shutdown_request_ref(view->record->request);
+    g_hash_table_insert(view->reports, g_strdup("b"), report);
+    g_assert_nonnull(shutdown_in_progress(view));
+    view->record->state = SHUTDOWN_RECORD_STARTING;
+    g_assert_null(shutdown_in_progress(view));
+    g_assert_true(shutdown_allows_startup(view));
+
+    shutdown_request_unref(report->request);
+    report->request = shutdown_request_new("next", "root@pam", 50, 900, 0);
+    g_assert_nonnull(shutdown_in_progress(view));
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/shutdown-view/recorded-node", test_recorded_node);
     g_test_add_func("/shutdown-view/unrecorded-node", test_unrecorded_node);
+    g_test_add_func("/shutdown-view/late-node", test_late_node);
     return g_test_run();
 }

@@ -127,6 +127,18 @@ silent_nodes(const ShutdownView *view, const char *except)
     return nodes;
 }
 
+/* The reports and the record of a node that has just become reachable may not have arrived yet. */
+static void
+count_silent_nodes(const Step *step)
+{
+    g_autoptr(GPtrArray) silent = silent_nodes(step->view, NULL);
+
+    if (silent->len > step->stop->silent_count) {
+        step->stop->silent_ms = step->facts->now_ms;
+    }
+    step->stop->silent_count = silent->len;
+}
+
 /* A node stays up until then, because the others need its vote and its replicas. */
 static bool
 all_are_ready(const ShutdownView *view)
@@ -210,9 +222,11 @@ advance(const Step *step)
     ShutdownReport *report = step->report;
     const char *awaited = awaited_node(step);
     bool is_ready = report->phase == SHUTDOWN_READY && all_are_ready(step->view) && awaited == NULL;
-    g_autoptr(GPtrArray) silent = silent_nodes(step->view, awaited);
+    g_autoptr(GPtrArray) silent =
+        step->stop->is_late ? g_ptr_array_new() : silent_nodes(step->view, awaited);
 
     if (step->stop->plain == NULL && silent->len > 0
+        && facts->now_ms - step->stop->silent_ms >= JOIN_MS
         && (is_ready || is_past(step, PLAIN_PERCENT))) {
         step->stop->plain = g_ptr_array_ref(silent);
         act(step, (ShutdownStopAction){ SHUTDOWN_STOP_PLAIN_NODES });
@@ -229,7 +243,9 @@ advance(const Step *step)
         log_line(step, "ready to power off");
         report->phase = SHUTDOWN_READY;
     } else if (is_ready && silent->len == 0) {
-        log_line(step, "powering off");
+        log_line(step, "%s",
+                 step->stop->is_late ? "the other nodes have started up again: rebooting"
+                                     : "powering off");
         report->phase = SHUTDOWN_OFF;
     }
 }
@@ -250,6 +266,8 @@ shutdown_stop_step(ShutdownStop *stop, const ShutdownStopFacts *facts)
     if (facts->view->quorate) {
         stop->quorate_ms = facts->now_ms;
     }
+    count_silent_nodes(&step);
+    stop->is_late = shutdown_is_over(facts->view, stop->report->request);
     if (is_past(&step, SHUTDOWN_OFF_PERCENT)) {
         log_line(&step, "WARN: the time is up in the phase '%s': powering off",
                  shutdown_report_phase_name(stop->report));
@@ -260,7 +278,7 @@ shutdown_stop_step(ShutdownStop *stop, const ShutdownStopFacts *facts)
         advance(&step);
     }
     act(&step, (ShutdownStopAction){ SHUTDOWN_STOP_PUBLISH });
-    if (facts->view->quorate && !facts->is_recorded) {
+    if (facts->view->quorate && !facts->is_recorded && !stop->is_late) {
         act(&step, (ShutdownStopAction){ SHUTDOWN_STOP_RECORD });
     }
     return step.actions;

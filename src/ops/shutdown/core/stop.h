@@ -11,6 +11,9 @@ typedef struct {
     ShutdownReport *report; /* borrowed; the task keeps its request current */
     int64_t began_ms, quorate_ms, stopping_ms;
     GPtrArray *plain; /* (nullable): the nodes that are sent an ordinary shutdown; set only once */
+    guint silent_count; /* of the online nodes that report no shutdown, */
+    int64_t silent_ms;  /* and when it has last risen */
+    bool is_late;       /* the others have started up again, so this node reboots */
 
     /* A node that reboots for a rolling update, until it is back. */
     char *rebooting; /* (nullable) */

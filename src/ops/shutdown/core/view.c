@@ -98,6 +98,17 @@ recorded_request(const ShutdownView *view)
     return record_is_current(view) ? earlier(view, NULL, view->record->request) : NULL;
 }
 
+bool
+shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request)
+{
+    const ShutdownRecord *record = view->record;
+
+    return request != NULL && record->request != NULL
+           && g_str_equal(record->request->id, request->id)
+           && (shutdown_record_is(record, SHUTDOWN_RECORD_STARTING)
+               || shutdown_record_is(record, SHUTDOWN_RECORD_DONE));
+}
+
 /* Just after the power-on, the known boots of the other nodes are still the recorded ones. Only its
  * own boot tells a node then that the shutdown is over, so an unrecorded node needs a report. */
 ShutdownRequest *
@@ -109,7 +120,8 @@ shutdown_in_progress(const ShutdownView *view)
     for (guint i = 0; i < view->online->len; i++) {
         const ShutdownReport *report = shutdown_report_of(view, view->online->pdata[i]);
 
-        if (shutdown_goes_down(report) && report->phase != SHUTDOWN_OFF) {
+        if (shutdown_goes_down(report) && report->phase != SHUTDOWN_OFF
+            && !shutdown_is_over(view, report->request)) {
             request = earlier(view, request, report->request);
         }
     }

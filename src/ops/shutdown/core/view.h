@@ -26,6 +26,10 @@ const char *shutdown_boot_of(const ShutdownView *view, const char *node, const c
 bool shutdown_is_online(const ShutdownView *view, const char *node);
 bool shutdown_has_rebooted(const ShutdownView *view, const char *node); /* since the record */
 
+/** shutdown_is_over: the startup after @request (nullable) has begun. A node that was cut off may
+ *  still be carrying it out. */
+bool shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request);
+
 /** shutdown_in_progress: (nullable): the request with the earliest deadline among those that the
  *  online nodes are carrying out; borrowed */
 ShutdownRequest *shutdown_in_progress(const ShutdownView *view);
