@@ -13,12 +13,12 @@
 
 #define NS_PER_S G_GINT64_CONSTANT(1000000000)
 
-/* A write sets the time when it begins. After SIGKILL in a write, that time is not known, and a
- * write that was delayed for longer counts as an edit. */
+/* A write sets the time when it begins. After SIGKILL in a write, that time is not known. A write
+ * that was delayed for longer counts as an edit, unless a reader has seen it hang. */
 #define WRITE_DELAY_NS (NS_PER_S / 10)
 
 typedef struct {
-    int64_t until_ns; /* none of our writes has a later time; 0: not known yet */
+    int64_t until_ns; /* none of our writes has a later time; 0: not known */
     int32_t is_writing, is_edited;
 } Shared;
 
@@ -177,16 +177,21 @@ write_stamp_end(WriteStamp *stamp)
 bool
 write_stamp_left_shows_edit(const char *path, const struct timespec *modified)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
     Shared shared;
 
     if (fd < 0) {
         return false;
     }
-    bool is_left =
-        flock(fd, LOCK_SH | LOCK_NB) == 0 && read(fd, &shared, sizeof shared) == sizeof shared;
+    bool is_left = flock(fd, LOCK_SH | LOCK_NB) == 0;
+    bool is_read = read(fd, &shared, sizeof shared) == sizeof shared;
+    if (is_read && !is_left && shared.is_writing && g_get_real_time() * 1000 > shared.until_ns) {
+        const int64_t unknown_ns = 0;
+
+        Q_BEST_EFFORT(pwrite(fd, &unknown_ns, sizeof unknown_ns, offsetof(Shared, until_ns)) > 0);
+    }
     close(fd);
-    return is_left && shows_edit(shared, ns_of(modified));
+    return is_read && is_left && shows_edit(shared, ns_of(modified));
 }
 
 void

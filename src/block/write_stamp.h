@@ -25,7 +25,8 @@ void write_stamp_end(WriteStamp *stamp);
 bool write_stamp_shows_edit(WriteStamp *stamp);
 
 /** write_stamp_left_shows_edit: the same for a stamp that has been freed, or whose process has
- *  died. @modified: the image's time now */
+ *  died. @modified: the image's time now
+ *  If the process hangs in a write, this notes that, so the write never counts as an edit. */
 bool write_stamp_left_shows_edit(const char *path, const struct timespec *modified);
 
 /** write_stamp_excuse_write: its process was just killed. If that was in a write, which may take

@@ -245,6 +245,7 @@ test_touched(void)
 
 typedef struct {
     bool is_terminated; /* after a slow write; else it is killed */
+    bool is_seen_hanging;
     bool dies_in_write, is_edited_before, is_edited_after;
 } Death;
 
@@ -260,7 +261,9 @@ write_and_die(const Replica *replica, StorageSet *set, const char *disk, const D
         place_put(set, disk, "edit");
     }
     write_stamp_begin(stamp);
-    g_usleep(death->is_terminated ? 200 * 1000 : 0);
+    g_usleep(death->is_terminated || death->is_seen_hanging ? 200 * 1000 : 0);
+    g_assert_false(death->is_seen_hanging
+                   && write_stamp_left_shows_edit(path, &(struct timespec){ 0 }));
     int fd = open(image, O_WRONLY);
     g_assert_cmpint(write(fd, "own", 3), ==, 3);
     if (!death->dies_in_write) {
@@ -394,6 +397,9 @@ main(int argc, char **argv)
                          test_killed_session);
     g_test_add_data_func("/store/killed/slow-write",
                          &(Death){ .is_terminated = true, .dies_in_write = true },
+                         test_killed_session);
+    g_test_add_data_func("/store/killed/hanging",
+                         &(Death){ .is_seen_hanging = true, .dies_in_write = true },
                          test_killed_session);
     g_test_add_func("/store/smaller", test_smaller);
     g_test_add_func("/store/changes-apart", test_changes_apart);
