@@ -7,15 +7,14 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include "block/image_seal.h"
 #include "storage/open_volume.h"
 
 #define NS_PER_S G_GINT64_CONSTANT(1000000000)
 
-/* A write sets the time when it begins. After SIGKILL in a write, that time is not known. A write
- * that was delayed for longer counts as an edit, unless a reader has seen it hang. */
-#define WRITE_DELAY_NS (NS_PER_S / 10)
+#define CLOCK_TICK_NS (NS_PER_S / 100)
 
 typedef struct {
     int64_t until_ns; /* none of our writes has a later time; 0: not known */
@@ -23,12 +22,13 @@ typedef struct {
 } Shared;
 
 struct WriteStamp {
-    int fd; /* locked */
+    int fd; /* locked, also by the recorder */
     int image_fd;
     volatile Shared *shared;
+    bool has_written;
+    GPid recorder;   /* 0: none */
+    int recorder_fd; /* its input */
 };
-
-static volatile Shared *volatile writing; /* (nullable) */
 
 bool
 write_stamp_is_possible(const char *image)
@@ -60,26 +60,6 @@ modified_ns_of(const WriteStamp *stamp)
     struct stat file;
 
     return fstat(stamp->image_fd, &file) == 0 ? ns_of(&file.st_mtim) : 0;
-}
-
-static void
-allow_write_until_now(volatile Shared *shared)
-{
-    struct timespec now;
-    int64_t until_ns = shared->until_ns; /* later if the clock was set back */
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    shared->until_ns = MAX(until_ns, ns_of(&now) + WRITE_DELAY_NS);
-}
-
-/* A handler runs only after the write has returned, however slow the disk is. */
-static void
-on_terminate(int number)
-{
-    if (writing != NULL) {
-        allow_write_until_now(writing);
-    }
-    raise(number);
 }
 
 static bool
@@ -115,8 +95,6 @@ write_stamp_new(const char *path, const char *image, GError **error)
         return NULL;
     }
     write_stamp_end(stamp);
-    sigaction(SIGTERM, &(struct sigaction){ .sa_handler = on_terminate, .sa_flags = SA_RESETHAND },
-              NULL);
     return stamp;
 }
 
@@ -125,6 +103,11 @@ write_stamp_free(WriteStamp *stamp)
 {
     if (stamp == NULL) {
         return;
+    }
+    if (stamp->recorder != 0) {
+        kill(stamp->recorder, SIGKILL);
+        waitpid(stamp->recorder, NULL, 0);
+        close(stamp->recorder_fd);
     }
     if (stamp->shared != NULL) {
         munmap((void *)stamp->shared, sizeof(Shared));
@@ -154,14 +137,35 @@ write_stamp_shows_edit(WriteStamp *stamp)
     return stamp != NULL && stamp->shared->is_edited;
 }
 
+/* If this process is killed in a write, that write may set its time much later, but not after the
+ * exit. A shell waits for that and appends a byte to the stamp, whose own time then is the limit.
+ */
+static void
+start_exit_recorder(WriteStamp *stamp)
+{
+    const char *argv[] = { "/bin/sh", "-c", "trap '' TERM; read -r line; echo", NULL };
+
+    stamp->has_written = true;
+    if (!g_spawn_async_with_pipes_and_fds(
+            NULL, argv, NULL,
+            G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_CLOEXEC_PIPES | G_SPAWN_STDERR_TO_DEV_NULL, NULL,
+            NULL, -1, stamp->fd, -1, NULL, NULL, 0, &stamp->recorder, &stamp->recorder_fd, NULL,
+            NULL, NULL)) {
+        stamp->recorder = 0;
+    }
+}
+
 void
 write_stamp_begin(WriteStamp *stamp)
 {
-    if (stamp != NULL && !write_stamp_shows_edit(stamp)) {
-        writing = stamp->shared;
-        stamp->shared->is_writing = true;
-        allow_write_until_now(stamp->shared);
+    if (stamp == NULL) {
+        return;
     }
+    if (!stamp->has_written) {
+        start_exit_recorder(stamp);
+    }
+    write_stamp_shows_edit(stamp);
+    stamp->shared->is_writing = true;
 }
 
 void
@@ -170,41 +174,26 @@ write_stamp_end(WriteStamp *stamp)
     if (stamp != NULL) {
         stamp->shared->until_ns = modified_ns_of(stamp);
         stamp->shared->is_writing = false;
-        writing = NULL;
     }
 }
 
 bool
 write_stamp_left_shows_edit(const char *path, const struct timespec *modified)
 {
-    int fd = open(path, O_RDWR | O_CLOEXEC);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
     Shared shared;
+    struct stat file;
 
     if (fd < 0) {
         return false;
     }
-    bool is_left = flock(fd, LOCK_SH | LOCK_NB) == 0;
-    bool is_read = read(fd, &shared, sizeof shared) == sizeof shared;
-    if (is_read && !is_left && shared.is_writing && g_get_real_time() * 1000 > shared.until_ns) {
-        const int64_t unknown_ns = 0;
-
-        Q_BEST_EFFORT(pwrite(fd, &unknown_ns, sizeof unknown_ns, offsetof(Shared, until_ns)) > 0);
-    }
+    bool is_left = flock(fd, LOCK_SH | LOCK_NB) == 0
+                   && read(fd, &shared, sizeof shared) == sizeof shared && fstat(fd, &file) == 0;
     close(fd);
-    return is_read && is_left && shows_edit(shared, ns_of(modified));
-}
+    if (is_left && shared.is_writing) {
+        bool has_exit = file.st_size > (off_t)sizeof shared;
 
-void
-write_stamp_excuse_write(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    Shared shared;
-
-    if (fd < 0) {
-        return;
+        shared.until_ns = has_exit ? MAX(shared.until_ns, ns_of(&file.st_mtim) + CLOCK_TICK_NS) : 0;
     }
-    if (read(fd, &shared, sizeof shared) == sizeof shared && shared.is_writing) {
-        unlink(path);
-    }
-    close(fd);
+    return is_left && shows_edit(shared, ns_of(modified));
 }

@@ -12,9 +12,7 @@ typedef struct WriteStamp WriteStamp;
 /** write_stamp_is_possible: the file system of @image sets that time before a write returns. */
 bool write_stamp_is_possible(const char *image);
 
-/** write_stamp_new: @path: on a file system that a reboot empties. Its directory is created.
- *  Only the main thread may write. It installs a handler for SIGTERM, which still ends the process.
- */
+/** write_stamp_new: @path: on a file system that a reboot empties. Its directory is created. */
 WriteStamp *write_stamp_new(const char *path, const char *image, GError **error);
 void write_stamp_free(WriteStamp *stamp); /* the file stays */
 
@@ -25,10 +23,5 @@ void write_stamp_end(WriteStamp *stamp);
 bool write_stamp_shows_edit(WriteStamp *stamp);
 
 /** write_stamp_left_shows_edit: the same for a stamp that has been freed, or whose process has
- *  died. @modified: the image's time now
- *  If the process hangs in a write, this notes that, so the write never counts as an edit. */
+ *  died. @modified: the image's time now */
 bool write_stamp_left_shows_edit(const char *path, const struct timespec *modified);
-
-/** write_stamp_excuse_write: its process was just killed. If that was in a write, which may take
- *  long, the stamp is removed. */
-void write_stamp_excuse_write(const char *path);

@@ -72,9 +72,6 @@ replica_end_receiver(uint32_t vmid)
         kill(-pid, SIGKILL);
         g_usleep(10 * 1000);
     }
-    if (was_alive) {
-        replica_excuse_last_write(vmid);
-    }
     unlink(path);
 }
 

@@ -80,19 +80,6 @@ replica_stamp_path(const Replica *replica, const char *volid)
     return g_build_filename(directory, name, NULL);
 }
 
-void
-replica_excuse_last_write(uint32_t vmid)
-{
-    g_autofree char *directory = stamp_directory(vmid);
-    g_autoptr(GPtrArray) names = q_dir_names(directory, "[!.]*");
-
-    for (guint i = 0; i < names->len; i++) {
-        g_autofree char *path = g_build_filename(directory, names->pdata[i], NULL);
-
-        write_stamp_excuse_write(path);
-    }
-}
-
 static char *
 record_path(uint32_t vmid, const char *job)
 {
@@ -261,10 +248,11 @@ replica_image_now(const Replica *replica, const char *volid, const char *path)
     const char *mark = replica->marks != NULL ? q_json_string(replica->marks, volid, NULL) : NULL;
     g_autofree char *found = mark != NULL ? replication_image_mark(path) : NULL;
     ReplicaImage image = replica_image_since(mark, found);
-    bool is_own_change = replica->in_session && found != NULL && !replica_mark_shows_edit(mark)
+    bool is_own_change = image == REPLICA_IMAGE_CHANGED && replica->in_session
+                         && !replica_mark_shows_edit(mark)
                          && is_changed_by_session(replica, volid, found);
 
-    return is_own_change && image == REPLICA_IMAGE_CHANGED ? REPLICA_IMAGE_AS_LEFT : image;
+    return is_own_change ? REPLICA_IMAGE_AS_LEFT : image;
 }
 
 /* What @changes hold may all have to go where the image has none yet. */

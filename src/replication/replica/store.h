@@ -26,7 +26,6 @@ void replica_forget(uint32_t vmid, const char *job);
 /** replica_stamp_path: (transfer full): of a session's write stamp (block/write_stamp.h). The
  * stamps are removed when a record without an open session is written. */
 char *replica_stamp_path(const Replica *replica, const char *volid);
-void replica_excuse_last_write(uint32_t vmid); /* of a receiver that the caller has killed */
 
 /** replica_list: (element-type Replica): @vmid 0: all that this node keeps. */
 GPtrArray *replica_list(uint32_t vmid);

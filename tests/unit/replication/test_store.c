@@ -244,8 +244,8 @@ test_touched(void)
 }
 
 typedef struct {
-    bool is_terminated; /* after a slow write; else it is killed */
-    bool is_seen_hanging;
+    bool is_slow;     /* its last write */
+    int group_signal; /* for its process group; 0: only the process is killed */
     bool dies_in_write, is_edited_before, is_edited_after;
 } Death;
 
@@ -261,15 +261,16 @@ write_and_die(const Replica *replica, StorageSet *set, const char *disk, const D
         place_put(set, disk, "edit");
     }
     write_stamp_begin(stamp);
-    g_usleep(death->is_terminated || death->is_seen_hanging ? 200 * 1000 : 0);
-    g_assert_false(death->is_seen_hanging
-                   && write_stamp_left_shows_edit(path, &(struct timespec){ 0 }));
+    g_usleep(death->is_slow ? 200 * 1000 : 0);
     int fd = open(image, O_WRONLY);
     g_assert_cmpint(write(fd, "own", 3), ==, 3);
     if (!death->dies_in_write) {
         write_stamp_end(stamp);
     }
-    raise(death->is_terminated ? SIGTERM : SIGKILL);
+    if (death->group_signal != 0) {
+        kill(0, death->group_signal);
+    }
+    raise(SIGKILL);
 }
 
 /* The receiver of a session is killed. Only another program's write counts as an edit. */
@@ -287,11 +288,14 @@ test_killed_session(gconstpointer data)
     replica_begin_session(replica, "session");
     g_assert_true(replica_write(replica, NULL));
     if (fork() == 0) {
+        setpgid(0, 0);
         write_and_die(replica, set, disk, death);
     }
     wait(&status);
-    g_assert_cmpint(WTERMSIG(status), ==, death->is_terminated ? SIGTERM : SIGKILL);
-    g_usleep((death->dies_in_write ? 150 : 20) * 1000);
+    g_assert_cmpint(WTERMSIG(status), ==, death->group_signal != 0 ? death->group_signal : SIGKILL);
+    g_autofree char *stamp = replica_stamp_path(replica, disk);
+    q_file_unlock(q_file_lock(stamp, 30000, NULL)); /* the recorder of its exit has ended */
+    g_usleep(40 * 1000);
     if (death->is_edited_after) {
         place_put(set, disk, "edit");
     }
@@ -396,10 +400,16 @@ main(int argc, char **argv)
                          &(Death){ .dies_in_write = true, .is_edited_after = true },
                          test_killed_session);
     g_test_add_data_func("/store/killed/slow-write",
-                         &(Death){ .is_terminated = true, .dies_in_write = true },
-                         test_killed_session);
-    g_test_add_data_func("/store/killed/hanging",
-                         &(Death){ .is_seen_hanging = true, .dies_in_write = true },
+                         &(Death){ .is_slow = true, .dies_in_write = true }, test_killed_session);
+    g_test_add_data_func(
+        "/store/killed/group",
+        &(Death){ .is_slow = true, .dies_in_write = true, .group_signal = SIGKILL },
+        test_killed_session);
+    g_test_add_data_func("/store/killed/terminated-then-edit",
+                         &(Death){ .is_slow = true,
+                                   .dies_in_write = true,
+                                   .group_signal = SIGTERM,
+                                   .is_edited_after = true },
                          test_killed_session);
     g_test_add_func("/store/smaller", test_smaller);
     g_test_add_func("/store/changes-apart", test_changes_apart);
