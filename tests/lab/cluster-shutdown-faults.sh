@@ -34,9 +34,9 @@ within 60 all_off node2 && lab heal && comes_up node1 node2 node3; ok "and the c
 on node1 qm set 100 --startup order=1,down=1 > /dev/null && on node2 qm set 101 --startup order=2,down=1 > /dev/null &&
     guest_create_idle node3 103 --startup order=4,down=60 > /dev/null && on node3 qm set 102 --startup order=3,down=1 > /dev/null &&
     on node3 ha-manager remove vm:102 && on node3 qm start 103 && within 60 ha_has_started node1 100 &&
-    begin_shutdown node1 --wait 0 && within 30 shutdown_has node1 'all(.nodes[]; .phase == "stopping")' &&
-    lab partition node1,node2 node3 && within 60 all_off node1 node2 && power_on node1 node2 &&
-    within 60 guest_runs_on 101 node2 && pid=$(guest_pid 101) && guest_runs_on 103 node3 && lab heal
+    lab partition node1,node2 node3 && begin_shutdown node3 && begin_shutdown node1 --wait 0 &&
+    within 60 all_off node1 node2 && lab heal && power_on node1 node2 &&
+    within 60 guest_runs_on 101 node2 && pid=$(guest_pid 101) && guest_runs_on 103 node3
 ok "two nodes are up again while a node that was cut off still stops its VM" || exit
 within 180 lab_says "node3 node3" nodes_of 103 && within 90 all_run; ok "that node reboots, and starts its VMs"
 same "$(guest_pid 101)" "$pid" "the others do not shut down again"

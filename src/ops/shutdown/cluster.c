@@ -2,6 +2,7 @@
 #include "base/sorted.h"
 #include "cfs/client/conditions.h"
 #include "ops/ha/files.h"
+#include "ops/shutdown/local.h"
 #include "sys/clock.h"
 
 static void
@@ -35,8 +36,11 @@ read_view(CfsClient *cfs, uint64_t *version)
     g_autoptr(GPtrArray) names = q_sorted_keys(online);
     for (guint i = 0; i < names->len; i++) {
         g_autofree char *report = cfs_status_get(cfs, names->pdata[i], SHUTDOWN_REPORT_KEY, NULL);
+        g_autofree char *off = cfs_status_get(cfs, names->pdata[i], SHUTDOWN_SERVICE_KEY, NULL);
+        int64_t off_s = off != NULL ? g_ascii_strtoll(off, NULL, 10) : 0;
 
         shutdown_view_add_online(view, names->pdata[i], report);
+        view->off_s = MAX(view->off_s, off_s);
     }
     return view;
 }
@@ -49,6 +53,8 @@ shutdown_cluster_read(void)
     cluster->cfs = cfs_client_connect("cluster-shutdown", NULL);
     cluster->view = cluster->cfs != NULL ? read_view(cluster->cfs, &cluster->version)
                                          : shutdown_view_new(shutdown_record_parse(NULL));
+    int64_t own_off_s = shutdown_last_off_s(); /* its key may not be published yet */
+    cluster->view->off_s = MAX(cluster->view->off_s, own_off_s);
     cluster->view->now_s = q_clock_wall_s();
     return cluster;
 }

@@ -46,6 +46,23 @@ shutdown_is_requested(void)
     return g_file_test(SHUTDOWN_REQUEST_FILE, G_FILE_TEST_EXISTS);
 }
 
+static ShutdownReport *
+read_list(void)
+{
+    g_autoptr(JsonObject) list = NULL;
+
+    q_record_read(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, &list, NULL);
+    return shutdown_report_from_list(list);
+}
+
+int64_t
+shutdown_last_off_s(void)
+{
+    g_autoptr(ShutdownReport) list = shutdown_is_requested() ? NULL : read_list();
+
+    return list != NULL && list->off_s <= q_clock_wall_s() ? list->off_s : 0;
+}
+
 bool
 shutdown_check_not_requested(GError **error)
 {
@@ -88,10 +105,7 @@ shutdown_reporter_open(ShutdownReporter *reporter)
                                     .stored_vms = G_MAXUINT,
                                     .writer = g_thread_pool_new(store_vms, NULL, 1, FALSE, NULL) };
     if (reporter->report == NULL) {
-        g_autoptr(JsonObject) list = NULL;
-
-        q_record_read(Q_RECORD_SHUTDOWN, SHUTDOWN_VMS_FILE, &list, NULL);
-        reporter->report = shutdown_report_from_list(list);
+        reporter->report = read_list();
     }
 }
 
@@ -117,7 +131,7 @@ shutdown_reporter_publish(ShutdownReporter *reporter, const ShutdownCluster *clu
     g_free(report->boot);
     report->boot = boot;
     g_autofree char *text = shutdown_report_format(report);
-    if (reporter->stored_vms != report->vms->len) {
+    if (reporter->stored_vms != report->vms->len || report->phase == SHUTDOWN_OFF) {
         reporter->stored_vms = report->vms->len;
         g_thread_pool_push(reporter->writer, g_strdup(text), NULL);
     }

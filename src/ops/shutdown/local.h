@@ -14,6 +14,10 @@ ShutdownReport *shutdown_report_read(void);   /* (transfer full) (nullable): of 
 bool shutdown_request_accept(ShutdownRequest *request, GError **error);
 bool shutdown_is_requested(void);
 
+/** shutdown_last_off_s: when a cluster shutdown has powered this node off before this boot.
+ *  Returns: 0 if that is not known, as after the startup, or if the node is going down again */
+int64_t shutdown_last_off_s(void);
+
 /** shutdown_check_not_requested: for the loops of tasks that a shutdown waits for.
  *  Errors: Q_ERROR_BUSY */
 bool shutdown_check_not_requested(GError **error);

@@ -8,6 +8,8 @@
 
 enum { POLL_MS = 1000 };
 
+static int64_t last_off_s; /* when the service started */
+
 bool
 shutdown_service_launch(GError **error)
 {
@@ -87,8 +89,9 @@ static void
 on_connected(CfsClient *client, gpointer wakeups)
 {
     JsonObject *arguments = q_json_with_string("key", SHUTDOWN_SERVICE_KEY);
+    g_autofree char *text = g_strdup_printf("%" G_GINT64_FORMAT, last_off_s);
 
-    json_object_set_string_member(arguments, "text", "1");
+    json_object_set_string_member(arguments, "text", text);
     cfs_client_send(client, "status.set", arguments, on_announced, wakeups);
 }
 
@@ -98,6 +101,7 @@ shutdown_service_start(const char *program)
     static const char *const paths[] = { SHUTDOWN_RECORD_PATH, NULL };
     GAsyncQueue *wakeups = g_async_queue_new();
 
+    last_off_s = shutdown_last_off_s();
     cfs_client_watch(cfs_client_new_async(program, on_connected, NULL, wakeups), paths, NULL,
                      on_changed, wakeups);
     g_thread_unref(g_thread_new("shutdown", run_service, wakeups));

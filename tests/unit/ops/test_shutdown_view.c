@@ -61,6 +61,14 @@ test_late_node(void)
     shutdown_request_unref(report->request);
     report->request = shutdown_request_new("next", "root@pam", 50, 900, 0);
     g_assert_nonnull(shutdown_in_progress(view));
+
+    view->record->state = SHUTDOWN_RECORD_STOPPING;
+    view->off_s = 49;
+    g_assert_nonnull(shutdown_in_progress(view));
+    view->off_s = 55; /* b has had its own request since before a was powered off */
+    g_assert_true(shutdown_allows_startup(view));
+    view->off_s = 5000; /* a wrong clock must not prevent a shutdown */
+    g_assert_nonnull(shutdown_in_progress(view));
 }
 
 int

@@ -56,6 +56,7 @@ static const QJsonField report_fields[] = {
     Q_JSON_FIELD(ShutdownReport, phase,    "phase",    Q_FIELD_ENUM, .words = phase_words),
     Q_JSON_FIELD(ShutdownReport, list_id,  "list-id",  Q_FIELD_TEXT),
     Q_JSON_FIELD(ShutdownReport, began_ms, "began-ms", Q_FIELD_INT),
+    Q_JSON_FIELD(ShutdownReport, off_s,    "off",      Q_FIELD_INT, .absent = SHUTDOWN_UNSET),
     Q_JSON_FIELD(ShutdownReport, lines,    "lines",    Q_FIELD_INT),
     { 0 },
 };
@@ -344,6 +345,7 @@ shutdown_report_from_list(JsonObject *list)
         }
         read_vm(report->vms, row);
     }
+    report->off_s = earlier->off_s;
     g_free(report->list_id);
     report->list_id = g_strdup(shutdown_goes_down(earlier) ? earlier->boot : earlier->list_id);
     return report;

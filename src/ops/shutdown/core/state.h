@@ -99,6 +99,7 @@ typedef struct {
     GPtrArray *vms;
     char *list_id;    /* coming up: the boot that stopped @vms; "" if they are from the record */
     int64_t began_ms; /* coming up: when this node first had quorum */
+    int64_t off_s;    /* optional: when a cluster shutdown has last powered this node off */
     GPtrArray *log;   /* the newest lines; see shutdown_report_log() */
     int64_t lines;    /* how many there have been */
     JsonObject *stored;

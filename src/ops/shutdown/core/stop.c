@@ -277,6 +277,9 @@ shutdown_stop_step(ShutdownStop *stop, const ShutdownStopFacts *facts)
     } else {
         advance(&step);
     }
+    if (stop->report->phase == SHUTDOWN_OFF) {
+        stop->report->off_s = facts->view->now_s;
+    }
     act(&step, (ShutdownStopAction){ SHUTDOWN_STOP_PUBLISH });
     if (facts->view->quorate && !facts->is_recorded && !stop->is_late) {
         act(&step, (ShutdownStopAction){ SHUTDOWN_STOP_RECORD });

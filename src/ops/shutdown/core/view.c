@@ -83,10 +83,26 @@ record_is_current(const ShutdownView *view)
     return any && view->quorate && shutdown_record_is(view->record, SHUTDOWN_RECORD_STOPPING);
 }
 
+/* Each side of a partition may have its own request, so times are compared too. */
+bool
+shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request)
+{
+    const ShutdownRecord *record = view->record;
+
+    if (request == NULL) {
+        return false;
+    }
+    bool is_recorded = record->request != NULL && g_str_equal(record->request->id, request->id);
+    return (view->off_s > 0 && request->started_at_s <= view->off_s && view->off_s <= view->now_s)
+           || (is_recorded
+               && (shutdown_record_is(record, SHUTDOWN_RECORD_STARTING)
+                   || shutdown_record_is(record, SHUTDOWN_RECORD_DONE)));
+}
+
 static ShutdownRequest *
 earlier(const ShutdownView *view, ShutdownRequest *request, ShutdownRequest *other)
 {
-    return other != NULL && other->deadline_s > view->now_s
+    return other != NULL && other->deadline_s > view->now_s && !shutdown_is_over(view, other)
                    && (request == NULL || other->deadline_s < request->deadline_s)
                ? other
                : request;
@@ -96,17 +112,6 @@ static ShutdownRequest *
 recorded_request(const ShutdownView *view)
 {
     return record_is_current(view) ? earlier(view, NULL, view->record->request) : NULL;
-}
-
-bool
-shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request)
-{
-    const ShutdownRecord *record = view->record;
-
-    return request != NULL && record->request != NULL
-           && g_str_equal(record->request->id, request->id)
-           && (shutdown_record_is(record, SHUTDOWN_RECORD_STARTING)
-               || shutdown_record_is(record, SHUTDOWN_RECORD_DONE));
 }
 
 /* Just after the power-on, the known boots of the other nodes are still the recorded ones. Only its
@@ -120,8 +125,7 @@ shutdown_in_progress(const ShutdownView *view)
     for (guint i = 0; i < view->online->len; i++) {
         const ShutdownReport *report = shutdown_report_of(view, view->online->pdata[i]);
 
-        if (shutdown_goes_down(report) && report->phase != SHUTDOWN_OFF
-            && !shutdown_is_over(view, report->request)) {
+        if (shutdown_goes_down(report) && report->phase != SHUTDOWN_OFF) {
             request = earlier(view, request, report->request);
         }
     }

@@ -6,6 +6,8 @@ typedef struct {
     const char *node; /* this one; "" without quorate-cfsd */
     bool quorate;
     int64_t now_s;       /* cluster time */
+    int64_t off_s;       /* the latest power-off by a cluster shutdown from which an online node has
+                            returned; 0: none */
     GPtrArray *online;   /* names, sorted, with this node */
     GHashTable *boots;   /* node -> boot ID */
     GHashTable *reports; /* online node -> ShutdownReport of its present boot */
@@ -26,8 +28,8 @@ const char *shutdown_boot_of(const ShutdownView *view, const char *node, const c
 bool shutdown_is_online(const ShutdownView *view, const char *node);
 bool shutdown_has_rebooted(const ShutdownView *view, const char *node); /* since the record */
 
-/** shutdown_is_over: the startup after @request (nullable) has begun. A node that was cut off may
- *  still be carrying it out. */
+/** shutdown_is_over: since @request (nullable), a node has returned from its power-off, or the
+ * startup has begun. A node that was cut off may still be carrying it out. */
 bool shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request);
 
 /** shutdown_in_progress: (nullable): the request with the earliest deadline among those that the
