@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """manual_sample.py PAGE MARK [VARIABLE | --exact]: compares standard input with sample output in the guide.
 
-The sample is the block ```text of docs/guide/PAGE that contains MARK. Each of its lines must be in the input, in the same
-order; the input may have more lines, and a prefix such as a log's timestamp.
+The sample is the block ```text of docs/guide/PAGE that contains MARK, or follows a block of commands that does.
+Each of its lines must be in the input, in the same order;
+the input may have more lines, and a prefix such as a log's timestamp.
 Numbers, dates and units of size may differ unless --exact is given. So may what the regular expression VARIABLE matches.
 """
 import pathlib
@@ -24,7 +25,8 @@ def pattern_of(line, variable):
 
 def main(page, mark, variable="…"):
     text = (pathlib.Path(__file__).parents[2] / "docs/guide" / page).read_text()
-    (sample,) = (block for block in re.findall(r"^```text\n(.*?)^```", text, re.M | re.S) if mark in block)
+    blocks = re.findall(r"(?:^```\n((?:[^`\n].*\n)+)```\n\n)?^```text\n((?s:.*?))^```", text, re.M)
+    (sample,) = (block for command, block in blocks if mark in command + block)
     output = sys.stdin.read().splitlines()
     rest = iter(output)
     for line in sample.splitlines():
