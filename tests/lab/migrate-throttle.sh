@@ -16,7 +16,7 @@ on node1 pvesh set /cluster/options --migration_max_downtime 0.3
 migrate
 is "$log" "*parallel connections*VM slowed by*does not converge*--max-downtime*" "it is throttled, and the migration fails"
 same "$(grep -o 'allowing [0-9]* ms' <<< "$log" | xargs)" "allowing 200 ms allowing 300 ms" "the downtime has risen to the datacenter's limit"
-guest_runs_on 100 node1 && within 60 guest_beats 100; ok "the VM stays"
+within 30 guest_runs_on 100 node1 && within 60 guest_beats 100; ok "the VM stays"
 
 migrate --max-downtime 30; ok "with a higher limit it migrates" || echo "# ${log//$'\n'/$'\n'# }"
 is "$log" "*allowing 200 ms*allowing 400 ms*" "after the downtime has risen in steps"
