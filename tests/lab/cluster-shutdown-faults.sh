@@ -40,6 +40,13 @@ on node1 qm set 100 --startup order=1,down=1 > /dev/null && on node2 qm set 101 
 ok "two nodes are up again while a node that was cut off still stops its VM" || exit
 within 180 lab_says "node3 node3" nodes_of 103 && within 90 all_run; ok "that node reboots, and starts its VMs"
 same "$(guest_pid 101)" "$pid" "the others do not shut down again"
+within 60 is_up node1 && within 60 ha_has_started node1 100 &&
+    lab partition node1,node2 node3 && begin_shutdown node3 && begin_shutdown node1 --wait 0 &&
+    within 60 all_off node1 node2 && lab heal && power_on node1 node2 && within 60 guest_runs_on 101 node2 &&
+    guest_runs_on 103 node3 && begin_shutdown node1 && within 120 all_off node1 node2 node3 &&
+    sleep 10 && all_off node1 node2 node3
+ok "a new shutdown powers off such a node too"
+comes_up node1 node2 node3 && within 60 guest_runs_on 103 node3; ok "and all VMs return" || exit
 on node3 sh -c 'qm stop 103; ha-manager add vm:102' && within 60 is_up node1 && within 60 ha_has_started node3 102
 
 lab partition node2 node1,node3 && within 60 lab_says "*there is no quorum*node1 is offline*" on node2 pvecm shutdown --dry-run 1

@@ -16,7 +16,8 @@ shutdown_begin(const ShutdownCluster *cluster, const char *user, int64_t timeout
     g_autoptr(ShutdownRequest) request =
         shutdown_request_new(id, user, q_clock_wall_s(), timeout_s, wait_s);
 
-    if (!shutdown_request_accept(request, error)) {
+    request->known_off_s = cluster->view->off_s;
+    if (!shutdown_request_accept(cluster->view, request, error)) {
         return false;
     }
     bool launched = shutdown_service_launch(error);

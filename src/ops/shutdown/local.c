@@ -26,12 +26,12 @@ shutdown_report_read(void)
 }
 
 bool
-shutdown_request_accept(ShutdownRequest *request, GError **error)
+shutdown_request_accept(const ShutdownView *view, ShutdownRequest *request, GError **error)
 {
     g_autoptr(QFileLock) lock = q_file_lock(SHUTDOWN_REQUEST_FILE ".lock", LOCK_WAIT_MS, error);
     g_autoptr(ShutdownRequest) known = shutdown_request_read();
 
-    if (lock == NULL || (known != NULL && known->deadline_s <= request->deadline_s)) {
+    if (lock == NULL || !shutdown_replaces(view, request, known)) {
         return lock != NULL;
     }
     int64_t left_ms = request->deadline_s * 1000 - q_clock_wall_ms();

@@ -9,9 +9,9 @@
 ShutdownRequest *shutdown_request_read(void); /* (transfer full) (nullable) */
 ShutdownReport *shutdown_report_read(void);   /* (transfer full) (nullable): of this boot */
 
-/** shutdown_request_accept: makes this node go down, or brings its deadline forward. It then
- *  also sets the deadline_ms of @request. */
-bool shutdown_request_accept(ShutdownRequest *request, GError **error);
+/** shutdown_request_accept: makes this node follow @request, if shutdown_replaces() says so. It
+ * then also sets the deadline_ms of @request. */
+bool shutdown_request_accept(const ShutdownView *view, ShutdownRequest *request, GError **error);
 bool shutdown_is_requested(void);
 
 /** shutdown_last_off_s: when a cluster shutdown has powered this node off before this boot.

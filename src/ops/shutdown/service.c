@@ -52,7 +52,7 @@ tick(void)
                       && (shutdown_record_is_open(cluster->view->record) || has_vms_to_start()));
     g_autoptr(GError) error = NULL;
 
-    if ((request != NULL && !shutdown_request_accept(request, &error))
+    if ((request != NULL && !shutdown_request_accept(cluster->view, request, &error))
         || (is_due && !shutdown_service_launch(&error))) {
         q_warn("cannot take part in the cluster shutdown, will retry: %s", error->message);
     }

@@ -312,7 +312,7 @@ tick(Stop *stop)
     ShutdownReport *report = stop->reporter.report;
 
     if (earliest != NULL) {
-        shutdown_request_accept(earliest, NULL); /* the next tick retries */
+        shutdown_request_accept(cluster->view, earliest, NULL); /* the next tick retries */
     }
     reload_request(&stop->request);
     g_clear_pointer(&report->request, shutdown_request_unref);

@@ -71,6 +71,36 @@ test_late_node(void)
     g_assert_nonnull(shutdown_in_progress(view));
 }
 
+/* The clocks are set back after the power-on, and pass the time of the power-off again. */
+static void
+test_clocks_set_back(void)
+{
+    g_autoptr(ShutdownView) view = view_of("a", "new");
+    g_autoptr(ShutdownRequest) made = shutdown_request_new("next", "root@pam", 50, 900, 0);
+
+    made->known_off_s = view->off_s = 55;
+    g_autofree char *text = shutdown_request_format(made);
+    g_autoptr(ShutdownRequest) request = shutdown_request_parse(text);
+    g_assert_false(shutdown_is_over(view, request));
+    view->off_s = 58;
+    g_assert_true(shutdown_is_over(view, request));
+}
+
+/* A new shutdown includes a node that still carries out the previous one. */
+static void
+test_new_request(void)
+{
+    g_autoptr(ShutdownView) view = view_of("b", "new");
+    g_autoptr(ShutdownRequest) later = shutdown_request_new("next", "root@pam", 60, 900, 0);
+    const ShutdownRequest *known = view->record->request;
+
+    g_assert_true(shutdown_replaces(view, later, NULL));
+    g_assert_true(shutdown_replaces(view, known, later));
+    g_assert_false(shutdown_replaces(view, later, known));
+    view->off_s = 30;
+    g_assert_true(shutdown_replaces(view, later, known));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -78,5 +108,7 @@ main(int argc, char **argv)
     g_test_add_func("/shutdown-view/recorded-node", test_recorded_node);
     g_test_add_func("/shutdown-view/unrecorded-node", test_unrecorded_node);
     g_test_add_func("/shutdown-view/late-node", test_late_node);
+    g_test_add_func("/shutdown-view/clocks-set-back", test_clocks_set_back);
+    g_test_add_func("/shutdown-view/new-request", test_new_request);
     return g_test_run();
 }

@@ -48,6 +48,7 @@ static const QJsonField request_fields[] = {
     Q_JSON_FIELD(ShutdownRequest, deadline_s,   "deadline",    Q_FIELD_INT),
     Q_JSON_FIELD(ShutdownRequest, deadline_ms,  "deadline-ms", Q_FIELD_INT),
     Q_JSON_FIELD(ShutdownRequest, wait_s,       "wait",        Q_FIELD_INT, .is_required = true),
+    Q_JSON_FIELD(ShutdownRequest, known_off_s,  "known-off",   Q_FIELD_INT),
     { 0 },
 };
 

@@ -60,6 +60,7 @@ typedef struct {
     int64_t deadline_s;  /* in cluster time */
     int64_t deadline_ms; /* on CLOCK_BOOTTIME of the node that has accepted it last */
     int64_t wait_s;      /* for missing nodes at the next power-on */
+    int64_t known_off_s; /* ShutdownView.off_s when it was made */
     JsonObject *stored;
 } ShutdownRequest;
 

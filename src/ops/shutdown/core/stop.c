@@ -277,7 +277,7 @@ shutdown_stop_step(ShutdownStop *stop, const ShutdownStopFacts *facts)
     } else {
         advance(&step);
     }
-    if (stop->report->phase == SHUTDOWN_OFF) {
+    if (stop->report->phase == SHUTDOWN_OFF && !stop->is_late) {
         stop->report->off_s = facts->view->now_s;
     }
     act(&step, (ShutdownStopAction){ SHUTDOWN_STOP_PUBLISH });

@@ -83,7 +83,8 @@ record_is_current(const ShutdownView *view)
     return any && view->quorate && shutdown_record_is(view->record, SHUTDOWN_RECORD_STOPPING);
 }
 
-/* Each side of a partition may have its own request, so times are compared too. */
+/* Each side of a partition may have its own request, so times are compared too. The clocks may have
+ * been set back since a power-off, so one that the request knows of does not count. */
 bool
 shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request)
 {
@@ -93,10 +94,19 @@ shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request)
         return false;
     }
     bool is_recorded = record->request != NULL && g_str_equal(record->request->id, request->id);
-    return (view->off_s > 0 && request->started_at_s <= view->off_s && view->off_s <= view->now_s)
+    return (view->off_s > request->known_off_s && request->started_at_s <= view->off_s
+            && view->off_s <= view->now_s)
            || (is_recorded
                && (shutdown_record_is(record, SHUTDOWN_RECORD_STARTING)
                    || shutdown_record_is(record, SHUTDOWN_RECORD_DONE)));
+}
+
+bool
+shutdown_replaces(const ShutdownView *view, const ShutdownRequest *request,
+                  const ShutdownRequest *known)
+{
+    return known == NULL || request->deadline_s < known->deadline_s
+           || shutdown_is_over(view, known);
 }
 
 static ShutdownRequest *

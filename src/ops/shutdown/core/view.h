@@ -32,6 +32,10 @@ bool shutdown_has_rebooted(const ShutdownView *view, const char *node); /* since
  * startup has begun. A node that was cut off may still be carrying it out. */
 bool shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request);
 
+/** shutdown_replaces: a node that follows the request @known (nullable) must switch to @request. */
+bool shutdown_replaces(const ShutdownView *view, const ShutdownRequest *request,
+                       const ShutdownRequest *known);
+
 /** shutdown_in_progress: (nullable): the request with the earliest deadline among those that the
  *  online nodes are carrying out; borrowed */
 ShutdownRequest *shutdown_in_progress(const ShutdownView *view);
