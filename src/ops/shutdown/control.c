@@ -10,13 +10,10 @@ bool
 shutdown_begin(const ShutdownCluster *cluster, const char *user, int64_t timeout_s, int64_t wait_s,
                GError **error)
 {
-    const ShutdownRequest *running = shutdown_in_progress(cluster->view);
-    g_autofree char *id =
-        running != NULL && *running->id != '\0' ? g_strdup(running->id) : g_uuid_string_random();
+    g_autofree char *id = g_uuid_string_random();
     g_autoptr(ShutdownRequest) request =
-        shutdown_request_new(id, user, q_clock_wall_s(), timeout_s, wait_s);
+        shutdown_request_for(cluster->view, id, user, q_clock_wall_s(), timeout_s, wait_s);
 
-    request->known_off_s = cluster->view->off_s;
     if (!shutdown_request_accept(cluster->view, request, error)) {
         return false;
     }

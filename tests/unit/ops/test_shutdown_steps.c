@@ -28,6 +28,7 @@ typedef struct {
     char *request, *published; /* until the next boot */
     GArray *hold;              /* likewise: the VMs that HA must not start here; or NULL */
     char *list;                /* on the system disk */
+    int64_t off_s;             /* that of the list at the boot */
 
     TaskKind task;
     ShutdownReport *report;
@@ -106,6 +107,9 @@ power_off(World *world, Node *node)
 static void
 power_on(Node *node)
 {
+    g_autoptr(ShutdownReport) list = shutdown_report_parse(node->list);
+
+    node->off_s = list != NULL && list->off_s != SHUTDOWN_UNSET ? list->off_s : 0;
     g_snprintf(node->boot, sizeof node->boot, "boot%d", ++node->boots);
     node->is_on = true;
     node->has_replicated = false;
@@ -129,6 +133,7 @@ read_view(World *world, const Node *reader)
     {
         if (node->is_on) {
             shutdown_view_add_online(view, node->name, node->published);
+            view->off_s = MAX(view->off_s, node->off_s);
         }
     }
     return view;
@@ -181,8 +186,9 @@ static void
 request_shutdown(World *world, Node *node)
 {
     g_autofree char *id = g_strdup_printf("id%d", ++world->shutdowns);
+    g_autoptr(ShutdownView) view = read_view(world, node);
     g_autoptr(ShutdownRequest) request =
-        shutdown_request_new(id, "root@pam", world->now_ms / 1000, TIMEOUT_S, WAIT_S);
+        shutdown_request_for(view, id, "root@pam", view->now_s, TIMEOUT_S, WAIT_S);
 
     request->deadline_ms = request->deadline_s * 1000; /* the nodes' clocks are equal */
     replace(&node->request, shutdown_request_format(request));

@@ -101,6 +101,27 @@ test_new_request(void)
     g_assert_true(shutdown_replaces(view, later, known));
 }
 
+/* The startup has ended, and no node publishes its power-off. Node b has its own old request. */
+static void
+test_recorded_power_off(void)
+{
+    g_autoptr(ShutdownView) view = view_of("a", "new");
+    g_autoptr(ShutdownRequest) other = shutdown_request_new("other", "root@pam", 20, 900, 0);
+
+    view->record->request->started_at_s = 10;
+    g_assert_cmpint(shutdown_recorded_off_s(view), ==, 60);
+    view->off_s = 5000;
+    g_assert_cmpint(shutdown_recorded_off_s(view), ==, 60);
+    view->off_s = 30;
+    view->record->off_s = shutdown_recorded_off_s(view);
+    g_assert_cmpint(view->record->off_s, ==, 30);
+
+    g_autofree char *text = shutdown_record_format(view->record);
+    g_autoptr(ShutdownView) later = shutdown_view_new(shutdown_record_parse(text));
+    later->now_s = 100;
+    g_assert_true(shutdown_is_over(later, other));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -110,5 +131,6 @@ main(int argc, char **argv)
     g_test_add_func("/shutdown-view/late-node", test_late_node);
     g_test_add_func("/shutdown-view/clocks-set-back", test_clocks_set_back);
     g_test_add_func("/shutdown-view/new-request", test_new_request);
+    g_test_add_func("/shutdown-view/recorded-power-off", test_recorded_power_off);
     return g_test_run();
 }

@@ -409,6 +409,7 @@ advance_record(ShutdownStart *start, const ShutdownStartFacts *facts, const GPtr
     start->proposal = *record;
     if (record->state == SHUTDOWN_RECORD_STOPPING) {
         start->proposal.state = SHUTDOWN_RECORD_STARTING;
+        start->proposal.off_s = shutdown_recorded_off_s(facts->view);
         return commit(start, START_OPEN_RECORD);
     }
     if ((!waits && is_turn_of_ha(start, vms)) || (is_incomplete && facts->was_armed_by_hand)) {

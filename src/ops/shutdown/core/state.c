@@ -74,6 +74,7 @@ static const QJsonField record_fields[] = {
     Q_JSON_FIELD(ShutdownRecord, ha,         "ha",      Q_FIELD_STRING),
     Q_JSON_FIELD(ShutdownRecord, has_waited, "waited",  Q_FIELD_BOOL),
     Q_JSON_FIELD(ShutdownRecord, starter,    "starter", Q_FIELD_STRING),
+    Q_JSON_FIELD(ShutdownRecord, off_s,      "off",     Q_FIELD_INT),
     { 0 },
 };
 

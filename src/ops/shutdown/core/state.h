@@ -151,6 +151,7 @@ typedef struct {
     char *ha; /* if the shutdown has disarmed HA: SHUTDOWN_HA_ARMED, or the mode to restore */
     bool has_waited; /* the wait for missing nodes has ended */
     char *starter;   /* (nullable): the node that has yet to start the VMs of the plain nodes */
+    int64_t off_s;   /* ShutdownView.off_s, which the nodes forget after their startup */
     JsonObject *stored;
 } ShutdownRecord;
 

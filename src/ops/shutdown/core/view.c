@@ -11,6 +11,7 @@ shutdown_view_new(ShutdownRecord *record)
     view->reports = g_hash_table_new_full(g_str_hash, g_str_equal, g_free,
                                           (GDestroyNotify)shutdown_report_free);
     view->record = record;
+    view->off_s = record->off_s;
     return view;
 }
 
@@ -101,6 +102,15 @@ shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request)
                    || shutdown_record_is(record, SHUTDOWN_RECORD_DONE)));
 }
 
+int64_t
+shutdown_recorded_off_s(const ShutdownView *view)
+{
+    bool is_known =
+        view->off_s >= view->record->request->started_at_s && view->off_s <= view->now_s;
+
+    return is_known ? view->off_s : view->now_s;
+}
+
 bool
 shutdown_replaces(const ShutdownView *view, const ShutdownRequest *request,
                   const ShutdownRequest *known)
@@ -139,6 +149,18 @@ shutdown_in_progress(const ShutdownView *view)
             request = earlier(view, request, report->request);
         }
     }
+    return request;
+}
+
+ShutdownRequest *
+shutdown_request_for(const ShutdownView *view, const char *new_id, const char *user, int64_t now_s,
+                     int64_t timeout_s, int64_t wait_s)
+{
+    const ShutdownRequest *running = shutdown_in_progress(view);
+    const char *id = running != NULL && *running->id != '\0' ? running->id : new_id;
+    ShutdownRequest *request = shutdown_request_new(id, user, now_s, timeout_s, wait_s);
+
+    request->known_off_s = view->off_s;
     return request;
 }
 
@@ -203,6 +225,7 @@ shutdown_record_begin(const ShutdownView *view, ShutdownRequest *request, const 
 
     record->state = SHUTDOWN_RECORD_STOPPING;
     record->request = shutdown_request_ref(request);
+    record->off_s = view->off_s;
     record->ha = g_strdup(ha_mode_to_restore(view->record, ha));
     shutdown_vms_add_all(record->vms, vms);
     for (guint i = 0; i < view->online->len; i++) {

@@ -6,7 +6,7 @@ typedef struct {
     const char *node; /* this one; "" without quorate-cfsd */
     bool quorate;
     int64_t now_s;       /* cluster time */
-    int64_t off_s;       /* the latest power-off by a cluster shutdown from which an online node has
+    int64_t off_s;       /* the latest power-off by a cluster shutdown from which a node has
                             returned; 0: none */
     GPtrArray *online;   /* names, sorted, with this node */
     GHashTable *boots;   /* node -> boot ID */
@@ -32,6 +32,10 @@ bool shutdown_has_rebooted(const ShutdownView *view, const char *node); /* since
  * startup has begun. A node that was cut off may still be carrying it out. */
 bool shutdown_is_over(const ShutdownView *view, const ShutdownRequest *request);
 
+/** shutdown_recorded_off_s: when the recorded shutdown has powered off, for the beginning of its
+ *  startup. Returns: the present time if that is not known, as after a power cut */
+int64_t shutdown_recorded_off_s(const ShutdownView *view);
+
 /** shutdown_replaces: a node that follows the request @known (nullable) must switch to @request. */
 bool shutdown_replaces(const ShutdownView *view, const ShutdownRequest *request,
                        const ShutdownRequest *known);
@@ -39,6 +43,11 @@ bool shutdown_replaces(const ShutdownView *view, const ShutdownRequest *request,
 /** shutdown_in_progress: (nullable): the request with the earliest deadline among those that the
  *  online nodes are carrying out; borrowed */
 ShutdownRequest *shutdown_in_progress(const ShutdownView *view);
+
+/** shutdown_request_for: (transfer full): a new request, with the ID of one that is in progress */
+ShutdownRequest *shutdown_request_for(const ShutdownView *view, const char *new_id,
+                                      const char *user, int64_t now_s, int64_t timeout_s,
+                                      int64_t wait_s);
 
 /** shutdown_allows_startup: there is quorum, and no node may still be going down. */
 bool shutdown_allows_startup(const ShutdownView *view);
