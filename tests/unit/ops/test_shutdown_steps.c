@@ -717,6 +717,30 @@ json(const char *text)
     return g_strdelimit(g_strdup(text), "'", '"');
 }
 
+/* The others have started up again, so nobody is going to disarm HA. */
+static void
+test_late_node(void)
+{
+    g_autofree char *text = json("{'request':{'starttime':5,'timeout':300,'deadline-ms':300000}}");
+    g_autoptr(ShutdownReport) report = shutdown_report_parse(text);
+    g_autoptr(ShutdownView) view = shutdown_view_new(shutdown_record_parse(NULL));
+    g_autoptr(GHashTable) running = g_hash_table_new(NULL, NULL);
+    ShutdownStopFacts facts = { view, .running = running, .is_idle = true };
+    ShutdownStop stop = shutdown_stop_begin(report, 0);
+
+    view->quorate = true;
+    view->off_s = 10;
+    view->now_s = 20;
+    while (report->phase != SHUTDOWN_OFF) {
+        facts.now_ms += TICK_MS;
+        g_array_unref(shutdown_stop_step(&stop, &facts));
+    }
+    g_assert_true(stop.is_late);
+    g_assert_cmpint(facts.now_ms, <, 10000);
+    g_assert_cmpint(report->off_s, ==, SHUTDOWN_UNSET);
+    shutdown_stop_clear(&stop);
+}
+
 /* Without quorate-cfsd, and with a VM that survives every signal. */
 static void
 test_deadline(void)
@@ -799,6 +823,7 @@ main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/shutdown-steps/deadline", test_deadline);
+    g_test_add_func("/shutdown-steps/late-node", test_late_node);
     g_test_add_func("/shutdown-steps/newer-formats", test_newer_formats);
     g_test_add_func("/shutdown-steps/record-format", test_record_format);
     g_test_add_func("/shutdown-steps/interruptions", test_interruptions);

@@ -195,12 +195,12 @@ prepare(const Step *step)
 
     update_vms(step);
     if (!is_past(step, PREPARED_PERCENT)
-        && ((!is_disarmed && facts->now_ms - stop->quorate_ms < QUORUM_MS)
+        && ((!is_disarmed && !stop->is_late && facts->now_ms - stop->quorate_ms < QUORUM_MS)
             || ((silent->len > 0 || facts->cancelled_tasks > 0)
                 && facts->now_ms - stop->began_ms < JOIN_MS))) {
         return;
     }
-    if (!is_disarmed) {
+    if (!is_disarmed && !stop->is_late) {
         log_line(step, "WARN: %s; the shutdown continues",
                  step->view->quorate ? "HA is not disarmed yet" : "there is no quorum");
     }
