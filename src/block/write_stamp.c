@@ -18,6 +18,7 @@
 
 typedef struct {
     int64_t until_ns; /* none of our writes has a later time; 0: not known */
+    int64_t seen_ns;  /* the image's time at the last look */
     int32_t is_writing, is_edited;
 } Shared;
 
@@ -132,7 +133,8 @@ bool
 write_stamp_shows_edit(WriteStamp *stamp)
 {
     if (stamp != NULL) {
-        stamp->shared->is_edited = shows_edit(*stamp->shared, modified_ns_of(stamp));
+        stamp->shared->seen_ns = modified_ns_of(stamp);
+        stamp->shared->is_edited = shows_edit(*stamp->shared, stamp->shared->seen_ns);
     }
     return stamp != NULL && stamp->shared->is_edited;
 }
@@ -172,7 +174,7 @@ void
 write_stamp_end(WriteStamp *stamp)
 {
     if (stamp != NULL) {
-        stamp->shared->until_ns = modified_ns_of(stamp);
+        stamp->shared->until_ns = stamp->shared->seen_ns = modified_ns_of(stamp);
         stamp->shared->is_writing = false;
     }
 }
@@ -195,5 +197,8 @@ write_stamp_left_shows_edit(const char *path, const struct timespec *modified)
 
         shared.until_ns = has_exit ? MAX(shared.until_ns, ns_of(&file.st_mtim) + CLOCK_TICK_NS) : 0;
     }
-    return is_left && shows_edit(shared, ns_of(modified));
+    /* No watch has seen what has set the time back. It may have restored an old file. */
+    return is_left
+           && (shows_edit(shared, ns_of(modified))
+               || (!shared.is_writing && ns_of(modified) < shared.seen_ns));
 }

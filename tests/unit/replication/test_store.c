@@ -1,4 +1,5 @@
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include "block/write_stamp.h"
 #include "replication/replica/claim.h"
@@ -247,7 +248,16 @@ typedef struct {
     bool is_slow;     /* its last write */
     int group_signal; /* for its process group; 0: only the process is killed */
     bool dies_in_write, is_edited_before, is_edited_after;
+    bool gets_old_time_before, gets_old_time_after;
 } Death;
+
+static void
+set_old_time(const char *image)
+{
+    const struct timespec times[] = { { 1000, 0 }, { 1000, 0 } };
+
+    g_assert_cmpint(utimensat(AT_FDCWD, image, times, 0), ==, 0);
+}
 
 static void
 write_and_die(const Replica *replica, StorageSet *set, const char *disk, const Death *death)
@@ -266,6 +276,10 @@ write_and_die(const Replica *replica, StorageSet *set, const char *disk, const D
     g_assert_cmpint(write(fd, "own", 3), ==, 3);
     if (!death->dies_in_write) {
         write_stamp_end(stamp);
+    }
+    if (death->gets_old_time_before) {
+        set_old_time(image);
+        g_assert_false(write_stamp_shows_edit(stamp));
     }
     if (death->group_signal != 0) {
         kill(0, death->group_signal);
@@ -298,6 +312,9 @@ test_killed_session(gconstpointer data)
     g_usleep(40 * 1000);
     if (death->is_edited_after) {
         place_put(set, disk, "edit");
+    }
+    if (death->gets_old_time_after) {
+        set_old_time(path);
     }
     g_assert_cmpint(replica_is_edited(replica, disk, path), ==, is_edited);
     g_assert_true(replica_close_dead_session(replica, set) && replica_write(replica, NULL));
@@ -395,6 +412,11 @@ main(int argc, char **argv)
     g_test_add_data_func("/store/killed/edit-before", &(Death){ .is_edited_before = true },
                          test_killed_session);
     g_test_add_data_func("/store/killed/edit-after", &(Death){ .is_edited_after = true },
+                         test_killed_session);
+    g_test_add_data_func("/store/killed/time-restored-before",
+                         &(Death){ .gets_old_time_before = true }, test_killed_session);
+    g_test_add_data_func("/store/killed/old-file-restored-after",
+                         &(Death){ .is_edited_after = true, .gets_old_time_after = true },
                          test_killed_session);
     g_test_add_data_func("/store/killed/writing-then-edit",
                          &(Death){ .dies_in_write = true, .is_edited_after = true },
