@@ -78,8 +78,11 @@ same "$(cluster)" "$before" "a damaged number in the header is not taken for a n
 name=$(on node1 sed -n 's/^ *cluster_name: //p' /etc/pve/corosync.conf)
 on node1 qm stop 100 && on node1 qm destroy 100 > /dev/null
 id=$(on node1 head -n 1 $state/cluster-id)
-# An orderly stop of quorate-schedd records and writes the statistics.
-write_statistics() { unit node1 stop quorate-schedd && unit node1 start quorate-schedd && on node1 test -s "$own_statistics"; }
+# An orderly stop of quorate-schedd records and writes the statistics. It publishes the first sample a second after its start.
+write_statistics() {
+    on node1 grep -q '^pve-node-9.0/node1:' /etc/pve/.rrd &&
+        unit node1 stop quorate-schedd && unit node1 start quorate-schedd && on node1 test -s "$own_statistics"
+}
 earlier_statistics() { on node1 grep -rlx earlier $state/rrd | wc -l; }
 own_statistics=$state/rrd/pve-node-9.0/node1
 within 60 write_statistics && on node1 ln $own_statistics $state/own-statistics
