@@ -99,6 +99,13 @@ check_slow() {
         edit "/pre-up/d; /^iface eth1/a \\ pre-up sleep $seconds"
         applies "a link that is down for $seconds s is waited for"
     done
+    edit '/pre-up/d'
+    applies "the delay is removed"
+    edit '/^iface eth1/a \ mtu 1400'
+    on node1 ip link set eth1 down && within 60 link_is "$node" 1 1 0
+    is "$(apply --dry-run 1)" "*already unreachable: Corosync link 1 to node1*" "a link that stays down is named"
+    on node1 ip link set eth1 up
+    is "$(apply --dry-run 1)" "*must keep: Corosync link 1 to node1*" "one that returns after another node's change must be kept"
 }
 
 check_mtu() {

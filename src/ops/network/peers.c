@@ -19,11 +19,13 @@ enum {
     FIRST_TRIES = 2,
     FRESH_PONGS = 2, /* the first may have been on its way during the change */
     RESOLVE_MS = 30000,
+    RECONNECT_MS = 10000,
 };
 
 typedef struct {
     char *name;
     char *prefix; /* of its keys in Corosync's statistics */
+    uint32_t node_id;
     uint64_t pongs, needed_pongs;
 } Link;
 
@@ -109,15 +111,55 @@ check_address_stays(const NetworkChange *change, const Flow *link, GError **erro
 static void
 add_link(NetworkPeers *peers, const Flow *flow)
 {
-    g_autofree char *prefix =
-        g_strdup_printf("stats.knet.node%u.link%d.", flow->node_id, flow->link);
-
-    if (peers->has_stats && is_connected(peers, prefix)) {
+    if (peers->has_stats) {
         Link *link = g_new0(Link, 1);
 
         link->name = g_strdup(flow->what);
-        link->prefix = g_steal_pointer(&prefix);
+        link->prefix = g_strdup_printf("stats.knet.node%u.link%d.", flow->node_id, flow->link);
+        link->node_id = flow->node_id;
         g_ptr_array_add(peers->links, link);
+    }
+}
+
+/* Returns: (nullable): a link that is down, to a node that another link reaches */
+static const Link *
+find_interrupted_link(const NetworkPeers *peers)
+{
+    for (guint i = 0; i < peers->links->len; i++) {
+        const Link *link = peers->links->pdata[i];
+
+        for (guint j = 0; j < peers->links->len && !is_connected(peers, link->prefix); j++) {
+            const Link *other = peers->links->pdata[j];
+
+            if (other->node_id == link->node_id && is_connected(peers, other->prefix)) {
+                return link;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* After a change on another node, Corosync needs a few pings to connect its links again. */
+static void
+keep_connected_links(NetworkPeers *peers, Ops *ops)
+{
+    QWait wait = q_wait_begin(RECONNECT_MS, POLL_MS);
+    const Link *link = find_interrupted_link(peers);
+
+    if (link != NULL) {
+        ops_log(ops, "%s is down: waiting up to %d s for it", link->name, RECONNECT_MS / 1000);
+    }
+    while (find_interrupted_link(peers) != NULL && q_wait_pause(&wait, NULL)) {
+    }
+    for (guint i = 0; i < peers->links->len;) {
+        link = peers->links->pdata[i];
+        if (is_connected(peers, link->prefix)) {
+            ops_log(ops, "must keep: %s", link->name);
+            i++;
+        } else {
+            ops_log(ops, "already unreachable: %s", link->name);
+            g_ptr_array_remove_index(peers->links, i);
+        }
     }
 }
 
@@ -402,9 +444,7 @@ network_peers_find(Ops *ops, const NetworkChange *change, GError **error)
         }
     }
     add_zones(peers, ops, flows);
-    for (guint i = 0; i < peers->links->len; i++) {
-        ops_log(ops, "must keep: %s", ((Link *)peers->links->pdata[i])->name);
-    }
+    keep_connected_links(peers, ops);
     for (guint i = 0; i < peers->hosts->len; i++) {
         Host *host = peers->hosts->pdata[i];
 
