@@ -109,7 +109,7 @@ monitor_unlocated_storages(CfsClient *cfs, const HaWorld *world)
 static bool
 leaves_domain(const HaWorld *world, const ReplicationJob *job, const char *node)
 {
-    const char *other = g_str_equal(job->target, node) ? job->source : job->target;
+    const char *other = replication_job_peer(job, node);
 
     return !job->disabled && other != NULL && !ha_domain_is_shared(world, node, other);
 }

@@ -5,13 +5,13 @@
 
 /* ------------------------------------------------------------------ replication */
 
-/* (nullable). Just after a migration to its target, a job has not been turned around yet. */
+/* (nullable) */
 static const char *
 target_of(const ReplicationJob *job, uint32_t vmid, const char *home)
 {
     if (job->vmid != vmid || job->disabled || job->remove_job != NULL)
         return NULL;
-    return g_strcmp0(job->target, home) == 0 ? job->source : job->target;
+    return replication_job_peer(job, home);
 }
 
 bool

@@ -61,6 +61,7 @@ more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease', 'disk-stalls',
   'link-faults-passive', 'link-mode', 'link-busy', 'link-mtu', 'join-mtu',
   'config-history', 'config-history-faults', 'config-history-guards', 'config-history-objects', 'config-history-sync',
+  'replication-reversal',
   'large-disks', 'disk-copy', 'many-jobs', 'ha-storage', 'guest-cut', 'storage-full',
   'many-vms', 'ha-many-resources',
   'config-backup', 'config-mistakes',

@@ -7,6 +7,7 @@
 #include "replication/core/plan.h"
 #include "replication/source/capture.h"
 #include "replication/state/files.h"
+#include "replication/state/job_source.h"
 #include "replication/jobs/job_status.h"
 #include "replication/state/verify_record.h"
 #include "replication/state/volumes.h"
@@ -433,7 +434,7 @@ now_run(ApiCall *call, const void *data, GError **error)
         q_set_error(error, Q_ERROR_CONFLICT, "job '%s' is disabled: enable it first", job->id);
         return NULL;
     }
-    return replication_check_here(cfs, job, error) && replication_request_now(job->id, error)
+    return replication_claim_job(cfs, job, error) && replication_request_now(job->id, error)
                ? q_json_node_string(job->id)
                : NULL;
 }

@@ -3,6 +3,7 @@
 #include "cfs/client/datacenter.h"
 #include "ops/stream_network.h"
 #include "replication/state/files.h"
+#include "replication/state/job_source.h"
 #include "replication/migrate/left.h"
 #include "replication/replica/own_check.h"
 #include "replication/state/report.h"
@@ -127,7 +128,7 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
     if (job->disabled && job->remove_job == NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT, "job '%s' is disabled", job->id);
     }
-    return replication_check_here(cfs, job, error)
+    return replication_claim_job(cfs, job, error)
            && (sync_job_is_active(job) ? wait_for_sync(cfs, job, error)
                                        : run_job(call, cfs, job, args, error));
 }

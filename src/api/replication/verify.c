@@ -3,6 +3,7 @@
 #include "cfs/client/datacenter.h"
 #include "ops/stream_network.h"
 #include "replication/state/files.h"
+#include "replication/state/job_source.h"
 
 typedef struct {
     char *node, *id;
@@ -43,7 +44,7 @@ find_job(ApiCall *call, const VerifyArgs *args, GError **error)
                     job->disabled ? "disabled: enable it first" : "being removed");
         return NULL;
     }
-    return replication_check_here(cfs, job, error) ? g_steal_pointer(&job) : NULL;
+    return replication_claim_job(cfs, job, error) ? g_steal_pointer(&job) : NULL;
 }
 
 static bool

@@ -139,7 +139,7 @@ own_job(const Room *room, const char *node)
 {
     for (guint i = 0; i < room->query->jobs->len; i++) {
         const ReplicationJob *job = room->query->jobs->pdata[i];
-        const char *target = strcmp(job->target, room->ops->node) == 0 ? job->source : job->target;
+        const char *target = replication_job_peer(job, room->ops->node);
 
         if (job->vmid == room->query->vmid && g_strcmp0(target, node) == 0) {
             return job;

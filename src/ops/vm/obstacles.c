@@ -28,7 +28,8 @@ vm_check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GError **
 
         if (job->vmid == vmid && job->remove_job == NULL) {
             replicated = true;
-            there = there || strcmp(job->target, target) == 0;
+            there =
+                there || g_strcmp0(replication_job_peer(job, cfs_client_node(cfs)), target) == 0;
         }
     }
     return !replicated || there

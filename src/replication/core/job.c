@@ -332,3 +332,9 @@ replication_state_text(const ReplicationState *state)
     put_text(object, "unchanged", state->unchanged);
     return q_json_object_text(object, Q_JSON_PRETTY);
 }
+
+const char *
+replication_job_peer(const ReplicationJob *job, const char *home)
+{
+    return g_strcmp0(job->target, home) == 0 ? job->source : job->target;
+}

@@ -41,6 +41,10 @@ char *replication_id_parse(const char *text, uint32_t *vmid, uint32_t *number);
 GPtrArray *replication_jobs(const QSectionConfig *config, GPtrArray *warnings);
 ReplicationJob *replication_jobs_find(GPtrArray *jobs, const char *id); /* borrowed, or NULL */
 
+/** replication_job_peer: (nullable): the node with the replica, if the VM is on @home. Just after a
+ *  migration to its target, a job has not been reversed yet. */
+const char *replication_job_peer(const ReplicationJob *job, const char *home);
+
 /** replication_comment_encode: (transfer full): as the file keeps it: ":", "%", control and
  *  non-ASCII characters as %XX */
 char *replication_comment_encode(const char *text);

@@ -10,6 +10,7 @@
 #include "guest/volume/release.h"
 #include "guest/config/sync.h"
 #include "replication/state/files.h"
+#include "replication/state/job_source.h"
 #include "replication/migrate/left.h"
 #include "replication/migrate/move_mirror.h"
 #include "replication/replica/own_disks.h"
@@ -321,7 +322,9 @@ replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *targe
                      const char *targetstorage, int64_t kib_s, bool may_stay_in_sync,
                      GError **error)
 {
-    ReplicationMove *move = plan_move(run, vmid, target, targetstorage, kib_s, error);
+    ReplicationMove *move = replication_turn_jobs_if_here(run->cfs, vmid, error)
+                                ? plan_move(run, vmid, target, targetstorage, kib_s, error)
+                                : NULL;
 
     if (move != NULL
         && ((move->lock = left_lock(vmid, BEFORE_MS, error)) == NULL

@@ -1,5 +1,8 @@
 #include "replication/state/job_source.h"
 #include <string.h>
+#include "cfs/client/queries.h"
+#include "guest/config/file.h"
+#include "guest/config/import_hold.h"
 #include "replication/state/files.h"
 #include "sys/log.h"
 
@@ -97,4 +100,34 @@ replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error)
     return jobs != NULL
            && (!job_source_is_outdated(jobs, &local)
                || job_source_take_jobs(cfs, jobs, &local, error));
+}
+
+bool
+replication_turn_jobs_if_here(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+
+    return g_strcmp0(node, cfs_client_node(cfs)) != 0 || !guest_import_check(cfs, NULL)
+           || replication_turn_jobs(cfs, vmid, error);
+}
+
+bool
+replication_claim_job(CfsClient *cfs, ReplicationJob *job, GError **error)
+{
+    if (g_strcmp0(job->source, cfs_client_node(cfs)) != 0) {
+        g_autoptr(GPtrArray) jobs = replication_turn_jobs_if_here(cfs, job->vmid, error)
+                                        ? replication_read_jobs(cfs, error)
+                                        : NULL;
+        if (jobs == NULL) {
+            return false;
+        }
+        const ReplicationJob *turned = replication_jobs_find(jobs, job->id);
+        if (turned != NULL) {
+            g_free(job->source);
+            g_free(job->target);
+            job->source = g_strdup(turned->source);
+            job->target = g_strdup(turned->target);
+        }
+    }
+    return replication_check_here(cfs, job, error);
 }

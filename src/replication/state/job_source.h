@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client/client.h"
+#include "replication/core/job.h"
 
 /* A job follows its VM: the node that has the VM becomes the job's source in replication.cfg. */
 typedef struct {
@@ -18,3 +19,10 @@ bool job_source_take_jobs(CfsClient *cfs, GPtrArray *jobs, const JobSource *loca
 
 /** replication_turn_jobs: VM @vmid is on this node: its jobs get this node as their source. */
 bool replication_turn_jobs(CfsClient *cfs, uint32_t vmid, GError **error);
+
+/** replication_turn_jobs_if_here: for a command that may come before quorate-schedd has noticed
+ *  the VM. Does nothing if the VM is on another node, or an import holds the jobs. */
+bool replication_turn_jobs_if_here(CfsClient *cfs, uint32_t vmid, GError **error);
+
+/** replication_claim_job: that, with an update of @job, and then replication_check_here(). */
+bool replication_claim_job(CfsClient *cfs, ReplicationJob *job, GError **error);
