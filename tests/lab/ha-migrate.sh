@@ -1,5 +1,5 @@
 #!/bin/bash
-# qm migrate of an HA VM: progress, options, failures, cancelling, and the warning about failback.
+# qm migrate of an HA VM: progress, options, failures, cancelling, and the warning about failback. Also templates in HA.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -13,6 +13,15 @@ guest_idle[1]+=' -device loader,file=/mnt/shared/fill,addr=0x800000,force-raw=on
 guest_create_idle node1 100
 on node1 ha-manager add 100
 settled_on node1; ok "the VM runs under HA"
+
+is "$(on node1 qm set 100 --template 1 2>&1)" "*cannot become a template*ha-manager remove vm:100*" "it cannot become a template"
+on node1 qm create 900 --template 1 > /dev/null
+is "$(on node2 ha-manager add 900 2>&1)" "*VM 900 is a template*" "HA refuses to start a template"
+on node1 ha-manager add 900 --state stopped; ok "but keeps one that is stopped"
+is "$(on node1 ha-manager set 900 --state started 2>&1)" "*VM 900 is a template*" "which it does not start later"
+is "$(on node1 qm start 900 2>&1)" "*template*" "nor for qm start"
+is "$(on node1 ha-manager config)" "*vm:900*state stopped*" "its requested state stays"
+on node1 ha-manager remove 900
 
 log=$(migrate node1 node2 --migration_network 10.77.1.0/24)
 is "$log" "*live migration on tcp:10.77.1.2*migration finished successfully*VM 100 is on node 'node2'*exit 0" \

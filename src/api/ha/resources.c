@@ -456,6 +456,19 @@ accept_replaced_disks(ApiCall *call, CfsClient *cfs, const char *sid)
     }
 }
 
+static bool
+prepare_start(ApiCall *call, CfsClient *cfs, const char *sid, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (g_str_has_prefix(sid, "vm:") && !guest_ha_check_start(cfs, ha_sid_vmid(sid), &cause)) {
+        return api_blame(error, "sid", "%s", cause->message);
+    }
+    accept_replaced_disks(call, cfs, sid);
+    ha_warn_admission(call, sid);
+    return true;
+}
+
 static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
@@ -511,11 +524,8 @@ create_run(ApiCall *call, const void *data, GError **error)
     }
     apply_settings(cfs, args, section);
     warn_of_deaf_probe(call, cfs, args, sid);
-    if (is_to_run(section)) {
-        accept_replaced_disks(call, cfs, sid);
-        ha_warn_admission(call, sid);
-    }
-    if (!ha_sections_write(resources, cfs, error)) {
+    if ((is_to_run(section) && !prepare_start(call, cfs, sid, error))
+        || !ha_sections_write(resources, cfs, error)) {
         return NULL;
     }
     api_inherit_end(call, vmid, section, &inherited);
@@ -588,9 +598,8 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     warn_of_deaf_probe(call, cfs, args, sid);
-    if (!was_to_run && is_to_run(section)) {
-        accept_replaced_disks(call, cfs, sid);
-        ha_warn_admission(call, sid);
+    if (!was_to_run && is_to_run(section) && !prepare_start(call, cfs, sid, error)) {
+        return NULL;
     }
     return ha_sections_write(resources, cfs, error) ? q_json_node_null() : NULL;
 }

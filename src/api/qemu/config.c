@@ -616,6 +616,9 @@ change_config(Setting *setting, GError **error)
     g_autoptr(GuestConfig) effective = guest_config_effective(setting->file->config);
     return qemu_check_section(api_ops(setting->call), guest_config_main(effective), args->keys,
                               error)
+           && (!g_hash_table_contains(args->keys, "template")
+               || !guest_get_bool(guest_config_main(effective), "template", false)
+               || guest_ha_check_template(setting->cfs, args->vmid, error))
            && check_boot_devices(setting, guest_config_main(effective), error)
            && check_replicated(setting, guest_config_main(effective), error)
            && (args->delete == NULL

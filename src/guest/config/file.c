@@ -273,10 +273,36 @@ change_state(const char *text, gpointer data, GError **error)
 }
 
 bool
+guest_ha_check_start(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
+
+    return file == NULL || !guest_get_bool(guest_config_main(file->config), "template", false)
+           || q_set_error(
+               error, Q_ERROR_INVALID,
+               "VM %u is a template, so HA cannot start it; make a clone with 'qm clone'", vmid);
+}
+
+bool
+guest_ha_check_template(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_auto(GuestHa) ha = { 0 };
+
+    return guest_ha_read(cfs, vmid, &ha, error)
+           && (g_strcmp0(ha.state, "started") != 0
+               || q_set_error(error, Q_ERROR_CONFLICT,
+                              "VM %u cannot become a template while HA is to keep it running; "
+                              "first: ha-manager remove vm:%u",
+                              vmid, vmid));
+}
+
+bool
 guest_ha_request(CfsClient *cfs, uint32_t vmid, const char *state, GError **error)
 {
     g_autofree char *id = g_strdup_printf("%u", vmid);
     HaChange change = { id, state };
 
-    return cfs_modify(cfs, HA_RESOURCES, change_state, &change, error);
+    return (strcmp(state, "started") != 0 || guest_ha_check_start(cfs, vmid, error))
+           && cfs_modify(cfs, HA_RESOURCES, change_state, &change, error);
 }

@@ -64,5 +64,9 @@ bool guest_ha_read(CfsClient *cfs, uint32_t vmid, GuestHa *ha, GError **error);
 bool guest_ha_ignores_all(CfsClient *cfs);
 bool guest_ha_status_ignores_all(const HaStatus *status);
 
+/* A template cannot have the requested state "started". Call one of these before either is set. */
+bool guest_ha_check_start(CfsClient *cfs, uint32_t vmid, GError **error);
+bool guest_ha_check_template(CfsClient *cfs, uint32_t vmid, GError **error);
+
 /** guest_ha_request: sets the requested state in ha/resources.cfg. */
 bool guest_ha_request(CfsClient *cfs, uint32_t vmid, const char *state, GError **error);

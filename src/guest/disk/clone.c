@@ -470,6 +470,9 @@ check_template(const GuestCall *call, const GuestFile *file, StorageSet *set, co
                            "unable to create template, because VM %u contains snapshots",
                            call->vmid);
     }
+    if (!guest_ha_check_template(call->cfs, call->vmid, error)) {
+        return false;
+    }
     /* What was left in the middle is made a template to the end. */
     guint done = 0;
     for (guint i = 0; i < images->len; i++) {
