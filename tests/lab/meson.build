@@ -106,7 +106,7 @@ soak_tests = [
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
   'ha-protection.sh', 'partial-return.sh', 'firewall-host.sh', 'backup-faults.sh', 'backup-storages.sh', 'sdn-guests.sh',
-  'network-rollback.sh', 'procedure-addresses.sh',
+  'network-rollback.sh', 'network-ha.sh', 'procedure-addresses.sh',
   'sdn-services.sh', 'sdn-options.sh', 'network-rights.sh', 'network-faults.sh', 'sdn-packets.sh', 'sdn-exit-nodes.sh',
   'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'pvecm-rejoin.sh', 'packages.sh',
 ]

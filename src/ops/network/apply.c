@@ -3,8 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/device/reconnect.h"
-#include "ops/ha/files.h"
-#include "ops/ha/times.h"
+#include "ops/network/isolation.h"
 #include "ops/network/tools.h"
 #include "sys/process.h"
 #include "sys/service.h"
@@ -29,13 +28,15 @@ typedef struct {
     JsonObject *record; /* of INTERFACES_RECORD: the texts "old" and "new", and the old "state" */
     Interfaces *before, *after;
     NetworkChange *change;
-    GuestLinks *links;   /* NULL: cfsd is unreachable */
-    NetworkPeers *peers; /* NULL: connections are not checked */
+    GuestLinks *links;    /* NULL: cfsd is unreachable */
+    NetworkPeers *peers;  /* NULL: connections are not checked */
+    CfsClient *tolerance; /* (nullable): of network_raise_tolerance() */
 } Apply;
 
 static void
 apply_clear(Apply *apply)
 {
+    g_clear_pointer(&apply->tolerance, cfs_client_free);
     network_peers_free(apply->peers);
     guest_links_free(apply->links);
     network_change_free(apply->change);
@@ -113,6 +114,7 @@ recover(Ops *ops, GError **error)
     }
     ops_log(ops, "rolling back an interrupted network change");
     apply_load(ops, &apply);
+    network_raise_tolerance(ops, 0, true, &apply.tolerance, NULL);
     return roll_back(ops, &apply, error);
 }
 
@@ -200,30 +202,6 @@ make_record(Ops *ops, const char *path, GError **error)
     return record;
 }
 
-/* How long this node may be cut off before HA suspends its VMs; 0: it runs none under a lease. */
-static int
-ha_tolerance_ms(Ops *ops)
-{
-    CfsClient *cfs = ops_cfs(ops, NULL);
-    g_autoptr(GPtrArray) runs = cfs != NULL ? cfs_runs(cfs, 0, NULL) : NULL;
-    bool guarded = false;
-
-    for (guint i = 0; runs != NULL && i < runs->len; i++) {
-        const CfsRun *run = runs->pdata[i];
-
-        guarded |= strcmp(run->node, ops->node) == 0 && !run->dead && run->guard.epoch != 0;
-    }
-    if (!guarded) {
-        return 0;
-    }
-    g_autoptr(HaStatus) status = ha_status_read(cfs);
-    g_autoptr(HaTimes) times = ha_times_read(cfs, NULL);
-    const HaNodeTimes *own = times != NULL ? ha_times_node(times, ops->node) : NULL;
-    return own != NULL && g_strcmp0(status->disarm_state, "disarmed") != 0
-               ? own->in_force.local_end_ms
-               : 0;
-}
-
 static bool
 find_peers(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **error)
 {
@@ -231,8 +209,7 @@ find_peers(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **
     if (apply->peers == NULL) {
         return false;
     }
-    /* The other half of the tolerance, and the rest of the lease, are left for the rollback. */
-    int limit_ms = options->timeout_s == 0 ? ha_tolerance_ms(ops) / 2 : 0;
+    int limit_ms = network_isolation_limit_ms(ops, options->timeout_s);
     if (limit_ms > 0) {
         ops_log(ops, "HA VMs run here: the node may be cut off from the cluster for %.1f s",
                 limit_ms / 1000.0);
@@ -368,6 +345,10 @@ network_apply(Ops *ops, const NetworkApplyOptions *options, GError **error)
         network_tools_describe(ops, apply.change);
         ops_log(ops, "dry run: nothing was changed");
         return true;
+    }
+    if (!network_raise_tolerance(ops, options->timeout_s, options->force, &apply.tolerance,
+                                 error)) {
+        return false;
     }
     int timeout_ms = (options->timeout_s > 0 ? options->timeout_s : NETWORK_TIMEOUT_S) * 1000;
     return pending ? apply_or_roll_back(ops, &apply, timeout_ms, error)

@@ -214,6 +214,7 @@ struct Host {
     bool device_armed;
     bool device_open, device_held; /* by watchdogd; by its holder */
     int device_ms;                 /* H */
+    int least_tolerance_s;         /* of lrmd, as during a network change */
     int device_wish_ms;            /* the H that lrmd asks for with each promise */
     int64_t device_fires_ms;
     uint64_t device_feeds;

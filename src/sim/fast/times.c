@@ -21,8 +21,11 @@ static HaTiming
 configured(const Seat *seat)
 {
     const State *state = seat->host->visible;
+    int least_s = seat->proc == PROC_LRMD ? seat->host->least_tolerance_s : 0;
+    HaTiming timing =
+        timing_with(seat->fast, state != NULL ? state->world.datacenter->tolerance_s : 0);
 
-    return timing_with(seat->fast, state != NULL ? state->world.datacenter->tolerance_s : 0);
+    return timing.local_end_ms >= least_s * 1000 ? timing : timing_with(seat->fast, least_s);
 }
 
 static HaTiming
@@ -159,18 +162,25 @@ times_apply(Fast *fast, Op *op, State *state)
 
 /* ------------------------------------------------------------------ the fault */
 
+static void
+widen_bounds(Fast *fast, int tolerance_s)
+{
+    HaTiming timing = timing_with(fast, tolerance_s);
+    HaTiming *bounds = &fast->timing;
+
+    bounds->local_end_ms = MAX(bounds->local_end_ms, timing.local_end_ms);
+    bounds->fires_ms = MAX(bounds->fires_ms, timing.fires_ms);
+    bounds->lapse_ms = MAX(bounds->lapse_ms, timing.lapse_ms);
+}
+
 static bool
 edit_tolerance(Fast *fast, State *state, gpointer data)
 {
     HaDatacenter *options = ha_datacenter_copy(state->world.datacenter);
-    HaTiming *bounds = &fast->timing;
 
     options->tolerance_s = GPOINTER_TO_INT(data);
     state->world.datacenter = fast_keep(fast, options, (GDestroyNotify)ha_datacenter_free);
-    HaTiming timing = timing_with(fast, options->tolerance_s);
-    bounds->local_end_ms = MAX(bounds->local_end_ms, timing.local_end_ms);
-    bounds->fires_ms = MAX(bounds->fires_ms, timing.fires_ms);
-    bounds->lapse_ms = MAX(bounds->lapse_ms, timing.lapse_ms);
+    widen_bounds(fast, options->tolerance_s);
     return true;
 }
 
@@ -183,14 +193,29 @@ draw_tolerance(guint dice)
     return GINT_TO_POINTER(seconds[dice % G_N_ELEMENTS(seconds)]);
 }
 
+static bool
+is_for_one_host(const FaultPlan *plan)
+{
+    return fault_bit(plan->what, 16) && fault_bit(plan->what, 17);
+}
+
 void
 begin_times(Fast *fast, Host *host, const FaultPlan *plan)
 {
-    cfs_edit(fast, edit_tolerance, draw_tolerance(plan->what));
+    if (is_for_one_host(plan)) {
+        host->least_tolerance_s = GPOINTER_TO_INT(draw_tolerance(plan->what));
+        widen_bounds(fast, host->least_tolerance_s);
+    } else {
+        cfs_edit(fast, edit_tolerance, draw_tolerance(plan->what));
+    }
 }
 
 void
 end_times(Fast *fast, Host *host, const FaultPlan *plan)
 {
-    cfs_edit(fast, edit_tolerance, draw_tolerance(plan->what >> 8));
+    if (is_for_one_host(plan)) {
+        host->least_tolerance_s = 0;
+    } else {
+        cfs_edit(fast, edit_tolerance, draw_tolerance(plan->what >> 8));
+    }
 }

@@ -224,6 +224,18 @@ is_worth_it(const HaStatus *status, const HaWorld *world, const char *node)
     return false;
 }
 
+/* A node raises its own tolerance before it changes its network. It may be away that much longer.
+ */
+static int
+extra_tolerance_ms(const HaEnv *env, const HaWorld *world, const char *node)
+{
+    const HaLeaseView *lease = ha_world_agent_lease(world, node);
+
+    return lease != NULL && lease->state == HA_LEASE_HELD
+               ? MAX(lease->times.hold_ms - env->timing->local_end_ms, 0)
+               : 0;
+}
+
 /* ------------------------------------------------------------------ the master's */
 
 void
@@ -231,8 +243,10 @@ round_power_want(HaRound *round, const char *node)
 {
     const HaLeaseView *lease = ha_world_agent_lease(round->world, node);
     const HaOff *off = ha_world_off(round->world, node);
+    int extra_ms = extra_tolerance_ms(round->env, round->world, node);
 
     if (!devices_used(round->env, round->world) || lease == NULL
+        || (extra_ms > 0 && !round_offline_for(round, node, extra_ms))
         || (lease->state != HA_LEASE_HELD && !round_power_only(round, node))
         || !g_str_equal(lease->node, node) || !is_worth_it(round->status, round->world, node)
         || !g_hash_table_add(round->wanted, g_strdup(node)))
@@ -484,7 +498,8 @@ begin_for_master(Crm *crm, HaEnv *env, const HaWorld *world, HaCommit *commit, G
 
     /* S37: nobody looks twice here, so most of the weight is left to its leases. */
     if (!devices_used(env, world) || !master_is_lost(env, world)
-        || !is_worth_it(world->status, world, lease->node) || ha_world_most_are_away(world))
+        || !is_worth_it(world->status, world, lease->node) || ha_world_most_are_away(world)
+        || extra_tolerance_ms(env, world, lease->node) > 0)
         return false;
     const HaOff *off = ha_world_off(world, lease->node);
     if (off != NULL

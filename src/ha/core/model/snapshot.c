@@ -219,6 +219,7 @@ write_lease(const HaLeaseView *lease)
     ha_put_string(out, "boot", lease->boot);
     ha_put_generation(out, "generation", lease->generation);
     ha_put_int(out, "heard_s", lease->heard_s, 0);
+    ha_put_int(out, "hold_ms", lease->times.hold_ms, 0);
     ha_put_int(out, "lapse_ms", lease->times.lapse_ms, 0);
     return g_string_append_c(out, '}');
 }
@@ -577,6 +578,7 @@ read_lease(HaWorld *world, const char *name, JsonObject *row)
     lease->boot = g_strdup(q_json_string(row, "boot", ""));
     lease->generation = get_generation(row, "generation");
     lease->heard_s = q_json_int(row, "heard_s", 0);
+    lease->times.hold_ms = (int)q_json_int(row, "hold_ms", 0);
     lease->times.lapse_ms = (int)q_json_int(row, "lapse_ms", 0);
     g_hash_table_insert(world->leases, g_strdup(name), lease);
 }

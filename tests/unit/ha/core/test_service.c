@@ -209,34 +209,52 @@ switch_off(HaEnv *env, const HaPowerRun *run, GError **error)
     return HA_PENDING;
 }
 
+/* node2 has a tested fence device. Returns: whether it is powered off after @away_ms */
+static bool
+is_powered_off(HaRequest request, int extra_tolerance_ms, int64_t away_ms)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 3);
+    g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(NULL);
+    g_autoptr(GHashTable) power =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, crm_power_free);
+    g_autoptr(GHashTable) last_seen = g_hash_table_new(g_str_hash, g_str_equal);
+    HaTiming timing;
+    HaRound round;
+
+    ha_timing("fast", NULL, &timing, NULL);
+    HaEnv env = { .node = "node1", .timing = &timing, .now = now_of, .power = switch_off };
+    Crm crm = { .power = power, .last_seen = last_seen };
+    world->fence_text = g_strdup("device bmc fence_ipmilan ip=10.0.0.1\nconnect bmc node=node2\n");
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(world->fence_text);
+    g_autofree char *digest = ha_fence_digest(config, "node2", 0);
+    ha_fence_trust_set(trust, "node2", "bmc", digest, 0, NULL);
+    world->fence_status_text = ha_fence_trust_text(trust);
+    cluster_node(world, "node2")->online = false;
+    cluster_config(world, "vm:101")->state = request;
+    ((HaLeaseView *)ha_world_agent_lease(world, "node2"))->times.hold_ms =
+        timing.local_end_ms + extra_tolerance_ms;
+    round_begin(&round, &crm, &env, world, world->status);
+    int64_t seen_ms = round.now_ms - away_ms;
+    g_hash_table_insert(last_seen, (char *)"node2", &seen_ms);
+    round_power_want(&round, "node2");
+    bool begun = round.commit->changes->len == 1;
+    round_end(&round);
+    return begun;
+}
+
 /* What runs on a node beside HA goes down with its power: not for a service that is stopped. */
 static void
 test_power_wanted(void)
 {
-    for (HaRequest request = HA_REQUEST_STARTED; request <= HA_REQUEST_STOPPED; request++) {
-        g_autoptr(HaWorld) world = cluster_new(3, 3);
-        g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(NULL);
-        HaTiming timing;
-        HaRound round;
+    g_assert_true(is_powered_off(HA_REQUEST_STARTED, 0, 0));
+    g_assert_false(is_powered_off(HA_REQUEST_STOPPED, 0, 0));
+}
 
-        ha_timing("fast", NULL, &timing, NULL);
-        HaEnv env = { .node = "node1", .timing = &timing, .now = now_of, .power = switch_off };
-        Crm crm = { .power =
-                        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, crm_power_free) };
-        world->fence_text =
-            g_strdup("device bmc fence_ipmilan ip=10.0.0.1\nconnect bmc node=node2\n");
-        g_autoptr(HaFenceConfig) config = ha_fence_parse(world->fence_text);
-        g_autofree char *digest = ha_fence_digest(config, "node2", 0);
-        ha_fence_trust_set(trust, "node2", "bmc", digest, 0, NULL);
-        world->fence_status_text = ha_fence_trust_text(trust);
-        cluster_node(world, "node2")->online = false;
-        cluster_config(world, "vm:101")->state = request;
-        round_begin(&round, &crm, &env, world, world->status);
-        round_power_want(&round, "node2");
-        g_assert_cmpuint(round.commit->changes->len, ==, request == HA_REQUEST_STARTED ? 1 : 0);
-        round_end(&round);
-        g_hash_table_unref(crm.power);
-    }
+static void
+test_power_waits_for_raised_tolerance(void)
+{
+    g_assert_false(is_powered_off(HA_REQUEST_STARTED, 46000, 45999));
+    g_assert_true(is_powered_off(HA_REQUEST_STARTED, 46000, 46000));
 }
 
 /* Its home was in maintenance, and has been taken out of the cluster since. */
@@ -276,6 +294,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/service/ended-with-the-lease", test_ended_with_the_lease);
     g_test_add_func("/ha/core/service/never-ready", test_never_ready);
     g_test_add_func("/ha/core/service/power-wanted", test_power_wanted);
+    g_test_add_func("/ha/core/service/power-waits", test_power_waits_for_raised_tolerance);
     g_test_add_func("/ha/core/service/lost-home", test_lost_home);
     return g_test_run();
 }

@@ -1,0 +1,51 @@
+#!/bin/bash
+# HA VMs survive a network change that cuts off their node for longer than its lease, also with fence devices.
+# node2 has ifupdown2, and node3 ifupdown.
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/network-lib.sh"
+network_unpack
+lab_up 3 --power-fencing
+network_install node2 ifupdown2 && network_install node3 ifupdown
+ok "the tools are installed" || exit
+
+edit() { on "$node" sh -c 'sed "$0" /etc/network/interfaces > /etc/network/interfaces.new' "$1"; }
+apply() { on "$node" pvesh set "/nodes/$node/network" "$@" 2>&1; }
+tolerance() { on node1 pvesh get /cluster/ha/times --output-format json | jq ".nodes[] | select(.node == \"$node\") | .tolerance"; }
+survives() {
+    within 60 lab_is_whole && caught_up "$node"
+    same "$(guest_processes $vmid)" "$node $pid" "$node: $1"
+    soon 30 4 "$node: the configured tolerance returns" tolerance
+}
+start_vm() { # NUMBER MASTER
+    node=node$1 vmid=10$1
+    guest_create_idle "$node" $vmid > /dev/null && with_master "$2" on "$node" ha-manager add vm:$vmid
+    within 120 ha_has_started "$node" $vmid; ok "$node: an HA VM runs"
+    pid=$(guest_pid $vmid)
+}
+# The restart of both interfaces, which takes 10 s.
+slow_restart='/^iface vmbr0/a \ pre-up ip link set eth0 down; ip link set eth1 down; sleep 10; ip link set eth0 up; ip link set eth1 up'
+
+start_vm 3 node3
+edit "$slow_restart"
+is "$(apply --timeout 40)" "*is in force*" "$node: a slow change is applied with --timeout"
+survives "the master's VM keeps its process"
+edit 's,/24,/32,'
+is "$(apply)" "*rolled back: the node runs HA VMs and lost all Corosync links for 2.0 s*" "$node: a bad change is rolled back"
+survives "the VM survives the slow rollback"
+edit 's,/24,/32,'
+apply --timeout 100 > /dev/null &
+within 60 on "$node" pgrep -fx 'sleep 10' > /dev/null && on "$node" kill -KILL "$(on "$node" pgrep -of 'UPID.*srvreload')"
+wait $!
+within 60 on "$node" test ! -e /run/quorate/network-change.json
+survives "and the rollback of a killed task"
+
+start_vm 2 node1
+edit 's,/24,/32,'
+is "$(apply --timeout 12)" "*was rolled back: the node lost Corosync link 0*" "$node: a bad change with --timeout is rolled back"
+survives "the VM keeps its process"
+
+apply --timeout 1 > /dev/null &
+within 30 has_address "$node" eth1 10.77.1.2/32 && lab power off "$node"
+wait $!
+within 90 guest_runs_on $vmid node1 node3; ok "the VM of a node that fails during a change is recovered"
+is "$(lab history --overlaps $vmid)" "" "it never ran twice"
