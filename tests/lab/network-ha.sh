@@ -13,14 +13,14 @@ apply() { on "$node" pvesh set "/nodes/$node/network" "$@" 2>&1; }
 tolerance() { on node1 pvesh get /cluster/ha/times --output-format json | jq ".nodes[] | select(.node == \"$node\") | .tolerance"; }
 survives() {
     within 60 lab_is_whole && caught_up "$node"
-    same "$(guest_processes $vmid)" "$node $pid" "$node: $1"
+    same "$(guest_processes "$vmid")" "$node $pid" "$node: $1"
     soon 30 4 "$node: the configured tolerance returns" tolerance
 }
 start_vm() { # NUMBER MASTER
     node=node$1 vmid=10$1
-    guest_create_idle "$node" $vmid > /dev/null && with_master "$2" on "$node" ha-manager add vm:$vmid
-    within 120 ha_has_started "$node" $vmid; ok "$node: an HA VM runs"
-    pid=$(guest_pid $vmid)
+    guest_create_idle "$node" "$vmid" > /dev/null && with_master "$2" on "$node" ha-manager add "vm:$vmid"
+    within 120 ha_has_started "$node" "$vmid"; ok "$node: an HA VM runs"
+    pid=$(guest_pid "$vmid")
 }
 # The restart of both interfaces, which takes 10 s.
 slow_restart='/^iface vmbr0/a \ pre-up ip link set eth0 down; ip link set eth1 down; sleep 10; ip link set eth0 up; ip link set eth1 up'
@@ -47,5 +47,5 @@ survives "the VM keeps its process"
 apply --timeout 1 > /dev/null &
 within 30 has_address "$node" eth1 10.77.1.2/32 && lab power off "$node"
 wait $!
-within 90 guest_runs_on $vmid node1 node3; ok "the VM of a node that fails during a change is recovered"
-is "$(lab history --overlaps $vmid)" "" "it never ran twice"
+within 90 guest_runs_on "$vmid" node1 node3; ok "the VM of a node that fails during a change is recovered"
+is "$(lab history --overlaps "$vmid")" "" "it never ran twice"
