@@ -241,7 +241,9 @@ lift_block(Host *host)
         const Qemu *qemu = host->pending->pdata[i];
 
         host->fast->result->checks++;
-        if (qemu->alive ? has_resume(qemu) && !qemu->overtaken : disk_of(qemu) != DISK_KERNEL) {
+        /* The kernel also sends the writes of a VM that has died since its RESUME. */
+        if (qemu->alive ? has_resume(qemu) && !qemu->overtaken
+                        : disk_of(qemu) != DISK_KERNEL || (qemu->may_write && !qemu->overtaken)) {
             g_ptr_array_remove_index(host->pending, i);
         } else if (!qemu->may_write) {
             fast_violate(host->fast, 34, "%s lifts the block that %s relies on", host->name,
