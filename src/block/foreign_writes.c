@@ -5,6 +5,7 @@
 #include <sys/fanotify.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "block/server.h"
 #include "sys/file.h"
 
 enum { EVENTS_AT_ONCE = 32, STATUS_MAX_BYTES = 65536 };
@@ -71,9 +72,13 @@ parent_of(pid_t pid)
     return line != NULL ? (pid_t)g_ascii_strtoll(line + strlen(label), NULL, 10) : 0;
 }
 
+/* qemu-nbd writes to a qcow2 image when it closes it, and may be gone when we read that event. */
 static bool
 is_ours(pid_t pid)
 {
+    if (block_server_has_ended(pid)) {
+        return true;
+    }
     while (pid > 0 && pid != getpid()) {
         pid = parent_of(pid);
     }

@@ -33,6 +33,34 @@ struct BlockServer {
     ServerState state;
 };
 
+/* The last servers that have been reaped. A process has a few for each disk of one VM. */
+static struct {
+    GMutex mutex;
+    pid_t pids[256];
+    size_t count;
+} ended;
+
+static void
+note_ended(pid_t pid)
+{
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&ended.mutex);
+
+    ended.pids[ended.count++ % G_N_ELEMENTS(ended.pids)] = pid;
+}
+
+bool
+block_server_has_ended(pid_t pid)
+{
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&ended.mutex);
+
+    for (size_t i = 0; i < MIN(ended.count, G_N_ELEMENTS(ended.pids)); i++) {
+        if (ended.pids[i] == pid) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void
 set_state(BlockServer *server, ServerState state)
 {
@@ -161,6 +189,7 @@ block_server_free(BlockServer *server)
         return;
     }
     if (server->pid > 0) {
+        note_ended(server->pid);
         kill(server->pid, SIGTERM);
         while (waitpid(server->pid, NULL, 0) < 0 && errno == EINTR) {
         }

@@ -15,3 +15,6 @@ BlockServer *block_server_connect(struct nbd_handle *nbd, const char *const *arg
                                   const QSandbox *sandbox, const char *what, GError **error);
 
 void block_server_free(BlockServer *server);
+
+/** block_server_has_ended: @pid was a server that this process has freed lately */
+bool block_server_has_ended(pid_t pid);

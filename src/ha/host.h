@@ -45,9 +45,5 @@ void ha_host_catch_up(HaHost *host, void (*current)(gpointer data), gpointer dat
 /** ha_host_set_watch: @watch: (nullable): from which health probes get the guests' states */
 void ha_host_set_watch(HaHost *host, const GuestWatch *watch);
 
-/** ha_host_raise_tolerance: makes this node's tolerance at least @seconds; 0 ends that.
- *  Returns: whether that is in force and on record, or no lease is held */
-bool ha_host_raise_tolerance(HaHost *host, int seconds);
-
 /** ha_host_refusal: why this node stays out of HA, for people; NULL: it does not. */
 const char *ha_host_refusal(const HaHost *host);

@@ -25,9 +25,8 @@ typedef struct {
 struct HaHost {
     HaEnv env; /* first: the core hands it back */
     HaHostRole role;
-    HaTiming timing;       /* in force */
-    HaTiming profile;      /* of the configuration as it is now, before the watchdog's lateness */
-    int least_tolerance_s; /* ha_host_raise_tolerance() */
+    HaTiming timing;  /* in force */
+    HaTiming profile; /* of the configuration as it is now, before the watchdog's lateness */
     HaRetime retime;
     char *watchdog_report; /* as published */
     int64_t report_ms;     /* when it is read again */

@@ -10,17 +10,6 @@
 
 enum { REPORT_READ_MS = 1000, REPORT_MAX_BYTES = 4096 };
 
-static bool
-compute_profile(HaHost *host, const CorosyncConf *conf, GError **error)
-{
-    HaDatacenter raised = *host->world->datacenter;
-
-    raised.tolerance_s = host->least_tolerance_s;
-    return datacenter_ha_timing(host->world->datacenter, conf, &host->profile, error)
-           && (host->profile.local_end_ms >= raised.tolerance_s * 1000
-               || datacenter_ha_timing(&raised, conf, &host->profile, error));
-}
-
 void
 ha_host_configure(HaHost *host)
 {
@@ -28,7 +17,7 @@ ha_host_configure(HaHost *host)
     g_autoptr(CorosyncConf) conf = file != NULL ? corosync_conf_parse(file->text, NULL) : NULL;
     g_autoptr(GError) error = NULL;
 
-    if (!compute_profile(host, conf, &error)) {
+    if (!datacenter_ha_timing(host->world->datacenter, conf, &host->profile, &error)) {
         ha_host_refuse(host, error->message);
         return;
     }
@@ -38,18 +27,6 @@ ha_host_configure(HaHost *host)
     if (ha_keeper_idle(host->own)) {
         host->timing = host->profile;
     }
-}
-
-bool
-ha_host_raise_tolerance(HaHost *host, int seconds)
-{
-    host->dirty |= seconds != host->least_tolerance_s;
-    host->least_tolerance_s = seconds;
-    ha_host_step_soon(host);
-    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
-    return ha_keeper_idle(host->own)
-           || (MIN(host->profile.local_end_ms, host->timing.local_end_ms) >= seconds * 1000
-               && ha_retime_is_settled(&host->retime, ha_now()));
 }
 
 HaTiming

@@ -2,20 +2,14 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "base/sorted.h"
-#include "cfs/client/client_priv.h"
 #include "ha/world/mirror.h"
 #include "rpc/server.h"
-#include "sys/paths.h"
-#include "sys/wait.h"
-
-enum { TOLERANCE_MAX_S = 3600, TOLERANCE_POLL_MS = 50, RESPONSE_MS = 5000 };
 
 struct LrmSocket {
     CfsServer *server;
     HaHost *host;
     Lrm *lrm;
     GPtrArray *waiting; /* CfsRequest *: "shutdown" */
-    CfsPeer *raiser;    /* (nullable): has raised the tolerance */
 };
 
 static JsonArray *
@@ -62,24 +56,9 @@ op_shutdown(CfsRequest *request, gpointer data)
     ha_host_step_soon(socket->host);
 }
 
-static void
-op_tolerance(CfsRequest *request, gpointer data)
-{
-    LrmSocket *socket = data;
-    int64_t seconds = q_json_int(cfs_request_arguments(request), "seconds", 0);
-    JsonObject *ok = json_object_new();
-
-    socket->raiser = cfs_request_peer(request);
-    json_object_set_boolean_member(
-        ok, "in_force",
-        ha_host_raise_tolerance(socket->host, (int)CLAMP(seconds, 0, TOLERANCE_MAX_S)));
-    cfs_request_ok(request, ok);
-}
-
 static const CfsOp ops[] = {
     { "state", CFS_OP_ROOT, op_state },
     { "shutdown", CFS_OP_ROOT, op_shutdown },
-    { "tolerance", CFS_OP_ROOT, op_tolerance },
     { 0 },
 };
 
@@ -94,13 +73,7 @@ hello(gpointer data)
 static void
 peer_gone(CfsPeer *peer, gpointer data)
 {
-    LrmSocket *socket = data;
-
-    /* A shutdown outlives its peer: the node goes down whether or not somebody waits for it. */
-    if (peer == socket->raiser) {
-        socket->raiser = NULL;
-        ha_host_raise_tolerance(socket->host, 0);
-    }
+    /* A request outlives its peer: the node goes down whether or not somebody waits for it. */
 }
 
 void
@@ -135,30 +108,8 @@ lrm_socket_free(LrmSocket *socket)
 {
     if (socket != NULL) {
         lrm_socket_left(socket);
-        socket->raiser = NULL;
         cfs_server_free(socket->server);
         g_ptr_array_unref(socket->waiting);
         g_free(socket);
     }
-}
-
-bool
-lrm_raise_tolerance(int seconds, int wait_ms, CfsClient **hold, GError **error)
-{
-    QWait wait = q_wait_begin(wait_ms, TOLERANCE_POLL_MS);
-
-    *hold = cfs_client_connect_path(Q_LRM_SOCKET, "tolerance", NULL);
-    do {
-        g_autoptr(JsonObject) response =
-            *hold != NULL ? cfs_client_call(*hold, "tolerance", q_json_with_int("seconds", seconds),
-                                            RESPONSE_MS, NULL)
-                          : NULL;
-        if (response == NULL) {
-            return q_set_error(error, Q_ERROR_UNREACHABLE, "quorate-lrmd does not respond");
-        }
-        if (q_json_bool(response, "in_force", false)) {
-            return true;
-        }
-    } while (q_wait_pause(&wait, NULL));
-    return q_set_error(error, Q_ERROR_TIMEOUT, "the other nodes have not confirmed it");
 }

@@ -59,6 +59,23 @@ same "$(content_of node2 178 diverged)" 66 "so is an edit through a loop device"
 on node1 sh -c 'qm stop 105; qm stop 178' > /dev/null && run_job node1 105-0 && on node1 rm "$(image 105)"
 is "$(on node1 pvesr run 105-0 2>&1; echo "exit $?")" "*cannot use the disks of VM 105*exit [!0]*" "a run fails if the stopped VM's disk is lost"
 
+qcow2=/var/lib/vz/images/107/vm-107-disk-0.qcow2
+qcow2_has() { on node2 qemu-io -U -r -c "read -q -P $2 1M 64k" "$1" > /dev/null; } # PATH NUMBER
+guest_create_idle node1 107 --virtio0 local:0.01,format=qcow2 --start 1 > /dev/null && vm_write node1 107 11 &&
+    on node1 pvesr create-local-job 107-0 node2 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 107-0 &&
+    on node2 cp -p $qcow2 /var/lib/vz/old.qcow2 && vm_write node1 107 22 && during 3 job_in_sync node1 107-0
+ok "the session's own writes to a qcow2 replica are no edit"
+on node2 cp -p /var/lib/vz/old.qcow2 $qcow2 && within 90 qcow2_has $qcow2 22 && within 60 job_in_sync node1 107-0
+ok "an old file that is copied over it is replaced"
+qcow2_has "$(paths_of node2 107 diverged)" 11; ok "and set aside"
+on node1 qm stop 107
+
+started 108 && on node1 pvesr create-local-job 108-0 node2 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 108-0 &&
+    on node2 sh -c 'cp "$0" "$0.new" && printf B | dd of="$0.new" bs=1M seek=1 conv=notrunc status=none && mv "$0.new" "$0"' "$(image 108)" &&
+    is_repaired 108
+same "$(content_of node2 108 diverged)" 66 "so is a file that is moved into a replica's place"
+on node1 qm stop 108
+
 started 102 && pid=$(guest_pid 102)
 on node1 sh -c 'qm migrate 102 node2 --online 1 --with-local-disks 1 --bwlimit 100 > /run/migrate.log 2>&1' &
 within 120 on node1 grep -q "starting online" /run/migrate.log && edit 102; wait $!
@@ -107,9 +124,16 @@ lab power on node1 && lab power on node3 && within 90 lab_is_whole && within 60 
     within 90 job_in_sync node1 104-0 && within 30 has_open_session 104
 ok "a job returns to sync afterwards"
 
+started 109 && on node1 pvesr create-local-job 109-0 node2 --sync 1 --sync-timeout 30 && within 60 job_in_sync node1 109-0 &&
+    on node2 cp -p "$(image 109)" /var/lib/vz/old.raw && vm_write node1 109 22
+ok "a replica is copied before its session's first write"
+
 # The receiver cannot check the image, as when it waits for the rest of a message.
 lab power off node1 && on node2 pkill -STOP -f 'stream /replication/104-0' && edit 104 && within 60 on node2 qm recover 104 --node-is-off node1 > /dev/null 2>&1 &&
     on node2 mv /etc/pve/nodes/node1/qemu-server/104.conf /etc/pve/nodes/node2/qemu-server/
 ok "a synchronous replica is edited just after its source has failed"
 is "$(on node2 qm start 104 2>&1; echo "exit $?")" "*pvesr accept-copy 104*exit [!0]*" "the VM does not start from it"
 on node2 pvesr accept-copy 104 > /dev/null && on node2 qm start 104 > /dev/null; ok "until the administrator accepts it"
+on node2 qm recover 109 --node-is-off node1 > /dev/null 2>&1 && vm_move 109 node1 node2
+is "$(on node2 sh -c "pkill -STOP -f 'strea[m] /replication/109-0'; cp -p /var/lib/vz/old.raw $(image 109); qm start 109" 2>&1; echo "exit $?")" \
+    "*pvesr accept-copy 109*exit [!0]*" "nor does a VM start from that copy, restored with its time"

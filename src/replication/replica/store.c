@@ -248,11 +248,15 @@ replica_image_now(const Replica *replica, const char *volid, const char *path)
     const char *mark = replica->marks != NULL ? q_json_string(replica->marks, volid, NULL) : NULL;
     g_autofree char *found = mark != NULL ? replication_image_mark(path) : NULL;
     ReplicaImage image = replica_image_since(mark, found);
-    bool is_own_change = image == REPLICA_IMAGE_CHANGED && replica->in_session
-                         && !replica_mark_shows_edit(mark)
-                         && is_changed_by_session(replica, volid, found);
 
-    return is_own_change ? REPLICA_IMAGE_AS_LEFT : image;
+    /* An image that matches its mark may be a restored copy from before the session's writes. */
+    if (replica->in_session && found != NULL && !replica_mark_shows_edit(mark)
+        && (image == REPLICA_IMAGE_CHANGED
+            || (image == REPLICA_IMAGE_AS_LEFT && !replica->accepted))) {
+        return is_changed_by_session(replica, volid, found) ? REPLICA_IMAGE_AS_LEFT
+                                                            : REPLICA_IMAGE_CHANGED;
+    }
+    return image;
 }
 
 /* What @changes hold may all have to go where the image has none yet. */

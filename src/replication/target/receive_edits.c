@@ -43,12 +43,18 @@ receive_untouched(const Receiver *receiver)
     return volids;
 }
 
-/* Only raw files are watched: QEMU's tools, which we run too, take the snapshots of the others. */
+static bool
+is_raw(const Volume *volume)
+{
+    return strcmp(volume->format, "raw") == 0;
+}
+
+/* The twin snapshots of another format would be taken by qemu-img, which we run too. */
 static bool
 is_watchable(const Volume *volume, const struct stat *file)
 {
-    return S_ISREG(file->st_mode) && strcmp(volume->format, "raw") == 0 && volume->offered == NULL
-           && volume->size > FIRMWARE_MAX_BYTES;
+    return S_ISREG(file->st_mode) && (is_raw(volume) || volume->base == NULL)
+           && volume->offered == NULL && volume->size > FIRMWARE_MAX_BYTES;
 }
 
 static void
@@ -92,7 +98,9 @@ receive_stamp_images(Receiver *receiver)
         g_autofree char *path = replica_stamp_path(receiver->replica, volume->volid);
         g_autoptr(GError) error = NULL;
 
-        if (is_watchable(volume, &volume->noted) && write_stamp_is_possible(volume->path)) {
+        /* qemu-nbd, which writes the other formats, also writes after we have been killed. */
+        if (is_raw(volume) && is_watchable(volume, &volume->noted)
+            && write_stamp_is_possible(volume->path)) {
             volume->stamp = write_stamp_new(path, volume->path, &error);
         }
         if (error != NULL) {
@@ -111,14 +119,24 @@ is_replaced(const Volume *volume)
     return S_ISREG(volume->noted.st_mode)
            && (stat(volume->path, &now) != 0 || now.st_ino != volume->noted.st_ino
                || now.st_dev != volume->noted.st_dev
-               || (strcmp(volume->format, "raw") == 0 && now.st_size < volume->noted.st_size));
+               || (is_raw(volume) && now.st_size < volume->noted.st_size));
+}
+
+/* G4: a file that was moved into the image's place may have the only copy of its data. */
+static bool
+is_other_file(const Volume *volume)
+{
+    struct stat now;
+
+    return stat(volume->path, &now) == 0 && now.st_ino != volume->noted.st_ino
+           && now.st_dev == volume->noted.st_dev;
 }
 
 /* A job's complete replica stays, so that an administrator can still choose to start from it. */
 static void
-record_damage(Replica *replica, const char *volid, bool was_replaced)
+record_damage(Replica *replica, const char *volid, bool is_lost)
 {
-    if (was_replaced || replica_is_of_move(replica) || !replica_note_edit(replica, volid)) {
+    if (is_lost || replica_is_of_move(replica) || !replica_note_edit(replica, volid)) {
         replica_lose(replica, volid);
         replica_set_mark(replica, volid, NULL);
     }
@@ -132,7 +150,7 @@ check_image(Receiver *receiver, const Volume *volume, GError **error)
 
     if (was_replaced || write_stamp_shows_edit(volume->stamp)
         || foreign_writes_seen(receiver->foreign_writes, volume->path)) {
-        record_damage(receiver->replica, volume->volid, was_replaced);
+        record_damage(receiver->replica, volume->volid, was_replaced && !is_other_file(volume));
     } else if (!is_untouched(receiver, volume)
                || !replica_is_edited(receiver->replica, volume->volid, volume->path)) {
         return true;

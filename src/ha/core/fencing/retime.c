@@ -99,12 +99,6 @@ ha_retime_step(HaRetime *retime, HaTiming *timing, const HaRetimeInput *input,
     return true;
 }
 
-bool
-ha_retime_is_settled(const HaRetime *retime, HaTime now)
-{
-    return retime->followed_serial == retime->seen_serial && has_passed(retime->next_request, now);
-}
-
 HaTime
 ha_retime_adopt(HaRetime *retime, HaTiming *timing, const HaLeaseView *record, HaTime deadline,
                 HaTime now)

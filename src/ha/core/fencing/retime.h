@@ -42,10 +42,6 @@ typedef struct {
 bool ha_retime_step(HaRetime *retime, HaTiming *timing, const HaRetimeInput *input,
                     HaLeaseTimes *request);
 
-/** ha_retime_is_settled: the K in force is the one on record, and no request is about to change it
- */
-bool ha_retime_is_settled(const HaRetime *retime, HaTime now);
-
 /**
  * ha_retime_adopt: for an LRM that continues the lease of an earlier process (S18).
  * @timing: (inout): gets the times of @record

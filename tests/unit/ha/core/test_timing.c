@@ -214,10 +214,6 @@ test_change_while_held(void)
     g_assert_true(ha_timing("fast", NULL, &holder.wanted, NULL));
     g_assert_cmpint(ha_retime_device_ms(&holder.timing, &holder.wanted), ==, 4000);
     for (int i = 0; i < 3; i++) {
-        HaTime now = { holder.now_ms, holder.now_ms };
-
-        /* The long K is still in force, but not to be relied on once the short one is requested. */
-        g_assert_cmpint(ha_retime_is_settled(&holder.retime, now), ==, i == 0);
         holder_step(&holder, 100);
     }
     g_assert_cmpint(holder.timing.local_end_ms, ==, 4000);
