@@ -459,10 +459,8 @@ accept_replaced_disks(ApiCall *call, CfsClient *cfs, const char *sid)
 static bool
 prepare_start(ApiCall *call, CfsClient *cfs, const char *sid, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
-
-    if (g_str_has_prefix(sid, "vm:") && !guest_ha_check_start(cfs, ha_sid_vmid(sid), &cause)) {
-        return api_blame(error, "sid", "%s", cause->message);
+    if (g_str_has_prefix(sid, "vm:") && !guest_ha_check_start(cfs, ha_sid_vmid(sid), error)) {
+        return false;
     }
     accept_replaced_disks(call, cfs, sid);
     ha_warn_admission(call, sid);

@@ -7,6 +7,7 @@
 #include "cfs/client/cluster_version.h"
 #include "firewall/budget.h"
 #include "guest/core/references.h"
+#include "guest/config/file.h"
 #include "ha/core/rules/rules.h"
 #include "history/core/secrets.h"
 #include "netd/firewall_revert.h"
@@ -194,6 +195,37 @@ check_rules(const Revert *revert, GError **error)
     return true;
 }
 
+static bool
+is_to_run(const QSection *resource)
+{
+    return resource != NULL
+           && q_is_word_of("started enabled", q_section_get(resource, "state", "started"));
+}
+
+static bool
+check_ha_starts(const Revert *revert, GError **error)
+{
+    const HistoryWrite *write = history_plan_find(revert->plan, "ha/resources.cfg");
+
+    if (write == NULL || write->restores) {
+        return true;
+    }
+    g_autofree char *old_text = history_text(write->current), *text = history_text(write->result);
+    g_autoptr(QSectionConfig) before = q_section_config_parse(old_text);
+    g_autoptr(QSectionConfig) after = q_section_config_parse(text);
+    const GPtrArray *resources = q_section_config_sections(after);
+    for (guint i = 0; i < resources->len; i++) {
+        const char *id = q_section_id(resources->pdata[i]);
+
+        if (is_to_run(resources->pdata[i]) && !is_to_run(q_section_config_find(before, id))
+            && !guest_ha_check_start(revert->cfs, (uint32_t)g_ascii_strtoull(id, NULL, 10),
+                                     error)) {
+            return q_prefix_error(error, "cannot revert %s: ", write->path);
+        }
+    }
+    return true;
+}
+
 /* ------------------------------------------------------------------ firewall */
 
 static void
@@ -343,7 +375,8 @@ bool
 revert_check_files(Revert *revert, GError **error)
 {
     return check_no_new_problem(revert, error) && check_new_options(revert, error)
-           && check_rules(revert, error) && check_sdn_lock(revert, error)
-           && check_copies(revert, error) && check_mappings(revert, error)
-           && check_no_timer(revert, error) && check_firewall(revert, error);
+           && check_rules(revert, error) && check_ha_starts(revert, error)
+           && check_sdn_lock(revert, error) && check_copies(revert, error)
+           && check_mappings(revert, error) && check_no_timer(revert, error)
+           && check_firewall(revert, error);
 }
