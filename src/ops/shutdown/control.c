@@ -60,7 +60,9 @@ shutdown_warnings(const ShutdownCluster *cluster, const GPtrArray *vms, int64_t 
                 "%s is rebooting for an update, and is shut down only if it returns within %d s",
                 node, (int)(timeout_s * SHUTDOWN_OFF_PERCENT / 100));
         } else if (!shutdown_is_online(cluster->view, node)) {
-            add_warning(warnings, "%s is offline, and is not shut down", node);
+            add_warning(warnings,
+                        "%s is offline, and is not shut down unless it returns during the shutdown",
+                        node);
         } else if (shutdown_is_plain(cluster, node)) {
             add_warning(warnings,
                         "%s runs no quorate-schedd: it gets an ordinary "
