@@ -25,8 +25,10 @@ typedef struct {
 struct HaHost {
     HaEnv env; /* first: the core hands it back */
     HaHostRole role;
-    HaTiming timing;  /* in force */
-    HaTiming profile; /* of the configuration as it is now, before the watchdog's lateness */
+    HaTiming timing;       /* in force */
+    HaTiming profile;      /* of the configuration as it is now, before the watchdog's lateness */
+    int extra_tolerance_s; /* LRM: in @profile, for a planned outage */
+    int64_t extra_end_ms;  /* when that follows the announcements again; 0: it does */
     HaRetime retime;
     char *watchdog_report; /* as published */
     int64_t report_ms;     /* when it is read again */

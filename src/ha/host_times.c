@@ -1,6 +1,7 @@
 #include <string.h>
 #include "cfs/client/datacenter.h"
 #include "ha/host_priv.h"
+#include "ha/planned_outage.h"
 #include "ha/watchdog/watchdog_report.h"
 #include "ha/world/world.h"
 #include "sys/clock.h"
@@ -8,7 +9,65 @@
 
 /* The times of this manager's lease (safety.md S38), and their change while it is held (S61). */
 
-enum { REPORT_READ_MS = 1000, REPORT_MAX_BYTES = 4096 };
+enum {
+    REPORT_READ_MS = 1000,
+    REPORT_MAX_BYTES = 4096,
+    OUTAGE_LINGER_MS = 15000, /* a switch may react late, or a killed change be rolled back */
+};
+
+static void
+add_outage(const HaHost *host, GHashTable *online, char *node, const char *boot)
+{
+    const char *text = ha_mirror_figures(host->mirror, node, HA_PLANNED_OUTAGE_KEY);
+
+    g_hash_table_insert(online, node, GINT_TO_POINTER(planned_outage_parse(text, boot)));
+}
+
+static int
+announced_outage_s(const HaHost *host, const CorosyncConf *conf)
+{
+    g_autoptr(GHashTable) online = g_hash_table_new(g_str_hash, g_str_equal);
+    GHashTableIter iter;
+    gpointer node;
+
+    g_hash_table_iter_init(&iter, host->world->nodes);
+    while (g_hash_table_iter_next(&iter, &node, NULL)) {
+        if (ha_mirror_online(host->mirror, node)) {
+            add_outage(host, online, node, ha_mirror_boot(host->mirror, node));
+        }
+    }
+    add_outage(host, online, host->node, host->boot);
+    return planned_outage_extra_s(conf, online, host->node);
+}
+
+static void
+follow_outages(HaHost *host, const CorosyncConf *conf)
+{
+    int seconds = host->role == HA_HOST_LRM ? announced_outage_s(host, conf) : 0;
+    int64_t now_ms = q_clock_boot_ms();
+
+    if (seconds >= host->extra_tolerance_s
+        || (host->extra_end_ms != 0 && now_ms >= host->extra_end_ms)) {
+        host->extra_tolerance_s = seconds;
+        host->extra_end_ms = 0;
+    } else if (host->extra_end_ms == 0) {
+        host->extra_end_ms = now_ms + OUTAGE_LINGER_MS;
+    }
+}
+
+static bool
+compute_profile(HaHost *host, const CorosyncConf *conf, GError **error)
+{
+    HaDatacenter options = *host->world->datacenter;
+
+    if (!datacenter_ha_timing(&options, conf, &host->profile, error)) {
+        return false;
+    }
+    follow_outages(host, conf);
+    options.tolerance_s = ((host->profile.local_end_ms + 999) / 1000) + host->extra_tolerance_s;
+    return host->extra_tolerance_s == 0
+           || datacenter_ha_timing(&options, conf, &host->profile, error);
+}
 
 void
 ha_host_configure(HaHost *host)
@@ -17,7 +76,7 @@ ha_host_configure(HaHost *host)
     g_autoptr(CorosyncConf) conf = file != NULL ? corosync_conf_parse(file->text, NULL) : NULL;
     g_autoptr(GError) error = NULL;
 
-    if (!datacenter_ha_timing(host->world->datacenter, conf, &host->profile, &error)) {
+    if (!compute_profile(host, conf, &error)) {
         ha_host_refuse(host, error->message);
         return;
     }
@@ -78,6 +137,7 @@ ha_host_retime(HaHost *host)
     g_autofree char *name =
         host->role == HA_HOST_LRM ? ha_agent_lease(host->node) : g_strdup(HA_MANAGER_LEASE);
 
+    host->dirty |= host->extra_end_ms != 0 && q_clock_boot_ms() >= host->extra_end_ms;
     if (host->configured && host->world != NULL && retime_locked(host, name)) {
         ha_journal_line(host->journal, HA_NOTICE,
                         "new HA times for lease %s: tolerance %g s, expiry after %g s", name,

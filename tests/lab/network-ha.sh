@@ -11,10 +11,10 @@ ok "the tools are installed" || exit
 edit() { on "$node" sh -c 'sed "$0" /etc/network/interfaces > /etc/network/interfaces.new' "$1"; }
 apply() { on "$node" pvesh set "/nodes/$node/network" "$@" 2>&1; }
 tolerance() { on node1 pvesh get /cluster/ha/times --output-format json | jq ".nodes[] | select(.node == \"$node\") | .tolerance"; }
+suspensions() { lab history --json | jq '[.[].suspended[]] | length'; }
 survives() {
     within 60 lab_is_whole && caught_up "$node"
-    same "$(guest_processes "$vmid")" "$node $pid" "$node: $1"
-    soon 30 4 "$node: the configured tolerance returns" tolerance
+    same "$(guest_processes "$vmid") $(suspensions)" "$node $pid 0" "$node: $1"
 }
 start_vm() { # NUMBER MASTER
     node=node$1 vmid=10$1
@@ -22,17 +22,24 @@ start_vm() { # NUMBER MASTER
     within 120 ha_has_started "$node" "$vmid"; ok "$node: an HA VM runs"
     pid=$(guest_pid "$vmid")
 }
+cut_links() { on "$node" sh -c 'ip link set eth0 down; ip link set eth1 down; sleep 10; ip link set eth0 up; ip link set eth1 up'; }
 # The restart of both interfaces, which takes 10 s.
 slow_restart='/^iface vmbr0/a \ pre-up ip link set eth0 down; ip link set eth1 down; sleep 10; ip link set eth0 up; ip link set eth1 up'
 
 start_vm 3 node3
-edit "$slow_restart"
+edit '/^iface eth1/a \ mtu 1500'
+apply --force 1 > /dev/null && sleep 2 && cut_links
+survives "the master's VM survives a switch that reacts after a forced change"
+soon 60 4 "$node: the configured tolerance returns" tolerance
+
+edit '/^iface eth1/a \ pre-up [ -e /run/waited ] || { touch /run/waited; sleep 22; }'$'\n'"$slow_restart"
+{ within 60 on "$node" pgrep -fx 'sleep 22' > /dev/null && unit "$node" restart quorate-lrmd; } &
 is "$(apply --timeout 40)" "*is in force*" "$node: a slow change is applied with --timeout"
-survives "the master's VM keeps its process"
+wait $!; ok "$node: quorate-lrmd has restarted meanwhile"
+survives "the VM keeps running"
 edit 's,/24,/32,'
 is "$(apply)" "*rolled back: the node runs HA VMs and lost all Corosync links for 2.0 s*" "$node: a bad change is rolled back"
 survives "the VM survives the slow rollback"
-edit 's,/24,/32,'
 apply --timeout 100 > /dev/null &
 within 60 on "$node" pgrep -fx 'sleep 10' > /dev/null && on "$node" kill -KILL "$(on "$node" pgrep -of 'UPID.*srvreload')"
 wait $!
@@ -41,11 +48,19 @@ survives "and the rollback of a killed task"
 
 start_vm 2 node1
 edit 's,/24,/32,'
-is "$(apply --timeout 12)" "*was rolled back: the node lost Corosync link 0*" "$node: a bad change with --timeout is rolled back"
-survives "the VM keeps its process"
+on node1 pvesh set /cluster/options --ha tolerance=60 && soon 30 60 "$node: the tolerance is long" tolerance
+is "$(apply --timeout 8)" "*was rolled back: the node lost Corosync link 0*" "$node: a bad change is rolled back"
+survives "its fence device has waited"
+on node1 pvesh set /cluster/options --ha tolerance=4
 
-apply --timeout 1 > /dev/null &
+lab power off node1 && sleep 5 && caught_up node2 node3
+is "$(apply --timeout 12)" "*tolerance of node3*was rolled back*" "$node: a change is rolled back while node3 needs its vote"
+lab power on node1
+survives "no VM of either node was suspended"
+
+soon 60 4 "$node: the configured tolerance returns" tolerance
+apply > /dev/null &
 within 30 has_address "$node" eth1 10.77.1.2/32 && lab power off "$node"
 wait $!
-within 90 guest_runs_on "$vmid" node1 node3; ok "the VM of a node that fails during a change is recovered"
+within 240 guest_runs_on "$vmid" node1 node3; ok "the VM of a node that fails during a change is recovered ($took_ms ms)"
 is "$(lab history --overlaps "$vmid")" "" "it never ran twice"

@@ -55,6 +55,8 @@ GHashTable *ha_mirror_files(const HaMirror *mirror); /* path -> HaFile */
 bool ha_is_guest_path(const char *path);             /* nodes/NODE/qemu-server/VMID.conf, or lxc/ */
 /* Why a node takes no lease, told by its quorate-lrmd; empty: it does. */
 #define HA_REFUSAL_KEY "ha-refusal"
+/* "SECONDS BOOT": for how long a node may be cut off (ha/planned_outage.h). */
+#define HA_PLANNED_OUTAGE_KEY "planned-outage"
 /* What a node has copies of, told by its quorate-schedd: {VMID: {time, max_loss, doubt}}. */
 #define HA_COPIES_KEY "replica"
 

@@ -214,6 +214,7 @@ on_look(gpointer data)
             poll_status(mirror, HA_COPIES_KEY);
             poll_status(mirror, PRESENCE_STATUS_KEY);
             poll_status(mirror, HA_REFUSAL_KEY);
+            poll_status(mirror, HA_PLANNED_OUTAGE_KEY);
             poll_status(mirror, NODE_CONDITIONS_KEY);
             poll_status(mirror, "node-capacity"); /* with the free memory, for planned moves */
         }

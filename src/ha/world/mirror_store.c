@@ -122,6 +122,7 @@ take_nodes(HaMirror *mirror, JsonObject *ok)
     }
     mirror_want_of_all(mirror, GUEST_FACTS_KEY); /* before the first decision */
     mirror_want_of_all(mirror, HA_COPIES_KEY);
+    mirror_want_of_all(mirror, HA_PLANNED_OUTAGE_KEY);
     mirror_want_of_all(mirror, PRESENCE_STATUS_KEY);
     mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
     mirror_want_of_all(mirror, NODE_CONDITIONS_KEY);

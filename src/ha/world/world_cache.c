@@ -177,8 +177,8 @@ spares_configs(const char *name)
     };
 
     return g_strv_contains(names, name) || g_str_has_suffix(name, "/lrm_status")
-           || g_str_has_suffix(name, " node-capacity")
-           || g_str_has_suffix(name, " " HA_REFUSAL_KEY);
+           || g_str_has_suffix(name, " node-capacity") || g_str_has_suffix(name, " " HA_REFUSAL_KEY)
+           || g_str_has_suffix(name, " " HA_PLANNED_OUTAGE_KEY);
 }
 
 static void

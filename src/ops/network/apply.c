@@ -20,7 +20,6 @@ enum {
     NETWORK_LOCK_MS = 25000, /* a node that forwards the request waits 30 s for the response */
     LEASE_POLL_MS = 100,
     GUARD_LOCK_MS = 3600 * 1000,
-    NETWORK_TIMEOUT_S = 30, /* in passive mode, a link can stay blocked for 20 s after a loss */
     RECORD_MAX_BYTES = 64 * 1024 * 1024,
 };
 
@@ -28,15 +27,15 @@ typedef struct {
     JsonObject *record; /* of INTERFACES_RECORD: the texts "old" and "new", and the old "state" */
     Interfaces *before, *after;
     NetworkChange *change;
-    GuestLinks *links;    /* NULL: cfsd is unreachable */
-    NetworkPeers *peers;  /* NULL: connections are not checked */
-    CfsClient *tolerance; /* (nullable): of network_raise_tolerance() */
+    GuestLinks *links;     /* NULL: cfsd is unreachable */
+    NetworkPeers *peers;   /* NULL: connections are not checked */
+    PlannedOutage *outage; /* (nullable) */
 } Apply;
 
 static void
 apply_clear(Apply *apply)
 {
-    g_clear_pointer(&apply->tolerance, cfs_client_free);
+    planned_outage_free(apply->outage);
     network_peers_free(apply->peers);
     guest_links_free(apply->links);
     network_change_free(apply->change);
@@ -114,7 +113,7 @@ recover(Ops *ops, GError **error)
     }
     ops_log(ops, "rolling back an interrupted network change");
     apply_load(ops, &apply);
-    network_raise_tolerance(ops, 0, true, &apply.tolerance, NULL);
+    apply.outage = network_announce_outage(ops, 0);
     return roll_back(ops, &apply, error);
 }
 
@@ -216,6 +215,24 @@ find_peers(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **
         network_peers_limit_isolation(apply->peers, limit_ms);
     }
     return true;
+}
+
+static bool
+protect_ha_vms(Ops *ops, Apply *apply, const NetworkApplyOptions *options, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    apply->outage = network_announce_outage(ops, options->timeout_s);
+    if (network_await_tolerance(ops, options->timeout_s, &cause)) {
+        return true;
+    }
+    if (options->force) {
+        ops_warn(ops, "%s", cause->message);
+        return true;
+    }
+    return q_wrap_error(error, cause, Q_ERROR_BUSY,
+                        "cannot apply the network configuration: %s; try again, or use --force 1",
+                        cause->message);
 }
 
 /* ------------------------------------------------------------------ applying */
@@ -346,8 +363,7 @@ network_apply(Ops *ops, const NetworkApplyOptions *options, GError **error)
         ops_log(ops, "dry run: nothing was changed");
         return true;
     }
-    if (!network_raise_tolerance(ops, options->timeout_s, options->force, &apply.tolerance,
-                                 error)) {
+    if (!protect_ha_vms(ops, &apply, options, error)) {
         return false;
     }
     int timeout_ms = (options->timeout_s > 0 ? options->timeout_s : NETWORK_TIMEOUT_S) * 1000;

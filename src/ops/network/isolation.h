@@ -1,18 +1,21 @@
 #pragma once
+#include "ha/planned_outage.h"
 #include "ops/ops.h"
 
-/* Keeps a node's HA VMs running while a network change cuts it off from the cluster.
+/* Keeps HA VMs running while a network change cuts a node off from the cluster.
  * @timeout_s is the option --timeout, or 0. */
+
+enum {
+    NETWORK_TIMEOUT_S = 30
+}; /* in passive mode, a link can stay blocked for 20 s after a loss */
 
 /** network_isolation_limit_ms: how long the node may be cut off before the change is rolled back;
  *  0 if it runs no HA VMs */
 int network_isolation_limit_ms(Ops *ops, int timeout_s);
 
-/**
- * network_raise_tolerance: makes the node's HA tolerance outlast the change and its rollback.
- * @force: only warn if that fails
- * @hold: (out) (nullable): the tolerance stays raised until this is freed
- *
- * Errors: Q_ERROR_BUSY if the change would put HA VMs at risk
- */
-bool network_raise_tolerance(Ops *ops, int timeout_s, bool force, CfsClient **hold, GError **error);
+/** network_announce_outage: long enough for the change and its rollback */
+PlannedOutage *network_announce_outage(Ops *ops, int timeout_s);
+
+/** network_await_tolerance: until the nodes whose HA VMs are at risk have raised their tolerance.
+ *  Errors: Q_ERROR_TIMEOUT names one that has not */
+bool network_await_tolerance(Ops *ops, int timeout_s, GError **error);

@@ -6,6 +6,8 @@ test('ha-keeper', if_allowed,
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-decisions', executable('test-ha-decisions', 'test_decisions.c', kwargs: test_build, dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('ha-planned-outage', executable('test-ha-planned-outage', 'test_planned_outage.c', kwargs: test_build, dependencies: ha_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-world', if_allowed,
     args: ['root', executable('test-ha-world', 'test_world.c', kwargs: test_build, dependencies: ha_dep)],
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)

@@ -224,7 +224,7 @@ is_worth_it(const HaStatus *status, const HaWorld *world, const char *node)
     return false;
 }
 
-/* A node raises its own tolerance before it changes its network. It may be away that much longer.
+/* A node raises its tolerance for a planned outage. It may be away that much longer.
  */
 static int
 extra_tolerance_ms(const HaEnv *env, const HaWorld *world, const char *node)
