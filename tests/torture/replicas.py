@@ -30,9 +30,10 @@ def newest_record(world, vmid, before):
     return (report.boot, report.newest) if is_current and world.observers.alive(vmid) else None
 
 
-def has_local_disk(world, job):
+def has_local_disk(world, job, key=None):
     config = world.cluster.get(f"/nodes/{job['node']}/qemu/{job['guest']}/config", job["node"])
-    return any(str(value).partition(":")[0] in (*LOCAL_STORAGES, "large") for value in config.values())
+    return any(str(value).partition(":")[0] in (*LOCAL_STORAGES, "large")
+               for name, value in config.items() if key in (None, name))
 
 
 def job_problems(world, healed, requested):
@@ -50,7 +51,8 @@ def job_problems(world, healed, requested):
             elif not is_frequent and job["id"] not in requested:  # its retry is minutes away
                 requested.add(job["id"])
                 world.cluster.change(job["node"], "POST", f"/nodes/{job['node']}/replication/{job['id']}/schedule_now")
-        elif is_frequent and (record := newest_record(world, job["guest"], healed)):
+        # The guest writes its records to its first disk, which may be on shared storage.
+        elif is_frequent and (record := newest_record(world, job["guest"], healed)) and has_local_disk(world, job, "virtio0"):
             records[job["id"], job["guest"], job["target"]] = record
     images = [] if problems else census(world.cluster, {target for _, _, target in records})
     return problems or [f"the replica of job {name} on {target} lacks record {number}"
