@@ -110,6 +110,19 @@ receive_stamp_images(Receiver *receiver)
     }
 }
 
+bool
+receive_watches_unstamped(const Receiver *receiver)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (volume->stamp == NULL && is_watchable(volume, &volume->noted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Writes to a deleted image still succeed. */
 static bool
 is_replaced(const Volume *volume)

@@ -122,8 +122,9 @@ bool receive_is_expected(const Receiver *receiver); /* a migration to this node 
 bool receive_check_source(Receiver *receiver, bool arrived, GError **error);
 
 /* receive_edits.c */
-void receive_note_marks(Receiver *receiver);   /* before the copy that is there is judged */
-void receive_watch_images(Receiver *receiver); /* when they are ready to be written */
+void receive_note_marks(Receiver *receiver); /* before the copy that is there is judged */
+bool receive_watches_unstamped(const Receiver *receiver); /* a kill would hide an edit of one */
+void receive_watch_images(Receiver *receiver);            /* when they are ready to be written */
 void receive_stamp_images(Receiver *receiver); /* when only a session's writer has them */
 /** receive_untouched: (transfer container): IDs of the volumes whose marks would show an edit */
 GPtrArray *receive_untouched(const Receiver *receiver);

@@ -200,12 +200,26 @@ take_message(Target *target, const ReplicationMessage *message, GError **error)
     }
 }
 
+/* A failover may follow the source's silence. What only this process has seen is lost then. */
+static int
+check_interval_ms(const Target *target, int64_t silent_ms)
+{
+    enum { CHECK_MS = 1000, FAILING_CHECK_MS = 25, FAILING_AFTER_MS = 6000 };
+
+    if (target->unanswered > 0) {
+        return BUSY_POLL_MS;
+    }
+    return silent_ms >= FAILING_AFTER_MS && receive_watches_unstamped(target->receiver)
+               ? FAILING_CHECK_MS
+               : CHECK_MS;
+}
+
 /* Sends the answers of the second thread meanwhile. */
 static bool
 wait_for_message(Target *target, GError **error)
 {
     ReplicationStream *stream = target->receiver->stream;
-    int64_t end_ms = q_clock_mono_ms() + (REPLICATION_SILENCE_S * (int64_t)1000);
+    int64_t began_ms = q_clock_mono_ms();
 
     do {
         g_autoptr(JsonObject) answer =
@@ -215,14 +229,15 @@ wait_for_message(Target *target, GError **error)
         if (answer != NULL && !replication_send_json(stream, REPLICATION_OK, answer, error)) {
             return false;
         }
-        if (replication_stream_wait(stream, target->unanswered > 0 ? BUSY_POLL_MS : 1000)) {
+        if (replication_stream_wait(stream,
+                                    check_interval_ms(target, q_clock_mono_ms() - began_ms))) {
             return true;
         }
         /* If the source has failed, a failover kills this process without a last check. */
         if (target->unanswered == 0 && !receive_check_images(target->receiver, error)) {
             return false;
         }
-    } while (q_clock_mono_ms() < end_ms);
+    } while (q_clock_mono_ms() - began_ms < REPLICATION_SILENCE_S * (int64_t)1000);
     return q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
 }
 
