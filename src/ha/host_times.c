@@ -15,35 +15,32 @@ enum {
     OUTAGE_LINGER_MS = 15000, /* a switch may react late, or a killed change be rolled back */
 };
 
-static void
-add_outage(const HaHost *host, GHashTable *online, char *node, const char *boot)
+static int
+outage_of(const HaHost *host, const char *node, const char *boot)
 {
-    const char *text = ha_mirror_figures(host->mirror, node, HA_PLANNED_OUTAGE_KEY);
-
-    g_hash_table_insert(online, node, GINT_TO_POINTER(planned_outage_parse(text, boot)));
+    return planned_outage_parse(ha_mirror_figures(host->mirror, node, HA_PLANNED_OUTAGE_KEY), boot);
 }
 
 static int
-announced_outage_s(const HaHost *host, const CorosyncConf *conf)
+longest_outage_s(const HaHost *host)
 {
-    g_autoptr(GHashTable) online = g_hash_table_new(g_str_hash, g_str_equal);
+    int seconds = outage_of(host, host->node, host->boot);
     GHashTableIter iter;
     gpointer node;
 
     g_hash_table_iter_init(&iter, host->world->nodes);
     while (g_hash_table_iter_next(&iter, &node, NULL)) {
         if (ha_mirror_online(host->mirror, node)) {
-            add_outage(host, online, node, ha_mirror_boot(host->mirror, node));
+            seconds = MAX(seconds, outage_of(host, node, ha_mirror_boot(host->mirror, node)));
         }
     }
-    add_outage(host, online, host->node, host->boot);
-    return planned_outage_extra_s(conf, online, host->node);
+    return seconds;
 }
 
 static void
 follow_outages(HaHost *host, const CorosyncConf *conf)
 {
-    int seconds = host->role == HA_HOST_LRM ? announced_outage_s(host, conf) : 0;
+    int seconds = host->role == HA_HOST_LRM && conf != NULL ? longest_outage_s(host) : 0;
     int64_t now_ms = q_clock_boot_ms();
 
     if (seconds >= host->extra_tolerance_s

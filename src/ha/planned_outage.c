@@ -21,28 +21,6 @@ planned_outage_parse(const char *text, const char *boot)
                                                           : 0;
 }
 
-/* A witness is not counted: it may side with the node that is cut off. */
-int
-planned_outage_extra_s(const CorosyncConf *conf, GHashTable *online, const char *node)
-{
-    g_autoptr(GArray) nodes = conf != NULL ? corosync_conf_nodes(conf) : NULL;
-    uint64_t all_votes = 0, staying_votes = 0;
-    int longest_s = 0;
-
-    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
-        const CorosyncNode *member = &g_array_index(nodes, CorosyncNode, i);
-        int seconds = GPOINTER_TO_INT(g_hash_table_lookup(online, member->name));
-
-        all_votes += member->votes;
-        staying_votes +=
-            seconds == 0 && g_hash_table_contains(online, member->name) ? member->votes : 0;
-        longest_s = MAX(longest_s, seconds);
-    }
-    return nodes != NULL && 2 * staying_votes <= all_votes
-               ? longest_s
-               : GPOINTER_TO_INT(g_hash_table_lookup(online, node));
-}
-
 static gpointer
 keep_announced(gpointer data)
 {

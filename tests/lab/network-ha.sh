@@ -1,6 +1,6 @@
 #!/bin/bash
 # HA VMs survive a network change that cuts off their node for longer than its lease, also with fence devices.
-# node2 has ifupdown2, and node3 ifupdown.
+# node2 has ifupdown2, and the others ifupdown.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/network-lib.sh"
 network_unpack
@@ -46,6 +46,17 @@ wait $!
 within 60 on "$node" test ! -e /run/quorate/network-change.json
 survives "and the rollback of a killed task"
 
+network_install node1 ifupdown
+for node in node1 node2; do
+    edit "$slow_restart"
+    apply > /dev/null &
+    sleep 2
+done
+wait
+node=node3
+survives "the VM survives slow changes on both other nodes at once"
+on node2 sed -i '/pre-up/d' /etc/network/interfaces
+
 start_vm 2 node1
 edit 's,/24,/32,'
 on node1 pvesh set /cluster/options --ha tolerance=60 && soon 30 60 "$node: the tolerance is long" tolerance
@@ -54,7 +65,7 @@ survives "its fence device has waited"
 on node1 pvesh set /cluster/options --ha tolerance=4
 
 lab power off node1 && sleep 5 && caught_up node2 node3
-is "$(apply --timeout 12)" "*tolerance of node3*was rolled back*" "$node: a change is rolled back while node3 needs its vote"
+is "$(apply --timeout 12)" "*raising the HA tolerance*was rolled back*" "$node: a change is rolled back while node3 needs its vote"
 lab power on node1
 survives "no VM of either node was suspended"
 

@@ -1,6 +1,6 @@
 #include "ops/network/isolation.h"
 #include <string.h>
-#include "base/sorted.h"
+#include "cfs/client/cluster_version.h"
 #include "cfs/client/queries.h"
 #include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
@@ -15,6 +15,7 @@ enum {
     POLL_MS = 200,
 };
 
+/* @node: NULL for any */
 static bool
 has_ha_vms(CfsClient *cfs, const char *node)
 {
@@ -23,7 +24,7 @@ has_ha_vms(CfsClient *cfs, const char *node)
     for (guint i = 0; runs != NULL && i < runs->len; i++) {
         const CfsRun *run = runs->pdata[i];
 
-        if (strcmp(run->node, node) == 0 && !run->dead && run->guard.epoch != 0) {
+        if ((node == NULL || strcmp(run->node, node) == 0) && !run->dead && run->guard.epoch != 0) {
             g_autoptr(HaStatus) status = ha_status_read(cfs);
 
             return g_strcmp0(status->disarm_state, "disarmed") != 0;
@@ -61,40 +62,23 @@ network_announce_outage(Ops *ops, int timeout_s)
     return planned_outage_announce(outage_s(ops, timeout_s));
 }
 
-static GPtrArray *
-nodes_at_risk(Ops *ops, CfsClient *cfs)
-{
-    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, NULL);
-    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
-    g_autoptr(GPtrArray) names = q_sorted_keys(online);
-    g_autoptr(GHashTable) outages = g_hash_table_new(g_str_hash, g_str_equal);
-    GPtrArray *nodes = g_ptr_array_new_with_free_func(g_free);
-
-    for (guint i = 0; i < names->len; i++) {
-        g_hash_table_insert(outages, names->pdata[i],
-                            GINT_TO_POINTER(strcmp(names->pdata[i], ops->node) == 0));
-    }
-    for (guint i = 0; i < names->len; i++) {
-        if (planned_outage_extra_s(conf, outages, names->pdata[i]) > 0
-            && has_ha_vms(cfs, names->pdata[i])) {
-            g_ptr_array_add(nodes, g_strdup(names->pdata[i]));
-        }
-    }
-    return nodes;
-}
-
-/* Returns: (nullable): one of @nodes whose lease lacks the extra time */
-static const char *
-find_unraised(CfsClient *cfs, const GPtrArray *nodes, int extra_s)
+/* Returns: (transfer full) (nullable): an online node with HA VMs whose lease lacks @extra_s.
+ * An LRM before cluster version 5 ignores the announcement. */
+static char *
+find_unraised(Ops *ops, CfsClient *cfs, int extra_s)
 {
     g_autoptr(HaTimes) times = ha_times_read(cfs, NULL);
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+    bool all_follow = cluster_version_at_least(cfs, 5);
 
-    for (guint i = 0; i < nodes->len; i++) {
-        const HaNodeTimes *node = times != NULL ? ha_times_node(times, nodes->pdata[i]) : NULL;
+    for (guint i = 0; times != NULL && i < times->nodes->len; i++) {
+        const HaNodeTimes *node = times->nodes->pdata[i];
 
-        if (node == NULL
-            || node->in_force.local_end_ms < times->configured.local_end_ms + (extra_s * 1000)) {
-            return nodes->pdata[i];
+        if ((strcmp(node->node, ops->node) == 0 || all_follow)
+            && g_hash_table_contains(online, node->node)
+            && node->in_force.local_end_ms - times->configured.local_end_ms < extra_s * 1000L
+            && has_ha_vms(cfs, node->node)) {
+            return g_strdup(node->node);
         }
     }
     return NULL;
@@ -104,25 +88,22 @@ bool
 network_await_tolerance(Ops *ops, int timeout_s, GError **error)
 {
     CfsClient *cfs = ops_cfs(ops, NULL);
-    /* Without quorum nothing can be raised, and the change may be the repair. */
-    g_autoptr(GPtrArray) nodes =
-        cfs != NULL && cfs_quorate(cfs, NULL) ? nodes_at_risk(ops, cfs) : NULL;
+    g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, NULL) : NULL;
 
-    if (nodes == NULL || nodes->len == 0) {
+    /* Without quorum nothing can be raised, and the change may be the repair. */
+    if (conf == NULL || !cfs_quorate(cfs, NULL) || !has_ha_vms(cfs, NULL)) {
         return true;
     }
     int extra_s = outage_s(ops, timeout_s);
-    for (guint i = 0; i < nodes->len; i++) {
-        ops_log(ops, "raising the HA tolerance of %s by %d s for the change",
-                (const char *)nodes->pdata[i], extra_s);
-    }
+    ops_log(ops, "raising the HA tolerance by %d s for the change", extra_s);
     QWait wait = q_wait_begin(RAISE_MS, POLL_MS);
     int64_t raised_ms = q_clock_mono_ms();
-    const char *late = nodes->pdata[0];
+    g_autofree char *late = g_strdup(ops->node);
     while (q_wait_pause(&wait, NULL)) {
-        const char *unraised = find_unraised(cfs, nodes, extra_s);
+        char *unraised = find_unraised(ops, cfs, extra_s);
 
         if (unraised != NULL) {
+            g_free(late);
             late = unraised;
             raised_ms = q_clock_mono_ms();
         } else if (q_clock_mono_ms() - raised_ms >= IN_FORCE_MS) {

@@ -16,6 +16,6 @@ int network_isolation_limit_ms(Ops *ops, int timeout_s);
 /** network_announce_outage: long enough for the change and its rollback */
 PlannedOutage *network_announce_outage(Ops *ops, int timeout_s);
 
-/** network_await_tolerance: until the nodes whose HA VMs are at risk have raised their tolerance.
+/** network_await_tolerance: until the nodes with HA VMs have raised their tolerance.
  *  Errors: Q_ERROR_TIMEOUT names one that has not */
 bool network_await_tolerance(Ops *ops, int timeout_s, GError **error);
