@@ -40,7 +40,7 @@ survives "the VM keeps running"
 edit 's,/24,/32,'
 is "$(apply)" "*rolled back: the node runs HA VMs and lost all Corosync links for 2.0 s*" "$node: a bad change is rolled back"
 survives "the VM survives the slow rollback"
-apply --timeout 100 > /dev/null &
+apply --timeout 40 > /dev/null &
 within 60 on "$node" pgrep -fx 'sleep 10' > /dev/null && on "$node" kill -KILL "$(on "$node" pgrep -of 'UPID.*srvreload')"
 wait $!
 within 60 on "$node" test ! -e /run/quorate/network-change.json
