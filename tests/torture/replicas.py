@@ -52,7 +52,8 @@ def job_problems(world, healed, requested):
                 requested.add(job["id"])
                 world.cluster.change(job["node"], "POST", f"/nodes/{job['node']}/replication/{job['id']}/schedule_now")
         # The guest writes its records to its first disk, which may be on shared storage.
-        elif is_frequent and (record := newest_record(world, job["guest"], healed)) and has_local_disk(world, job, "virtio0"):
+        elif (is_frequent and (record := newest_record(world, job["guest"], healed))
+              and has_local_disk(world, job, "virtio0")):
             records[job["id"], job["guest"], job["target"]] = record
     images = [] if problems else census(world.cluster, {target for _, _, target in records})
     return problems or [f"the replica of job {name} on {target} lacks record {number}"
