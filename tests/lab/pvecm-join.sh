@@ -89,7 +89,7 @@ is "$(on node1 pvecm delnode node9 2>&1)" "Node/IP: node9 is not a known host of
 is "$(on node1 pvecm delnode node3 2>&1)" "*still a member of the running cluster*" "nor who is there"
 is "$(on node1 pvecm expected 1 2>&1)" "Unable to set expected votes*" "votes that are present stay expected"
 lab_set_tolerance node1
-on node1 ha-manager crm-command node-maintenance enable node3
+with_master node3 on node1 ha-manager crm-command node-maintenance enable node3 2> /dev/null
 within 60 on node1 grep -q node_request /etc/pve/ha/manager_status
 within 60 ha_says node1 'lrm node3 (\(maintenance\|idle\)'
 lab power off node3
@@ -109,6 +109,8 @@ isnt "$(on node1 cat /etc/pve/authkey.pub /etc/pve/authkey.pub.old)" "*$key*" "w
 is "$(conf node1)" "*node2*" "the others stay"
 isnt "$(conf node1)" "*node3*" "its entry is gone"
 is "$(on node1 ls /etc/pve/nodes | tr '\n' ' ')" "node1 node2 " "its folder is set aside"
+has_no_request() { on node1 jq -e '.node_request.node3.maintenance | not' /etc/pve/ha/manager_status; }
+within 60 has_no_request; ok "its maintenance ends, although it was the master and HA has no resources"
 lab power on node3
 within 60 node_has_booted node3
 during 8 has_votes 2

@@ -213,24 +213,20 @@ has_stale_maintenance(const HaStatus *status)
     return false;
 }
 
+/* Also if the status names another master as online: that one may have failed since it wrote it. */
 static bool
-something_to_do(const HaWorld *world, HaEnv *env)
+something_to_do(const HaWorld *world)
 {
     const HaStatus *status = world->status;
 
-    if (has_configured(world))
-        return true;
-    if (status->master_node != NULL && !g_str_equal(status->master_node, env->node)
-        && ha_status_node(status, status->master_node) == HA_NODE_ONLINE)
-        return false;
-    return has_stale_maintenance(status) || world->commands->len > 0
+    return has_configured(world) || has_stale_maintenance(status) || world->commands->len > 0
            || g_hash_table_size(status->services) > 0 || status->disarm_mode != NULL;
 }
 
 static bool
 may_be_active(const HaWorld *world, HaEnv *env, bool need_services)
 {
-    return healthy(world, env) && (!need_services || something_to_do(world, env));
+    return healthy(world, env) && (!need_services || something_to_do(world));
 }
 
 static void
